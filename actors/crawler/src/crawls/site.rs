@@ -368,12 +368,12 @@ impl Site {
         if !results.is_empty() {
             self.failures = 0;
         }
-        let mut goes_on = true;
+        let mut continues = true;
         if let Some(failure) = &failure {
             let asked = Duration::from_secs(failure.retry_seconds.unwrap_or(0).into());
             let pause = asked.max(HOST_BACKOFF.delay(self.failures.into()));
             self.failures = (self.failures + 1).min(HOST_FAILURES_MAX);
-            goes_on = !failure.is_permanent
+            continues = !failure.is_permanent
                 && self.failures < HOST_FAILURES_MAX
                 && pause <= RETRY_AFTER_MAX;
             self.not_before = (!failure.is_permanent).then(|| cx.now() + pause);
@@ -408,7 +408,7 @@ impl Site {
         } else {
             totals.queued -= counts.fetched() + counts.skipped;
             settle(&turn, totals, cx);
-            end_turn(&turn, counts, failure.map(|it| it.why), goes_on, cx);
+            end_turn(&turn, counts, failure.map(|it| it.why), continues, cx);
         }
         self.begin(cx);
     }
@@ -506,14 +506,14 @@ fn end_turn(
     turn: &Turn,
     counts: PageCounts,
     error: Option<String>,
-    goes_on: bool,
+    continues: bool,
     cx: &mut Cx<'_>,
 ) {
     let SiteTotals { queued, has_stored, seed_error, .. } =
         cx.get::<Totals>(&(turn.crawl, Id::MIN)).unwrap_or_default();
     let error = error.or(seed_error.map(|it| it.why));
     let wants_more =
-        goes_on && (queued > 0 && turn.pages > 0 || !due(turn.crawl, 1, cx).is_empty());
+        continues && (queued > 0 && turn.pages > 0 || !due(turn.crawl, 1, cx).is_empty());
     let ended = TurnEnded {
         host: cx.key(),
         granted: turn.pages,

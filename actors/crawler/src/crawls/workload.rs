@@ -32,7 +32,7 @@ struct Crawling {
     pages_max: u32,
     calls_left: u64,
     /// The remaining steps of each client; the first is in flight.
-    steps: [VecDeque<Step>; CLIENTS],
+    steps: [VecDeque<CrawlStep>; CLIENTS],
     ended: BTreeSet<Id>,
     /// Pages of the batches whose end was acknowledged.
     acknowledged: usize,
@@ -41,7 +41,7 @@ struct Crawling {
 }
 
 #[derive(Debug)]
-enum Step {
+enum CrawlStep {
     Open,
     /// With the batches that had ended when it began.
     Read(HostName, BTreeSet<Id>),
@@ -59,7 +59,7 @@ fn url(page: u64) -> String {
 }
 
 impl Crawling {
-    fn fetch(&self, from: HostName, batch: &BatchView) -> VecDeque<Step> {
+    fn fetch(&self, from: HostName, batch: &BatchView) -> VecDeque<CrawlStep> {
         let numbers =
             batch.pages.iter().filter_map(|it| it.link.url.rsplit('/').next()?.parse().ok());
         let links =
@@ -81,7 +81,11 @@ impl Crawling {
         };
         let results = batch.pages.iter().map(|it| content(&it.link.url)).collect();
         let end = EndBatch { batch: batch.batch, results, pause_ms: 0, failure: None };
-        links.into_iter().map(Step::Link).chain([Step::Want(want), Step::End(from, end)]).collect()
+        links
+            .into_iter()
+            .map(CrawlStep::Link)
+            .chain([CrawlStep::Want(want), CrawlStep::End(from, end)])
+            .collect()
     }
 
     fn settings(&self) -> CrawlSettings {
@@ -115,15 +119,15 @@ impl Workload for Crawling {
         if self.steps[client].is_empty() || chance.below(30) == 0 {
             let seeded = WantTurns { hosts: vec![host(0)], ends_seeding: true };
             self.steps[client] = if self.is_seeded {
-                [Step::Read(host(chance.below(HOSTS)), self.ended.clone())].into()
+                [CrawlStep::Read(host(chance.below(HOSTS)), self.ended.clone())].into()
             } else {
-                [Step::Open, Step::Link(0), Step::Want(seeded)].into()
+                [CrawlStep::Open, CrawlStep::Link(0), CrawlStep::Want(seeded)].into()
             };
         }
         Some(match &self.steps[client][0] {
-            Step::Open => Call::command(&CRAWL, &OpenCrawlWith(self.settings())),
-            Step::Read(host, _) => Call::query(host, &ReadBatch {}),
-            Step::Link(page) => {
+            CrawlStep::Open => Call::command(&CRAWL, &OpenCrawlWith(self.settings())),
+            CrawlStep::Read(host, _) => Call::query(host, &ReadBatch {}),
+            CrawlStep::Link(page) => {
                 let link =
                     Link { url: url(*page), depth: 0, hops: 0, pattern: 0, is_sitemap: false };
                 Call::command(
@@ -131,8 +135,8 @@ impl Workload for Crawling {
                     &AddLinks { crawl: CRAWL, host_pages_max: 100, links: vec![link] },
                 )
             }
-            Step::Want(want) => Call::command(&CRAWL, want),
-            Step::End(host, end) => Call::command(host, end),
+            CrawlStep::Want(want) => Call::command(&CRAWL, want),
+            CrawlStep::End(host, end) => Call::command(host, end),
         })
     }
 
@@ -141,19 +145,19 @@ impl Workload for Crawling {
         match step {
             // A worker gives up at the first failure, as its job does.
             None => self.steps[client].clear(),
-            Some(Step::Read(host, ended)) => {
+            Some(CrawlStep::Read(host, ended)) => {
                 let batch: BatchView = done.reply().ok_or("the reply is no batch")?;
                 holds(!ended.contains(&batch.batch), || format!("{batch:?} had ended"))?;
                 self.steps[client] = self.fetch(host, &batch);
             }
-            Some(Step::Want(want)) => self.is_seeded |= want.ends_seeding,
-            Some(Step::End(_, end)) => {
+            Some(CrawlStep::Want(want)) => self.is_seeded |= want.ends_seeding,
+            Some(CrawlStep::End(_, end)) => {
                 if self.ended.insert(end.batch) {
                     self.acknowledged += end.results.len();
                 }
             }
-            Some(Step::Open) => self.is_open = true,
-            Some(Step::Link(_)) => {}
+            Some(CrawlStep::Open) => self.is_open = true,
+            Some(CrawlStep::Link(_)) => {}
         }
         Ok(())
     }

@@ -197,7 +197,7 @@ async fn show_preview(
     /// The `context` with which it was fetched.
     context: Option<String>,
 ) -> Result<LinkPreview, Problem> {
-    let (preview, _) = name(&url, context.as_deref(), cx).await?;
+    let (preview, _) = resolve_preview(&url, context.as_deref(), cx).await?;
     Ok(shown(preview, cx.ask_many_recent([(entity_of(preview), ReadPreview {})]).await?.remove(0)?))
 }
 
@@ -211,7 +211,7 @@ async fn fetch_preview(
     /// preview. Without it, the preview is the caller's own.
     context: Option<String>,
 ) -> Result<LinkPreview, Problem> {
-    let (preview, url) = name(&url, context.as_deref(), cx).await?;
+    let (preview, url) = resolve_preview(&url, context.as_deref(), cx).await?;
     let entity = entity_of(preview);
     cx.call(&entity, &WantPreview { url }).await?;
     let read = async || Ok::<_, Problem>(shown(preview, cx.ask(&entity, &ReadPreview {}).await?));
@@ -247,7 +247,7 @@ fn shown(preview: PreviewId, stored: LinkPreview) -> LinkPreview {
 }
 
 /// The preview of a link, and its URL without the fragment.
-async fn name(
+async fn resolve_preview(
     url: &str,
     context: Option<&str>,
     cx: &RequestContext,

@@ -43,7 +43,8 @@ const PASSES_MAX: u32 = 60;
 
 /// The workload of the drive.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    let device = |_| Device { edits: chance.magnitude(1..=40), ..Device::default() };
+    let device =
+        |_| SimulatedDevice { edits: chance.magnitude(1..=40), ..SimulatedDevice::default() };
     let mut devices: Vec<_> = (0..3).map(device).collect();
     let mut world = SharedDriveModel::default();
     // A file may be refused for any time, while its blocks are on their way. A folder has to be stored.
@@ -54,7 +55,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 
 #[derive(Debug)]
 struct Syncing {
-    devices: Vec<Device>,
+    devices: Vec<SimulatedDevice>,
     world: SharedDriveModel,
 }
 
@@ -74,7 +75,7 @@ struct SharedDriveModel {
 }
 
 #[derive(Debug, Default)]
-struct Device {
+struct SimulatedDevice {
     /// Edits that its user has yet to make.
     edits: u64,
     local: Tree,
@@ -84,7 +85,7 @@ struct Device {
     /// The cursor from before its last acknowledged file or folder: the changes of the drive must go beyond it.
     outdated: Option<ChangeCursor>,
     /// The first is under way.
-    tasks: VecDeque<Task>,
+    tasks: VecDeque<DeviceTask>,
     /// Whether `remote` has been read since the last actions.
     is_fresh: bool,
     /// Whether the drive has disowned its last cursor.
@@ -94,7 +95,7 @@ struct Device {
 }
 
 #[derive(Clone, Debug)]
-enum Task {
+enum DeviceTask {
     /// Lists a page of a folder. In the first listing, the last field is the cursor at which the changes resume.
     List(DrivePath, Option<DrivePath>, Option<ChangeCursor>),
     Pull(ChangeCursor),
@@ -144,7 +145,7 @@ impl SharedDriveModel {
     }
 
     /// Sends the blocks of some content, as one blob or as several, and its lists.
-    fn upload(&mut self, content: BlockHash, chance: &mut Rng) -> [Task; 2] {
+    fn upload(&mut self, content: BlockHash, chance: &mut Rng) -> [DeviceTask; 2] {
         let (blocks, size) =
             (self.blocks[&content].clone(), u32::try_from(BLOCK_BYTES_MIN).expect("small"));
         let pack = |hashes: &[BlockHash]| {
@@ -157,11 +158,11 @@ impl SharedDriveModel {
         let packs = blocks.chunks(1 + chance.index(2)).map(pack).collect();
         let lists = AddDriveLists { lists: content_of(&blocks).1 };
         [Call::command(&StorageId(OWNER.0), &HoldBlobs { packs }), Call::command(&OWNER, &lists)]
-            .map(Task::Send)
+            .map(DeviceTask::Send)
     }
 }
 
-impl Device {
+impl SimulatedDevice {
     fn act_locally(
         &mut self,
         SyncAction { path, step, .. }: &SyncAction,
@@ -236,34 +237,34 @@ impl Device {
                 }
                 SyncStep::Adjust(_) => unreachable!("devices have no modes and times"),
             };
-            self.tasks.push_back(Task::Act(action, call));
+            self.tasks.push_back(DeviceTask::Act(action, call));
         }
     }
 
     /// Takes in the reply to a task.
-    fn learn(&mut self, task: Task, done: &Done) {
+    fn learn(&mut self, task: DeviceTask, done: &Done) {
         if matches!(
             task,
-            Task::Act(SyncAction { step: SyncStep::Write(_) | SyncStep::MakeFolder, .. }, _)
+            DeviceTask::Act(SyncAction { step: SyncStep::Write(_) | SyncStep::MakeFolder, .. }, _)
         ) {
             self.outdated = self.cursor;
         }
         match task {
-            Task::List(path, _, first) => {
+            DeviceTask::List(path, _, first) => {
                 let page: DriveEntries = done.reply().expect("it is a reply");
                 self.remote.extend(page.entries.into_iter().map(|it| (key(&it.path), item(it))));
                 let first = first.or(page.changes);
                 match page.next {
-                    Some(next) => self.tasks.push_front(Task::List(path, Some(next), first)),
+                    Some(next) => self.tasks.push_front(DeviceTask::List(path, Some(next), first)),
                     None => self.cursor = self.cursor.or(first),
                 }
             }
-            Task::Pull(_) => {
+            DeviceTask::Pull(_) => {
                 let page: DriveChanges = done.reply().expect("it is a reply");
                 for change in page.changes {
                     self.idle = 0;
                     apply(&mut self.remote, &change.path, change.entry.map(item), change.is_tree);
-                    self.tasks.extend(change.is_tree.then_some(Task::List(
+                    self.tasks.extend(change.is_tree.then_some(DeviceTask::List(
                         change.path,
                         None,
                         None,
@@ -272,8 +273,8 @@ impl Device {
                 (self.cursor, self.is_fresh) =
                     (Some(page.next), !page.has_more && self.tasks.is_empty());
             }
-            Task::Send(_) | Task::PullLost(_) => {}
-            Task::Act(SyncAction { path, step, .. }, _) => match step {
+            DeviceTask::Send(_) | DeviceTask::PullLost(_) => {}
+            DeviceTask::Act(SyncAction { path, step, .. }, _) => match step {
                 SyncStep::Write(_) => {
                     let file = done.reply::<Committed>().expect("it is a reply").files.remove(0);
                     let own = self.local[&key(&path)].clone();
@@ -313,24 +314,26 @@ impl Workload for Syncing {
                 device.plan(world, chance);
             }
             if chance.hits(Odds(30_000)) {
-                device.tasks.push_back(Task::Send(Call::command(&OWNER, &EmptyDriveTrash {})));
+                device
+                    .tasks
+                    .push_back(DeviceTask::Send(Call::command(&OWNER, &EmptyDriveTrash {})));
             }
             device.tasks.push_back(match device.cursor {
-                None => Task::List(DrivePath::default(), None, None),
+                None => DeviceTask::List(DrivePath::default(), None, None),
                 Some(it) if device.edits > 0 && chance.hits(Odds(30_000)) => {
-                    Task::PullLost(ChangeCursor { mark: it.mark + 1, ..it })
+                    DeviceTask::PullLost(ChangeCursor { mark: it.mark + 1, ..it })
                 }
-                Some(it) => Task::Pull(it),
+                Some(it) => DeviceTask::Pull(it),
             });
         }
         let limit = Some(1 + u16::try_from(chance.below(8)).expect("a few"));
         Some(match device.tasks[0].clone() {
-            Task::List(path, cursor, _) => Call::query(&OWNER, &list(path, cursor, limit)),
-            Task::Pull(cursor) | Task::PullLost(cursor) => Call::query(
+            DeviceTask::List(path, cursor, _) => Call::query(&OWNER, &list(path, cursor, limit)),
+            DeviceTask::Pull(cursor) | DeviceTask::PullLost(cursor) => Call::query(
                 &OWNER,
                 &ListDriveChanges { share: None, path: DrivePath::default(), cursor, limit },
             ),
-            Task::Send(call) | Task::Act(_, call) => call,
+            DeviceTask::Send(call) | DeviceTask::Act(_, call) => call,
         })
     }
 
@@ -338,17 +341,19 @@ impl Workload for Syncing {
         let device = &mut self.devices[client];
         let task = device.tasks.pop_front().expect("a client learns of what it did");
         match (done, &task) {
-            (Done::Reply(_), Task::PullLost(it)) => {
+            (Done::Reply(_), DeviceTask::PullLost(it)) => {
                 return Err(format!("the lost cursor {it} is taken"));
             }
-            (_, Task::PullLost(_)) => {
+            (_, DeviceTask::PullLost(_)) => {
                 (device.remote, device.cursor, device.idle) = Default::default();
                 device.is_lost = true;
             }
             (Done::Reply(_), _) => device.learn(task, done),
-            (Done::Unknown, Task::List(..) | Task::Pull(_)) => device.tasks.push_front(task),
-            (Done::Unknown, Task::Send(_) | Task::Act(..)) => self.world.passes = 0,
-            (Done::Refusal(refusal), Task::Pull(_)) => {
+            (Done::Unknown, DeviceTask::List(..) | DeviceTask::Pull(_)) => {
+                device.tasks.push_front(task);
+            }
+            (Done::Unknown, DeviceTask::Send(_) | DeviceTask::Act(..)) => self.world.passes = 0,
+            (Done::Refusal(refusal), DeviceTask::Pull(_)) => {
                 return Err(format!("{:?}", DriveError::decode(refusal)));
             }
             // Blocks reach the drive by a message, and that may take any time.
@@ -377,8 +382,8 @@ impl Workload for Syncing {
             holds(it.outdated != page.changes, || {
                 format!("an acknowledged change of device {at} is lost: {it:?} {drive:?}")
             })?;
-            let is_current =
-                it.cursor == page.changes && !matches!(it.tasks.front(), Some(Task::List(..)));
+            let is_current = it.cursor == page.changes
+                && !matches!(it.tasks.front(), Some(DeviceTask::List(..)));
             holds(!is_current || it.remote == drive, || {
                 format!("device {at} has missed a change: {it:?} {drive:?}")
             })?;

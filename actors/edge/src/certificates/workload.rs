@@ -23,19 +23,19 @@ const HOSTS: [&str; 2] = ["a.example", "b.example"];
 const DIRECTORIES: [&str; 2] = ["production", "staging"];
 
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    workload_of::<Hosts>()
+    workload_of::<CertificatesModel>()
 }
 
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-struct Hosts {
-    hosts: BTreeMap<String, Host>,
+struct CertificatesModel {
+    hosts: BTreeMap<String, HostModel>,
     credentials: Option<String>,
 }
 
 /// A private key stands for its certificate.
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-struct Host {
-    status: Status,
+struct HostModel {
+    status: HostStatus,
     issued: Option<Vec<u8>>,
     challenge: Option<Vec<u8>>,
     failures: u32,
@@ -46,13 +46,13 @@ struct Host {
 }
 
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-struct Status {
+struct HostStatus {
     is_ordering: bool,
     expires_at: Option<Time>,
     error: Option<String>,
 }
 
-impl Host {
+impl HostModel {
     fn order_if(&mut self, is_needed: bool) {
         if is_needed {
             (self.status.is_ordering, self.is_due) = (true, false);
@@ -65,7 +65,7 @@ impl Host {
     }
 }
 
-impl Model for Hosts {
+impl Model for CertificatesModel {
     /// The longest pause before another order.
     const RETENTION: Duration = Duration::from_hours(6);
 
@@ -108,7 +108,7 @@ impl Model for Hosts {
             )
         };
         let details = |it: &Self| {
-            let owner = |it: &Host| {
+            let owner = |it: &HostModel| {
                 if it.is_of_route { CertificateOwner::Route } else { CertificateOwner::Operator }
             };
             Some(OrderDetails {
@@ -127,14 +127,18 @@ impl Model for Hosts {
     }
 }
 
-fn status(view: CertificateView) -> Status {
-    Status { is_ordering: view.renews_at.is_none(), expires_at: view.expires_at, error: view.error }
+fn status(view: CertificateView) -> HostStatus {
+    HostStatus {
+        is_ordering: view.renews_at.is_none(),
+        expires_at: view.expires_at,
+        error: view.error,
+    }
 }
 
-fn order(host: &'static str) -> Step<Hosts> {
+fn order(host: &'static str) -> Step<CertificatesModel> {
     let order = OrderCertificate { host: host.into() };
-    Step::command(&CatalogId::ONLY, &order, status, move |Hosts { hosts, .. }: &mut Hosts| {
-        let host = hosts.entry(host.into()).or_default();
+    Step::command(&CatalogId::ONLY, &order, status, move |model: &mut CertificatesModel| {
+        let host = model.hosts.entry(host.into()).or_default();
         host.order_if(host.issued.is_none() || host.failures > 0 || host.is_due);
         host.is_of_route = false;
         Some(host.status.clone())
@@ -145,11 +149,11 @@ fn report(
     host: &'static str,
     progress: OrderProgress,
     attempt: Option<OrderAttempt>,
-) -> Step<Hosts> {
+) -> Step<CertificatesModel> {
     let report = ReportOrder { host: host.into(), progress: progress.clone() };
     let details = attempt.clone();
-    let apply = move |Hosts { hosts, .. }: &mut Hosts| {
-        let Some(host) = hosts.get_mut(host).filter(|it| it.status.is_ordering) else {
+    let apply = move |model: &mut CertificatesModel| {
+        let Some(host) = model.hosts.get_mut(host).filter(|it| it.status.is_ordering) else {
             return Some(());
         };
         if let Some(it) = details.clone() {
@@ -159,7 +163,8 @@ fn report(
             OrderProgress::Challenged(chain) => host.challenge = Some(chain.key),
             OrderProgress::Issued(chain) => {
                 (host.issued, host.challenge, host.failures) = (Some(chain.key), None, 0);
-                host.status = Status { expires_at: Some(chain.expires_at), ..Status::default() };
+                host.status =
+                    HostStatus { expires_at: Some(chain.expires_at), ..HostStatus::default() };
             }
             OrderProgress::Failed(why) => {
                 (host.status.is_ordering, host.status.error) = (false, Some(why));
@@ -176,20 +181,20 @@ fn report(
     }
 }
 
-fn order_for_route(host: &'static str) -> Step<Hosts> {
+fn order_for_route(host: &'static str) -> Step<CertificatesModel> {
     let order = OrderRouteCertificate { host: host.into() };
-    Step::command(&CatalogId::ONLY, &order, identity, move |Hosts { hosts, .. }: &mut Hosts| {
-        let new = Host { is_of_route: true, is_due: true, ..Host::default() };
-        let host = hosts.entry(host.into()).or_insert(new);
+    Step::command(&CatalogId::ONLY, &order, identity, move |model: &mut CertificatesModel| {
+        let new = HostModel { is_of_route: true, is_due: true, ..HostModel::default() };
+        let host = model.hosts.entry(host.into()).or_insert(new);
         host.order_if(host.is_due);
         Some(())
     })
 }
 
-fn schedule_now(host: &'static str, expires_at: Time) -> Step<Hosts> {
+fn schedule_now(host: &'static str, expires_at: Time) -> Step<CertificatesModel> {
     let schedule = ScheduleRenewal { host: host.into(), expires_at, renews_at: Time(0) };
-    Step::command(&CatalogId::ONLY, &schedule, identity, move |Hosts { hosts, .. }: &mut Hosts| {
-        if let Some(host) = hosts.get_mut(host)
+    Step::command(&CatalogId::ONLY, &schedule, identity, move |model: &mut CertificatesModel| {
+        if let Some(host) = model.hosts.get_mut(host)
             && host.failures == 0
             && host.status.expires_at == Some(expires_at)
         {
@@ -199,9 +204,9 @@ fn schedule_now(host: &'static str, expires_at: Time) -> Step<Hosts> {
     })
 }
 
-fn adopt(directory: &'static str) -> Step<Hosts> {
+fn adopt(directory: &'static str) -> Step<CertificatesModel> {
     let adopt = AdoptAcmeDirectory { directory: directory.into() };
-    Step::command(&CatalogId::ONLY, &adopt, identity, move |it: &mut Hosts| {
+    Step::command(&CatalogId::ONLY, &adopt, identity, move |it: &mut CertificatesModel| {
         let of_account = it.credentials.is_some().then_some(DIRECTORIES[0]);
         for host in it.hosts.values_mut().filter(|it| !it.status.is_ordering) {
             if host.directory.as_deref().or(of_account) != Some(directory) {
@@ -216,39 +221,39 @@ fn account(number: u64) -> AcmeAccount {
     AcmeAccount { directory: DIRECTORIES[0].into(), credentials: format!("account {}", number % 2) }
 }
 
-fn keep(account: AcmeAccount) -> Step<Hosts> {
+fn keep(account: AcmeAccount) -> Step<CertificatesModel> {
     let (keep, kept) = (KeepAcmeAccount(account.clone()), |it: AcmeAccount| it.credentials);
-    Step::command(&CatalogId::ONLY, &keep, kept, move |it: &mut Hosts| {
+    Step::command(&CatalogId::ONLY, &keep, kept, move |it: &mut CertificatesModel| {
         Some(it.credentials.get_or_insert_with(|| account.credentials.clone()).clone())
     })
 }
 
-fn forget(account: AcmeAccount) -> Step<Hosts> {
+fn forget(account: AcmeAccount) -> Step<CertificatesModel> {
     let forget = ForgetAcmeAccount(account.clone());
-    Step::command(&CatalogId::ONLY, &forget, identity, move |it: &mut Hosts| {
+    Step::command(&CatalogId::ONLY, &forget, identity, move |it: &mut CertificatesModel| {
         it.credentials.take_if(|it| *it == account.credentials);
         Some(())
     })
 }
 
-fn delete(host: &'static str) -> Step<Hosts> {
+fn delete(host: &'static str) -> Step<CertificatesModel> {
     let delete = DeleteCertificate { host: host.into() };
-    Step::command(&CatalogId::ONLY, &delete, identity, move |Hosts { hosts, .. }: &mut Hosts| {
-        hosts.remove(host);
+    Step::command(&CatalogId::ONLY, &delete, identity, move |model: &mut CertificatesModel| {
+        model.hosts.remove(host);
         Some(())
     })
 }
 
-fn renew(host: &'static str) -> Transition<Hosts> {
-    Transition::wake_up(move |Hosts { hosts, .. }: &mut Hosts| {
-        if let Some(host) = hosts.get_mut(host) {
+fn renew(host: &'static str) -> Transition<CertificatesModel> {
+    Transition::wake_up(move |model: &mut CertificatesModel| {
+        if let Some(host) = model.hosts.get_mut(host) {
             host.renew();
         }
     })
 }
 
-fn expire(host: &'static str) -> Transition<Hosts> {
-    Transition::wake_up(move |Hosts { hosts, .. }: &mut Hosts| {
-        hosts.retain(|name, it| name != host || !it.is_due);
+fn expire(host: &'static str) -> Transition<CertificatesModel> {
+    Transition::wake_up(move |model: &mut CertificatesModel| {
+        model.hosts.retain(|name, it| name != host || !it.is_due);
     })
 }

@@ -341,7 +341,7 @@ impl FlagCondition {
 
 /// A semantic version. The order of its fields gives the precedence of semver.org, item 11.
 #[derive(Eq, Ord, PartialEq, PartialOrd)]
-struct Version {
+struct SemanticVersion {
     numbers: [u64; 3],
     is_release: bool,
     prerelease: Vec<Identifier>,
@@ -355,7 +355,8 @@ enum Identifier {
 
 /// Compares two versions. `^` asks for the same major version, and `~` for the same minor version too.
 fn sem_ver(left: &Operand, operator: &Operand, right: &Operand) -> Option<bool> {
-    let (left, right) = (Version::parse(&left.to_text())?, Version::parse(&right.to_text())?);
+    let (left, right) =
+        (SemanticVersion::parse(&left.to_text())?, SemanticVersion::parse(&right.to_text())?);
     match operator.as_text()? {
         "^" => Some(left.numbers[0] == right.numbers[0]),
         "~" => Some(left.numbers[..2] == right.numbers[..2]),
@@ -380,7 +381,7 @@ fn fractional(subject: &str, shares: &[Operand]) -> Option<Operand> {
     ends.into_iter().find(|it| bucket < it.0).map(|it| it.1.clone())
 }
 
-impl Version {
+impl SemanticVersion {
     /// Also takes a `v` in front, and `1` or `1.2` for `1.0.0` or `1.2.0`.
     fn parse(text: &str) -> Option<Self> {
         let whole = text.strip_prefix(['v', 'V']).unwrap_or(text);

@@ -23,25 +23,25 @@ const NAMES: [&str; 2] = ["a", "b"];
 const UPLOADS: u64 = 20;
 
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    workload_of::<Catalog>()
+    workload_of::<FunctionsModel>()
 }
 
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-struct Catalog {
-    functions: BTreeMap<&'static str, Function>,
+struct FunctionsModel {
+    functions: BTreeMap<&'static str, FunctionModel>,
     /// The uploads that no version has taken.
     waiting: BTreeSet<Id>,
 }
 
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-struct Function {
+struct FunctionModel {
     active: u32,
     last: u32,
     /// The upload of each version that is kept.
     versions: BTreeMap<u32, Id>,
 }
 
-impl Model for Catalog {
+impl Model for FunctionsModel {
     fn command(&self, chance: &mut Rng) -> Step<Self> {
         let name = NAMES[usize::from(chance.below(5) == 0)];
         let any = Id(chance.below(UPLOADS).into());
@@ -64,14 +64,14 @@ impl Model for Catalog {
     }
 }
 
-impl Catalog {
+impl FunctionsModel {
     fn has_source(&self, upload: Id) -> bool {
         let taken = self.functions.values().flat_map(|it| it.versions.values());
         taken.chain(&self.waiting).any(|it| *it == upload)
     }
 }
 
-impl Function {
+impl FunctionModel {
     fn view(&self, name: &str) -> FunctionView {
         let (active_version, last_version) = (self.active, self.last);
         let (secrets, events) = Default::default();
@@ -79,17 +79,17 @@ impl Function {
     }
 }
 
-fn store(upload: Id) -> Step<Catalog> {
+fn store(upload: Id) -> Step<FunctionsModel> {
     let store = StoreSourceChunk { upload, index: 0, text: upload.to_string() };
-    Step::command(&CatalogId::ONLY, &store, identity, move |catalog: &mut Catalog| {
+    Step::command(&CatalogId::ONLY, &store, identity, move |catalog: &mut FunctionsModel| {
         (!catalog.has_source(upload) && catalog.waiting.insert(upload)).then_some(())
     })
 }
 
-fn add(name: &'static str, upload: Id, chance: &mut Rng) -> Step<Catalog> {
+fn add(name: &'static str, upload: Id, chance: &mut Rng) -> Step<FunctionsModel> {
     let (settings, is_staged) = (FunctionSettings::default(), chance.flips());
     let add = AddFunctionVersion { name: name.into(), upload, chunks: 1, settings, is_staged };
-    Step::command(&CatalogId::ONLY, &add, identity, move |catalog: &mut Catalog| {
+    Step::command(&CatalogId::ONLY, &add, identity, move |catalog: &mut FunctionsModel| {
         let function = catalog.functions.entry(name).or_default();
         function.last += 1;
         function.versions.insert(function.last, catalog.waiting.take(&upload)?);
@@ -104,42 +104,42 @@ fn add(name: &'static str, upload: Id, chance: &mut Rng) -> Step<Catalog> {
     })
 }
 
-fn activate(name: &'static str, version: u32) -> Step<Catalog> {
+fn activate(name: &'static str, version: u32) -> Step<FunctionsModel> {
     let activate = ActivateFunction { name: name.into(), version };
-    Step::command(&CatalogId::ONLY, &activate, identity, move |catalog: &mut Catalog| {
+    Step::command(&CatalogId::ONLY, &activate, identity, move |catalog: &mut FunctionsModel| {
         let function = catalog.functions.get_mut(name)?;
         function.active = version;
         function.versions.contains_key(&version).then(|| function.view(name))
     })
 }
 
-fn delete(name: &'static str) -> Step<Catalog> {
+fn delete(name: &'static str) -> Step<FunctionsModel> {
     let delete = DeleteFunction { name: name.into() };
-    Step::command(&CatalogId::ONLY, &delete, identity, move |catalog: &mut Catalog| {
+    Step::command(&CatalogId::ONLY, &delete, identity, move |catalog: &mut FunctionsModel| {
         catalog.functions.remove(name);
         Some(())
     })
 }
 
-fn read_source(upload: Id) -> Step<Catalog> {
+fn read_source(upload: Id) -> Step<FunctionsModel> {
     let read = ReadSourceChunk { upload, index: 0 };
-    Step::query(&CatalogId::ONLY, &read, identity, move |catalog: &Catalog| {
+    Step::query(&CatalogId::ONLY, &read, identity, move |catalog: &FunctionsModel| {
         catalog.has_source(upload).then(|| upload.to_string())
     })
 }
 
-fn list_versions(name: &'static str) -> Step<Catalog> {
+fn list_versions(name: &'static str) -> Step<FunctionsModel> {
     let list = ListFunctionVersions { name: name.into() };
     let uploads = |it: FunctionVersions| -> Vec<_> {
         it.items.iter().map(|it| (it.version, it.upload)).collect()
     };
-    Step::query(&CatalogId::ONLY, &list, uploads, move |catalog: &Catalog| {
+    Step::query(&CatalogId::ONLY, &list, uploads, move |catalog: &FunctionsModel| {
         Some(Vec::from_iter(catalog.functions.get(name)?.versions.clone()))
     })
 }
 
-fn list() -> Step<Catalog> {
-    Step::query(&CatalogId::ONLY, &ListFunctions {}, identity, |catalog: &Catalog| {
+fn list() -> Step<FunctionsModel> {
+    Step::query(&CatalogId::ONLY, &ListFunctions {}, identity, |catalog: &FunctionsModel| {
         let functions = catalog.functions.iter().map(|(name, it)| it.view(name)).collect();
         Some(FunctionList { functions })
     })

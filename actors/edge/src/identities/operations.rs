@@ -224,7 +224,7 @@ impl<O: RegistrationMode> Operation for Registration<O> {
         // A repeat under the same `Idempotency-Key` has the same seed only with the same ticket.
         let seed = Digest(sha256(&[cx.secret().await?, ticket.issued.digest.0].concat()));
         let note = NoteRegistration { handle: self.handle.clone(), seed };
-        if let Some(earlier) = begun(&ticket, cx).await?.filter(|it| *it != note)
+        if let Some(earlier) = pending_registration(&ticket, cx).await?.filter(|it| *it != note)
             && earlier.account(cx).await?.is_some()
         {
             return Err(PasswordlessError::Registered.into());
@@ -294,7 +294,7 @@ async fn link_first(
 
 /// Links the identity of a ticket to the account that its interrupted registration has opened.
 async fn complete_registration(ticket: &Ticket, cx: &RequestContext) -> Result<UserId, Problem> {
-    let note = begun(ticket, cx).await?.ok_or(IdentityError::Unlinked)?;
+    let note = pending_registration(ticket, cx).await?.ok_or(IdentityError::Unlinked)?;
     let (user, password_hash) = note.account(cx).await?.ok_or(IdentityError::Unlinked)?;
     list_identity(user, &password_hash, &ticket.issued.shown, cx).await?;
     Ok(user)
@@ -310,7 +310,10 @@ async fn list_identity(
     cx.call(&IdentityOwnerId(user), &AddIdentity(shown.clone())).await
 }
 
-async fn begun(ticket: &Ticket, cx: &RequestContext) -> Result<Option<NoteRegistration>, Problem> {
+async fn pending_registration(
+    ticket: &Ticket,
+    cx: &RequestContext,
+) -> Result<Option<NoteRegistration>, Problem> {
     let identity = ticket.issued.shown.identity;
     Ok(cx.try_ask(&identity, &ReadRegistration {}).await?.ok())
 }

@@ -28,11 +28,11 @@ const PROVED: IdentityId = IdentityId(Id(60_000_001));
 const SECRETS: [u8; 2] = [0, 1];
 
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    workload_of::<Links>()
+    workload_of::<IdentitiesModel>()
 }
 
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-struct Links {
+struct IdentitiesModel {
     listed: BTreeSet<IdentityId>,
     /// The secret of the valid ticket.
     ticket: Option<u8>,
@@ -44,7 +44,7 @@ struct Links {
     generated: usize,
 }
 
-impl Model for Links {
+impl Model for IdentitiesModel {
     fn command(&self, chance: &mut Rng) -> Step<Self> {
         let (id, secret) =
             (Id(chance.below(15).into()), SECRETS[usize::from(chance.below(5) == 0)]);
@@ -71,34 +71,39 @@ fn linked(id: IdentityId) -> LinkedIdentity {
     LinkedIdentity { identity: id, provider: "example".into(), label: id.0.0.to_string() }
 }
 
-fn add(id: IdentityId) -> Step<Links> {
-    Step::command(&OWNER, &AddIdentity(linked(id)), identity, move |links: &mut Links| {
+fn add(id: IdentityId) -> Step<IdentitiesModel> {
+    Step::command(&OWNER, &AddIdentity(linked(id)), identity, move |links: &mut IdentitiesModel| {
         links.listed.insert(id);
         (links.listed.len() <= IDENTITIES_MAX).then_some(())
     })
 }
 
-fn unlink(id: IdentityId) -> Step<Links> {
-    Step::command(&OWNER, &UnlinkIdentity { identity: id }, identity, move |links: &mut Links| {
-        links.listed.remove(&id);
-        Some(())
-    })
+fn unlink(id: IdentityId) -> Step<IdentitiesModel> {
+    Step::command(
+        &OWNER,
+        &UnlinkIdentity { identity: id },
+        identity,
+        move |links: &mut IdentitiesModel| {
+            links.listed.remove(&id);
+            Some(())
+        },
+    )
 }
 
-fn unlink_spare(id: IdentityId) -> Step<Links> {
+fn unlink_spare(id: IdentityId) -> Step<IdentitiesModel> {
     let command = UnlinkSpareIdentity(UnlinkIdentity { identity: id });
-    Step::command(&OWNER, &command, identity, move |links: &mut Links| {
+    Step::command(&OWNER, &command, identity, move |links: &mut IdentitiesModel| {
         (!links.listed.remove(&id) || !links.listed.is_empty()).then_some(())
     })
 }
 
-fn note_password(id: Id) -> Step<Links> {
+fn note_password(id: Id) -> Step<IdentitiesModel> {
     let note = NoteGeneratedPassword(PasswordHash(id.to_string()));
     Step::command(
         &OWNER,
         &note,
         |it: PasswordHash| it.0,
-        move |links: &mut Links| {
+        move |links: &mut IdentitiesModel| {
             links.hidden.get_or_insert_with(|| id.to_string());
             links.generated = GENERATED_PASSWORDS_MAX.min(links.generated + 1);
             Some(id.to_string())
@@ -106,44 +111,49 @@ fn note_password(id: Id) -> Step<Links> {
     )
 }
 
-fn read_passwords() -> Step<Links> {
+fn read_passwords() -> Step<IdentitiesModel> {
     let summary = |GeneratedPasswords { password_hashes: all }| {
         (all.first().map(|it| it.0.clone()), all.len())
     };
-    Step::query(&OWNER, &ReadGeneratedPasswords {}, summary, |links: &Links| {
+    Step::query(&OWNER, &ReadGeneratedPasswords {}, summary, |links: &IdentitiesModel| {
         Some((links.hidden.clone(), links.generated))
     })
 }
 
-fn list() -> Step<Links> {
+fn list() -> Step<IdentitiesModel> {
     let sorted = |IdentityList { mut identities }| {
         identities.sort_by_key(|it| it.identity);
         identities
     };
-    Step::query(&OWNER, &ListIdentities {}, sorted, |links: &Links| {
+    Step::query(&OWNER, &ListIdentities {}, sorted, |links: &IdentitiesModel| {
         Some(links.listed.iter().copied().map(linked).collect())
     })
 }
 
-fn issue_ticket(secret: u8) -> Step<Links> {
+fn issue_ticket(secret: u8) -> Step<IdentitiesModel> {
     let issue = IssueTicket { digest: Digest([secret; 32]), shown: linked(PROVED) };
-    Step::command(&PROVED, &issue, identity, move |links: &mut Links| {
+    Step::command(&PROVED, &issue, identity, move |links: &mut IdentitiesModel| {
         links.ticket = Some(secret);
         Some(())
     })
 }
 
-fn use_ticket(secret: u8, user: UserId) -> Step<Links> {
+fn use_ticket(secret: u8, user: UserId) -> Step<IdentitiesModel> {
     let command = UseTicket { digest: Digest([secret; 32]), user };
-    Step::command(&PROVED, &command, proof, move |links: &mut Links| {
+    Step::command(&PROVED, &command, proof, move |links: &mut IdentitiesModel| {
         (links.ticket.take()? == secret).then(|| (linked(PROVED), links.user.replace(user)))
     })
 }
 
-fn read_ticket(secret: u8) -> Step<Links> {
-    Step::query(&PROVED, &ReadTicket(Digest([secret; 32])), proof, move |links: &Links| {
-        (links.ticket? == secret).then(|| (linked(PROVED), links.user))
-    })
+fn read_ticket(secret: u8) -> Step<IdentitiesModel> {
+    Step::query(
+        &PROVED,
+        &ReadTicket(Digest([secret; 32])),
+        proof,
+        move |links: &IdentitiesModel| {
+            (links.ticket? == secret).then(|| (linked(PROVED), links.user))
+        },
+    )
 }
 
 fn proof(ticket: Ticket) -> (LinkedIdentity, Option<UserId>) {

@@ -13,11 +13,11 @@ use crate::upstreams::definition::{SetUpstream, StoredUpstream, UpstreamList};
 use crate::upstreams::types::CatalogId;
 
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    workload_of::<Catalog>()
+    workload_of::<UpstreamsModel>()
 }
 
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-struct Catalog {
+struct UpstreamsModel {
     /// The host and the revision of each upstream.
     current: BTreeMap<&'static str, (&'static str, u64)>,
     /// The host of each upstream before its last change.
@@ -25,7 +25,7 @@ struct Catalog {
     revision: u64,
 }
 
-impl Model for Catalog {
+impl Model for UpstreamsModel {
     fn command(&self, chance: &mut Rng) -> Step<Self> {
         let (name, only) = (*chance.pick(&["a", "b", "c"]), &CatalogId::ONLY);
         let host = *chance.pick(&["host1", "host2", "host3"]);
@@ -53,7 +53,7 @@ impl Model for Catalog {
     }
 }
 
-impl Catalog {
+impl UpstreamsModel {
     /// Sets the host of an upstream, or deletes the upstream. Returns `None` if the host is taken.
     fn change(&mut self, name: &'static str, host: Option<&'static str>) -> Option<()> {
         let before = self.current.get(name).map(|it| it.0);

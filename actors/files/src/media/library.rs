@@ -502,8 +502,8 @@ pub(super) fn document(
 }
 
 /// The media type that a client has named, without its parameters. What is none is `BYTES`.
-pub fn media_type(said: &str) -> String {
-    let plain = said.split(';').next().unwrap_or(said).trim().to_ascii_lowercase();
+pub fn media_type(declared: &str) -> String {
+    let plain = declared.split(';').next().unwrap_or(declared).trim().to_ascii_lowercase();
     let is_token = |it: &str| {
         !it.is_empty()
             && it.bytes().all(|it| it.is_ascii_alphanumeric() || b"!#$&-^_.+".contains(&it))

@@ -97,11 +97,11 @@ impl Workload for Uploading {
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let (file, doing) = self.pending.end(client);
+        let (file, action) = self.pending.end(client);
         let fate = Fate::of(done);
-        holds(fate != Fate::Refused, || format!("{file} is refused: {doing:?}"))?;
+        holds(fate != Fate::Refused, || format!("{file} is refused: {action:?}"))?;
         let known = self.files.get_mut(&file).expect("it was added before");
-        match doing {
+        match action {
             MediaClientAction::Adding => known.added = fate,
             MediaClientAction::Processing => known.processed = Some(fate),
             MediaClientAction::Deleting => known.deleted = Some(fate),

@@ -45,7 +45,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 }
 
 #[derive(Clone, Debug)]
-enum Doing {
+enum ObjectAction {
     Put(u64, u64),
     /// From, to, and how many changes of the source had ended before.
     Copy(u64, u64, u64),
@@ -72,17 +72,17 @@ struct ObjectModel {
 struct Storing {
     clients: usize,
     keys: u64,
-    pending: PendingOperations<Doing>,
+    pending: PendingOperations<ObjectAction>,
     /// The content of every blob that was written.
     written: BTreeMap<BlobId, u64>,
     objects: BTreeMap<u64, ObjectModel>,
-    upload: Option<Streaming>,
+    upload: Option<StreamedUpload>,
     uploads: u128,
 }
 
 /// An upload that several clients take from each other.
 #[derive(Clone, Debug)]
-struct Streaming {
+struct StreamedUpload {
     upload: UploadId,
     /// The last turn that a client was given, with its offset.
     view: Option<UploadView>,
@@ -135,7 +135,7 @@ impl Storing {
         let (key, stored) = (chance.below(self.keys), self.write(chance));
         self.begin(key);
         let content = self.written[&stored.blob.id];
-        self.pending.begin(client, Doing::Put(key, content));
+        self.pending.begin(client, ObjectAction::Put(key, content));
         Call::command(
             &OWNER,
             &PutObject {
@@ -155,7 +155,7 @@ impl Storing {
         let (from, to) = (chance.below(self.keys), chance.below(self.keys));
         self.begin(to);
         let ended = self.objects.get(&from).map_or(0, |it| it.ended);
-        self.pending.begin(client, Doing::Copy(from, to, ended));
+        self.pending.begin(client, ObjectAction::Copy(from, to, ended));
         let (from, to) = (place(from), place(to));
         let copy = CopyObject { from, version: None, to, replaced: None, tags: None, etag: None };
         Call::command(&OWNER, &copy)
@@ -164,7 +164,7 @@ impl Storing {
     fn delete(&mut self, client: usize, chance: &mut Rng) -> Call {
         let key = chance.below(self.keys);
         self.begin(key);
-        self.pending.begin(client, Doing::Delete(key));
+        self.pending.begin(client, ObjectAction::Delete(key));
         let ObjectPlace { bucket, key } = place(key);
         let objects = vec![DeletedKey { key, version: None }];
         Call::command(&OWNER, &DeleteObjects { bucket, objects })
@@ -175,7 +175,7 @@ impl Storing {
         let Some(streaming) = self.upload.clone() else {
             self.uploads += 1;
             let upload = UploadId(Id(IDS_FROM * 2 + self.uploads));
-            self.pending.begin(client, Doing::Begin(upload));
+            self.pending.begin(client, ObjectAction::Begin(upload));
             return Call::command(
                 &OWNER,
                 &BeginUpload {
@@ -194,42 +194,45 @@ impl Storing {
         };
         let upload = streaming.upload;
         let Some(view) = streaming.view.filter(|_| !chance.hits(Odds(300_000))) else {
-            self.pending.begin(client, Doing::TakeOver);
+            self.pending.begin(client, ObjectAction::TakeOver);
             return Call::command(&OWNER, &TakeOver { upload });
         };
         let stored = self.write(chance);
         let part = Part { stored, md5: [0; 16], checksum: None };
         let earlier = streaming.turns.range(..view.turn).next_back();
         let is_late = earlier.is_some() && chance.hits(Odds(200_000));
-        let doing =
-            if is_late { Doing::AppendLate } else { Doing::Append(upload, stored.blob.size) };
-        self.pending.begin(client, doing);
+        let action = if is_late {
+            ObjectAction::AppendLate
+        } else {
+            ObjectAction::Append(upload, stored.blob.size)
+        };
+        self.pending.begin(client, action);
         let turn = earlier.copied().filter(|_| is_late).unwrap_or(view.turn);
         let offset = view.offset;
         Call::command(&OWNER, &AppendPart { upload, turn, offset, part })
     }
 
     /// Records a client's reply about an upload.
-    fn learn_of_upload(&mut self, doing: &Doing, done: &Done) -> Result<(), String> {
+    fn learn_of_upload(&mut self, action: &ObjectAction, done: &Done) -> Result<(), String> {
         let fate = Fate::of(done);
-        if let Doing::Begin(upload) = doing {
+        if let ObjectAction::Begin(upload) = action {
             if fate == Fate::Done {
                 let (upload, view, turns) = (*upload, None, BTreeSet::new());
-                self.upload = Some(Streaming { upload, view, turns, acknowledged: 0 });
+                self.upload = Some(StreamedUpload { upload, view, turns, acknowledged: 0 });
             }
             return Ok(());
         }
         // It may have expired, and another one may have begun.
         let Some(streaming) = &mut self.upload else { return Ok(()) };
-        match doing {
-            Doing::TakeOver => {
+        match action {
+            ObjectAction::TakeOver => {
                 let view: Option<UploadView> = done.reply();
                 let view = view.filter(|it| it.upload == streaming.upload);
                 streaming.turns.extend(view.as_ref().map(|it| it.turn));
                 let latest = streaming.view.as_ref().map_or(0, |it| it.turn);
                 streaming.view = view.filter(|it| it.turn > latest).or(streaming.view.take());
             }
-            Doing::Append(upload, size)
+            ObjectAction::Append(upload, size)
                 if fate == Fate::Done
                     && (*upload == streaming.upload
                         || probe::mutant!(PartCountedForOtherUpload)) =>
@@ -238,11 +241,14 @@ impl Storing {
                 // Other clients may append meanwhile, so the next request asks for the offset.
                 streaming.view = None;
             }
-            Doing::AppendLate if fate == Fate::Done => {
+            ObjectAction::AppendLate if fate == Fate::Done => {
                 return Err("a request went on with an upload that was taken over".to_owned());
             }
-            Doing::Append(..) | Doing::AppendLate | Doing::Begin(_) => {}
-            Doing::Put(..) | Doing::Copy(..) | Doing::Delete(_) | Doing::Discard => {
+            ObjectAction::Append(..) | ObjectAction::AppendLate | ObjectAction::Begin(_) => {}
+            ObjectAction::Put(..)
+            | ObjectAction::Copy(..)
+            | ObjectAction::Delete(_)
+            | ObjectAction::Discard => {
                 unreachable!("it is no upload")
             }
         }
@@ -272,8 +278,8 @@ impl Storing {
 }
 
 /// Checks that an upload has what was acknowledged, unless it has expired. Returns its blobs.
-fn check_upload(streaming: &Streaming, view: &mut View<'_>) -> Result<Vec<BlobId>, String> {
-    let Streaming { upload, acknowledged, .. } = *streaming;
+fn check_upload(streaming: &StreamedUpload, view: &mut View<'_>) -> Result<Vec<BlobId>, String> {
+    let StreamedUpload { upload, acknowledged, .. } = *streaming;
     let Ok(found) = view.ask_or_refusal(&OWNER, &FindUpload { upload })? else {
         holds(view.is_at_rest(), || format!("{upload} is lost"))?;
         return Ok(Vec::new());
@@ -301,7 +307,7 @@ impl Workload for Storing {
             6 => self.delete(client, chance),
             7 => {
                 let stored = self.write(chance);
-                self.pending.begin(client, Doing::Discard);
+                self.pending.begin(client, ObjectAction::Discard);
                 Call::command(&OWNER, &Discard { blob: stored.blob.id })
             }
             _ => self.stream(client, chance),
@@ -309,13 +315,13 @@ impl Workload for Storing {
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let (fate, doing) = (Fate::of(done), self.pending.end(client));
-        match doing {
-            Doing::Put(key, content) => {
+        let (fate, action) = (Fate::of(done), self.pending.end(client));
+        match action {
+            ObjectAction::Put(key, content) => {
                 holds(fate != Fate::Refused, || format!("{key} is not stored"))?;
                 self.settle(key, fate, Some(content));
             }
-            Doing::Copy(from, to, ended) => {
+            ObjectAction::Copy(from, to, ended) => {
                 let source = self.objects.get(&from).cloned().unwrap_or_default();
                 self.settle(to, fate, source.content);
                 let is_unchanged = source.under_way == 0 && source.ended == ended;
@@ -324,10 +330,13 @@ impl Workload for Storing {
                     self.objects.entry(to).or_default().unsettled = true;
                 }
             }
-            Doing::Delete(key) => self.settle(key, fate, None),
-            Doing::Discard => {}
-            Doing::Begin(_) | Doing::TakeOver | Doing::Append(..) | Doing::AppendLate => {
-                self.learn_of_upload(&doing, done)?;
+            ObjectAction::Delete(key) => self.settle(key, fate, None),
+            ObjectAction::Discard => {}
+            ObjectAction::Begin(_)
+            | ObjectAction::TakeOver
+            | ObjectAction::Append(..)
+            | ObjectAction::AppendLate => {
+                self.learn_of_upload(&action, done)?;
             }
         }
         Ok(())

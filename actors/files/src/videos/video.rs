@@ -417,7 +417,7 @@ impl Video {
         }
         let mut video = Details::new(owner, cx.now());
         cx.put::<Waiting>(&TaskId::Probe, &());
-        video.go_on(cx);
+        video.advance(cx);
         self.details = Some(Box::new(video));
     }
 
@@ -470,7 +470,7 @@ impl Video {
             Err(reason) => video.fail(task, reason, cx),
         }
 
-        video.go_on(cx);
+        video.advance(cx);
         TaskNoted::Taken
     }
 
@@ -490,7 +490,7 @@ impl Video {
                 return Err(ChangeVideoError::Rendition);
             }
             check_unlocked(cx)?;
-            video.make_anew(rendition, cx);
+            video.reset_rendition(rendition, cx);
         }
         // Parts keep their addresses, and playlists of a ready video are cached for ever, also those that lack a track.
         if rendition.is_some() || (video.state == VideoState::Ready && video.reason.is_some()) {
@@ -672,7 +672,7 @@ impl Video {
             return;
         }
         if cx.now() < video.reported_at + stall_timeout(cx) {
-            video.guard(cx);
+            video.schedule_stall_check(cx);
             return;
         }
         video.stop(cx);
@@ -828,7 +828,7 @@ impl Details {
     }
 
     /// Enqueues the next tasks, up to [`TASKS_AT_ONCE`], and publishes the progress. Ends the video if no task is left.
-    fn go_on(&mut self, cx: &mut Cx<'_>) {
+    fn advance(&mut self, cx: &mut Cx<'_>) {
         let free = TASKS_AT_ONCE.saturating_sub(self.tasks_enqueued as usize);
         let next = if free == 0 { Vec::new() } else { cx.scan_all::<Waiting>(free) };
         for (task, ()) in next {
@@ -852,7 +852,7 @@ impl Details {
             };
             self.end(state, cx);
         } else {
-            self.guard(cx);
+            self.schedule_stall_check(cx);
             self.notify(cx);
         }
     }
@@ -920,7 +920,7 @@ impl Details {
         self.state = state;
         self.reported_at = cx.now();
         self.round = self.round.wrapping_add(1);
-        self.go_on(cx);
+        self.advance(cx);
     }
 
     /// Forgets the tasks that wait, are in the queue, or run.
@@ -979,7 +979,7 @@ impl Details {
             if rendering.misfits < MISFITS_MAX {
                 return false;
             }
-            self.make_anew(rendition, cx);
+            self.reset_rendition(rendition, cx);
         }
         let rendering = &mut self.renditions[usize::from(rendition)];
         (rendering.header, rendering.misfits) = (Some(track.header_digest), 0);
@@ -987,7 +987,7 @@ impl Details {
     }
 
     /// Forgets the chunks of a rendition that are there, and has them wait for their turn.
-    fn make_anew(&mut self, rendition: u8, cx: &mut Cx<'_>) {
+    fn reset_rendition(&mut self, rendition: u8, cx: &mut Cx<'_>) {
         let chunks = chunks::<Tasks>(rendition, cx);
         let rendering = &mut self.renditions[usize::from(rendition)];
         for (task, _) in chunks.into_iter().filter(|(_, it)| it.state == TaskState::Done) {
@@ -1014,7 +1014,7 @@ impl Details {
     }
 
     /// Sets a wake-up that checks for stalled tasks, unless one is pending.
-    fn guard(&mut self, cx: &mut Cx<'_>) {
+    fn schedule_stall_check(&mut self, cx: &mut Cx<'_>) {
         if !self.is_guarded {
             self.is_guarded = true;
             cx.wake_at(self.reported_at + stall_timeout(cx), &CheckProgress {});

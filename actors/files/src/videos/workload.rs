@@ -167,10 +167,10 @@ impl Workload for Transcoding {
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let doing = self.pending.end(client);
+        let action = self.pending.end(client);
         let fate = Fate::of(done);
-        holds(fate != Fate::Refused, || format!("{doing:?} is refused"))?;
-        match doing {
+        holds(fate != Fate::Refused, || format!("{action:?} is refused"))?;
+        match action {
             VideoClientAction::Starting(video) => self.known(video).started = fate,
             VideoClientAction::Deleting(video) => self.known(video).deleted = Some(fate),
             VideoClientAction::Taking(partition) => {

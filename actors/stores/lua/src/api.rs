@@ -5,7 +5,7 @@ use std::rc::Rc;
 use resp::{Protocol, Reply};
 use sha1::{Digest, Sha1};
 
-use crate::machine::{Fault, Machine, Outcome};
+use crate::machine::{LuaFault, Machine, Outcome};
 use crate::programs::Program;
 use crate::value::Value;
 use crate::{convert, functions};
@@ -69,8 +69,8 @@ pub fn run(run: Run<'_>, steps: &mut u64, host: &mut dyn Host) -> Result<Reply, 
     let mut vm = Machine::new(*steps, run.seed, host);
     let reply = match evaluate(&mut vm, run).and_then(|it| convert::to_reply(&mut vm, &it)) {
         Ok(reply) => Ok(reply),
-        Err(Fault::Stop(stop)) => Err(stop),
-        Err(Fault::Error(error)) => {
+        Err(LuaFault::Stop(stop)) => Err(stop),
+        Err(LuaFault::Error(error)) => {
             let text = convert::error_text(&vm, &error);
             Ok(Reply::Error(match vm.position(1) {
                 Some(position) => format!("{text} script: {name}, on @{position}."),
@@ -92,12 +92,12 @@ pub fn load_library(
 ) -> Result<Vec<Function>, String> {
     let mut vm = Machine::new(*steps, 0, host);
     let loaded = functions::load(&mut vm, library).map_err(|fault| match fault {
-        Fault::Error(error) if vm.position(1).is_none() => convert::error_text(&vm, &error),
-        Fault::Error(error) => {
+        LuaFault::Error(error) if vm.position(1).is_none() => convert::error_text(&vm, &error),
+        LuaFault::Error(error) => {
             format!("ERR Error registering functions: {}", convert::error_text(&vm, &error))
         }
-        Fault::Stop(Stop::Steps) => "ERR FUNCTION LOAD timeout".to_owned(),
-        Fault::Stop(Stop::Memory) => "ERR FUNCTION LOAD ran out of memory".to_owned(),
+        LuaFault::Stop(Stop::Steps) => "ERR FUNCTION LOAD timeout".to_owned(),
+        LuaFault::Stop(Stop::Memory) => "ERR FUNCTION LOAD ran out of memory".to_owned(),
     });
     *steps = vm.meter.steps_left();
     loaded.map(|()| vm.redis.functions.into_iter().map(|(function, _)| function).collect())

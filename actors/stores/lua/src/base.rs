@@ -2,7 +2,7 @@
 
 use std::iter;
 
-use crate::machine::{Arguments, Fault, Machine, Outcome, RESULTS_MAX, Results, one};
+use crate::machine::{Arguments, LuaFault, Machine, Outcome, RESULTS_MAX, Results, one};
 use crate::value::{Native, TableId, Value};
 use crate::{collector, compile, number};
 
@@ -59,7 +59,7 @@ fn assert(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 fn error(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     Err(match (vm.to_text(&it.get(0))?, it.integer_or(vm, 1, 1)?) {
         (Some(message), level @ 1..) => vm.error_at(level as usize, &message),
-        _ => Fault::Error(it.get(0)),
+        _ => LuaFault::Error(it.get(0)),
     })
 }
 

@@ -4,7 +4,9 @@
 
 use std::{iter, mem};
 
-use crate::machine::{Arguments, Closure, Fault, Frame, Machine, Outcome, Results, Upvalue, one};
+use crate::machine::{
+    Arguments, CallFrame, Closure, LuaFault, Machine, Outcome, Results, Upvalue, one,
+};
 use crate::value::{Native, Value};
 
 pub(crate) static FUNCTIONS: &[Native] = &[
@@ -39,7 +41,7 @@ pub(crate) enum Coroutine {
 #[derive(Default)]
 pub(crate) struct SavedCoroutine {
     stack: Vec<Value>,
-    frames: Vec<Frame>,
+    frames: Vec<CallFrame>,
     /// They are closed meanwhile, since closures may be called from elsewhere.
     open_upvalues: Vec<(usize, usize)>,
     /// How many results the call of `yield` takes. None: all.
@@ -94,7 +96,7 @@ impl Machine<'_> {
     pub(crate) fn call_wrapped(&mut self, id: usize, place: usize) -> Results {
         let arguments = self.stack.split_off(place + 1);
         self.resume(id, &arguments)?.or_else(|error| {
-            Err(self.to_text(&error)?.map_or(Fault::Error(error), |it| self.error(&*it)))
+            Err(self.to_text(&error)?.map_or(LuaFault::Error(error), |it| self.error(&*it)))
         })
     }
 
@@ -112,7 +114,7 @@ impl Machine<'_> {
         let stack = self.stack.drain(start..=place).take(place - start).collect();
         let frames = self.frames.drain(self.floor..);
         let frames = frames
-            .map(|it| Frame { place: it.place - start, base: it.base - start, ..it })
+            .map(|it| CallFrame { place: it.place - start, base: it.base - start, ..it })
             .collect();
         let suspended =
             Coroutine::Suspended(Box::new(SavedCoroutine { stack, frames, open_upvalues, wanted }));
@@ -162,7 +164,7 @@ impl Machine<'_> {
             self.open_upvalues.push((start + at, id));
         }
         let frames = saved.frames.into_iter();
-        self.frames.extend(frames.map(|it| Frame {
+        self.frames.extend(frames.map(|it| CallFrame {
             place: start + it.place,
             base: start + it.base,
             ..it

@@ -4,8 +4,8 @@ use std::cmp::Ordering;
 use std::rc::Rc;
 
 use crate::compile::Code;
-use crate::machine::{Closure, Fault, Frame, Machine, Outcome, Upvalue};
-use crate::meter::{Buffer, Meter, STEP_BYTES};
+use crate::machine::{CallFrame, Closure, LuaFault, Machine, Outcome, Upvalue};
+use crate::meter::{BudgetMeter, Buffer, STEP_BYTES};
 use crate::value::{TableId, Text, Value};
 use crate::{globals, number};
 
@@ -213,7 +213,7 @@ impl Machine<'_> {
 
     /// Copies `...` to `a`: as many values as are wanted, or all to the end of the stack.
     fn copy_extra(&mut self, a: usize, wanted: Option<usize>) {
-        let Frame { code, place, base, .. } = self.frame();
+        let CallFrame { code, place, base, .. } = self.frame();
         let mut extra = place + 1 + code.parameter_count..*base;
         self.meter.spend(wanted.unwrap_or(extra.len()));
         if let Some(wanted) = wanted {
@@ -324,16 +324,16 @@ impl Machine<'_> {
         }
     }
 
-    fn frame(&self) -> &Frame {
+    fn frame(&self) -> &CallFrame {
         self.frames.last().expect("a function is running")
     }
 
-    fn frame_mut(&mut self) -> &mut Frame {
+    fn frame_mut(&mut self) -> &mut CallFrame {
         self.frames.last_mut().expect("a function is running")
     }
 
     /// The error for a value of the wrong type, with its name if it is in a register at `place`.
-    pub(crate) fn type_error(&self, verb: &str, value: &Value, place: Option<usize>) -> Fault {
+    pub(crate) fn type_error(&self, verb: &str, value: &Value, place: Option<usize>) -> LuaFault {
         let kind = value.type_name();
         self.error(match place.and_then(|it| self.name_of(it)) {
             Some(name) => format!("attempt to {verb} {name} (a {kind} value)"),
@@ -342,7 +342,7 @@ impl Machine<'_> {
     }
 
     fn name_of(&self, place: usize) -> Option<String> {
-        let Frame { code, base, next, .. } = self.frames.last()?;
+        let CallFrame { code, base, next, .. } = self.frames.last()?;
         let (register, now) = (place.checked_sub(*base)?, next - 1);
         self.meter.spend(LOOK_BACK_MAX + code.locals.len());
         let local = |register| {
@@ -397,7 +397,7 @@ impl Arithmetic {
         Self::Negate,
     ];
 
-    pub(crate) fn apply(self, x: f64, y: f64, meter: &Meter) -> f64 {
+    pub(crate) fn apply(self, x: f64, y: f64, meter: &BudgetMeter) -> f64 {
         meter.spend(if matches!(self, Self::Power) { 5 } else { 1 });
         match self {
             Self::Add => x + y,
@@ -532,7 +532,7 @@ impl Machine<'_> {
     fn is_equal(&mut self, left: &Value, right: &Value) -> Outcome<bool> {
         match (left, right) {
             (Value::Table(a), Value::Table(b)) if a != b => {
-                Ok(self.ask_both("__eq", left, right)? == Some(true))
+                Ok(self.call_shared_metamethod("__eq", left, right)? == Some(true))
             }
             _ => Ok(left.is(right, &self.meter)),
         }
@@ -542,9 +542,9 @@ impl Machine<'_> {
         match (left, right) {
             (Value::Number(x), Value::Number(y)) => Ok(x < y),
             (Value::Text(a), Value::Text(b)) => Ok(self.order(a, b).is_lt()),
-            _ => {
-                self.ask_both("__lt", left, right)?.map_or_else(|| self.unordered(left, right), Ok)
-            }
+            _ => self
+                .call_shared_metamethod("__lt", left, right)?
+                .map_or_else(|| self.unordered(left, right), Ok),
         }
     }
 
@@ -552,9 +552,9 @@ impl Machine<'_> {
         match (left, right) {
             (Value::Number(x), Value::Number(y)) => Ok(x <= y),
             (Value::Text(a), Value::Text(b)) => Ok(self.order(a, b).is_le()),
-            _ => match self.ask_both("__le", left, right)? {
+            _ => match self.call_shared_metamethod("__le", left, right)? {
                 Some(answer) => Ok(answer),
-                None => (self.ask_both("__lt", right, left)?)
+                None => (self.call_shared_metamethod("__lt", right, left)?)
                     .map_or_else(|| self.unordered(left, right), |is_greater| Ok(!is_greater)),
             },
         }
@@ -584,7 +584,12 @@ impl Machine<'_> {
     }
 
     /// Calls the metamethod if both operands have the same.
-    fn ask_both(&mut self, event: &str, left: &Value, right: &Value) -> Outcome<Option<bool>> {
+    fn call_shared_metamethod(
+        &mut self,
+        event: &str,
+        left: &Value,
+        right: &Value,
+    ) -> Outcome<Option<bool>> {
         let (handler, other) = (self.metamethod(left, event)?, self.metamethod(right, event)?);
         if handler.is_nil() || !handler.is(&other, &self.meter) {
             return Ok(None);

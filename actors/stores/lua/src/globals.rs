@@ -2,7 +2,7 @@
 
 use std::f64::consts::PI;
 
-use crate::machine::{Fault, Machine, Outcome, one};
+use crate::machine::{LuaFault, Machine, Outcome, one};
 use crate::value::{Native, TableId, Value};
 use crate::{base, coroutines, functions, json, math, msgpack, redis, strings, structs, tables};
 
@@ -105,7 +105,7 @@ fn all(vm: &mut Machine<'_>) -> Outcome<TableId> {
     Ok(vm.globals)
 }
 
-fn nonexistent(vm: &Machine<'_>, name: &Value) -> Fault {
+fn nonexistent(vm: &Machine<'_>, name: &Value) -> LuaFault {
     let name = if let Value::Text(name) = name { name.quote() } else { "?".into() };
     let message = format!("Script attempted to access nonexistent global variable '{name}'");
     vm.error_on(vm.position(1), message.as_bytes())

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 
-use crate::machine::{Arguments, Closure, Fault, Machine, Outcome, Results, one};
+use crate::machine::{Arguments, Closure, LuaFault, Machine, Outcome, Results, one};
 use crate::meter::Buffer;
 use crate::table::array_index;
 use crate::value::{Native, TableId, Value};
@@ -204,7 +204,7 @@ fn write_string(vm: &Machine<'_>, mut text: &[u8], out: &mut Buffer) -> Outcome<
     Ok(out.push(b"\"")?)
 }
 
-fn refuse(vm: &Machine<'_>, value: &Value, why: &str) -> Fault {
+fn refuse(vm: &Machine<'_>, value: &Value, why: &str) -> LuaFault {
     vm.error(format!("Cannot serialise {}: {why}", value.type_name()))
 }
 
@@ -360,7 +360,7 @@ impl Decoder<'_, '_> {
         Ok(JsonToken::Invalid(problem))
     }
 
-    fn expected(&self, what: &str, token: &JsonToken) -> Fault {
+    fn expected(&self, what: &str, token: &JsonToken) -> LuaFault {
         let found = match token {
             JsonToken::Mark(b'{') => "T_OBJ_BEGIN",
             JsonToken::Mark(b'}') => "T_OBJ_END",

@@ -9,7 +9,7 @@ use crate::api::{Host, Stop};
 use crate::collector::Collector;
 use crate::compile::Code;
 use crate::coroutines::{ActiveCoroutine, Coroutine};
-use crate::meter::{Buffer, Meter};
+use crate::meter::{BudgetMeter, Buffer};
 use crate::table::Table;
 use crate::value::{Native, TableId, Text, Value};
 use crate::{json, redis, search};
@@ -28,24 +28,24 @@ const ERROR_STEPS: usize = 60;
 const YIELD_STEPS: u64 = 10_000;
 
 /// Why a computation ends early.
-pub(crate) enum Fault {
+pub(crate) enum LuaFault {
     /// `pcall` catches this.
     Error(Value),
     /// Nothing catches this.
     Stop(Stop),
 }
 
-pub(crate) type Outcome<T> = Result<T, Fault>;
+pub(crate) type Outcome<T> = Result<T, LuaFault>;
 
 pub(crate) struct Machine<'a> {
-    pub(crate) meter: Rc<Meter>,
+    pub(crate) meter: Rc<BudgetMeter>,
     pub(crate) host: &'a mut dyn Host,
     /// The host is due a yield point when fewer steps than these are left.
     yields_below: Cell<u64>,
     /// Ends with the registers of the running function, or with the results of a call if their number is open.
     pub(crate) stack: Vec<Value>,
     /// An error leaves them in place until it is caught, so that its line is known.
-    pub(crate) frames: Vec<Frame>,
+    pub(crate) frames: Vec<CallFrame>,
     pub(crate) tables: Arena<Table>,
     pub(crate) closures: Arena<Closure>,
     pub(crate) upvalues: Arena<Upvalue>,
@@ -64,7 +64,7 @@ pub(crate) struct Machine<'a> {
 }
 
 /// A call of a Lua function.
-pub(crate) struct Frame {
+pub(crate) struct CallFrame {
     pub(crate) code: Rc<Code>,
     pub(crate) upvalues: Rc<[usize]>,
     /// The place of the function on the stack, and of its results. Then comes `...`, then the registers.
@@ -105,7 +105,7 @@ impl Closure {
     }
 }
 
-impl From<Stop> for Fault {
+impl From<Stop> for LuaFault {
     fn from(stop: Stop) -> Self {
         Self::Stop(stop)
     }
@@ -116,7 +116,7 @@ impl<'a> Machine<'a> {
         let mut globals = Table::default();
         globals.is_readonly = true;
         Self {
-            meter: Meter::new(steps, host.memory_bytes_max()),
+            meter: BudgetMeter::new(steps, host.memory_bytes_max()),
             host,
             yields_below: steps.into(),
             stack: Vec::with_capacity(64),
@@ -194,8 +194,8 @@ impl Machine<'_> {
         let (place, frame_count) = (self.stack.len(), self.frames.len());
         match call(self) {
             Ok(results) => Ok(Ok(results)),
-            Err(Fault::Stop(stop)) => Err(stop),
-            Err(Fault::Error(error)) => {
+            Err(LuaFault::Stop(stop)) => Err(stop),
+            Err(LuaFault::Error(error)) => {
                 self.close_upvalues(place);
                 self.stack.truncate(place);
                 self.frames.truncate(frame_count);
@@ -223,7 +223,14 @@ impl Machine<'_> {
                 Closure::Lua(code, upvalues) => {
                     let (code, upvalues) = (Rc::clone(code), Rc::clone(upvalues));
                     let base = place + 1;
-                    return self.push_frame(Frame { code, upvalues, place, base, next: 0, wanted });
+                    return self.push_frame(CallFrame {
+                        code,
+                        upvalues,
+                        place,
+                        base,
+                        next: 0,
+                        wanted,
+                    });
                 }
                 Closure::Coroutine(_) => self.call_wrapped(id, place)?,
                 Closure::Json(native, settings) => {
@@ -254,7 +261,7 @@ impl Machine<'_> {
         matches!(value, Value::Closure(id) if matches!(self.closures[*id], Closure::Lua(..)))
     }
 
-    fn push_frame(&mut self, mut frame: Frame) -> Outcome<()> {
+    fn push_frame(&mut self, mut frame: CallFrame) -> Outcome<()> {
         if self.frames.len() >= FRAMES_MAX || self.stack.len() > STACK_VALUES_MAX {
             return Err(self.error("stack overflow"));
         }
@@ -387,7 +394,7 @@ impl Machine<'_> {
     pub(crate) fn edit<T>(
         &mut self,
         table: TableId,
-        change: impl FnOnce(&mut Table, &Meter) -> T,
+        change: impl FnOnce(&mut Table, &BudgetMeter) -> T,
     ) -> Outcome<T> {
         let table = &mut self.tables[table.0];
         let before = table.bytes();
@@ -407,27 +414,29 @@ impl Machine<'_> {
         Some(format!("{}:{line}", frame.code.chunk))
     }
 
-    pub(crate) fn error(&self, message: impl AsRef<[u8]>) -> Fault {
+    pub(crate) fn error(&self, message: impl AsRef<[u8]>) -> LuaFault {
         self.error_at(1, message.as_ref())
     }
 
     /// The message gets the place of the function at `level`, unless that is one of a library.
-    pub(crate) fn error_at(&self, level: usize, message: &[u8]) -> Fault {
+    pub(crate) fn error_at(&self, level: usize, message: &[u8]) -> LuaFault {
         self.error_on(
             self.position(level).filter(|_| level <= self.frames.len() - self.floor),
             message,
         )
     }
 
-    pub(crate) fn error_on(&self, position: Option<String>, message: &[u8]) -> Fault {
+    pub(crate) fn error_on(&self, position: Option<String>, message: &[u8]) -> LuaFault {
         self.meter.spend(ERROR_STEPS);
         let place = position.map_or_default(|it| it + ": ");
-        self.string([place.as_bytes(), message].concat()).map_or_else(|it| it, Fault::Error)
+        self.string([place.as_bytes(), message].concat()).map_or_else(|it| it, LuaFault::Error)
     }
 
     /// An error that has its code already: a table with the field `err`.
-    pub(crate) fn error_reply(&mut self, text: &str) -> Fault {
-        self.string(text).and_then(|it| self.tagged("err", it)).map_or_else(|it| it, Fault::Error)
+    pub(crate) fn error_reply(&mut self, text: &str) -> LuaFault {
+        self.string(text)
+            .and_then(|it| self.tagged("err", it))
+            .map_or_else(|it| it, LuaFault::Error)
     }
 }
 
@@ -453,7 +462,7 @@ impl<T> Arena<T> {
         self
     }
 
-    pub(crate) fn add(&mut self, object: T, meter: &Meter) -> Result<usize, Stop> {
+    pub(crate) fn add(&mut self, object: T, meter: &BudgetMeter) -> Result<usize, Stop> {
         meter.reserve(Self::SLOT_BYTES + (self.bytes)(&object))?;
         let id = self.free.pop().unwrap_or_else(|| {
             self.slots.push((None, false));
@@ -473,7 +482,7 @@ impl<T> Arena<T> {
     }
 
     /// Frees the objects without a mark, and clears the marks. Returns the number of slots.
-    pub(crate) fn sweep(&mut self, meter: &Meter) -> usize {
+    pub(crate) fn sweep(&mut self, meter: &BudgetMeter) -> usize {
         for (id, (slot, is_marked)) in self.slots.iter_mut().enumerate() {
             if let Some(object) = slot.take_if(|_| !mem::take(is_marked)) {
                 meter.release(Self::SLOT_BYTES + (self.bytes)(&object));
@@ -554,12 +563,12 @@ impl Arguments {
         function.ok_or_else(|| self.expected(vm, index, "function"))
     }
 
-    pub(crate) fn expected(&self, vm: &Machine<'_>, index: usize, kind: &str) -> Fault {
+    pub(crate) fn expected(&self, vm: &Machine<'_>, index: usize, kind: &str) -> LuaFault {
         let found = self.values.get(index).map_or("no value", Value::type_name);
         self.bad(vm, index, &format!("{kind} expected, got {found}"))
     }
 
-    pub(crate) fn bad(&self, vm: &Machine<'_>, index: usize, why: &str) -> Fault {
+    pub(crate) fn bad(&self, vm: &Machine<'_>, index: usize, why: &str) -> LuaFault {
         vm.error(format!("bad argument #{} to '{}' ({why})", index + 1, self.name))
     }
 }

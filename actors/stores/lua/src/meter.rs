@@ -22,14 +22,14 @@ const BUFFER_BYTES: usize = 64;
 const BUFFER_STEPS: usize = 6;
 
 /// The steps that are left, and the memory in use.
-pub(crate) struct Meter {
+pub(crate) struct BudgetMeter {
     steps_given: i64,
     steps: Cell<i64>,
     bytes: Cell<usize>,
     bytes_max: usize,
 }
 
-impl Meter {
+impl BudgetMeter {
     pub(crate) fn new(steps: u64, bytes_max: usize) -> Rc<Self> {
         let steps_given = steps.try_into().unwrap_or(i64::MAX);
         Rc::new(Self { steps_given, steps: steps_given.into(), bytes: 0.into(), bytes_max })
@@ -89,11 +89,11 @@ impl Meter {
 pub(crate) struct Buffer {
     bytes: Vec<u8>,
     /// None for constants, which outlive the run.
-    meter: Option<Rc<Meter>>,
+    meter: Option<Rc<BudgetMeter>>,
 }
 
 impl Buffer {
-    pub(crate) fn new(meter: &Rc<Meter>) -> Result<Self, Stop> {
+    pub(crate) fn new(meter: &Rc<BudgetMeter>) -> Result<Self, Stop> {
         meter.spend(BUFFER_STEPS);
         meter.reserve(BUFFER_BYTES)?;
         Ok(Self { bytes: Vec::new(), meter: Some(Rc::clone(meter)) })
@@ -102,7 +102,7 @@ impl Buffer {
     /// Joins strings with one allocation.
     pub(crate) fn joined(
         parts: &[impl Deref<Target = [u8]>],
-        meter: &Rc<Meter>,
+        meter: &Rc<BudgetMeter>,
     ) -> Result<Self, Stop> {
         let (mut buffer, length) = (Self::new(meter)?, parts.iter().map(|it| it.len()).sum());
         meter.spend(3 * parts.len());

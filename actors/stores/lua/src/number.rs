@@ -2,13 +2,13 @@
 
 use resp::number::trim_zeros;
 
-use crate::meter::Meter;
+use crate::meter::BudgetMeter;
 
 /// Significant digits of `tostring`.
 pub(crate) const DIGITS: usize = 14;
 
 /// Reads a decimal number or a hexadecimal integer, with space around it.
-pub(crate) fn parse(text: &[u8], meter: &Meter) -> Option<f64> {
+pub(crate) fn parse(text: &[u8], meter: &BudgetMeter) -> Option<f64> {
     meter.spend(4 + text.len() / 2);
     let text = str::from_utf8(text.trim_ascii()).ok()?;
     let (sign, digits) = split_sign(text);
@@ -37,7 +37,7 @@ pub(crate) fn parse_digits(digits: &str, base: u32) -> Option<f64> {
 }
 
 /// `%.{digits}g`, for 1 or more digits.
-pub(crate) fn general(number: f64, digits: usize, meter: &Meter) -> String {
+pub(crate) fn general(number: f64, digits: usize, meter: &BudgetMeter) -> String {
     let integer = number as i64;
     let is_short = integer.unsigned_abs().checked_ilog10().unwrap_or(0) < digits as u32;
     if (integer as f64).to_bits() == number.to_bits() && is_short && integer < i64::MAX {
@@ -54,7 +54,7 @@ pub(crate) fn general(number: f64, digits: usize, meter: &Meter) -> String {
 }
 
 /// `%.{decimals}e`
-pub(crate) fn scientific(number: f64, decimals: usize, meter: &Meter) -> String {
+pub(crate) fn scientific(number: f64, decimals: usize, meter: &BudgetMeter) -> String {
     spend(number, decimals, meter);
     let text = format!("{number:.decimals$e}");
     let Some((mantissa, exponent)) = text.split_once('e') else { return text.to_lowercase() };
@@ -62,14 +62,14 @@ pub(crate) fn scientific(number: f64, decimals: usize, meter: &Meter) -> String 
 }
 
 /// `%.{decimals}f`
-pub(crate) fn fixed(number: f64, decimals: usize, meter: &Meter) -> String {
+pub(crate) fn fixed(number: f64, decimals: usize, meter: &BudgetMeter) -> String {
     let whole_digits = magnitude(number) / 3;
     spend(number, decimals + whole_digits, meter);
     format!("{number:.decimals$}").to_lowercase()
 }
 
 /// Each exact digit takes arithmetic on an integer as long as the binary exponent.
-fn spend(number: f64, digits: usize, meter: &Meter) {
+fn spend(number: f64, digits: usize, meter: &BudgetMeter) {
     meter.spend(30 + (digits + 2) * (3 + magnitude(number) / 64));
 }
 

@@ -9,39 +9,39 @@ const PATTERN_BYTES_MAX: usize = 32 << 10;
 /// Most captures, as in Lua.
 const CAPTURES_MAX: usize = 32;
 
-pub(crate) struct Pattern<'a> {
+pub(crate) struct LuaPattern<'a> {
     items: Vec<PatternItem<'a>>,
     pub(crate) is_anchored: bool,
     /// The captures of the last match.
-    pub(crate) captures: Vec<Capture>,
+    pub(crate) captures: Vec<PatternCapture>,
     choices: Vec<BacktrackPoint>,
 }
 
 #[derive(Clone)]
-pub(crate) enum Capture {
+pub(crate) enum PatternCapture {
     Text(Range<usize>),
     Position(usize),
 }
 
 #[derive(Clone, Copy)]
 enum PatternItem<'a> {
-    One(Class<'a>),
+    One(CharacterClass<'a>),
     /// As many as possible, up to the number.
-    Greedy(Class<'a>, usize),
+    Greedy(CharacterClass<'a>, usize),
     /// As few as possible.
-    Lazy(Class<'a>),
+    Lazy(CharacterClass<'a>),
     Open(usize),
     Close(usize),
     Position(usize),
     /// The text of a capture again.
     Again(usize),
     Balanced(u8, u8),
-    Frontier(Class<'a>),
+    Frontier(CharacterClass<'a>),
     End,
 }
 
 #[derive(Clone, Copy)]
-enum Class<'a> {
+enum CharacterClass<'a> {
     Any,
     Byte(u8),
     /// The byte after a `%`.
@@ -57,7 +57,7 @@ struct BacktrackPoint {
     end: usize,
 }
 
-impl<'a> Pattern<'a> {
+impl<'a> LuaPattern<'a> {
     pub(crate) fn parse(vm: &Machine<'_>, text: &'a [u8]) -> Outcome<Self> {
         if text.len() > PATTERN_BYTES_MAX {
             return Err(vm.error("pattern too complex"));
@@ -85,7 +85,7 @@ impl<'a> Pattern<'a> {
                 [b'%', b'b', first, last, ..] => (PatternItem::Balanced(first, last), 4),
                 [b'%', b'b', ..] => return Err("unbalanced pattern"),
                 [b'%', b'f', b'[', ..] => {
-                    let (class, length) = Class::read(&rest[2..])?;
+                    let (class, length) = CharacterClass::read(&rest[2..])?;
                     (PatternItem::Frontier(class), 2 + length)
                 }
                 [b'%', b'f', ..] => return Err("missing '[' after '%f' in pattern"),
@@ -95,7 +95,7 @@ impl<'a> Pattern<'a> {
                     (PatternItem::Again(index.ok_or("invalid capture index")?), 2)
                 }
                 _ => {
-                    let (class, length) = Class::read(rest)?;
+                    let (class, length) = CharacterClass::read(rest)?;
                     match rest.get(length) {
                         Some(b'?') => (PatternItem::Greedy(class, 1), length + 1),
                         Some(b'*') => (PatternItem::Greedy(class, usize::MAX), length + 1),
@@ -109,7 +109,7 @@ impl<'a> Pattern<'a> {
                 }
             };
             if matches!(item, PatternItem::Open(_) | PatternItem::Position(_)) {
-                self.captures.push(Capture::Position(0));
+                self.captures.push(PatternCapture::Position(0));
             }
             self.items.push(item);
             rest = &rest[length..];
@@ -166,15 +166,17 @@ impl<'a> Pattern<'a> {
                 self.choices.push(BacktrackPoint { item, start: at, end });
             }
             PatternItem::Lazy(_) => self.choices.push(BacktrackPoint { item, start: at, end }),
-            PatternItem::Open(index) => self.captures[index] = Capture::Text(at..at),
+            PatternItem::Open(index) => self.captures[index] = PatternCapture::Text(at..at),
             PatternItem::Close(index) => {
-                if let Capture::Text(range) = &mut self.captures[index] {
+                if let PatternCapture::Text(range) = &mut self.captures[index] {
                     range.end = at;
                 }
             }
-            PatternItem::Position(index) => self.captures[index] = Capture::Position(at),
+            PatternItem::Position(index) => self.captures[index] = PatternCapture::Position(at),
             PatternItem::Again(index) => {
-                let Capture::Text(range) = self.captures[index].clone() else { return Ok(None) };
+                let PatternCapture::Text(range) = self.captures[index].clone() else {
+                    return Ok(None);
+                };
                 vm.charge(range.len() / 16)?;
                 end += range.len();
                 return Ok(text[at..].starts_with(&text[range]).then_some(end));
@@ -212,7 +214,7 @@ impl<'a> Pattern<'a> {
     }
 }
 
-impl<'a> Class<'a> {
+impl<'a> CharacterClass<'a> {
     /// The class at the start of `text`, which is not empty, and its length.
     fn read(text: &'a [u8]) -> Result<(Self, usize), &'static str> {
         match *text {

@@ -4,7 +4,7 @@ use resp::number::format_double;
 use resp::{Protocol, Reply};
 
 use crate::api::{Function, Host, sha1_hex};
-use crate::machine::{Arguments, Fault, Machine, Outcome, Results, one};
+use crate::machine::{Arguments, LuaFault, Machine, Outcome, Results, one};
 use crate::meter::STEP_BYTES;
 use crate::value::{Native, TableId, Value};
 use crate::{convert, globals};
@@ -163,6 +163,6 @@ fn sha1(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     one(vm.string(sha1_hex(bytes))?)
 }
 
-pub(crate) fn refuse(vm: &mut Machine<'_>, message: &str) -> Fault {
+pub(crate) fn refuse(vm: &mut Machine<'_>, message: &str) -> LuaFault {
     vm.error_reply(&format!("ERR {message}"))
 }

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::machine::{Arguments, Closure, Machine, Outcome, Results, one};
 use crate::meter::Buffer;
-use crate::pattern::{Capture, Pattern};
+use crate::pattern::{LuaPattern, PatternCapture};
 use crate::strings::offset;
 use crate::value::Value;
 
@@ -12,7 +12,7 @@ use crate::value::Value;
 struct PatternMatch<'a> {
     text: &'a [u8],
     range: Range<usize>,
-    captures: &'a [Capture],
+    captures: &'a [PatternCapture],
 }
 
 pub(crate) fn find(vm: &mut Machine<'_>, it: &Arguments) -> Results {
@@ -24,7 +24,7 @@ pub(crate) fn find(vm: &mut Machine<'_>, it: &Arguments) -> Results {
         let range = find_plain(vm, &text, &needle, start)?;
         return range.map_or_else(|| one(Value::Nil), |it| Ok(bounds(&it)));
     }
-    let mut pattern = Pattern::parse(vm, &needle)?;
+    let mut pattern = LuaPattern::parse(vm, &needle)?;
     let Some(range) = pattern.find(vm, &text, start)? else { return one(Value::Nil) };
     let mut results = bounds(&range);
     if !pattern.captures.is_empty() {
@@ -55,7 +55,7 @@ fn find_plain(
 
 pub(crate) fn capture(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let (text, pattern) = (it.text(vm, 0)?, it.text(vm, 1)?);
-    let mut pattern = Pattern::parse(vm, &pattern)?;
+    let mut pattern = LuaPattern::parse(vm, &pattern)?;
     match pattern.find(vm, &text, offset(&text, it.integer_or(vm, 2, 1)?))? {
         Some(range) => PatternMatch { text: &text, range, captures: &pattern.captures }.values(vm),
         None => one(Value::Nil),
@@ -77,7 +77,7 @@ pub(crate) fn next_match(vm: &mut Machine<'_>, id: usize) -> Results {
         unreachable!("the caller has looked")
     };
     let (subject, pattern) = (subject.clone(), pattern.clone());
-    let mut parsed = Pattern::parse(vm, &pattern)?;
+    let mut parsed = LuaPattern::parse(vm, &pattern)?;
     let Some(range) = parsed.find(vm, &subject, *start)? else { return Ok(Vec::new()) };
     let start = range.end + usize::from(range.is_empty());
     let values = PatternMatch { text: &subject, range, captures: &parsed.captures }.values(vm);
@@ -91,7 +91,7 @@ pub(crate) fn replace(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     if matches!(replacement, Value::Nil | Value::Boolean(_) | Value::Thread(_) | Value::Null) {
         return Err(it.bad(vm, 2, "string/function/table expected"));
     }
-    let mut pattern = Pattern::parse(vm, &pattern)?;
+    let mut pattern = LuaPattern::parse(vm, &pattern)?;
     let most = it.integer_or(vm, 3, i64::MAX)?.min(if pattern.is_anchored { 1 } else { i64::MAX });
     let (mut out, mut copied, mut start, mut count) = (vm.buffer()?, 0, 0, 0);
     while count < most
@@ -115,8 +115,8 @@ impl PatternMatch<'_> {
 
     fn value(&self, vm: &Machine<'_>, index: usize) -> Outcome<Value> {
         match self.captures.get(index) {
-            Some(Capture::Text(range)) => vm.string(&self.text[range.clone()]),
-            Some(Capture::Position(at)) => Ok((at + 1).into()),
+            Some(PatternCapture::Text(range)) => vm.string(&self.text[range.clone()]),
+            Some(PatternCapture::Position(at)) => Ok((at + 1).into()),
             None if index == 0 => vm.string(self.whole()),
             None => Err(vm.error("invalid capture index")),
         }

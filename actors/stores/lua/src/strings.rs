@@ -68,7 +68,7 @@ fn changed(vm: &Machine<'_>, it: &Arguments, change: fn(&mut [u8])) -> Results {
 }
 
 /// A conversion specification: the part behind a `%`.
-struct Directive<'a> {
+struct FormatDirective<'a> {
     flags: &'a [u8],
     width: usize,
     precision: Option<usize>,
@@ -88,14 +88,14 @@ pub(crate) fn format(vm: &mut Machine<'_>, it: &Arguments) -> Results {
         } else {
             index += 1;
             vm.charge(16)?;
-            Directive::read(vm, &mut rest)?.write(vm, it, index, &mut out)?;
+            FormatDirective::read(vm, &mut rest)?.write(vm, it, index, &mut out)?;
         }
     }
     out.push(rest)?;
     one(out)
 }
 
-impl<'a> Directive<'a> {
+impl<'a> FormatDirective<'a> {
     fn read(vm: &Machine<'_>, rest: &mut &'a [u8]) -> Outcome<Self> {
         let flags = take(rest, 6, |it| b"-+ #0".contains(it));
         if flags.len() > 5 {

@@ -3,7 +3,7 @@
 
 use std::mem;
 
-use crate::meter::Meter;
+use crate::meter::BudgetMeter;
 use crate::value::{TableId, Value, hash_bytes};
 
 #[derive(Default)]
@@ -28,21 +28,21 @@ impl Table {
             + self.slots.len() * size_of::<u32>()
     }
 
-    pub(crate) fn get(&self, key: &Value, meter: &Meter) -> Value {
+    pub(crate) fn get(&self, key: &Value, meter: &BudgetMeter) -> Value {
         if let Some(value) = array_index(key).and_then(|it| self.array.get(it)) {
             return value.clone();
         }
         self.find(key, meter).map_or(Value::Nil, |it| self.entries[it].1.clone())
     }
 
-    pub(crate) fn field(&self, name: &str, meter: &Meter) -> Value {
+    pub(crate) fn field(&self, name: &str, meter: &BudgetMeter) -> Value {
         let is_key = |key: &Value| matches!(key, Value::Text(it) if **it == *name.as_bytes());
         let found = self.probe(|| hash_bytes(name.as_bytes()), is_key, meter);
         found.map_or(Value::Nil, |it| self.entries[it].1.clone())
     }
 
     /// `key` is neither nil nor NaN.
-    pub(crate) fn set(&mut self, key: Value, value: Value, meter: &Meter) {
+    pub(crate) fn set(&mut self, key: Value, value: Value, meter: &BudgetMeter) {
         match array_index(&key) {
             Some(index) if index < self.array.len() => {
                 self.array[index] = value;
@@ -61,7 +61,7 @@ impl Table {
     }
 
     /// Sets the keys after `offset`. Nils between the values become holes, so `#{1, nil, 3}` is 3.
-    pub(crate) fn set_list(&mut self, offset: usize, values: Vec<Value>, meter: &Meter) {
+    pub(crate) fn set_list(&mut self, offset: usize, values: Vec<Value>, meter: &BudgetMeter) {
         let end = offset + values.len();
         self.array.reserve(end.saturating_sub(self.array.len()));
         while self.array.len() < end {
@@ -74,14 +74,14 @@ impl Table {
     }
 
     /// `index` counts from 0, and is within the array.
-    pub(crate) fn insert(&mut self, index: usize, value: Value, meter: &Meter) {
+    pub(crate) fn insert(&mut self, index: usize, value: Value, meter: &BudgetMeter) {
         meter.spend((self.array.len() - index) / 4);
         self.array.insert(index, value);
         self.settle(meter);
     }
 
     /// `index` counts from 0, and is within the array.
-    pub(crate) fn remove(&mut self, index: usize, meter: &Meter) -> Value {
+    pub(crate) fn remove(&mut self, index: usize, meter: &BudgetMeter) -> Value {
         meter.spend((self.array.len() - index) / 4);
         let value = self.array.remove(index);
         self.trim();
@@ -89,7 +89,7 @@ impl Table {
     }
 
     /// The position of the pair after that of `key`, for [`Self::pair_from`]. None if the table never had the key.
-    pub(crate) fn position_after(&self, key: &Value, meter: &Meter) -> Option<usize> {
+    pub(crate) fn position_after(&self, key: &Value, meter: &BudgetMeter) -> Option<usize> {
         if key.is_nil() {
             return Some(0);
         }
@@ -101,7 +101,11 @@ impl Table {
     }
 
     /// The first pair at or after `position`, which moves past it.
-    pub(crate) fn pair_from(&self, position: &mut usize, meter: &Meter) -> Option<(Value, Value)> {
+    pub(crate) fn pair_from(
+        &self,
+        position: &mut usize,
+        meter: &BudgetMeter,
+    ) -> Option<(Value, Value)> {
         loop {
             meter.spend(1);
             let at = *position;
@@ -119,7 +123,7 @@ impl Table {
     }
 
     /// Moves the keys that continue the array into it.
-    fn settle(&mut self, meter: &Meter) {
+    fn settle(&mut self, meter: &BudgetMeter) {
         loop {
             let value = self.take_successor(meter);
             if value.is_nil() {
@@ -129,7 +133,7 @@ impl Table {
         }
     }
 
-    fn take_successor(&mut self, meter: &Meter) -> Value {
+    fn take_successor(&mut self, meter: &BudgetMeter) -> Value {
         let found = self.find(&Value::from(self.array.len() + 1), meter);
         found.map_or(Value::Nil, |at| mem::take(&mut self.entries[at]).1)
     }
@@ -138,7 +142,7 @@ impl Table {
         while self.array.pop_if(|it| it.is_nil()).is_some() {}
     }
 
-    fn find(&self, key: &Value, meter: &Meter) -> Option<usize> {
+    fn find(&self, key: &Value, meter: &BudgetMeter) -> Option<usize> {
         self.probe(|| key.hash(), |it| it.is(key, meter), meter)
     }
 
@@ -146,7 +150,7 @@ impl Table {
         &self,
         hash: impl Fn() -> u64,
         is_key: impl Fn(&Value) -> bool,
-        meter: &Meter,
+        meter: &BudgetMeter,
     ) -> Option<usize> {
         let mask = self.slots.len().checked_sub(1)?;
         let mut slot = hash() as usize & mask;
@@ -165,7 +169,7 @@ impl Table {
         if self.slots.len() > 1 << 15 { 5 } else { 1 }
     }
 
-    fn add(&mut self, key: Value, value: Value, meter: &Meter) {
+    fn add(&mut self, key: Value, value: Value, meter: &BudgetMeter) {
         if 2 * self.entries.len() >= self.slots.len() {
             meter.spend(8 + self.entries.len());
             self.entries.retain(|(_, value)| !value.is_nil());
@@ -176,7 +180,7 @@ impl Table {
         self.link(self.entries.len() - 1, meter);
     }
 
-    fn link(&mut self, at: usize, meter: &Meter) {
+    fn link(&mut self, at: usize, meter: &BudgetMeter) {
         let mask = self.slots.len() - 1;
         let mut slot = self.entries[at].0.hash() as usize & mask;
         while self.slots[slot] != 0 {

@@ -7,7 +7,7 @@ use std::ptr;
 use std::rc::Rc;
 
 use crate::machine::{Arguments, Machine, Outcome};
-use crate::meter::{Buffer, Meter, STEP_BYTES};
+use crate::meter::{BudgetMeter, Buffer, STEP_BYTES};
 
 /// Most bytes of a script's string that an error repeats.
 const QUOTE_BYTES_MAX: usize = 64 << 10;
@@ -65,7 +65,7 @@ impl Value {
     }
 
     /// Equality without metamethods.
-    pub(crate) fn is(&self, other: &Self, meter: &Meter) -> bool {
+    pub(crate) fn is(&self, other: &Self, meter: &BudgetMeter) -> bool {
         match (self, other) {
             (Self::Nil, Self::Nil) | (Self::Null, Self::Null) => true,
             (Self::Boolean(a), Self::Boolean(b)) => a == b,

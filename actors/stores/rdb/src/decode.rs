@@ -1,7 +1,7 @@
 //! Decodes a value from any of its encodings.
 
 use crate::error::{Error, ensure};
-use crate::input::Input;
+use crate::input::RdbInput;
 use crate::packed::number;
 use crate::tag;
 use crate::value::{Field, Value};
@@ -9,7 +9,7 @@ use crate::value::{Field, Value};
 /// Latest expiry of a field. Source: Redis, which keeps it in 48 bits.
 const FIELD_EXPIRY_MAX: u64 = (1 << 48) - 1;
 
-impl Input<'_> {
+impl RdbInput<'_> {
     /// Reads a value. After [`Error::Unsupported`] the input is at its end too.
     pub(crate) fn value(&mut self, tag: u8) -> Result<Value, Error> {
         let is_valkey = tag::VALKEY_VERSIONS.contains(&self.version);

@@ -5,9 +5,9 @@ use crate::value::{Field, Value};
 
 /// Bytes that are being written.
 #[derive(Default)]
-pub(crate) struct Output(pub(crate) Vec<u8>);
+pub(crate) struct RdbOutput(pub(crate) Vec<u8>);
 
-/// The encoding in which [`Output::value`] writes a value.
+/// The encoding in which [`RdbOutput::value`] writes a value.
 pub(crate) fn tag_of(value: &Value) -> u8 {
     match value {
         Value::String(_) => tag::STRING,
@@ -23,7 +23,7 @@ fn earliest_expiry(fields: &[Field]) -> Option<u64> {
     fields.iter().filter_map(|it| it.expires_at).min()
 }
 
-impl Output {
+impl RdbOutput {
     pub(crate) fn value(&mut self, value: &Value) -> &mut Self {
         match value {
             Value::String(bytes) => self.string(bytes),

@@ -5,9 +5,9 @@ use std::io::{self, BufWriter, Read, Seek, Write};
 use crc_fast::CrcAlgorithm::Crc64Redis;
 use crc_fast::Digest;
 
-use crate::encode::{Output, tag_of};
+use crate::encode::{RdbOutput, tag_of};
 use crate::error::Error;
-use crate::input::Input;
+use crate::input::RdbInput;
 use crate::packed::number;
 use crate::tag;
 use crate::value::Value;
@@ -68,7 +68,7 @@ impl<R: Read> Reader<R> {
 
     /// Reads the next item, or verifies the end of the file.
     pub fn item(&mut self) -> Result<Option<Item>, Error> {
-        let mut input = Input::new(&mut self.from, self.version, self.memory_bytes_max);
+        let mut input = RdbInput::new(&mut self.from, self.version, self.memory_bytes_max);
         let mut expiry = None;
         loop {
             match input.byte()? {
@@ -104,7 +104,7 @@ impl<R: Read> Reader<R> {
 
     fn verify(&mut self) -> Result<(), Error> {
         let computed = self.from.1.finalize();
-        let mut input = Input::new(&mut self.from, self.version, 0);
+        let mut input = RdbInput::new(&mut self.from, self.version, 0);
         // With `rdbchecksum no` Redis writes 0.
         let is_right = [computed, 0].contains(&u64::from_le_bytes(input.array()?));
         if is_right { input.end() } else { Err(Error::Checksum) }
@@ -126,7 +126,7 @@ impl<W: Read + Write + Seek> Writer<W> {
 
     /// Writes a key. Redis refuses a file that has one twice.
     pub fn key(&mut self, key: &Key, value: &Value) -> io::Result<()> {
-        let (mut output, tag) = (Output::default(), tag_of(value));
+        let (mut output, tag) = (RdbOutput::default(), tag_of(value));
         if self.database.replace(key.database) != Some(key.database) {
             output.bytes(&[tag::DATABASE]).length(key.database);
         }
@@ -140,7 +140,7 @@ impl<W: Read + Write + Seek> Writer<W> {
     /// Writes the source of a function library.
     pub fn library(&mut self, source: &[u8]) -> io::Result<()> {
         self.version = self.version.max(tag::version_of(tag::LIBRARY));
-        self.to.write_all(&Output(vec![tag::LIBRARY]).string(source).0)
+        self.to.write_all(&RdbOutput(vec![tag::LIBRARY]).string(source).0)
     }
 
     /// Writes the header and the checksum, and returns the version of the format that the content needs.

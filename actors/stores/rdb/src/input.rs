@@ -11,14 +11,14 @@ const STRING_BYTES: usize = 32;
 const LZF_RATIO_MAX: usize = 88;
 
 /// The encoding of one record.
-pub(crate) struct Input<'a> {
+pub(crate) struct RdbInput<'a> {
     from: &'a mut dyn Read,
     pub(crate) version: u16,
     memory_bytes: usize,
     memory_bytes_max: usize,
 }
 
-impl<'a> Input<'a> {
+impl<'a> RdbInput<'a> {
     pub(crate) fn new(from: &'a mut dyn Read, version: u16, memory_bytes_max: usize) -> Self {
         Self { from, version, memory_bytes: 0, memory_bytes_max }
     }

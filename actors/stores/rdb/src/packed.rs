@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use crate::error::{Error, ensure};
-use crate::input::Input;
+use crate::input::RdbInput;
 
 const END: u8 = 0xFF;
 const LISTPACK_HEAD_BYTES: usize = 6;
@@ -13,7 +13,7 @@ const ZIPLIST_HEAD_BYTES: usize = 10;
 /// Valkey 9.1 refuse, and there is no other encoding. Both are read, and the first is written.
 pub const PADDED_LENGTHS: [usize; 3] = [16_378, 2_097_146, 268_435_450];
 
-impl Input<'_> {
+impl RdbInput<'_> {
     pub(crate) fn listpack(&mut self) -> Result<Vec<Vec<u8>>, Error> {
         self.framed("listpack", LISTPACK_HEAD_BYTES, listpack_element)
     }

@@ -3,15 +3,15 @@
 use crc_fast::CrcAlgorithm::Crc64Redis;
 use crc_fast::checksum;
 
-use crate::encode::{Output, tag_of};
+use crate::encode::{RdbOutput, tag_of};
 use crate::error::{Error, ensure};
-use crate::input::Input;
+use crate::input::RdbInput;
 use crate::tag;
 use crate::value::Value;
 
 pub fn of(value: &Value) -> Vec<u8> {
     let tag = tag_of(value);
-    let mut output = Output(vec![tag]);
+    let mut output = RdbOutput(vec![tag]);
     output.value(value);
     seal(output.0, tag::version_of(tag))
 }
@@ -19,7 +19,7 @@ pub fn of(value: &Value) -> Vec<u8> {
 /// Decodes a value that takes at most so much memory.
 pub fn value(payload: &[u8], memory_bytes_max: usize) -> Result<Value, Error> {
     let (mut body, version) = open(payload)?;
-    let mut input = Input::new(&mut body, version, memory_bytes_max);
+    let mut input = RdbInput::new(&mut body, version, memory_bytes_max);
     let value = input.byte().and_then(|tag| input.value(tag))?;
     input.end()?;
     ensure(!value.is_empty(), "empty collection").map(|()| value)
@@ -27,7 +27,7 @@ pub fn value(payload: &[u8], memory_bytes_max: usize) -> Result<Value, Error> {
 
 /// Encodes the sources of function libraries.
 pub fn of_libraries(sources: &[Vec<u8>]) -> Vec<u8> {
-    let mut output = Output::default();
+    let mut output = RdbOutput::default();
     for source in sources {
         output.bytes(&[tag::LIBRARY]).string(source);
     }
@@ -37,7 +37,8 @@ pub fn of_libraries(sources: &[Vec<u8>]) -> Vec<u8> {
 /// Decodes the sources of function libraries that take at most so much memory.
 pub fn libraries(payload: &[u8], memory_bytes_max: usize) -> Result<Vec<Vec<u8>>, Error> {
     let (mut body, version) = open(payload)?;
-    let (mut input, mut sources) = (Input::new(&mut body, version, memory_bytes_max), Vec::new());
+    let (mut input, mut sources) =
+        (RdbInput::new(&mut body, version, memory_bytes_max), Vec::new());
     // A slice fails only at its end.
     while let Ok(tag) = input.byte() {
         ensure(tag == tag::LIBRARY, "function library")?;

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::encode::Output;
+use crate::encode::RdbOutput;
 use crate::error::{Error, ensure};
-use crate::input::Input;
+use crate::input::RdbInput;
 use crate::packed::{Listpack, number};
 use crate::tag;
 use crate::value::{Delivery, Group, Stream};
@@ -43,7 +43,7 @@ impl StreamNodeReader {
     }
 }
 
-impl Input<'_> {
+impl RdbInput<'_> {
     pub(crate) fn stream(&mut self, tag: u8) -> Result<Stream, Error> {
         let entries: Vec<_> = self.counted(Self::node)?.into_iter().flatten().collect();
         let (count, last_id) = (self.length()?, self.id()?);
@@ -153,7 +153,7 @@ impl Input<'_> {
     }
 }
 
-impl Output {
+impl RdbOutput {
     pub(crate) fn stream(&mut self, stream: &Stream) -> &mut Self {
         let (entries, mut size) = (&stream.entries, (0, 0));
         let nodes = entries.chunk_by(|entry, _| {

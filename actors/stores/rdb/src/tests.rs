@@ -2,7 +2,7 @@
 
 use std::io::Cursor;
 
-use crate::encode::Output;
+use crate::encode::RdbOutput;
 use crate::file::{Item, Key, Reader, Writer};
 use crate::{Error, Stream, Value, payload, tag};
 
@@ -124,7 +124,7 @@ fn values_that_no_key_can_hold_are_refused() {
 #[test]
 fn a_compressed_string_counts_with_its_whole_size() {
     let compressed = lzf::compress(&[0; MEMORY_BYTES_MAX]).unwrap();
-    let mut body = Output(vec![tag::STRING, 0xC3]);
+    let mut body = RdbOutput(vec![tag::STRING, 0xC3]);
     body.length(compressed.len() as u64).length(MEMORY_BYTES_MAX as u64).bytes(&compressed);
     let bytes = payload::seal(body.0, 9);
     assert!(payload::value(&bytes, 2 * MEMORY_BYTES_MAX).is_ok());

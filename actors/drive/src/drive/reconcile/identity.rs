@@ -10,7 +10,7 @@ use crate::drive::reconcile::agreed::Agreed;
 use crate::drive::reconcile::trees::{Item, Side, Sides, above, covers, split, subtree};
 
 /// The agreed items, with their places.
-pub(super) struct Matching<'a> {
+pub(super) struct ItemMatching<'a> {
     pub(super) sides: Sides<'a>,
     base: &'a BTreeMap<String, Agreed>,
     /// In the order of their keys in the base.
@@ -52,7 +52,7 @@ impl<'a> AgreedPair<'a> {
     }
 }
 
-impl<'a> Matching<'a> {
+impl<'a> ItemMatching<'a> {
     pub(super) fn of(base: &'a BTreeMap<String, Agreed>, sides: Sides<'a>) -> Self {
         let mut pairs: Vec<AgreedPair<'a>> = Vec::with_capacity(base.len());
         for (key, agreed) in base {

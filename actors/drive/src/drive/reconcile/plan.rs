@@ -7,7 +7,7 @@ use entity::Time;
 use crate::drive::path::DrivePath;
 use crate::drive::reconcile::Side::{Local, Remote};
 use crate::drive::reconcile::agreed::{Agreed, Attributes, Base};
-use crate::drive::reconcile::identity::{AgreedPair, Matching};
+use crate::drive::reconcile::identity::{AgreedPair, ItemMatching};
 use crate::drive::reconcile::trees::{
     Excluded, Item, Side, Sides, Tree, above, covers, key, split, subtree, take,
 };
@@ -127,7 +127,7 @@ impl Base {
             return Default::default();
         }
         let old = std::mem::take(&mut self.items);
-        let matching = Matching::of(&old, sides);
+        let matching = ItemMatching::of(&old, sides);
         let Moves { actions, recreated, replaced, deleted, .. } = Moves::of(&matching);
         if actions.is_empty() {
             (self.items, *waiting) = matching.settled();
@@ -262,7 +262,7 @@ impl Base {
 
 /// The next moves. None of them depends on another.
 pub(super) struct Moves<'a> {
-    matching: &'a Matching<'a>,
+    matching: &'a ItemMatching<'a>,
     pub(super) actions: Vec<SyncAction>,
     /// The keys in the base of the deleted folders that a side creates again.
     pub(super) recreated: Vec<(Side, &'a str)>,
@@ -290,7 +290,7 @@ enum MovePass {
 }
 
 impl<'a> Moves<'a> {
-    pub(super) fn of(matching: &'a Matching<'a>) -> Self {
+    pub(super) fn of(matching: &'a ItemMatching<'a>) -> Self {
         let (actions, recreated, replaced, deleted, busy, is_held) = Default::default();
         let mut moves = Self { matching, actions, recreated, replaced, deleted, busy, is_held };
         matching.pairs.iter().for_each(|it| moves.evict_if_replaced(it));

@@ -5,7 +5,7 @@ use workload::Rng;
 use crate::drive::content::BlockHash;
 use crate::drive::path::DrivePath;
 use crate::drive::reconcile::trees::{Item, key, take};
-use crate::drive::workload::{Device, SharedDriveModel};
+use crate::drive::workload::{SharedDriveModel, SimulatedDevice};
 
 /// Few, so that devices collide.
 const NAMES: [&str; 4] = ["a", "A", "b", "c.txt"];
@@ -13,7 +13,7 @@ const NAMES: [&str; 4] = ["a", "A", "b", "c.txt"];
 /// Prefix of the folders of customers. Users only swap those, and add files to them.
 const CUSTOMER: &str = "/customer";
 
-impl Device {
+impl SimulatedDevice {
     pub(super) fn add_customers(&mut self, world: &mut SharedDriveModel, chance: &mut Rng) {
         for customer in 0..3 {
             let folder = format!("{CUSTOMER} {customer}").parse().expect("it is a path");

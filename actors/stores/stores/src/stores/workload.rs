@@ -29,21 +29,21 @@ const SWAP: &str = "if (redis.call('get', KEYS[1]) or '0') ~= ARGV[1] then retur
 redis.call('set', KEYS[1], ARGV[2]) return redis.call('incr', KEYS[2])";
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Keys {
+    Box::new(StoresModel {
         clients: chance.within(2..=8).try_into().expect("a few"),
-        registers: vec![Register::default(); chance.index(3) + 1],
+        registers: vec![RegisterModel::default(); chance.index(3) + 1],
         accounts: chance.within(2..=6),
-        ..Keys::default()
+        ..StoresModel::default()
     })
 }
 
 #[derive(Debug, Default)]
-struct Keys {
+struct StoresModel {
     clients: usize,
-    pending: PendingOperations<Doing>,
+    pending: PendingOperations<StoreAction>,
     /// Makes values and transactions unique.
     counter: u64,
-    registers: Vec<Register>,
+    registers: Vec<RegisterModel>,
     /// When the lock was taken, and until when.
     held: BTreeMap<i64, i64>,
     accounts: u64,
@@ -54,7 +54,7 @@ struct Keys {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Register {
+struct RegisterModel {
     /// The highest count that a client has learned.
     count: i64,
     /// Its value at each count, as far as that is known.
@@ -64,9 +64,9 @@ struct Register {
 }
 
 #[derive(Debug)]
-enum Doing {
+enum StoreAction {
     /// On which register, the count that was known before, and what.
-    Register(usize, i64, Access),
+    Register(usize, i64, RegisterAccess),
     Lock,
     Deposit,
     Balance(String),
@@ -74,7 +74,7 @@ enum Doing {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Access {
+enum RegisterAccess {
     Get,
     Set(i64),
     Swap(i64, i64),
@@ -115,7 +115,7 @@ fn balance(entry: &KeyEntry) -> i64 {
     entry.value.as_deref().and_then(|it| it.parse().ok()).expect("accounts hold numbers")
 }
 
-impl Register {
+impl RegisterModel {
     fn note(&mut self, count: i64, value: i64) -> Result<(), String> {
         self.count = self.count.max(count);
         let known = *self.values.entry(count).or_insert(value);
@@ -124,15 +124,20 @@ impl Register {
         })
     }
 
-    fn learn(&mut self, before: i64, access: Access, numbers: &[i64]) -> Result<(), String> {
+    fn learn(
+        &mut self,
+        before: i64,
+        access: RegisterAccess,
+        numbers: &[i64],
+    ) -> Result<(), String> {
         let last = numbers[numbers.len() - 1];
         let seen = match access {
-            Access::Get => self.note(last, numbers[0]).map(|()| last)?,
-            Access::Set(value) => self.note(last, value).map(|()| last - 1)?,
-            Access::Swap(from, to) if last > 0 => {
+            RegisterAccess::Get => self.note(last, numbers[0]).map(|()| last)?,
+            RegisterAccess::Set(value) => self.note(last, value).map(|()| last - 1)?,
+            RegisterAccess::Swap(from, to) if last > 0 => {
                 self.note(last - 1, from).and(self.note(last, to)).map(|()| last - 1)?
             }
-            Access::Swap(from, _) => {
+            RegisterAccess::Swap(from, _) => {
                 self.other_than.push((-1 - last, from));
                 self.count = self.count.max(-1 - last);
                 -1 - last
@@ -144,8 +149,8 @@ impl Register {
     }
 }
 
-impl Keys {
-    fn access(&mut self, chance: &mut Rng) -> (Doing, Call) {
+impl StoresModel {
+    fn access(&mut self, chance: &mut Rng) -> (StoreAction, Call) {
         let index = chance.index(self.registers.len());
         let (register, new) = (&self.registers[index], self.counter.cast_signed());
         let (key, old) =
@@ -153,27 +158,27 @@ impl Keys {
         let (access, call) = match chance.below(3) {
             0 => {
                 let (partition, batch) = batch(&key, &[format!("MGET|{key}|{key}count")]);
-                (Access::Get, Call::query(&partition, &Read { batch, skip_bytes: 0 }))
+                (RegisterAccess::Get, Call::query(&partition, &Read { batch, skip_bytes: 0 }))
             }
             1 => (
-                Access::Set(new),
+                RegisterAccess::Set(new),
                 command(&key, &[format!("SET|{key}|{new}"), format!("INCR|{key}count")]),
             ),
             _ => (
-                Access::Swap(old, new),
+                RegisterAccess::Swap(old, new),
                 command(&key, &[format!("EVAL|{SWAP}|2|{key}|{key}count|{old}|{new}")]),
             ),
         };
-        (Doing::Register(index, register.count, access), call)
+        (StoreAction::Register(index, register.count, access), call)
     }
 
     /// Reads two accounts, one after the other, and then moves 1 between them.
-    fn transfer(&mut self, client: usize, chance: &mut Rng) -> (Doing, Call) {
+    fn transfer(&mut self, client: usize, chance: &mut Rng) -> (StoreAction, Call) {
         let read = self.read.entry(client).or_default();
         if read.len() < 2 {
             let key = format!("account{}", chance.below(self.accounts));
             return (
-                Doing::Balance(key.clone()),
+                StoreAction::Balance(key.clone()),
                 Call::query(&STORE.of_key(key.as_bytes()), &FindEntry(key)),
             );
         }
@@ -185,7 +190,7 @@ impl Keys {
         }
         let id = Id(self.counter.into());
         (
-            Doing::Transfer,
+            StoreAction::Transfer,
             Call::command(&coordinator_of(id), &Coordinate { id, shares: both.shares(STORE) }),
         )
     }
@@ -201,7 +206,7 @@ impl Keys {
     }
 }
 
-impl Workload for Keys {
+impl Workload for StoresModel {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -212,38 +217,38 @@ impl Workload for Keys {
 
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         self.counter += 1;
-        let (doing, call) = match chance.below(8) {
+        let (action, call) = match chance.below(8) {
             0..=2 => self.access(chance),
             3 => {
                 let take = format!("SET|lock|{client}|NX|PX|{}", chance.within(1..=150));
                 (
-                    Doing::Lock,
+                    StoreAction::Lock,
                     command("lock", &["TIME".to_owned(), take, "PEXPIRETIME|lock".to_owned()]),
                 )
             }
             4 => {
                 let key = format!("account{}", chance.below(self.accounts));
                 self.deposits.1 += 1;
-                (Doing::Deposit, command(&key, &[format!("INCR|{key}")]))
+                (StoreAction::Deposit, command(&key, &[format!("INCR|{key}")]))
             }
             _ => self.transfer(client, chance),
         };
-        self.pending.begin(client, doing);
+        self.pending.begin(client, action);
         Some(call)
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
         match self.pending.end(client) {
-            Doing::Register(index, before, access) => numbers(done.reply())?
+            StoreAction::Register(index, before, access) => numbers(done.reply())?
                 .map_or(Ok(()), |it| self.registers[index].learn(before, access, &it)),
-            Doing::Lock => numbers(done.reply())?.map_or(Ok(()), |it| self.learn_lock(&it)),
-            Doing::Deposit => {
+            StoreAction::Lock => numbers(done.reply())?.map_or(Ok(()), |it| self.learn_lock(&it)),
+            StoreAction::Deposit => {
                 let is_done = numbers(done.reply())?.is_some();
                 self.deposits.0 += i64::from(is_done);
                 self.deposits.1 -= i64::from(!is_done && *done != Done::Unknown);
                 Ok(())
             }
-            Doing::Balance(key) => {
+            StoreAction::Balance(key) => {
                 // An account that is locked counts as missing: then the transfer has to abort, or to find it so.
                 let (version, balance) =
                     done.reply::<KeyEntry>().map_or((0, 0), |it| (it.version, balance(&it)));
@@ -252,7 +257,7 @@ impl Workload for Keys {
                 read.push((KeyCondition { key, version }, balance));
                 Ok(())
             }
-            Doing::Transfer => Ok(()),
+            StoreAction::Transfer => Ok(()),
         }
     }
 
@@ -264,7 +269,7 @@ impl Workload for Keys {
             let numbers = numbers(Some(ran))?;
             register.learn(
                 register.count,
-                Access::Get,
+                RegisterAccess::Get,
                 &numbers.ok_or("a register has no answer")?,
             )?;
             let refused = register

@@ -17,7 +17,7 @@ use crate::stores::partition::tx::Tx;
 /// A collection, with the factor for its scores.
 type Input = (Collection, f64);
 
-struct Options {
+struct CombineOptions {
     weights: Vec<f64>,
     aggregate: fn(f64, f64) -> f64,
     with_scores: bool,
@@ -85,10 +85,10 @@ fn keys<'a>(args: &mut Args<'a>) -> Result<&'a [&'a [u8]], Error> {
     )
 }
 
-fn options(args: &mut Args<'_>, keys: usize) -> Result<Options, Error> {
+fn options(args: &mut Args<'_>, keys: usize) -> Result<CombineOptions, Error> {
     let sum = |one: f64, other: f64| one + other;
     let mut options =
-        Options { weights: vec![1.0; keys], aggregate: sum, with_scores: false, limit: 0 };
+        CombineOptions { weights: vec![1.0; keys], aggregate: sum, with_scores: false, limit: 0 };
     let is_counted = args.name.ends_with("card");
     let has_weights = !is_counted && !args.name.contains("diff");
     while let Some(option) = args.option() {

@@ -115,30 +115,30 @@ const TYPE: &str = "ERR Invalid bitfield type. Use something like i16 u8. Note t
 
 /// An integer within a string, with its highest bit first.
 #[derive(Clone, Copy)]
-struct Field {
+struct BitField {
     offset: usize,
     bits: usize,
     is_signed: bool,
 }
 
 #[derive(Clone, Copy)]
-enum Change {
+enum BitFieldChange {
     Set(i64),
     Increment(i64),
 }
 
 /// Overflow policy for a number that does not fit into its field.
 #[derive(Clone, Copy)]
-enum Overflow {
+enum OverflowPolicy {
     Wrap,
     Saturate,
     Fail,
 }
 
 /// It only reads, unless it has a change.
-type Operation = (Field, Option<(Change, Overflow)>);
+type Operation = (BitField, Option<(BitFieldChange, OverflowPolicy)>);
 
-impl Field {
+impl BitField {
     /// Takes a type and an offset, which counts in such fields behind `#`.
     fn take(args: &mut Args<'_>) -> Result<Self, Error> {
         let (sign, digits) = args.take()?.split_first().ok_or(TYPE)?;
@@ -158,13 +158,13 @@ impl Field {
         self.offset / 8..(self.offset + self.bits).div_ceil(8)
     }
 
-    fn fit(self, number: i128, overflow: Overflow) -> Option<i128> {
+    fn fit(self, number: i128, overflow: OverflowPolicy) -> Option<i128> {
         let count = 1 << self.bits;
         let least = if self.is_signed { -count / 2 } else { 0 };
         match overflow {
-            Overflow::Wrap => Some((number - least).rem_euclid(count) + least),
-            Overflow::Saturate => Some(number.clamp(least, least + count - 1)),
-            Overflow::Fail => (least..least + count).contains(&number).then_some(number),
+            OverflowPolicy::Wrap => Some((number - least).rem_euclid(count) + least),
+            OverflowPolicy::Saturate => Some(number.clamp(least, least + count - 1)),
+            OverflowPolicy::Fail => (least..least + count).contains(&number).then_some(number),
         }
     }
 
@@ -173,24 +173,24 @@ impl Field {
         self,
         tx: &mut Tx<'_>,
         string: &mut Value,
-        change: Option<(Change, Overflow)>,
+        change: Option<(BitFieldChange, OverflowPolicy)>,
     ) -> Option<(i128, bool)> {
         let bytes = tx.read_range(string, self.bytes());
         let window = bytes.iter().fold(0, |window, byte| window << 8 | i128::from(*byte));
         let shift = 8 * self.bytes().end - self.offset - self.bits;
-        let old = self.fit(window >> shift, Overflow::Wrap)?;
+        let old = self.fit(window >> shift, OverflowPolicy::Wrap)?;
         let Some((change, overflow)) = change else { return Some((old, false)) };
         let wanted = match change {
-            Change::Set(number) if self.is_signed => number.into(),
-            Change::Set(number) => number.cast_unsigned().into(),
-            Change::Increment(by) => old + i128::from(by),
+            BitFieldChange::Set(number) if self.is_signed => number.into(),
+            BitFieldChange::Set(number) => number.cast_unsigned().into(),
+            BitFieldChange::Increment(by) => old + i128::from(by),
         };
         let new = self.fit(wanted, overflow)?;
         if new != old {
             let window = window ^ ((old ^ new) & ((1 << self.bits) - 1)) << shift;
             tx.write_range(string, self.bytes().start, &window.to_be_bytes()[16 - bytes.len()..]);
         }
-        Some((if matches!(change, Change::Set(_)) { old } else { new }, new != old))
+        Some((if matches!(change, BitFieldChange::Set(_)) { old } else { new }, new != old))
     }
 }
 
@@ -204,29 +204,30 @@ fn offset(word: &[u8], unit_bits: usize) -> Result<usize, Error> {
 /// `GETBIT` and `SETBIT`.
 pub(super) fn bit(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let key = args.take()?;
-    let field = Field { offset: offset(args.take()?, 1)?, bits: 1, is_signed: false };
+    let field = BitField { offset: offset(args.take()?, 1)?, bits: 1, is_signed: false };
     let change = match (args.left() > 0).then(|| args.integer_or(BIT)).transpose()? {
         Some(..0 | 2..) => return Err(BIT.into()),
-        bit => bit.map(|it| (Change::Set(it), Overflow::Wrap)),
+        bit => bit.map(|it| (BitFieldChange::Set(it), OverflowPolicy::Wrap)),
     };
     Ok(apply_all(tx, key, &[(field, change)])?[0].into())
 }
 
 /// `BITFIELD` and `BITFIELD_RO`.
 pub(super) fn fields(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let (key, mut overflow, mut operations) = (args.take()?, Overflow::Wrap, Vec::new());
+    let (key, mut overflow, mut operations) = (args.take()?, OverflowPolicy::Wrap, Vec::new());
     while let Some(option) = args.option() {
         match (&*option, args.left()) {
-            ("get", 2..) => operations.push((Field::take(args)?, None)),
+            ("get", 2..) => operations.push((BitField::take(args)?, None)),
             ("set" | "incrby", 3..) => {
-                let change = if option == "set" { Change::Set } else { Change::Increment };
-                operations.push((Field::take(args)?, Some((change(args.integer()?), overflow))));
+                let change =
+                    if option == "set" { BitFieldChange::Set } else { BitFieldChange::Increment };
+                operations.push((BitField::take(args)?, Some((change(args.integer()?), overflow))));
             }
             ("overflow", _) => {
                 overflow = match &*args.option().ok_or(SYNTAX)? {
-                    "wrap" => Overflow::Wrap,
-                    "sat" => Overflow::Saturate,
-                    "fail" => Overflow::Fail,
+                    "wrap" => OverflowPolicy::Wrap,
+                    "sat" => OverflowPolicy::Saturate,
+                    "fail" => OverflowPolicy::Fail,
                     _ => return Err("ERR Invalid OVERFLOW type specified".into()),
                 };
             }

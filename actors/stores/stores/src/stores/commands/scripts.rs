@@ -190,7 +190,7 @@ const SHA1: &str = "sha1=";
 /// Most steps of the body of a library: about half a second, as in Redis.
 const LOAD_STEPS_MAX: u64 = 50_000_000;
 
-struct Library<'a> {
+struct ParsedLibrary<'a> {
     name: String,
     source: &'a [u8],
     sha1: String,
@@ -221,12 +221,12 @@ fn field(tx: &mut Tx<'_>, name: &[u8]) -> Option<Vec<u8>> {
     tx.member(&functions(tx), name).map(|it| tx.load(&it.value))
 }
 
-fn parse<'a>(tx: &mut Tx<'_>, source: &'a [u8]) -> Result<Library<'a>, Error> {
+fn parse<'a>(tx: &mut Tx<'_>, source: &'a [u8]) -> Result<ParsedLibrary<'a>, Error> {
     let (sha1, mut steps) = (lua::sha1_hex(source), LOAD_STEPS_MAX);
     let program = Program::cached(SourceKind::Library, &sha1, || source.to_vec())?;
     let functions = lua::load_library(&program, &mut steps, tx);
     tx.spend(LOAD_STEPS_MAX - steps);
-    Ok(Library { name: program.name.clone(), source, sha1, functions: functions? })
+    Ok(ParsedLibrary { name: program.name.clone(), source, sha1, functions: functions? })
 }
 
 /// The sources of the libraries whose names match a pattern.
@@ -329,11 +329,11 @@ fn restore(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 /// Stores all libraries, or none if a name is taken.
 fn add(
     tx: &mut Tx<'_>,
-    libraries: &[Library<'_>],
+    libraries: &[ParsedLibrary<'_>],
     policy: LibraryRestorePolicy,
 ) -> Result<(), Error> {
     let mut fields = BTreeSet::new();
-    for Library { name, .. } in libraries {
+    for ParsedLibrary { name, .. } in libraries {
         let key = [LIBRARY, name.as_bytes()].concat();
         if policy == LibraryRestorePolicy::Append && field(tx, &key).is_some()
             || !fields.insert(key)
@@ -355,7 +355,7 @@ fn add(
     if policy == LibraryRestorePolicy::Flush {
         flush(tx);
     }
-    for Library { name, source, sha1, functions } in libraries {
+    for ParsedLibrary { name, source, sha1, functions } in libraries {
         let (mut all, sha1) = (without(tx, name.as_bytes()), [SHA1, sha1].concat());
         tx.put_member(&mut all, &[LIBRARY, name.as_bytes()].concat(), source);
         for function in functions {
@@ -412,7 +412,7 @@ fn list(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     }
     let mut found = Vec::new();
     for source in sources(tx, pattern.unwrap_or(b"*")) {
-        let Library { name, functions, .. } = parse(tx, &source)?;
+        let ParsedLibrary { name, functions, .. } = parse(tx, &source)?;
         let functions = Reply::array(functions.into_iter().map(|it| {
             let flags = Reply::Set(it.flags.into_iter().map(Reply::Status).collect());
             Reply::fields([

@@ -233,7 +233,7 @@ enum RangeBy {
     Name,
 }
 
-enum Range<'a> {
+enum SortedSetRange<'a> {
     Ranks(i64, i64),
     /// The lowest and the highest bits.
     Scores(u64, u64),
@@ -261,7 +261,7 @@ impl RangeBy {
         }
     }
 
-    fn parse<'a>(self, low: &'a [u8], high: &'a [u8]) -> Result<Range<'a>, Error> {
+    fn parse<'a>(self, low: &'a [u8], high: &'a [u8]) -> Result<SortedSetRange<'a>, Error> {
         let rank = |word| parse_integer(word).ok_or(NOT_INTEGER);
         let score = |word: &[u8], inward: i64| {
             let open = word.strip_prefix(b"(");
@@ -277,9 +277,9 @@ impl RangeBy {
             _ => Err("ERR min or max not valid string range item"),
         };
         Ok(match self {
-            Self::Rank => Range::Ranks(rank(low)?, rank(high)?),
-            Self::Score => Range::Scores(score(low, 1)?, score(high, -1)?),
-            Self::Name => Range::Names(name(low, b'-')?, name(high, b'+')?),
+            Self::Rank => SortedSetRange::Ranks(rank(low)?, rank(high)?),
+            Self::Score => SortedSetRange::Scores(score(low, 1)?, score(high, -1)?),
+            Self::Name => SortedSetRange::Names(name(low, b'-')?, name(high, b'+')?),
         })
     }
 }
@@ -290,7 +290,7 @@ fn parse_bound(text: &[u8]) -> Option<f64> {
     text.parse().ok().filter(|it: &f64| !it.is_nan())
 }
 
-impl Range<'_> {
+impl SortedSetRange<'_> {
     fn select(&self, tx: &mut Tx<'_>, set: &Collection, order: Order) -> Selection {
         let (low, high) = match *self {
             Self::Ranks(start, stop) => return Selection::Ranks(span(start, stop, set.count)),

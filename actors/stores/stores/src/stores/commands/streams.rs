@@ -11,7 +11,7 @@ use crate::stores::partition::rows::{
     Collection, Consumer, Consumers, Delivery, Element, Elements, Group, Groups, ID_BYTES, Pending,
     Position, Raw, Type,
 };
-use crate::stores::partition::tx::{Cursor, Tx};
+use crate::stores::partition::tx::{RowCursor, Tx};
 use crate::stores::types::TOPIC_BYTES_MAX;
 
 const INVALID_ID: &str = "ERR Invalid stream ID specified as stream command argument";
@@ -137,7 +137,7 @@ fn trim_by(tx: &mut Tx<'_>, stream: &mut Collection, trim: &Trim) -> usize {
     let mut count = all.saturating_sub(size(trim.length_max)).min(limit);
     if trim.id_min > stream.low {
         let range = (stream.item(stream.low), stream.item(trim.id_min));
-        let mut older = Cursor::<Elements>::new(range, Order::Up, 8);
+        let mut older = RowCursor::<Elements>::new(range, Order::Up, 8);
         count = std::iter::from_fn(|| older.next(tx)).take(limit).count();
     }
     if trim.limit.is_some() && count < all {
@@ -152,7 +152,7 @@ fn trim_by(tx: &mut Tx<'_>, stream: &mut Collection, trim: &Trim) -> usize {
     } else {
         let (order, skipped) =
             if count <= all / 2 { (Order::Up, count - 1) } else { (Order::Down, all - count) };
-        let mut rows = Cursor::<Elements>::new(stream.items(ids.0, ids.1), order, skipped + 1);
+        let mut rows = RowCursor::<Elements>::new(stream.items(ids.0, ids.1), order, skipped + 1);
         let (last, element) = std::iter::from_fn(|| rows.next(tx)).nth(skipped).expect("counted");
         tx.discard_range::<Elements>((stream.item(stream.low), last.clone()));
         vec![(last.position(), element)]
@@ -464,8 +464,8 @@ impl OpenGroup {
         first: Position,
         last: Position,
         rows: usize,
-    ) -> Cursor<Pending> {
-        Cursor::new(self.pending_range(first, last), Order::Up, rows)
+    ) -> RowCursor<Pending> {
+        RowCursor::new(self.pending_range(first, last), Order::Up, rows)
     }
 
     /// At most so many pending entries from an id on that are wanted.
@@ -879,7 +879,7 @@ fn show_group(tx: &mut Tx<'_>, name: Reply, group: &OpenGroup, count: usize) -> 
 const ATTEMPTS_PER_CLAIM: usize = 10;
 
 /// The options of a claim.
-struct Claim<'a> {
+struct ClaimOptions<'a> {
     consumer: &'a [u8],
     idle_min: u64,
     /// The time of the delivery.
@@ -890,7 +890,7 @@ struct Claim<'a> {
     is_id_only: bool,
 }
 
-enum Claimed {
+enum ClaimOutcome {
     Yes(Reply),
     No,
     /// The entry is gone, and no longer pending.
@@ -901,20 +901,20 @@ fn milliseconds(args: &mut Args<'_>) -> Result<u64, Error> {
     Ok(args.integer()?.try_into().unwrap_or(0))
 }
 
-impl<'a> Claim<'a> {
+impl<'a> ClaimOptions<'a> {
     fn take(args: &mut Args<'a>, now: u64) -> Result<Self, Error> {
         let (consumer, idle_min) = (name(args.take()?)?, milliseconds(args)?);
         Ok(Self { consumer, idle_min, at: now, count: None, is_forced: false, is_id_only: false })
     }
 
-    fn apply(&self, tx: &mut Tx<'_>, group: &mut OpenGroup, id: Position) -> Claimed {
+    fn apply(&self, tx: &mut Tx<'_>, group: &mut OpenGroup, id: Position) -> ClaimOutcome {
         let old = group.delivery(tx, id);
         let Some(element) = find(tx, &group.stream, id) else {
             old.inspect(|it| group.replace(tx, id, Some(it), None));
-            return Claimed::Deleted;
+            return ClaimOutcome::Deleted;
         };
         if old.as_ref().map_or(!self.is_forced, |it| tx.now.saturating_sub(it.at) < self.idle_min) {
-            return Claimed::No;
+            return ClaimOutcome::No;
         }
         let counted =
             old.as_ref().map_or(1, |it| it.count).saturating_add((!self.is_id_only).into());
@@ -925,14 +925,14 @@ impl<'a> Claim<'a> {
         };
         group.note_active(tx, self.consumer);
         group.replace(tx, id, old.as_ref(), Some(&new));
-        Claimed::Yes(if self.is_id_only { show_id(id) } else { show(tx, &(id, element)) })
+        ClaimOutcome::Yes(if self.is_id_only { show_id(id) } else { show(tx, &(id, element)) })
     }
 }
 
 pub(super) fn claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let key = args.take()?;
     let mut group = OpenGroup::open(tx, key, args.take()?)?;
-    let (mut claim, mut ids) = (Claim::take(args, tx.now)?, Vec::new());
+    let (mut claim, mut ids) = (ClaimOptions::take(args, tx.now)?, Vec::new());
     while let Ok(word) = args.take() {
         match &*word.to_ascii_lowercase() {
             b"idle" => claim.at = tx.now.saturating_sub(milliseconds(args)?),
@@ -949,7 +949,7 @@ pub(super) fn claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     group.see(tx, key, claim.consumer);
     let mut claimed = Vec::new();
     for id in ids {
-        if let Claimed::Yes(reply) = claim.apply(tx, &mut group, id) {
+        if let ClaimOutcome::Yes(reply) = claim.apply(tx, &mut group, id) {
             claimed.push(reply);
         }
     }
@@ -959,7 +959,7 @@ pub(super) fn claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 
 pub(super) fn auto_claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     const COUNT: &str = "ERR COUNT must be > 0";
-    let (key, group, mut claim) = (args.take()?, args.take()?, Claim::take(args, tx.now)?);
+    let (key, group, mut claim) = (args.take()?, args.take()?, ClaimOptions::take(args, tx.now)?);
     let (first, mut count) = (parse_bound(args.take()?, Order::Up)?, 100);
     while let Some(option) = args.option() {
         match &*option {
@@ -980,9 +980,9 @@ pub(super) fn auto_claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         }
         attempts -= 1;
         match claim.apply(tx, &mut group, id) {
-            Claimed::Yes(reply) => claimed.push(reply),
-            Claimed::Deleted => deleted.push(show_id(id)),
-            Claimed::No => {}
+            ClaimOutcome::Yes(reply) => claimed.push(reply),
+            ClaimOutcome::Deleted => deleted.push(show_id(id)),
+            ClaimOutcome::No => {}
         }
     };
     group.save(tx);

@@ -59,7 +59,7 @@ async fn get_key(
     /// A key with the scope `stores:STORE`.
     api_key: Option<String>,
 ) -> Result<KeyEntry, Problem> {
-    let store = enter(cx, &store, api_key.as_deref()).await?;
+    let store = authorize_store(cx, &store, api_key.as_deref()).await?;
     check_key(&key)?;
     let partition = store.first().of_key(key.as_bytes());
     let found = poll(cx, async || {
@@ -105,7 +105,7 @@ async fn list_entries(
     /// A key with the scope `stores:STORE`.
     api_key: Option<String>,
 ) -> Result<EntryList, Problem> {
-    let store = enter(cx, &store, api_key.as_deref()).await?;
+    let store = authorize_store(cx, &store, api_key.as_deref()).await?;
     check_key(&prefix)?;
     let page = PageEntries { prefix, from: cursor.unwrap_or_default(), limit: limit.into() };
     let (mut entries, mut ends) = (Vec::new(), Vec::new());
@@ -140,7 +140,7 @@ async fn watch_keys(
     /// A key with the scope `stores:STORE`.
     api_key: Option<String>,
 ) -> Result<WatchedKeys, Problem> {
-    let row = enter(cx, &store, api_key.as_deref()).await?;
+    let row = authorize_store(cx, &store, api_key.as_deref()).await?;
     let mut left_ms = wait_ms.unwrap_or(WAIT_MS_MAX);
     let ((Some(name), None, ..=WAIT_MS_MAX) | (None, Some(name), ..=WAIT_MS_MAX)) =
         (&key, &prefix, left_ms)
@@ -154,7 +154,7 @@ async fn watch_keys(
         let current = current_tag(cx, &row, &question, is_cached).await?;
         let has_changed = tag.as_ref() != Some(&current);
         if has_changed || left_ms == 0 {
-            enter(cx, &store, api_key.as_deref()).await?;
+            authorize_store(cx, &store, api_key.as_deref()).await?;
             return Ok(WatchedKeys { tag: current, has_changed });
         }
         cx.pause(Duration::from_millis(left_ms.min(POLL_PERIOD_MS))).await?;
@@ -332,7 +332,7 @@ async fn put_key(
     /// A key with the scope `stores:STORE`.
     api_key: Option<String>,
 ) -> Result<WrittenKey, Problem> {
-    let store = enter(cx, &store, api_key.as_deref()).await?;
+    let store = authorize_store(cx, &store, api_key.as_deref()).await?;
     let write = KeyWrite { key, value, value_base64, ttl_ms, delete: false }.action()?;
     Ok(Change::of_key(write, if_version).commit(cx, &store).await??.written.remove(0))
 }
@@ -351,7 +351,7 @@ async fn delete_entry(
     /// A key with the scope `stores:STORE`.
     api_key: Option<String>,
 ) -> Result<(), Problem> {
-    let store = enter(cx, &store, api_key.as_deref()).await?;
+    let store = authorize_store(cx, &store, api_key.as_deref()).await?;
     Change::of_key((key, Action::Delete), if_version).commit(cx, &store).await??;
     Ok(())
 }
@@ -372,7 +372,7 @@ async fn transact(
     /// A key with the scope `stores:STORE`.
     api_key: Option<String>,
 ) -> Result<Applied, Problem> {
-    let store = enter(cx, &store, api_key.as_deref()).await?;
+    let store = authorize_store(cx, &store, api_key.as_deref()).await?;
     let writes = writes.into_iter().map(KeyWrite::action).collect::<Result<_, _>>()?;
     let mut applied = Change { conditions, writes }.commit(cx, &store).await??;
     applied.written.sort_by(|one, other| one.key.cmp(&other.key));
@@ -400,7 +400,7 @@ async fn change(
     write: (String, Action),
     token: Option<u64>,
 ) -> Result<HeldLease, Problem> {
-    let store = enter(cx, store, api_key).await?;
+    let store = authorize_store(cx, store, api_key).await?;
     if store.budget.is_some() {
         return Err(KeyInputError::Volatile.into());
     }
@@ -484,7 +484,7 @@ async fn release_lease(
 // Access to the keys of a store over HTTP: as the operator, which a key is within its scopes.
 
 /// The store of a request, if its client may use it. Admission takes a key out of the input, so one that is left is wrong.
-async fn enter(
+async fn authorize_store(
     cx: &RequestContext,
     name: &StoreName,
     api_key: Option<&str>,

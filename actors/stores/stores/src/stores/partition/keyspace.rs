@@ -9,7 +9,7 @@ use crate::stores::partition::rows::{
     Collection, Consumers, Creations, Database, Deadlines, Elements, Groups, HASH_BYTES, Hashes,
     ID_BYTES, Keys, Locks, NAME_BYTES_MAX, Pending, Raw, Record, Type, Value, hash, short,
 };
-use crate::stores::partition::tx::{Cursor, Interrupt, KeyEffect, Tx};
+use crate::stores::partition::tx::{Interrupt, KeyEffect, RowCursor, Tx};
 use crate::stores::types::{KEY_BYTES_MAX, Limit, WATCHED_MAX};
 
 /// Buckets of [`Creations`]. A key that is created in the bucket of a watched, missing key aborts the transaction too.
@@ -406,9 +406,9 @@ impl Tx<'_> {
     }
 
     /// The keys of the selected database whose names begin with a prefix, from a name on, in the order of their names.
-    pub(crate) fn keys_from(&self, prefix: &[u8], from: &[u8]) -> Cursor<Keys> {
+    pub(crate) fn keys_from(&self, prefix: &[u8], from: &[u8]) -> RowCursor<Keys> {
         let prefix = &prefix[..prefix.len().min(NAME_BYTES_MAX)];
         let (first, end) = self.space().with(prefix).prefixed();
-        Cursor::new((first.max(self.space().with(from)), end), Order::Up, 16)
+        RowCursor::new((first.max(self.space().with(from)), end), Order::Up, 16)
     }
 }

@@ -12,7 +12,7 @@ use crate::stores::partition::rows::{
     Collection, Element, Elements, HASH_BYTES, ID_BYTES, NAME_BYTES_MAX, Part, Raw, Stored, Type,
     short,
 };
-use crate::stores::partition::tx::{Cursor, Tx};
+use crate::stores::partition::tx::{RowCursor, Tx};
 
 /// A random member is drawn among so many that follow a random hash: those behind a wide gap would be preferred otherwise.
 const SAMPLE_ROWS: usize = 16;
@@ -157,7 +157,7 @@ impl Tx<'_> {
         let at = prefix.0.len();
         let (first, end) = prefix.prefixed();
         let first = first.with(&from.to_be_bytes()[8 - HASH_BYTES..]);
-        let mut cursor = Cursor::<T>::new((first, end), Order::Up, count + 1);
+        let mut cursor = RowCursor::<T>::new((first, end), Order::Up, count + 1);
         let (mut rows, mut last) = (Vec::new(), None);
         while let Some(row) = cursor.next(self) {
             let hash = row.0.number(at, HASH_BYTES);

@@ -13,7 +13,7 @@ use crate::stores::partition::members::Member;
 use crate::stores::partition::rows::{
     Collection, Element, Elements, ID_BYTES, NAME_BYTES_MAX, Part, Position, Raw, Type, short,
 };
-use crate::stores::partition::tx::{Cursor, Tx};
+use crate::stores::partition::tx::{RowCursor, Tx};
 
 /// Where the score or position begins in the key of a row.
 const KEY_AT: usize = ID_BYTES + 1;
@@ -85,7 +85,7 @@ impl Collection {
         }
     }
 
-    fn range_of(&self, span: &Span) -> (Raw, Raw) {
+    fn range_of(&self, span: &RowSpan) -> (Raw, Raw) {
         let (first, end) = self.bounds();
         let key = |rest: &Vec<u8>| Raw([&first.0[..KEY_AT], rest].concat());
         let to = span.to.as_ref().map(key).filter(|it| *it < end).unwrap_or(end);
@@ -354,7 +354,7 @@ impl Ordered {
     }
 
     /// Finds a span, and splits it until it is short: from the nearer end, or from both in turn if that is unknown.
-    fn short_span(&mut self, tx: &mut Tx<'_>, target: SpanLookup<'_>) -> Span {
+    fn short_span(&mut self, tx: &mut Tx<'_>, target: SpanLookup<'_>) -> RowSpan {
         let mut end = Order::Up;
         loop {
             let span = self.counts.find(tx, target);
@@ -374,7 +374,7 @@ impl Ordered {
     }
 
     /// Splits so many spans off one end of a span. A query is repeated as a command before it scans.
-    fn split(&mut self, tx: &mut Tx<'_>, span: &Span, end: Order, spans: u64) {
+    fn split(&mut self, tx: &mut Tx<'_>, span: &RowSpan, end: Order, spans: u64) {
         tx.cx();
         let rows = tx.visible(&self.it, self.it.range_of(span), end, spans * SPAN_ROWS + 1);
         let keys: Vec<_> = rows.map(|it| it.0.0).collect();
@@ -426,7 +426,7 @@ pub(super) enum SpanLookup<'a> {
 
 /// A span as it was found. It is valid until the tree changes.
 #[derive(Default)]
-pub(super) struct Span {
+pub(super) struct RowSpan {
     /// The nodes from the root on, each with the index of a branch.
     path: Vec<(u64, usize)>,
     /// Its lowest key.
@@ -470,8 +470,8 @@ impl CountedTree {
         }
     }
 
-    pub(super) fn find(&mut self, tx: &mut Tx<'_>, target: SpanLookup<'_>) -> Span {
-        let (mut span, mut next) = (Span::default(), Some(ROOT));
+    pub(super) fn find(&mut self, tx: &mut Tx<'_>, target: SpanLookup<'_>) -> RowSpan {
+        let (mut span, mut next) = (RowSpan::default(), Some(ROOT));
         while let Some(id) = next {
             let (branches, mut at) = (self.branches(tx, id), 0);
             while let Some(following) = branches.get(at + 1) {
@@ -495,7 +495,7 @@ impl CountedTree {
     }
 
     /// Counts one more row in a span, which stays valid.
-    pub(super) fn increment(&mut self, tx: &mut Tx<'_>, span: &mut Span) {
+    pub(super) fn increment(&mut self, tx: &mut Tx<'_>, span: &mut RowSpan) {
         self.is_changed = true;
         span.count += 1;
         for &(id, at) in &span.path {
@@ -504,7 +504,7 @@ impl CountedTree {
     }
 
     /// Counts fewer rows in a span. One that has become small joins the one before it.
-    fn subtract(&mut self, tx: &mut Tx<'_>, span: &Span, rows: u64) {
+    fn subtract(&mut self, tx: &mut Tx<'_>, span: &RowSpan, rows: u64) {
         self.is_changed = true;
         for &(id, at) in &span.path {
             let branches = self.branches(tx, id);
@@ -642,7 +642,7 @@ const MAY_HAVE_HOLES: u128 = 1 << 127;
 
 /// Reads the visible rows of a range of a list or sorted set.
 pub(crate) struct VisibleRows {
-    cursor: Cursor<Elements>,
+    cursor: RowCursor<Elements>,
     order: Order,
     /// The range, while there are holes in it.
     checked: Option<(Raw, Raw)>,
@@ -658,7 +658,7 @@ impl VisibleRows {
         rows: usize,
     ) -> Self {
         let checked = (of.may_have_holes() && tx.hole_in(&range).is_some()).then(|| range.clone());
-        Self { cursor: Cursor::new(range, order, rows), order, checked }
+        Self { cursor: RowCursor::new(range, order, rows), order, checked }
     }
 
     pub(crate) fn next(&mut self, tx: &mut Tx<'_>) -> Option<(Raw, Element)> {
@@ -671,7 +671,7 @@ impl VisibleRows {
                 Order::Down => (from.clone(), hole.0),
             };
             self.checked = tx.hole_in(&rest).map(|_| rest.clone());
-            self.cursor = Cursor::new(rest, self.order, 2);
+            self.cursor = RowCursor::new(rest, self.order, 2);
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::stores::partition::rows::{
     ID_BYTES, Keys, Part, Partition, Pending, Position, Raw, Record, Refuse, Stored, Type, Value,
     short,
 };
-use crate::stores::partition::tx::{Cursor, FREEING_DUE, Tx};
+use crate::stores::partition::tx::{FREEING_DUE, RowCursor, Tx};
 use crate::stores::store::Eviction;
 use crate::stores::types::DATABASES;
 
@@ -71,7 +71,7 @@ impl Tx<'_> {
     /// Visits the keys whose deadlines stand behind a prefix and are due, and notes the next one.
     fn sweep_deadlines(&mut self, prefix: &[u8], first: u64, expire: fn(&mut Self, &Raw, Record)) {
         let range = [first, u64::MAX].map(|it| Raw(prefix.to_vec()).with(it.to_be_bytes()));
-        let mut deadlines = Cursor::<Deadlines>::new(range.into(), Order::Up, 8);
+        let mut deadlines = RowCursor::<Deadlines>::new(range.into(), Order::Up, 8);
         while let Some((deadline, ())) = deadlines.next(self) {
             let at = deadline.number(prefix.len(), ID_BYTES);
             if at > self.now || self.is_long() {
@@ -158,7 +158,7 @@ impl Tx<'_> {
         range: (Raw, Raw),
         remove: fn(&mut Self, &Raw, &T::Row),
     ) -> Option<Raw> {
-        let mut rows = Cursor::<T>::new(range, Order::Up, 32);
+        let mut rows = RowCursor::<T>::new(range, Order::Up, 32);
         while let Some((key, row)) = rows.next(self) {
             if self.is_long() {
                 return Some(key);
@@ -363,7 +363,7 @@ impl Tx<'_> {
             return of.count;
         }
         let range = (of.deadline_key(of.low.halves().1), of.deadline_key(self.now + 1));
-        let mut expired = Cursor::<Elements>::new(range, Order::Up, size(of.count));
+        let mut expired = RowCursor::<Elements>::new(range, Order::Up, size(of.count));
         of.count - std::iter::from_fn(|| expired.next(self)).count() as u64
     }
 
@@ -419,7 +419,7 @@ impl Tx<'_> {
     /// Returns how many fields have gone.
     fn remove_due(&mut self, hash: &mut Collection) -> u64 {
         let range = (hash.deadline_key(hash.low.halves().1), hash.deadline_key(u64::MAX));
-        let (mut deadlines, mut removed) = (Cursor::<Elements>::new(range, Order::Up, 4), 0);
+        let (mut deadlines, mut removed) = (RowCursor::<Elements>::new(range, Order::Up, 4), 0);
         hash.low = loop {
             let Some((deadline, _)) = deadlines.next(self) else { break Position(0) };
             let (at, name) = (deadline.number(ID_BYTES + 1, 8), &deadline.0[ID_BYTES + 1 + 8..]);

@@ -78,14 +78,14 @@ impl Limit {
     }
 }
 
-enum Access<'a> {
+enum TxAccess<'a> {
     Query(&'a Cx<'a>),
     Command(Cx<'a>),
 }
 
 /// One turn of a partition: the transaction of a command or a query, with its budgets and pending effects.
 pub struct Tx<'a> {
-    access: Access<'a>,
+    access: TxAccess<'a>,
     pub head: &'a mut Partition,
     pub(crate) id: PartitionId,
     /// In milliseconds since 1970.
@@ -167,7 +167,7 @@ pub(super) struct KeyChange {
 }
 
 /// Reads the rows of a range one by one, in pages that grow.
-pub(crate) struct Cursor<T: Table> {
+pub(crate) struct RowCursor<T: Table> {
     range: Option<(Raw, Raw)>,
     order: Order,
     page_rows: usize,
@@ -179,23 +179,23 @@ impl<'a> Tx<'a> {
     pub fn command(head: &'a mut Partition, cx: &'a mut Cx<'_>, seed: u64) -> Self {
         cx.allow_bulk();
         let (id, now) = (cx.key(), cx.now());
-        Self::new(Access::Command(cx.reborrow()), head, (id, now), seed)
+        Self::new(TxAccess::Command(cx.reborrow()), head, (id, now), seed)
     }
 
     /// The turn of a query, with a copy of the head.
     pub(crate) fn query(head: &'a mut Partition, cx: &'a Cx<'_>, seed: u64) -> Self {
-        Self::new(Access::Query(cx), head, (cx.key(), cx.now()), seed)
+        Self::new(TxAccess::Query(cx), head, (cx.key(), cx.now()), seed)
     }
 
     fn new(
-        access: Access<'a>,
+        access: TxAccess<'a>,
         head: &'a mut Partition,
         (id, now): (PartitionId, Time),
         chance: u64,
     ) -> Self {
         let command_mib = match &access {
-            Access::Query(cx) => cx.setting::<CommandMemoryMib>(),
-            Access::Command(cx) => cx.setting::<CommandMemoryMib>(),
+            TxAccess::Query(cx) => cx.setting::<CommandMemoryMib>(),
+            TxAccess::Command(cx) => cx.setting::<CommandMemoryMib>(),
         };
         Self {
             access,
@@ -221,21 +221,21 @@ impl<'a> Tx<'a> {
     }
 
     pub(crate) fn is_query(&self) -> bool {
-        matches!(self.access, Access::Query(_))
+        matches!(self.access, TxAccess::Query(_))
     }
 
     pub(crate) fn view(&self) -> &Cx<'a> {
         match &self.access {
-            Access::Query(cx) => cx,
-            Access::Command(cx) => cx,
+            TxAccess::Query(cx) => cx,
+            TxAccess::Command(cx) => cx,
         }
     }
 
     /// The context for changes. It interrupts a query, to be repeated as a command, and a command that has written too much.
     pub(crate) fn cx(&mut self) -> &mut Cx<'a> {
         match &mut self.access {
-            Access::Query(_) => Interrupt::Writes.raise(),
-            Access::Command(cx) => {
+            TxAccess::Query(_) => Interrupt::Writes.raise(),
+            TxAccess::Command(cx) => {
                 if cx.effects_bytes() + self.published_bytes > self.limits.written {
                     Limit::WrittenBytes.raise();
                 }
@@ -322,7 +322,7 @@ impl<'a> Tx<'a> {
         order: Order,
         limit: usize,
     ) -> Vec<(Raw, T::Row)> {
-        let mut cursor = Cursor::<T>::new(range, order, limit);
+        let mut cursor = RowCursor::<T>::new(range, order, limit);
         std::iter::from_fn(|| cursor.next(self)).take(limit).collect()
     }
 
@@ -413,7 +413,7 @@ fn inline_bytes(row: &impl Stored) -> usize {
     bytes + blobs.into_iter().flatten().map(|it| it.inline.0.len()).sum::<usize>()
 }
 
-impl<T: Table<Key = Raw, Row: Stored>> Cursor<T> {
+impl<T: Table<Key = Raw, Row: Stored>> RowCursor<T> {
     /// Most rows of a page.
     const PAGE_ROWS_MAX: usize = 256;
 
