@@ -21,7 +21,7 @@ use serde_json::Value;
 use tasks::Shared;
 
 use crate::leaf::LeafCertificate;
-use crate::settings::{Failed, Settings};
+use crate::settings::{AcmeError, AcmeSettings};
 
 /// How long an authority may take for a response.
 const RESPONSE_MAX: Duration = Duration::from_secs(30);
@@ -37,7 +37,7 @@ const UNKNOWN_ACCOUNT: &str = "urn:ietf:params:acme:error:accountDoesNotExist";
 
 #[derive(Clone)]
 pub(crate) struct AcmeAuthority {
-    pub(crate) settings: Arc<Settings>,
+    pub(crate) settings: Arc<AcmeSettings>,
     pub(crate) client: Client,
     pub(crate) cx: RequestContext,
     web: WebClient,
@@ -46,7 +46,7 @@ pub(crate) struct AcmeAuthority {
 }
 
 impl AcmeAuthority {
-    pub(crate) fn new(settings: Settings, client: Client, web: WebClient) -> Self {
+    pub(crate) fn new(settings: AcmeSettings, client: Client, web: WebClient) -> Self {
         let cx = client.context();
         Self { settings: Arc::new(settings), client, cx, web, retry_at: Arc::default() }
     }
@@ -66,7 +66,7 @@ impl AcmeAuthority {
         &self,
         host: &str,
         replaced: Option<CertificateIdentifier<'static>>,
-    ) -> Result<Order, Failed> {
+    ) -> Result<Order, AcmeError> {
         let names = [Identifier::Dns(host.into())];
         let (account, stored) = self.account().await?;
         if let Some(replaced) = replaced {
@@ -88,8 +88,8 @@ impl AcmeAuthority {
     }
 
     /// Sends the contact of the settings, if the cluster has an account.
-    pub(crate) async fn update_contact(&self) -> Result<(), Failed> {
-        let stored = self.keep(String::new()).await?;
+    pub(crate) async fn update_contact(&self) -> Result<(), AcmeError> {
+        let stored = self.store_account(String::new()).await?;
         if !stored.credentials.is_empty() {
             let account = self.open(&stored).await?;
             account.update_contacts(self.contact().as_deref().as_slice()).await?;
@@ -101,7 +101,7 @@ impl AcmeAuthority {
     pub(crate) async fn suggested_renewal(
         &self,
         leaf: &LeafCertificate,
-    ) -> Result<Option<Time>, Failed> {
+    ) -> Result<Option<Time>, AcmeError> {
         let directory = self.get(&self.settings.directory).await?;
         let (Some(base), Some(id)) = (directory["renewalInfo"].as_str(), &leaf.id) else {
             return Ok(None);
@@ -115,8 +115,8 @@ impl AcmeAuthority {
     }
 
     /// The account of the cluster, which the first order creates.
-    async fn account(&self) -> Result<(Account, AcmeAccount), Failed> {
-        let mut stored = self.keep(String::new()).await?;
+    async fn account(&self) -> Result<(Account, AcmeAccount), AcmeError> {
+        let mut stored = self.store_account(String::new()).await?;
         if stored.credentials.is_empty() {
             let mail = self.contact();
             let mail = mail.as_deref();
@@ -126,16 +126,16 @@ impl AcmeAuthority {
                 only_return_existing: false,
             };
             let (_, created) = self.builder().create(&new, stored.directory, None).await?;
-            stored = self.keep(serde_json::to_string(&created)?).await?;
+            stored = self.store_account(serde_json::to_string(&created)?).await?;
         }
         Ok((self.open(&stored).await?, stored))
     }
 
-    async fn open(&self, stored: &AcmeAccount) -> Result<Account, Failed> {
+    async fn open(&self, stored: &AcmeAccount) -> Result<Account, AcmeError> {
         Ok(self.builder().from_credentials(serde_json::from_str(&stored.credentials)?).await?)
     }
 
-    async fn keep(&self, credentials: String) -> Result<AcmeAccount, Failed> {
+    async fn store_account(&self, credentials: String) -> Result<AcmeAccount, AcmeError> {
         let account = AcmeAccount { directory: self.settings.directory.clone(), credentials };
         Ok(self.cx.call(&CatalogId::ONLY, &KeepAcmeAccount(account)).await?)
     }
@@ -149,7 +149,7 @@ impl AcmeAuthority {
         (!contact.is_empty()).then(|| format!("mailto:{contact}"))
     }
 
-    async fn get(&self, url: &str) -> Result<Value, Failed> {
+    async fn get(&self, url: &str) -> Result<Value, AcmeError> {
         let response = self.fetch(Request::get(url).body(Bytes::new())?).await?;
         self.note_pause(&response);
         if !response.status().is_success() {

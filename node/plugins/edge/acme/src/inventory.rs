@@ -23,7 +23,7 @@ use tasks::Shared;
 use tokio::time::sleep;
 
 use crate::leaf::LeafCertificate;
-use crate::settings::Files;
+use crate::settings::CertificateFiles;
 
 /// Poll interval for replaced files.
 const RELOAD_PERIOD: Duration = Duration::from_secs(10);
@@ -33,9 +33,9 @@ pub(crate) struct CertificateInventory {
     /// The certificates that the listener serves.
     pub(crate) served: HostCertificates,
     /// The tables `[[certificates]]`.
-    pub(crate) files: Vec<Files>,
+    pub(crate) files: Vec<CertificateFiles>,
     /// `tls_cert_file`, which the listener serves itself.
-    pub(crate) fallback: Option<Files>,
+    pub(crate) fallback: Option<CertificateFiles>,
     pub(crate) state: Shared<InventoryState>,
 }
 

@@ -26,7 +26,7 @@ use tokio::time::{sleep, timeout};
 use crate::authority::AcmeAuthority;
 use crate::inventory::{CertificateInventory, InventoryState};
 use crate::leaf::LeafCertificate;
-use crate::settings::Failed;
+use crate::settings::AcmeError;
 
 /// Within this time all nodes have a change.
 const SPREAD: Duration = Duration::from_secs(2);
@@ -70,7 +70,7 @@ impl OrderWorker {
         };
         let outcome = Box::pin(attempt.order(keys, self.challenges.clone())).await;
         if let Some(value) = &attempt.record
-            && let Err(error) = run(&settings.dns_hook, "cleanup", &host, value).await
+            && let Err(error) = run_dns_hook(&settings.dns_hook, "cleanup", &host, value).await
         {
             tracing::warn!(host, %error, "removing the record of a challenge failed");
         }
@@ -85,7 +85,7 @@ impl AcmeOrderAttempt {
         &mut self,
         keys: HostKeys,
         mut challenges: Vec<ChallengeType>,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), AcmeError> {
         if self.host.starts_with('*') && !challenges.contains(&ChallengeType::Dns01) {
             return Err("a wildcard host needs `dns_hook` in the section [acme], or a table [[certificates]]".into());
         }
@@ -133,10 +133,11 @@ impl AcmeOrderAttempt {
         &mut self,
         kind: &ChallengeType,
         answer: &KeyAuthorization,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), AcmeError> {
         if *kind == ChallengeType::Dns01 {
             let value = self.record.insert(answer.dns_value());
-            return run(&self.authority.settings.dns_hook, "present", &self.host, value).await;
+            return run_dns_hook(&self.authority.settings.dns_hook, "present", &self.host, value)
+                .await;
         }
         if answer.as_str().len() > ANSWER_BYTES_MAX {
             return Err("the token of the challenge is too long".into());
@@ -154,7 +155,7 @@ impl AcmeOrderAttempt {
         &self,
         progress: OrderProgress,
         http_answer: Option<String>,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), AcmeError> {
         let AcmeAuthority { cx, settings, .. } = &self.authority;
         let report = ReportOrder { host: self.host.clone(), progress };
         let (directory, retry_at) = (settings.directory.clone(), self.authority.retry_at());
@@ -164,14 +165,14 @@ impl AcmeOrderAttempt {
 }
 
 /// The authority's reason for a failed challenge.
-async fn reason(order: &mut Order) -> Option<Failed> {
+async fn reason(order: &mut Order) -> Option<AcmeError> {
     let mut authorizations = order.authorizations();
     let mut authorization = authorizations.next().await?.ok()?;
     let challenges = &authorization.refresh().await.ok()?.challenges;
     challenges.iter().find_map(|it| Some(it.error.as_ref()?.to_string().into()))
 }
 
-fn certified(chain: Vec<Vec<u8>>, key: &KeyPair) -> Result<CertifiedChain, Failed> {
+fn certified(chain: Vec<Vec<u8>>, key: &KeyPair) -> Result<CertifiedChain, AcmeError> {
     let expires_at = LeafCertificate::of(&chain).ok_or("the certificate is malformed")?.expires_at;
     Ok(CertifiedChain { chain, key: key.serialize_der(), expires_at })
 }
@@ -185,7 +186,12 @@ fn new_key() -> Result<KeyPair, rcgen::Error> {
 const HOOK_MAX: Duration = Duration::from_mins(10);
 
 /// Runs `dns_hook`, which sets (`present`) or removes (`cleanup`) the TXT record of a DNS-01 challenge.
-pub(crate) async fn run(program: &str, verb: &str, host: &str, value: &str) -> Result<(), Failed> {
+pub(crate) async fn run_dns_hook(
+    program: &str,
+    verb: &str,
+    host: &str,
+    value: &str,
+) -> Result<(), AcmeError> {
     let name = format!("_acme-challenge.{}.", host.trim_start_matches("*."));
     let mut command = Command::new(program);
     command.args([verb, &name, value]).stdin(Stdio::null()).kill_on_drop(true);
@@ -249,7 +255,7 @@ impl RenewalScheduler {
     }
 
     /// Returns the hosts that the catalog refuses.
-    async fn order_missing(&self, hosts: &BTreeSet<String>) -> Result<BTreeSet<String>, Failed> {
+    async fn order_missing(&self, hosts: &BTreeSet<String>) -> Result<BTreeSet<String>, AcmeError> {
         let (AcmeAuthority { client, cx, .. }, mut refused) = (&self.authority, BTreeSet::new());
         if hosts.is_empty() {
             return Ok(refused);
@@ -320,7 +326,7 @@ impl RenewalScheduler {
             let Some(renews_at) = authority.suggested_renewal(leaf).await? else { return Ok(()) };
             let schedule =
                 ScheduleRenewal { host: host.to_owned(), expires_at: leaf.expires_at, renews_at };
-            Ok::<_, Failed>(authority.cx.call(&CatalogId::ONLY, &schedule).await?)
+            Ok::<_, AcmeError>(authority.cx.call(&CatalogId::ONLY, &schedule).await?)
         };
         let usual = match check.await {
             Ok(()) => CHECK_PERIOD,

@@ -17,7 +17,7 @@ use outbound::Egress;
 use crate::authority::AcmeAuthority;
 use crate::inventory::CertificateInventory;
 use crate::order::{OrderWorker, RenewalScheduler};
-use crate::settings::{ACME, CERTIFICATES, Files, Settings};
+use crate::settings::{ACME, AcmeSettings, CERTIFICATES, CertificateFiles};
 
 /// Adds certificates that are ordered and renewed by ACME.
 pub fn plugin() -> Plugin {
@@ -34,15 +34,15 @@ const TASKS: &str = "certificates";
 /// Certificates by ACME and from files; `config/roost.toml` explains the settings.
 #[derive(Debug)]
 pub struct Acme {
-    settings: Settings,
-    files: Vec<Files>,
+    settings: AcmeSettings,
+    files: Vec<CertificateFiles>,
 }
 
 impl Part for Acme {
     const SECTIONS: &[Section] = &[ACME, CERTIFICATES];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        Ok(Self { settings: Settings::read(config)?, files: Files::read(config)? })
+        Ok(Self { settings: AcmeSettings::read(config)?, files: CertificateFiles::read(config)? })
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
@@ -63,22 +63,22 @@ impl Part for Acme {
             AcmeAuthority::new(settings, client.clone(), node.need::<Egress>().client(None));
         let orders = Arc::new(OrderWorker { authority: authority.clone(), challenges });
         node.workers.push(Worker::new(orders_queue(), move |job, _| Arc::clone(&orders).run(job)));
-        let upkeep = Arc::new(RenewalScheduler { authority, inventory });
+        let scheduler = Arc::new(RenewalScheduler { authority, inventory });
         if let Some(wanted) = node.find::<HttpsHosts>() {
-            let upkeep = Arc::clone(&upkeep);
+            let scheduler = Arc::clone(&scheduler);
             client
                 .supervisor()
-                .keep(TASKS, move || Arc::clone(&upkeep).order_for_routes(wanted.clone()));
+                .keep(TASKS, move || Arc::clone(&scheduler).order_for_routes(wanted.clone()));
         }
-        if !upkeep.authority.settings.directory.is_empty() {
-            client.supervisor().keep(TASKS, move || Arc::clone(&upkeep).follow_authority());
+        if !scheduler.authority.settings.directory.is_empty() {
+            client.supervisor().keep(TASKS, move || Arc::clone(&scheduler).follow_authority());
         }
         Ok(())
     }
 }
 
 /// Returns whether the port is open. Failing to open the default one is no error.
-fn open_plain_port(node: &mut Mount<'_>, settings: &Settings) -> Result<bool, OpenError> {
+fn open_plain_port(node: &mut Mount<'_>, settings: &AcmeSettings) -> Result<bool, OpenError> {
     if let Some(address) = settings.named_address() {
         return node.listen_plain(address).map(|()| true);
     }
@@ -87,10 +87,11 @@ fn open_plain_port(node: &mut Mount<'_>, settings: &Settings) -> Result<bool, Op
     Ok(opened.inspect_err(|error| tracing::warn!(%error, "no redirects to HTTPS")).is_ok())
 }
 
-fn open_inventory(node: &mut Mount<'_>, files: Vec<Files>) -> Arc<CertificateInventory> {
+fn open_inventory(node: &mut Mount<'_>, files: Vec<CertificateFiles>) -> Arc<CertificateInventory> {
     let (cert_file, key_file) =
         (node.config.tls_cert_file.clone(), node.config.tls_key_file.clone());
-    let fallback = (!cert_file.as_os_str().is_empty()).then_some(Files { cert_file, key_file });
+    let fallback =
+        (!cert_file.as_os_str().is_empty()).then_some(CertificateFiles { cert_file, key_file });
     let inventory =
         Arc::new(CertificateInventory { files, fallback, ..CertificateInventory::default() });
     inventory.load_files();

@@ -30,12 +30,12 @@ const AUTO: &str = "auto";
 
 const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 
-pub(crate) type Failed = Box<dyn Error + Send + Sync>;
+pub(crate) type AcmeError = Box<dyn Error + Send + Sync>;
 
 /// The section `[acme]`.
 #[derive(Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct Settings {
+pub(crate) struct AcmeSettings {
     pub(crate) directory: String,
     /// Whether the operator has named no authority.
     #[serde(skip)]
@@ -50,12 +50,12 @@ pub(crate) struct Settings {
 /// A certificate of the operator.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Files {
+pub(crate) struct CertificateFiles {
     pub(crate) cert_file: PathBuf,
     pub(crate) key_file: PathBuf,
 }
 
-impl Default for Settings {
+impl Default for AcmeSettings {
     fn default() -> Self {
         let (is_default, contact, dns_hook) = Default::default();
         Self {
@@ -69,7 +69,7 @@ impl Default for Settings {
     }
 }
 
-impl Settings {
+impl AcmeSettings {
     /// Reads the section, and resolves `directory`.
     pub(crate) fn read(config: &Config) -> Result<Self, SettingError> {
         let mut settings: Self = ACME.read(config)?;
@@ -110,12 +110,12 @@ impl Settings {
     }
 }
 
-impl Files {
+impl CertificateFiles {
     /// Reads the tables, and checks their files.
     pub(crate) fn read(config: &Config) -> Result<Vec<Self>, SettingError> {
         let mut all = Vec::new();
         for table in CERTIFICATES.tables(config) {
-            let refuse = |why: Failed| CERTIFICATES.refuse_table(table, format_args!("{why}."));
+            let refuse = |why: AcmeError| CERTIFICATES.refuse_table(table, format_args!("{why}."));
             let files = Self::deserialize(table.clone()).map_err(|it| refuse(it.into()))?;
             if files.load().map_err(refuse)?.0.names.is_empty() {
                 return Err(refuse("the certificate has no DNS name".into()));
@@ -125,7 +125,7 @@ impl Files {
         Ok(all)
     }
 
-    pub(crate) fn load(&self) -> Result<(LeafCertificate, CertifiedKey), Failed> {
+    pub(crate) fn load(&self) -> Result<(LeafCertificate, CertifiedKey), AcmeError> {
         let chain = CertificateDer::pem_file_iter(&self.cert_file).and_then(Iterator::collect);
         let chain: Vec<CertificateDer<'static>> = chain.map_err(|it| format!("cert_file: {it}"))?;
         let leaf = LeafCertificate::of(&chain).ok_or("cert_file: no valid certificate in it")?;
@@ -142,10 +142,10 @@ fn is_public(config: &Config) -> bool {
 
 /// A development cluster has no default authority, and only its first node gets a named plain port.
 pub(crate) fn prepare_dev(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
-    let settings: Settings = ACME.read(cluster.config)?;
+    let settings: AcmeSettings = ACME.read(cluster.config)?;
     // The self-signed certificate that the nodes get does not count as a `tls_cert_file` of the operator.
     let plain_routes = !settings.redirects_all(cluster.config);
-    let Settings { directory, contact, http_listen, dns_hook, .. } = settings;
+    let AcmeSettings { directory, contact, http_listen, dns_hook, .. } = settings;
     let named = |it: String| if it == AUTO { String::new() } else { it };
     let [directory, contact, mut http_listen, dns_hook] =
         [named(directory), contact, named(http_listen), dns_hook].map(Value::String);
@@ -174,7 +174,7 @@ mod tests {
             ("a.pem", Some(true), false),
         ] {
             let config = Config { tls_cert_file: file.into(), ..Config::default() };
-            let settings = Settings { plain_routes, ..Settings::default() };
+            let settings = AcmeSettings { plain_routes, ..AcmeSettings::default() };
             assert_eq!(settings.redirects_all(&config), expected);
         }
     }
@@ -187,7 +187,7 @@ mod tests {
             ("0.0.0.0:8080", "", ""),
         ] {
             let config = &Config { listen: listen.parse().unwrap(), ..Config::default() };
-            let settings = Settings::read(config).unwrap();
+            let settings = AcmeSettings::read(config).unwrap();
             assert_eq!(settings.directory, directory);
             assert_eq!(settings.default_address(config), plain.parse().ok());
             let owners = [("new.example".to_owned(), CertificateOwner::Route)].into();

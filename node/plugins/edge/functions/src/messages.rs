@@ -15,7 +15,7 @@ use isolate::{Body, CHUNK_BYTES_MAX};
 use proxy::http_cache::BodyError;
 
 /// A body from a function.
-pub(crate) type Outgoing = UnsyncBoxBody<Bytes, io::Error>;
+pub(crate) type OutgoingBody = UnsyncBoxBody<Bytes, io::Error>;
 
 /// Headers that frame a message. The node sets them itself.
 const FRAMING: [&str; 8] = [
@@ -61,7 +61,7 @@ pub(crate) fn from_function(
 }
 
 /// The request of a `fetch`. An empty body has its length stated too (RFC 9110, 8.6).
-pub(crate) fn to_web(request: isolate::Request) -> Result<Request<Outgoing>, String> {
+pub(crate) fn to_web(request: isolate::Request) -> Result<Request<OutgoingBody>, String> {
     let (body, length) = outgoing(request.body);
     let made = Request::builder().method(&*request.method).uri(request.url);
     let mut made = made.body(body).map_err(|it| it.to_string())?;
@@ -94,7 +94,7 @@ fn incoming(body: proxy::http_cache::Body) -> BoxFuture<'static, Result<Body, St
 }
 
 /// Returns a body with its length, if that is known.
-fn outgoing(body: Body) -> (Outgoing, Option<u64>) {
+fn outgoing(body: Body) -> (OutgoingBody, Option<u64>) {
     match body {
         Body::Whole(bytes) => {
             let length = Some(bytes.len() as u64);

@@ -49,7 +49,7 @@ pub struct FunctionsPart(Guard);
 /// The section; `config/roost.toml` explains it.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct Settings {
+struct FunctionsSection {
     allowed_networks: String,
 }
 
@@ -57,7 +57,7 @@ impl Part for FunctionsPart {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        let guard = Guard::new(&SECTION.read::<Settings>(config)?.allowed_networks);
+        let guard = Guard::new(&SECTION.read::<FunctionsSection>(config)?.allowed_networks);
         guard.map(Self).map_err(|why| SECTION.refuse(format_args!("allowed_networks: {why}")))
     }
 

@@ -33,8 +33,8 @@ use gateway::job_runner::Job;
 use gateway::metrics::Metrics;
 use gateway::part::Mount;
 use isolate::{
-    BODY_BYTES_MAX, Binding, Call, Host, HostCall, HostReply, IsolatePool, ListedKey, LogLine,
-    METADATA_BYTES_MAX, Script, ScriptFailure,
+    BODY_BYTES_MAX, Binding, Call, ConsoleLine, Host, HostCall, HostReply, IsolatePool,
+    KvListEntry, METADATA_BYTES_MAX, Script, ScriptFailure,
 };
 use outbound::WebClient;
 use prometheus::{HistogramOpts, HistogramVec};
@@ -52,7 +52,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use crate::events::read_call;
-use crate::messages::{Outgoing, from_function, from_web, to_function, to_web};
+use crate::messages::{OutgoingBody, from_function, from_web, to_function, to_web};
 
 /// The program of this process, also after an upgrade has replaced its file.
 const PROGRAM: &str = "/proc/self/exe";
@@ -68,13 +68,13 @@ const BUSY: ProblemClass = ProblemClass { status: 503, code: "function_busy" };
 /// The functions of a node.
 pub(crate) struct FunctionRunner {
     pub(crate) gateway: Arc<Gateway>,
-    pub(crate) web: WebClient<Outgoing>,
+    pub(crate) web: WebClient<OutgoingBody>,
     pub(crate) journal: CallJournal,
     /// By name and version, with the time of the last call.
-    loaded: Shared<BTreeMap<(String, u32), Cached>>,
+    loaded: Shared<BTreeMap<(String, u32), CachedVersion>>,
 }
 
-type Cached = (Arc<LoadedVersion>, Instant);
+type CachedVersion = (Arc<LoadedVersion>, Instant);
 
 /// A version with its processes.
 struct LoadedVersion {
@@ -85,7 +85,7 @@ struct LoadedVersion {
 }
 
 impl FunctionRunner {
-    pub(crate) fn new(gateway: &Arc<Gateway>, web: WebClient<Outgoing>) -> Arc<Self> {
+    pub(crate) fn new(gateway: &Arc<Gateway>, web: WebClient<OutgoingBody>) -> Arc<Self> {
         let journal = CallJournal::new(&gateway.metrics);
         Arc::new(Self { gateway: Arc::clone(gateway), web, journal, loaded: Shared::default() })
     }
@@ -161,8 +161,8 @@ impl FunctionRunner {
     ) -> Result<T, Problem> {
         let deadline = Instant::now() + self.gateway.request_timeout;
         let (caller, trace) = (Caller::Operator, Trace::default());
-        let drive = RequestScope { caller, key: None, deadline, trace, is_counted: true };
-        self.gateway.driver.run(&drive, operation).await
+        let scope = RequestScope { caller, key: None, deadline, trace, is_counted: true };
+        self.gateway.driver.run(&scope, operation).await
     }
 
     /// Ends idle processes, until the node ends.
@@ -210,7 +210,7 @@ impl FunctionRunner {
                 .because("A secret of the function is locked; an operator has to set it again."));
         }
         let key = (name.to_owned(), function.version.version);
-        let known = |all: &mut BTreeMap<_, Cached>, function: &LoadedFunction| {
+        let known = |all: &mut BTreeMap<_, CachedVersion>, function: &LoadedFunction| {
             let (loaded, called_at) = all.get_mut(&key).filter(|it| it.0.function == *function)?;
             *called_at = Instant::now();
             Some(Arc::clone(loaded))
@@ -274,7 +274,7 @@ struct FunctionHost {
     settings: FunctionSettings,
 }
 
-type Answer = Result<HostReply, String>;
+type HostResult = Result<HostReply, String>;
 
 pub(crate) fn host(
     runner: &Arc<FunctionRunner>,
@@ -287,7 +287,7 @@ pub(crate) fn host(
 }
 
 impl FunctionHost {
-    async fn answer(self: Arc<Self>, call: HostCall) -> Answer {
+    async fn answer(self: Arc<Self>, call: HostCall) -> HostResult {
         match call {
             HostCall::Fetch(request) => return self.fetch(request).await,
             HostCall::Get { binding, key } => return self.store(&binding)?.get(key).await,
@@ -305,7 +305,7 @@ impl FunctionHost {
         Ok(HostReply::Done)
     }
 
-    async fn fetch(&self, request: isolate::Request) -> Answer {
+    async fn fetch(&self, request: isolate::Request) -> HostResult {
         let request = to_web(request)?;
         let host = request.uri().host().unwrap_or_default().trim_end_matches('.').to_lowercase();
         if !self.settings.allows(&host) {
@@ -449,7 +449,7 @@ impl KvNamespace<'_> {
         }
     }
 
-    async fn listed(&self, entry: KeyEntry) -> Result<ListedKey, String> {
+    async fn listed(&self, entry: KeyEntry) -> Result<KvListEntry, String> {
         let (name, expiration) = (entry.key.clone(), entry.expires_at.map(|it| it.0 / 1_000_000));
         let mut start = value_of(entry);
         if start.is_none() {
@@ -462,7 +462,7 @@ impl KvNamespace<'_> {
             // A key of another type is listed without metadata.
             start = string_of(self.command(&name, call).await?).ok().flatten();
         }
-        Ok(ListedKey { name, expiration, metadata: start.and_then(|it| split_metadata(it).1) })
+        Ok(KvListEntry { name, expiration, metadata: start.and_then(|it| split_metadata(it).1) })
     }
 
     /// Runs a Redis command on the partition of a key, and returns its reply in RESP2. Its query adds no hit:
@@ -700,11 +700,11 @@ impl CallJournal {
         mut call: FunctionCall,
         took: Duration,
         result: &Result<(), ScriptFailure>,
-        lines: Vec<LogLine>,
+        lines: Vec<ConsoleLine>,
     ) {
         let (trigger, mut room) = (&call.trigger, KEPT_BYTES_MAX);
         let is_logged = matches!(call.input, CallInputKind::Impersonal);
-        for LogLine { level, text } in lines {
+        for ConsoleLine { level, text } in lines {
             if is_logged {
                 tracing::info!(function, trigger, level, text, "function output");
             }

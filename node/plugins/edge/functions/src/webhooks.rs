@@ -68,7 +68,7 @@ struct WebhooksPart(Guard);
 /// The section; `config/roost.toml` explains it.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct Settings {
+struct WebhooksSection {
     allowed_networks: String,
 }
 
@@ -76,7 +76,7 @@ impl Part for WebhooksPart {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        match Guard::new(&SECTION.read::<Settings>(config)?.allowed_networks) {
+        match Guard::new(&SECTION.read::<WebhooksSection>(config)?.allowed_networks) {
             Ok(guard) => Ok(Self(guard)),
             Err(why) => Err(SECTION.refuse(format_args!("allowed_networks: {why}"))),
         }
@@ -110,7 +110,7 @@ impl Part for WebhooksPart {
 
 /// Lets a development cluster reach receivers on its machine, unless other networks are set.
 fn allow_loopback(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
-    if SECTION.read::<Settings>(cluster.config)?.allowed_networks.is_empty() {
+    if SECTION.read::<WebhooksSection>(cluster.config)?.allowed_networks.is_empty() {
         for variables in &mut cluster.variables {
             variables.push(
                 ["ROOST_WEBHOOKS", "{allowed_networks = '127.0.0.0/8,::1/128'}"].map(str::to_owned),
@@ -542,13 +542,13 @@ fn detail(response: Result<Response<Bytes>, String>) -> String {
 
 // State that the running jobs of one webhook share on a node: their concurrency limit, and the group commit of their reports.
 
-type Waiting = (AttemptReport, oneshot::Sender<Result<(), Problem>>);
+type PendingReport = (AttemptReport, oneshot::Sender<Result<(), Problem>>);
 
 /// The running jobs of one webhook.
 pub(crate) struct WebhookLane {
     /// One permit for each request.
     pub(crate) requests: Semaphore,
-    waiting: Shared<Vec<Waiting>>,
+    waiting: Shared<Vec<PendingReport>>,
     /// Held by the job that commits a batch.
     committing: Mutex<()>,
 }

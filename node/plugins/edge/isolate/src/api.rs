@@ -184,7 +184,7 @@ pub enum HostReply {
     Value(Option<(Vec<u8>, Option<String>)>),
     Keys {
         /// The keys, in order.
-        keys: Vec<ListedKey>,
+        keys: Vec<KvListEntry>,
         /// The start of the next page, if there is one.
         cursor: Option<String>,
     },
@@ -194,7 +194,7 @@ pub enum HostReply {
 
 /// A key of a store.
 #[derive(Debug, Serialize)]
-pub struct ListedKey {
+pub struct KvListEntry {
     pub name: String,
     /// The Unix time at which it expires, in seconds.
     pub expiration: Option<u64>,
@@ -234,7 +234,7 @@ pub enum ScriptFailure {
 
 /// A line of `console` output.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LogLine {
+pub struct ConsoleLine {
     /// One of `debug`, `log`, `info`, `warn` and `error`.
     pub level: String,
     /// At most [`TEXT_BYTES_MAX`](crate::TEXT_BYTES_MAX) bytes, which may include line breaks.

@@ -13,8 +13,8 @@ mod wire;
 mod worker;
 
 pub use api::{
-    Binding, Body, Call, Chunks, Handlers, Host, HostCall, HostReply, ListedKey, LogLine, Request,
-    Response, Script, ScriptFailure,
+    Binding, Body, Call, Chunks, ConsoleLine, Handlers, Host, HostCall, HostReply, KvListEntry,
+    Request, Response, Script, ScriptFailure,
 };
 pub use limits::{
     BACKGROUND_CALLS_PER_PLACE, BODY_BYTES_MAX, CHUNK_BYTES_MAX, HEAD_BYTES_MAX,

@@ -8,11 +8,11 @@ use tasks::Shared;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout};
 
-use crate::api::{Body, Call, Handlers, Host, LogLine, Response, Script, ScriptFailure};
+use crate::api::{Body, Call, ConsoleLine, Handlers, Host, Response, Script, ScriptFailure};
 use crate::limits::{BACKGROUND_CALLS_PER_PLACE, WAITING_CALLS_MAX};
 use crate::permit::CallProgress;
 use crate::process::{CallLog, CallStreams, IsolateProcess};
-use crate::wire::Content;
+use crate::wire::BodyTransfer;
 
 /// The processes of one script, each running one call at a time. They start on demand, and die with the pool.
 pub struct IsolatePool {
@@ -65,7 +65,7 @@ impl IsolatePool {
         call: Call,
         host: Host,
         respond: impl FnOnce(Response) + Send,
-    ) -> (Result<(), ScriptFailure>, Vec<LogLine>) {
+    ) -> (Result<(), ScriptFailure>, Vec<ConsoleLine>) {
         let uploads = matches!(&call, Call::Fetch(it) if matches!(it.body, Body::Stream { .. }));
         let [mut stream, place] = match self.admit(uploads.into()).await {
             Ok(permits) => permits,
@@ -74,7 +74,7 @@ impl IsolatePool {
         let mut log = CallLog::default();
         let respond = matches!(call, Call::Fetch(_)).then_some(|response, content| {
             // A stream is refused before its head, so that no response is cut off for lack of room.
-            if matches!(content, Content::Written(..)) && !uploads {
+            if matches!(content, BodyTransfer::Written(..)) && !uploads {
                 stream.merge(self.streaming.try_acquire().or(Err(ScriptFailure::Streams))?);
             }
             respond(response);

@@ -22,8 +22,8 @@ use tokio::sync::mpsc::{Sender, channel};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::api::{
-    Binding, Body, Call, Chunks, Handlers, Host, HostCall, HostReply, LogLine, Response, Script,
-    ScriptFailure,
+    Binding, Body, Call, Chunks, ConsoleLine, Handlers, Host, HostCall, HostReply, Response,
+    Script, ScriptFailure,
 };
 use crate::limits::{
     CHUNK_BYTES_MAX, HOST_CALLS_IN_FLIGHT_MAX, HOST_CALLS_MAX, KEY_BYTES_MAX, LIST_KEYS_MAX,
@@ -31,7 +31,7 @@ use crate::limits::{
     TEXT_BYTES_MAX,
 };
 use crate::permit::CallProgress;
-use crate::wire::{self, Content, Output};
+use crate::wire::{self, BodyTransfer, OutputFrame};
 use crate::worker::WORKER_ARGUMENT;
 
 /// Room for one read: the capacity of a pipe.
@@ -57,8 +57,8 @@ impl IsolateProcess {
         let loading = async {
             loop {
                 match pipes.receive().await? {
-                    Some((Output::Ready(handlers), _)) => return Ok(handlers),
-                    Some((Output::Log(level), text)) => log.push(&level, &text),
+                    Some((OutputFrame::Ready(handlers), _)) => return Ok(handlers),
+                    Some((OutputFrame::Log(level), text)) => log.push(&level, &text),
                     Some((output, body)) => return Err(failure(&output, &body)),
                     None => {}
                 }
@@ -83,7 +83,7 @@ impl IsolateProcess {
         script: &Script,
         mut streams: CallStreams,
         host: Host,
-        mut respond: Option<impl FnOnce(Response, Content) -> Result<(), ScriptFailure>>,
+        mut respond: Option<impl FnOnce(Response, BodyTransfer) -> Result<(), ScriptFailure>>,
         log: &mut CallLog,
     ) -> Result<Result<(), String>, ScriptFailure> {
         let pipes = &mut self.pipes;
@@ -110,12 +110,14 @@ impl IsolateProcess {
             }
             let Some(frame) = frame else { continue };
             match frame {
-                (Output::Response(head, content), body) if (200..600).contains(&head.status) => {
+                (OutputFrame::Response(head, content), body)
+                    if (200..600).contains(&head.status) =>
+                {
                     let respond = respond.take().ok_or_else(|| crashed("unexpected response"))?;
                     let body = streams.response(content, body).ok_or_else(invalid)?;
                     respond(Response { body, ..head }, content)?;
                 }
-                (Output::Host(id, call, content), body) => {
+                (OutputFrame::Host(id, call, content), body) => {
                     host_calls += 1;
                     // Unwritten replies count, or a worker that does not read would pile them up.
                     let held = running.len() + pipes.outgoing.len();
@@ -127,15 +129,15 @@ impl IsolateProcess {
                     let call = call.ok_or_else(|| crashed("invalid host call"))?;
                     running.push(host(call).map(move |result| (id, result)));
                 }
-                (Output::Read(id), _) => streams.read(id).ok_or_else(invalid)?,
-                (Output::Write(id), chunk) => streams.write(id, chunk).ok_or_else(invalid)?,
-                (Output::Cancel(id), _) => streams.cancel(id),
-                (Output::Alarm(ms), _) => {
+                (OutputFrame::Read(id), _) => streams.read(id).ok_or_else(invalid)?,
+                (OutputFrame::Write(id), chunk) => streams.write(id, chunk).ok_or_else(invalid)?,
+                (OutputFrame::Cancel(id), _) => streams.cancel(id),
+                (OutputFrame::Alarm(ms), _) => {
                     alarm = Some(Instant::now() + Duration::from_millis(ms.into()));
                 }
-                (Output::Log(level), text) => log.push(&level, &text),
-                (Output::Done, _) if respond.is_none() => return Ok(Ok(())),
-                (Output::Threw, exception) => return Ok(Err(text(&exception))),
+                (OutputFrame::Log(level), text) => log.push(&level, &text),
+                (OutputFrame::Done, _) if respond.is_none() => return Ok(Ok(())),
+                (OutputFrame::Threw, exception) => return Ok(Err(text(&exception))),
                 (output, body) => return Err(failure(&output, &body)),
             }
         }
@@ -188,22 +190,22 @@ fn validate(script: &Script, mut call: HostCall, body: Body) -> Option<HostCall>
 }
 
 /// Interprets a frame that ends the process, or is out of place.
-fn failure(output: &Output, body: &[u8]) -> ScriptFailure {
+fn failure(output: &OutputFrame, body: &[u8]) -> ScriptFailure {
     match output {
-        Output::Aborted => ScriptFailure::Exception(text(body)),
-        Output::Cpu => ScriptFailure::Cpu,
-        Output::Memory => ScriptFailure::Memory,
-        Output::Unconfined => crashed(text(body)),
-        Output::Ready(_)
-        | Output::Response(..)
-        | Output::Read(_)
-        | Output::Write(_)
-        | Output::Cancel(_)
-        | Output::Host(..)
-        | Output::Alarm(_)
-        | Output::Log(_)
-        | Output::Done
-        | Output::Threw => crashed("unexpected frame"),
+        OutputFrame::Aborted => ScriptFailure::Exception(text(body)),
+        OutputFrame::Cpu => ScriptFailure::Cpu,
+        OutputFrame::Memory => ScriptFailure::Memory,
+        OutputFrame::Unconfined => crashed(text(body)),
+        OutputFrame::Ready(_)
+        | OutputFrame::Response(..)
+        | OutputFrame::Read(_)
+        | OutputFrame::Write(_)
+        | OutputFrame::Cancel(_)
+        | OutputFrame::Host(..)
+        | OutputFrame::Alarm(_)
+        | OutputFrame::Log(_)
+        | OutputFrame::Done
+        | OutputFrame::Threw => crashed("unexpected frame"),
     }
 }
 
@@ -240,7 +242,7 @@ impl WorkerPipes {
     }
 
     /// Returns the next frame, or none after it has written one: the worker may be blocked on either pipe. It is cancel-safe.
-    async fn receive(&mut self) -> Result<Option<(Output, Vec<u8>)>, ScriptFailure> {
+    async fn receive(&mut self) -> Result<Option<(OutputFrame, Vec<u8>)>, ScriptFailure> {
         loop {
             if let Some(frame) = wire::decode(&mut self.incoming).map_err(crashed)? {
                 self.incoming.shrink_to(2 * READ_BYTES);
@@ -269,7 +271,7 @@ impl WorkerPipes {
 /// The log of one call, within its limits.
 #[derive(Default)]
 pub(crate) struct CallLog {
-    lines: Vec<LogLine>,
+    lines: Vec<ConsoleLine>,
     bytes: usize,
     dropped_count: usize,
 }
@@ -283,13 +285,13 @@ impl CallLog {
             return;
         }
         let level = ["debug", "info", "warn", "error"].into_iter().find(|it| *it == level);
-        self.lines.push(LogLine { level: level.unwrap_or("log").to_owned(), text });
+        self.lines.push(ConsoleLine { level: level.unwrap_or("log").to_owned(), text });
     }
 
-    pub(crate) fn into_lines(mut self) -> Vec<LogLine> {
+    pub(crate) fn into_lines(mut self) -> Vec<ConsoleLine> {
         if self.dropped_count > 0 {
             let text = format!("log limit exceeded; {} lines dropped", self.dropped_count);
-            self.lines.push(LogLine { level: "warn".to_owned(), text });
+            self.lines.push(ConsoleLine { level: "warn".to_owned(), text });
         }
         self.lines
     }
@@ -429,10 +431,10 @@ impl CallStreams {
     }
 
     /// Returns the body of the response to the client.
-    pub(crate) fn response(&mut self, content: Content, bytes: Vec<u8>) -> Option<Body> {
+    pub(crate) fn response(&mut self, content: BodyTransfer, bytes: Vec<u8>) -> Option<Body> {
         self.progress.allow_background();
         Some(match (content, self.body(content, bytes)?) {
-            (Content::Written(..), Body::Stream { chunks, length }) => {
+            (BodyTransfer::Written(..), Body::Stream { chunks, length }) => {
                 Body::Stream { chunks: self.progress.deliver(chunks), length }
             }
             (_, body) => body,
@@ -440,14 +442,14 @@ impl CallStreams {
     }
 
     /// Returns the body of a message from the worker, whose frame has `bytes`.
-    pub(crate) fn body(&mut self, content: Content, bytes: Vec<u8>) -> Option<Body> {
+    pub(crate) fn body(&mut self, content: BodyTransfer, bytes: Vec<u8>) -> Option<Body> {
         match content {
-            Content::Whole => Some(Body::Whole(bytes)),
-            Content::Relayed(id) => {
+            BodyTransfer::Whole => Some(Body::Whole(bytes)),
+            BodyTransfer::Relayed(id) => {
                 let BodySource { chunks, length, .. } = self.sources.remove(&id)?;
                 Some(Body::Stream { chunks, length })
             }
-            Content::Written(id, length) => {
+            BodyTransfer::Written(id, length) => {
                 let (sender, receiver) = channel(CHUNKS_AHEAD_MAX);
                 self.sinks.insert(id, sender.clone());
                 self.notices

@@ -36,24 +36,24 @@ enum InputFrame<'a> {
 
 /// The source of the body of a worker's request or response.
 #[derive(Clone, Copy, Deserialize)]
-pub(crate) enum Content {
+pub(crate) enum BodyTransfer {
     /// It is the body of the frame.
     Whole,
     /// It is this stream of the node, of which the worker has read nothing.
     Relayed(u64),
-    /// It follows in [`Output::Write`] frames with this id, and has this length if that is known.
+    /// It follows in [`OutputFrame::Write`] frames with this id, and has this length if that is known.
     Written(u64, Option<u64>),
 }
 
 /// The head of a frame from a worker.
 #[derive(Deserialize)]
-pub(crate) enum Output {
+pub(crate) enum OutputFrame {
     /// The script is loaded.
     Ready(Handlers),
     /// The response of a `fetch` handler.
-    Response(Response, Content),
+    Response(Response, BodyTransfer),
     /// A host call, with the id for its reply.
-    Host(u64, HostCall, Content),
+    Host(u64, HostCall, BodyTransfer),
     /// Asks for the next chunk of a stream. The reply has its id, and is empty at the end.
     Read(u64),
     /// A chunk of a stream, whose reply allows the next. An empty one is the end, and has no reply.
@@ -178,7 +178,7 @@ pub(crate) fn lengths(prefix: &[u8; PREFIX_BYTES]) -> [usize; 2] {
 }
 
 /// Takes the first frame of a worker out of `buffer`, if it is complete.
-pub(crate) fn decode(buffer: &mut Vec<u8>) -> Result<Option<(Output, Vec<u8>)>, &'static str> {
+pub(crate) fn decode(buffer: &mut Vec<u8>) -> Result<Option<(OutputFrame, Vec<u8>)>, &'static str> {
     let Some((prefix, rest)) = buffer.split_first_chunk() else { return Ok(None) };
     let [head_bytes, body_bytes] = lengths(prefix);
     if head_bytes > HEAD_BYTES_MAX || body_bytes > BODY_BYTES_MAX {

@@ -242,7 +242,7 @@ impl NodePipes {
         }
     }
 
-    /// Sends a last frame, whose head is this variant of [`wire::Output`], and exits.
+    /// Sends a last frame, whose head is this variant of [`wire::OutputFrame`], and exits.
     fn end(&self, variant: &str, text: &str) -> ! {
         let text = &text[..text.floor_char_boundary(TEXT_BYTES_MAX)];
         self.send(&format!("\"{variant}\""), text.as_bytes());

@@ -13,7 +13,7 @@ use boot::world;
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use config::Config;
 use entity::{Data, Offset, Stream};
-use files::purges::api::{PURGES_MAX, Purge as Ordered, PurgeLog, PurgeLogId, Purges, Target};
+use files::purges::api::{PURGES_MAX, Purge as LoggedPurge, PurgeLog, PurgeLogId, Purges, Target};
 use futures::FutureExt;
 use gateway::metrics::{add, as_float};
 use gateway::part::OpenError;
@@ -194,8 +194,8 @@ pub(crate) fn metrics(counts: &CacheStats, shared: Option<SharedCounts>) -> Vec<
     let requests = "Requests to the edge cache by result.";
     let requests = Opts::new("roost_cache_requests_total", requests);
     let requests = IntCounterVec::new(requests, &["result"]).expect("sound names");
-    for traffic in CacheOutcome::ALL {
-        requests.with_label_values(&[traffic.name()]).inc_by(counts.of(traffic));
+    for outcome in CacheOutcome::ALL {
+        requests.with_label_values(&[outcome.name()]).inc_by(counts.of(outcome));
     }
     add(&registry, requests);
     let bytes = Opts::new("roost_cache_bytes", "Size of the edge cache by tier.");
@@ -329,7 +329,7 @@ async fn history(client: &Client, stream: &StreamId, last: Offset) -> Vec<(Offse
 
 /// The purges in an item of the log.
 fn purges(item: &[u8]) -> Vec<Purge> {
-    match Ordered::decode(item).map(|it| it.target) {
+    match LoggedPurge::decode(item).map(|it| it.target) {
         Ok(Target::Url(url)) => addresses(&url).into_iter().map(Purge::Address).collect(),
         Ok(Target::Tag(tag)) => vec![Purge::Tag(tag)],
         // An unreadable item from a later release could purge anything.

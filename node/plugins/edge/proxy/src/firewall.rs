@@ -70,7 +70,7 @@ pub(crate) struct Firewall {
 }
 
 /// The head of a request as the client sent it, with the rules that apply.
-struct Inspection {
+struct PendingInspection {
     rules: Arc<Rules>,
     rule: WafRule,
     upstream: String,
@@ -158,7 +158,7 @@ impl Firewall {
             headers.insert(HOST, host);
         }
         let excerpt = excerpt_for(&headers);
-        let inspection = Inspection {
+        let inspection = PendingInspection {
             rules,
             rule: rule.clone(),
             upstream: upstream.name.clone(),
@@ -210,7 +210,7 @@ impl Firewall {
     }
 
     /// Inspects a forwarded request once its body has passed. Without an excerpt it inspects the head alone.
-    async fn detect(self, inspection: Inspection, excerpt: oneshot::Receiver<Excerpt>) {
+    async fn detect(self, inspection: PendingInspection, excerpt: oneshot::Receiver<Excerpt>) {
         let excerpt = excerpt.await.ok();
         let places = 1 + excerpt.as_ref().map_or(0, |it| it.bytes().len()) / PLACE_BYTES;
         let places = u32::try_from(places).expect("an excerpt has a limit");
@@ -258,7 +258,7 @@ impl Firewall {
     /// Evaluates the rules, and writes an attack to the audit log.
     async fn is_attack(
         &self,
-        it: Inspection,
+        it: PendingInspection,
         excerpt: Option<Excerpt>,
         thread: OwnedSemaphorePermit,
     ) -> bool {
@@ -275,8 +275,8 @@ impl Firewall {
         is_attack
     }
 
-    fn audit(&self, inspection: Inspection, rules: Vec<u32>) {
-        let Inspection { rule, upstream, at, trace, client, method, uri, .. } = inspection;
+    fn audit(&self, inspection: PendingInspection, rules: Vec<u32>) {
+        let PendingInspection { rule, upstream, at, trace, client, method, uri, .. } = inspection;
         let (client, is_blocked) = (client.to_string(), rule.mode == WafMode::Block);
         let path: String = uri.path().chars().take(PATH_CHARS_MAX).collect();
         tracing::warn!(upstream, client, %method, path, ?rules, is_blocked, %trace, "waf");
@@ -290,7 +290,7 @@ impl Firewall {
     }
 }
 
-impl Inspection {
+impl PendingInspection {
     fn run(&self, excerpt: Option<&Excerpt>) -> RuleSetFinding {
         let request = crate::waf::Request {
             client: self.client,

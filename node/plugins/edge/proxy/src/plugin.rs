@@ -47,7 +47,7 @@ const ROUTE: &str = "upstreams";
 /// [`outbound::FunctionInvoker`].
 pub struct Proxy {
     upstreams: Vec<SetUpstream>,
-    settings: Settings,
+    settings: GatewaySection,
     tls: ClientConfig,
     rules: Option<Arc<crate::waf::Rules>>,
     server: Option<SharedCacheServer>,
@@ -57,7 +57,7 @@ impl Part for Proxy {
     const SECTIONS: &[Section] = &[SECTION, GATEWAY, shared::SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        let settings: Settings = GATEWAY.read(config)?;
+        let settings: GatewaySection = GATEWAY.read(config)?;
         let (tls, rules) = (settings.trust()?, load_rules(&settings.waf_rules)?);
         let (upstreams, server) = (read(config)?, SharedCacheServer::read(config)?);
         Ok(Self { upstreams, settings, tls, rules, server })
@@ -117,13 +117,13 @@ pub(crate) const GATEWAY: Section = Section::table("gateway");
 /// The section `[gateway]`; `config/roost.toml` explains it.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct Settings {
+pub(crate) struct GatewaySection {
     root_cert_file: PathBuf,
     pub(crate) waf_rules: PathBuf,
     pub(crate) tcp: BTreeMap<String, SocketAddr>,
 }
 
-impl Settings {
+impl GatewaySection {
     /// TLS for connections to other hosts.
     fn trust(&self) -> Result<ClientConfig, SettingError> {
         let file = &self.root_cert_file;
@@ -145,7 +145,7 @@ impl Settings {
 /// A table `[[upstreams]]` without a `name`: one server behind the edge cache.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Written {
+struct ShorthandUpstream {
     host: String,
     url: String,
 }
@@ -182,7 +182,7 @@ fn whole(table: &toml::Table) -> Result<SetUpstream, String> {
 }
 
 fn shorthand(table: &toml::Table) -> Result<SetUpstream, String> {
-    let Written { host, url } = parse(table)?;
+    let ShorthandUpstream { host, url } = parse(table)?;
     let url = origin(&url).ok_or("`url` is a scheme and a host: \"http://10.0.0.7:9000\".")?;
     if host.is_empty() || !host.parse().is_ok_and(|it: Authority| it.host() == host) {
         return Err("`host` is a name without a port: \"img.example.com\".".into());

@@ -427,10 +427,13 @@ async fn make_room(stores: &NodeBlobStores) {
 }
 
 /// Blobs whose rows are being removed from their storage, and whose bytes are still there.
-type Forgotten = Option<(StorageId, Vec<BlobId>)>;
+type ForgottenBlobs = Option<(StorageId, Vec<BlobId>)>;
 
 /// Collects for the accounts that have copies here, until there is room.
-async fn collect_held(stores: &NodeBlobStores, forgotten: &mut Forgotten) -> Result<(), Failure> {
+async fn collect_held(
+    stores: &NodeBlobStores,
+    forgotten: &mut ForgottenBlobs,
+) -> Result<(), Failure> {
     let (objects, client) = (&stores.objects, stores.client());
     remove_forgotten(objects, forgotten).await?;
     // A backup may still have to copy a blob that was deleted after its cut.
@@ -465,7 +468,7 @@ async fn collect_held(stores: &NodeBlobStores, forgotten: &mut Forgotten) -> Res
 /// After a crash in between, the daily check removes the bytes.
 async fn remove_forgotten(
     objects: &ObjectClient,
-    forgotten: &mut Forgotten,
+    forgotten: &mut ForgottenBlobs,
 ) -> Result<(), Failure> {
     let Some((storage, mut blobs)) = forgotten.clone() else { return Ok(()) };
     let noted = objects.call(storage, &RemovedBlobs { blobs: blobs.clone() }).await;

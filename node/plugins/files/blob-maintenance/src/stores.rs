@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use blob_store::replication::Replicas;
 use blobs::cold::ColdAgreement;
-use blobs::switch::{Route, StoreSide, StoreSwitch};
+use blobs::switch::{StoreRoute, StoreSide, StoreSwitch};
 use blobs::{BlobName, BlobStore, ObjectClient, Settings};
 use boot::assembly::die;
 use cluster::meta::api::{BlobStores, SetBlobStores};
@@ -106,12 +106,12 @@ impl NodeBlobStores {
             let is_moving =
                 is_known && stores.previous.is_some_and(|it| it == NODES || it == place);
             self.objects.set_shared(is_known && cold.is_none_or(|it| it == ColdAgreement::Same));
-            self.switch.set(Route { to, is_moving });
+            self.switch.set(StoreRoute { to, is_moving });
             if last.replace(stores.current) != Some(stores.current) {
                 // The place that blobs are moving from is needed as well.
                 let lacks_source =
                     stores.previous.is_some() && !is_moving && self.settings.place.is_set();
-                self.tell(to, is_known && !lacks_source);
+                self.check_place(to, is_known && !lacks_source);
                 self.known.with(|it| (it.report.moved, it.report.move_failure) = (0, None));
             }
             let store = (is_known && !self.switch.is_writing(to.other())).then_some(stores.current);
@@ -120,7 +120,7 @@ impl NodeBlobStores {
             if cold.is_none() && is_known {
                 cold = self.agree_on_cold().await;
             }
-            if let Err(why) = self.go_on(stores, place).await {
+            if let Err(why) = self.advance_move(stores, place).await {
                 tracing::warn!(why, "moving blobs failed; retrying");
             }
             // A sender that is gone ends the node.
@@ -179,7 +179,7 @@ impl NodeBlobStores {
     }
 
     /// Warns if the settings name another store than the cluster uses. Ends the node if its `place` is not the cluster's.
-    fn tell(&self, to: StoreSide, is_known: bool) {
+    fn check_place(&self, to: StoreSide, is_known: bool) {
         let place = self.switch.store(StoreSide::Place);
         if !is_known {
             let why = format!(
@@ -212,7 +212,7 @@ impl NodeBlobStores {
     }
 
     /// Does this node's part of a move.
-    async fn go_on(&self, stores: BlobStores, place: Id) -> Result<(), String> {
+    async fn advance_move(&self, stores: BlobStores, place: Id) -> Result<(), String> {
         let roster = self.client().router().roster();
         let is_own_folder = stores.current == place && !self.settings.place.is_set();
         if is_own_folder && roster.blob_stores.is_none() {

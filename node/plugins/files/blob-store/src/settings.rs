@@ -88,7 +88,7 @@ pub(crate) enum Encryption {
 /// The section as it is written.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct Written {
+struct BlobsSection {
     place: String,
     endpoint: String,
     region: String,
@@ -108,7 +108,7 @@ struct Written {
 impl Settings {
     /// Reads the section.
     pub fn read(config: &Config) -> Result<Self, SettingError> {
-        let it: Written = SECTION.read(config)?;
+        let it: BlobsSection = SECTION.read(config)?;
         let days = it.cold_after_days.unwrap_or(COLD_AFTER_DAYS);
         if days < COLD_AFTER_DAYS_MIN {
             return Err(
@@ -124,7 +124,9 @@ impl Settings {
             secret_access_key_file: it.cold_secret_access_key_file,
             s3: it.cold_s3,
         };
-        let Written { place, endpoint, region, access_key_id, secret_access_key_file, s3, .. } = it;
+        let BlobsSection {
+            place, endpoint, region, access_key_id, secret_access_key_file, s3, ..
+        } = it;
         let place = BlobStoreLocation {
             place,
             endpoint,

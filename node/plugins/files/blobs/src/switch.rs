@@ -32,7 +32,7 @@ pub enum StoreSide {
 
 /// The stores that the cluster uses.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Route {
+pub struct StoreRoute {
     /// The one that takes new blobs.
     pub to: StoreSide,
     /// Whether the other one still has blobs of this cluster. If not, it is never listed or changed.
@@ -44,7 +44,7 @@ pub struct Route {
 pub struct StoreSwitch {
     /// Each write holds a clone of its store, so that open writes can be counted.
     stores: Arc<[Arc<BlobStore>; 2]>,
-    route: watch::Sender<Option<Route>>,
+    route: watch::Sender<Option<StoreRoute>>,
 }
 
 /// An upload that holds its store.
@@ -72,7 +72,7 @@ impl StoreSwitch {
     }
 
     /// Sets the route of later requests.
-    pub fn set(&self, route: Route) {
+    pub fn set(&self, route: StoreRoute) {
         self.route.send_replace(Some(route));
     }
 
@@ -82,7 +82,7 @@ impl StoreSwitch {
     }
 
     /// Calls `choose` with the route, which does not change meanwhile.
-    async fn with_route<T>(&self, choose: impl FnOnce(Route) -> T) -> Result<T> {
+    async fn with_route<T>(&self, choose: impl FnOnce(StoreRoute) -> T) -> Result<T> {
         let mut routes = self.route.subscribe();
         let route = timeout(ROUTE_TIMEOUT, routes.wait_for(Option::is_some)).await;
         let chosen = route.ok().and_then(|it| it.ok()?.map(choose));
@@ -97,7 +97,7 @@ impl StoreSwitch {
 
     /// The stores that have blobs, in the order in which these move.
     async fn in_use(&self) -> Result<Vec<Arc<dyn ObjectStore>>> {
-        let Route { to, is_moving } = self.with_route(|it| it).await?;
+        let StoreRoute { to, is_moving } = self.with_route(|it| it).await?;
         let sides = is_moving.then(|| to.other()).into_iter().chain([to]);
         Ok(sides.map(|it| Arc::clone(self.store(it).objects())).collect())
     }
@@ -130,8 +130,8 @@ impl ObjectStore for StoreSwitch {
     /// A blob is in its new store before it leaves the old one, so that one is asked first. The other store is asked
     /// also without a move: this node may be the last to hear of one.
     async fn get_opts(&self, path: &Path, options: GetOptions) -> Result<GetResult> {
-        let unknown = Route { to: StoreSide::Nodes, is_moving: true };
-        let Route { to, is_moving } = self.route.borrow().unwrap_or(unknown);
+        let unknown = StoreRoute { to: StoreSide::Nodes, is_moving: true };
+        let StoreRoute { to, is_moving } = self.route.borrow().unwrap_or(unknown);
         let first = if is_moving { to.other() } else { to };
         let error = match self.store(first).objects().get_opts(path, options.clone()).await {
             Ok(found) => return Ok(found),

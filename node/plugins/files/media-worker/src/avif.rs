@@ -24,7 +24,7 @@ const CRF: &str = "24";
 const SPEED: &str = "8";
 
 /// A file in memory that the muxer seeks in. Dropped, it hands over its bytes.
-struct MemoryFile {
+struct AvifBuffer {
     bytes: Cursor<Vec<u8>>,
     to: Sender<Vec<u8>>,
 }
@@ -42,9 +42,9 @@ pub(crate) fn avif(
         file.read_exact(&mut row[..width as usize * PIXEL_BYTES])?;
     }
     let (turn, pixel_aspect) = (FrameRotation::default(), Rational(1, 1));
-    let look =
+    let target =
         FrameFormat { width, height, turn, pixel_aspect, is_hdr: false, pixel: Pixel::YUV420P };
-    let mut picture = FilterChain::new(look).run(&picture)?;
+    let mut picture = FilterChain::new(target).run(&picture)?;
     picture.set_pts(Some(0));
     let encoded = encode(codecs::encoder(codecs::AV1)?, &picture);
     let encoded = encoded.map_err(|it| OrderFailure::Library("encoding AVIF", it))?;
@@ -59,7 +59,7 @@ fn encode(codec: Codec, picture: &frame::Video) -> Result<Vec<u8>, Error> {
     encoder.receive_packet(&mut packet)?;
 
     let (to, written) = mpsc::channel();
-    let stream = StreamIo::from_write_seek(MemoryFile { bytes: Cursor::default(), to })?;
+    let stream = StreamIo::from_write_seek(AvifBuffer { bytes: Cursor::default(), to })?;
     let mut output = format::output_to_stream(stream, None, Some("avif"))?;
     output.add_stream_with(&encoder)?.set_time_base((1, 1));
     output.write_header()?;
@@ -94,7 +94,7 @@ fn open(codec: Codec, picture: &frame::Video) -> Result<encoder::video::Encoder,
     encoder.open_with(options)
 }
 
-impl Write for MemoryFile {
+impl Write for AvifBuffer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.bytes.write(bytes)
     }
@@ -104,13 +104,13 @@ impl Write for MemoryFile {
     }
 }
 
-impl Seek for MemoryFile {
+impl Seek for AvifBuffer {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         self.bytes.seek(to)
     }
 }
 
-impl Drop for MemoryFile {
+impl Drop for AvifBuffer {
     fn drop(&mut self) {
         self.to.send(take(self.bytes.get_mut())).expect("the receiver outlives the muxer");
     }

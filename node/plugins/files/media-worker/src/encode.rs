@@ -9,7 +9,7 @@ use std::ops::Range;
 use ffmpeg_next::error::EAGAIN;
 use ffmpeg_next::format::Pixel;
 use ffmpeg_next::{Dictionary, Error, Packet, Rescale, codec, encoder, frame, picture};
-use transcode::{EncodeOrder, MadeTrack, OutputFrameMessage, Rate, Report, write_frame};
+use transcode::{EncodeOrder, MadeTrack, OutputFrameMessage, Rate, TranscodeReport, write_frame};
 
 use crate::failure::{MediaRefusal, OrderFailure};
 use crate::filters::{FilterChain, FrameFormat, FrameRotation};
@@ -55,15 +55,16 @@ pub(crate) fn encode(
     let mut sizes = Vec::new();
     for order in orders {
         let EncodeOrder { width, height, is_hdr, .. } = *order;
-        let look = FrameFormat { width, height, turn, pixel_aspect, is_hdr, pixel: Pixel::YUV420P };
+        let target =
+            FrameFormat { width, height, turn, pixel_aspect, is_hdr, pixel: Pixel::YUV420P };
         let encoding = H264Encoder::begin(order, from..to.max(from + 1))?;
-        sizes.push(EncodedSize { filters: FilterChain::new(look), encoding, held: Vec::new() });
+        sizes.push(EncodedSize { filters: FilterChain::new(target), encoding, held: Vec::new() });
     }
     let frames_damaged = FrameSource::open(source, track, order)?.encode(&mut sizes, out)?;
     let mut made = None;
     for EncodedSize { encoding, held, .. } in sizes {
         if let Some(before) = made {
-            write_frame(out, &OutputFrameMessage::Report(Report::Track(before)))?;
+            write_frame(out, &OutputFrameMessage::Report(TranscodeReport::Track(before)))?;
         }
         out.write_all(&held)?;
         made = Some(encoding.finish(frames_damaged, out)?);

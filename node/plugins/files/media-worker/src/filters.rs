@@ -36,7 +36,7 @@ pub(crate) struct FrameFormat {
 
 /// Filters for pictures of one kind after the other.
 pub(crate) struct FilterChain {
-    look: FrameFormat,
+    target: FrameFormat,
     graph: Option<(FilterInputFormat, filter::Graph)>,
 }
 
@@ -81,8 +81,8 @@ impl FrameRotation {
 }
 
 impl FilterChain {
-    pub(crate) fn new(look: FrameFormat) -> Self {
-        Self { look, graph: None }
+    pub(crate) fn new(target: FrameFormat) -> Self {
+        Self { target, graph: None }
     }
 
     /// Converts a frame to the target format.
@@ -93,11 +93,11 @@ impl FilterChain {
             format: frame.format(),
             is_interlaced: frame.is_interlaced(),
             colours: ColourDescription::of(frame),
-            shown: shown_size(frame, self.look.pixel_aspect),
+            shown: shown_size(frame, self.target.pixel_aspect),
         };
         let graph = match self.graph.take() {
             Some((of, graph)) if of == shape => Ok(graph),
-            _ => build(frame, &chain(shape, &self.look)),
+            _ => build(frame, &chain(shape, &self.target)),
         };
         let made = graph.and_then(|it| pass(&mut self.graph.insert((shape, it)).1, frame));
         made.map_err(|it| OrderFailure::of_input(it, MediaRefusal::PictureDamaged))
@@ -152,8 +152,8 @@ pub(crate) fn build(frame: &frame::Video, chain: &str) -> Result<filter::Graph, 
 }
 
 /// The filters, in `FFmpeg`'s notation. Scaling comes first: all others then have less to do.
-fn chain(shape: FilterInputFormat, look: &FrameFormat) -> String {
-    let FrameFormat { width, height, turn, is_hdr, pixel, .. } = *look;
+fn chain(shape: FilterInputFormat, target: &FrameFormat) -> String {
+    let FrameFormat { width, height, turn, is_hdr, pixel, .. } = *target;
     let whole = if turn.is_sideways { (height, width) } else { (width, height) };
     let (width, height) = fitted(shape.shown, whole);
     let (matrix, range) = if pixel == jpeg::PIXEL { ("bt470", "pc") } else { ("bt709", "tv") };

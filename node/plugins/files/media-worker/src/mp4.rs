@@ -76,7 +76,7 @@ impl Mp4Muxer {
         foreign::end_fragment(&mut self.output)
             .map_err(|it| OrderFailure::Library("writing MP4", it))?;
         self.lengths.push(ticks);
-        self.hand_on(out)
+        self.forward(out)
     }
 
     /// Ends the track. `codec` says how players call it.
@@ -87,7 +87,7 @@ impl Mp4Muxer {
         out: &mut dyn Write,
     ) -> Result<MadeTrack, OrderFailure> {
         self.output.write_trailer().map_err(|it| OrderFailure::Library("writing MP4", it))?;
-        self.hand_on(out)?;
+        self.forward(out)?;
         let Self { fragments, lengths, .. } = &self;
         if !fragments.is_whole() || fragments.segments.len() != lengths.len() {
             return Err(OrderFailure::Library("the muxer has other segments", Error::Bug));
@@ -103,7 +103,7 @@ impl Mp4Muxer {
         })
     }
 
-    fn hand_on(&mut self, out: &mut dyn Write) -> Result<(), OrderFailure> {
+    fn forward(&mut self, out: &mut dyn Write) -> Result<(), OrderFailure> {
         for bytes in self.written.try_iter() {
             self.fragments.take(&bytes, out)?;
         }

@@ -44,11 +44,11 @@ pub(crate) fn pictures(
     let stream = source.input.stream(track.index).ok_or(MediaRefusal::NoPicture)?;
     let (turn, is_hdr) = (FrameRotation::of_stream(&stream), order.is_hdr);
     let (pixel_aspect, pixel) = (foreign::pixel_aspect(&stream), jpeg::PIXEL);
-    let look = |width, height| {
+    let filters = |width, height| {
         FilterChain::new(FrameFormat { width, height, turn, pixel_aspect, is_hdr, pixel })
     };
-    let mut as_poster = look(order.poster_width, order.poster_height);
-    let mut as_preview = look(order.preview_width, order.preview_height);
+    let mut as_poster = filters(order.poster_width, order.poster_height);
+    let mut as_preview = filters(order.preview_width, order.preview_height);
     let decoding = TrackDecoder::begin(&source, track)?;
     let mut pictures = PreviewFrames { source, track, decoding, latest: None };
     let mut sheet = SpriteSheet::new(order);

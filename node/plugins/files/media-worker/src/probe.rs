@@ -2,7 +2,7 @@
 
 use ffmpeg_next::format::stream::Disposition;
 use ffmpeg_next::{frame, media};
-use transcode::{Probed, ProbedTrack};
+use transcode::{ProbedFile, ProbedTrack};
 
 use crate::codecs;
 use crate::failure::{
@@ -15,7 +15,7 @@ use crate::rate::{self, count_frames};
 use crate::source::{InputTrack, MediaInput, TrackDecoder};
 
 /// Reads what a file has. Its first picture is decoded: what files say of themselves is not always true.
-pub(crate) fn probe(mut source: MediaInput) -> Result<Probed, OrderFailure> {
+pub(crate) fn probe(mut source: MediaInput) -> Result<ProbedFile, OrderFailure> {
     let track = source.picture()?;
     let stream = source.input.stream(track.index).ok_or(MediaRefusal::NoPicture)?;
     let (rate, turn) = (rate::of_stream(&stream), FrameRotation::of_stream(&stream));
@@ -30,7 +30,7 @@ pub(crate) fn probe(mut source: MediaInput) -> Result<Probed, OrderFailure> {
         (tracks(&source, media::Type::Audio), tracks(&source, media::Type::Subtitle));
     source.reopen()?;
     let frames = count_frames(&mut source, &track, rate)?;
-    Ok(Probed {
+    Ok(ProbedFile {
         duration_ms: 1_000 * frames * u64::from(rate.seconds) / u64::from(rate.frames),
         width,
         height,

@@ -8,7 +8,9 @@ use std::sync::Arc;
 
 use confine::ProcessLimits;
 use ffmpeg_next::log;
-use transcode::{CHECK, Checked, Order, OutputFrameMessage, Refused, Report, write_frame};
+use transcode::{
+    CHECK, FileRefusal, OutputFrameMessage, SelfCheck, TranscodeOrder, TranscodeReport, write_frame,
+};
 
 use crate::avif::avif;
 use crate::captions::captions;
@@ -25,7 +27,7 @@ use crate::still::still;
 /// Runs the program with its arguments. What is not the fault of the file is written to standard error.
 pub fn run(mut arguments: impl Iterator<Item = String>) -> ExitCode {
     let argument = arguments.next().unwrap_or_default();
-    let done = if argument == CHECK { check() } else { carry_out(&argument) };
+    let done = if argument == CHECK { check() } else { execute(&argument) };
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
@@ -42,15 +44,15 @@ fn check() -> Result<(), OrderFailure> {
     let missing = codecs::missing();
     let missing = (!missing.is_empty())
         .then(|| format!("FFmpeg has no {}: install one that does", missing.join(", ")));
-    let checked = Checked { version: codecs::versions(), missing, unconfined };
+    let checked = SelfCheck { version: codecs::versions(), missing, unconfined };
     let mut out = io::stdout().lock();
     serde_json::to_writer(&mut out, &checked).map_err(io::Error::from)?;
     writeln!(out)?;
     Ok(())
 }
 
-fn carry_out(order: &str) -> Result<(), OrderFailure> {
-    let order: Order = serde_json::from_str(order).map_err(OrderFailure::Order)?;
+fn execute(order: &str) -> Result<(), OrderFailure> {
+    let order: TranscodeOrder = serde_json::from_str(order).map_err(OrderFailure::Order)?;
     let file = File::from(io::stdin().as_fd().try_clone_to_owned()?);
     let mut out = BufWriter::new(io::stdout().lock());
     end_with_parent()?;
@@ -58,13 +60,14 @@ fn carry_out(order: &str) -> Result<(), OrderFailure> {
     write_frame(&mut out, &OutputFrameMessage::Progress(0))?;
     out.flush()?;
     start()?;
-    let memory_bytes_max = if let Order::Still(it) = &order { it.memory_bytes_max } else { None };
+    let memory_bytes_max =
+        if let TranscodeOrder::Still(it) = &order { it.memory_bytes_max } else { None };
     for lacking in confine(memory_bytes_max)? {
         eprintln!("media-worker: not confined by {lacking}, which this kernel does not allow");
     }
     let report = match made(&order, file, &mut out) {
         Err(OrderFailure::Refused(refusal)) => {
-            Report::Refused(Refused { reason: refusal.to_string() })
+            TranscodeReport::Refused(FileRefusal { reason: refusal.to_string() })
         }
         report => report?,
     };
@@ -80,18 +83,32 @@ fn start() -> Result<(), OrderFailure> {
     Ok(())
 }
 
-fn made(order: &Order, file: File, out: &mut dyn Write) -> Result<Report, OrderFailure> {
+fn made(
+    order: &TranscodeOrder,
+    file: File,
+    out: &mut dyn Write,
+) -> Result<TranscodeReport, OrderFailure> {
     let file = Arc::new(file);
     let source = || MediaInput::open(Arc::clone(&file));
     match order {
-        Order::Probe => probe(source()?).map(Report::Probed),
-        Order::Encode(order) => encode(source()?, &[*order], out).map(Report::Track),
-        Order::EncodeAll(orders) => encode(source()?, orders, out).map(Report::Track),
-        Order::Still(order) => still(&file, *order, out).map(Report::Still),
-        Order::Sound(order) => sound(source()?, *order, out).map(Report::Track),
-        Order::Pictures(order) => pictures(source()?, order, out).map(Report::Pictures),
-        Order::Captions { stream } => captions(source()?, *stream, out).map(|()| Report::Captions),
-        Order::Avif { width, height } => avif(&file, *width, *height, out).map(|()| Report::Avif),
+        TranscodeOrder::Probe => probe(source()?).map(TranscodeReport::Probed),
+        TranscodeOrder::Encode(order) => {
+            encode(source()?, &[*order], out).map(TranscodeReport::Track)
+        }
+        TranscodeOrder::EncodeAll(orders) => {
+            encode(source()?, orders, out).map(TranscodeReport::Track)
+        }
+        TranscodeOrder::Still(order) => still(&file, *order, out).map(TranscodeReport::Still),
+        TranscodeOrder::Sound(order) => sound(source()?, *order, out).map(TranscodeReport::Track),
+        TranscodeOrder::Pictures(order) => {
+            pictures(source()?, order, out).map(TranscodeReport::Pictures)
+        }
+        TranscodeOrder::Captions { stream } => {
+            captions(source()?, *stream, out).map(|()| TranscodeReport::Captions)
+        }
+        TranscodeOrder::Avif { width, height } => {
+            avif(&file, *width, *height, out).map(|()| TranscodeReport::Avif)
+        }
     }
 }
 

@@ -18,7 +18,7 @@ use crate::amend::{written, written_completion, written_creation, written_tags};
 use crate::fields::judge;
 
 /// Gives each request to the `Backend` that the gate has made for it.
-pub(crate) struct Dispatcher;
+pub(crate) struct S3Dispatcher;
 
 /// The result of an operation: its output, or a response with headers that the output has no fields
 /// for.
@@ -45,7 +45,7 @@ macro_rules! operations {
         reads $($read:ident)*; judges $($judged:ident)*; $(is $write:ident;)?
     })+) => {
         #[async_trait::async_trait]
-        impl S3 for Dispatcher {
+        impl S3 for S3Dispatcher {
             $(async fn $name(&self, request: S3Request<$input>) -> S3Result<S3Response<$output>> {
                 let $input { $($read: _,)* $($judged,)* } = &request.input;
                 let owner = owner(&request)?;

@@ -16,7 +16,7 @@ use s3s::{Body, HttpError, S3Error, S3Result, s3_error};
 
 use crate::access::{AnonymousRequest, Presigned, S3Authorizer};
 use crate::amend::amend;
-use crate::backend::Dispatcher;
+use crate::backend::S3Dispatcher;
 use crate::cors::CrossOrigin;
 use crate::form::{FIELD_BYTES_MAX, FIELDS_BYTES_MAX, HELD_BYTES_MAX, PostForm, StreamedForm};
 use crate::requests::{access_key, is_form, is_signed, is_signed_v2};
@@ -46,7 +46,7 @@ fn config() -> S3Config {
 
 /// A builder of `s3s` with access control.
 fn guarded(gate: &S3Authorizer, config: S3Config) -> S3ServiceBuilder {
-    let mut builder = S3ServiceBuilder::new(Dispatcher);
+    let mut builder = S3ServiceBuilder::new(S3Dispatcher);
     // Without these two everything would be open to everyone.
     builder.set_auth(gate.clone());
     builder.set_access(gate.clone());

@@ -2,7 +2,7 @@
 
 use std::io::{self, Read, Write};
 
-use crate::report::Report;
+use crate::report::TranscodeReport;
 
 /// Most bytes in one frame.
 pub const FRAME_BYTES_MAX: usize = 1 << 20;
@@ -14,7 +14,7 @@ pub enum OutputFrameMessage {
     /// So many thousandths are done.
     Progress(u16),
     /// The last frame.
-    Report(Report),
+    Report(TranscodeReport),
 }
 
 const DATA: u8 = 1;
@@ -76,11 +76,12 @@ fn invalid(what: &str) -> io::Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::Refused;
+    use crate::report::FileRefusal;
 
     #[test]
     fn frames_come_back() {
-        let refused = Report::Refused(Refused { reason: "It is no video.".to_owned() });
+        let refused =
+            TranscodeReport::Refused(FileRefusal { reason: "It is no video.".to_owned() });
         let frames = [
             OutputFrameMessage::Data(vec![7; 3]),
             OutputFrameMessage::Progress(999),

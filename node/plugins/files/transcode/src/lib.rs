@@ -2,13 +2,13 @@
 //!
 //! A node starts one process for each task. It gets:
 //!
-//! - as its only argument an [`Order`], as JSON
+//! - as its only argument an [`TranscodeOrder`], as JSON
 //! - as standard input the file, which it may seek in
 //! - an empty environment
 //!
 //! It writes [`frame`]s to standard output: [`OutputFrameMessage::Data`] with what it makes, [`OutputFrameMessage::Progress`] now and then, and last
 //! [`OutputFrameMessage::Report`]. A process that ends without a report has crashed, or met a limit. With the argument
-//! [`CHECK`] it writes [`Checked`] as a line of JSON, and ends.
+//! [`CHECK`] it writes [`SelfCheck`] as a line of JSON, and ends.
 
 pub mod frame;
 pub mod order;
@@ -16,8 +16,10 @@ pub mod report;
 
 pub use frame::{OutputFrameMessage, read_frame, write_frame};
 pub use order::{
-    CHECK, EncodeOrder, Order, PROGRAM, PicturesOrder, Rate, SoundOrder, StillFormat, StillOrder,
+    CHECK, EncodeOrder, PROGRAM, PicturesOrder, Rate, SoundOrder, StillFormat, StillOrder,
+    TranscodeOrder,
 };
 pub use report::{
-    Checked, MadePictures, MadeStill, MadeTrack, Probed, ProbedTrack, Refused, Report, Segment,
+    FileRefusal, MadePictures, MadeStill, MadeTrack, ProbedFile, ProbedTrack, Segment, SelfCheck,
+    TranscodeReport,
 };

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// The job of a worker process.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Order {
+pub enum TranscodeOrder {
     /// Report the properties and tracks of the file.
     Probe,
     /// Encode some frames of its picture.

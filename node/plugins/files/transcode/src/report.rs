@@ -7,9 +7,9 @@ use crate::order::Rate;
 /// The result of an order.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Report {
+pub enum TranscodeReport {
     /// The contents of the file.
-    Probed(Probed),
+    Probed(ProbedFile),
     /// Fragmented MP4 was written.
     Track(MadeTrack),
     /// Pictures were written: the poster, and behind it all others in one.
@@ -21,19 +21,19 @@ pub enum Report {
     /// A picture was written as AVIF.
     Avif,
     /// The file cannot be used, and another attempt would not help.
-    Refused(Refused),
+    Refused(FileRefusal),
 }
 
 /// Why a file cannot be used.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Refused {
+pub struct FileRefusal {
     /// A message for people, such as "The file is damaged: it ends in the middle."
     pub reason: String,
 }
 
 /// The result of probing a file.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Probed {
+pub struct ProbedFile {
     /// How long it is, in milliseconds.
     pub duration_ms: u64,
     /// Width in pixels, as it is shown: upright, with square pixels.
@@ -106,7 +106,7 @@ pub struct MadeStill {
 
 /// The result of a `media-worker`'s self-check.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Checked {
+pub struct SelfCheck {
     /// Versions of `FFmpeg`'s libraries.
     pub version: String,
     /// Why it cannot work here, such as a missing encoder.

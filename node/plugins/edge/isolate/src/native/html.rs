@@ -18,7 +18,7 @@ use rquickjs::function::MutFn;
 use rquickjs::{Ctx, Function, Object, Result};
 use serde_json::{Value, json};
 
-use super::values::{Bytes, Json, define, type_error};
+use super::values::{Bytes, ViaJson, define, type_error};
 
 /// Most memory for an unfinished tag and the open elements.
 const PARSER_BYTES_MAX: usize = 3 << 20;
@@ -31,7 +31,7 @@ type Edit = (String, String, String);
 
 pub(super) fn install<'js>(native: &Object<'js>) -> Result<()> {
     define(native, "checkSelector", |ctx: Ctx<'js>, text: String| selector(&ctx, &text).map(drop))?;
-    define(native, "rewriter", |ctx: Ctx<'js>, rules: Json<Vec<Rule>>, charset: String| {
+    define(native, "rewriter", |ctx: Ctx<'js>, rules: ViaJson<Vec<Rule>>, charset: String| {
         rewriter(ctx, &rules.0, &charset)
     })
 }
@@ -79,7 +79,7 @@ fn rewriter<'js>(ctx: Ctx<'js>, rules: &[Rule], charset: &str) -> Result<Functio
     let sink = Rc::clone(&pass);
     let mut rewriter =
         Some(HtmlRewriter::new(settings, move |it: &[u8]| sink.output.borrow_mut().extend(it)));
-    let step = move |ctx: Ctx<'_>, chunk: Option<Bytes>, edits: Json<VecDeque<Vec<Edit>>>| {
+    let step = move |ctx: Ctx<'_>, chunk: Option<Bytes>, edits: ViaJson<VecDeque<Vec<Edit>>>| {
         pass.edits.replace(edits.0);
         let mut running =
             rewriter.take().ok_or_else(|| type_error(&ctx, "The document has ended"))?;
@@ -88,7 +88,7 @@ fn rewriter<'js>(ctx: Ctx<'js>, rules: &[Rule], charset: &str) -> Result<Functio
             None => running.end(),
         };
         result.map_err(|it| type_error(&ctx, it))?;
-        Result::Ok(List((Json(pass.tokens.take()), Bytes(pass.output.take()))))
+        Result::Ok(List((ViaJson(pass.tokens.take()), Bytes(pass.output.take()))))
     };
     Function::new(ctx, MutFn::new(step))
 }

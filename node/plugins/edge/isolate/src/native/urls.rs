@@ -6,10 +6,10 @@ use urlpattern::quirks::{self as patterns, StringOrInit};
 use urlpattern::regexp::RegExp;
 use urlpattern::{RegexSyntax, UrlPatternOptions};
 
-use super::values::{Bytes, Json, define, type_error};
+use super::values::{Bytes, ViaJson, define, type_error};
 
 pub(super) fn install(native: &Object<'_>) -> Result<()> {
-    type Input = Json<StringOrInit<'static>>;
+    type Input = ViaJson<StringOrInit<'static>>;
     define(native, "parseUrl", |text: String, base: Option<String>| {
         parse_url(&text, base.as_deref())
     })?;
@@ -22,12 +22,12 @@ pub(super) fn install(native: &Object<'_>) -> Result<()> {
             UrlPatternOptions { regex_syntax: RegexSyntax::EcmaScript, ignore_case: false };
         let init = patterns::process_construct_pattern_input(input.0, base.as_deref());
         let pattern = init.and_then(|it| patterns::parse_pattern::<RegexSource>(it, options));
-        pattern.map(Json).map_err(|it| type_error(&ctx, it))
+        pattern.map(ViaJson).map_err(|it| type_error(&ctx, it))
     })?;
     define(native, "parsePatternInput", |ctx: Ctx<'_>, input: Input, base: Option<String>| {
         let input = patterns::process_match_input(input.0, base.as_deref());
         let input = input.map_err(|it| type_error(&ctx, it))?;
-        Result::Ok(Json(input.and_then(|it| patterns::parse_match_input(it.0))))
+        Result::Ok(ViaJson(input.and_then(|it| patterns::parse_match_input(it.0))))
     })
 }
 

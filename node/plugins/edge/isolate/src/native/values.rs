@@ -49,16 +49,16 @@ impl Deref for Bytes {
 }
 
 /// A value that is converted by way of JSON.
-pub(super) struct Json<T>(pub(super) T);
+pub(super) struct ViaJson<T>(pub(super) T);
 
-impl<'js, T: DeserializeOwned> FromJs<'js> for Json<T> {
+impl<'js, T: DeserializeOwned> FromJs<'js> for ViaJson<T> {
     fn from_js(ctx: &Ctx<'js>, value: Value<'js>) -> Result<Self> {
         let text = ctx.json_stringify(value)?.ok_or_else(|| type_error(ctx, "Expected a value"))?;
         serde_json::from_str(&text.to_string()?).map(Self).map_err(|it| type_error(ctx, it))
     }
 }
 
-impl<'js, T: Serialize> IntoJs<'js> for Json<T> {
+impl<'js, T: Serialize> IntoJs<'js> for ViaJson<T> {
     fn into_js(self, ctx: &Ctx<'js>) -> Result<Value<'js>> {
         ctx.json_parse(serde_json::to_vec(&self.0).expect("keys are strings"))
     }

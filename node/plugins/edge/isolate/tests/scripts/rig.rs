@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::{FutureExt, TryStreamExt};
 use isolate::{
-    Binding, Body, Call, Host, HostCall, HostReply, IsolatePool, ListedKey, Request, Response,
+    Binding, Body, Call, Host, HostCall, HostReply, IsolatePool, KvListEntry, Request, Response,
     Script, ScriptFailure,
 };
 use tasks::Shared;
@@ -120,7 +120,7 @@ fn answer(store: &mut Store, call: HostCall) -> Result<HostReply, String> {
         HostCall::List { prefix, cursor, limit, .. } => {
             let mut all =
                 store.range(cursor.unwrap_or_default()..).filter(|it| it.0.starts_with(&prefix));
-            let keys = all.by_ref().take(limit as usize).map(|(name, it)| ListedKey {
+            let keys = all.by_ref().take(limit as usize).map(|(name, it)| KvListEntry {
                 name: name.clone(),
                 expiration: None,
                 metadata: it.1.clone(),

@@ -25,14 +25,14 @@ const FAILURES_MAX: u32 = 3;
 const CHECK_PERIOD: Duration = Duration::from_secs(1);
 
 /// One connection, which all requests of a node share.
-pub(super) struct Connection {
+pub(super) struct SharedCacheConnection {
     server: SharedCacheServer,
     /// None while the circuit breaker is open.
-    link: Shared<Option<Link>>,
+    link: Shared<Option<OpenConnection>>,
     errors: AtomicU64,
 }
 
-struct Link {
+struct OpenConnection {
     connection: RedisTransport,
     /// Failed commands in a row.
     failures: u32,
@@ -40,8 +40,8 @@ struct Link {
     has_warned: bool,
 }
 
-impl Connection {
-    /// Not connected yet: see [`Connection::maintain`].
+impl SharedCacheConnection {
+    /// Not connected yet: see [`SharedCacheConnection::maintain`].
     pub(super) fn new(server: SharedCacheServer) -> Self {
         // The crate takes the provider of the process for TLS. This fails if there is one already.
         default_provider().install_default().ok();
@@ -59,8 +59,9 @@ impl Connection {
                     Ok(connection) => {
                         tracing::info!(?server, "shared cache connected");
                         has_warned = false;
-                        self.link
-                            .with(|it| *it = Some(Link { connection, failures: 0, has_warned }));
+                        self.link.with(|it| {
+                            *it = Some(OpenConnection { connection, failures: 0, has_warned })
+                        });
                     }
                     Err(error) => {
                         self.errors.fetch_add(1, Ordering::Relaxed);
@@ -102,7 +103,7 @@ impl Connection {
     }
 }
 
-impl Link {
+impl OpenConnection {
     /// Notes how a command has ended. Returns the failures in a row.
     fn note(&mut self, error: Option<&RedisError>) -> u32 {
         if let Some(error) = error

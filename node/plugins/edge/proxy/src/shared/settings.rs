@@ -31,7 +31,7 @@ pub struct SharedCacheServer {
 /// The section `[shared_cache]`; `config/roost.toml` explains each.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct Written {
+struct SharedCacheSection {
     url: Option<String>,
     cluster_urls: Vec<String>,
     sentinel_urls: Vec<String>,
@@ -42,7 +42,7 @@ struct Written {
 impl SharedCacheServer {
     /// Reads the section. None if it names no server.
     pub fn read(config: &Config) -> Result<Option<Self>, SettingError> {
-        let Written { url, cluster_urls, sentinel_urls, password_file, timeout_ms } =
+        let SharedCacheSection { url, cluster_urls, sentinel_urls, password_file, timeout_ms } =
             SECTION.read(config)?;
         let timeout_ms = timeout_ms.unwrap_or(TIMEOUT_MS);
         if !TIMEOUTS_MS.contains(&timeout_ms) {

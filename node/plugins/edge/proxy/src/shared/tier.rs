@@ -23,7 +23,7 @@ use serde::Serialize;
 use tasks::Shared;
 use tokio::sync::Semaphore;
 
-use super::connection::Connection;
+use super::connection::SharedCacheConnection;
 use super::settings::SharedCacheServer;
 use crate::http_cache::rules::freshness::Exchange;
 use crate::http_cache::rules::invalidation::tags;
@@ -47,7 +47,7 @@ pub(crate) struct SharedCache {
     /// The follower of the purge log keeps them current.
     pub(crate) invalidations: Shared<KnownInvalidations>,
     client: Client,
-    connection: Arc<Connection>,
+    connection: Arc<SharedCacheConnection>,
     slots: SlotDeriver,
     writers: Semaphore,
     hits: AtomicU64,
@@ -72,7 +72,7 @@ pub(crate) struct SharedCounts {
 
 /// An entry before it is encrypted. Times are since 1970.
 #[data]
-struct Record {
+struct SharedCacheRecord {
     /// The last purge that the node knew before the fetch.
     position: Offset,
     sent_ms: u64,
@@ -121,7 +121,7 @@ impl SecondTier for SharedCache {
 impl SharedCache {
     /// Begins to connect in the background. Call it within a runtime.
     pub(crate) fn open(server: SharedCacheServer, secret: &Secret, client: &Client) -> Self {
-        let connection = Arc::new(Connection::new(server));
+        let connection = Arc::new(SharedCacheConnection::new(server));
         let (kept, context) = (Arc::clone(&connection), client.router().peers().context().clone());
         client
             .supervisor()
@@ -173,18 +173,18 @@ impl SharedCache {
 
     async fn read(&self, slot: &CacheSlot, wanted: &MissedRequest) -> Option<SlotContent> {
         let sealed: Option<Vec<u8>> = self.connection.run(&Cmd::get(&slot.name)).await?;
-        let record = sealed.and_then(|mut it| Record::decode(slot.open(&mut it)?).ok());
+        let record = sealed.and_then(|mut it| SharedCacheRecord::decode(slot.open(&mut it)?).ok());
         Some(record.and_then(|it| self.check(it, slot, wanted)).unwrap_or(SlotContent::Nothing))
     }
 
     /// None if the entry is stale, purged or changed.
     fn check(
         &self,
-        record: Record,
+        record: SharedCacheRecord,
         slot: &CacheSlot,
         wanted: &MissedRequest,
     ) -> Option<SlotContent> {
-        let Record { position, sent_ms, received_ms, until_ms, .. } = record;
+        let SharedCacheRecord { position, sent_ms, received_ms, until_ms, .. } = record;
         let head = Response::builder().status(record.status);
         let head = record.headers.into_iter().fold(head, |head, (name, it)| head.header(name, it));
         let (head, ()) = head.body(()).ok()?.into_parts();
@@ -213,7 +213,7 @@ impl SharedCache {
         response: WholeResponse,
     ) {
         let Ok(_permit) = self.writers.try_acquire() else { return };
-        let Some(record) = Record::of(&response, &wanted) else { return };
+        let Some(record) = SharedCacheRecord::of(&response, &wanted) else { return };
         let ttl_ms = record.until_ms.saturating_sub(ms(world::wall())).min(TTL_MS_MAX);
         let is_changed =
             self.invalidations.with(|it| it.is_changed(&wanted.address, record.sent_ms));
@@ -238,7 +238,7 @@ impl SharedCache {
     }
 }
 
-impl Record {
+impl SharedCacheRecord {
     /// None if the response is too long, or never fresh.
     fn of(response: &WholeResponse, wanted: &MissedRequest) -> Option<Self> {
         let WholeResponse { head, exchange, body } = response;

@@ -3,10 +3,10 @@
 use proxy::waf::Exceptions;
 
 use crate::oracle;
-use crate::sample::Place::{self, Cookie, Form, Json, Multipart, Path, Query, Text, Xml};
+use crate::sample::TextLocation::{self, Cookie, Form, Json, Multipart, Path, Query, Text, Xml};
 use crate::sample::{JSON, MULTIPART, Sample, XML, part, rules};
 
-const PLACES: [Place; 8] = [Cookie, Form, Json, Multipart, Path, Query, Text, Xml];
+const PLACES: [TextLocation; 8] = [Cookie, Form, Json, Multipart, Path, Query, Text, Xml];
 
 const ATTACKS: [&str; 23] = [
     "＜script＞alert(1)＜/script＞",
@@ -50,7 +50,7 @@ const SENTENCES: [&str; 12] = [
 ];
 
 /// The attacks that only the oracle lets pass, with Debian's rules.
-const KNOWN_DIFFERENCES: [(&str, Place); 2] = [
+const KNOWN_DIFFERENCES: [(&str, TextLocation); 2] = [
     // The oracle cuts the path at a question mark, even at an encoded one.
     ("<?php system($_GET['c']); ?>", Path),
     // The oracle misses this line break in a part.

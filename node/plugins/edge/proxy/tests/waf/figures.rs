@@ -12,7 +12,7 @@ use proxy::waf::Exceptions;
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::oracle::{self, Verdict};
-use crate::sample::{Place, Sample, rules};
+use crate::sample::{Sample, TextLocation, rules};
 
 /// Most texts that are measured, spread evenly over the file.
 const TEXTS_MAX: usize = 1000;
@@ -26,7 +26,7 @@ fn false_positives_and_cpu_time() {
     eprintln!("{} rules loaded in {:.2} CPU seconds", rules.count(), cpu_seconds() - start);
     let texts = read(Path::new(&file));
     let texts = texts.iter().step_by((texts.len() / TEXTS_MAX).max(1)).take(TEXTS_MAX);
-    let samples: Vec<_> = texts.map(|text| Sample::with(text, Place::Json)).collect();
+    let samples: Vec<_> = texts.map(|text| Sample::with(text, TextLocation::Json)).collect();
 
     for (label, free_text) in [("waf", &[][..]), ("waf with free_text", &["body".to_owned()])] {
         let measure = |sample: &Sample| {

@@ -2,7 +2,7 @@
 
 use proxy::waf::{BODY_BYTES_MAX, Exceptions, Excerpt, RuleSetFinding, inspects_body};
 
-use crate::sample::{FORM, JSON, MULTIPART, Place, Sample, XML, part, rules};
+use crate::sample::{FORM, JSON, MULTIPART, Sample, TextLocation, XML, part, rules};
 
 const ATTACK: &str = "<script>alert(1)</script> ../../etc/passwd java.lang.Runtime";
 
@@ -11,7 +11,9 @@ fn exceptions_exempt_only_what_they_name() {
     let Some((rules, _)) = rules() else { return };
     let free_text = &["body".to_owned(), "post.body".to_owned()];
     let exceptions = Exceptions { free_text, rules_off: &[] };
-    for place in [Place::Form, Place::Json, Place::Multipart, Place::Query] {
+    for place in
+        [TextLocation::Form, TextLocation::Json, TextLocation::Multipart, TextLocation::Query]
+    {
         let sample = Sample::with(ATTACK, place);
         assert!(sample.inspect(&rules, &Exceptions::default()).is_attack, "{place:?}");
         assert_eq!(sample.inspect(&rules, &exceptions), RuleSetFinding::default(), "{place:?}");
@@ -38,12 +40,12 @@ fn exceptions_exempt_only_what_they_name() {
             Sample::post(content_type, &body.replace('@', ATTACK)).inspect(&rules, &exceptions);
         assert_eq!(finding.is_attack, is_attack, "{body}: {finding:?}");
     }
-    assert!(Sample::with(ATTACK, Place::Cookie).inspect(&rules, &exceptions).is_attack);
+    assert!(Sample::with(ATTACK, TextLocation::Cookie).inspect(&rules, &exceptions).is_attack);
 
     let untyped = Sample::post("", "1 OR 1=1").inspect(&rules, &exceptions);
     assert!(untyped.rules.contains(&942_100), "{untyped:?}");
 
-    let sample = Sample::with(ATTACK, Place::Json);
+    let sample = Sample::with(ATTACK, TextLocation::Json);
     let all = sample.inspect(&rules, &Exceptions::default()).rules;
     let without = |rules_off| sample.inspect(&rules, &Exceptions { free_text: &[], rules_off });
     assert_eq!(without(&all[..1]), RuleSetFinding { is_attack: true, rules: all[1..].into() });

@@ -14,7 +14,7 @@ pub(crate) const XML: &str = "application/xml";
 
 /// The part of a request that carries a text.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Place {
+pub(crate) enum TextLocation {
     Cookie,
     Form,
     Json,
@@ -58,19 +58,23 @@ impl Sample {
     }
 
     /// Returns a request with the text in a field named `body`.
-    pub(crate) fn with(text: &str, place: Place) -> Self {
+    pub(crate) fn with(text: &str, place: TextLocation) -> Self {
         let encoded = utf8_percent_encode(text, NON_ALPHANUMERIC);
         match place {
-            Place::Cookie => Self::get("/").header("cookie", &format!("body={encoded}")),
-            Place::Form => Self::post(FORM, &format!("body={encoded}")),
-            Place::Json => Self::post(JSON, &serde_json::json!({ "body": text }).to_string()),
-            Place::Multipart => {
+            TextLocation::Cookie => Self::get("/").header("cookie", &format!("body={encoded}")),
+            TextLocation::Form => Self::post(FORM, &format!("body={encoded}")),
+            TextLocation::Json => {
+                Self::post(JSON, &serde_json::json!({ "body": text }).to_string())
+            }
+            TextLocation::Multipart => {
                 Self::post(MULTIPART, &(part("name=\"body\"", text) + "--edge--\r\n"))
             }
-            Place::Path => Self::get(&format!("/posts/{encoded}")),
-            Place::Query => Self::get(&format!("/posts?body={encoded}")),
-            Place::Text => Self::post("text/plain", text),
-            Place::Xml => Self::post(XML, &format!("<a><b/><body><![CDATA[{text}]]></body></a>")),
+            TextLocation::Path => Self::get(&format!("/posts/{encoded}")),
+            TextLocation::Query => Self::get(&format!("/posts?body={encoded}")),
+            TextLocation::Text => Self::post("text/plain", text),
+            TextLocation::Xml => {
+                Self::post(XML, &format!("<a><b/><body><![CDATA[{text}]]></body></a>"))
+            }
         }
     }
 

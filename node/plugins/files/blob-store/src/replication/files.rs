@@ -13,7 +13,7 @@ use std::time::{Duration, SystemTime};
 
 use entity::Time;
 
-use crate::replication::wire::{Facts, Name, PARTITIONS};
+use crate::replication::wire::{BlobMetadata, CopyName, PARTITIONS};
 
 /// Bytes under one checksum: the least that a read takes from the disk.
 pub(crate) const BLOCK_BYTES: usize = 64 << 10;
@@ -43,8 +43,8 @@ pub(crate) struct ReplicaDir(pub(crate) PathBuf);
 /// A copy that is open, and whose size is sound.
 pub(crate) struct OpenReplica<'a> {
     file: File,
-    name: &'a Name,
-    pub(crate) facts: Facts,
+    name: &'a CopyName,
+    pub(crate) facts: BlobMetadata,
 }
 
 impl ReplicaDir {
@@ -88,7 +88,7 @@ impl ReplicaDir {
         self.0.join(format!("{partition:03x}"))
     }
 
-    fn place(&self, name: &Name) -> PathBuf {
+    fn place(&self, name: &CopyName) -> PathBuf {
         self.folder(name.partition()).join(&name.0)
     }
 
@@ -100,7 +100,7 @@ impl ReplicaDir {
     pub(crate) fn write(
         &self,
         upload: u64,
-        name: &Name,
+        name: &CopyName,
         block: u64,
         bytes: &[u8],
     ) -> io::Result<()> {
@@ -119,7 +119,12 @@ impl ReplicaDir {
     }
 
     /// Makes a durable copy of an upload, in the place of any other. Returns the size of that one.
-    pub(crate) fn commit(&self, upload: u64, name: &Name, facts: Facts) -> io::Result<Option<u64>> {
+    pub(crate) fn commit(
+        &self,
+        upload: u64,
+        name: &CopyName,
+        facts: BlobMetadata,
+    ) -> io::Result<Option<u64>> {
         let (file, size) = (self.open_staged(upload)?, facts.size.to_le_bytes());
         let trailer = [&size[..], &sum(name, TRAILER, &size)].concat();
         file.write_all_at(&trailer, offset(facts.size))?;
@@ -133,7 +138,7 @@ impl ReplicaDir {
     }
 
     /// Makes the name of a copy durable. Another upload may have created its folder a moment ago.
-    pub(crate) fn sync_name(&self, name: &Name) -> io::Result<()> {
+    pub(crate) fn sync_name(&self, name: &CopyName) -> io::Result<()> {
         sync(&self.folder(name.partition()))?;
         sync(&self.0)
     }
@@ -143,12 +148,12 @@ impl ReplicaDir {
     }
 
     /// Removes a copy. Returns its size, if it was there.
-    pub(crate) fn remove(&self, name: &Name) -> io::Result<Option<u64>> {
+    pub(crate) fn remove(&self, name: &CopyName) -> io::Result<Option<u64>> {
         let size = self.size(name)?;
         Ok(or_absent(fs::remove_file(self.place(name)))?.and(size))
     }
 
-    fn size(&self, name: &Name) -> io::Result<Option<u64>> {
+    fn size(&self, name: &CopyName) -> io::Result<Option<u64>> {
         or_absent(fs::metadata(self.place(name)).and_then(|it| Ok(facts(&it)?.size)))
     }
 
@@ -160,9 +165,9 @@ impl ReplicaDir {
     }
 
     /// The copies of a partition, in order.
-    pub(crate) fn list(&self, partition: u16) -> io::Result<Vec<(Name, Facts)>> {
+    pub(crate) fn list(&self, partition: u16) -> io::Result<Vec<(CopyName, BlobMetadata)>> {
         let mut copies = Vec::new();
-        let names = or_absent(names(&self.folder(partition)))?.into_iter().flatten().map(Name);
+        let names = or_absent(names(&self.folder(partition)))?.into_iter().flatten().map(CopyName);
         for name in names.filter(|it| it.is_valid() && it.partition() == partition) {
             if let Some(found) = or_absent(fs::metadata(self.place(&name)))? {
                 copies.push((name, facts(&found)?));
@@ -171,7 +176,7 @@ impl ReplicaDir {
         Ok(copies)
     }
 
-    pub(crate) fn open<'a>(&self, name: &'a Name) -> io::Result<OpenReplica<'a>> {
+    pub(crate) fn open<'a>(&self, name: &'a CopyName) -> io::Result<OpenReplica<'a>> {
         let file = File::open(self.place(name))?;
         let opened = OpenReplica { facts: facts(&file.metadata()?)?, file, name };
         let (size, mut trailer) = (opened.facts.size.to_le_bytes(), [0; 12]);
@@ -211,14 +216,14 @@ fn offset(bytes: u64) -> u64 {
     bytes.saturating_add(bytes.div_ceil(BLOCK_BYTES as u64) * SUM_BYTES as u64)
 }
 
-fn facts(file: &fs::Metadata) -> io::Result<Facts> {
+fn facts(file: &fs::Metadata) -> io::Result<BlobMetadata> {
     let frames = file.len().saturating_sub(TRAILER_BYTES);
     let size = frames.saturating_sub(frames.div_ceil(FRAME_BYTES) * SUM_BYTES as u64);
     let since = file.modified()?.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    Ok(Facts { size, written_at: Time(0) + since })
+    Ok(BlobMetadata { size, written_at: Time(0) + since })
 }
 
-fn sum(name: &Name, number: u64, block: &[u8]) -> [u8; SUM_BYTES] {
+fn sum(name: &CopyName, number: u64, block: &[u8]) -> [u8; SUM_BYTES] {
     let seed = crc32c::crc32c_append(name.hash(), &number.to_le_bytes());
     crc32c::crc32c_append(seed, block).to_le_bytes()
 }

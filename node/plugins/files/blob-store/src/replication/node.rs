@@ -23,7 +23,8 @@ use tokio::sync::{Mutex, MutexGuard, Semaphore, oneshot};
 use crate::replication::cluster::{BlobCluster, MembershipView, quorum};
 use crate::replication::files::{BLOCK_BYTES, ReplicaDir};
 use crate::replication::wire::{
-    CHUNK_BYTES, Facts, Listed, Name, PARTITIONS, Request, Response, decode, encode,
+    BlobMetadata, CHUNK_BYTES, CopyName, ListedCopy, PARTITIONS, ReplicaRequest, ReplicaResponse,
+    decode, encode,
 };
 
 /// How long a node may take to answer, besides the time for its disk.
@@ -74,9 +75,9 @@ pub(crate) struct BlobReplicasState {
     /// How many bytes each upload has staged here, and when the last ones came.
     pub(crate) uploads: BTreeMap<u64, (u64, Moment)>,
     /// Copies that have failed a checksum. Their other blocks are still read.
-    pub(crate) damaged: BTreeSet<Name>,
+    pub(crate) damaged: BTreeSet<CopyName>,
     /// Copies that are removed if the homes of their blobs confirm theirs.
-    pub(crate) leaving: BTreeSet<Name>,
+    pub(crate) leaving: BTreeSet<CopyName>,
     /// The repair's summary of each partition, updated by the writes and deletes since.
     pub(crate) tallies: BTreeMap<u16, PartitionSummary>,
     /// The view in which the repair has last begun to look at the copies.
@@ -103,7 +104,7 @@ pub(crate) struct PartitionSummary {
     pub(crate) count: u64,
     pub(crate) bytes: u64,
     pub(crate) under_replicated: u64,
-    pub(crate) examples: Vec<Name>,
+    pub(crate) examples: Vec<CopyName>,
 }
 
 impl PartitionSummary {
@@ -182,7 +183,7 @@ impl Replicas {
     }
 
     /// The nodes that a new blob is written to. The next in rank stands in for a home that is down or full.
-    pub(crate) fn targets(&self, view: &MembershipView, name: &Name) -> Vec<NodeId> {
+    pub(crate) fn targets(&self, view: &MembershipView, name: &CopyName) -> Vec<NodeId> {
         let (now, mut without) = (self.0.context.now(), view.down.clone());
         self.0.state.with(|state| {
             state.full.retain(|_, at| now - *at < FULL_TTL);
@@ -217,7 +218,11 @@ impl Replicas {
     }
 
     /// Sends a request without blob data to any node.
-    pub(crate) async fn ask(&self, node: NodeId, request: &Request) -> io::Result<Response> {
+    pub(crate) async fn ask(
+        &self,
+        node: NodeId,
+        request: &ReplicaRequest,
+    ) -> io::Result<ReplicaResponse> {
         Ok(self.send(node, encode(request, &[]).into(), 0).await?.0)
     }
 
@@ -227,7 +232,7 @@ impl Replicas {
         node: NodeId,
         request: Bytes,
         disk_bytes: u64,
-    ) -> io::Result<(Response, Bytes)> {
+    ) -> io::Result<(ReplicaResponse, Bytes)> {
         let new = || Arc::new(Semaphore::new(4 * CHUNKS_IN_FLIGHT_MAX));
         let window = self.0.windows.with(|it| Arc::clone(it.entry(node).or_insert_with(new)));
         // The chunks of a long write have a quarter of the size.
@@ -242,14 +247,14 @@ impl Replicas {
         node: NodeId,
         request: Bytes,
         disk_bytes: u64,
-    ) -> io::Result<(Response, Bytes)> {
+    ) -> io::Result<(ReplicaResponse, Bytes)> {
         let limit = ANSWER_TIMEOUT + Duration::from_secs(disk_bytes / DISK_BYTES_PER_SECOND_MIN);
         match self.0.cluster.call(node, request, limit).await.and_then(decode) {
             None => Err(io::Error::other(format!("node {} does not answer", node.0))),
-            Some((Response::Failed(why), _)) => {
+            Some((ReplicaResponse::Failed(why), _)) => {
                 Err(io::Error::other(format!("node {}: {why}", node.0)))
             }
-            Some((Response::Full, _)) => {
+            Some((ReplicaResponse::Full, _)) => {
                 self.0.state.with(|it| it.full.insert(node, self.0.context.now()));
                 Err(io::Error::other(format!("the disk of node {} is nearly full", node.0)))
             }
@@ -287,7 +292,7 @@ const CHUNKS_AHEAD_MAX: u128 = 8;
 pub(crate) struct QuorumUpload {
     replicas: Replicas,
     id: u64,
-    name: Name,
+    name: CopyName,
     /// How many copies it is to make. A majority of them is its quorum.
     copies: usize,
     /// The nodes that have taken all of it so far, and have not synced it.
@@ -301,7 +306,7 @@ pub(crate) struct QuorumUpload {
 impl QuorumUpload {
     pub(crate) fn new(
         replicas: Replicas,
-        name: Name,
+        name: CopyName,
         targets: Vec<NodeId>,
         copies: usize,
     ) -> Arc<Self> {
@@ -337,7 +342,11 @@ impl QuorumUpload {
     }
 
     /// Sends the last chunk, and waits for a quorum. Slower nodes finish afterwards.
-    pub(crate) async fn finish(self: Arc<Self>, last: &[u8], facts: Facts) -> io::Result<()> {
+    pub(crate) async fn finish(
+        self: Arc<Self>,
+        last: &[u8],
+        facts: BlobMetadata,
+    ) -> io::Result<()> {
         self.check(None)?;
         let request = self.request(facts.size - last.len() as u64, last, Some(facts));
         let (acknowledge, acknowledged) = oneshot::channel();
@@ -368,9 +377,12 @@ impl QuorumUpload {
         acknowledged.await.map_err(|_dropped| io::Error::other("the node is shutting down"))?
     }
 
-    fn request(&self, from: u64, chunk: &[u8], facts: Option<Facts>) -> Bytes {
-        encode(&Request::Write { upload: self.id, name: self.name.clone(), from, facts }, chunk)
-            .into()
+    fn request(&self, from: u64, chunk: &[u8], facts: Option<BlobMetadata>) -> Bytes {
+        encode(
+            &ReplicaRequest::Write { upload: self.id, name: self.name.clone(), from, facts },
+            chunk,
+        )
+        .into()
     }
 
     async fn send(&self, node: NodeId, request: Bytes, synced_bytes: u64) -> io::Result<()> {
@@ -428,7 +440,7 @@ impl Drop for QuorumUpload {
         if nodes.is_empty() || Handle::try_current().is_err() {
             return;
         }
-        let (replicas, abort) = (self.replicas.clone(), Request::Abort { upload: self.id });
+        let (replicas, abort) = (self.replicas.clone(), ReplicaRequest::Abort { upload: self.id });
         // A node that does not hear this drops its bytes after a day, or at its next start.
         self.replicas.0.context.spawn(async move {
             join_all(nodes.into_iter().map(|it| replicas.ask(it, &abort))).await
@@ -447,29 +459,29 @@ const YOUNG: Duration = Duration::from_mins(1);
 /// A blob that was found.
 pub(crate) struct BlobDownload {
     replicas: Replicas,
-    name: Name,
-    pub(crate) facts: Facts,
+    name: CopyName,
+    pub(crate) facts: BlobMetadata,
     /// The node that had it.
     holder: NodeId,
 }
 
 impl Replicas {
     /// Finds a blob. It is `NotFound` only if so many nodes lack it that it cannot have been written.
-    pub(crate) async fn find(&self, name: Name) -> io::Result<BlobDownload> {
+    pub(crate) async fn find(&self, name: CopyName) -> io::Result<BlobDownload> {
         let (holder, facts, _) = self.read_any(&name, 0..0, None).await?;
         Ok(BlobDownload { replicas: self.clone(), name, facts, holder })
     }
 
     async fn read_any(
         &self,
-        name: &Name,
+        name: &CopyName,
         range: Range<u64>,
         first: Option<NodeId>,
-    ) -> io::Result<(NodeId, Facts, Bytes)> {
+    ) -> io::Result<(NodeId, BlobMetadata, Bytes)> {
         let view = self.0.cluster.view();
         let (mut sources, homes) = (view.sources(name.partition()), view.homes(name.partition()));
         sources.sort_by_key(|it| Some(*it) != first);
-        let request = Request::Read { name: name.clone(), from: range.start, to: range.end };
+        let request = ReplicaRequest::Read { name: name.clone(), from: range.start, to: range.end };
         let (request, once) = (Bytes::from(encode(&request, &[])), sources.len());
         // A copy that was handed over meanwhile is with a home that was asked before.
         if once > homes.len() {
@@ -478,7 +490,7 @@ impl Replicas {
         let (mut failures, mut is_short) = (Vec::new(), false);
         for (turn, node) in sources.into_iter().enumerate() {
             match self.send_chunk(node, request.clone(), 0).await {
-                Ok((Response::Found(facts), bytes))
+                Ok((ReplicaResponse::Found(facts), bytes))
                     if bytes.len() as u64 == range.end - range.start =>
                 {
                     if is_short && self.0.cluster.now().since(facts.written_at) > YOUNG {
@@ -539,44 +551,56 @@ impl Replicas {
     pub async fn answer(self, request: Bytes) -> Vec<u8> {
         match self.handle(request).await {
             Ok(response) => response,
-            Err(error) if error.kind() == ErrorKind::StorageFull => encode(&Response::Full, &[]),
-            Err(error) => encode(&Response::Failed(error.to_string()), &[]),
+            Err(error) if error.kind() == ErrorKind::StorageFull => {
+                encode(&ReplicaResponse::Full, &[])
+            }
+            Err(error) => encode(&ReplicaResponse::Failed(error.to_string()), &[]),
         }
     }
 
     async fn handle(&self, request: Bytes) -> io::Result<Vec<u8>> {
         let (request, bytes) = decode(request).ok_or(ErrorKind::InvalidInput)?;
         let response = match request {
-            Request::Write { name, .. }
-            | Request::Read { name, .. }
-            | Request::Delete { name }
-            | Request::Keep { name }
+            ReplicaRequest::Write { name, .. }
+            | ReplicaRequest::Read { name, .. }
+            | ReplicaRequest::Delete { name }
+            | ReplicaRequest::Keep { name }
                 if !name.is_valid() =>
             {
                 return Err(ErrorKind::InvalidFilename.into());
             }
-            Request::Write { upload, name, from, facts } => {
+            ReplicaRequest::Write { upload, name, from, facts } => {
                 let written = self.write(upload, name, (from, bytes), facts).await;
                 if written.is_err() {
                     self.abort(upload).await?;
                 }
-                written.map(|()| Response::Done)?
+                written.map(|()| ReplicaResponse::Done)?
             }
-            Request::Abort { upload } => self.abort(upload).await.map(|()| Response::Done)?,
-            Request::Read { name, from, to } => {
+            ReplicaRequest::Abort { upload } => {
+                self.abort(upload).await.map(|()| ReplicaResponse::Done)?
+            }
+            ReplicaRequest::Read { name, from, to } => {
                 let range = from..to.min(from.saturating_add(CHUNK_BYTES as u64));
                 match self.read(&name, range).await {
-                    Err(error) if error.kind() == ErrorKind::NotFound => Response::Missing,
+                    Err(error) if error.kind() == ErrorKind::NotFound => ReplicaResponse::Missing,
                     read => return read,
                 }
             }
-            Request::Delete { name } => self.remove(name).await.map(|()| Response::Done)?,
-            Request::Keep { name } => self.keep(name).await.map(|()| Response::Done)?,
-            Request::Partitions => Response::Partitions(self.disk(ReplicaDir::partitions).await?),
-            Request::List { partition } => Response::Copies(self.list_here(partition).await?),
-            Request::Repair => {
+            ReplicaRequest::Delete { name } => {
+                self.remove(name).await.map(|()| ReplicaResponse::Done)?
+            }
+            ReplicaRequest::Keep { name } => {
+                self.keep(name).await.map(|()| ReplicaResponse::Done)?
+            }
+            ReplicaRequest::Partitions => {
+                ReplicaResponse::Partitions(self.disk(ReplicaDir::partitions).await?)
+            }
+            ReplicaRequest::List { partition } => {
+                ReplicaResponse::Copies(self.list_here(partition).await?)
+            }
+            ReplicaRequest::Repair => {
                 self.0.state.with(|it| it.is_due = true);
-                Response::Done
+                ReplicaResponse::Done
             }
         };
         Ok(encode(&response, &[]))
@@ -585,9 +609,9 @@ impl Replicas {
     async fn write(
         &self,
         upload: u64,
-        name: Name,
+        name: CopyName,
         (from, bytes): (u64, Bytes),
-        facts: Option<Facts>,
+        facts: Option<BlobMetadata>,
     ) -> io::Result<()> {
         if self.0.cluster.is_full() {
             return Err(ErrorKind::StorageFull.into());
@@ -614,7 +638,7 @@ impl Replicas {
         }
     }
 
-    async fn commit(&self, upload: u64, name: Name, facts: Facts) -> io::Result<()> {
+    async fn commit(&self, upload: u64, name: CopyName, facts: BlobMetadata) -> io::Result<()> {
         // After a restart in the middle of an upload, the file has holes.
         let staged = self.0.state.with(|it| it.uploads.remove(&upload)).map_or(0, |it| it.0);
         if staged != facts.size {
@@ -648,7 +672,7 @@ impl Replicas {
     }
 
     /// The response with a range of a copy. Damage that it finds is repaired soon.
-    async fn read(&self, name: &Name, range: Range<u64>) -> io::Result<Vec<u8>> {
+    async fn read(&self, name: &CopyName, range: Range<u64>) -> io::Result<Vec<u8>> {
         let copy = name.clone();
         // Allocated here: each of the many threads for the disk would keep megabytes of large buffers to itself. The
         // allocator does so for each size too, so there are few sizes.
@@ -657,7 +681,7 @@ impl Replicas {
         let mut response = Vec::with_capacity(HEAD_BYTES + room);
         let read = self.disk(move |files| {
             let opened = files.open(&copy)?;
-            response.extend(encode(&Response::Found(opened.facts), &[]));
+            response.extend(encode(&ReplicaResponse::Found(opened.facts), &[]));
             opened.read(range, &mut response)?;
             if response.len() < room / 2 {
                 response.shrink_to_fit();
@@ -673,7 +697,7 @@ impl Replicas {
     }
 
     /// Reads all of a copy.
-    pub(crate) async fn verify(&self, name: &Name) -> io::Result<()> {
+    pub(crate) async fn verify(&self, name: &CopyName) -> io::Result<()> {
         for from in (0..u64::MAX).step_by(CHUNK_BYTES) {
             let response = self.read(name, from..from + CHUNK_BYTES as u64).await?;
             if response.len() < CHUNK_BYTES {
@@ -685,7 +709,7 @@ impl Replicas {
 
     /// Confirms a copy to a node that wants to remove its own. That node has marked its copy as leaving, so of two nodes
     /// that ask each other one is refused, whatever their views.
-    async fn keep(&self, name: Name) -> io::Result<()> {
+    async fn keep(&self, name: CopyName) -> io::Result<()> {
         let view = self.0.cluster.view();
         let is_leaving = self.0.state.with(|it| it.leaving.contains(&name));
         if is_leaving || !view.homes(name.partition()).contains(&view.me) {
@@ -695,7 +719,7 @@ impl Replicas {
         self.disk(move |files| files.sync_name(&name)).await
     }
 
-    pub(crate) async fn remove(&self, name: Name) -> io::Result<()> {
+    pub(crate) async fn remove(&self, name: CopyName) -> io::Result<()> {
         let (copy, _locked) = (name.clone(), self.lock(name.partition()).await);
         let removed = self.disk(move |files| files.remove(&copy)).await?;
         self.0.state.with(|state| {
@@ -705,11 +729,14 @@ impl Replicas {
         Ok(())
     }
 
-    pub(crate) async fn list_here(&self, partition: u16) -> io::Result<Vec<Listed>> {
+    pub(crate) async fn list_here(&self, partition: u16) -> io::Result<Vec<ListedCopy>> {
         let copies = self.disk(move |files| files.list(partition)).await?.into_iter();
         Ok(self.0.state.with(|state| {
-            let listed =
-                |(name, facts)| Listed { is_damaged: state.damaged.contains(&name), name, facts };
+            let listed = |(name, facts)| ListedCopy {
+                is_damaged: state.damaged.contains(&name),
+                name,
+                facts,
+            };
             copies.map(listed).collect()
         }))
     }

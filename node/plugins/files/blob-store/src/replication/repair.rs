@@ -13,7 +13,9 @@ use futures::future::{join, join_all, try_join_all};
 use crate::replication::cluster::MembershipView;
 use crate::replication::files::ReplicaDir;
 use crate::replication::node::{Census, EXAMPLES_MAX, PartitionSummary, QuorumUpload, Replicas};
-use crate::replication::wire::{Facts, Listed, Name, PARTITIONS, Request, Response, encode};
+use crate::replication::wire::{
+    BlobMetadata, CopyName, ListedCopy, PARTITIONS, ReplicaRequest, ReplicaResponse, encode,
+};
 
 /// Poll interval for a reason to look at the copies, and the first pause after a failure.
 const PERIOD: Duration = Duration::from_millis(500);
@@ -98,7 +100,8 @@ impl Replicas {
 
     /// Requests a repair pass from nodes, and returns those that have not answered.
     async fn order_repair(&self, nodes: impl Iterator<Item = NodeId>) -> BTreeSet<NodeId> {
-        let order = async |node| self.ask(node, &Request::Repair).await.is_err().then_some(node);
+        let order =
+            async |node| self.ask(node, &ReplicaRequest::Repair).await.is_err().then_some(node);
         join_all(nodes.map(order)).await.into_iter().flatten().collect()
     }
 
@@ -109,7 +112,7 @@ impl Replicas {
     }
 
     /// Gives a node a new copy, out of the sound blocks of all others.
-    async fn copy(&self, name: &Name, to: NodeId) -> io::Result<()> {
+    async fn copy(&self, name: &CopyName, to: NodeId) -> io::Result<()> {
         let blob = self.find(name.clone()).await?;
         let (facts, upload) =
             (blob.facts, QuorumUpload::new(self.clone(), name.clone(), vec![to], 1));
@@ -124,9 +127,14 @@ impl Replicas {
     }
 
     /// Removes the copy here, once all homes have confirmed theirs.
-    async fn hand_over(&self, name: &Name, facts: Facts, homes: &[NodeId]) -> io::Result<()> {
+    async fn hand_over(
+        &self,
+        name: &CopyName,
+        facts: BlobMetadata,
+        homes: &[NodeId],
+    ) -> io::Result<()> {
         self.0.state.with(|it| it.leaving.insert(name.clone()));
-        let keep = encode(&Request::Keep { name: name.clone() }, &[]);
+        let keep = encode(&ReplicaRequest::Keep { name: name.clone() }, &[]);
         let confirmed =
             try_join_all(homes.iter().map(|it| self.send(*it, keep.clone().into(), facts.size)));
         let removed = match confirmed.await {
@@ -192,12 +200,12 @@ impl RepairPass<'_> {
         });
         drop(locked);
         let nodes: Vec<_> = view.up().filter(|_| !mine.is_empty()).collect();
-        let list = Request::List { partition };
+        let list = ReplicaRequest::List { partition };
         let lists = join_all(nodes.iter().map(|it| replicas.ask(*it, &list))).await;
-        let mut holders: BTreeMap<Name, BlobHolders> = BTreeMap::new();
+        let mut holders: BTreeMap<CopyName, BlobHolders> = BTreeMap::new();
         let mut answered = BTreeSet::new();
         for (node, list) in nodes.into_iter().zip(lists) {
-            let Some(Response::Copies(copies)) = self.note(list) else { continue };
+            let Some(ReplicaResponse::Copies(copies)) = self.note(list) else { continue };
             answered.insert(node);
             for copy in copies {
                 let BlobHolders { sound, damaged } = holders.entry(copy.name).or_default();
@@ -222,7 +230,7 @@ impl RepairPass<'_> {
     /// Does this node's part for a blob. Returns whether it counts as under-replicated.
     async fn check_copy(
         &mut self,
-        copy: &Listed,
+        copy: &ListedCopy,
         BlobHolders { mut sound, damaged }: BlobHolders,
         homes: &[NodeId],
         answered: &BTreeSet<NodeId>,
@@ -246,7 +254,7 @@ impl RepairPass<'_> {
         for home in lacking {
             if sender != me {
                 // It has no other reason to look if the copy was lost without a change of the nodes.
-                let asked = replicas.ask(sender, &Request::Repair).await;
+                let asked = replicas.ask(sender, &ReplicaRequest::Repair).await;
                 let waiting = format!("{}: node {} has yet to send a copy", name.path(), sender.0);
                 self.failure = Some(asked.err().unwrap_or_else(|| io::Error::other(waiting)));
                 break;
@@ -333,11 +341,11 @@ impl Replicas {
         view: &MembershipView,
         partition: u16,
     ) -> io::Result<Vec<Vec<NodeId>>> {
-        let mut holders: BTreeMap<Name, Vec<NodeId>> = BTreeMap::new();
-        let request = Request::List { partition };
+        let mut holders: BTreeMap<CopyName, Vec<NodeId>> = BTreeMap::new();
+        let request = ReplicaRequest::List { partition };
         let responses = try_join_all(view.nodes().map(|it| self.ask(it, &request))).await?;
         for (node, response) in view.nodes().zip(responses) {
-            let Response::Copies(copies) = response else {
+            let ReplicaResponse::Copies(copies) = response else {
                 return Err(ErrorKind::InvalidData.into());
             };
             for copy in copies.into_iter().filter(|it| !it.is_damaged) {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use object_store::path::Path;
 
 use crate::replication::files::{BLOCK_BYTES, ReplicaDir};
-use crate::replication::wire::Name;
+use crate::replication::wire::CopyName;
 
 /// Bytes that are read at once.
 const PIECE_BYTES: usize = 16 * BLOCK_BYTES;
@@ -22,7 +22,7 @@ pub fn read_copy(
     path: &Path,
 ) -> io::Result<(u64, impl Iterator<Item = io::Result<Bytes>> + use<>)> {
     let (files, name) =
-        (ReplicaDir(folder.to_owned()), Name::of(path).ok_or(io::ErrorKind::NotFound)?);
+        (ReplicaDir(folder.to_owned()), CopyName::of(path).ok_or(io::ErrorKind::NotFound)?);
     let size = files.open(&name)?.facts.size;
     let read = move |at: u64| {
         let mut piece = Vec::new();

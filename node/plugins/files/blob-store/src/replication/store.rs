@@ -18,7 +18,9 @@ use object_store::{
 };
 
 use crate::replication::node::{QuorumUpload, Replicas};
-use crate::replication::wire::{CHUNK_BYTES, Facts, Name, Request, Response};
+use crate::replication::wire::{
+    BlobMetadata, CHUNK_BYTES, CopyName, ReplicaRequest, ReplicaResponse,
+};
 
 /// An upload whose parts, but for the last, are whole blocks.
 #[derive(Debug)]
@@ -44,7 +46,7 @@ impl Replicas {
     }
 
     async fn finish(&self, upload: Arc<QuorumUpload>, last: &[u8], size: u64) -> Result<PutResult> {
-        let facts = Facts { size, written_at: self.0.cluster.now() };
+        let facts = BlobMetadata { size, written_at: self.0.cluster.now() };
         upload.finish(last, facts).await.map_err(failed)?;
         Ok(PutResult { e_tag: None, version: None, extensions: Extensions::default() })
     }
@@ -52,22 +54,22 @@ impl Replicas {
     /// Removes the copies on all nodes that are up. One that is down keeps its copy, and the repair spreads that again
     /// until the blob is deleted once more.
     async fn delete_everywhere(&self, path: Path) -> Result<Path> {
-        let (delete, view) = (Request::Delete { name: name(&path)? }, self.0.cluster.view());
+        let (delete, view) = (ReplicaRequest::Delete { name: name(&path)? }, self.0.cluster.view());
         let deleted = join_all(view.up().map(|it| self.ask(it, &delete))).await;
         deleted.into_iter().try_for_each(|it| it.map(drop)).map_err(failed)?;
         Ok(path)
     }
 
     /// Asks all nodes that may have copies. It fails if one is down: that one may have the only copies of some blobs.
-    async fn ask_all(&self, request: Request) -> Result<Vec<Response>> {
+    async fn ask_all(&self, request: ReplicaRequest) -> Result<Vec<ReplicaResponse>> {
         let view = self.0.cluster.view();
         try_join_all(view.nodes().map(|it| self.ask(it, &request))).await.map_err(failed)
     }
 
     pub(crate) async fn partitions(&self) -> Result<BTreeSet<u16>> {
         let mut all = BTreeSet::new();
-        for response in self.ask_all(Request::Partitions).await? {
-            let Response::Partitions(some) = response else {
+        for response in self.ask_all(ReplicaRequest::Partitions).await? {
+            let ReplicaResponse::Partitions(some) = response else {
                 return Err(failed(ErrorKind::InvalidData));
             };
             all.extend(some);
@@ -77,8 +79,8 @@ impl Replicas {
 
     async fn list_partition(self, partition: u16) -> Result<Vec<Result<ObjectMeta>>> {
         let mut all = BTreeMap::new();
-        for response in self.ask_all(Request::List { partition }).await? {
-            let Response::Copies(some) = response else {
+        for response in self.ask_all(ReplicaRequest::List { partition }).await? {
+            let ReplicaResponse::Copies(some) = response else {
                 return Err(failed(ErrorKind::InvalidData));
             };
             all.extend(some.into_iter().map(|it| (it.name, it.facts)));
@@ -181,11 +183,11 @@ impl MultipartUpload for ReplicatedMultipart {
     }
 }
 
-fn name(path: &Path) -> Result<Name> {
-    Name::of(path).ok_or_else(|| failed(ErrorKind::InvalidFilename))
+fn name(path: &Path) -> Result<CopyName> {
+    CopyName::of(path).ok_or_else(|| failed(ErrorKind::InvalidFilename))
 }
 
-fn meta(location: Path, Facts { size, written_at }: Facts) -> ObjectMeta {
+fn meta(location: Path, BlobMetadata { size, written_at }: BlobMetadata) -> ObjectMeta {
     let last_modified = (SystemTime::UNIX_EPOCH + Duration::from_micros(written_at.0)).into();
     ObjectMeta { location, last_modified, size, e_tag: None, version: None }
 }

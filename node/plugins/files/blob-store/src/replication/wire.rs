@@ -8,17 +8,17 @@ use object_store::path::Path;
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 
 #[data]
-pub(crate) enum Request {
+pub(crate) enum ReplicaRequest {
     /// Stages the bytes of the message. With `facts` the upload is complete, and becomes a durable copy.
-    Write { upload: u64, name: Name, from: u64, facts: Option<Facts> },
+    Write { upload: u64, name: CopyName, from: u64, facts: Option<BlobMetadata> },
     /// Drops what an upload has staged.
     Abort { upload: u64 },
     /// Reads up to [`CHUNK_BYTES`].
-    Read { name: Name, from: u64, to: u64 },
+    Read { name: CopyName, from: u64, to: u64 },
     /// Removes a copy.
-    Delete { name: Name },
+    Delete { name: CopyName },
     /// Asks whether the node has a sound and durable copy, and is not about to remove it.
-    Keep { name: Name },
+    Keep { name: CopyName },
     /// Asks which partitions may have copies.
     Partitions,
     /// Asks for the copies of a partition.
@@ -28,30 +28,30 @@ pub(crate) enum Request {
 }
 
 #[data]
-pub(crate) enum Response {
+pub(crate) enum ReplicaResponse {
     Done,
     /// The bytes that were asked for follow.
-    Found(Facts),
+    Found(BlobMetadata),
     Missing,
     /// The disk takes no more.
     Full,
     Partitions(Vec<u16>),
-    Copies(Vec<Listed>),
+    Copies(Vec<ListedCopy>),
     Failed(String),
 }
 
 /// The size of a blob, and the time of its first write.
 #[data]
 #[derive(Copy)]
-pub(crate) struct Facts {
+pub(crate) struct BlobMetadata {
     pub(crate) size: u64,
     pub(crate) written_at: Time,
 }
 
 #[data]
-pub(crate) struct Listed {
-    pub(crate) name: Name,
-    pub(crate) facts: Facts,
+pub(crate) struct ListedCopy {
+    pub(crate) name: CopyName,
+    pub(crate) facts: BlobMetadata,
     pub(crate) is_damaged: bool,
 }
 
@@ -76,9 +76,9 @@ const NAME_BYTES_MAX: usize = 200;
 /// The path of a blob, with full stops between its parts.
 #[data]
 #[derive(Ord, PartialOrd)]
-pub(crate) struct Name(pub(crate) String);
+pub(crate) struct CopyName(pub(crate) String);
 
-impl Name {
+impl CopyName {
     /// The name for a path of letters, digits and hyphens.
     pub(crate) fn of(path: &Path) -> Option<Self> {
         let name = Self(path.as_ref().replace('/', "."));
@@ -111,25 +111,25 @@ mod tests {
 
     #[test]
     fn arbitrary_messages_are_read_or_refused() {
-        let read = Request::Read { name: Name("a.b".to_owned()), from: 1, to: 2 };
-        let seeds = [encode(&read, b"bytes"), encode(&Response::Partitions(vec![7]), &[])];
+        let read = ReplicaRequest::Read { name: CopyName("a.b".to_owned()), from: 1, to: 2 };
+        let seeds = [encode(&read, b"bytes"), encode(&ReplicaResponse::Partitions(vec![7]), &[])];
         fuzz::target("blob-copies").seeds(seeds).run(|bytes| {
             let message = Bytes::copy_from_slice(bytes);
-            if let Some((request, rest)) = decode::<Request>(message.clone()) {
+            if let Some((request, rest)) = decode::<ReplicaRequest>(message.clone()) {
                 assert_eq!(decode(encode(&request, &rest).into()), Some((request, rest)));
             }
-            assert!(decode::<Response>(message).is_none_or(|it| bytes.ends_with(&it.1)));
+            assert!(decode::<ReplicaResponse>(message).is_none_or(|it| bytes.ends_with(&it.1)));
         });
     }
 
     #[test]
     fn only_plain_paths_have_names() {
         let path = Path::from("blobs/a-1/B");
-        assert_eq!(Name::of(&path).map(|it| it.path()), Some(path));
+        assert_eq!(CopyName::of(&path).map(|it| it.path()), Some(path));
         for path in ["", "a.b", "a b", &"a".repeat(201)] {
-            assert_eq!(Name::of(&Path::from(path)), None, "{path}");
+            assert_eq!(CopyName::of(&Path::from(path)), None, "{path}");
         }
-        assert!(!Name("..".to_owned()).is_valid() && !Name("a/b".to_owned()).is_valid());
-        assert_eq!(Name("123456789".to_owned()).partition(), 643);
+        assert!(!CopyName("..".to_owned()).is_valid() && !CopyName("a/b".to_owned()).is_valid());
+        assert_eq!(CopyName("123456789".to_owned()).partition(), 643);
     }
 }

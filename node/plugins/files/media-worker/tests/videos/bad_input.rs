@@ -1,13 +1,13 @@
 //! Files that are no videos, broken, or meant to do harm: all end in a sentence that people understand.
 
-use transcode::{Order, Report, SoundOrder};
+use transcode::{SoundOrder, TranscodeOrder, TranscodeReport};
 
 use crate::rig::{Clip, numbered, refusal, run};
 
 #[track_caller]
 fn check(name: &str, bytes: &[u8], expected: &str) {
     let clip = Clip::of_bytes(name, bytes);
-    let reason = refusal(&clip.path, &Order::Probe);
+    let reason = refusal(&clip.path, &TranscodeOrder::Probe);
     assert!(reason.contains(expected), "{name}: {reason}");
 }
 
@@ -56,7 +56,7 @@ fn videos_without_a_usable_picture_are_refused() {
         ),
     ] {
         let Some(clip) = Clip::make(name, arguments) else { return };
-        let reason = refusal(&clip.path, &Order::Probe);
+        let reason = refusal(&clip.path, &TranscodeOrder::Probe);
         assert!(reason.contains(expected), "{name}: {reason}");
     }
 }
@@ -69,7 +69,7 @@ fn files_with_many_tracks_are_refused() {
         "-map 0 ".repeat(80)
     );
     let Some(clip) = Clip::make("tracks-80.mkv", &(arguments + " -map 1")) else { return };
-    assert!(refusal(&clip.path, &Order::Probe).contains("81 tracks"));
+    assert!(refusal(&clip.path, &TranscodeOrder::Probe).contains("81 tracks"));
 }
 
 #[test]
@@ -103,10 +103,12 @@ fn damaged_files_never_crash_the_program() {
                 bytes[at] ^= (random >> 24) as u8;
             }
             let damaged = Clip::of_bytes(&format!("{seed}-{name}"), &bytes);
-            run(&damaged.path, &Order::Probe);
-            let made =
-                run(&damaged.path, &Order::Sound(SoundOrder { stream: 1, segment_seconds: 2 }));
-            assert!(matches!(made.report, Report::Track(_) | Report::Refused(_)));
+            run(&damaged.path, &TranscodeOrder::Probe);
+            let made = run(
+                &damaged.path,
+                &TranscodeOrder::Sound(SoundOrder { stream: 1, segment_seconds: 2 }),
+            );
+            assert!(matches!(made.report, TranscodeReport::Track(_) | TranscodeReport::Refused(_)));
         }
     }
 }

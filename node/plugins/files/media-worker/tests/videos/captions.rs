@@ -1,6 +1,6 @@
 //! Captions of files.
 
-use transcode::{Order, Report};
+use transcode::{TranscodeOrder, TranscodeReport};
 
 use crate::rig::{Clip, numbered, probe, run};
 
@@ -18,8 +18,8 @@ fn captions_become_web_vtt() {
         let arguments = format!("{picture} -i {srt} -c:v libx264 -c:s {codec}");
         let Some(clip) = Clip::make(name, &arguments) else { return };
         let captions = probe(&clip.path).captions;
-        let made = run(&clip.path, &Order::Captions { stream: captions[0].stream });
-        assert_eq!(made.report, Report::Captions);
+        let made = run(&clip.path, &TranscodeOrder::Captions { stream: captions[0].stream });
+        assert_eq!(made.report, TranscodeReport::Captions);
         assert_eq!(String::from_utf8(made.bytes).unwrap(), VTT, "{name}");
     }
 }

@@ -1,6 +1,6 @@
 //! Renditions whose chunks were encoded apart, of files with time stamps of all kinds.
 
-use transcode::{EncodeOrder, Order, OutputFrameMessage, Rate, read_frame};
+use transcode::{EncodeOrder, OutputFrameMessage, Rate, TranscodeOrder, read_frame};
 
 use crate::rig::{BITS_PER_SECOND_MAX, Clip, Joined, decode, numbered, run, start};
 
@@ -109,7 +109,8 @@ fn sizes_that_are_encoded_together_are_as_if_each_were_alone() {
         from_frame: 20,
         to_frame: None,
     });
-    let output = start(&clip.path, &Order::EncodeAll(sizes.to_vec())).wait_with_output().unwrap();
+    let output =
+        start(&clip.path, &TranscodeOrder::EncodeAll(sizes.to_vec())).wait_with_output().unwrap();
     let (mut from, mut bytes, mut together) = (&output.stdout[..], Vec::new(), Vec::new());
     while let Some(frame) = read_frame(&mut from).unwrap() {
         match frame {
@@ -120,6 +121,8 @@ fn sizes_that_are_encoded_together_are_as_if_each_were_alone() {
             }
         }
     }
-    let alone = sizes.map(|it| run(&clip.path, &Order::Encode(it))).map(|it| (it.bytes, it.report));
+    let alone = sizes
+        .map(|it| run(&clip.path, &TranscodeOrder::Encode(it)))
+        .map(|it| (it.bytes, it.report));
     assert_eq!(together, alone);
 }

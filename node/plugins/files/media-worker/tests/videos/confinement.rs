@@ -5,14 +5,16 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, Command};
 
 use testkit::wait_until;
-use transcode::{CHECK, Checked, Order, OutputFrameMessage, Report, SoundOrder, read_frame};
+use transcode::{
+    CHECK, OutputFrameMessage, SelfCheck, SoundOrder, TranscodeOrder, TranscodeReport, read_frame,
+};
 
 use crate::rig::{Clip, numbered, probe, start};
 
 #[test]
 fn it_says_whether_it_can_work() {
     let output = Command::new(env!("CARGO_BIN_EXE_media-worker")).arg(CHECK).output().unwrap();
-    let checked: Checked = serde_json::from_slice(&output.stdout).unwrap();
+    let checked: SelfCheck = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(checked.missing, None);
     assert!(checked.version.contains("libavcodec"));
 }
@@ -20,11 +22,11 @@ fn it_says_whether_it_can_work() {
 #[test]
 fn a_process_that_works_gets_at_nothing() {
     let output = Command::new(env!("CARGO_BIN_EXE_media-worker")).arg(CHECK).output().unwrap();
-    let checked: Checked = serde_json::from_slice(&output.stdout).unwrap();
+    let checked: SelfCheck = serde_json::from_slice(&output.stdout).unwrap();
     let arguments = format!("{} -f lavfi -i anoisesrc=d=20 -c:v libx264", numbered("30", 1));
     let Some(clip) = Clip::make("confined.mp4", &arguments) else { return };
     let mut process =
-        start(&clip.path, &Order::Sound(SoundOrder { stream: 1, segment_seconds: 4 }));
+        start(&clip.path, &TranscodeOrder::Sound(SoundOrder { stream: 1, segment_seconds: 4 }));
     // It blocks, because its output is not read.
     let mut status = String::new();
     wait_until("it is confined and blocks", || {
@@ -50,7 +52,7 @@ fn a_process_that_works_gets_at_nothing() {
 /// Starts a process, and waits for its first data: it is confined by then. The rest does not fit into the pipe.
 fn start_confined(clip: &Clip) -> Child {
     let mut process =
-        start(&clip.path, &Order::Sound(SoundOrder { stream: 1, segment_seconds: 4 }));
+        start(&clip.path, &TranscodeOrder::Sound(SoundOrder { stream: 1, segment_seconds: 4 }));
     let output = process.stdout.as_mut().expect("it is piped");
     while !matches!(
         read_frame(output).expect("it is read").expect("a frame"),
@@ -93,7 +95,7 @@ fn it_goes_on_where_namespaces_are_refused() {
     // A user without an id in its namespace may not make another one.
     let arguments = ["--user", env!("CARGO_BIN_EXE_media-worker"), CHECK];
     let output = Command::new("unshare").args(arguments).output().unwrap();
-    let checked: Checked = serde_json::from_slice(&output.stdout).unwrap();
+    let checked: SelfCheck = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(checked.missing, None);
     assert!(checked.unconfined.iter().any(|it| it == "namespaces"), "{checked:?}");
 }
@@ -131,7 +133,7 @@ fn a_decoder_gets_no_more_memory_than_the_limit() {
     let output = Command::new("sh").args(arguments).arg(&clip.path).output().unwrap();
     let mut frames = &output.stdout[..];
     let last = std::iter::from_fn(|| read_frame(&mut frames).unwrap()).last();
-    let Some(OutputFrameMessage::Report(Report::Refused(refused))) = last else {
+    let Some(OutputFrameMessage::Report(TranscodeReport::Refused(refused))) = last else {
         panic!("{output:?}")
     };
     assert!(refused.reason.contains("too much memory"), "{refused:?}");

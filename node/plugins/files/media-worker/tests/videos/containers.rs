@@ -1,11 +1,11 @@
 //! Files of camcorders, older cameras and other programs: their containers, time stamps and tracks.
 
-use transcode::{Order, Report, SoundOrder};
+use transcode::{SoundOrder, TranscodeOrder, TranscodeReport};
 
 use crate::rig::{Clip, Joined, numbered, probe, refusal, run};
 
-fn sound(stream: u32) -> Order {
-    Order::Sound(SoundOrder { stream, segment_seconds: 2 })
+fn sound(stream: u32) -> TranscodeOrder {
+    TranscodeOrder::Sound(SoundOrder { stream, segment_seconds: 2 })
 }
 
 #[test]
@@ -31,7 +31,7 @@ fn usual_containers_keep_picture_and_sound() {
         numbers.dedup();
         assert_eq!(numbers, (0..50).collect::<Vec<_>>(), "{name}");
         let made = run(&clip.path, &sound(joined.probed.sounds[0].stream)).report;
-        let Report::Track(track) = made else { panic!("{name}: {made:?}") };
+        let TranscodeReport::Track(track) = made else { panic!("{name}: {made:?}") };
         let samples: u32 = track.segments.iter().map(|it| it.ticks).sum();
         assert!(samples.abs_diff(96_000) < 9_600, "{name}: {samples}");
     }

@@ -1,6 +1,6 @@
 //! The poster, and the pictures for the time line.
 
-use transcode::{MadePictures, Order, PicturesOrder, Report};
+use transcode::{MadePictures, PicturesOrder, TranscodeOrder, TranscodeReport};
 
 use crate::rig::{Clip, decode, numbered, run};
 
@@ -20,8 +20,8 @@ fn pictures_stand_side_by_side() {
     // It begins in black, because 0 has no digits.
     let arguments = format!("{} -c:v libx264 -g 1000", numbered("30", 7));
     let Some(clip) = Clip::make("pictures.mp4", &arguments) else { return };
-    let made = run(&clip.path, &Order::Pictures(ORDER));
-    let Report::Pictures(report) = made.report else { panic!("{:?}", made.report) };
+    let made = run(&clip.path, &TranscodeOrder::Pictures(ORDER));
+    let TranscodeReport::Pictures(report) = made.report else { panic!("{:?}", made.report) };
     let MadePictures { poster_bytes, previews_bytes, count } = report;
     assert_eq!(made.bytes.len(), (poster_bytes + previews_bytes) as usize);
     assert_eq!(count, 7);

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use transcode::{Order, Report, SoundOrder};
+use transcode::{SoundOrder, TranscodeOrder, TranscodeReport};
 
 use crate::rig::{Clip, Joined, decode, run};
 
@@ -32,9 +32,9 @@ fn check(file: &Path, segment_frames: u32) {
     }
 
     let stream = joined.probed.sounds[0].stream;
-    let made = run(file, &Order::Sound(SoundOrder { stream, segment_seconds: 4 }));
+    let made = run(file, &TranscodeOrder::Sound(SoundOrder { stream, segment_seconds: 4 }));
     assert!(
-        matches!(&made.report, Report::Track(it) if it.frames_damaged == 0),
+        matches!(&made.report, TranscodeReport::Track(it) if it.frames_damaged == 0),
         "{:?}",
         made.report
     );

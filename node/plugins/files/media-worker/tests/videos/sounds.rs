@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use transcode::{Order, Report, SoundOrder};
+use transcode::{SoundOrder, TranscodeOrder, TranscodeReport};
 
 use crate::rig::{Clip, decode, numbered, probe, run};
 
@@ -20,8 +20,8 @@ fn beeps(rate: u32, seconds: u32) -> String {
 /// Encodes a sound track, and returns when it beeps, in samples after the beginning of the picture.
 #[track_caller]
 fn heard(file: &Path, stream: u32) -> Vec<usize> {
-    let made = run(file, &Order::Sound(SoundOrder { stream, segment_seconds: 2 }));
-    let Report::Track(track) = made.report else { panic!("{:?}", made.report) };
+    let made = run(file, &TranscodeOrder::Sound(SoundOrder { stream, segment_seconds: 2 }));
+    let TranscodeReport::Track(track) = made.report else { panic!("{:?}", made.report) };
     assert_eq!((track.codec.as_str(), track.frames_damaged), ("mp4a.40.2", 0));
     let name = file.file_name().unwrap().to_string_lossy();
     let clip = Clip::of_bytes(&format!("{name}-{stream}.m4a"), &made.bytes);

@@ -3,7 +3,7 @@
 use heifer_isobmff::boxes::HevcConfig;
 use heifer_isobmff::writer::{HeifWriter, ImageSpec};
 use testkit::{JpegScanLayout, flat_jpeg};
-use transcode::{MadeStill, Order, Report, StillFormat, StillOrder};
+use transcode::{MadeStill, StillFormat, StillOrder, TranscodeOrder, TranscodeReport};
 
 use crate::rig::{Clip, refusal, run};
 
@@ -13,9 +13,14 @@ const GREEN: [u8; 4] = [20, 170, 70, 255];
 /// [`RED`] in 4:2:0.
 const COMPONENTS: [(u8, u8); 3] = [(2, 120), (1, 94), (1, 185)];
 
-fn order(format: StillFormat) -> Order {
+fn order(format: StillFormat) -> TranscodeOrder {
     let memory_bytes_max = Some(512 << 20);
-    Order::Still(StillOrder { format, pixels_max: 40_000, side_max: 300, memory_bytes_max })
+    TranscodeOrder::Still(StillOrder {
+        format,
+        pixels_max: 40_000,
+        side_max: 300,
+        memory_bytes_max,
+    })
 }
 
 struct Shown {
@@ -27,7 +32,7 @@ impl Shown {
     #[track_caller]
     fn of(clip: &Clip, format: StillFormat, size: (u32, u32)) -> Self {
         let made = run(&clip.path, &order(format));
-        let Report::Still(still) = made.report else {
+        let TranscodeReport::Still(still) = made.report else {
             panic!("{}: {:?}", clip.path.display(), made.report)
         };
         assert_eq!((still.width, still.height), size, "{}", clip.path.display());

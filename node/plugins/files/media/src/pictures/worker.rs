@@ -315,7 +315,7 @@ pub struct Pictures {
 /// The section as it is written.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct Written {
+struct MediaSection {
     avif: bool,
     clamd: String,
 }
@@ -324,7 +324,7 @@ impl Part for Pictures {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        let Written { avif, clamd } = SECTION.read(config)?;
+        let MediaSection { avif, clamd } = SECTION.read(config)?;
         Ok(Self { avif, clamd: Clamd::read(&clamd).map_err(|error| SECTION.refuse(error))? })
     }
 

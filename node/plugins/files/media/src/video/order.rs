@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use files::videos::api::{Plan, Rate, SEGMENT_SECONDS, TaskId, frames_of_chunk};
-use transcode::{EncodeOrder, Order, PicturesOrder, SoundOrder};
+use transcode::{EncodeOrder, PicturesOrder, SoundOrder, TranscodeOrder};
 
 /// Base of a process's timeout, to which the time for the video's length is added.
 const TIMEOUT_MIN: Duration = Duration::from_mins(2);
@@ -42,7 +42,7 @@ const PREVIEW_PERIOD_MS: u64 = 2_000;
 /// An order with its limits.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct LimitedOrder {
-    pub(crate) order: Order,
+    pub(crate) order: TranscodeOrder,
     /// How long the process may take.
     pub(crate) timeout: Duration,
     /// How much it may write.
@@ -52,7 +52,11 @@ pub(crate) struct LimitedOrder {
 /// The order for a task. None if the plan has no such task.
 pub(crate) fn order(task: TaskId, plan: Option<&Plan>) -> Option<LimitedOrder> {
     if task == TaskId::Probe {
-        return Some(LimitedOrder { order: Order::Probe, timeout: TIMEOUT_MIN, bytes_max: 0 });
+        return Some(LimitedOrder {
+            order: TranscodeOrder::Probe,
+            timeout: TIMEOUT_MIN,
+            bytes_max: 0,
+        });
     }
     let plan = plan?;
     let whole = Duration::from_millis(plan.source.duration_ms);
@@ -64,36 +68,36 @@ pub(crate) fn order(task: TaskId, plan: Option<&Plan>) -> Option<LimitedOrder> {
     };
     Some(match task {
         TaskId::Probe => return None,
-        TaskId::Pictures => limited(Order::Pictures(pictures(plan)), reading, 0),
+        TaskId::Pictures => limited(TranscodeOrder::Pictures(pictures(plan)), reading, 0),
         TaskId::Sound(track) => {
             let stream = plan.source.sounds.get(usize::from(track))?.stream;
             let order = SoundOrder { stream, segment_seconds: SEGMENT_SECONDS };
-            limited(Order::Sound(order), reading, whole.as_secs() * SOUND_BYTES_PER_SECOND)
+            limited(TranscodeOrder::Sound(order), reading, whole.as_secs() * SOUND_BYTES_PER_SECOND)
         }
         TaskId::Encode(rendition, chunk) => {
             let order = encoding(plan, rendition, chunk)?;
             let duration = chunk_duration(plan);
             // Twice what the encoder is allowed over some seconds.
             let bytes = duration.as_secs() * u64::from(order.bits_per_second_max) / 8 * 2;
-            limited(Order::Encode(order), duration * ENCODING_FACTOR, bytes)
+            limited(TranscodeOrder::Encode(order), duration * ENCODING_FACTOR, bytes)
         }
         TaskId::Captions(track) => {
             let stream = plan.source.captions.get(usize::from(track))?.stream;
-            limited(Order::Captions { stream }, reading, 0)
+            limited(TranscodeOrder::Captions { stream }, reading, 0)
         }
     })
 }
 
 /// One order for an order and those that encode the same frames in other sizes, and how long it may take.
-pub(crate) fn together(first: &LimitedOrder, later: &[LimitedOrder]) -> (Order, Duration) {
+pub(crate) fn together(first: &LimitedOrder, later: &[LimitedOrder]) -> (TranscodeOrder, Duration) {
     if later.is_empty() {
         return (first.order.clone(), first.timeout);
     }
     let all = || [first].into_iter().chain(later);
-    let sizes =
-        all().filter_map(|it| if let Order::Encode(it) = it.order { Some(it) } else { None });
+    let sizes = all()
+        .filter_map(|it| if let TranscodeOrder::Encode(it) = it.order { Some(it) } else { None });
     let timeout: Duration = all().map(|it| it.timeout).sum();
-    (Order::EncodeAll(sizes.collect()), timeout.min(TIMEOUT_MAX))
+    (TranscodeOrder::EncodeAll(sizes.collect()), timeout.min(TIMEOUT_MAX))
 }
 
 fn encoding(plan: &Plan, rendition: u8, chunk: u16) -> Option<EncodeOrder> {
@@ -159,7 +163,9 @@ mod tests {
     fn orders_follow_from_the_plan() {
         let plan = Plan::of(source(60_000));
         let frames = |task| match order(task, Some(&plan)).map(|it| it.order) {
-            Some(Order::Encode(it)) => Some((it.width, it.height, it.from_frame, it.to_frame)),
+            Some(TranscodeOrder::Encode(it)) => {
+                Some((it.width, it.height, it.from_frame, it.to_frame))
+            }
             Some(_) | None => None,
         };
         assert_eq!(frames(TaskId::Encode(0, 0)), Some((640, 360, 0, Some(360))));

@@ -4,7 +4,10 @@
 use files::videos::api::{
     Made, Outcome, Previews, REASON_BYTES_MAX, Rate, Segment, SegmentedTrack, Source, SourceTrack,
 };
-use transcode::{MadePictures, MadeTrack, Order, PicturesOrder, Probed, ProbedTrack, Report};
+use transcode::{
+    MadePictures, MadeTrack, PicturesOrder, ProbedFile, ProbedTrack, TranscodeOrder,
+    TranscodeReport,
+};
 
 /// Longest header of a track, in bytes: so much of the output is kept until the report says where the header ends.
 pub(crate) const HEADER_BYTES_MAX: usize = 64 << 10;
@@ -17,22 +20,30 @@ const CODEC_BYTES_MAX: usize = 40;
 
 /// A process's output before its report.
 #[derive(Debug, Default)]
-pub(crate) struct Written {
+pub(crate) struct WrittenOutput {
     pub(crate) bytes: u64,
     /// How it begins, at most [`HEADER_BYTES_MAX`].
     pub(crate) start: Vec<u8>,
 }
 
 /// The outcome of an order. An error says what is wrong with the report.
-pub(crate) fn outcome(order: &Order, report: Report, written: &Written) -> Result<Outcome, String> {
+pub(crate) fn outcome(
+    order: &TranscodeOrder,
+    report: TranscodeReport,
+    written: &WrittenOutput,
+) -> Result<Outcome, String> {
     let made = match (order, report) {
-        (_, Report::Refused(refused)) => return Ok(failed(refused.reason)),
-        (Order::Probe, Report::Probed(probed)) => return Ok(Outcome::Probed(source(probed))),
-        (Order::Encode(_) | Order::Sound(_), Report::Track(track)) => {
+        (_, TranscodeReport::Refused(refused)) => return Ok(failed(refused.reason)),
+        (TranscodeOrder::Probe, TranscodeReport::Probed(probed)) => {
+            return Ok(Outcome::Probed(source(probed)));
+        }
+        (TranscodeOrder::Encode(_) | TranscodeOrder::Sound(_), TranscodeReport::Track(track)) => {
             Made::Track(segmented(track, written)?)
         }
-        (Order::Pictures(order), Report::Pictures(made)) => pictures(order, made, written)?,
-        (Order::Captions { .. }, Report::Captions) => {
+        (TranscodeOrder::Pictures(order), TranscodeReport::Pictures(made)) => {
+            pictures(order, made, written)?
+        }
+        (TranscodeOrder::Captions { .. }, TranscodeReport::Captions) => {
             Made::Captions { bytes: u32::try_from(written.bytes).map_err(|it| it.to_string())? }
         }
         (_, report) => return Err(format!("{report:?} does not answer {order:?}")),
@@ -47,7 +58,7 @@ pub(crate) fn failed(mut reason: String) -> Outcome {
 }
 
 /// Converts a probe result. The video's entity checks it against the limits.
-fn source(probed: Probed) -> Source {
+fn source(probed: ProbedFile) -> Source {
     let tracks = |tracks: Vec<ProbedTrack>| tracks.into_iter().map(track).collect();
     Source {
         duration_ms: probed.duration_ms,
@@ -64,7 +75,7 @@ fn track(ProbedTrack { stream, language, title }: ProbedTrack) -> SourceTrack {
     SourceTrack { stream, language, title }
 }
 
-fn segmented(track: MadeTrack, written: &Written) -> Result<SegmentedTrack, String> {
+fn segmented(track: MadeTrack, written: &WrittenOutput) -> Result<SegmentedTrack, String> {
     let segments = &track.segments;
     let bytes: u64 = segments.iter().map(|it| u64::from(it.bytes)).sum();
     if bytes + u64::from(track.header_bytes) != written.bytes {
@@ -92,7 +103,11 @@ fn segmented(track: MadeTrack, written: &Written) -> Result<SegmentedTrack, Stri
     })
 }
 
-fn pictures(order: &PicturesOrder, made: MadePictures, written: &Written) -> Result<Made, String> {
+fn pictures(
+    order: &PicturesOrder,
+    made: MadePictures,
+    written: &WrittenOutput,
+) -> Result<Made, String> {
     let MadePictures { poster_bytes, previews_bytes, count } = made;
     if u64::from(poster_bytes) + u64::from(previews_bytes) != written.bytes || count > order.count {
         return Err(format!("{made:?} in {} bytes", written.bytes));
@@ -137,7 +152,7 @@ pub(crate) mod tests {
             segments: vec![segment; 2],
             frames_damaged: 0,
         };
-        let written = Written { bytes: 13, start: b"abc1234512345".to_vec() };
+        let written = WrittenOutput { bytes: 13, start: b"abc1234512345".to_vec() };
         let made = segmented(track.clone(), &written).unwrap();
         assert_eq!(made.header_digest, blake3::hash(b"abc").as_bytes()[..16]);
         assert_eq!(made.segments.len(), 2);

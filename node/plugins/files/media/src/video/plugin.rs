@@ -20,7 +20,8 @@ use serde::Deserialize;
 use tokio::runtime::Handle;
 use transcode::frame::FRAME_BYTES_MAX;
 use transcode::{
-    CHECK, Checked, MadeStill, Order, OutputFrameMessage, PROGRAM, Report, StillFormat, StillOrder,
+    CHECK, MadeStill, OutputFrameMessage, PROGRAM, SelfCheck, StillFormat, StillOrder,
+    TranscodeOrder, TranscodeReport,
 };
 
 use crate::image_sizes::{AvifEncoder, PictureDecoder};
@@ -111,7 +112,7 @@ fn picture_decoder(program: PathBuf, memory_bytes_max: Option<u64>) -> PictureDe
 /// Checks a program, and logs the result.
 async fn works(program: &Path) -> bool {
     match check(program).await {
-        Ok(Checked { version, unconfined, .. }) => {
+        Ok(SelfCheck { version, unconfined, .. }) => {
             tracing::info!(version, ?unconfined, "media-worker found; this node processes videos");
             true
         }
@@ -124,11 +125,11 @@ async fn works(program: &Path) -> bool {
 }
 
 /// Asks a program whether it can work here. An error says why not.
-async fn check(program: &Path) -> Result<Checked, String> {
+async fn check(program: &Path) -> Result<SelfCheck, String> {
     let child = confine::command(program).arg(CHECK).stdin(Stdio::null()).spawn();
     let output = async { confine::output(child?, &[], FRAME_BYTES_MAX, CHECKED_MAX).await }.await;
     let output = output.map_err(|error| error.to_string())?;
-    let checked = serde_json::from_slice::<Checked>(&output.stdout);
+    let checked = serde_json::from_slice::<SelfCheck>(&output.stdout);
     let checked = checked.map_err(|_other| format!("no media-worker: {}", output.status))?;
     match checked.missing {
         Some(missing) => Err(missing),
@@ -148,14 +149,14 @@ pub(crate) async fn encode(
     pixels: &Pixels,
     timeout: Duration,
 ) -> io::Result<Vec<u8>> {
-    let order = Order::Avif { width: pixels.width, height: pixels.height };
+    let order = TranscodeOrder::Avif { width: pixels.width, height: pixels.height };
     let mut process = start(program, &order, &pixels.rgb, timeout)?;
     let error = match read(&mut process, ENCODED_BYTES_MAX).await {
-        Ok((encoded, Report::Avif)) => return Ok(encoded),
+        Ok((encoded, TranscodeReport::Avif)) => return Ok(encoded),
         Ok((_, other)) => ProcessError::Protocol(format!("{other:?}")),
         Err(error) => error,
     };
-    Err(io::Error::other(format!("{error}; it said {:?}", process.said())))
+    Err(io::Error::other(format!("{error}; it said {:?}", process.stderr_tail())))
 }
 
 /// Has a process of this program decode a picture. The inner error is the message for a file that cannot be read.
@@ -180,13 +181,17 @@ pub(crate) async fn decode(
         }
     };
     let pixels_max = u32::try_from(SHOWN_PIXELS_MAX).expect("it is some millions");
-    let order =
-        Order::Still(StillOrder { format, pixels_max, side_max: SIDE_MAX, memory_bytes_max });
+    let order = TranscodeOrder::Still(StillOrder {
+        format,
+        pixels_max,
+        side_max: SIDE_MAX,
+        memory_bytes_max,
+    });
     let mut process = start(program, &order, file, timeout)?;
     let bytes_max = pixels_max as usize * PIXEL_BYTES + ENCODED_BYTES_MAX;
     let error = match read(&mut process, bytes_max).await {
-        Ok((_, Report::Refused(refused))) => return Ok(Err(refused.reason)),
-        Ok((data, Report::Still(made))) => match decoded(made, data) {
+        Ok((_, TranscodeReport::Refused(refused))) => return Ok(Err(refused.reason)),
+        Ok((data, TranscodeReport::Still(made))) => match decoded(made, data) {
             Some(decoded) => return Ok(Ok(decoded)),
             None => ProcessError::Protocol(format!("too few bytes for {made:?}")),
         },
@@ -195,7 +200,7 @@ pub(crate) async fn decode(
         Err(ProcessError::Late) => return Ok(Err(ImageError::Late.to_string())),
         Err(error) => error,
     };
-    tracing::warn!(%error, said = process.said(), "decoding a picture failed");
+    tracing::warn!(%error, said = process.stderr_tail(), "decoding a picture failed");
     Ok(Err("The picture cannot be decoded; it may be damaged.".to_owned()))
 }
 
@@ -209,7 +214,7 @@ fn decoded(made: MadeStill, mut rgba: Vec<u8>) -> Option<DecodedImage> {
 
 fn start(
     program: &Path,
-    order: &Order,
+    order: &TranscodeOrder,
     input: &[u8],
     timeout: Duration,
 ) -> io::Result<MediaWorkerProcess> {
@@ -223,7 +228,7 @@ fn start(
 async fn read(
     process: &mut MediaWorkerProcess,
     bytes_max: usize,
-) -> Result<(Vec<u8>, Report), ProcessError> {
+) -> Result<(Vec<u8>, TranscodeReport), ProcessError> {
     let mut written = Vec::new();
     while written.len() <= bytes_max {
         match process.next().await? {

@@ -17,16 +17,16 @@ use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
 use tokio::process::{Child, ChildStderr, ChildStdout};
 use tokio::time::{Sleep, sleep};
 use transcode::frame::{FRAME_BYTES_MAX, decode};
-use transcode::{Order, OutputFrameMessage};
+use transcode::{OutputFrameMessage, TranscodeOrder};
 
 use crate::video::order::{LimitedOrder, together};
-use crate::video::outcome::{HEADER_BYTES_MAX, Written, outcome};
+use crate::video::outcome::{HEADER_BYTES_MAX, WrittenOutput, outcome};
 
 /// How much a process gives way to the node, as `nice` counts it: 0 is not at all, 19 is most.
 pub const NICENESS: i32 = 10;
 
 /// Bytes that are kept of the end of its standard error.
-const SAID_BYTES_MAX: usize = 2_000;
+const STDERR_BYTES_MAX: usize = 2_000;
 
 /// A process that runs. Dropped, it is killed.
 pub(crate) struct MediaWorkerProcess {
@@ -34,7 +34,7 @@ pub(crate) struct MediaWorkerProcess {
     group: ProcessGroup,
     child: Child,
     output: BufReader<ChildStdout>,
-    said: StderrTail,
+    stderr: StderrTail,
     deadline: Pin<Box<Sleep>>,
 }
 
@@ -70,8 +70,8 @@ impl MediaWorkerProcess {
         // Threads that it starts later inherit it. A node that is nicer still may not ask for less.
         setpriority_process(group.0, getpriority_process(None)?.max(NICENESS))?;
         let output = BufReader::new(child.stdout.take().expect("it is piped"));
-        let said = StderrTail { from: child.stderr.take(), last: Vec::new() };
-        Ok(Self { group, child, output, said, deadline: Box::pin(sleep(timeout)) })
+        let stderr = StderrTail { from: child.stderr.take(), last: Vec::new() };
+        Ok(Self { group, child, output, stderr, deadline: Box::pin(sleep(timeout)) })
     }
 
     pub(crate) async fn next(&mut self) -> Result<OutputFrameMessage, ProcessError> {
@@ -84,29 +84,29 @@ impl MediaWorkerProcess {
 
     /// Reads the next frame, as far as there is one in time.
     async fn read(&mut self) -> Result<io::Result<OutputFrameMessage>, ProcessError> {
-        let Self { output, said, deadline, .. } = self;
+        let Self { output, stderr, deadline, .. } = self;
         let mut frame = pin!(read_frame(output));
         loop {
             tokio::select! {
                 biased;
                 () = deadline.as_mut() => return Err(ProcessError::Late),
                 read = &mut frame => return Ok(read),
-                () = said.listen() => {}
+                () = stderr.listen() => {}
             }
         }
     }
 
     /// The tail of the process's standard error, for the log.
-    pub(crate) fn said(&self) -> String {
-        String::from_utf8_lossy(&self.said.last).trim().to_owned()
+    pub(crate) fn stderr_tail(&self) -> String {
+        String::from_utf8_lossy(&self.stderr.last).trim().to_owned()
     }
 
     /// Waits for the end of a process that writes no more.
     async fn end(&mut self) -> ProcessError {
-        let Self { child, said, deadline, .. } = self;
+        let Self { child, stderr, deadline, .. } = self;
         let status = async {
-            while said.from.is_some() {
-                said.read().await;
+            while stderr.from.is_some() {
+                stderr.read().await;
             }
             child.wait().await
         };
@@ -163,12 +163,12 @@ impl StderrTail {
 
     async fn read(&mut self) {
         let Some(from) = &mut self.from else { return };
-        let mut piece = [0; SAID_BYTES_MAX];
+        let mut piece = [0; STDERR_BYTES_MAX];
         match from.read(&mut piece).await {
             Ok(0) | Err(_) => self.from = None,
             Ok(length) => {
                 self.last.extend_from_slice(&piece[..length]);
-                let too_many = self.last.len().saturating_sub(SAID_BYTES_MAX);
+                let too_many = self.last.len().saturating_sub(STDERR_BYTES_MAX);
                 self.last.drain(..too_many);
             }
         }
@@ -193,13 +193,13 @@ async fn read_frame(from: &mut (impl AsyncRead + Unpin)) -> io::Result<OutputFra
 /// A process's output for an order.
 pub(crate) struct TranscodeOutput<P> {
     process: MediaWorkerProcess,
-    order: Order,
+    order: TranscodeOrder,
     bytes_max: u64,
     /// Orders that the process answers after this one.
     later: vec::IntoIter<LimitedOrder>,
     /// Callback for progress, in thousandths.
     progress: P,
-    written: Written,
+    written: WrittenOutput,
     /// Result of the order, once it has ended.
     ended: Option<Result<Outcome, ProcessError>>,
 }
@@ -223,14 +223,14 @@ impl<P: FnMut(u16) + Send> TranscodeOutput<P> {
         let process = MediaWorkerProcess::start(program, &argument, file, timeout);
         let process = process.map_err(ProcessError::System)?;
         let (LimitedOrder { order, bytes_max, .. }, later) = (limited, later.into_iter());
-        let written = Written::default();
+        let written = WrittenOutput::default();
         Ok(Self { process, order, bytes_max, later, progress, written, ended: None })
     }
 
     /// Turns to the next order, once the one before is made.
-    pub(crate) fn go_on(&mut self) {
+    pub(crate) fn next_order(&mut self) {
         let LimitedOrder { order, bytes_max, .. } = self.later.next().expect("it was ordered");
-        (self.order, self.bytes_max, self.written) = (order, bytes_max, Written::default());
+        (self.order, self.bytes_max, self.written) = (order, bytes_max, WrittenOutput::default());
     }
 
     /// The bytes to store. The stream ends with an error unless the process reports that it has
@@ -245,8 +245,8 @@ impl<P: FnMut(u16) + Send> TranscodeOutput<P> {
     }
 
     /// The tail of the process's standard error, for the log.
-    pub(crate) fn said(&self) -> String {
-        self.process.said()
+    pub(crate) fn stderr_tail(&self) -> String {
+        self.process.stderr_tail()
     }
 
     async fn next(&mut self) -> Option<io::Result<Bytes>> {
@@ -265,7 +265,7 @@ impl<P: FnMut(u16) + Send> TranscodeOutput<P> {
             match self.process.next().await? {
                 OutputFrameMessage::Progress(thousandths) => (self.progress)(thousandths),
                 OutputFrameMessage::Data(data) => {
-                    let Written { bytes, start } = &mut self.written;
+                    let WrittenOutput { bytes, start } = &mut self.written;
                     *bytes += data.len() as u64;
                     if *bytes > self.bytes_max {
                         let what = format!("more than {} bytes", self.bytes_max);
@@ -305,7 +305,7 @@ mod tests {
         fs::write(&place, format!("{file}\n")).unwrap();
         let opened = File::open(&place).unwrap();
         fs::remove_file(place).unwrap();
-        let order = Order::Captions { stream: 2 };
+        let order = TranscodeOrder::Captions { stream: 2 };
         let timeout = Duration::from_secs(seconds);
         let limited = LimitedOrder { order, timeout, bytes_max: 1_000 };
         TranscodeOutput::start(Path::new(program), (limited, Vec::new()), opened, |_| {})
@@ -344,7 +344,7 @@ mod tests {
                 Err(error) => error.to_string(),
             };
             assert_eq!(ended, expected, "{file}");
-            let said = output.said().len();
+            let said = output.stderr_tail().len();
             assert_eq!((1..=2_000).contains(&said), ["noisy", "quit"].contains(&file), "{said}");
         }
         assert!(matches!(start("no-such-program", "good", 60), Err(ProcessError::System(_))));

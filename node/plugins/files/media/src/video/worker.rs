@@ -140,7 +140,7 @@ impl VideoWorker {
             // Renditions that are not made here are left to their own jobs.
             for other in others {
                 if is_made {
-                    output.go_on();
+                    output.next_order();
                     is_made = self.make(video, other, &mut output, handle).await?;
                 }
             }
@@ -213,7 +213,7 @@ impl VideoWorker {
         }
         let ended = output.ended();
         if let Some(Err(error)) = &ended {
-            let said = output.said();
+            let said = output.stderr_tail();
             tracing::info!(%video, ?task, %error, said, "video task failed");
         }
         outcome(ended, stored).map(Some)

@@ -4,9 +4,9 @@
 use std::sync::{Mutex, PoisonError};
 
 #[derive(Debug, Default)]
-pub(crate) struct Locked<T>(Mutex<T>);
+pub(crate) struct CacheLock<T>(Mutex<T>);
 
-impl<T> Locked<T> {
+impl<T> CacheLock<T> {
     /// Runs `work` under the lock, which is not reentrant.
     pub(crate) fn with<R>(&self, work: impl FnOnce(&mut T) -> R) -> R {
         work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))

@@ -17,7 +17,7 @@ use http_body::Body as _;
 use tokio::sync::{oneshot, watch};
 
 use super::body::{Body, body, empty};
-use super::locked::Locked;
+use super::locked::CacheLock;
 use super::second_tier::{LocalOnly, SecondTier, SecondTierLookup, WholeResponse};
 use super::shared_body::{BufferedContent, SharedBody};
 use super::store::{
@@ -201,7 +201,7 @@ impl fmt::Debug for HttpCache {
 /// Most times that a request waits for a fetch whose response may be for other request headers.
 const WAITS_MAX: usize = 3;
 
-type Served = Result<Response<Body>, OriginError>;
+type CacheResult = Result<Response<Body>, OriginError>;
 
 /// The result of a cache lookup.
 struct CacheLookup {
@@ -230,7 +230,7 @@ enum ForwardPlan {
 }
 
 impl HttpCache {
-    pub(crate) async fn read(&self, asked: OriginRequest) -> Served {
+    pub(crate) async fn read(&self, asked: OriginRequest) -> CacheResult {
         for _ in 0..WAITS_MAX {
             let found = self.find(&asked);
             if let Some(entry) = self.servable(&asked, &found) {
@@ -239,13 +239,13 @@ impl HttpCache {
             if Directives::of(&asked.head.headers).has("only-if-cached") {
                 return Ok(not_stored(found.why));
             }
-            match self.way(&asked, &found) {
+            match self.plan(&asked, &found) {
                 ForwardPlan::Pass => return self.pass(&asked, found.why).await,
                 ForwardPlan::Fetch(flight) => return self.fetch(asked, found, flight).await,
-                ForwardPlan::Wait(mut landing) => {
-                    let landed =
-                        landing.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
-                    if let Some(served) = self.share(&asked, landed, found).await {
+                ForwardPlan::Wait(mut result) => {
+                    let fetched =
+                        result.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
+                    if let Some(served) = self.share(&asked, fetched, found).await {
                         return served;
                     }
                 }
@@ -281,7 +281,7 @@ impl HttpCache {
         Some(Arc::clone(entry))
     }
 
-    fn way(&self, asked: &OriginRequest, found: &CacheLookup) -> ForwardPlan {
+    fn plan(&self, asked: &OriginRequest, found: &CacheLookup) -> ForwardPlan {
         let headers = &asked.head.headers;
         let is_unshared = self.0.flights.is_unshared(&asked.key, (self.0.clock)());
         if asked.head.method == Method::HEAD || is_unshared && headers.contains_key(RANGE) {
@@ -293,7 +293,7 @@ impl HttpCache {
         }
         match self.0.flights.enter(found.key(asked)) {
             SingleFlightRole::Lead(flight) => ForwardPlan::Fetch(Some(flight)),
-            SingleFlightRole::Wait(landing) => ForwardPlan::Wait(landing),
+            SingleFlightRole::Wait(result) => ForwardPlan::Wait(result),
         }
     }
 
@@ -301,10 +301,10 @@ impl HttpCache {
     async fn share(
         &self,
         asked: &OriginRequest,
-        landed: Option<SharedFetchResult>,
+        fetched: Option<SharedFetchResult>,
         found: CacheLookup,
-    ) -> Option<Served> {
-        match landed? {
+    ) -> Option<CacheResult> {
+        match fetched? {
             SharedFetchResult::Stored(entry) if entry.selection.matches(&asked.head.headers) => {
                 if !entry.freshness.is_fresh((self.0.clock)()) {
                     let found = CacheLookup { entry: Some(entry), ..found };
@@ -331,7 +331,7 @@ impl HttpCache {
         asked: OriginRequest,
         found: CacheLookup,
         flight: Option<InflightFetch>,
-    ) -> Served {
+    ) -> CacheResult {
         let (client, fetched) = oneshot::channel();
         self.start(&asked, found.entry, flight, Some(client));
         let gone = |_| OriginError::Unreachable("the fetch was given up".to_owned());
@@ -379,15 +379,15 @@ impl HttpCache {
     }
 
     /// Forwards a request as it is.
-    async fn pass(&self, asked: &OriginRequest, why: ForwardReason) -> Served {
+    async fn pass(&self, asked: &OriginRequest, why: ForwardReason) -> CacheResult {
         let response = (asked.origin)(asked.request()).await?;
         Ok(self.forwarded(response, why))
     }
 
-    async fn hit(&self, entry: &CacheEntry, asked: &OriginRequest) -> Served {
+    async fn hit(&self, entry: &CacheEntry, asked: &OriginRequest) -> CacheResult {
         let remaining = entry.freshness.remaining_seconds((self.0.clock)());
-        let traffic = if remaining > 0 { CacheOutcome::Hit } else { CacheOutcome::Stale };
-        self.answer(entry, asked, CacheHandling::Hit { remaining }, traffic).await
+        let outcome = if remaining > 0 { CacheOutcome::Hit } else { CacheOutcome::Stale };
+        self.answer(entry, asked, CacheHandling::Hit { remaining }, outcome).await
     }
 
     async fn answer(
@@ -395,8 +395,8 @@ impl HttpCache {
         entry: &CacheEntry,
         asked: &OriginRequest,
         handling: CacheHandling,
-        traffic: CacheOutcome,
-    ) -> Served {
+        outcome: CacheOutcome,
+    ) -> CacheResult {
         let answer = |ahead_max| answer(entry, &asked.head, handling, (self.0.clock)(), ahead_max);
         let mut response = answer(AHEAD_BYTES_MAX);
         if response.is_none() {
@@ -407,7 +407,7 @@ impl HttpCache {
             // An origin without ranges: the whole is on its way already.
             response = answer(u64::MAX);
         }
-        self.0.counters.count(traffic);
+        self.0.counters.count(outcome);
         Ok(response.expect("nothing is too far ahead"))
     }
 }
@@ -462,7 +462,7 @@ struct PendingEntry {
 struct RecordedResponse {
     head: ResponseParts,
     exchange: Exchange,
-    track: Arc<SharedBody>,
+    buffer: Arc<SharedBody>,
 }
 
 impl OriginRequest {
@@ -494,9 +494,10 @@ impl OriginFetch {
             SecondTierLookup::Miss(share) => Some(share),
             SecondTierLookup::Unavailable => None,
         };
-        if let Some(RecordedResponse { head, exchange, track }) = self.ask_origin(purge_count).await
+        if let Some(RecordedResponse { head, exchange, buffer }) =
+            self.ask_origin(purge_count).await
             && let Some(share) = share.filter(|_| head.extensions.get::<LocalOnly>().is_none())
-            && let Some(body) = track.whole()
+            && let Some(body) = buffer.whole()
         {
             share(WholeResponse { head, exchange, body }).await;
         }
@@ -522,7 +523,7 @@ impl OriginFetch {
                 ))
                 .ok();
         }
-        self.land(SharedFetchResult::Stored(entry), None);
+        self.complete(SharedFetchResult::Stored(entry), None);
         Some(recording)
     }
 
@@ -541,7 +542,7 @@ impl OriginFetch {
             Ok(response) => response,
             Err(error) => {
                 let fallback = self.fallback(OriginFailure::Unreachable);
-                self.land(fallback.unwrap_or(SharedFetchResult::Failed(error)), None);
+                self.complete(fallback.unwrap_or(SharedFetchResult::Failed(error)), None);
                 return None;
             }
         };
@@ -556,7 +557,7 @@ impl OriginFetch {
         if matches!(head.status.as_u16(), 500 | 502 | 503 | 504)
             && let Some(fallback) = self.fallback(OriginFailure::ServerError)
         {
-            self.land(fallback, None);
+            self.complete(fallback, None);
             return None;
         }
         if let Some(length) = body.size_hint().exact().filter(|it| *it > 0) {
@@ -569,11 +570,11 @@ impl OriginFetch {
             return None;
         };
         let recording = BodyRecorder::new(&self.shared.store, &entry.body, entry.number);
-        let (reading, track) = (entry.body.content.subscribe(), Arc::clone(&entry.body));
+        let (reading, buffer) = (entry.body.content.subscribe(), Arc::clone(&entry.body));
         self.shared.flights.set_shared(&entry.key);
-        self.land(SharedFetchResult::Stored(entry), Some(reading));
+        self.complete(SharedFetchResult::Stored(entry), Some(reading));
         recording.run(body).await;
-        Some(RecordedResponse { head, exchange, track })
+        Some(RecordedResponse { head, exchange, buffer })
     }
 
     /// The stale response, if it may be served after this failure.
@@ -646,7 +647,7 @@ impl OriginFetch {
         let freshness = freshness.unwrap_or_else(|| stale.freshness.clone());
         let Some(entry) = self.entry(head.status, &head.headers, freshness, body) else {
             // Without space for its headers it is gone.
-            self.land(SharedFetchResult::Unshared, None);
+            self.complete(SharedFetchResult::Unshared, None);
             return None;
         };
         let is_in_file = entry.body.content.borrow().file.is_some();
@@ -658,10 +659,10 @@ impl OriginFetch {
         }
         if let Some(flight) = self.flight.take_if(|_| !is_storable) {
             // The new headers are for this client only: they may have its cookie.
-            flight.land(SharedFetchResult::Unshared);
+            flight.complete(SharedFetchResult::Unshared);
         }
-        self.land(SharedFetchResult::Stored(storing.entry), None);
-        is_stored.then(|| RecordedResponse { head, exchange, track: Arc::clone(&stale.body) })
+        self.complete(SharedFetchResult::Stored(storing.entry), None);
+        is_stored.then(|| RecordedResponse { head, exchange, buffer: Arc::clone(&stale.body) })
     }
 
     /// Gives a response that is not stored to the client that has begun the fetch.
@@ -671,7 +672,7 @@ impl OriginFetch {
         }
         if let Some(flight) = self.flight {
             self.shared.flights.set_unshared(&self.asked.key, (self.shared.clock)());
-            flight.land(SharedFetchResult::Unshared);
+            flight.complete(SharedFetchResult::Unshared);
         }
         if let Some(client) = self.client {
             // A client that has gone needs no response.
@@ -679,16 +680,16 @@ impl OriginFetch {
         }
     }
 
-    fn land(
+    fn complete(
         &mut self,
-        landing: SharedFetchResult,
+        result: SharedFetchResult,
         reading: Option<watch::Receiver<BufferedContent>>,
     ) {
         if let Some(client) = self.client.take() {
-            client.send(OriginFetchResult::Shared(landing.clone(), reading)).ok();
+            client.send(OriginFetchResult::Shared(result.clone(), reading)).ok();
         }
         if let Some(flight) = self.flight.take() {
-            flight.land(landing);
+            flight.complete(result);
         }
     }
 }
@@ -714,8 +715,8 @@ const UNSHARED_MAX: usize = 10_000;
 /// Fetches in flight.
 #[derive(Debug, Default)]
 pub(crate) struct InflightFetches {
-    flying: Locked<BTreeMap<FlightKey, watch::Receiver<Option<SharedFetchResult>>>>,
-    unshared: Locked<BTreeMap<Arc<str>, SystemTime>>,
+    inflight: CacheLock<BTreeMap<FlightKey, watch::Receiver<Option<SharedFetchResult>>>>,
+    unshared: CacheLock<BTreeMap<Arc<str>, SystemTime>>,
 }
 
 /// An address, and the request headers that its responses are known to depend on.
@@ -738,7 +739,7 @@ pub(crate) enum SharedFetchResult {
 pub(crate) struct InflightFetch {
     flights: Arc<InflightFetches>,
     key: FlightKey,
-    landing: watch::Sender<Option<SharedFetchResult>>,
+    result: watch::Sender<Option<SharedFetchResult>>,
 }
 
 /// Role of a request after a cache miss.
@@ -751,13 +752,13 @@ pub(crate) enum SingleFlightRole {
 
 impl InflightFetches {
     pub(crate) fn enter(self: &Arc<Self>, key: FlightKey) -> SingleFlightRole {
-        self.flying.with(|flying| {
-            if let Some(flight) = flying.get(&key) {
+        self.inflight.with(|inflight| {
+            if let Some(flight) = inflight.get(&key) {
                 return SingleFlightRole::Wait(flight.clone());
             }
-            let (landing, waiting) = watch::channel(None);
-            flying.insert(key.clone(), waiting);
-            SingleFlightRole::Lead(InflightFetch { flights: Arc::clone(self), key, landing })
+            let (result, waiting) = watch::channel(None);
+            inflight.insert(key.clone(), waiting);
+            SingleFlightRole::Lead(InflightFetch { flights: Arc::clone(self), key, result })
         })
     }
 
@@ -784,14 +785,14 @@ impl InflightFetches {
 
 impl InflightFetch {
     /// Notifies the waiting requests.
-    fn land(self, landing: SharedFetchResult) {
-        self.landing.send_replace(Some(landing));
+    fn complete(self, result: SharedFetchResult) {
+        self.result.send_replace(Some(result));
     }
 }
 
 impl Drop for InflightFetch {
     fn drop(&mut self) {
-        self.flights.flying.with(|it| it.remove(&self.key));
+        self.flights.inflight.with(|it| it.remove(&self.key));
     }
 }
 
@@ -919,8 +920,8 @@ pub struct CacheStats {
 
 impl CacheStats {
     /// How many requests were answered like this.
-    pub fn of(&self, traffic: CacheOutcome) -> u64 {
-        self.requests[traffic as usize]
+    pub fn of(&self, outcome: CacheOutcome) -> u64 {
+        self.requests[outcome as usize]
     }
 }
 
@@ -928,8 +929,8 @@ impl CacheStats {
 pub(crate) struct CacheCounters([AtomicU64; CacheOutcome::ALL.len()]);
 
 impl CacheCounters {
-    pub(crate) fn count(&self, traffic: CacheOutcome) {
-        self.0[traffic as usize].fetch_add(1, Ordering::Relaxed);
+    pub(crate) fn count(&self, outcome: CacheOutcome) {
+        self.0[outcome as usize].fetch_add(1, Ordering::Relaxed);
     }
 
     pub(crate) fn read(&self) -> [u64; CacheOutcome::ALL.len()] {

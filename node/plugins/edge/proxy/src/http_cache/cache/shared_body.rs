@@ -73,7 +73,7 @@ enum BodyReadStep {
 
 /// A client, and how far it has read.
 struct SharedBodyReader {
-    track: Arc<SharedBody>,
+    buffer: Arc<SharedBody>,
     content: watch::Receiver<BufferedContent>,
     file: Option<OpenFile>,
     at: u64,
@@ -112,7 +112,7 @@ impl SharedBody {
         }
         let content = self.content.subscribe();
         let reader =
-            SharedBodyReader { track: Arc::clone(self), content, file: None, at: start, end };
+            SharedBodyReader { buffer: Arc::clone(self), content, file: None, at: start, end };
         let pieces = try_unfold(reader, |mut reader| async {
             Ok::<_, BodyError>(reader.next().await?.map(|it| (it, reader)))
         });
@@ -183,8 +183,8 @@ impl SharedBodyReader {
                 BodyReadStep::Fail(why) => return Err(why.into()),
             };
             self.at += bytes.len() as u64;
-            self.track.furthest.fetch_max(self.at, Ordering::Relaxed);
-            self.track.moved.notify_one();
+            self.buffer.furthest.fetch_max(self.at, Ordering::Relaxed);
+            self.buffer.moved.notify_one();
             return Ok(Some(bytes));
         }
     }

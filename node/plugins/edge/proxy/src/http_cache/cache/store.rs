@@ -12,7 +12,7 @@ use http_body_util::BodyExt;
 
 use super::body::Body;
 use super::budget::{SpaceBudget, SpaceLease};
-use super::locked::Locked;
+use super::locked::CacheLock;
 use super::shared_body::{BodyPiece, BodyState, CacheFile, OpenFile, SharedBody, clear, write};
 use crate::http_cache::rules::freshness::Freshness;
 use crate::http_cache::rules::vary::VarySelection;
@@ -34,7 +34,7 @@ pub struct DiskTierConfig {
 
 #[derive(Debug)]
 pub(crate) struct CacheStore {
-    pub(crate) index: Locked<CacheIndex>,
+    pub(crate) index: CacheLock<CacheIndex>,
     pub(crate) memory: Arc<SpaceBudget>,
     pub(crate) disk: Arc<SpaceBudget>,
     folder: Option<PathBuf>,
@@ -48,7 +48,7 @@ impl CacheStore {
             clear(&disk.folder)?;
         }
         Ok(Self {
-            index: Locked::default(),
+            index: CacheLock::default(),
             memory: SpaceBudget::new(memory_bytes_max),
             disk: SpaceBudget::new(disk.as_ref().map_or(0, |it| it.bytes_max)),
             folder: disk.map(|it| it.folder),
@@ -319,7 +319,7 @@ const WINDOW_BYTES: u64 = 512 << 10;
 /// Writes the body of one stored response.
 pub(crate) struct BodyRecorder {
     pub(crate) store: Arc<CacheStore>,
-    pub(crate) track: Arc<SharedBody>,
+    pub(crate) buffer: Arc<SharedBody>,
     /// The entry that is removed if the body does not come to be stored.
     pub(crate) number: u64,
     pub(crate) space: SpaceLease,
@@ -345,10 +345,10 @@ impl AsRef<[u8]> for LeasedBytes {
 }
 
 impl BodyRecorder {
-    pub(crate) fn new(store: &Arc<CacheStore>, track: &Arc<SharedBody>, number: u64) -> Self {
-        let (store, track) = (Arc::clone(store), Arc::clone(track));
+    pub(crate) fn new(store: &Arc<CacheStore>, buffer: &Arc<SharedBody>, number: u64) -> Self {
+        let (store, buffer) = (Arc::clone(store), Arc::clone(buffer));
         let space = store.lease(BodyTier::Memory);
-        Self { store, track, number, space, place: BodyDestination::Memory }
+        Self { store, buffer, number, space, place: BodyDestination::Memory }
     }
 
     /// Reads the body to its end, or until nothing needs it any more.
@@ -366,7 +366,7 @@ impl BodyRecorder {
     /// Takes the next bytes. False if no client reads them and they are not stored.
     async fn take(&mut self, bytes: Bytes) -> bool {
         let length = bytes.len() as u64;
-        let at = self.track.arrived_bytes();
+        let at = self.buffer.arrived_bytes();
         if matches!(self.place, BodyDestination::Memory) && !self.fits(BodyTier::Memory, at, length)
         {
             self.leave_memory().await;
@@ -376,7 +376,7 @@ impl BodyRecorder {
             let is_written = self.fits(BodyTier::Disk, at, length)
                 && is_done(&write(&file, at, bytes.clone()).await);
             if is_written {
-                self.track.content.send_modify(|it| {
+                self.buffer.content.send_modify(|it| {
                     it.arrived_bytes += length;
                     it.file_bytes = it.arrived_bytes;
                 });
@@ -398,7 +398,7 @@ impl BodyRecorder {
 
     fn push(&self, at: u64, bytes: Bytes) {
         let is_window = matches!(self.place, BodyDestination::Window);
-        self.track.content.send_modify(|it| {
+        self.buffer.content.send_modify(|it| {
             it.arrived_bytes += bytes.len() as u64;
             it.pieces.push_back(BodyPiece { at, bytes });
             let end = it.arrived_bytes;
@@ -425,7 +425,7 @@ impl BodyRecorder {
 
     async fn write_file(&mut self) -> Option<io::Result<OpenFile>> {
         let mut space = self.store.lease(BodyTier::Disk);
-        let arrived = self.track.arrived_bytes();
+        let arrived = self.buffer.arrived_bytes();
         if !self.store.grow(BodyTier::Disk, &mut space, arrived) {
             return None;
         }
@@ -437,7 +437,7 @@ impl BodyRecorder {
         if let Err(error) = write(&file, 0, bytes).await {
             return Some(Err(error));
         }
-        self.track.content.send_modify(|it| {
+        self.buffer.content.send_modify(|it| {
             (it.file, it.file_bytes) = (Some(made), arrived);
             it.pieces.clear();
         });
@@ -447,7 +447,7 @@ impl BodyRecorder {
 
     /// The received bytes that are in memory.
     fn joined(&self) -> Bytes {
-        let content = self.track.content.borrow();
+        let content = self.buffer.content.borrow();
         let mut bytes =
             BytesMut::with_capacity(content.pieces.iter().map(|it| it.bytes.len()).sum());
         for piece in &content.pieces {
@@ -465,7 +465,7 @@ impl BodyRecorder {
     /// Waits until the fastest client has read most of what has arrived. False if no client is
     /// left.
     async fn wait_for_clients(&self, arrived: u64) -> bool {
-        let SharedBody { content, furthest, moved } = &*self.track;
+        let SharedBody { content, furthest, moved } = &*self.buffer;
         while arrived.saturating_sub(furthest.load(Ordering::Relaxed)) > WINDOW_BYTES / 2 {
             tokio::select! {
                 () = moved.notified() => {}
@@ -478,7 +478,7 @@ impl BodyRecorder {
     fn complete(&mut self) {
         let in_memory = matches!(self.place, BodyDestination::Memory).then(|| self.joined());
         let space = std::mem::replace(&mut self.space, self.store.lease(BodyTier::Memory));
-        self.track.content.send_modify(|it| {
+        self.buffer.content.send_modify(|it| {
             it.state = BodyState::Complete;
             match in_memory {
                 Some(bytes) if bytes.is_empty() => {}
@@ -496,10 +496,10 @@ impl BodyRecorder {
 impl Drop for BodyRecorder {
     /// A body without its end is not stored.
     fn drop(&mut self) {
-        let is_arriving = self.track.content.borrow().state == BodyState::Arriving;
+        let is_arriving = self.buffer.content.borrow().state == BodyState::Arriving;
         if is_arriving {
             self.store.index.with(|it| it.remove_by_number(self.number));
-            self.track.content.send_modify(|it| it.state = BodyState::Broken);
+            self.buffer.content.send_modify(|it| it.state = BodyState::Broken);
         }
     }
 }

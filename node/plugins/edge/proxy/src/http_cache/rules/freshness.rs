@@ -164,10 +164,10 @@ pub const SECONDS_MAX: u64 = 1 << 31;
 
 /// Directives, in the order in which they were written.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Directives(Vec<Directive>);
+pub struct Directives(Vec<CacheDirective>);
 
 #[derive(Clone, Debug, Eq, PartialEq)]
-struct Directive {
+struct CacheDirective {
     name: String,
     value: Option<String>,
 }
@@ -186,7 +186,7 @@ impl Directives {
             let ListEntry::Item(item) = member else { return None };
             let value = item.bare_item.as_integer().map(|it| it.to_string());
             let is_valid = value.is_some() || matches!(item.bare_item, BareItem::Boolean(true));
-            is_valid.then(|| Directive { name: name.as_str().to_owned(), value })
+            is_valid.then(|| CacheDirective { name: name.as_str().to_owned(), value })
         };
         (!members.is_empty()).then(|| Self(members.into_iter().filter_map(directive).collect()))
     }
@@ -206,7 +206,7 @@ impl Directives {
         let directive = |it: &str| {
             let (name, value) = it.split_once('=').map_or((it, None), |(a, b)| (a, Some(b)));
             let value = value.map(|it| it.trim_matches('"').to_owned());
-            Directive { name: name.to_ascii_lowercase(), value }
+            CacheDirective { name: name.to_ascii_lowercase(), value }
         };
         Self(parts.map(str::trim).filter(|it| !it.is_empty()).map(directive).collect())
     }

@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 use std::path::Path;
 
-use transcode::{EncodeOrder, MadeTrack, Order, Probed, Report};
+use transcode::{EncodeOrder, MadeTrack, ProbedFile, TranscodeOrder, TranscodeReport};
 
 use super::clip::{Clip, decode, output};
 use super::worker::run;
@@ -12,15 +12,15 @@ use super::worker::run;
 pub(crate) const BITS_PER_SECOND_MAX: u32 = 400_000;
 
 pub(crate) struct Joined {
-    pub(crate) probed: Probed,
+    pub(crate) probed: ProbedFile,
     pub(crate) clip: Clip,
     pub(crate) tracks: Vec<MadeTrack>,
 }
 
 #[track_caller]
-pub(crate) fn probe(file: &Path) -> Probed {
-    let report = run(file, &Order::Probe).report;
-    let Report::Probed(probed) = report else { panic!("{report:?}") };
+pub(crate) fn probe(file: &Path) -> ProbedFile {
+    let report = run(file, &TranscodeOrder::Probe).report;
+    let TranscodeReport::Probed(probed) = report else { panic!("{report:?}") };
     probed
 }
 
@@ -34,7 +34,7 @@ impl Joined {
         let chunk = u64::from(segment_frames * chunk_segments);
         let (mut bytes, mut tracks) = (Vec::new(), Vec::<MadeTrack>::new());
         for from_frame in (0..all).step_by(usize::try_from(chunk).unwrap()) {
-            let order = Order::Encode(EncodeOrder {
+            let order = TranscodeOrder::Encode(EncodeOrder {
                 width: probed.width & !1,
                 height: probed.height & !1,
                 rate: probed.rate,
@@ -45,7 +45,7 @@ impl Joined {
                 to_frame: (from_frame + chunk < all).then_some(from_frame + chunk),
             });
             let made = run(file, &order);
-            let Report::Track(track) = made.report else { panic!("{:?}", made.report) };
+            let TranscodeReport::Track(track) = made.report else { panic!("{:?}", made.report) };
             let header = track.header_bytes as usize;
             if let Some(first) = tracks.first() {
                 assert_eq!(first.codec, track.codec);

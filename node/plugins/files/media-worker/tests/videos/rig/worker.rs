@@ -4,15 +4,15 @@ use std::fs::File;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use transcode::{Order, OutputFrameMessage, Report, read_frame};
+use transcode::{OutputFrameMessage, TranscodeOrder, TranscodeReport, read_frame};
 
 /// The program's output for an order.
 pub(crate) struct Made {
     pub(crate) bytes: Vec<u8>,
-    pub(crate) report: Report,
+    pub(crate) report: TranscodeReport,
 }
 
-pub(crate) fn start(file: &Path, order: &Order) -> Child {
+pub(crate) fn start(file: &Path, order: &TranscodeOrder) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_media-worker"));
     command.arg(serde_json::to_string(order).unwrap()).env_clear();
     command.stdin(File::open(file).unwrap()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -21,7 +21,7 @@ pub(crate) fn start(file: &Path, order: &Order) -> Child {
 
 /// Has an order carried out.
 #[track_caller]
-pub(crate) fn run(file: &Path, order: &Order) -> Made {
+pub(crate) fn run(file: &Path, order: &TranscodeOrder) -> Made {
     let output = start(file, order).wait_with_output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     let (mut from, mut bytes) = (&output.stdout[..], Vec::new());
@@ -40,8 +40,8 @@ pub(crate) fn run(file: &Path, order: &Order) -> Made {
 
 /// Why a file is refused.
 #[track_caller]
-pub(crate) fn refusal(file: &Path, order: &Order) -> String {
+pub(crate) fn refusal(file: &Path, order: &TranscodeOrder) -> String {
     let report = run(file, order).report;
-    let Report::Refused(refused) = report else { panic!("not refused: {report:?}") };
+    let TranscodeReport::Refused(refused) = report else { panic!("not refused: {report:?}") };
     refused.reason
 }
