@@ -1,4 +1,4 @@
-//! Removal of what a deleted account leaves behind: page by page, and once more when its last requests are over.
+//! Erasure of a deleted account's data: page by page, with a final pass after its last requests have ended.
 
 use std::time::Duration;
 
@@ -6,11 +6,11 @@ use entity::{Command, Context, Entity};
 
 use crate::accounts::api::CLOSED_SETTLES_AFTER;
 
-/// Pause between two pages. Those who are told of each removal keep up with that, such as the fan-out that withdraws the
-/// posts of an author who once had many followers.
+/// Pause between two pages, so that subscribers to the removals keep up, such as the fan-out that withdraws the posts
+/// of an author with many followers.
 pub const PAUSE: Duration = Duration::from_secs(1);
 
-/// Has an entity go on with its removal: with the next page if it `had_some`, otherwise with a final pass after
+/// Schedules the next step of an erasure: the next page if this one `had_some` rows, otherwise a final pass after
 /// [`CLOSED_SETTLES_AFTER`].
 ///
 /// `next` makes the command that removes a page. Its argument says whether this is the final pass.

@@ -1,4 +1,5 @@
-//! Erasure of what was deleted from logs: the rules that say whose an event or a message is, and which text it copies.
+//! Erasure of deleted data from logs: finds the user of an event or a message, and the source of the text that it
+//! copies.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,7 @@ use entity::{Id, data};
 
 use crate::accounts::api::UserId;
 
-/// The first of these fields that an event has names its user: the one who acts, where there are two.
+/// The first of these fields in an event names its user. Where there are two users, that is the acting one.
 pub const USER_FIELDS: [&str; 8] =
     ["account", "actor", "viewer", "follower", "reader", "author", "owner", "user"];
 

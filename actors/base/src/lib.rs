@@ -1,6 +1,7 @@
-//! Foundation of all services: accounts, keys, the audit log, jobs, sagas, schedules, ids, rate limits and realtime channels.
+//! Foundation of all services: accounts, keys, the audit log, jobs, sagas, schedules, ids, rate limits and realtime
+//! channels.
 //!
-//! Each folder is a service. Helpers for all services are in [`closing`], [`custom`], [`dated`], [`erasure`], [`outcome`], [`page`], [`qr`], [`released`], [`suspension`], [`text`], [`url`], [`write_check`] and [`zone`].
+//! Each folder is a service. The other files are helpers for all services.
 
 pub mod accounts;
 pub mod api_keys;

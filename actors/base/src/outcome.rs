@@ -26,7 +26,8 @@ pub fn partly_done(refusal: impl Into<Problem>) -> Problem {
     ))
 }
 
-/// Asks until the messages of an accepted command have had their effect. Fails with [`UNFINISHED`] if that takes too long.
+/// Polls until the messages of an accepted command have had their effect. Fails with [`UNFINISHED`] if that takes too
+/// long.
 pub async fn await_messages<T, F: Future<Output = Result<Option<T>, Problem>>>(
     cx: &RequestContext,
     ask: impl Fn() -> F,
@@ -36,13 +37,13 @@ pub async fn await_messages<T, F: Future<Output = Result<Option<T>, Problem>>>(
     poll(cx, ask).await?.ok_or_else(|| UNFINISHED.because(detail))
 }
 
-/// Most questions: 1.6 seconds with the pauses between them.
+/// Most attempts of a poll: 1.6 seconds with the pauses between them.
 pub const ASKS_MAX: u32 = 20;
 
-/// First pause between two questions: a few messages take about as long.
+/// First pause of a poll: a few messages take about as long.
 pub const PAUSE_MIN: Duration = Duration::from_millis(5);
 
-/// Longest pause between two questions. Each pause is twice the one before, up to this.
+/// Longest pause of a poll. Each pause is twice the one before, up to this.
 pub const PAUSE_MAX: Duration = Duration::from_millis(100);
 
 /// Name of the gateway's view that answers a [`Delivery`].
@@ -70,7 +71,7 @@ pub async fn await_delivery(id: Id, to: &impl Key, cx: &RequestContext) -> Resul
     answer.map(drop).ok_or_else(|| UNDELIVERED.because(detail))
 }
 
-/// Asks until there is an answer; none when it takes too long.
+/// Retries `ask` until it returns a value; `None` after [`ASKS_MAX`] attempts.
 pub async fn poll<T, F: Future<Output = Result<Option<T>, Problem>>>(
     cx: &RequestContext,
     ask: impl Fn() -> F,

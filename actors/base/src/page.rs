@@ -18,10 +18,8 @@ pub const PAGE_ITEMS_DEFAULT: u32 = 20;
 pub struct PageLimit(u32);
 
 impl PageLimit {
-    /// The largest page there is.
     pub const MAX: Self = Self(PAGE_ITEMS_MAX);
 
-    /// The limit as a number of items.
     pub fn items(self) -> usize {
         self.0 as usize
     }
@@ -39,7 +37,6 @@ impl Default for PageLimit {
     }
 }
 
-/// The number is no size of a page.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoPageLimit;
 
@@ -69,9 +66,9 @@ impl From<PageLimit> for u32 {
 pub const READS_MAX: usize = 5;
 
 /// Fills a page of a list that leaves out some of its items, such as those of hidden users: reads on until the page is
-/// full. It may still have fewer items than wanted after [`READS_MAX`] reads; `next` tells whether more follow.
+/// full. It may still have fewer items than wanted after [`READS_MAX`] reads; `next` shows whether more follow.
 ///
-/// `read` gets the cursor and how many items are still wanted, and yields what is left of them with the next cursor.
+/// `read` gets the cursor and how many items are still wanted, and returns what is left of them with the next cursor.
 pub async fn fill<K, T, F: Future<Output = Result<(Vec<T>, Option<K>), Problem>>>(
     mut cursor: Option<K>,
     limit: PageLimit,

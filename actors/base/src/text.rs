@@ -1,4 +1,4 @@
-//! Texts: whether people see anything in one, their escaping, and the encoding of values that clients see as one string.
+//! Text helpers: detection of blank text, escaping, and the string form of values in JSON.
 
 use std::fmt;
 use std::ops::RangeInclusive;

@@ -36,10 +36,9 @@ pub enum WriteKind {
     MessageEdit,
 }
 
-/// The question to [`VIEW`].
+/// The request to [`VIEW`].
 #[data]
 pub struct WriteDraft {
-    /// The kind of the write.
     pub kind: WriteKind,
     /// The body of the request to the function.
     pub json: String,

@@ -71,7 +71,7 @@ impl Zone {
         self.zone().to_datetime(timestamp(at))
     }
 
-    /// When clocks in the zone show this.
+    /// Converts a wall-clock time to an instant.
     pub fn instant(&self, local: DateTime) -> Time {
         let zoned = self.zone().to_timestamp(local);
         zoned.map_or(Time::MAX, |it| Time(u64::try_from(it.as_microsecond()).unwrap_or(0)))
@@ -93,7 +93,7 @@ impl Zone {
     }
 }
 
-/// An instant as the library has it. What it cannot say is the last one that it can.
+/// Converts to a jiff timestamp, saturating at its maximum.
 fn timestamp(at: Time) -> Timestamp {
     let micros = i64::try_from(at.micros()).unwrap_or(i64::MAX);
     Timestamp::from_microsecond(micros).unwrap_or(Timestamp::MAX)

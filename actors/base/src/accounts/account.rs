@@ -1,4 +1,5 @@
-//! Account entity: password, sessions, profile, second factor, standing and deletion. Handle entity: the owner of a name.
+//! Account entity: password, sessions, profile, second factor, standing and deletion. Handle entity: the owner of a
+//! name.
 
 use std::time::Duration;
 
@@ -73,12 +74,11 @@ event! {
 
 #[data]
 pub struct Session {
-    /// The digest of its token's secret.
+    /// The digest of the token's secret.
     pub digest: Digest,
     /// The name that its owner sees.
     pub label: String,
     pub created_at: Time,
-    /// When it ends by itself.
     pub expires_at: Time,
 }
 
@@ -86,7 +86,7 @@ pub struct Session {
 /// [`AdmitSession`].
 #[data]
 pub struct StartSession {
-    /// The digest of its token's secret.
+    /// The digest of the token's secret.
     pub digest: Digest,
     /// The name that its owner sees, at most [`LABEL_CHARS_MAX`] characters.
     pub label: String,
@@ -112,7 +112,7 @@ impl Account {
         Ok(Opened::Now)
     }
 
-    /// Tells an account that its handle is reserved: it confirms. A repeat changes nothing.
+    /// Reply to [`Reserve`]: the account confirms the reservation. A repeat changes nothing.
     #[command(2)]
     fn handle_reserved(&mut self, cx: &mut Context) {
         if let Self::Opening { handle, .. } = self {
@@ -120,7 +120,7 @@ impl Account {
         }
     }
 
-    /// Tells an account that its handle is its own: it becomes active. A repeat changes nothing.
+    /// Reply to [`Confirm`]: the account becomes active. A repeat changes nothing.
     #[command(3)]
     fn handle_owned(&mut self, cx: &mut Context) {
         if let Self::Opening { handle, password_hash } = self.clone() {
@@ -135,7 +135,7 @@ impl Account {
         }
     }
 
-    /// Tells an account that its [`Reserve`] or [`Confirm`] was refused: it is refused for ever.
+    /// The [`Reserve`] or [`Confirm`] was refused, so the account is refused permanently.
     #[command(4)]
     fn handle_taken(&mut self, cx: &mut Context) {
         if let Self::Opening { handle, .. } = self.clone() {
@@ -175,7 +175,6 @@ impl Account {
         Ok(())
     }
 
-    /// Asks for the status of an account.
     #[query(1)]
     fn status(&self) -> AccountStatus {
         match self {
@@ -197,7 +196,7 @@ impl Account {
         }
     }
 
-    /// Asks whether a token's session is in force.
+    /// Checks that a token belongs to a session that has not expired or ended.
     #[query(3)]
     fn verify_session(
         &self,
@@ -213,7 +212,7 @@ impl Account {
         proved.then_some(()).ok_or(VerifySessionError::Invalid)
     }
 
-    /// Asks for the sessions in force, oldest first.
+    /// Lists the unexpired sessions, oldest first.
     #[query(5)]
     fn list_sessions(&self, cx: &Context) -> SessionList {
         let sessions = cx.scan_all::<Sessions>(SESSIONS_MAX).into_iter();
@@ -249,13 +248,12 @@ impl Account {
         Ok(Admission::Started(add_session(start, cx)))
     }
 
-    /// As [`AdmitSession`]. Changes and yields nothing if the account has another password hash by now.
+    /// As [`AdmitSession`]. Changes nothing and returns `None` if the password hash has changed meanwhile.
     #[command(41, frees_space)]
     #[data(release = 5)]
     fn admit_with_password(
         &mut self,
         cx: &mut Context,
-        /// The session and its proof.
         admit: AdmitSession,
         /// The hash that the client's password was verified against.
         password_hash: PasswordHash,
@@ -269,14 +267,7 @@ impl Account {
     /// Replaces the password hash by another one of the same password. Changes nothing if that is
     /// no longer `from`.
     #[command(7, frees_space)]
-    fn replace_password_hash(
-        &mut self,
-        _: &mut Context,
-        /// The one that it has.
-        from: PasswordHash,
-        /// The one that it is to have.
-        to: PasswordHash,
-    ) {
+    fn replace_password_hash(&mut self, _: &mut Context, from: PasswordHash, to: PasswordHash) {
         if let Self::Active { password_hash, .. } = self
             && *password_hash == from
             && to.0.len() <= PASSWORD_HASH_BYTES_MAX
@@ -299,11 +290,8 @@ impl Account {
     fn change_password_keeping(
         &mut self,
         cx: &mut Context,
-        /// The old and the new hash.
         change: ChangePassword,
-        /// Whether the sessions stay.
         keep_sessions: bool,
-        /// Whether the access keys stay.
         keep_access_keys: bool,
     ) -> Result<(), CredentialsError> {
         let ChangePassword { from, to } = change;
@@ -340,7 +328,7 @@ impl Account {
         Ok(Admission::Started(add_session(start, cx)))
     }
 
-    /// Makes a code valid for [`RESET_TTL`]; an earlier one is void. Yields when it expires.
+    /// Makes a code valid for [`RESET_TTL`]; an earlier one is void. Returns when it expires.
     #[command(12, frees_space)]
     fn open_reset(
         &mut self,
@@ -470,7 +458,6 @@ impl Account {
         cx.remove::<Sessions>(&expire.0);
     }
 
-    /// Ends all sessions.
     #[command(37, frees_space)]
     fn end_all_sessions(&mut self, cx: &mut Context) {
         end_sessions(cx);
@@ -480,12 +467,7 @@ impl Account {
     ///
     /// It has no route: the operation that sends it checks that its caller is a moderator.
     #[command(16)]
-    fn set_standing(
-        &mut self,
-        cx: &mut Context,
-        /// The standing that the account is to have.
-        standing: Standing,
-    ) -> Result<(), ProfileError> {
+    fn set_standing(&mut self, cx: &mut Context, standing: Standing) -> Result<(), ProfileError> {
         if self.read_standing(cx)? == standing {
             return Ok(());
         }
@@ -504,12 +486,7 @@ impl Account {
 
     /// As [`Open`], but a new account is [`Standing::Pending`]. An account that was opened before keeps its standing.
     #[command(17)]
-    fn open_pending(
-        &mut self,
-        cx: &mut Context,
-        /// Handle and password hash.
-        open: Open,
-    ) -> Result<Opened, OpenError> {
+    fn open_pending(&mut self, cx: &mut Context, open: Open) -> Result<Opened, OpenError> {
         let opened = self.open(open, cx)?;
         if opened == Opened::Now {
             cx.put::<Standings>(&(), &Standing::Pending);
@@ -517,7 +494,6 @@ impl Account {
         Ok(opened)
     }
 
-    /// Asks for the standing.
     #[query(7)]
     fn read_standing(&self, cx: &Context) -> Result<Standing, ProfileError> {
         let Self::Active { .. } = self else { return Err(ProfileError::Unknown) };
@@ -603,7 +579,7 @@ impl Account {
         Ok(self.whole_profile(cx).expect("the account is active"))
     }
 
-    /// Asks what everybody may know of an account. A pending or suspended account is unknown.
+    /// Returns the public profile. A pending or suspended account is unknown.
     #[query(4)]
     fn profile(&self, cx: &Context) -> Result<AccountProfile, ProfileError> {
         check_shown(cx)?;
@@ -683,7 +659,7 @@ impl Account {
 }
 
 impl Account {
-    /// The handle it has, is to have, or was to have.
+    /// The handle that the account owns or has requested.
     fn handle_name(&self) -> Option<&HandleName> {
         match self {
             Self::Nobody => None,
@@ -705,7 +681,7 @@ fn add_session(start: StartSession, cx: &mut Context<'_, Account>) -> SessionId 
     store_session(session, start, cx.now(), cx)
 }
 
-/// Stores a session under an id, and makes room for it.
+/// Stores a session under an id, and evicts the [`surplus`] ones.
 fn store_session(
     session: SessionId,
     start: StartSession,
@@ -773,19 +749,17 @@ pub enum Proof {
     Code(CodeDigest),
 }
 
-/// The result of an [`AdmitSession`]. These are replies and no refusals, because a wrong code counts.
+/// The result of an [`AdmitSession`]. Failures are replies rather than refusals, so that the count of wrong codes is
+/// committed.
 #[data]
 pub enum Admission {
-    /// The session has started.
     Started(SessionId),
     /// The account or the proof does not allow a session.
     Denied(AdmissionError),
-    /// The code was not accepted.
     CodeRefused(FactorCodeError),
 }
 
 impl Admission {
-    /// The session that has started.
     pub fn session(self) -> Result<SessionId, Problem> {
         match self {
             Self::Started(session) => Ok(session),
@@ -827,8 +801,6 @@ pub(super) async fn admit(
     Ok(Token { user, session, secret })
 }
 
-// Change of the password, reset codes, and deletion.
-
 /// An account has another password, by a change or a reset.
 #[data(json)]
 pub struct PasswordChanged {
@@ -842,9 +814,8 @@ pub struct PasswordChanged {
 pub struct ResetCodeRow {
     /// The digest of the code.
     pub digest: Digest,
-    /// Until when it is valid.
     pub expires_at: Time,
-    /// Wrong codes that were tried instead.
+    /// Failed attempts so far.
     pub failures: u32,
 }
 
@@ -867,7 +838,7 @@ impl PasswordHash {
     }
 }
 
-/// Ends all that the old password has opened: sessions, and what is pending.
+/// Ends all sessions, cancels the reset code and an unconfirmed second factor, and publishes [`SessionsEnded`].
 fn end_sessions(cx: &mut Context<'_, Account>) {
     remove_sessions(cx);
     publish_end(None, cx);
@@ -968,12 +939,10 @@ pub struct StandingChanged {
     pub standing: Standing,
 }
 
-/// The standing of the account.
 fn standing(cx: &Context<'_, Account>) -> Standing {
     cx.get::<Standings>(&()).unwrap_or(Standing::Active)
 }
 
-/// Removes the standing, because the account is deleted or was refused.
 fn remove_standing(cx: &mut Context<'_, Account>) {
     if standing(cx) != Standing::Active {
         cx.remove::<Standings>(&());
@@ -1032,8 +1001,6 @@ fn lock_changed(is_locked: bool, cx: &mut Context<'_, Account>) {
     cx.publish(&LockChanged { user: cx.key(), is_locked });
 }
 
-// Profiles.
-
 impl Account {
     /// The whole profile, whatever the standing is.
     fn whole_profile(&self, cx: &Context<'_, Self>) -> Result<UserProfile, ProfileError> {
@@ -1078,13 +1045,10 @@ fn check_shown(cx: &Context<'_, Account>) -> Result<(), ProfileError> {
     (standing(cx) == Standing::Active).then_some(()).ok_or(ProfileError::Unknown)
 }
 
-/// Removes the profile, because the account is deleted.
 fn remove_profile(cx: &mut Context<'_, Account>) {
     cx.remove::<Names>(&());
     cx.remove::<Abouts>(&());
 }
-
-// The second factor.
 
 /// Whether a log-in needs a code.
 fn has_second_factor(cx: &Context<'_, Account>) -> bool {
@@ -1099,7 +1063,6 @@ fn use_code(code: &CodeDigest, cx: &mut Context<'_, Account>) -> Result<(), Fact
     used
 }
 
-/// Removes the second factor, if there is one.
 fn remove_second_factor(cx: &mut Context<'_, Account>) {
     if cx.get::<SecondFactors>(&()).is_some() {
         cx.remove::<SecondFactors>(&());
@@ -1113,26 +1076,20 @@ fn cancel_set_up(cx: &mut Context<'_, Account>) {
     }
 }
 
-// Changes of its handle.
-
 tables! {
-    /// The changes of the handle, by their sagas, as long as they count.
+    /// Handle changes by saga, while they count towards [`HANDLE_CHANGES_MAX`].
     2: pub HandleChanges "handle_changes": SagaId => HandleChangeRow;
 }
 
-/// One change of the handle.
 #[data]
 pub struct HandleChangeRow {
-    /// The handle that the account gives up.
     pub from: HandleName,
-    /// The handle that it is to have.
     pub to: HandleName,
     /// Until when `from` is kept for the account, and the change counts.
     pub kept_until: Time,
     pub stage: Stage,
 }
 
-/// The stage of a change of the handle.
 #[data]
 #[derive(Copy)]
 pub enum Stage {
@@ -1140,11 +1097,10 @@ pub enum Stage {
     Claiming,
     /// The account has the new handle, and may own the old one as well.
     Releasing,
-    /// It is over.
     Over,
 }
 
-/// All changes that are known, oldest first.
+/// The stored handle changes, oldest first.
 pub(super) fn changes(cx: &Context<'_, Account>) -> Vec<(SagaId, HandleChangeRow)> {
     cx.scan_all::<HandleChanges>(HANDLE_CHANGES_MAX + 1)
 }
@@ -1162,8 +1118,6 @@ fn release_external_id(cx: &mut Context<'_, Account>) {
     }
 }
 
-// Handle entity: reserves a name for one account.
-
 /// The owner of a handle.
 #[data(json)]
 pub struct HandleOwner {
@@ -1173,17 +1127,16 @@ pub struct HandleOwner {
     pub handle: HandleName,
 }
 
-/// The holder of a handle.
+/// The state of a handle.
 #[data]
 #[derive(Copy, Default)]
 pub enum Holder {
-    /// It is free.
     #[default]
     Nobody,
     /// An account is about to own it, or has given it up and may take it back.
     Reserved {
         account: UserId,
-        /// From then on it is free.
+        /// When the reservation expires.
         until: Time,
     },
     /// An account owns it.
@@ -1192,8 +1145,8 @@ pub enum Holder {
 
 #[actor("accounts.handle", key = HandleName, id = 2)]
 impl Holder {
-    /// Reserves the handle for [`RESERVATION_TTL`] and tells the account [`HandleReserved`]. A repeat
-    /// by the same account begins that time anew.
+    /// Reserves the handle for [`RESERVATION_TTL`] and replies with [`HandleReserved`]. A repeat by the same account
+    /// restarts that time.
     #[command(1)]
     fn reserve(&mut self, cx: &mut Context, account: UserId) -> Result<(), TakenError> {
         self.check(account, cx.now())?;
@@ -1209,8 +1162,8 @@ impl Holder {
         Ok(())
     }
 
-    /// Makes the handle the account's own and tells it [`HandleOwned`]. Succeeds after the reservation
-    /// has lapsed too, unless another account came meanwhile; a repeat changes nothing.
+    /// Assigns the handle to the account and replies with [`HandleOwned`]. Also succeeds after the reservation has
+    /// expired, unless another account holds the handle by then. A repeat changes nothing.
     #[command(2)]
     fn confirm(
         &mut self,
@@ -1226,7 +1179,7 @@ impl Holder {
         Ok(())
     }
 
-    /// Gives a handle up: it is kept for the account until a time, and free then. Changes nothing if the account does not
+    /// Releases a handle, which stays reserved for the account until a time. Changes nothing if the account does not
     /// own it.
     #[command(4, frees_space)]
     fn release_handle(
@@ -1238,13 +1191,13 @@ impl Holder {
         until: Time,
     ) {
         if *self == (Self::Owned { account }) {
-            // It needs no wake-up: the next account that wants it looks at the time.
+            // No timer is needed: the next claim checks the expiry.
             let is_kept = cx.now() < until;
             *self = if is_kept { Self::Reserved { account, until } } else { Self::Nobody };
         }
     }
 
-    /// Frees a handle whose reservation is over. The handle sends this to itself.
+    /// Timer: frees the handle if its reservation has expired.
     #[command(3)]
     fn lapse(&mut self, cx: &mut Context) {
         // A later `Reserve` may have moved the end, a `Confirm` made it void.
@@ -1275,7 +1228,7 @@ impl Holder {
 }
 
 impl Holder {
-    /// Refuses everybody but `account` while the handle is held.
+    /// Refuses other accounts while the handle is held.
     fn check(&self, account: UserId, now: Time) -> Result<(), TakenError> {
         let is_free = match self {
             Self::Nobody => true,
@@ -1285,8 +1238,6 @@ impl Holder {
         is_free.then_some(()).ok_or(TakenError::Taken)
     }
 }
-
-// Search index: the handle, the name and the biography of each account.
 
 /// The accounts that others see.
 pub(super) fn people() -> Searchable {

@@ -28,7 +28,7 @@ use crate::outcome::{PARTLY_DONE, partly_done, poll};
 /// Bytes of the digest in a generated handle. Among a million of them, one new user in 280 million has to try again.
 const HANDLE_DIGEST_BYTES: usize = 6;
 
-/// Yields the account of the id, and begins to open one if there is none.
+/// Returns the account of the id, and starts opening one if there is none.
 #[data]
 pub struct ClaimExternalId {
     /// The handle of a new account. Without it, one is generated.
@@ -41,16 +41,13 @@ pub struct ClaimExternalId {
 pub struct InitialProfile {
     /// Name that is shown beside the handle, at most 50 characters.
     pub display_name: Option<String>,
-    /// The application's own fields.
     pub custom: Option<Custom>,
 }
 
-/// The result of a [`ClaimExternalId`].
 #[data]
 #[derive(Copy)]
 pub struct Claimed {
     pub user: UserId,
-    /// Whether it begins with this command.
     pub opened: Opened,
 }
 
@@ -80,7 +77,6 @@ impl ExternalLink {
         &mut self,
         cx: &mut Context,
         claim: ClaimExternalId,
-        /// The profile of a new account.
         profile: InitialProfile,
     ) -> Result<Claimed, ExternalUserError> {
         if let Some(user) = self.user {
@@ -116,13 +112,7 @@ impl ExternalLink {
 impl Account {
     /// As [`Open`], for an account with an external id and no password.
     #[command(32)]
-    fn open_external(
-        &mut self,
-        cx: &mut Context,
-        external_id: ExternalId,
-        /// The handle it is to have.
-        handle: HandleName,
-    ) {
+    fn open_external(&mut self, cx: &mut Context, external_id: ExternalId, handle: HandleName) {
         if self.open(Open { handle, password_hash: PasswordHash::NONE }, cx) == Ok(Opened::Now) {
             cx.put::<ExternalIdRows>(&(), &UserExternalId { external_id });
         }
@@ -131,13 +121,7 @@ impl Account {
     /// As [`OpenExternal`], for an account that begins with a profile.
     #[command(40)]
     #[data(release = 5)]
-    fn open_with_profile(
-        &mut self,
-        cx: &mut Context,
-        /// External id and handle.
-        open: OpenExternal,
-        profile: InitialProfile,
-    ) {
+    fn open_with_profile(&mut self, cx: &mut Context, open: OpenExternal, profile: InitialProfile) {
         if *self == Self::Nobody {
             let InitialProfile { display_name, custom } = profile;
             let names =
@@ -147,7 +131,7 @@ impl Account {
         self.open_external(cx, open.external_id, open.handle);
     }
 
-    /// Deletes the account, and frees its handle at once. Yields whether it was active.
+    /// Deletes the account, and frees its handle at once. Returns whether it was active.
     #[command(33, frees_space)]
     fn close_external(&mut self, cx: &mut Context) -> bool {
         let was_active = matches!(self, Self::Active { .. });
@@ -167,8 +151,6 @@ fn generated_handle(user: UserId) -> HandleName {
     let digits = hex(&sha256(&user.to_bytes())[..HANDLE_DIGEST_BYTES]);
     format!("user_{digits}").parse().expect("it is short and plain")
 }
-
-// Operations of an application's server on its own users.
 
 /// The scope of keys that manage an application's users and act for them.
 pub const USERS_SCOPE: &str = "users";

@@ -15,12 +15,11 @@ use crate::sagas::api::{Saga, SagaId, SagaState, await_end};
 
 #[handlers(handle)]
 impl Account {
-    /// Begins to change the handle of the account.
+    /// Starts the saga that changes the account's handle.
     #[command(8)]
     fn change_handle(
         &mut self,
         cx: &mut Context,
-        /// The handle that it is to have.
         handle: HandleName,
     ) -> Result<HandleChange, ChangeHandleError> {
         let Self::Active { handle: from, .. } = self else {
@@ -53,7 +52,7 @@ impl Account {
         Ok(HandleChange::Begun(saga))
     }
 
-    /// Tells an account that it owns the handle that it is to have: it takes it.
+    /// Saga step: the account owns the new handle, and switches to it.
     #[command(9)]
     fn switch_handle(&mut self, cx: &mut Context) -> Result<(), ChangeHandleError> {
         let (Self::Active { handle, .. }, Some((saga, change))) = (self, running(cx)) else {
@@ -69,12 +68,13 @@ impl Account {
         Ok(())
     }
 
-    /// Tells an account that the change of its handle is over: done, if it has taken the new one, otherwise refused.
+    /// Last saga step, and the compensation: the change has succeeded if the account has switched, and was refused
+    /// otherwise.
     #[command(10)]
     fn handle_change_ended(&mut self, cx: &mut Context) {
         let Some((saga, change)) = running(cx) else { return };
         match change.stage {
-            // What was refused does not count.
+            // A refused change does not count towards the limit.
             Stage::Claiming => cx.remove::<HandleChanges>(&saga),
             Stage::Releasing | Stage::Over => {
                 cx.put::<HandleChanges>(&saga, &HandleChangeRow { stage: Stage::Over, ..change });
@@ -83,7 +83,7 @@ impl Account {
     }
 }
 
-/// The change that is not over. There is one at most.
+/// The change in progress. There is at most one.
 fn running(cx: &Context<'_, Account>) -> Option<(SagaId, HandleChangeRow)> {
     changes(cx).into_iter().find(|(_, it)| it.stage != Stage::Over)
 }

@@ -21,7 +21,6 @@ pub const HANDLE_CHARS_MAX: usize = 30;
 #[schemars(extend("pattern" = "^[A-Za-z0-9_]{3,30}$", "examples" = ["ann"]))]
 pub struct HandleName(String);
 
-/// The text is no handle.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoHandle;
 

@@ -59,8 +59,8 @@ async fn log_in(request: &LogIn, cx: &RequestContext) -> Result<LoggedIn, Proble
 }
 
 impl LogIn {
-    /// Finds the account with this handle and password. An account that still has the hash of what was typed once gets that
-    /// of the normalized password.
+    /// Finds the account with this handle and password. If its hash is of the password as typed, also computes that of
+    /// the normalized password.
     async fn prove(&self, cx: &RequestContext) -> Result<Option<AuthenticatedAccount>, Problem> {
         let owner = cx.try_ask(&self.handle, &FindOwner {}).await?.ok();
         let hash = match &owner {
@@ -80,7 +80,8 @@ impl LogIn {
         Ok(Some(AuthenticatedAccount { user: owner.user, hash, replace }))
     }
 
-    /// Ends a session that started after the password was changed: that has ended only the sessions before it.
+    /// Verifies the password again, and ends the new session if it was changed meanwhile: a change ends only earlier
+    /// sessions.
     async fn prove_again(
         &self,
         token: &Token,
@@ -101,7 +102,6 @@ impl LogIn {
     }
 }
 
-/// An account whose password was given.
 struct AuthenticatedAccount {
     user: UserId,
     /// The hash that the password was verified against.
@@ -126,9 +126,7 @@ pub(crate) async fn start_session(
     admit(user, secret, label, Proof::None, cx).await
 }
 
-// Operations on the caller's own session: refresh, log-out, and the list that marks it.
-
-/// The paths of these operations, and of the one that registers a device.
+/// The paths of the operations on the caller's own sessions, and of the one that registers a device.
 ///
 /// The gateway fills in their field `session`, which no schema has, so clients cannot send it.
 pub const SESSION_PATHS: [&str; 4] =

@@ -66,7 +66,6 @@ pub mod api {
     pub use super::users::*;
 }
 
-/// Entities, events, routes of accounts.
 // Inline, so that its generic code is compiled only for applications that add this service.
 #[inline]
 pub fn service() -> Service {

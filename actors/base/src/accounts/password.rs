@@ -48,7 +48,7 @@ impl Password {
         self.0.chars().map(|it| if is_space(it) { ' ' } else { it }).nfc().collect()
     }
 
-    /// Whether an account may have it from now on.
+    /// Validates a new password.
     pub fn check(&self) -> Result<(), PasswordError> {
         let (typed, normalized) = (self.0.chars().count(), self.normalized());
         let size = |chars: usize| Err(PasswordError::PasswordSize { chars: chars as u64 });
@@ -67,7 +67,7 @@ impl Password {
         Ok(PasswordHash(cx.hash_password(&self.normalized()).await?))
     }
 
-    /// Yields the hash that an account has, if this is its password.
+    /// Verifies the password of an account, and returns its hash.
     pub async fn prove(&self, user: UserId, cx: &RequestContext) -> Result<PasswordHash, Problem> {
         let hash = cx.ask(&user, &Credentials {}).await?;
         match self.verify(Some(&hash), cx).await? {
@@ -81,7 +81,7 @@ impl Password {
         cx.verify_password(&self.normalized(), Some(&hash.0)).await
     }
 
-    /// Finds out what a hash belongs to. Takes as long when there is none.
+    /// Finds the form of the password that matches a hash. Takes as long without a hash.
     pub(crate) async fn verify(
         &self,
         hash: Option<&PasswordHash>,
@@ -112,8 +112,6 @@ fn is_space(it: char) -> bool {
         '\u{A0}' | '\u{1680}' | '\u{2000}'..='\u{200A}' | '\u{202F}' | '\u{205F}' | '\u{3000}'
     )
 }
-
-// Change of the caller's password.
 
 /// Replaces the password. By default all sessions end, that of the request among them, and all access keys are deleted.
 /// The reply has the token of a new session.
@@ -165,8 +163,6 @@ async fn put_password(request: &PutPassword, cx: &RequestContext) -> Result<Logg
         admit(user, secret, String::new(), Proof::Session, cx).await.map_err(partly_done)?;
     Ok(LoggedIn::new(handle, token))
 }
-
-// Reset of a forgotten password, by a code that an operator makes.
 
 /// Sets another password once, within an hour. Only a digest of it is stored.
 #[json(secret)]
@@ -229,8 +225,6 @@ async fn reset_password(
     }
 }
 
-// Deletion of the caller's account.
-
 /// Deletes the account and all sessions at once; posts and follows are removed soon after. There is no way back.
 ///
 /// The handle stays taken for 30 days.
@@ -244,8 +238,6 @@ async fn delete_account(
     let password_hash = password.prove(user, cx).await?;
     cx.call(&user, &Close { password_hash }).await
 }
-
-// Operations that set up, confirm and remove the second factor, and renew its recovery codes.
 
 /// Random bytes in a recovery code: 80 bits cannot be guessed, even from their digest.
 const RECOVERY_CODE_BYTES: usize = 10;

@@ -161,12 +161,10 @@ impl ProfileLink {
     }
 }
 
-/// A text without the space around it; none if nothing is left. A form sends an empty field for a text that was removed.
+/// Trims a text, and maps an empty one to `None`: a form sends an empty field for a text that was removed.
 pub(super) fn written(text: Option<String>) -> Option<String> {
     text.map(|it| it.trim().to_owned()).filter(|it| !it.is_empty())
 }
-
-// Checks of the texts in a profile.
 
 /// Checks a text of one line. An empty one is fine.
 fn check_line(
@@ -183,7 +181,6 @@ fn check_paragraphs(text: &str) -> Result<(), PutProfileError> {
     check(text, ABOUT_CHARS_MAX, |chars| PutProfileError::AboutSize { chars })
 }
 
-/// Checks the address of a link.
 fn check_url(url: &str) -> Result<(), PutProfileError> {
     let too_long = |chars| PutProfileError::LinkUrlSize { chars };
     check_line(url, LINK_URL_CHARS_MAX, too_long)?;

@@ -31,19 +31,17 @@ pub struct Register {
     pub reason: Option<String>,
 }
 
-/// A registration that is checked, and not carried out yet.
+/// A registration that has passed validation, and has changed nothing yet.
 #[derive(Debug)]
 pub struct ValidatedRegistration {
-    /// The account that it is to open.
     pub user: UserId,
-    /// The command that opens it.
     pub open: Open,
     /// If there are any, a saga opens the account, and begins with these.
     pub first_steps: Vec<Step>,
     secret: Secret,
 }
 
-/// Adds to a saga what has to be done for an account before it opens. It is undone if the account does not open.
+/// Adds the saga steps that precede the opening of an account. They are compensated if it does not open.
 pub type FirstSteps<'a> = &'a (dyn Fn(&ValidatedRegistration, Saga) -> Saga + Sync);
 
 /// The operation that registers users on a site.
@@ -193,7 +191,7 @@ impl Register {
     }
 }
 
-/// Asks until the account's handle is acquired.
+/// Polls until the account has acquired its handle.
 async fn await_active(user: UserId, cx: &RequestContext) -> Result<(), Problem> {
     let active = poll(cx, async || match status(user, cx).await? {
         AccountStatus::Active => Ok(Some(())),

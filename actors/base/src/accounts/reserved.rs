@@ -5,7 +5,7 @@ use entity::builtin::prelude::*;
 use crate::accounts::handle_name::HandleName;
 use crate::page::PageLimit;
 
-/// Names of those who run a site and of what it does by itself: a message from them would be believed.
+/// Names that suggest a site's staff or the system: users would trust a message from them.
 const OPERATORS: [&str; 24] = [
     "admin",
     "administrator",
@@ -84,13 +84,13 @@ const NO_ONE: [&str; 9] =
     ["all", "anonymous", "everybody", "everyone", "here", "nobody", "null", "undefined", "unknown"];
 
 impl HandleName {
-    /// Whether no new account gets it, at any site or by the operators of this one.
+    /// Whether the handle is on a built-in list or on that of the operators.
     pub(super) async fn is_reserved(&self, cx: &RequestContext) -> Result<bool, Problem> {
         let asked = IsReservedHandle { handle: self.clone() };
         Ok(self.is_always_reserved() || cx.ask(&ReservedListId::ONLY, &asked).await?)
     }
 
-    /// Underscores make no other name of a reserved handle: `_admin_` reads like `admin`.
+    /// The form in which handles are compared: `_admin_` reads like `admin`.
     fn without_underscores(&self) -> String {
         self.to_string().replace('_', "")
     }
@@ -102,9 +102,7 @@ impl HandleName {
     }
 }
 
-// Reserved list entity: the handles that the operators of a site keep from new accounts.
-
-/// Names the entity, of which there is one.
+/// Key of the singleton entity.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct ReservedListId(pub u8);
@@ -112,7 +110,6 @@ pub struct ReservedListId(pub u8);
 entity::key! { ReservedListId(u8) }
 
 impl ReservedListId {
-    /// The only one.
     pub const ONLY: Self = Self(0);
 }
 
@@ -125,7 +122,7 @@ pub struct ReservedHandlesPage {
     pub next: Option<HandleName>,
 }
 
-/// The reserved handles; all of it is in a table.
+/// The handles that the operators of a site withhold from new accounts.
 #[data]
 #[derive(Default)]
 pub struct ReservedList {}

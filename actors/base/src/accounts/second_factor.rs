@@ -38,12 +38,11 @@ pub enum CodeDigest {
     Recovery(Digest),
 }
 
-/// The result of checking a code. A wrong one is a reply and no refusal, because it counts.
+/// The result of checking a code. A wrong one is a reply rather than a refusal, so that the failure count is committed.
 #[data]
 pub enum CodeOutcome {
-    /// It was right.
     Accepted,
-    /// It was wrong, or not looked at.
+    /// The code was wrong, or could not be checked.
     Refused(FactorCodeError),
 }
 
@@ -149,7 +148,6 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 /// Length of a key, in bytes. Source: RFC 4226, 4.
 pub const KEY_BYTES: usize = 20;
 
-/// Digits of a code.
 pub const DIGITS: usize = 6;
 
 /// Length of a time step, in seconds. Source: RFC 6238, 5.2.

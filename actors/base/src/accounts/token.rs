@@ -61,7 +61,7 @@ impl Secret {
 pub struct Digest(pub [u8; DIGEST_BYTES]);
 
 impl Digest {
-    /// Whether both are equal, in a time that does not tell where they differ.
+    /// Compares in constant time.
     pub fn is(&self, other: &Self) -> bool {
         same(&self.0, &other.0)
     }
@@ -90,7 +90,6 @@ impl LoggedIn {
     }
 }
 
-/// The text is no token.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoToken;
 
@@ -128,7 +127,6 @@ impl fmt::Display for Token {
     }
 }
 
-/// The text is no digest.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoDigest;
 

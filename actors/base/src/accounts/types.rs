@@ -69,10 +69,9 @@ pub struct AccountNameChanged {
 pub struct UserId(pub Id);
 
 impl UserId {
-    /// Before every account that there is.
     pub const MIN: Self = Self(Id::MIN);
 
-    /// The account that would come next in order of ids: where a page after this one begins.
+    /// The next id in order, at which the following page begins.
     #[must_use]
     pub fn next(self) -> Self {
         Self(Id(self.0.0.saturating_add(1)))
@@ -86,7 +85,6 @@ impl UserId {
 pub struct SessionId(pub Id);
 
 impl SessionId {
-    /// When the session ends by itself.
     pub fn expires_at(self) -> Time {
         self.0.time() + SESSION_TTL
     }
@@ -94,12 +92,12 @@ impl SessionId {
 
 entity::key! { UserId(Id) SessionId(Id) }
 
-/// How long a reservation keeps others away. The two messages of the saga take milliseconds; what
-/// takes longer is a shard without a leader, and a handle must not be blocked by that for long.
+/// How long a handle stays reserved. The two messages take milliseconds unless a shard has no leader, which must not
+/// block a handle for long.
 pub const RESERVATION_TTL: Duration = Duration::from_mins(1);
 
-/// How long a handle that was given up is kept for the account that had it: so long links and mentions of it lead
-/// to no one else. The changes of a handle are limited over the same time.
+/// How long a released handle stays reserved for its former owner, so that links and mentions lead to no other account.
+/// It is also the window of [`HANDLE_CHANGES_MAX`].
 pub const HANDLE_KEPT: Duration = Duration::from_hours(30 * 24);
 
 /// Most changes of the handle within [`HANDLE_KEPT`]. An account keeps no more than that many old handles from others.
@@ -111,8 +109,8 @@ pub const RESET_TTL: Duration = Duration::from_hours(1);
 /// Most attempts with a reset code. Then it is void.
 pub const RESET_ATTEMPTS_MAX: u32 = 5;
 
-/// How long a request of a deleted account may still take effect: it was let in before the sessions ended, and is
-/// repeated for at most 2 minutes. What was removed by then is looked for once more.
+/// How long a request of a deleted account may still take effect: it was admitted before the sessions ended, and is
+/// retried for at most 2 minutes. Erasure makes a final pass after this time.
 pub const CLOSED_SETTLES_AFTER: Duration = Duration::from_mins(5);
 
 /// How long a session lasts, from its start.
@@ -170,17 +168,15 @@ pub struct Open {
     pub password_hash: PasswordHash,
 }
 
-/// The result of an [`Open`].
 #[data]
 #[derive(Copy)]
 pub enum Opened {
-    /// The account begins with this command.
+    /// This command has created the account.
     Now,
-    /// It was there already; its password may be another one.
+    /// The account existed already, perhaps with another password.
     Before,
 }
 
-/// The result of a `ChangeHandle`.
 #[data]
 #[derive(Copy)]
 pub enum HandleChange {
@@ -193,13 +189,11 @@ pub enum HandleChange {
 /// Replaces the password and ends all sessions and access keys. Refused if the account no longer has the hash `from`.
 #[data]
 pub struct ChangePassword {
-    /// The hash that it has.
     pub from: PasswordHash,
-    /// The hash of the new password.
     pub to: PasswordHash,
 }
 
-/// The result of a `Reset`. A wrong code is no refusal, because it counts.
+/// The result of a `Reset`. A wrong code is a reply rather than a refusal, so that the failure count is committed.
 #[data]
 #[derive(Copy)]
 pub enum ResetOutcome {
@@ -250,7 +244,6 @@ pub struct AccountProfile {
     pub custom: Option<Custom>,
 }
 
-/// The sessions of an account.
 #[data]
 pub struct SessionList {
     /// Oldest first, at most 32.
@@ -264,7 +257,6 @@ pub struct SessionView {
     /// The name that its owner sees, at most 100 characters.
     pub label: String,
     pub created_at: Time,
-    /// When it ends by itself.
     pub expires_at: Time,
 }
 

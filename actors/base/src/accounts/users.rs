@@ -65,7 +65,6 @@ impl UserIds {
     }
 }
 
-/// The text is no list of ids.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoUserIds;
 

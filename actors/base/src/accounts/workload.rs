@@ -23,7 +23,6 @@ const USERS_FROM: u128 = 1_000;
 /// Most sessions of one account here: none may end because there are too many.
 const SESSIONS_MAX: u32 = 30;
 
-/// The workload of accounts.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Openings::new(chance))
 }
@@ -50,12 +49,12 @@ enum Operation {
 #[derive(Clone, Copy, Debug)]
 struct Session {
     digest: Digest,
-    /// Whether it was ended, as far as is known.
+    /// The outcome of the call that ends it, if there was one.
     ended: Option<Fate>,
 }
 
 impl Openings {
-    /// Some clients, and fewer handles than accounts.
+    /// Draws fewer handles than there will be accounts.
     fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(2..=8).try_into().expect("a few"),

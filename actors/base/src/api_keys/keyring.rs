@@ -19,7 +19,6 @@ const SWEPT_KEYS_MAX: usize = 200;
 
 type Cx<'a> = Context<'a, Keyring>;
 
-/// All keys; they are in tables.
 #[data]
 #[derive(Default)]
 pub struct Keyring {}
@@ -29,7 +28,6 @@ tables! {
     1: pub Keys "keys": Id => AddApiKey;
     /// The plain API keys and the client keys by digest.
     2: pub Digests "digests": String => ApiKey;
-    /// The scoped keys.
     3: pub Scoped "scoped": Id => ScopedKey;
     /// The creator of each scoped key that another one has created.
     6: pub Creators "creators": Id => Id;
@@ -63,7 +61,7 @@ impl Keyring {
 
         cx.put::<Keys>(&id, &add);
         cx.put::<Digests>(&add.digest.to_string(), &add.key);
-        // A deletion is a commit, which ends the answers that nodes have cached.
+        // A deletion is a commit, which invalidates the answers that nodes have cached.
         if let Some(at) = expires_at {
             cx.wake_at(at, &DeleteApiKey { id });
         }
@@ -205,7 +203,8 @@ impl Keyring {
         ClientKeyPage { keys, creators: cx.scan_all::<Creators>(SCOPED_KEYS_MAX) }
     }
 
-    /// Adds keys, at most 50, but none that was deleted. A repeat changes nothing.
+    /// Adopts up to 50 keys that a store or the warehouse has held itself, except deleted ones. A repeat changes
+    /// nothing.
     #[command(7)]
     #[data(release = 5)]
     fn adopt_keys(
@@ -291,7 +290,7 @@ fn check_scoped(key: &ApiKey, digest: Digest, cx: &Cx<'_>) -> Result<(), Keyring
     Ok(())
 }
 
-/// The first field of a new key that is wrong, and what it needs.
+/// The first invalid field of a new key, and what is expected there.
 fn invalid_field(key: &ApiKey, digest: Digest, cx: &Cx<'_>) -> Option<(String, String)> {
     let checks = [
         (is_name(&key.name), "name", NAME),
@@ -312,13 +311,11 @@ fn find(digest: Digest, cx: &Cx<'_>) -> Option<ApiKey> {
     cx.get::<Digests>(&digest.to_string())
 }
 
-// Adoption of the keys that stores and the warehouse have held themselves.
-
 /// Asks for the keys that an owner has held. One cached answer serves for all secrets.
 #[data(release = 5)]
 pub struct ReadAdopted(pub Id);
 
-/// The keys of one owner.
+/// The keys that were adopted from one store or warehouse.
 #[data]
 #[derive(Default)]
 pub struct Adopted {
@@ -346,9 +343,8 @@ tables! {
     8: pub Revoked "revoked": Id => ();
 }
 
-// Usage entity: the last use of each key. In the keyring, each report would end the answers that nodes have cached.
-
-/// The uses of all keys; they are in a table.
+/// The last use of each key. It is a separate entity, because each write to the keyring invalidates the answers that
+/// nodes have cached.
 #[data]
 #[derive(Default)]
 pub struct KeyUsage {}
@@ -360,7 +356,7 @@ tables! {
 
 #[actor("api_keys.usage", key = KeyringId, tables(Uses))]
 impl KeyUsage {
-    /// Records when keys were used. A later time stays.
+    /// Records when keys were used. The latest time wins.
     #[command(1)]
     fn note_key_uses(
         &mut self,
@@ -395,8 +391,6 @@ impl KeyUsage {
     }
 }
 
-// Creation of keys.
-
 /// Random bytes in a secret.
 const RANDOM_BYTES: usize = 24;
 
@@ -412,7 +406,7 @@ pub struct CreateKey {
 }
 
 impl CreateKey {
-    /// Adds the key, and yields it with its secret, and with the `creator` if the keyring has recorded that.
+    /// Adds the key, and returns it with its secret, and with the `creator` if the keyring has recorded that.
     /// The keyring keeps the secret if a scope `signs` requests.
     pub async fn run(
         &self,

@@ -15,7 +15,6 @@ pub mod api {
     pub use super::types::*;
 }
 
-/// The entities of the keyring.
 pub fn service() -> Service {
     Service::new("api_keys").entity::<Keyring>().entity::<KeyUsage>()
 }

@@ -36,7 +36,7 @@ pub const SCOPES_BYTES_MAX: usize = 400;
 /// Most keys whose last use is written or read at once.
 pub const USES_MAX: usize = 500;
 
-/// Names the entity, of which there is one.
+/// Key of the singleton entity.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct KeyringId(pub u8);
@@ -44,7 +44,6 @@ pub struct KeyringId(pub u8);
 entity::key! { KeyringId(u8) }
 
 impl KeyringId {
-    /// The only one.
     pub const ONLY: Self = Self(0);
 }
 
@@ -81,20 +80,18 @@ pub struct FindApiKey(pub Digest);
 /// Asks for the plain API keys, oldest first.
 #[data]
 pub struct ListApiKeys {
-    /// How many at most.
     #[serde(default)]
     pub limit: PageLimit,
     /// The `next` of the page before.
     pub cursor: Option<Id>,
 }
 
-/// A page of keys.
 #[data]
 pub struct ApiKeyPage {
     /// At most 100.
     #[serde(rename = "items")]
     pub api_keys: Vec<ApiKey>,
-    /// Where to go on (`cursor`), when there are more.
+    /// The cursor of the next page, if there is one.
     pub next: Option<Id>,
 }
 
@@ -131,15 +128,14 @@ pub struct ClientKey {
     pub is_adopted: bool,
 }
 
-/// Removes some client keys whose creators are deleted, from this id on. The keyring tells itself so.
+/// Removes a page of client keys whose creators are deleted, from this id on. The keyring sends this to itself.
 #[data(release = 5)]
 pub struct SweepKeys(pub Id);
 
-/// Asks for client keys in the order of their ids: one more than the limit, which tells whether a page is the last.
+/// Lists client keys by id. It returns one more than the limit, to show whether another page follows.
 #[data(release = 5)]
 pub struct ListClientKeys(pub ListApiKeys);
 
-/// Some client keys.
 #[data]
 #[derive(Default)]
 pub struct ClientKeyPage {
@@ -149,11 +145,10 @@ pub struct ClientKeyPage {
     pub creators: Vec<(Id, Id)>,
 }
 
-/// All scoped keys.
 #[data]
 #[derive(Default)]
 pub struct ScopedKeys {
-    /// Counts their changes.
+    /// The number of changes to the scoped keys.
     pub version: Offset,
     /// In the order of their ids, at most [`SCOPED_KEYS_MAX`]. Empty if the node has this version.
     pub keys: Vec<ScopedKey>,
@@ -182,8 +177,6 @@ refusals! {
         Upgrade => 409 "keyring_upgrade" "The cluster was being upgraded; send a new request.",
     }
 }
-
-// Syntax of the names, scopes and secrets of keys.
 
 /// The separator after the id in the secret of a scoped key. A node needs no other one to refuse such a secret.
 pub(super) const SCOPED_SEPARATOR: char = '_';

@@ -23,7 +23,6 @@ const NUMBERS: [u8; 3] = [0, 1, 2];
 /// The ids and secrets of scoped keys.
 const SCOPED_NUMBERS: [u8; 3] = [3, 4, 5];
 
-/// The workload of API keys.
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Keys>()
 }

@@ -102,7 +102,6 @@ pub struct AuditLog {
 }
 
 tables! {
-    /// The entries by id.
     1: pub Entries "entries": Id => AuditEntry;
 }
 

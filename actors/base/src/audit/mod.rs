@@ -13,7 +13,6 @@ pub mod api {
     pub use super::log::*;
 }
 
-/// Entity, route and setting of the audit log.
 pub fn service() -> Service {
     let search = Route::operation::<SearchAuditLog>(Method::Get, "/v2/operator/audit-log");
     Service::new("audit")

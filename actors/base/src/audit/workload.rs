@@ -15,7 +15,6 @@ use crate::audit::log::{AddAuditEntries, AuditEntry, AuditPage, SearchAuditLog, 
 /// The number of changes. Every log keeps as many.
 const CHANGES: u64 = 8;
 
-/// The workload of the audit log.
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Results>()
 }

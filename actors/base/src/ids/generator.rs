@@ -3,7 +3,6 @@
 use entity::builtin::prelude::*;
 use entity::digest::sha256;
 
-/// Names a generator.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct GeneratorId(pub u16);
@@ -39,7 +38,7 @@ impl GeneratorId {
 #[derive(Copy, Default, Ord, PartialOrd)]
 pub struct Place(pub u64);
 
-/// Places that were given out.
+/// A range of allocated places.
 #[data]
 pub struct Taken {
     /// The first one. The others follow without a gap.
@@ -59,7 +58,7 @@ refusals! {
     }
 }
 
-/// A generator: the first place that it has not given out.
+/// A generator, whose state is the first unallocated place.
 #[data]
 #[derive(Default)]
 pub struct Generator {
@@ -92,8 +91,6 @@ impl Generator {
         Ok(Taken { first })
     }
 }
-
-// Operations that generate and decode ids, and their formats: 64 bits, ULID and `UUIDv7`.
 
 fn one() -> u32 {
     1

@@ -8,7 +8,6 @@ use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, 
 
 use crate::ids::generator::{GeneratorId, IDS_MAX, Place, Take, Taken};
 
-/// The workload of ids.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Taking {
         clients: chance.within(1..=8).try_into().expect("a few"),
@@ -18,12 +17,11 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     })
 }
 
-/// A request that is on its way.
 #[derive(Debug)]
 struct Asked {
     generator: GeneratorId,
     count: u32,
-    /// Behind all that was known to be given out when it began.
+    /// The end of all ranges that were acknowledged when the request began.
     after: Place,
 }
 
@@ -32,12 +30,12 @@ struct Taking {
     clients: usize,
     generators: u16,
     pending: PendingOperations<Asked>,
-    /// Ranges that were given out: where each begins, and the first place behind it.
+    /// The allocated ranges: the start of each, and its exclusive end.
     taken: BTreeMap<(GeneratorId, Place), Place>,
 }
 
 impl Taking {
-    /// The first place behind all that a generator is known to have given out before another place.
+    /// The end of the last acknowledged range that starts before a place.
     fn end(&self, generator: GeneratorId, before: Place) -> Place {
         let earlier = self.taken.range((generator, Place(0))..(generator, before));
         earlier.last().map_or(Place(0), |(_, end)| *end)
@@ -75,7 +73,7 @@ impl Workload for Taking {
     }
 
     fn check(&mut self, _: &mut View<'_>) -> Result<(), Wrong> {
-        // Each reply was held against all others when it came.
+        // `learn` has checked each reply against all others.
         Ok(())
     }
 }

@@ -90,7 +90,6 @@ impl Partition {
     }
 }
 
-/// A [`Take`] that is being handled.
 struct PendingTake {
     take: Take,
     wanted: usize,
@@ -99,7 +98,7 @@ struct PendingTake {
 }
 
 impl PendingTake {
-    /// Whether there is room for a job whose payload counts for so many bytes.
+    /// Reserves room in the reply for a job. Returns whether it fits.
     fn admits(&mut self, job: &Job, payload_bytes: usize, waiting: Option<&WaitingJob>) -> bool {
         let checkpoint = waiting.and_then(|it| it.past.checkpoint.as_ref());
         let texts = [checkpoint, job.group.as_ref(), job.unique.as_ref()];
@@ -113,7 +112,7 @@ impl PendingTake {
 }
 
 impl Partition {
-    /// Hands out a ready job, and those of its group that may come with it. Yields whether there was room.
+    /// Leases a ready job, and those of its group that may come with it. Returns whether it fitted into the reply.
     fn take_ready(
         &mut self,
         sequence: u64,
@@ -151,7 +150,7 @@ impl Partition {
         cx.put::<Groups>(name, &group);
     }
 
-    /// Reads a job that waits, if there is room for it.
+    /// Reads a waiting job, if it fits into the reply.
     fn fetch(
         queued: Queued,
         taking: &mut PendingTake,
@@ -159,7 +158,8 @@ impl Partition {
     ) -> Option<(Job, Option<WaitingJob>)> {
         let id = queued.job;
         let job = cx.get::<Jobs>(&id).expect("a job that waits is there");
-        // Each command has a time of its own: a job that has its place since it was enqueued has had no attempt here.
+        // Each command has a distinct time, so a job that has been queued since it was enqueued has had no attempt
+        // here.
         let is_new = queued.since == job.enqueued_at && job.source.is_none();
         let waiting = if is_new { None } else { cx.get::<Waiting>(&id) };
         // So a reply has at most one long payload, which bounds what its caller reads next.
@@ -168,7 +168,7 @@ impl Partition {
         taking.admits(&job, bytes, waiting.as_ref()).then_some((job, waiting))
     }
 
-    /// Begins an attempt: it counts before anything is done.
+    /// Begins an attempt, which is counted before the worker starts.
     fn lease(
         &mut self,
         id: JobId,
@@ -223,7 +223,7 @@ impl Partition {
         }
     }
 
-    /// Whether a job that was tried so often is not tried again.
+    /// Whether a job has used up its attempts.
     fn is_last(&self, attempts: u32) -> bool {
         self.settings.attempts_max.is_some_and(|it| attempts >= it)
     }
@@ -241,7 +241,7 @@ fn check_extensions(leases: &[Extension]) -> Result<(), LeaseError> {
     long.map_or(Ok(()), |it| Err(LeaseError::Lasting { seconds: it.seconds }))
 }
 
-/// Checks what [`Extend`] and [`Finish`] have in common.
+/// The checks that [`Extend`] and [`Finish`] share.
 fn check_leases<'a>(
     count: usize,
     checkpoints: impl Iterator<Item = &'a Option<String>>,
@@ -371,12 +371,10 @@ impl Partition {
     }
 }
 
-// Endings of jobs: completion, retry, cancellation, dead letters, and handover to other queues.
-
 /// Error text of a job whose lease has expired.
 const LEASE_ENDED: &str = "the lease ended: the worker is gone, or did not extend it in time";
 
-/// Most jobs of which one command moves all that is known: its effects have to fit into half a record.
+/// Most jobs whose state one command moves: its effects have to fit into half a record.
 const MOVED_MAX: usize = 40;
 
 /// Most jobs per command when their payloads move too, each with a copy that may come back.
@@ -423,7 +421,7 @@ impl Partition {
         Ok(())
     }
 
-    /// Enqueues a dead letter of another queue, ready at once. Its attempts go on counting.
+    /// Enqueues a dead letter of another queue, ready at once. It keeps its count of attempts.
     #[command(13)]
     fn take_over(
         &mut self,
@@ -443,7 +441,7 @@ impl Partition {
         Ok(enqueued)
     }
 
-    /// Takes back a job that was handed over to a queue that does not exist any more. A partition tells itself so.
+    /// Takes back a job that was handed over to a deleted queue. It is the refusal callback of the handover.
     #[command(12, frees_space)]
     fn take_back(
         &mut self,
@@ -485,7 +483,7 @@ impl Partition {
 }
 
 impl Partition {
-    /// Yields whether the report counted.
+    /// Returns whether the report was applied.
     fn finish_job(&mut self, it: FinishedJob, cx: &mut Cx<'_>) -> bool {
         let id = it.lease.job;
         let Some(job) = cx.get::<Jobs>(&id) else { return false };
@@ -517,14 +515,14 @@ impl Partition {
                     Some(seconds) => Duration::from_secs(seconds.into()),
                     None => self.settings.backoff.after(past.count, cx.entropy()),
                 };
-                // Its group goes on waiting for it: the order of the group is a promise.
+                // Its group stays blocked, because the order within a group is guaranteed.
                 self.delay(id, past, cx.now() + pause, cx);
             }
         }
         true
     }
 
-    /// The lease had ended, but no other was given since: what is done need not be done again.
+    /// Accepts a completion under an expired lease if no later lease was granted, so that the job does not run again.
     fn finish_late(&mut self, fence: u64, id: JobId, job: &Job, cx: &mut Cx<'_>) -> bool {
         let past = match self.find(id, cx) {
             JobState::Queued(past) => past,
@@ -545,7 +543,7 @@ impl Partition {
         if self.settings.dead_letters.is_some() { SENT_MAX } else { MOVED_MAX }
     }
 
-    /// A lease has ended without a report.
+    /// Handles a lease that has expired without a report.
     pub(super) fn expire(&mut self, id: JobId, running: RunningJob, cx: &mut Cx<'_>) {
         let job = cx.get::<Jobs>(&id).expect("a running job is there");
         if running.is_cancelled {
@@ -564,7 +562,7 @@ impl Partition {
         }
     }
 
-    /// Ends a lease. The job is nowhere then, and still has its place in its group.
+    /// Ends a lease. The job is then in no state table, and still counts as running in its group.
     fn stop(&mut self, id: JobId, running: RunningJob, cx: &mut Cx<'_>) -> Attempts {
         self.counts.running -= 1;
         cx.remove::<Running>(&id);
@@ -572,14 +570,14 @@ impl Partition {
         running.past
     }
 
-    /// Offers a job again that had a place in its group.
+    /// Queues a job again that counted as running in its group.
     pub(super) fn requeue(&mut self, id: JobId, job: &Job, past: Attempts, cx: &mut Cx<'_>) {
         Self::count_in_group(job, cx, |it| it.running -= 1);
         cx.put::<Waiting>(&id, &WaitingJob { past, until: None });
         self.offer(id, job, cx);
     }
 
-    /// Makes a job that had a place in its group a dead letter, here or in another queue.
+    /// Makes a job that counted as running in its group a dead letter, here or in another queue.
     fn give_up(&mut self, id: JobId, job: &Job, past: Attempts, cx: &mut Cx<'_>) {
         Self::count_in_group(job, cx, |it| it.running -= 1);
         self.follow(job, cx);
@@ -604,7 +602,7 @@ impl Partition {
         self.offer(id, job, cx);
     }
 
-    /// Finds a job that is there. Tables that the counts know to be empty are not read.
+    /// The state of an existing job. Skips tables whose counts are zero.
     pub(super) fn find(&self, id: JobId, cx: &Cx<'_>) -> JobState {
         if self.counts.running > 0
             && let Some(running) = cx.get::<Running>(&id)
@@ -623,14 +621,14 @@ impl Partition {
         }
     }
 
-    /// Deletes a job for good, wherever it is.
+    /// Deletes a job in any state.
     pub(super) fn delete(&mut self, id: JobId, job: &Job, cx: &mut Cx<'_>) {
         self.withdraw(id, job, cx);
         cx.remove::<Jobs>(&id);
         release_pieces(id, &job.payload, cx);
     }
 
-    /// Takes a job away from wherever it is. Only its row in [`Jobs`] is left.
+    /// Removes a job from its state table. Only its row in [`Jobs`] is left.
     pub(super) fn withdraw(&mut self, id: JobId, job: &Job, cx: &mut Cx<'_>) {
         match self.find(id, cx) {
             JobState::Running(running) => {
@@ -657,7 +655,7 @@ impl Partition {
         self.follow(job, cx);
     }
 
-    /// Removes a job from those that wait for their time.
+    /// Removes a job from the delayed ones.
     pub(super) fn undelay(&mut self, id: JobId, waiting: &WaitingJob, cx: &mut Cx<'_>) {
         self.counts.delayed -= 1;
         cx.remove::<Waiting>(&id);
@@ -681,7 +679,7 @@ impl Partition {
     }
 }
 
-/// The attempts at a job, after the last one has failed.
+/// Records the error of the last attempt.
 fn failed(past: Attempts, mut error: String) -> Attempts {
     error.truncate(error.floor_char_boundary(ERROR_BYTES_MAX));
     Attempts { error: Some(error), ..past }

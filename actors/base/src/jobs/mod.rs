@@ -35,7 +35,6 @@ pub mod api {
     pub use super::types::*;
 }
 
-/// Entities, subscriptions, routes of job queues.
 pub fn service() -> Service {
     let queues = Permission::of("jobs").read_only().naming(&["is_paused", "sweep"]);
     // Payloads are the data and the orders of every system, such as mails.

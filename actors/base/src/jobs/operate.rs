@@ -67,7 +67,7 @@ async fn inspect_queues(
         cx.ask_reachable(partitions.iter().map(|it| (it.clone(), ReadPartition {}))).await?;
     let mut queues: BTreeMap<QueueId, QueueStatus> = BTreeMap::new();
     for (partition, answer) in partitions.iter().zip(answers) {
-        // One that was deleted a moment ago is not there any more.
+        // The queue may have been deleted since it was listed.
         let Ok(view) = answer.transpose() else { continue };
         let status = queues.entry(partition.queue().clone());
         status.or_insert_with(|| QueueStatus::new(partition.queue().clone())).add(view);
@@ -82,7 +82,7 @@ impl QueueStatus {
         Self { queue, is_paused, counts, oldest_ready_at: None, sweeps, silent_partitions }
     }
 
-    /// Adds a partition; none has not answered.
+    /// Adds a partition. `None` stands for one that has not answered.
     fn add(&mut self, of: Option<PartitionView>) {
         let Some(of) = of else { return self.silent_partitions += 1 };
         self.is_paused |= of.is_paused;
@@ -124,7 +124,7 @@ async fn inspect_jobs(
     let silent_partitions = lists.iter().map(|it| u32::from(it.is_none())).sum();
     let jobs = lists.into_iter().flatten().flatten().flat_map(|it| it.jobs);
     let by_age: BTreeMap<JobId, JobView> = jobs.map(|it| (it.job, it)).collect();
-    // A partition tells as many as are wanted: more of them than that are a sign of another page.
+    // Each partition returns up to the limit, so a surplus indicates another page.
     let Page { items, next } =
         Page::of_rows(by_age.into_iter().collect(), limit.items()).map(|it| it.1);
     Ok(JobPage { items, next, silent_partitions })
@@ -204,7 +204,7 @@ async fn sweep_queue(
 }
 
 /// Waits for all partitions, so that a purge spares the jobs that are enqueued after the reply. In a cluster of release 4
-/// it does nothing and yields false: each partition then needs a command of its own.
+/// it does nothing and returns false: each partition then needs a command of its own.
 async fn control(
     queue: &QueueId,
     control: &ControlQueue,
@@ -276,7 +276,7 @@ async fn find(
             None => silent.push(partition),
         }
     }
-    // The job may be where nothing has answered. If nothing does now, that is the problem.
+    // The job may be in a partition that has not answered. If that fails again, the request ends with its problem.
     let answers = cx.ask_many(silent.iter().cloned().map(read)).await?;
     let found = silent.into_iter().zip(answers).find_map(|(it, job)| Some((it, job.ok()?)));
     found.ok_or_else(|| JobError::Unknown.into())

@@ -10,7 +10,6 @@ use crate::jobs::partition::Configure;
 use crate::jobs::queue::QueueId;
 use crate::jobs::types::{QueueError, QueueOwnerId, QueueSettings, SettingsError};
 
-/// The text is no name of a queue.
 const NO_NAME: ProblemClass = ProblemClass { status: 422, code: "queue_name" };
 
 /// Creates a queue. A repeat with the same settings and labels changes nothing.

@@ -11,13 +11,11 @@ use crate::jobs::types::{
 };
 use crate::page::PageLimit;
 
-/// The context of its handlers.
 type Cx<'a> = Context<'a, QueueOwner>;
 
-/// Most queues deleted by one command: each has a partition that is told.
+/// Most queues deleted by one command, which sends a message for each.
 const PAGE: usize = 100;
 
-/// An owner of queues.
 #[data]
 #[derive(Default)]
 pub struct QueueOwner {
@@ -28,7 +26,6 @@ tables! {
     1: pub Queues "queues": QueueId => OwnedQueue;
 }
 
-/// A queue of an owner.
 #[data]
 pub struct OwnedQueue {
     settings: QueueSettings,
@@ -54,7 +51,6 @@ impl QueueOwner {
         &mut self,
         cx: &mut Context,
         queue: QueueId,
-        /// How it hands out jobs.
         settings: QueueSettings,
         /// The metadata of a protocol adapter: names and values, at most 16,000 bytes together.
         labels: Vec<(String, String)>,
@@ -107,7 +103,7 @@ impl QueueOwner {
     fn close_all_queues(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        /// Whether this is the final pass, which catches requests that were in flight during the first.
         is_last: bool,
     ) {
         let queues = cx.scan_all::<Queues>(PAGE);
@@ -132,7 +128,7 @@ impl QueueOwner {
     fn list_queues(&self, list: ListQueues, cx: &Context) -> QueueList {
         let (prefix, limit) = (first_of(account(cx), &list.prefix), list.limit.items());
         let from = list.cursor.clone().map_or(prefix.clone(), |it| it.max(prefix.clone()));
-        // One more because of the cursor, which is not wanted again, and one that tells whether more follow.
+        // One extra row for the cursor, which is skipped, and one that shows whether more follow.
         let rows = cx.scan::<Queues>(&from, limit + 2).into_iter().map(|(queue, _)| queue);
         let is_wanted =
             |it: &QueueId| Some(it) != list.cursor.as_ref() && it.name().starts_with(&list.prefix);
@@ -173,7 +169,7 @@ fn check(
     settings.check()
 }
 
-/// Keeps a queue, and tells its partitions.
+/// Stores a queue, and sends its settings to its partitions.
 fn set(queue: QueueId, row: OwnedQueue, cx: &mut Cx<'_>) -> QueueView {
     cx.put::<Queues>(&queue, &row);
     let (settings, changed_at) = (Some(row.settings.clone()), row.changed_at);
@@ -202,7 +198,6 @@ pub struct ListQueues {
     pub limit: PageLimit,
 }
 
-/// Queues of an owner.
 #[data]
 pub struct QueueList {
     /// At most as many as were wanted.

@@ -1,6 +1,6 @@
 //! Partition entity: stores the jobs of one part of a queue in the order in which they are taken.
 //!
-//! Each job has one row with its payload, and one that says where it is. What is taken, due or blocked next is found at
+//! Each job has one row with its payload, and one for its state. The next ready, due or blocked job is always at
 //! the beginning of a table: no command reads the jobs that wait behind it.
 
 use std::time::Duration;
@@ -16,7 +16,6 @@ use crate::jobs::types::{
 };
 use crate::page::PageLimit;
 
-/// The context of its handlers.
 pub(super) type Cx<'a> = Context<'a, Partition>;
 
 /// A partition of a queue.
@@ -63,13 +62,11 @@ tables! {
     1: pub Jobs "jobs": JobId => Job;
     /// Jobs that can be taken: by priority, then by number.
     2: pub Ready "ready": (u8, u64) => Queued;
-    /// Jobs that wait for their time, or for another attempt. Those that were never taken and could be are not here.
+    /// Jobs that are delayed, or have had an attempt. Ready jobs that were never taken have no row.
     3: pub Waiting "waiting": JobId => WaitingJob;
-    /// Jobs that run.
     4: pub Running "running": JobId => RunningJob;
-    /// Dead letters.
     5: pub Dead "dead": JobId => DeadJob;
-    /// Times at which something is to be done with a job.
+    /// Deadlines of delays and leases.
     6: pub Due "due": (Time, JobId) => ();
     /// Groups that have jobs.
     7: pub Groups "groups": String => Group;
@@ -88,16 +85,19 @@ tables! {
 /// A job as it was enqueued.
 #[data]
 pub struct Job {
+    /// At most `PAYLOAD_BYTES_MAX`.
     pub(super) payload: String,
     pub(super) priority: Priority,
+    /// At most `GROUP_BYTES_MAX`.
     pub(super) group: Option<String>,
+    /// At most `UNIQUE_BYTES_MAX`.
     pub(super) unique: Option<String>,
     pub(super) sequence: u64,
     pub(super) enqueued_at: Time,
     pub(super) source: Option<QueueId>,
 }
 
-/// A job in an order.
+/// An entry of [`Ready`] or [`Blocked`].
 #[data]
 #[derive(Copy)]
 pub struct Queued {
@@ -110,7 +110,7 @@ pub struct Queued {
 #[data]
 pub struct WaitingJob {
     pub(super) past: Attempts,
-    /// Until when; none if its time has come.
+    /// The end of the delay; `None` once it has passed.
     pub(super) until: Option<Time>,
 }
 
@@ -120,11 +120,13 @@ pub struct WaitingJob {
 pub struct Attempts {
     #[serde(rename = "attempts")]
     pub(super) count: u32,
-    /// The last lease.
+    /// The fencing token of the last lease.
     pub(super) fence: u64,
     pub(super) first_taken_at: Time,
+    /// At most `CHECKPOINT_BYTES_MAX`.
     pub(super) checkpoint: Option<String>,
     pub(super) progress: Progress,
+    /// At most `ERROR_BYTES_MAX`.
     pub(super) error: Option<String>,
 }
 
@@ -136,29 +138,27 @@ pub struct RunningJob {
     pub(super) since: Time,
     /// When the lease ends.
     pub(super) until: Time,
-    /// When it is looked whether it has: an extension does not move that.
+    /// When the lease is next checked for expiry. An extension does not postpone that.
     pub(super) due_at: Time,
     pub(super) is_cancelled: bool,
 }
 
-/// A job that was given up.
 #[data]
 pub struct DeadJob {
     pub(super) past: Attempts,
     pub(super) since: Time,
 }
 
-/// Jobs of a group.
+/// The counts of a group's jobs.
 #[data]
 #[derive(Copy, Default)]
 pub struct Group {
-    /// Run, or wait for another attempt.
+    /// Running, or waiting for a retry.
     pub(super) running: u32,
-    /// Can be taken.
     pub(super) ready: u32,
-    /// Wait for those before them.
+    /// Waiting for earlier jobs of the group.
     pub(super) blocked: u64,
-    /// None of the blocked ones has a smaller number.
+    /// Lower bound of the sequence numbers of the blocked jobs.
     pub(super) from: u64,
 }
 
@@ -175,7 +175,6 @@ pub struct UniqueJob {
 pub(super) enum JobState {
     /// Ready or blocked, with its attempts so far.
     Queued(Attempts),
-    /// It waits for its time.
     Delayed(WaitingJob),
     Running(RunningJob),
     Dead(DeadJob),
@@ -204,7 +203,7 @@ pub enum Events {}
 impl Stream for Events {
     const NAME: &'static str = "events";
     const TAG: u8 = 11;
-    /// A node that has missed some asks the partition.
+    /// A node that has missed events queries the partition.
     const ITEMS_MAX: u64 = 16;
     type Item = QueueEvent;
 }
@@ -242,13 +241,12 @@ impl Partition {
         most.saturating_sub(self.counts.running)
     }
 
-    /// How many jobs are ready.
     pub(super) fn ready(&self) -> u64 {
         self.lanes.iter().map(|it| it.count).sum()
     }
 
-    /// Ends a command: reports its need of permits, and tells those who wait when there is something to take, and there
-    /// `was` nothing.
+    /// Call at the end of a command. Reports the demand for permits, and wakes waiting workers if jobs can be taken now
+    /// and none could before. `was` is the earlier [`Self::takeable`].
     pub(super) fn announce(&self, was: u64, cx: &mut Cx<'_>) {
         self.report_permits(cx);
         if was == 0 && self.takeable(cx) > 0 {
@@ -256,7 +254,6 @@ impl Partition {
         }
     }
 
-    /// Makes a job ready to be taken.
     fn add_ready(&mut self, sequence: u64, queued: Queued, cx: &mut Cx<'_>) {
         let lane = &mut self.lanes[queued.priority as usize];
         lane.from = if lane.count == 0 { sequence } else { lane.from.min(sequence) };
@@ -264,14 +261,13 @@ impl Partition {
         cx.put::<Ready>(&(queued.priority as u8, sequence), &queued);
     }
 
-    /// Removes the first ready job of a priority. What was removed before it is not read again, even if numbers are
-    /// missing there: those of other priorities, for example.
+    /// Removes the first ready job of a priority. Later scans start there, and so skip gaps in the sequence, such as
+    /// the numbers of other priorities.
     pub(super) fn remove_first(&mut self, priority: Priority, sequence: u64, cx: &mut Cx<'_>) {
         self.lanes[priority as usize].from = sequence;
         self.remove_ready(priority, sequence, cx);
     }
 
-    /// Removes a ready job.
     pub(super) fn remove_ready(&mut self, priority: Priority, sequence: u64, cx: &mut Cx<'_>) {
         let lane = &mut self.lanes[priority as usize];
         lane.count -= 1;
@@ -281,8 +277,6 @@ impl Partition {
         cx.remove::<Ready>(&(priority as u8, sequence));
     }
 }
-
-// Enqueueing: a job gets its number, and waits for its time or for a worker.
 
 #[actor(
     "jobs.partition", key = PartitionId, tables(Jobs, Ready, Waiting, Running, Dead, Due, Groups,
@@ -330,7 +324,6 @@ impl Partition {
         }
     }
 
-    /// Asks for the status of a partition.
     #[query(1)]
     fn read_partition(&self, cx: &Context) -> Result<PartitionView, QueueError> {
         if !self.is_open(cx) {
@@ -346,7 +339,6 @@ impl Partition {
         })
     }
 
-    /// Asks for a job.
     #[query(2)]
     fn read_job(&self, cx: &Context, job: JobId) -> Result<JobView, JobError> {
         let row = cx.get::<Jobs>(&job).ok_or(JobError::Unknown)?;
@@ -359,12 +351,12 @@ impl Partition {
         &self,
         cx: &Context,
         of: ListedJobs,
-        /// Begins behind this one, with the first when not given.
+        /// The last job of the previous page.
         cursor: Option<JobId>,
         #[serde(default)] limit: PageLimit,
     ) -> JobList {
         let (from, limit) = (cursor.map_or(JobId::MIN, after), limit.items());
-        // Behind the last row may be many that were removed.
+        // Scans no further than the last row: many tombstones may follow it.
         let rows = |count: u64| usize::try_from(count).unwrap_or(usize::MAX).min(limit + 1);
         let ids = match of {
             ListedJobs::Running => ids(cx.scan::<Running>(&from, rows(self.counts.running))),
@@ -421,7 +413,7 @@ impl Partition {
         cx.get::<AppliedControls>(&()).unwrap_or(0) >= asked.0
     }
 
-    /// Does something with all jobs of a partition that are there now, in the background, one such thing after the other.
+    /// Starts a bulk action on the jobs that the partition has now. Sweeps run in the background, one at a time.
     #[command(10, frees_space)]
     fn start_sweep(&mut self, cx: &mut Context, sweep: Sweep) -> Result<(), SweepError> {
         self.check_sweep(&sweep, cx)?;
@@ -441,14 +433,13 @@ impl Partition {
         }
     }
 
-    /// Gives a partition the settings of its queue. The latest count, in whatever order they come.
+    /// Applies the settings of the queue. The latest ones win, in whatever order they arrive.
     #[command(8, frees_space)]
     fn configure(
         &mut self,
         cx: &mut Context,
         /// The settings; none if the queue was deleted.
         settings: Option<QueueSettings>,
-        /// When they were made.
         changed_at: Time,
     ) {
         if changed_at <= self.changed_at {
@@ -466,14 +457,9 @@ impl Partition {
         self.announce(was, cx);
     }
 
-    /// Pauses a partition, or lets it go on. Jobs that run are not interrupted.
+    /// Pauses or resumes a partition. Running jobs are not interrupted.
     #[command(9)]
-    fn pause(
-        &mut self,
-        cx: &mut Context,
-        /// Whether it hands out nothing.
-        is_paused: bool,
-    ) {
+    fn pause(&mut self, cx: &mut Context, is_paused: bool) {
         let was = self.takeable(cx);
         self.is_paused = is_paused;
         self.announce(was, cx);
@@ -518,7 +504,6 @@ impl Partition {
         }
     }
 
-    /// Lets a job wait for its time.
     pub(super) fn delay(&mut self, id: JobId, past: Attempts, until: Time, cx: &mut Cx<'_>) {
         self.counts.delayed += 1;
         cx.put::<Waiting>(&id, &WaitingJob { past, until: Some(until) });
@@ -543,7 +528,7 @@ impl Partition {
     }
 }
 
-/// The job that a new one is a duplicate of.
+/// The earlier job that a new one duplicates.
 fn first_of(new: &NewJob, cx: &Cx<'_>) -> Option<EnqueuedJob> {
     let first = |job, sequence| EnqueuedJob { job, sequence, is_duplicate: true };
     if let Some(job) = cx.get::<Jobs>(&new.id) {
@@ -565,20 +550,20 @@ const UNIQUES_MAX: usize = 100;
 /// Most jobs that one [`Look`] deletes because of their age. It has to read them whole.
 const AGED_MAX: usize = 20;
 
-/// Least time between two looks of a busy partition: jobs that are due one after the other share a record.
+/// Least time between two ticks of a busy partition, so that jobs which are due in quick succession share a record.
 const PACE: Duration = Duration::from_millis(5);
 
-/// A time that is not further away is waited for in one go.
+/// A deadline within this time gets a direct wake-up.
 const NEAR: Duration = Duration::from_secs(2);
 
-/// Ended windows of deduplication keys, and jobs past their retention, are removed together: they do no harm.
+/// Expired deduplication keys and jobs past their retention are removed in batches this much later, which does no harm.
 pub(super) const GATHERED: Duration = Duration::from_secs(10);
 
 impl Partition {
-    /// Looks at a time, at the latest.
+    /// Schedules a tick no later than `due`.
     ///
-    /// Wake-ups are never cancelled. So one for a time far away only leads half the way there: however many jobs come,
-    /// each due before the others, few wake-ups wait.
+    /// Wake-ups are never cancelled, so one for a distant deadline is set halfway there. Few are then pending, even if
+    /// each new job is due before all others.
     pub(super) fn schedule_wake_up(&mut self, due: Time, cx: &mut Cx<'_>) {
         if self.looks_at.is_some_and(|it| it <= due) {
             return;
@@ -589,7 +574,7 @@ impl Partition {
         cx.wake_at(at, &Look {});
     }
 
-    /// Looks at a job at a time.
+    /// Sets the deadline of a job.
     pub(super) fn set_due(&mut self, id: JobId, at: Time, cx: &mut Cx<'_>) {
         self.due_from = self.due_from.min(at);
         cx.put::<Due>(&(at, id), &());
@@ -666,7 +651,7 @@ impl Partition {
         self.settings.retention_seconds.map(|it| Duration::from_secs(it.into()))
     }
 
-    /// When there is something to do next.
+    /// The earliest deadline of any kind.
     fn next_due(&self, cx: &Cx<'_>) -> Option<Time> {
         let job = cx.scan::<Due>(&(self.due_from, JobId::MIN), 1).pop();
         let unique = cx.scan::<UniquesDue>(&(self.uniques_from, String::new()), 1).pop();
@@ -681,20 +666,18 @@ impl Partition {
     }
 }
 
-/// Where a table begins when all of `rows` are removed from its front; `end` if it has no others.
+/// The start of a table after `rows` are removed from its front; `end` if it has no others.
 ///
-/// It follows from the rows, not from the time: a handler that reads elsewhere each time it runs again never ends.
+/// It depends on the rows and not on the time: a handler that reads different rows on each rerun never finishes.
 fn behind<K, R, B>(rows: &[(K, R)], limit: usize, end: B, begin: impl Fn(&K) -> B) -> B {
     rows.last().filter(|_| rows.len() == limit).map_or(end, |(key, _)| begin(key))
 }
-
-// Groups: how many jobs of one may run at once, and which come next.
 
 /// Most jobs of a group that become ready at once. The others follow when one of these ends.
 const UNBLOCKED_MAX: usize = 100;
 
 impl Partition {
-    /// Makes a job ready, or lets it wait behind others of its group.
+    /// Makes a job ready, or blocks it behind others of its group.
     pub(super) fn offer(&mut self, id: JobId, job: &Job, cx: &mut Cx<'_>) {
         let queued = Queued { job: id, priority: job.priority, since: cx.now() };
         let Some(name) = &job.group else { return self.add_ready(job.sequence, queued, cx) };
@@ -709,7 +692,7 @@ impl Partition {
             group.blocked += 1;
             self.counts.blocked += 1;
             cx.put::<Blocked>(&(name.clone(), job.sequence), &queued);
-            // Of jobs that were taken together the last one comes back to an empty place. That is for the first one.
+            // Of jobs that were taken together, the last to return finds a free slot, which belongs to the first.
             self.make_ready(name, &mut group, 1, cx);
         }
         cx.put::<Groups>(name, &group);
@@ -720,7 +703,7 @@ impl Partition {
         self.settings.running_per_group_max.saturating_sub(group.running + group.ready)
     }
 
-    /// Changes the counts of a job's group, if it has one, without letting others follow.
+    /// Changes the counts of a job's group, if it has one, without unblocking other jobs.
     pub(super) fn count_in_group(job: &Job, cx: &mut Cx<'_>, count: impl FnOnce(&mut Group)) {
         if let Some(name) = &job.group {
             let mut group = cx.get::<Groups>(name).unwrap_or_default();
@@ -729,7 +712,7 @@ impl Partition {
         }
     }
 
-    /// Lets the next jobs of a job's group be taken, as far as there is room.
+    /// Unblocks the next jobs of a job's group as far as there is room, and removes the group if it is empty.
     pub(super) fn follow(&mut self, job: &Job, cx: &mut Cx<'_>) {
         let Some(name) = &job.group else { return };
         let mut group = cx.get::<Groups>(name).unwrap_or_default();
@@ -757,7 +740,7 @@ impl Partition {
         }
     }
 
-    /// Removes a job from those that wait behind others.
+    /// Removes a job from [`Blocked`].
     pub(super) fn unblock(
         &mut self,
         name: &str,
@@ -782,8 +765,6 @@ impl Partition {
         self.lanes.iter().enumerate().filter_map(first).map(|(_, it)| it.since).min()
     }
 }
-
-// Answers of a partition: its counts, and its jobs for people.
 
 fn ids<R>(rows: Vec<(JobId, R)>) -> Vec<(JobId, ())> {
     rows.into_iter().map(|(id, _)| (id, ())).collect()
@@ -826,12 +807,12 @@ impl JobView {
     }
 }
 
-// Controls of a whole queue: pause and sweep. The first partition decides, and tells the others.
+// Controls of a whole queue: the first partition orders pauses and sweeps, and forwards them to the others.
 
-/// Pauses, resumes or sweeps all partitions of a queue. It goes to the first one, and yields the number of the control.
+/// Pauses, resumes or sweeps all partitions of a queue. It goes to the first one, and returns the number of the control.
 #[data(release = 5)]
 pub enum ControlQueue {
-    /// Whether they hand out nothing.
+    /// Pauses if true, and resumes if false.
     Pause(bool),
     Sweep(Sweep),
 }
@@ -840,8 +821,6 @@ pub enum ControlQueue {
 #[data(release = 5)]
 pub struct IsControlApplied(pub u64);
 
-// Sweeps: something is done with all jobs of a partition, some at a time.
-
 /// Most jobs that one command sweeps. It has to read them whole.
 const SWEPT_MAX: usize = 40;
 
@@ -849,7 +828,7 @@ const SWEPT_MAX: usize = 40;
 /// into half a record.
 const MOVED_BYTES_MAX: usize = 150_000;
 
-/// Before a sweep is tried again that has met another one.
+/// Delay before a sweep is retried while another one runs.
 const BUSY_RETRY: Duration = Duration::from_secs(1);
 
 /// A sweep under way.
@@ -885,7 +864,7 @@ impl Partition {
         RunningSweep { sweep, from, until, handled: 0 }
     }
 
-    /// Sweeps some more jobs.
+    /// Runs the next page of the sweep.
     fn sweep_on(&mut self, cx: &mut Cx<'_>) {
         let Some(mut running) = self.sweep.take() else { return };
         let is_over = match &running.sweep {
@@ -922,7 +901,7 @@ impl Partition {
         is_last
     }
 
-    /// Hands a job that waits over to another queue. Yields whether it does.
+    /// Hands a job that waits over to another queue. Returns whether it does.
     fn hand_over(&mut self, to: &QueueId, id: JobId, job: &Job, cx: &mut Cx<'_>) -> bool {
         if matches!(self.find(id, cx), JobState::Running(_) | JobState::Dead(_)) {
             return false;
@@ -949,7 +928,7 @@ impl Partition {
     }
 }
 
-/// The first id behind another one.
+/// The next id in order.
 pub(super) fn after(job: JobId) -> JobId {
     JobId(Id(job.0.0.saturating_add(1)))
 }
@@ -965,7 +944,7 @@ pub(super) fn after(job: JobId) -> JobId {
 /// Returns permits to the first partition, and asks it for more.
 #[data(release = 5)]
 pub struct ReportPermits {
-    /// When the settings were made.
+    /// The version of the settings that it belongs to.
     pub changed_at: Time,
     /// How many more permits the sender has than the first partition knows; negative for those that it returns.
     pub change: i64,
@@ -983,7 +962,7 @@ pub struct PermitDemand {
 /// Gives a partition permits. With none it asks for the first report.
 #[data(release = 5)]
 pub struct GrantPermits {
-    /// When the settings were made.
+    /// The version of the settings that it belongs to.
     pub changed_at: Time,
     pub count: u64,
 }
@@ -1233,19 +1212,13 @@ impl Partition {
     /// Removes the pieces of a job that has ended. The partition in which it ended sends this.
     #[command(16, frees_space)]
     #[derive(Copy)]
-    fn remove_pieces(
-        &mut self,
-        cx: &mut Context,
-        job: JobId,
-        /// How many it has.
-        count: u32,
-    ) {
+    fn remove_pieces(&mut self, cx: &mut Context, job: JobId, count: u32) {
         for number in 0..count.min(PIECES_MAX) {
             cx.remove::<Pieces>(&(job, number));
         }
     }
 
-    /// Removes the pieces of a job unless it was enqueued. A partition tells itself so.
+    /// Timer: removes the pieces of a job that was never enqueued.
     #[command(17, frees_space)]
     #[derive(Copy)]
     fn expire_pieces(&mut self, cx: &mut Context, job: JobId) {
@@ -1268,7 +1241,7 @@ impl Partition {
     }
 }
 
-/// The reference that the payload of a job of this partition is, if it is one.
+/// Parses a job's payload as a reference to pieces.
 pub(super) fn long_payload(id: JobId, payload: &str, cx: &Cx<'_>) -> Option<LongPayload> {
     // Decoding the key costs more than this test, which nearly every job fails.
     if !payload.starts_with(REFERENCE) {
@@ -1284,7 +1257,7 @@ fn claim_pieces(id: JobId, payload: &str, cx: &mut Cx<'_>) {
     }
 }
 
-/// Has the pieces of a job removed that has ended.
+/// Requests the removal of the pieces of a job that has ended.
 pub(super) fn release_pieces(id: JobId, payload: &str, cx: &mut Cx<'_>) {
     if let Some(LongPayload { partition, count }) = long_payload(id, payload, cx) {
         cx.send(&partition, &RemovePieces { job: id, count });

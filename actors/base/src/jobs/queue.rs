@@ -41,16 +41,11 @@ pub struct PartitionId {
     number: u8,
 }
 
-/// The text names no queue.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoQueue;
 
 impl QueueId {
-    /// A queue of the system.
-    ///
-    /// # Panics
-    ///
-    /// When the name is not `service.queue`: an error of the programmer.
+    /// A queue of the system. Panics unless the name has the form `service.queue`.
     pub fn system(name: &'static str) -> Self {
         assert!(
             is_system(name),
@@ -70,7 +65,7 @@ impl QueueId {
         Some(UserId(account.parse().ok()?))
     }
 
-    /// Whether it is the name of a queue. One that comes in a command of a program may be none.
+    /// Whether the name is well formed. One that was decoded from a command has not been checked.
     pub(super) fn is_valid(&self) -> bool {
         self.0.parse::<Self>().is_ok()
     }
@@ -80,12 +75,11 @@ impl QueueId {
         self.0.split_once(SEPARATOR).map_or(&self.0, |it| it.1)
     }
 
-    /// How many partitions it has, for ever.
+    /// The number of partitions, which never changes.
     pub fn partition_count(&self) -> u8 {
         if self.account().is_some() { PARTITIONS_ACCOUNT } else { PARTITIONS_SYSTEM }
     }
 
-    /// All its partitions.
     pub fn partitions(&self) -> impl Iterator<Item = PartitionId> {
         let queue = self.clone();
         (0..self.partition_count()).map(move |number| PartitionId { queue: queue.clone(), number })
@@ -96,7 +90,7 @@ impl QueueId {
         PartitionId { queue: self.clone(), number: 0 }
     }
 
-    /// The partition for everything that has the same `key`.
+    /// The partition that a key hashes to.
     pub fn partition_of(&self, key: &[u8]) -> PartitionId {
         // FNV-1a, folded: the lowest bits alone would be spread less well.
         let mix = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
@@ -117,7 +111,7 @@ impl PartitionId {
     }
 }
 
-/// The place of the first queue of an account, or of the system, whose name begins with `prefix`. It need not exist.
+/// The scan start for the queues of an account, or of the system, whose names begin with `prefix`.
 pub(super) fn first_of(account: Option<UserId>, prefix: &str) -> QueueId {
     let prefix = &prefix[..prefix.floor_char_boundary(NAME_BYTES_MAX)];
     QueueId(account.map_or_else(|| prefix.to_owned(), |it| format!("{it}{SEPARATOR}{prefix}")))

@@ -101,9 +101,7 @@ pub struct EnqueuedJob {
 }
 
 impl JobId {
-    /// Before every job that there is.
     pub const MIN: Self = Self(Id::MIN);
-    /// Behind every job that there is.
     pub const MAX: Self = Self(Id::MAX);
 }
 
@@ -136,7 +134,6 @@ pub struct Take {
     pub is_group_whole: bool,
 }
 
-/// Jobs that were taken.
 #[data]
 pub struct Taken {
     /// In the order in which they are to begin: at most [`TAKEN_MAX`], and 60,000 bytes unless it is one.
@@ -145,22 +142,22 @@ pub struct Taken {
     pub left: u64,
 }
 
-/// A right to work on a job. It ends by time, or when another one is given.
+/// The right to work on a job. It ends when it expires, or when another lease is granted.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct Lease {
     pub job: JobId,
-    /// Tells the lease from all others of the partition. Later ones are larger.
+    /// Fencing token: unique within the partition, and increasing.
     pub fence: u64,
 }
 
-/// A job for the one who has its lease.
+/// A job as the holder of its lease gets it.
 #[data]
 pub struct TakenJob {
     pub lease: Lease,
     /// The number of this attempt, from 1.
     pub attempt: u32,
-    /// Whether no other one follows.
+    /// Whether this is the last attempt.
     pub is_last: bool,
     /// The input of the job: at most [`PAYLOAD_BYTES_MAX`].
     pub payload: String,
@@ -172,9 +169,7 @@ pub struct TakenJob {
     pub unique: Option<String>,
     /// Its number in the partition.
     pub sequence: u64,
-    /// When it was enqueued.
     pub enqueued_at: Time,
-    /// When it was taken for the first time.
     pub first_taken_at: Time,
     /// The queue that gave it up, if it is a dead letter of another one.
     pub source: Option<QueueId>,
@@ -190,14 +185,14 @@ pub struct Progress {
     pub total: Option<u64>,
 }
 
-/// Extends leases, and notes how far their jobs have come.
+/// Extends leases, and records the progress of their jobs.
 #[data]
 pub struct Extend {
     /// At most [`LEASES_MAX`].
     pub leases: Vec<Extension>,
 }
 
-/// Extends leases that may have ended: one counts again if its job is ready and has had no other lease since.
+/// Extends leases that may have expired. One is valid again if its job is ready and has had no other lease since.
 #[data]
 pub struct Renew {
     /// At most [`LEASES_MAX`].
@@ -210,7 +205,7 @@ pub struct Extension {
     pub lease: Lease,
     /// How long it lasts from now on: at most [`LEASE_SECONDS_MAX`]. With 0 the job is ready again at once.
     pub seconds: u32,
-    /// Where the next attempt can go on, if that is new: at most [`CHECKPOINT_BYTES_MAX`].
+    /// A new checkpoint for the next attempt: at most [`CHECKPOINT_BYTES_MAX`].
     pub checkpoint: Option<String>,
     /// The progress, if it has changed.
     pub progress: Option<Progress>,
@@ -227,11 +222,9 @@ pub struct Extended {
 #[data]
 #[derive(Copy)]
 pub enum LeaseState {
-    /// It lasts.
     Held,
-    /// It lasts, but the job is cancelled: the worker should stop, and say so with [`Finish`].
+    /// The lease is held, but the job is cancelled: the worker should stop, and report that with [`Finish`].
     Cancelled,
-    /// It has ended.
     Lost,
 }
 
@@ -246,9 +239,8 @@ pub struct Finish {
 #[data]
 pub struct FinishedJob {
     pub lease: Lease,
-    /// The outcome of the attempt.
     pub ending: Ending,
-    /// Where the next attempt can go on, if that is new: at most [`CHECKPOINT_BYTES_MAX`].
+    /// A new checkpoint for the next attempt: at most [`CHECKPOINT_BYTES_MAX`].
     pub checkpoint: Option<String>,
 }
 
@@ -266,10 +258,9 @@ pub enum Ending {
     Returned,
 }
 
-/// An attempt that failed.
 #[data]
 pub struct FailedAttempt {
-    /// Why: the first [`ERROR_BYTES_MAX`] bytes are kept.
+    /// The first [`ERROR_BYTES_MAX`] bytes are kept.
     pub error: String,
     /// After how many seconds the next one may begin. The queue's back-off when not given.
     pub retry_seconds: Option<u32>,
@@ -378,8 +369,6 @@ refusals! {
     }
 }
 
-// New jobs: payload, priority, earliest time, group, and deduplication key.
-
 /// A job that is to be enqueued.
 #[data]
 pub struct NewJob {
@@ -387,16 +376,13 @@ pub struct NewJob {
     pub id: JobId,
     /// The input of the job, mostly as JSON: at most 50,000 bytes of UTF-8.
     pub payload: String,
-    /// How urgent it is.
     #[serde(default)]
     pub priority: Priority,
-    /// When it may begin.
     #[serde(default)]
     pub start: Start,
     /// Jobs of one group run one after the other, in their order, unless the queue allows more at once: at most 128
     /// bytes.
     pub group: Option<String>,
-    /// Its deduplication key.
     pub unique: Option<Unique>,
     /// The queue that gave it up, if it is a dead letter.
     pub source: Option<QueueId>,
@@ -430,12 +416,12 @@ pub enum Start {
     At(Time),
 }
 
-/// Another job with the same key is not enqueued within a time.
+/// A deduplication key: no other job with it is enqueued within its window.
 #[data]
 pub struct Unique {
     /// The key: 1 to 128 bytes.
     pub key: String,
-    /// The time from the first one on, in seconds: at most a week.
+    /// The window, from the first job on: at most a week.
     pub seconds: u32,
 }
 
@@ -472,7 +458,7 @@ impl NewJob {
     }
 
     /// Enqueues the job if and once the transaction of `cx` commits. A job that breaks a limit refuses the command with
-    /// `message_too_large`; [`NewJob::check`] tells which limit.
+    /// `message_too_large`; [`NewJob::check`] reports which limit.
     pub fn enqueue<E: Entity>(self, cx: &mut Context<'_, E>, queue: &QueueId) -> Place {
         let partition = self.partition(queue);
         self.send(cx, partition)
@@ -500,7 +486,6 @@ impl NewJob {
         place
     }
 
-    /// Checks the limits.
     pub fn check(&self) -> Result<(), EnqueueError> {
         let bytes = self.payload.len();
         if bytes > PAYLOAD_BYTES_MAX {
@@ -519,13 +504,9 @@ impl NewJob {
     }
 }
 
-// Views of partitions and jobs, for operators and adapters.
-
-/// The status of a partition.
 #[data]
 pub struct PartitionView {
     pub settings: QueueSettings,
-    /// Whether it hands out nothing.
     pub is_paused: bool,
     pub counts: Counts,
     /// Since when the job waits that has been ready for longest.
@@ -555,7 +536,6 @@ pub struct Counts {
 }
 
 impl Counts {
-    /// Those of two partitions together.
     #[must_use]
     pub fn plus(self, other: Self) -> Self {
         Self {
@@ -642,7 +622,6 @@ pub enum ListedJobs {
     Dead,
 }
 
-/// Jobs of a partition.
 #[data]
 pub struct JobList {
     /// At most as many as were wanted.
@@ -650,8 +629,6 @@ pub struct JobList {
     /// The cursor of the next page, if there is one.
     pub next: Option<JobId>,
 }
-
-// Settings of a queue: attempts, back-off, leases, limits, retention.
 
 /// Settings of a queue. The default is that of the queues of the system.
 #[data(json)]
@@ -690,7 +667,6 @@ impl Default for QueueSettings {
 }
 
 impl QueueSettings {
-    /// Checks the limits.
     pub fn check(&self) -> Result<(), SettingsError> {
         let seconds = self.lease_seconds;
         if seconds > LEASE_SECONDS_MAX {
@@ -718,7 +694,7 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// How long a job waits whose attempts have failed so many times, by 64 random bits.
+    /// The delay after a number of failures, with jitter from 64 random bits.
     pub fn after(self, failures: u32, bits: u64) -> Duration {
         let [min, max] =
             [self.first_seconds, self.max_seconds].map(|it| Duration::from_secs(it.into()));

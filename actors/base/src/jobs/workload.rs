@@ -24,7 +24,6 @@ const IDS_FROM: u128 = 7_000_000;
 /// Attempts at each job.
 const ATTEMPTS_MAX: u32 = 3;
 
-/// The workload of job queues.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let queue = QueueId::system("jobs.simulated");
     let partitions = chance.within(1..=2).try_into().expect("a few");
@@ -61,7 +60,7 @@ struct JobModel {
     /// Leases that were given back, or may have been.
     returned: u32,
     done: Option<Fate>,
-    /// The lease under which it was.
+    /// The lease under which it was completed.
     done_under: Option<u64>,
     cancelled: bool,
 }
@@ -109,7 +108,7 @@ impl Working {
         Call::command(&partition, &take)
     }
 
-    /// A worker goes on, comes to an end, or is never heard of again.
+    /// A worker extends its lease, finishes its job, or vanishes.
     fn work(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let (partition, taken) = self.held.remove(&client)?;
         let lease = taken.lease;

@@ -14,44 +14,43 @@ pub struct CounterId(pub Id);
 
 entity::key! { CounterId(Id) }
 
-/// The whole demand for a counter, of which [`Settled::part`] is a node's part.
+/// The denominator of [`Settled::part`].
 pub const PARTS: u32 = 1 << 16;
 
-/// Tells what a node has let through since it did so last. That has happened: it counts whatever is left, and more
-/// than there was is paid back by later requests.
+/// A node's usage since its last report. It is charged even beyond the remaining quota; later requests pay the debt
+/// back.
 #[data]
 pub struct Settle {
     pub node: u32,
-    /// The quota of the rule.
     pub quota: Quota,
-    /// The counter as the node was told last. One that has forgotten everything goes on from there.
+    /// The node's last copy of the meter. A counter that has lost its state resumes from it.
     pub known: Meter,
-    /// Units that it has let through.
+    /// Units admitted.
     pub spent: u64,
-    /// When it has done so, in the middle. By the time of the counter, as the node knows it.
+    /// The midpoint of those admissions, on the node's estimate of the counter's clock.
     pub spent_at: Time,
-    /// Units that it was asked for.
+    /// Units requested.
     pub wanted: u64,
-    /// In how many microseconds.
+    /// The length of the reporting interval.
     pub over_micros: u64,
-    /// When it tells this, by the same time.
+    /// The time of this report, on the same clock.
     pub told_at: Time,
-    /// Requests that it serves now.
+    /// Requests in flight.
     pub running: u32,
 }
 
-/// The remaining quota, and for whom.
+/// The reply to a report: the state of the counter, and the node's share of it.
 #[data]
 pub struct Settled {
     /// The time of the counter.
     pub time: Time,
-    /// Since when it has counted: it may have been forgotten before.
+    /// When the counter's state was created. Earlier state may have been lost.
     pub since: Time,
-    /// The counter. Of parallel requests those of other nodes.
+    /// For a limit on parallel requests, it counts only those of other nodes.
     pub meter: Meter,
     /// The node's part of the demand, of [`PARTS`].
     pub part: u32,
-    /// Units that other nodes have probably let through and not told yet.
+    /// Estimate of the units that other nodes have admitted and not reported yet.
     pub others: u64,
 }
 
@@ -61,7 +60,7 @@ const NODES_MAX: usize = 100;
 /// Shortest time that a rate is taken from.
 const SAMPLE_MIN: Duration = Duration::from_millis(10);
 
-/// How long a node counts that does not report any more.
+/// How long the demand of a node counts after its last report.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 
 /// A counter. It is forgotten with its shard's leader, or when it is not used; then the nodes tell it what they know.
@@ -97,7 +96,7 @@ impl Counter {
 }
 
 impl Counter {
-    /// Takes a node's report in, and tells what is left for it.
+    /// Applies a node's report, and returns its share of the remaining quota.
     pub fn settle(&mut self, id: CounterId, now: Time, settle: Settle) -> Settled {
         let settle = Settle { quota: settle.quota.bounded(), ..settle };
         let time = now + phase(id, &settle.quota);
@@ -124,7 +123,7 @@ impl Counter {
         }
     }
 
-    /// The counter as a node is told.
+    /// The meter that a node gets in the reply.
     fn told(&self, quota: &Quota, meter: &Meter, node: u32) -> Meter {
         if quota.algorithm != Algorithm::Parallel {
             return meter.clone();
@@ -182,10 +181,10 @@ pub const PERIOD: Duration = Duration::from_millis(100);
 /// Longest delay before usage is reported.
 pub const PERIOD_MAX: Duration = Duration::from_secs(2);
 
-/// A report is urgent when this part of what is left may have been spent since the last one.
+/// A report is urgent once the remaining quota divided by this may have been spent since the last one.
 const URGENT_PART: u64 = 8;
 
-/// This part of the capacity is not worth a report: clients far below their limits cause none.
+/// Usage below the capacity divided by this is not reported, so clients far below their limits cause no reports.
 const NEGLIGIBLE_PART: u64 = 1_024;
 
 /// A node's copy of a counter.
@@ -193,12 +192,12 @@ const NEGLIGIBLE_PART: u64 = 1_024;
 pub struct Allowance {
     quota: Quota,
     meter: Meter,
-    /// The time of the counter when it was told, and that of the node.
+    /// The counter's clock and the node's clock at the last reply.
     told: (Time, Time),
     part: u32,
-    /// Units that others had spent then and not told yet.
+    /// Estimate of the unreported usage of other nodes at that time.
     others: u64,
-    /// Since the last report. Some units were spent before the counter was told and are not in `others`.
+    /// Units spent since the last report. `spent_before` of them preceded the reply, and are not in `others`.
     spent: u64,
     spent_before: u64,
     spent_times: (Time, Time),
@@ -206,13 +205,13 @@ pub struct Allowance {
     since: Time,
     /// Units of a report that is not answered yet.
     reported: Option<u64>,
-    /// Requests that are served now, and those of the last report.
+    /// Requests in flight, now and at the last report.
     running: u32,
     running_told: u32,
 }
 
 impl Allowance {
-    /// Nothing is known of the counter: all of it may be spent here.
+    /// A copy before the first reply, which may spend the whole quota.
     pub fn new(id: CounterId, quota: Quota, now: Time) -> Self {
         let meter = Meter::new(&quota);
         let (others, wanted, reported, running, running_told) = Default::default();
@@ -236,7 +235,6 @@ impl Allowance {
         }
     }
 
-    /// The quota of the rule.
     pub fn quota(&self) -> &Quota {
         &self.quota
     }
@@ -264,12 +262,12 @@ impl Allowance {
         verdict
     }
 
-    /// A request that was taken has been served.
+    /// Records the end of an admitted request.
     pub fn end(&mut self) {
         self.running = self.running.saturating_sub(1);
     }
 
-    /// When the counter is to be told; `None` while there is nothing to tell, or a report is on its way.
+    /// When the next report is due; `None` if there is nothing to report, or a report is in flight.
     pub fn due_at(&self, now: Time, remaining: u64) -> Option<Time> {
         if self.reported.is_some() {
             return None;
@@ -287,7 +285,7 @@ impl Allowance {
         is_news.then(|| self.since + PERIOD_MAX)
     }
 
-    /// Tells the counter what was spent. Call [`Allowance::settled`] or [`Allowance::failed`] next.
+    /// Builds the next report. Call [`Allowance::settled`] or [`Allowance::failed`] with its outcome.
     pub fn report(&mut self, node: u32, now: Time) -> Settle {
         let over = now.since(self.since);
         let (first, last) = self.spent_times;
@@ -309,7 +307,8 @@ impl Allowance {
         settle
     }
 
-    /// The counter has answered, probably in the middle between the report, which was sent at `asked`, and now.
+    /// Applies the reply to a report that was sent at `asked`. Assumes that the counter answered halfway between then
+    /// and now.
     pub fn settled(&mut self, asked: Time, now: Time, settled: Settled) {
         let Settled { time, meter, part, others, .. } = settled;
         self.reported = None;
@@ -320,7 +319,7 @@ impl Allowance {
         }
     }
 
-    /// The counter has not answered: until it does, the whole limit holds for this node alone.
+    /// Handles a failed report. Until the counter answers, this node alone may use the whole limit.
     pub fn failed(&mut self, now: Time, is_without_effect: bool) {
         let (reported, time) = (self.reported.take().unwrap_or_default(), self.time(now));
         if is_without_effect {
@@ -336,7 +335,7 @@ impl Allowance {
         self.told.0 + now.since(self.told.1) - self.told.1.since(now)
     }
 
-    /// Units that all nodes together have probably spent since the counter was told.
+    /// Estimate of the units that all nodes have spent since the last reply.
     fn assumed(&self) -> u64 {
         if self.is_parallel() {
             let begun = u64::from(self.running.saturating_sub(self.running_told));
@@ -356,8 +355,8 @@ impl Allowance {
     }
 }
 
-/// How far the windows of a counter are from those of others: they do not all begin at once, and neither do the
-/// clients that wait for it.
+/// The offset of a counter's windows, so that the windows of all counters, and the clients that wait for them, do not
+/// start at once.
 pub fn phase(CounterId(id): CounterId, quota: &Quota) -> Duration {
     let low = u64::try_from(id.0 & u128::from(u64::MAX)).expect("64 bits");
     Duration::from_micros(low % (u64::from(quota.window_seconds.max(1)) * 1_000_000))

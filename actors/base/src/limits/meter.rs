@@ -18,13 +18,13 @@ use entity::{Time, data};
 /// Longest window, in seconds: a month.
 pub const WINDOW_SECONDS_MAX: u32 = 31 * 24 * 60 * 60;
 
-/// Parts of a window that a sliding log tells apart. Bounds its size.
+/// Slots of a window in a sliding log. Bounds its size.
 const SLOTS: u64 = 128;
 
 const MICROS_PER_SECOND: u64 = 1_000_000;
 const NANOS_PER_MICRO: u64 = 1_000;
 
-/// When to ask again for one of several parallel requests: how long the others take is not known.
+/// The retry delay at a limit on parallel requests, whose duration is unknown.
 const PARALLEL_PAUSE: Duration = Duration::from_secs(1);
 
 /// How requests are counted.
@@ -98,15 +98,14 @@ pub struct Slot {
 /// A decision about a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct RateLimitVerdict {
-    /// Whether it is within the limit.
     pub is_allowed: bool,
     /// How long it is held back before it is served. Leaky buckets alone do that.
     pub delay: Duration,
-    /// Units that are left behind it.
+    /// Units left after this request.
     pub remaining: u64,
-    /// After how long nothing counts any more that was spent before.
+    /// Time until all earlier usage has expired.
     pub reset: Duration,
-    /// After how long it would be within the limit.
+    /// Time until the request would be admitted.
     pub retry_after: Duration,
 }
 
@@ -131,7 +130,6 @@ impl Quota {
         Self { limit: self.limit.max(1), window_seconds, ..self }
     }
 
-    /// Length of the window.
     pub fn window(&self) -> Duration {
         Duration::from_secs(self.window_seconds.into())
     }
@@ -147,7 +145,6 @@ impl Quota {
 }
 
 impl Meter {
-    /// Nothing was spent.
     pub fn new(quota: &Quota) -> Self {
         match quota.algorithm {
             Algorithm::TokenBucket | Algorithm::LeakyBucket => Self::Bucket(0),
@@ -157,7 +154,7 @@ impl Meter {
         }
     }
 
-    /// Whether it is one of this algorithm.
+    /// Whether the meter is the variant for the quota's algorithm.
     pub fn fits(&self, quota: &Quota) -> bool {
         std::mem::discriminant(self) == std::mem::discriminant(&Self::new(quota))
     }
@@ -180,7 +177,7 @@ impl Meter {
         }
     }
 
-    /// Takes units, whether they are there or not. `now` may be a little earlier than before.
+    /// Charges units, even beyond the quota. `now` may be slightly earlier than in the last call.
     pub fn spend(&mut self, quota: &Quota, now: Time, units: u64) {
         if units == 0 {
             return;
@@ -213,7 +210,7 @@ impl Meter {
         match self {
             Self::Bucket(empty_at_nanos) => {
                 let window = quota.window_micros() * NANOS_PER_MICRO;
-                // A part of a unit is none that could be used.
+                // Rounds up: a fraction of a unit cannot be used.
                 scaled_up(empty_at_nanos.saturating_sub(nanos(now)), quota.limit.into(), window)
             }
             Self::Windows(windows) => {
@@ -232,7 +229,7 @@ impl Meter {
         }
     }
 
-    /// After how long nothing counts any more of what was spent.
+    /// Time until all usage has expired.
     fn reset(&self, quota: &Quota, now: Time) -> Duration {
         let (window, into) = (quota.window_micros(), now.micros() % quota.window_micros());
         match self {
@@ -256,9 +253,9 @@ impl Meter {
         }
     }
 
-    /// After how long so many units are there, which are not there now.
+    /// Time until the missing units are available.
     fn wait(&self, quota: &Quota, now: Time, units: u64) -> Duration {
-        // What must have ended until then.
+        // The usage that may remain by then.
         let room = quota.capacity().saturating_sub(units);
         match self {
             Self::Bucket(empty_at_nanos) => {

@@ -1,7 +1,7 @@
 //! Rate limits: rules of operators, and counters that all nodes of a cluster share.
 //!
 //! A node decides about each request by itself, from its copy of a counter ([`Allowance`]). In the background it
-//! tells the counter what it has let through, and learns what is left for it.
+//! reports its usage to the counter, and gets its share of the remaining quota.
 
 pub mod counter;
 pub mod meter;
@@ -24,7 +24,6 @@ pub mod api {
     pub use super::rule::*;
 }
 
-/// Entities and routes of rate limits.
 pub fn service() -> Service {
     let limits = Permission::of("limits").read_only().naming(&["limit", "window_seconds", "mode"]);
     let (path, book) = ("/v2/operator/limits/{name}", Of::Only("0"));

@@ -26,7 +26,6 @@ pub struct Network {
     prefix: u8,
 }
 
-/// The text is no network.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoNetwork;
 
@@ -85,7 +84,6 @@ impl Network {
         Self { first: net.network().to_bits(), prefix: net.prefix_len() }
     }
 
-    /// Whether an address belongs to it.
     pub fn contains(&self, address: IpAddr) -> bool {
         Ipv6Net::new(self.first.into(), self.prefix).is_ok_and(|it| it.contains(&mapped(address)))
     }

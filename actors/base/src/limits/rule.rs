@@ -14,7 +14,7 @@ use crate::text::text;
 /// Longest name of a rule, in characters: clients see it in headers.
 pub const NAME_CHARS_MAX: usize = 63;
 
-/// Most units for each second of a window. A counter tells nanoseconds apart.
+/// Most units for each second of a window. A counter has a resolution of nanoseconds.
 pub const RATE_MAX: u32 = 1_000_000;
 
 /// Longest time that a leaky bucket holds a request back, in seconds: shorter than clients wait.
@@ -107,7 +107,6 @@ pub struct RouteCost {
 #[schemars(extend("pattern" = "^[a-z0-9_-]{1,63}$", "examples" = ["logins"]))]
 pub struct LimitName(String);
 
-/// The text names no rule.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoLimitName;
 
@@ -150,7 +149,6 @@ impl Key for LimitName {
 }
 
 impl LimitName {
-    /// The name as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -186,7 +184,6 @@ impl SetLimit {
         self.routes.is_empty() || self.routes.iter().any(|it| it.fits(method, path))
     }
 
-    /// Looks at the values of all fields.
     pub fn check(&self) -> Result<(), SetLimitError> {
         let Self { limit, window_seconds: seconds, .. } = *self;
         if !(1..=WINDOW_SECONDS_MAX).contains(&seconds) {
@@ -230,8 +227,6 @@ impl SetLimit {
     }
 }
 
-// Route patterns: `POST /v2/sessions`, `/v2/me/*`.
-
 /// Longest pattern, in bytes.
 pub const PATTERN_BYTES_MAX: usize = 128;
 
@@ -245,7 +240,6 @@ const METHODS: [&str; 5] = ["DELETE", "GET", "PATCH", "POST", "PUT"];
 #[schemars(extend("pattern" = "^((DELETE|GET|PATCH|POST|PUT) )?/[!-~]*$", "maxLength" = 128, "examples" = ["POST /v2/sessions"]))]
 pub struct RoutePattern(String);
 
-/// The text is no pattern.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoPattern;
 
@@ -280,7 +274,7 @@ impl fmt::Display for RoutePattern {
 text!(RoutePattern);
 
 impl RoutePattern {
-    /// Whether it stands for a route.
+    /// Whether the pattern matches a route.
     pub fn fits(&self, method: &str, path: &str) -> bool {
         let pattern = match self.0.split_once(' ') {
             Some((only, _)) if only != method => return false,
@@ -294,8 +288,6 @@ impl RoutePattern {
     }
 }
 
-// Default rules of rate limits. `config/roost.toml` shows them, and a test compares both.
-
 /// Networks of this machine: development clusters, benchmarks and imports run there.
 const LOOPBACK: [&str; 2] = ["127.0.0.0/8", "::1/128"];
 
@@ -306,7 +298,8 @@ pub const MEMBER_RULES: [&str; 3] = [SAFE_RULES[0], SAFE_RULES[1], SAFE_RULES[2]
 pub const SAFE_RULES: [&str; 4] =
     ["member_posts", "member_messages", "member_follows", "new_accounts"];
 
-/// Rules that hold unless the settings or operators say otherwise.
+/// The rules that apply unless settings or operators replace them. `config/roost.toml` shows them, and a test compares
+/// both.
 pub fn defaults() -> Vec<SetLimit> {
     vec![
         SetLimit { exempt: loopback(), ..rule("default", 600_000, 60, &[Part::Address]) },
@@ -409,9 +402,7 @@ fn rule(name: &str, limit: u32, window_seconds: u32, by: &[Part]) -> SetLimit {
     }
 }
 
-// Rule book entity with the rules that operators set at run time, and the counts of how often each rule was applied.
-
-/// Names an entity of which there is one.
+/// Key of the singleton entities.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct BookId(pub u8);
@@ -419,7 +410,6 @@ pub struct BookId(pub u8);
 entity::key! { BookId(u8) }
 
 impl BookId {
-    /// The only one.
     pub const ONLY: Self = Self(0);
 }
 
@@ -429,7 +419,6 @@ pub const RULES_MAX: usize = 64;
 /// Most reports in the answer to [`ListReports`]: of all rules on ten nodes.
 pub const REPORTS_MAX: usize = 1_000;
 
-/// The rules of operators.
 #[data]
 pub struct RuleList {
     /// By name, at most [`RULES_MAX`].
@@ -479,7 +468,6 @@ pub struct ReportList {
 }
 
 impl Counts {
-    /// Both together.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         Self {
@@ -514,13 +502,12 @@ refusals! {
     }
 }
 
-/// The rules of operators; all of them are in a table.
+/// The rules that operators have set at run time.
 #[data]
 #[derive(Default)]
 pub struct RuleBook {}
 
 tables! {
-    /// Rules by name.
     1: pub Kept "rules": LimitName => SetLimit;
     /// The last report about a rule of each node.
     1: pub Applied "applied": (LimitName, u32) => Report;
@@ -564,8 +551,6 @@ impl RuleBook {
     }
 }
 
-// Tally entity: how often each node has applied each rule since it started.
-
 /// Reports of nodes. It is forgotten with its shard's leader; then the nodes report again.
 #[data(json)]
 #[derive(Default)]
@@ -585,8 +570,6 @@ impl Tally {
         ReportList { reports: reports.into_iter().map(|(_, report)| report).collect() }
     }
 }
-
-// Operation that lists the rules of a cluster, and how often each was applied.
 
 /// The rules of a cluster.
 #[json]

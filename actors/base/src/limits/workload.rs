@@ -13,7 +13,6 @@ use crate::limits::meter::{Algorithm, Quota};
 /// The first counter of this workload.
 const IDS_FROM: u128 = 7_000_000;
 
-/// The workload of rate limits.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let nodes = chance.within(1..=8).try_into().expect("a few");
     let counters = chance.within(1..=3);
@@ -26,7 +25,6 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Limited { nodes, counters, quota, pending, allowances, passed })
 }
 
-/// Nodes with requests.
 #[derive(Debug)]
 struct Limited {
     nodes: usize,
@@ -42,9 +40,9 @@ struct Limited {
 #[derive(Debug, Default)]
 struct CounterModel {
     units: u64,
-    /// The first and the last time that the counter has told.
+    /// The earliest and latest time in its replies.
     times: Option<(Time, Time)>,
-    /// Since when it has counted, each time that it was forgotten.
+    /// The start of each incarnation of its state.
     lives: BTreeSet<Time>,
     /// Units that nodes may have let through alone, since a report was not answered.
     alone: u64,
@@ -73,7 +71,7 @@ impl Workload for Limited {
         let new = || (Allowance::new(id, quota, Time(0)), Time(0));
         let (allowance, now) = self.allowances.entry((node, id)).or_insert_with(new);
         let passed = self.passed.entry(id).or_default();
-        // A node knows the time once it was told.
+        // A node knows the time from its first reply on.
         if *now > Time(0) {
             let wanted = chance.magnitude(1..=2 * self.quota.capacity());
             let allowed = (0..wanted).filter(|_| allowance.take(*now, 1).is_allowed);
@@ -110,7 +108,7 @@ impl Workload for Limited {
     }
 
     fn check(&mut self, _: &mut View<'_>) -> Result<(), Wrong> {
-        // Each report was held against all others when it was answered.
+        // `learn` has checked each reply against all others.
         Ok(())
     }
 }

@@ -11,7 +11,6 @@ use crate::realtime::types::{
 /// Most publications that one command removes. It has to read them.
 const SWEPT_MAX: usize = 100;
 
-/// A channel with its publications.
 #[data]
 #[derive(Default)]
 pub struct ChannelLog {
@@ -30,12 +29,11 @@ streams! {
 
 #[actor("realtime.log", key = ChannelName, streams(Publications))]
 impl ChannelLog {
-    /// Appends a publication, and yields its offset.
+    /// Appends a publication, and returns its offset.
     #[command(1)]
     fn append_publication(
         &mut self,
         cx: &mut Context,
-        /// The message for subscribers.
         publication: ChannelPublication,
         /// How many publications are history from now on, at most [`HISTORY_ITEMS_MAX`].
         history_size: u32,
@@ -49,7 +47,7 @@ impl ChannelLog {
         cx.append::<Publications>(&publication)
     }
 
-    /// Empties the history. Offsets go on.
+    /// Empties the history without resetting the offsets.
     #[command(2, frees_space)]
     fn remove_history(&mut self, cx: &mut Context) {
         if self.history_items > 0 {
@@ -58,7 +56,7 @@ impl ChannelLog {
         }
     }
 
-    /// Removes publications that are neither history nor recent. The channel tells itself so.
+    /// Timer: removes publications that are neither history nor recent.
     #[command(3, frees_space)]
     fn sweep_log(&mut self, cx: &mut Context) {
         if self.sweep_at.take_if(|at| *at <= cx.now()).is_none() {

@@ -23,7 +23,6 @@ pub mod api {
     pub use super::types::*;
 }
 
-/// Entities of the channels in namespaces.
 pub fn service() -> Service {
     Service::new("realtime").entity::<ChannelLog>().entity::<PresenceSet>()
 }

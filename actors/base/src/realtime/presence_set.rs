@@ -11,7 +11,6 @@ use crate::realtime::types::{
     PagePresence, PresenceEntry, PresencePage, PresenceStats, REDELIVERY,
 };
 
-/// A channel with its subscribers.
 #[data]
 #[derive(Default)]
 pub struct PresenceSet {
@@ -29,10 +28,9 @@ tables! {
     3: pub Users "users": String => UserCount;
 }
 
-/// The lease of a node.
 #[data]
 pub struct Lease {
-    /// Of its last update.
+    /// The sequence number of its last update.
     sequence: u64,
     until: Time,
 }
@@ -109,7 +107,7 @@ impl PresenceSet {
         }
     }
 
-    /// Removes the joins and leaves of a channel that has stayed empty. The channel tells itself so.
+    /// Timer: removes the joins and leaves of a channel that has stayed empty.
     #[command(3, frees_space)]
     fn sweep_changes(&mut self, cx: &mut Context) {
         if self.stats.num_clients == 0 && self.left_at + REDELIVERY <= cx.now() {

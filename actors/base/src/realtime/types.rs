@@ -48,7 +48,6 @@ pub struct ChannelPublication {
     pub publisher: Option<ClientInfo>,
 }
 
-/// A tag of a publication.
 #[data]
 pub struct PublicationTag {
     /// Counts towards [`PUBLICATION_BYTES_MAX`].
@@ -83,7 +82,6 @@ pub struct HistoryRange {
 pub struct PresenceEntry {
     /// Unique within its lease.
     pub number: u64,
-    /// The identity of the client.
     pub info: ClientInfo,
 }
 
@@ -96,7 +94,7 @@ pub enum JoinOrLeave {
     Leave(ClientInfo),
 }
 
-/// Removes a lease with its entries, unless it was renewed. The channel tells itself so.
+/// Timer: removes a lease with its entries, unless it was renewed.
 #[data]
 pub struct ExpireLease {
     pub lease: Id,
@@ -125,12 +123,11 @@ impl PagePresence {
     pub const FIRST: Self = Self { lease: Id::MIN, number: 0 };
 }
 
-/// Some subscribers.
 #[data]
 pub struct PresencePage {
     /// At most [`PAGE_ENTRIES_MAX`].
     pub clients: Vec<ClientInfo>,
-    /// Where the others begin, if there are more.
+    /// The query for the next page, if there is one.
     pub next: Option<PagePresence>,
 }
 

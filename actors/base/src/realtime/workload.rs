@@ -20,7 +20,6 @@ const HISTORY_SIZE: u32 = 5;
 /// Subscribers of a node. With each update one joins, and the oldest one leaves.
 const SUBSCRIBERS: u64 = 3;
 
-/// The workload of realtime.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let nodes = (0..chance.within(1..=4)).map(|it| Node { lease: it, sequence: 0 }).collect();
     let ttl_seconds = chance.magnitude(1..=30).try_into().expect("small");
@@ -35,14 +34,14 @@ struct Broadcasting {
     pending: PendingOperations<Doing>,
     /// Publications that were sent.
     attempts: u64,
-    /// Of those that are known to be done.
+    /// The offsets of acknowledged publications.
     offsets: BTreeSet<Offset>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Node {
     lease: u64,
-    /// Of the last update that is known to be done.
+    /// The sequence number of the last acknowledged update.
     sequence: u64,
 }
 

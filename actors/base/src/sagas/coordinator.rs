@@ -10,7 +10,6 @@ use crate::sagas::saga::{
     UnknownSagaError,
 };
 
-/// A coordinator. Its sagas are in its tables.
 #[data]
 #[derive(Default)]
 pub struct Coordinator {
@@ -33,7 +32,6 @@ pub struct Plan {
     /// Its kind, `service.saga`.
     pub name: String,
     pub begun_at: Time,
-    /// Its steps in order.
     pub steps: Vec<Step>,
 }
 
@@ -70,7 +68,7 @@ impl Coordinator {
         Ok(())
     }
 
-    /// Tells a coordinator what became of a command that it sent. Anything but the command that was sent last is ignored.
+    /// Reports the outcome of a command that the coordinator has sent. Outcomes of earlier attempts are ignored.
     #[command(2)]
     #[derive(Copy)]
     fn advance(
@@ -79,7 +77,6 @@ impl Coordinator {
         saga: SagaId,
         /// Number of the command among all that the saga has sent.
         attempt: u32,
-        /// The outcome of the command.
         sign: Sign,
     ) {
         if let Some(mut running) = RunningSaga::read(saga, cx)
@@ -101,7 +98,7 @@ impl Coordinator {
     fn list_running(
         &self,
         cx: &Context,
-        /// Begins behind this saga, with the first one when not given.
+        /// The last saga of the previous page.
         after: Option<SagaId>,
         limit: PageLimit,
     ) -> RunningSagas {
@@ -130,7 +127,7 @@ impl Coordinator {
         }
     }
 
-    /// Keeps the outcome of a saga instead of the saga.
+    /// Replaces a saga by its outcome.
     fn end(&mut self, running: RunningSaga, cx: &mut Context<'_, Self>) {
         let RunningSaga { saga, plan, progress } = running;
         self.running_count -= 1;
@@ -149,13 +146,12 @@ impl Coordinator {
     }
 }
 
-/// Asks the receipt beside the entity that got a command to answer.
+/// Sends a [`Confirm`] to the receipt with the same key as the command's receiver.
 fn confirm(command: &StepCommand, unconfirmed: &Advance, cx: &mut Context<'_, Coordinator>) {
     let Advance { saga, attempt, .. } = *unconfirmed;
     cx.send_or(&ReceiptId(command.to.key.clone()), &Confirm { saga, attempt }, unconfirmed);
 }
 
-/// A saga that runs.
 struct RunningSaga {
     saga: SagaId,
     plan: Plan,
@@ -211,16 +207,15 @@ impl Begin {
     }
 }
 
-// Receipt entity: tells a coordinator that the messages before it were handled.
-
-/// A receipt. It has no state: what counts is its place behind the command of a step.
+/// Confirms to a coordinator that a step's command was handled. It has no state: only its place in the order of
+/// messages matters.
 #[data]
 #[derive(Default)]
 pub struct Receipt {}
 
 #[actor("sagas.receipt", key = ReceiptId, ephemeral)]
 impl Receipt {
-    /// Asks a receipt to tell the coordinator [`Sign::Handled`].
+    /// Replies to the coordinator with [`Sign::Handled`].
     ///
     /// It is sent behind the command, to the same key. Messages to one key keep their order, and so do the
     /// answers: a refusal arrives first.
@@ -236,8 +231,6 @@ impl Receipt {
         cx.send(&saga.coordinator(), &Advance { saga, attempt, sign: Sign::Handled });
     }
 }
-
-// Operations for operators: the sagas that run, and one saga.
 
 /// Some of the sagas that run.
 #[json]

@@ -22,7 +22,6 @@ pub mod api {
     pub use super::saga::*;
 }
 
-/// Entities and routes of sagas.
 pub fn service() -> Service {
     let jobs = Permission::of("jobs").read_only();
     Service::new("sagas")

@@ -1,4 +1,4 @@
-//! State machine of a saga: which command comes next, from what became of the last one.
+//! State machine of a saga: derives the next command from the outcome of the last one.
 
 use std::time::Duration;
 
@@ -36,7 +36,7 @@ pub enum Phase {
 /// Next action of a coordinator for a saga.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum NextSagaAction {
-    /// Send the command in hand, and its receipt.
+    /// Send the current command, and ask its receipt.
     Send,
     /// Ask the receipt again.
     Confirm,
@@ -54,7 +54,7 @@ impl Progress {
         (progress, next)
     }
 
-    /// Goes on after a sign; none when that is about an earlier command.
+    /// Applies the outcome of an attempt; `None` if the attempt is not the latest.
     pub(crate) fn advance(
         &mut self,
         attempt: u32,
@@ -103,7 +103,7 @@ impl Progress {
         }
     }
 
-    /// The command whose refusal turned the saga back.
+    /// The command whose refusal started the compensation.
     pub(crate) fn refused(self, steps: &[Step]) -> Option<&StepCommand> {
         match self.phase {
             Phase::Forward => None,

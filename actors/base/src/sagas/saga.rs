@@ -110,8 +110,6 @@ impl Saga {
     }
 }
 
-// Steps of a saga: encoded commands, and their compensations.
-
 /// A step of a saga.
 #[data(json)]
 pub enum Step {
@@ -186,8 +184,6 @@ pub async fn await_end(saga: SagaId, cx: &RequestContext) -> Result<Option<SagaS
     .await
 }
 
-// Ids, limits, replies and refusals.
-
 /// Names a saga. Later sagas have larger ids.
 #[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
@@ -202,16 +198,14 @@ pub struct CoordinatorId(pub u8);
 entity::key! { SagaId(Id) CoordinatorId(u8) }
 
 impl SagaId {
-    /// Before every saga that there is.
     pub const MIN: Self = Self(Id::MIN);
 
-    /// The saga that would come next in order of ids: where a page after this one begins.
+    /// The next id in order, at which the following page begins.
     #[must_use]
     pub fn next(self) -> Self {
         Self(Id(self.0.0.saturating_add(1)))
     }
 
-    /// The coordinator of the saga.
     pub fn coordinator(self) -> CoordinatorId {
         CoordinatorId(self.0.0.to_be_bytes().into_iter().fold(0, |all, byte| all ^ byte))
     }
@@ -240,7 +234,6 @@ impl fmt::Display for ReceiptId {
     }
 }
 
-/// The text is no key in hexadecimal digits.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoReceiptId;
 
@@ -292,7 +285,6 @@ pub struct Begin {
 pub enum Sign {
     /// It was accepted, unless [`Sign::Refused`] came before.
     Handled,
-    /// It was refused.
     Refused,
     /// Its receipt did not answer.
     Unconfirmed,
@@ -302,13 +294,11 @@ pub enum Sign {
     RetryDue,
 }
 
-/// Asks for one saga.
 #[data]
 pub struct ReadSaga {
     pub saga: SagaId,
 }
 
-/// Sagas that run.
 #[data]
 pub struct RunningSagas {
     /// Oldest first, at most one more than wanted: a page shows whether more follow.

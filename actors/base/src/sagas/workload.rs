@@ -38,7 +38,6 @@ struct Claim {
 }
 
 impl Claims {
-    /// Some clients, some handles.
     fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(2..=8).try_into().expect("a few"),
@@ -49,7 +48,7 @@ impl Claims {
         }
     }
 
-    /// Checks that the account of a saga has all of its handles, or none; yields whether it has them.
+    /// Checks that the account of a saga has all of its handles, or none; returns whether it has them.
     fn check_claim(saga: SagaId, claim: &Claim, view: &mut View<'_>) -> Result<bool, String> {
         let state = view.ask_or_refusal(&saga.coordinator(), &ReadSaga { saga })?;
         let state = state.ok().map(|it| it.state);

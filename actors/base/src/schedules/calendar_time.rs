@@ -11,7 +11,7 @@ use jiff::{SignedDuration, Timestamp};
 use crate::text::text;
 use crate::zone::Zone;
 
-/// Where both are counted from.
+/// The epoch of [`LocalTime`].
 const FIRST: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 
 /// A local date and time, to the second: `2026-03-29T08:00:00`.
@@ -50,7 +50,6 @@ pub enum Exception {
     Day(LocalTime),
 }
 
-/// The text is no time.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoCalendarTime;
 

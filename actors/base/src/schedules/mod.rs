@@ -30,7 +30,6 @@ pub mod api {
 /// The owner of the schedules of the system.
 const SYSTEM: Of = Of::Only("00000000000000000000000000");
 
-/// Entities, subscriptions, routes of schedules.
 // Inline, so that its generic code is compiled only for applications that add this service.
 #[inline]
 pub fn service() -> Service {

@@ -1,7 +1,7 @@
 //! Owner entity: the schedules of an account, or of the system, and what is due next.
 //!
-//! A run is enqueued in the record that moves its schedule on: it is neither lost nor repeated. What is stored is the
-//! time that clocks will show at the next run, not how long that takes: time zones may change until then.
+//! A run is enqueued in the record that advances its schedule, so it is neither lost nor repeated. The next run is
+//! stored as a wall-clock time rather than an instant, because time zones may change until then.
 
 use std::time::Duration;
 
@@ -33,10 +33,10 @@ const LOOKED_BYTES_MAX: usize = 150_000;
 /// Most schedules deleted by one command, which reads their payloads.
 const DELETED_MAX: usize = 32;
 
-/// Least time between two looks: schedules that are due together share a record.
+/// Least time between two ticks, so that schedules which are due together share a record.
 const PACE: Duration = Duration::from_millis(5);
 
-/// A time that is not further away is waited for in one go: schedules may run every minute.
+/// A deadline within this time gets a direct wake-up: schedules may run every minute.
 const NEAR: Duration = Duration::from_mins(2);
 
 /// A run that is further away is computed again this long before it: a new release may know that clocks change.
@@ -48,10 +48,8 @@ const UNIQUE_SECONDS: u32 = 60 * 60;
 /// End of the names of queues that keep an order. Their jobs belong to groups.
 const FIFO: &str = ".fifo";
 
-/// The context of its handlers.
 type Cx<'a> = Context<'a, ScheduleOwner>;
 
-/// An owner of schedules.
 #[data]
 #[derive(Default)]
 pub struct ScheduleOwner {
@@ -62,7 +60,7 @@ pub struct ScheduleOwner {
 
 tables! {
     1: pub Schedules "schedules": ScheduleName => Schedule;
-    /// Times at which something is to be done with a schedule.
+    /// The deadline of each active schedule.
     2: pub Due "due": (Time, ScheduleName) => ();
     /// Schedules without further runs, by the time at which they ended.
     3: pub Ended "ended": (Time, ScheduleName) => ();
@@ -74,9 +72,9 @@ pub struct Schedule {
     is_paused: bool,
     /// Local time of the next run, in the zone of its [`Timing`].
     next: Option<LocalTime>,
-    /// Its place in [`Due`].
+    /// Its key in [`Due`].
     due_at: Option<Time>,
-    /// Its place in [`Ended`].
+    /// Its key in [`Ended`].
     ended_at: Option<Time>,
     /// Missed runs in a row that were made up for.
     made_up: u32,
@@ -88,7 +86,7 @@ pub struct Schedule {
 }
 
 impl SetSchedule {
-    /// The queue that it means when `owner` says it.
+    /// Resolves the queue's name for an owner.
     fn queue_of(&self, owner: QueueOwnerId) -> Result<QueueId, ScheduleError> {
         let queue = if owner == QueueOwnerId::SYSTEM {
             self.queue.parse().ok().filter(|it: &QueueId| it.account().is_none())
@@ -98,7 +96,7 @@ impl SetSchedule {
         queue.ok_or(ScheduleError::Queue)
     }
 
-    /// Checks all but whether the queue is there and a run is ahead.
+    /// Validates everything except that the queue exists and that a run is in the future.
     fn check(&self, owner: QueueOwnerId) -> Result<Timing, ScheduleError> {
         self.queue_of(owner)?;
         let bytes = self.payload.len();
@@ -143,7 +141,7 @@ impl Schedule {
         }
     }
 
-    /// When something is to be done with it next.
+    /// Its next deadline: the run, or the recomputation of a distant run.
     fn due_at(&self, now: Time) -> Option<Time> {
         let next = self.next.filter(|_| !self.is_paused)?;
         let at = self.timing().instant(next.into());
@@ -228,7 +226,7 @@ impl ScheduleOwner {
     fn delete_all_schedules(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        /// Whether this is the final pass, which catches requests that were in flight during the first.
         is_last: bool,
     ) {
         let schedules = cx.scan_all::<Schedules>(DELETED_MAX);
@@ -330,8 +328,8 @@ impl ScheduleOwner {
         displace(schedule, cx);
     }
 
-    /// Sets a wake-up for when the first schedule is due. A wake-up for a time far away only leads half the way there: they
-    /// are never cancelled, and few of them wait however often schedules are changed.
+    /// Schedules a tick for the first deadline. Wake-ups are never cancelled, so one for a distant deadline is set
+    /// halfway there: few are then pending, however often schedules change.
     fn schedule_wake_up(&mut self, cx: &mut Cx<'_>) {
         let first = cx.scan_all::<Due>(1).pop();
         let Some(((due_at, _), ())) = first else { return };
@@ -344,7 +342,7 @@ impl ScheduleOwner {
     }
 }
 
-/// Runs a schedule if it is time, or as it wants it when it is late.
+/// Runs a schedule if it is due. A late run follows its [`Missed`] policy.
 fn run(mut schedule: Schedule, cx: &mut Cx<'_>) {
     let (timing, now) = (schedule.timing(), cx.now());
     let next = schedule.next.expect("it has not ended").into();
@@ -369,7 +367,7 @@ fn run(mut schedule: Schedule, cx: &mut Cx<'_>) {
     keep(schedule, cx);
 }
 
-/// Keeps a schedule, in its place among those that are due or have ended.
+/// Stores a schedule, and indexes it in [`Due`] or [`Ended`].
 fn keep(mut schedule: Schedule, cx: &mut Cx<'_>) {
     displace(&schedule, cx);
     let (name, now) = (schedule.set.name.clone(), cx.now());
@@ -383,7 +381,7 @@ fn keep(mut schedule: Schedule, cx: &mut Cx<'_>) {
     }
 }
 
-/// Removes a schedule from its place.
+/// Removes a schedule from [`Due`] and [`Ended`].
 fn displace(schedule: &Schedule, cx: &mut Cx<'_>) {
     let name = &schedule.set.name;
     if let Some(at) = schedule.due_at {

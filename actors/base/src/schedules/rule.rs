@@ -16,7 +16,7 @@ const PREFIX: &str = "RRULE:";
 /// Length of an `UNTIL` that is a date, in characters: the last run may be on that day.
 const DATE_CHARS: usize = "20261231".len();
 
-/// A recurrence rule. What it limits to nothing is empty.
+/// A recurrence rule. An empty list imposes no restriction.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct RecurrenceRule {
     pub(super) frequency: Frequency,
@@ -161,7 +161,7 @@ impl RecurrenceRule {
         }
     }
 
-    /// Takes from the start what the rule does not say.
+    /// Fills in the parts that the rule leaves out from its start time.
     #[must_use]
     pub(super) fn starting(mut self, start: DateTime) -> Self {
         let or = |list: &mut Vec<i16>, value: i16| {
@@ -315,7 +315,7 @@ pub(super) fn read(text: &str) -> Result<RecurrenceRule, ScheduleError> {
 }
 
 impl CronField {
-    /// Reads a list of values and ranges with steps: `1,10-20/5,*/15`. Yields them sorted, and each once.
+    /// Reads a list of values and ranges with steps: `1,10-20/5,*/15`. Returns them sorted, and each once.
     fn read(&self, text: &str) -> Option<Vec<i16>> {
         let mut values = BTreeSet::new();
         for item in text.split(',') {
@@ -346,14 +346,12 @@ impl CronField {
     }
 }
 
-// Dates of a recurrence rule: those of each of its periods that fit.
-
 /// Days of a week.
 const WEEK: i16 = 7;
 
 impl RecurrenceRule {
-    /// All times that the rule means, in their order: from `from` on, and some before. `start` is the first that it
-    /// may mean, and the beginning of its intervals. It may mean no others: the search for the next one has an end.
+    /// The occurrences in order: from `from` on, and perhaps some before. `start` is the earliest possible one, and the
+    /// origin of the intervals. The search for the next one is bounded, since there may be none.
     pub(super) fn times(&self, start: DateTime, from: DateTime) -> impl Iterator<Item = DateTime> {
         let (first, nearest) = (self.period(start.date()), from.max(start).date());
         let skipped = self.skipped(first, self.period(nearest));
@@ -398,8 +396,8 @@ impl RecurrenceRule {
         times.flatten().skip_while(move |it| *it < start)
     }
 
-    /// The numbers of the times of a day, by the rest that their period leaves when it is divided by the interval. Each
-    /// day has the times of one rest, so a rule that never runs is found out without trying every minute.
+    /// The numbers of the times of a day, by the remainder of their period modulo the interval. Each day has the times
+    /// of one remainder, so a rule that never runs is detected without trying every minute.
     fn phases(&self, unit: i64) -> BTreeMap<i64, Vec<usize>> {
         let per_hour = self.minutes.len();
         let per_period = if unit == 1 { 1 } else { per_hour };

@@ -47,16 +47,14 @@ impl Key for ScheduleName {
 }
 
 impl ScheduleName {
-    /// Before every name.
     pub(super) const MIN: Self = Self(String::new());
 
-    /// Before every name behind this one. It is none itself.
+    /// The scan start after this name. It is not a valid name itself.
     pub(super) fn behind(&self) -> Self {
         Self(format!("{self}\0"))
     }
 }
 
-/// The text names no schedule.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoScheduleName;
 

@@ -1,8 +1,8 @@
 //! Timing of a schedule: the times at which it runs, from its start, time zone and rule.
 //!
-//! Rules mean what clocks show; only then it is looked when that is. A time that a change of the clock skips moves
-//! forward, as one that it then equals is the same run; of a time that comes twice the first one counts. A rule that
-//! is an interval counts in UTC, and no change of the clock concerns it.
+//! Rules select wall-clock times, which are then converted to instants. A time that a clock change skips moves forward,
+//! and merges with a run at the resulting time. Of a time that occurs twice, the first counts. A rule that is a plain
+//! interval counts in UTC, and ignores clock changes.
 
 use std::iter;
 use std::ops::Range;
@@ -19,14 +19,13 @@ use crate::zone::Zone;
 /// More than a change of the clock skips: two hours, at the Troll station.
 const SKIPPED: SignedDuration = SignedDuration::from_hours(3);
 
-/// When a schedule runs.
 #[derive(Clone, Debug)]
 pub struct Timing {
     /// The time zone of its local times.
     zone: Zone,
     start: DateTime,
     pattern: Pattern,
-    /// No run is later, if it ends.
+    /// Upper bound of its runs, if the rule ends.
     last: Option<DateTime>,
     except: Vec<Range<DateTime>>,
 }
@@ -74,7 +73,7 @@ impl Timing {
         Ok(Self { last, ..timing })
     }
 
-    /// The first run after what clocks show.
+    /// The first run after a wall-clock time.
     pub fn next(&self, after: DateTime) -> Option<DateTime> {
         let mut next: Option<DateTime> = None;
         // What a change of the clock skips can only move forward.
@@ -95,7 +94,7 @@ impl Timing {
     /// The first run after an instant.
     pub fn next_after(&self, now: Time) -> Option<DateTime> {
         let mut next = self.next(self.zone.local(now));
-        // Clocks show some times again that have passed.
+        // After clocks are set back, a later wall-clock time may be a past instant.
         while let Some(passed) = next.filter(|it| self.instant(*it) <= now) {
             next = self.next(passed);
         }
@@ -109,7 +108,7 @@ impl Timing {
         self.next_after(now).ok_or_else(none)
     }
 
-    /// When clocks show the time of a run.
+    /// Converts the wall-clock time of a run to an instant.
     pub fn instant(&self, run: DateTime) -> Time {
         self.zone.instant(run)
     }

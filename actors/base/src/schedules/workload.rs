@@ -25,7 +25,6 @@ const OWNER: QueueOwnerId = QueueOwnerId(Id(9_000_000));
 /// Time between two runs.
 const MINUTE: Duration = Duration::from_mins(1);
 
-/// The workload of schedules.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Scheduling {
         clients: chance.within(1..=4).try_into().expect("a few"),
@@ -57,7 +56,7 @@ struct ScheduleModel {
 struct Scheduling {
     clients: usize,
     schedules_max: usize,
-    /// One that had not begun when a client asked.
+    /// A full minute that was in the future at the time of a preview.
     minute: Option<Time>,
     schedules: Vec<ScheduleModel>,
     pending: PendingOperations<Operation>,

@@ -46,7 +46,7 @@ const ERASED_MAX: usize = 200;
 /// Pause between two removals: each is sent to all members.
 const REMOVAL_PAUSE: Duration = Duration::from_millis(20);
 
-/// A step of [`FollowStanding`]. The inbox sends the first two, and the conversation goes on with the others.
+/// A step of [`FollowStanding`]. The inbox sends the first two, and the conversation sends the others to itself.
 #[data]
 pub enum StandingStep {
     /// Begins a suspension.
@@ -55,18 +55,18 @@ pub enum StandingStep {
     Reinstate,
     /// Holds back or renews the user's invitations, from this invited user on.
     Invitations(UserId),
-    /// Recounts the user's messages behind this client id.
+    /// Recounts the user's messages after this client id, which has at most `CLIENT_ID_CHARS_MAX` characters.
     Messages(String),
 }
 
 #[handlers(accounts)]
 impl ChatInbox {
-    /// Tells all conversations of a user that a suspension begins or ends, page by page.
+    /// Notifies all conversations of a user that a suspension begins or ends, page by page.
     #[command(8)]
     fn note_chat_suspension(
         &mut self,
         cx: &mut Context,
-        /// The first conversation to tell. The lowest id begins a suspension, and the highest ends it.
+        /// The first conversation to notify. The lowest id begins a suspension, and the highest ends it.
         from: ConversationId,
     ) {
         let (user, mut from) = (cx.key().0, from);
@@ -88,13 +88,13 @@ impl ChatInbox {
         }
     }
 
-    /// Tells the direct conversations of a user of a new name, page by page.
+    /// Notifies the direct conversations of a user of a new name, page by page.
     #[command(10)]
     #[data(release = 5)]
     fn announce_name(
         &mut self,
         cx: &mut Context,
-        /// The first conversation to tell. None begins a moment later.
+        /// The first conversation to notify. `None` starts after a delay.
         from: Option<ConversationId>,
     ) {
         let Some(from) = from else {
@@ -138,7 +138,7 @@ impl ChatInbox {
 
 #[handlers(accounts)]
 impl Conversation {
-    /// Makes a conversation follow the standing of a user. A repeat changes nothing.
+    /// Applies a user's suspension or its end to the conversation. A repeat changes nothing.
     #[command(39, frees_space)]
     fn follow_standing(&mut self, cx: &mut Context, user: UserId, step: StandingStep) {
         if !self.exists() {
@@ -169,7 +169,7 @@ impl Conversation {
         }
     }
 
-    /// Tells a direct conversation that one of its users has a new name.
+    /// Notifies the peer in a direct conversation that the user has a new name.
     #[command(61)]
     #[data(release = 5)]
     fn note_peer_name(&mut self, cx: &mut Context, user: UserId) {

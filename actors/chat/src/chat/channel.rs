@@ -93,7 +93,8 @@ impl Channel for ConversationChannel {
         show_changes(items, cx).await
     }
 
-    /// Those from whom an author or a reaction is hidden, and former members while their subscriptions are still ending.
+    /// The readers from whom an author or a reaction is hidden, and former members whose subscriptions are still
+    /// ending.
     async fn differing(
         items: &[DeliverChange],
         readers: &[Id],
@@ -265,7 +266,7 @@ async fn hidden_pairs(
 
 /// The readers from whom one of some users may be hidden.
 ///
-/// Both sides know a block, so each user is asked once about all readers. Only the reader knows a mute: that question is
+/// Both sides know a block, so each user is asked once about all readers. Only the reader knows a mute: that query is
 /// the same for every message, so the read cache answers it.
 async fn hiding_readers(
     users: &BTreeSet<UserId>,

@@ -83,9 +83,10 @@ pub struct NotifiedUsers(pub(super) Vec<UserId>);
 #[derive(Default)]
 pub struct ConversationDetails {
     pub created_at: Time,
+    /// At most `TOPIC_CHARS_MAX` characters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic: Option<String>,
-    /// The heading under which lists group it with others.
+    /// The heading under which lists group it with others, at most `NAME_CHARS_MAX` characters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub category: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -131,7 +132,6 @@ tables! {
     13: pub TakenDown "taken_down": Seq => ChatMessage;
     /// The inviter of each invited user. Older invitations have no row.
     14: pub Inviters "inviters": UserId => UserId;
-    /// Pinned messages.
     15: pub Pins "pins": Seq => ();
     /// One row if the conversation is in the directory of public channels.
     16: pub Listing "listing": () => ();
@@ -216,7 +216,8 @@ impl Conversation {
         Ok(self.summary(user, cx))
     }
 
-    /// Asks who has recently lost access to a large conversation, and may still be subscribed to its channel.
+    /// Lists the users who have recently lost access to a large conversation, and may still be subscribed to its
+    /// channel.
     #[query(6)]
     fn list_departures(&self, cx: &Context) -> DepartedUsers {
         let latest = cx.read_back::<Departures>(Offset(u64::MAX), DEPARTURES_MAX);
@@ -260,8 +261,8 @@ impl Conversation {
         }
     }
 
-    /// The members without the suspended ones. A direct conversation counts all, since `check_peer` tells from the
-    /// count whether the other user has left.
+    /// The number of members without the suspended ones. A direct conversation counts all, since `check_peer` infers
+    /// from the count whether the other user has left.
     pub(super) fn shown_member_count(&self, cx: &Cx<'_>) -> u32 {
         if self.kind == ConversationKind::Direct {
             return self.members;
@@ -340,13 +341,11 @@ impl Conversation {
     }
 }
 
-/// The user who calls.
 pub(super) fn caller(cx: &Cx<'_>) -> Result<UserId, NoMemberError> {
     let Caller::Account(account) = *cx.caller() else { return Err(NoMemberError::Unknown) };
     Ok(UserId(account))
 }
 
-/// A user's role in the conversation.
 pub(super) fn role_of(user: UserId, cx: &Cx<'_>) -> Option<ChatRole> {
     let member = cx.get::<Members>(&user).map(|it| it.role);
     member

@@ -15,13 +15,12 @@ use crate::chat::types::{
 pub struct ChannelDirectory {}
 
 tables! {
-    /// Listed channels.
     1: pub Channels "channels": ConversationId => ();
 }
 
 #[actor("chat.directory", key = ChannelDirectoryId, tables(Channels))]
 impl ChannelDirectory {
-    /// Tells the directory that a channel is listed, or no longer.
+    /// Adds a channel to the directory, or removes it.
     #[command(1)]
     fn note_listing(&mut self, cx: &mut Context, conversation: ConversationId, is_listed: bool) {
         if is_listed {

@@ -29,7 +29,7 @@ pub struct ChatInbox {
 /// A user's conversations.
 #[data]
 pub struct ConversationIds {
-    /// In the order of their ids.
+    /// In the order of their ids: at most 1,000 in a page, and `SEARCHED_MAX` plus [`POLLED_MAX`] for a search.
     pub conversations: Vec<ConversationId>,
 }
 
@@ -38,7 +38,7 @@ type Cx<'a> = Context<'a, ChatInbox>;
 tables! {
     /// Conversations that the user is in, or is invited to.
     1: pub Listed "listed": ConversationId => ChatRole;
-    /// Conversations in which the user has ever had a role: they are told when the account is deleted.
+    /// Conversations in which the user has ever had a role. They are notified when the account is deleted.
     2: pub Known "known": ConversationId => ();
     /// The user's messages, in the order in which they were written.
     3: pub Written "written": Id => NoteWritten;
@@ -110,7 +110,7 @@ impl ChatInbox {
     fn page_listed(
         &self,
         cx: &Context,
-        /// Begins behind this one.
+        /// The last conversation of the previous page.
         after: Option<ConversationId>,
     ) -> ConversationIds {
         let from = after.map_or(ConversationId(Id::MIN), ConversationId::next);
@@ -224,7 +224,8 @@ impl ChatInbox {
         }
     }
 
-    /// Tells the inboxes on both sides of a block that it begins or ends. It ends what waits from the other side.
+    /// Records that a block begins or ends, in the inboxes of both users. It ends pending invitations and requests from
+    /// the other user.
     #[command(7)]
     #[derive(Copy)]
     #[expect(clippy::similar_names, reason = "they are the fields of the command")]
@@ -330,11 +331,11 @@ pub struct UnreadTotals {
 #[data]
 #[derive(Default)]
 pub struct InboxPage {
-    /// Those that have to be asked for their positions, at most [`POLLED_MAX`].
+    /// The conversations whose positions have to be queried, at most [`POLLED_MAX`].
     pub polled: Vec<ConversationId>,
-    /// The next of the others with their sort keys, the highest first: one more than wanted.
+    /// The next indexed conversations with their sort keys, the highest first: one more than wanted, so at most 101.
     pub indexed: Vec<(Id, ConversationId)>,
-    /// Of all that are not polled.
+    /// The totals of the indexed conversations.
     pub totals: UnreadTotals,
 }
 
@@ -398,7 +399,7 @@ impl ChatInbox {
         }
     }
 
-    /// Follows a change of a conversation.
+    /// Invalidates the position of a conversation that has changed.
     fn reindex(&self, conversation: ConversationId, cx: &mut Cx<'_>) {
         if self.is_indexed() && remove_position(conversation, cx) {
             poll(vec![conversation], cx);
@@ -548,7 +549,7 @@ impl NoteChatBlock {
     }
 }
 
-/// The invitation or request that gives way in a full list of release 4: that of a stranger, or else any.
+/// The invitation or request that is evicted from a full list of release 4: that of a stranger, or else any.
 fn displaceable(cx: &Cx<'_>) -> Option<ConversationId> {
     first_to_go(&entries(|it| !it.is_followed, cx)).or_else(|| invited(cx).next())
 }
@@ -578,7 +579,6 @@ fn first_to_go(entries: &[(ConversationId, WaitingEntry)]) -> Option<Conversatio
     entries.iter().max_by_key(|(_, it)| (counts[&it.sender], Reverse(it.since))).map(|it| it.0)
 }
 
-/// Changes in an inbox.
 #[data(version = 2)]
 pub struct DeliveredChanges {
     /// The oldest first, at most [`CHANGES_MAX`].

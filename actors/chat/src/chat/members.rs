@@ -156,7 +156,7 @@ impl Conversation {
         &self,
         cx: &Context,
         roster: Roster,
-        /// Begins behind this user.
+        /// The last user of the previous page.
         cursor: Option<UserId>,
         limit: PageLimit,
     ) -> Result<Page<RosterEntry, UserId>, ConversationError> {
@@ -180,7 +180,8 @@ impl Conversation {
         })
     }
 
-    /// Says that pending users follow the caller: a request needs no acceptance, and strangers do not displace an invitation.
+    /// Marks pending users as followers of the caller: a request then needs no acceptance, and strangers cannot evict
+    /// an invitation.
     #[command(24)]
     pub(super) fn admit_followers(
         &mut self,
@@ -226,7 +227,7 @@ impl Conversation {
         }
     }
 
-    /// Asks who may have invited the caller. Refused if the caller has no invitation.
+    /// Lists the users who may have invited the caller. Refused if the caller has no invitation.
     #[query(9)]
     fn find_inviters(&self, cx: &Context) -> Result<PossibleInviters, NoMemberError> {
         let users = possible_inviters(caller(cx)?, cx).ok_or(NoMemberError::Unknown)?;
@@ -387,7 +388,7 @@ impl Conversation {
     }
 }
 
-/// The next few users whom a member has invited, and where to go on.
+/// The next few users whom a member has invited, and the cursor for the rest.
 pub(super) fn made_by<T: Table<Key = UserId, Row = UserId>>(
     inviter: UserId,
     from: UserId,

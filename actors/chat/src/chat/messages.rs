@@ -33,7 +33,7 @@ pub struct Append {
     pub client_id: String,
     /// The text, at most [`BODY_CHARS_MAX`] characters.
     pub body: String,
-    /// Users whom the text names: at most 100, and all members for `@everyone`. Only members count.
+    /// Users whom the text names: at most 50, and all members for `@everyone`. Only members count.
     pub mentions: Vec<Mention>,
     /// At most `FILES_MAX`.
     pub files: Vec<ChatFile>,
@@ -43,13 +43,10 @@ pub struct Append {
     pub thread: Option<Seq>,
 }
 
-/// A message that was sent.
 #[data]
 #[derive(Copy)]
 pub struct SentMessage {
-    /// Its place in the conversation.
     pub seq: Seq,
-    /// When the conversation took it.
     pub sent_at: Time,
 }
 
@@ -61,19 +58,19 @@ pub struct AddReaction {
     pub emoji: String,
 }
 
-/// Changes what it names of an own message. A repeat changes nothing.
+/// Changes the given fields of the caller's own message. A repeat changes nothing.
 #[data(version = 2, release = 5, previous = ChangeMessageV1)]
 pub struct ChangeMessage {
     pub seq: Seq,
-    /// The new text.
+    /// At most [`BODY_CHARS_MAX`] characters.
     pub body: Option<String>,
-    /// Users whom the new text names.
+    /// Users whom the new text names: at most 50, and all members for `@everyone`.
     pub mentions: Vec<Mention>,
     /// Replaces all of the application's own fields; `null` removes them.
     #[serde(default, deserialize_with = "entity::route::present")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub custom: Option<Option<Custom>>,
-    /// The `ETag` that it has to have.
+    /// The request's `If-Match` header. Only the size of a command limits it: at most 64,000 bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub if_match: Option<String>,
 }
@@ -108,7 +105,7 @@ impl Conversation {
         seq: Seq,
         /// The text, at most [`BODY_CHARS_MAX`] characters.
         body: String,
-        /// Users whom the text names: at most 100, and all members for `@everyone`.
+        /// Users whom the text names: at most 50, and all members for `@everyone`.
         mentions: Vec<Mention>,
     ) -> Result<(), MessageError> {
         let change =
@@ -459,7 +456,7 @@ impl Conversation {
         }
     }
 
-    /// Leaves only the place of a message.
+    /// Replaces a message with a tombstone, which keeps its sequence number.
     fn vacate(&mut self, message: &ChatMessage, cx: &mut Cx<'_>) {
         let ChatMessage { author: Some(author), seq, thread, replies, created_at, .. } = *message
         else {
@@ -570,8 +567,6 @@ fn reactions_of(user: UserId, seq: Seq, cx: &Cx<'_>) -> Vec<String> {
     cx.get::<Reactions>(&(user, seq)).map_or_else(Vec::new, |it| it.0)
 }
 
-// History of a conversation: pages of messages in both directions.
-
 /// Most bytes of the messages of a page. One of long messages ends early.
 const PAGE_BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
 
@@ -630,8 +625,6 @@ impl PageMessages {
     }
 }
 
-// Pinned messages of a conversation.
-
 /// Pins a message, at most 20 in a conversation. For admins, and both users of a direct one. A repeat changes nothing.
 #[data(json)]
 pub struct PinMessage {
@@ -685,12 +678,9 @@ pub(super) fn with_content(seq: Seq, cx: &Cx<'_>) -> Result<ChatMessage, Message
     cx.get::<TakenDown>(&seq).map_or_else(|| stored(seq, cx), Ok)
 }
 
-// Files of messages.
-
 /// Most messages examined for one page.
 const FILES_PAGE_ROWS: usize = 100;
 
-/// Some messages with files.
 #[data]
 pub struct MessageFilesPage {
     /// At most 100. There may be none although more follow.
@@ -698,7 +688,6 @@ pub struct MessageFilesPage {
     pub next: Option<Seq>,
 }
 
-/// The files of one message.
 #[data]
 pub struct MessageFiles {
     pub seq: Seq,
@@ -707,7 +696,7 @@ pub struct MessageFiles {
     pub files: Vec<FileId>,
 }
 
-/// Tells the author's library which files a new message shows, so that they are served to its readers only.
+/// Registers the files of a new message with the author's library, so that they are served to its readers only.
 fn attach_message_files(author: UserId, message: &ChatMessage, cx: &mut Cx<'_>) {
     attach_files(author, file_ids(message), file_use(message, cx), cx);
 }

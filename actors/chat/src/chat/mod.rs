@@ -88,7 +88,6 @@ const PIN: &str = "/v2/conversations/{conversation}/pins/{seq}";
 const READ: &str = "/v2/conversations/{conversation}/read";
 const TYPING: &str = "/v2/conversations/{conversation}/typing";
 
-/// Entities, events, routes, channels of chat.
 pub fn service() -> Service {
     with_routes(Service::new("chat"))
         .needs("accounts")

@@ -1,4 +1,5 @@
-//! Access oracle of the workload: computes from the calls who may see what, and compares every way out with that.
+//! Access oracle of the workload: computes from the calls what each user may see, and checks every route and channel
+//! against that.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -20,7 +21,7 @@ use crate::chat::types::{
     Seq,
 };
 
-/// Something that calls change.
+/// A variable of the model, which calls write.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) enum Fact {
     /// 1 while the user is a member.
@@ -122,7 +123,7 @@ impl Facts {
         Ok(hidden)
     }
 
-    /// Checks that every way out gives a member the messages as they are, and another user nothing.
+    /// Checks that every route and channel gives a member the current messages, and other users nothing.
     pub(super) fn check_reader(
         &self,
         reader: &Reader<'_>,
@@ -147,7 +148,7 @@ pub(super) struct Reader<'a> {
     pub(super) is_member: bool,
     /// All users of the workload.
     pub(super) users: &'a [UserId],
-    /// Those whom a block or a mute hides from this one.
+    /// The users whom a block or a mute hides from this one.
     pub(super) hidden: BTreeSet<UserId>,
     /// All its messages.
     pub(super) messages: &'a [MessageView],
@@ -194,7 +195,7 @@ impl Reader<'_> {
                 format!("{} reads the deleted {single:?}", self.user)
             });
         }
-        // It is no way out: operations read it to find the author, and refuse across a block.
+        // Clients never get this result: operations read it to find the author, and refuse across a block.
         let unhidden = Self { hidden: BTreeSet::new(), ..*self };
         unhidden.check_text("single message", last.seq, single.map(|it| it.body).as_deref())
     }

@@ -100,7 +100,7 @@ pub struct ChatUser {
     pub custom: Option<Custom>,
 }
 
-/// Users who have an account.
+/// The profiles of some users. Deleted and suspended accounts are missing.
 pub(super) struct Users(BTreeMap<UserId, ChatUser>);
 
 impl Users {

@@ -27,7 +27,7 @@ const INVITATION: &str = "chat_invitation";
 /// Most messages that one reminder looks at: the latest ones.
 const LOOKED_AT_MAX: usize = 20;
 
-/// Most authors that one reminder tells of. More than one, because a member may have muted the latest.
+/// Most authors that one reminder notifies of. More than one, because a member may have muted the latest.
 const AUTHORS_MAX: usize = 2;
 
 #[handlers(reminders)]
@@ -206,7 +206,7 @@ pub(super) fn invited(it: &UserInvited) -> Vec<(InboxId, Notify)> {
     vec![(InboxId(it.user), Notify { notice: Notice { excerpt: it.name.clone(), ..notice } })]
 }
 
-/// Each conversation is one line.
+/// The notices of a conversation form one group.
 fn notice(category: &'static str, conversation: ConversationId, seq: Seq, actor: UserId) -> Notice {
     Notice {
         group: conversation.to_string(),

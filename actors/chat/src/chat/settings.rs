@@ -433,7 +433,7 @@ const PAGES_MAX: usize = 10;
 pub struct InspectedConversation {
     /// Its owner, or [`UserId::MIN`] if none was found.
     pub owner: UserId,
-    /// Its name, and its topic and category if it has them.
+    /// At most three: its name, and its topic and category if it has them.
     pub texts: Vec<String>,
     pub picture: Option<ConversationPicture>,
     pub custom: Option<Custom>,

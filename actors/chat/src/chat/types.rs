@@ -110,7 +110,7 @@ pub struct ChatInboxId(pub UserId);
 #[schemars(inline)]
 pub struct Seq(pub u64);
 
-/// Names the directory of public channels, of which there is one.
+/// Key of the singleton directory of public channels.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct ChannelDirectoryId(pub u8);
@@ -118,7 +118,6 @@ pub struct ChannelDirectoryId(pub u8);
 entity::key! { ChannelDirectoryId(u8) ConversationId(Id) ChatInboxId(UserId) Seq(u64) }
 
 impl ChannelDirectoryId {
-    /// The only one.
     pub const ONLY: Self = Self(0);
 }
 
@@ -301,7 +300,6 @@ impl ChatChange {
 pub enum ChatActivity {
     /// This member is typing. Show it for five seconds, or until their message comes.
     Typing(UserId),
-    /// A read receipt.
     Read(ReadReceipt),
 }
 
@@ -382,18 +380,16 @@ impl Summary {
     }
 }
 
-// Commands that a conversation sends to inboxes.
-
 /// Delivers a change to the devices of a user. It is also the item of the streams that clients follow.
 #[data(version = 2, previous = DeliverChangeV1)]
 pub struct DeliverChange {
     pub conversation: ConversationId,
     pub change: ChatChange,
-    /// For whom; none for all members of a large conversation.
+    /// The receiving user; `None` for all members of a large conversation.
     pub reader: Option<UserId>,
     /// The counts of the reader after it.
     pub counts: Option<UnreadCounts>,
-    /// A new short message, which saves nodes a question. Streams do not store it: a deleted text leaves no copy.
+    /// A new short message, which saves nodes a query. Streams do not store it, so a deleted text leaves no copy.
     pub message: Option<ChatMessage>,
 }
 
@@ -404,7 +400,7 @@ impl DeliverChange {
     }
 }
 
-/// Tells an inbox that its user has written a message, for exports.
+/// Records in an inbox that its user has written a message, for exports.
 #[data]
 #[derive(Copy)]
 pub struct NoteWritten {
@@ -412,14 +408,14 @@ pub struct NoteWritten {
     pub seq: Seq,
 }
 
-/// Tells an inbox from whom an invitation or a request is.
+/// Records the sender of an invitation or a request in an inbox.
 #[data]
 pub struct NoteSender {
     pub conversation: ConversationId,
     pub sender: UserId,
 }
 
-/// Tells an inbox what its user is in a conversation.
+/// Records the user's role in a conversation in their inbox.
 #[data]
 pub struct NoteRole {
     pub conversation: ConversationId,
@@ -427,7 +423,7 @@ pub struct NoteRole {
     pub role: Option<ChatRole>,
 }
 
-/// Tells an inbox that its user follows the sender of an invitation.
+/// Records in an inbox that its user follows the sender of an invitation.
 #[data]
 pub struct NoteFollowedSender {
     pub conversation: ConversationId,

@@ -45,7 +45,7 @@ impl Conversation {
         Ok(self.counts(&member, cx))
     }
 
-    /// Tells the members that the caller is typing.
+    /// Sends a typing notice of the caller to the members.
     #[command(17)]
     fn note_typing(&mut self, cx: &mut Context) -> Result<(), NoMemberError> {
         let (user, member) = self.calling_reader(cx)?;

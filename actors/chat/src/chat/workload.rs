@@ -1,8 +1,8 @@
 //! Simulation workload: users who write, read, block, come and go in several conversations, with several devices at once.
 //!
 //! Every inbox has the messages of a conversation in its one order, without a gap while the user is a member. Counts are
-//! what follows from messages and read positions, and are the last ones that the devices were told. Who sees
-//! what is checked by the `oracle`.
+//! what follows from messages and read positions, and are the last ones that the devices have received. Access
+//! is checked by the `oracle`.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +39,6 @@ const USERS_FROM: u128 = 44_000_000;
 /// Most calls: no inbox gets more changes than it keeps.
 const CALLS_MAX: u32 = 300;
 
-/// The workload of chat.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let channels = (0..chance.within(1..=2)).map(|it| ConversationId(user(100 + it).0));
     let conversations = channels.chain([ConversationId::direct(user(0), user(1))]).collect();
@@ -197,7 +196,7 @@ impl Workload for Chatting {
 }
 
 impl Chatting {
-    /// A block or a mute begins or ends.
+    /// Begins or ends a block or a mute.
     fn bar(&mut self, chance: &mut Rng) -> Call {
         let mut users: Vec<UserId> = (1..self.users).map(user).collect();
         chance.shuffle(&mut users);

@@ -231,8 +231,6 @@ async fn pin_message(request: &PinMessage, cx: &RequestContext) -> Result<(), Pr
     cx.call(&request.conversation, request).await
 }
 
-// Operations that start conversations, and bring users in or keep them out.
-
 /// Creates a group or a channel. The caller is its owner.
 #[operation(errors(InviteToConversation::problems(), InboxFullError, PARTLY_DONE))]
 async fn new_conversation(
@@ -367,8 +365,6 @@ async fn delete_conversation(
 ) -> Result<(), Problem> {
     cx.call(&request.conversation, request).await
 }
-
-// Invitations and messages that admit the followers of the caller at once.
 
 /// A command that may make users pending.
 #[data]

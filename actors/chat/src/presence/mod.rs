@@ -21,7 +21,6 @@ pub mod api {
     pub use super::user::*;
 }
 
-/// Entity, routes, channel of presence.
 pub fn service() -> Service {
     const DEVICE: &str = "/v2/me/presence/devices/{device}";
     Service::new("presence")

@@ -1,4 +1,5 @@
-//! Access oracle of the workload: computes from the calls who may see whose presence, and compares both ways out with that.
+//! Access oracle of the workload: computes from the calls whose presence each user may see, and checks the route and
+//! the channel against that.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +51,7 @@ impl Facts {
         Self { audiences, planned, called: BTreeMap::new() }
     }
 
-    /// The next tie to call, if one is left.
+    /// The next planned relation, if one is left.
     pub(super) fn begin(&mut self) -> Option<UserRelation> {
         let tie = self.planned.pop()?;
         self.called.insert(tie, Fate::Unknown);
@@ -61,7 +62,7 @@ impl Facts {
         self.called.insert(tie, fate);
     }
 
-    /// Checks who gets the presence of a user, from the route and from the channel.
+    /// Checks which readers get the presence of a user, from the route and from the channel.
     pub(super) fn check(&self, user: UserId, view: &mut View<'_>) -> Result<(), String> {
         let asked = PresenceOfUsers { ids: user.to_string().parse().expect("one id") };
         for reader in self.audiences.keys() {

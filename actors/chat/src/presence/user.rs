@@ -1,4 +1,4 @@
-//! Presence entity, which unites the devices of a user into one status, and the query and the channel for other users.
+//! Presence entity, which merges the devices of a user into one status, and the query and the channel for other users.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub const HEARTBEAT_TTL: Duration = Duration::from_secs(90);
 /// How long a device that signs off or is put away counts as before: a reloaded page changes nothing.
 pub const GRACE: Duration = Duration::from_secs(10);
 
-/// Most devices of a user that count. One more replaces the one that says least.
+/// Most devices of a user that count. A further one evicts the device whose status ends first.
 pub const DEVICES_MAX: usize = 16;
 
 /// Longest name of a device, in characters: holds a UUID.
@@ -108,7 +108,7 @@ struct Device {
 type Cx<'a> = Context<'a, Presence>;
 
 streams! {
-    /// Changes of the status. A longer history would tell when the user comes and goes.
+    /// Changes of the status. A longer history would reveal when the user comes and goes.
     1: pub Changes "changes": [UserPresence; 1];
 }
 
@@ -176,7 +176,7 @@ impl Presence {
         self.audience = audience;
     }
 
-    /// Forgets the devices whose time is over.
+    /// Timer: removes the devices whose heartbeats have expired.
     #[command(4, frees_space)]
     fn expire_devices(&mut self, cx: &mut Context) {
         if !probe::mutant!(PresenceStuck) {

@@ -1,6 +1,6 @@
 //! Simulation workload: devices that come, go and flap. Presence converges: every user ends offline.
 //!
-//! Who sees whose presence is checked by the `oracle`.
+//! Access to presence is checked by the `oracle`.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,6 @@ use crate::presence::user::{
 /// The first user of this workload.
 const USERS_FROM: u128 = 45_000_000;
 
-/// The workload of presence.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let clients = chance.index(5) + 1;
     let (users, devices) = (chance.within(1..=4), chance.within(1..=20));

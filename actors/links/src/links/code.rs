@@ -23,7 +23,6 @@ const ALPHABET: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmn
 #[schemars(inline, extend("pattern" = "^[A-Za-z0-9_-]{1,64}$", "examples" = ["spring-sale"]))]
 pub struct LinkCode(String);
 
-/// The text is no code.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoCode;
 

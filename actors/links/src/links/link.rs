@@ -91,7 +91,7 @@ impl Link {
     }
 }
 
-/// Has the link look at its end when that comes.
+/// Sets the timer for the link's expiry.
 fn wake(terms: &Terms, cx: &mut Context<'_, Link>) {
     if let Some(end) = terms.expires_at {
         cx.wake_at(end, &Expire {});
@@ -192,7 +192,7 @@ impl Link {
         }
     }
 
-    /// Wake-up of a link: expires it if its time has come.
+    /// Timer: marks the link as expired if its time has come.
     #[command(6)]
     fn expire(&mut self, cx: &mut Context) {
         // The end may have been moved: wake-ups are never cancelled.
@@ -231,15 +231,12 @@ impl Link {
     }
 }
 
-// Visit statistics of a link, by day and by referrer.
-
 /// Days of visits that are kept. Bounds what a link stores, and what its end has to remove.
 const DAYS_KEPT: u32 = 2 * VISITS_DAYS_MAX;
 
 /// Days that are removed at once when a new one begins: more than one only after a gap.
 const DAYS_REMOVED_MAX: usize = 8;
 
-/// Microseconds of a day.
 const DAY_MICROS: u64 = 24 * 60 * 60 * 1_000_000;
 
 tables! {
@@ -249,7 +246,6 @@ tables! {
     2: pub Referrers "referrers": String => u64;
 }
 
-/// Visits of a day.
 #[data]
 #[derive(Default)]
 pub struct DayRow {
@@ -264,7 +260,7 @@ fn day_of(time: Time) -> u32 {
     u32::try_from(time.0 / DAY_MICROS).expect("a text of a time has four digits for the year")
 }
 
-/// Adds visits to the rows of a link that has visits of so many hosts. Yields how many it has then.
+/// Adds visits to the statistics of a link with `hosts` rows of referrers. Returns the new number of those.
 fn count(tally: &Tally, hosts: u32, cx: &mut Context<'_, Link>) -> u32 {
     let day = day_of(cx.now());
     let before = cx.get::<Days>(&day);
@@ -313,7 +309,7 @@ fn days(count: u32, cx: &Context<'_, Link>) -> Result<Vec<DayVisits>, Statistics
     Ok(rows.into_iter().take_while(|(day, _)| *day >= first).map(view).collect())
 }
 
-/// Where most visits came from.
+/// The referrers with the most visits.
 fn referrers(cx: &Context<'_, Link>) -> Vec<ReferrerVisits> {
     let mut rows = cx.scan_all::<Referrers>(REFERRERS_MAX as usize + 1);
     rows.sort_by(|one, other| other.1.cmp(&one.1).then(one.0.cmp(&other.0)));
@@ -321,7 +317,7 @@ fn referrers(cx: &Context<'_, Link>) -> Vec<ReferrerVisits> {
     rows.into_iter().map(|(host, visits)| ReferrerVisits { host, visits }).collect()
 }
 
-/// Removes all of it.
+/// Removes all statistics.
 fn remove(cx: &mut Context<'_, Link>) {
     for (day, _) in cx.scan_all::<Days>(DAYS_KEPT as usize + DAYS_REMOVED_MAX) {
         cx.remove::<Days>(&day);
@@ -337,12 +333,9 @@ impl Gather for CountVisits {
     }
 }
 
-// Operations that lead visitors to a short link: the redirect, which counts the visit, and the QR code.
-
-/// Where links are found.
+/// The route of short links.
 pub const PATH: &str = "/l/{code}";
 
-/// Where a link is found.
 pub fn path(code: &LinkCode) -> String {
     PATH.replace("{code}", &code.to_string())
 }

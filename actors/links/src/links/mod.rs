@@ -29,7 +29,6 @@ pub mod api {
     pub use super::visit::*;
 }
 
-/// Entities, subscriptions, routes of links.
 pub fn service() -> Service {
     let (one, code) = ("/v2/me/links/{code}", Of::Path("code"));
     let follow = Route::redirect::<FollowLink>(PATH).anyone();

@@ -17,7 +17,6 @@ use crate::links::types::{
 /// Most links deleted by one command.
 const PAGE: usize = 100;
 
-/// A user as the owner of links. All of it is in tables.
 #[data]
 #[derive(Default)]
 pub struct Owner {}
@@ -29,7 +28,6 @@ tables! {
     2: pub Targets "targets": u128 => OwnedLink;
 }
 
-/// One of the user's links.
 #[data]
 pub struct OwnedLink {
     link: Id,
@@ -68,7 +66,7 @@ impl Owner {
         let links = cx.scan_all::<Codes>(PAGE);
         for (link, code) in &links {
             cx.remove::<Codes>(link);
-            // The link answers where it has led, which is then forgotten, too.
+            // The link replies with `Forget`, which removes its row in `Targets`.
             cx.send(code, &Abandon {});
         }
 
@@ -80,7 +78,7 @@ impl Owner {
     fn list_links(
         &self,
         cx: &Context,
-        /// Begins behind this one, with the latest when not given.
+        /// The last link of the previous page.
         cursor: Option<Id>,
         limit: PageLimit,
     ) -> LinkList {
@@ -122,7 +120,7 @@ async fn my_links(
     let asked = ListLinks { cursor, limit };
     let list = cx.ask(&owner, &asked).await?;
     let links = cx.ask_many(list.codes.into_iter().map(|code| (code, ReadLink {}))).await?;
-    // One that was deleted a moment ago is not there any more.
+    // A link may have been deleted since it was listed.
     Ok(LinkPage { items: links.into_iter().flatten().collect(), next: list.next })
 }
 
@@ -147,8 +145,6 @@ async fn change_link(
     let terms = Terms::read(&url, status, expires_at, visits_max)?;
     cx.call(&code, &Change { terms }).await
 }
-
-// Shorten operations: create one link, or many at once.
 
 /// How often another code is drawn when one is taken.
 const DRAWS_MAX: u32 = 4;
@@ -206,7 +202,7 @@ impl CodeGenerator {
 }
 
 impl Terms {
-    /// The terms of a link, if it can have them.
+    /// Validates the terms of a link.
     pub fn read(
         url: &str,
         status: RedirectStatus,

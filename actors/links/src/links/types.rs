@@ -8,7 +8,7 @@ use entity::reply::RedirectStatus;
 use crate::links::code::{LinkCode, TARGET_CHARS_MAX, Target};
 use crate::links::visit::{Tally, Visitor};
 
-/// Names a user as the owner of links. Lives where the user's account lives.
+/// Names a user as the owner of links. Lives on the shard of the user's account.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct LinkOwnerId(pub UserId);
@@ -62,7 +62,6 @@ pub struct Visit {
 /// Counts visits that nodes have redirected.
 #[data]
 pub struct CountVisits {
-    /// How many, and of whom.
     pub tally: Tally,
 }
 
@@ -163,13 +162,11 @@ pub struct Note {
     pub target: Target,
 }
 
-/// Forgets where a link of a user leads, and the link with it unless that only leads elsewhere.
+/// Removes a link's former target from the owner's index, and the link too if it was deleted.
 #[data]
 pub struct Forget {
     pub link: Id,
-    /// Where it led.
     pub target: Target,
-    /// Whether it is gone.
     pub is_deleted: bool,
 }
 
@@ -177,11 +174,10 @@ pub struct Forget {
 #[data]
 #[derive(Copy)]
 pub struct AbandonAll {
-    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+    /// Whether this is the final pass, which catches requests that were in flight during the first.
     pub is_last: bool,
 }
 
-/// Links of a user.
 #[data]
 pub struct LinkList {
     /// At most as many as were wanted.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use entity::data;
 
-/// Most hosts that one [`Tally`] tells apart. Bounds what a second of visits brings along.
+/// Most distinct hosts in one [`Tally`]. Bounds the size of a second's batch of visits.
 pub const HOSTS_MAX: usize = 100;
 
 /// Longest name of a host, in bytes. Source: RFC 1035, 2.3.4.

@@ -21,7 +21,6 @@ use crate::links::visit::{Device, Tally, Visitor};
 /// The first user of this workload.
 const USERS_FROM: u128 = 6_000_000;
 
-/// The workload of links.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Linking {
         clients: chance.within(1..=8).try_into().expect("a few"),

@@ -9,7 +9,6 @@ use crate::search::types::{
     REMEMBERED_CHARS_MAX,
 };
 
-/// The blocklist. All of it is in its table.
 #[data]
 #[derive(Default)]
 pub struct Blocklist {}

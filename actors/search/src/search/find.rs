@@ -46,7 +46,7 @@ const FACET_VALUES: usize = 10;
 #[derive(Default)]
 struct CheckedHits {
     results: BTreeMap<u64, Loaded>,
-    /// Ids of hits that are no results.
+    /// Ids of the hits that the caller may not see.
     dropped: Vec<u64>,
     authors: BTreeMap<UserId, AccountProfile>,
 }
@@ -274,7 +274,6 @@ pub(super) struct CallerSearchScope {
     pub hidden: Vec<UserId>,
 }
 
-/// The calling account.
 pub(super) fn caller(cx: &RequestContext) -> Option<UserId> {
     if let Caller::Account(account) = cx.caller() { Some(UserId(*account)) } else { None }
 }

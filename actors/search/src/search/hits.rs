@@ -95,7 +95,7 @@ async fn posts(keys: &Keys<UserId, PostId>, cx: &RequestContext) -> Results {
     Ok(current_cards(&posts, cx).await?.into_iter().map(load).collect())
 }
 
-/// Both in one step, of which a search has few.
+/// Loads both in one step, because the steps of a search are limited.
 async fn people_and_pages(
     keys: &Keys<UserId, ()>,
     pages: &Keys<HostName, (CrawlId, Id)>,
@@ -127,7 +127,7 @@ async fn people_and_pages(
     Ok(loaded.chain(pages).collect())
 }
 
-/// A hashtag belongs to nobody. One that few posts have must not give away those of blocked or suspended authors.
+/// Hashtags have no owner. One with few posts must not reveal those of blocked or suspended authors.
 pub(super) async fn hashtags(keys: &Keys<TagName, ()>, cx: &RequestContext) -> Results {
     let limit = TAG_POSTS_CHECKED.try_into().expect("it is a small page");
     let latest = keys.keys().map(|it| (it.0.clone(), TaggedPosts { before: None, limit }));

@@ -44,7 +44,6 @@ pub mod api {
 /// For how long browsers keep suggestions, in seconds: while a user types and deletes letters.
 const SUGGESTIONS_MAX_AGE_SECONDS: u32 = 30;
 
-/// Entities, subscription, routes and settings of search.
 pub fn service() -> Service {
     let search = Permission::of("search").read_only();
     let (blocked, list) = ("/v2/operator/blocked-suggestions/{text}", Of::Only("0"));

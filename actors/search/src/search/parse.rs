@@ -192,7 +192,7 @@ impl ParsedQuery {
         }
     }
 
-    /// Whether it asks for nothing. It may exclude something.
+    /// Whether it has no positive term. It may have exclusions.
     pub fn is_empty(&self) -> bool {
         self.words.is_empty() && self.exact.is_empty()
     }
@@ -202,7 +202,7 @@ impl ParsedQuery {
         self.excluded.is_empty() && !self.has_junk && !self.has_either && !self.filters.is_given
     }
 
-    /// Whether it is something, and nothing but punctuation.
+    /// Whether it consists of punctuation only.
     pub(super) fn is_junk(&self) -> bool {
         self.has_junk && self.is_empty() && self.excluded.is_empty()
     }
@@ -282,8 +282,6 @@ pub fn is_quote(it: char) -> bool {
     matches!(it, '"' | '“' | '”' | '„' | '＂')
 }
 
-// Filters within a query: `from:`, `has:` and dates.
-
 /// Names of filters. Anything else before a colon is a word.
 const NAMES: [&str; 7] = ["after", "before", "during", "from", "has", "since", "until"];
 
@@ -298,7 +296,7 @@ pub(super) struct Filters {
     until: Option<Time>,
     /// Whether there is one, valid or not.
     pub is_given: bool,
-    /// Whether one has a value that means nothing.
+    /// Whether one has an invalid value.
     pub is_invalid: bool,
 }
 
@@ -349,12 +347,12 @@ impl Filters {
         self.until = self.until.into_iter().chain(until).min();
     }
 
-    /// Whether they are a search without any word.
+    /// Whether the filters alone make a valid search.
     pub(super) fn suffice(&self) -> bool {
         !self.required.is_empty() || self.authors.iter().any(|it| !it.1)
     }
 
-    /// Looks up the authors, in one step. A handle that nobody has matches nothing.
+    /// Looks up the authors, in one step. An unknown handle matches nothing.
     pub(super) async fn resolve(&mut self, cx: &RequestContext) -> Result<(), Problem> {
         let handles = self.authors.iter().filter_map(|it| Some((it.0.clone()?, FindOwner {})));
         let (mut owners, mut wanted) = (cx.ask_many_recent(handles).await?.into_iter(), None);
@@ -380,8 +378,6 @@ impl Filters {
         IndexQuery { since: self.since, until: self.until, ..query }
     }
 }
-
-// A word of a query, and the forms and spellings in which it matches.
 
 /// Shortest word in which a typing error is tolerated, and shortest with two, in keystrokes.
 const FUZZY_KEYS_MIN: [usize; 2] = [4, 9];
@@ -543,8 +539,6 @@ fn phrase(runs: &[ScriptRun]) -> Matcher {
         terms.map(|it| PhraseTerm { text: it.text, is_implied: it.is_implied }).collect(),
     )
 }
-
-// Ranking: the tokens that BM25 scores, and boosts for the word as typed, nearness, titles and names.
 
 /// Boost of a word in the form that was typed: about the BM25 of a rare word.
 const AS_TYPED_BOOST: u8 = 10;

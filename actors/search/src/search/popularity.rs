@@ -18,12 +18,11 @@ use unicode_normalization::UnicodeNormalization;
 use crate::search::index::entry::hit_id;
 use crate::search::types::REMEMBERED_CHARS_MAX;
 
-/// Names a user as one who searches. Lives where the user's account lives.
+/// Key of a user's search history. Lives on the shard of the user's account.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct SearcherId(pub UserId);
 
-/// Names a counter of searches.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct QueryCounterId(pub u32);
@@ -93,12 +92,11 @@ pub struct RecentSearch {
     pub created_at: Time,
 }
 
-/// Counts a search.
 #[data]
 pub struct CountSearch {
     /// The query in its normal form, at most [`REMEMBERED_CHARS_MAX`] characters.
     pub q: String,
-    /// A hash of account and query: it tells those apart who have searched for this one.
+    /// A hash of account and query, which distinguishes the searchers of this query.
     pub searcher: u32,
 }
 
@@ -113,7 +111,7 @@ pub struct MarkSearch {
 /// The kind of these documents. Searches do not find them.
 pub(super) const QUERY_KIND: &str = "query";
 
-/// Number of counters, for ever.
+/// Number of counters. It must never change.
 const COUNTERS: u32 = 256;
 
 /// Time in which a search loses half of its weight.
@@ -135,7 +133,7 @@ const MARKED_ROWS: usize = 200;
 #[data(release = 5)]
 pub struct MarkSearcher {
     pub mark: Mark,
-    /// The query at which the page begins.
+    /// The query at which the page begins, at most [`REMEMBERED_CHARS_MAX`] characters.
     pub from: String,
 }
 
@@ -143,7 +141,7 @@ pub struct MarkSearcher {
 #[data]
 #[derive(Default)]
 pub struct QueryCounter {
-    /// The query at which the sweep goes on.
+    /// The query at which the sweep resumes.
     sweep_from: String,
 }
 
@@ -304,15 +302,13 @@ pub fn sum(one: Time, other: Time) -> Time {
     more + Duration::new(gain.as_secs(), gain.subsec_millis() * 1_000_000)
 }
 
-// Searcher entity: the latest searches of one user.
-
 /// A repeat of a search counts after so long.
 const COUNTED_AGAIN_AFTER: Duration = Duration::from_hours(24);
 
 /// Searches arrive up to so long after they were made. Those that may be from before a removal are not kept.
 const DELAY_MAX: Duration = Duration::from_secs(2);
 
-/// A user as one who searches.
+/// The search history of one user.
 #[data]
 #[derive(Default)]
 pub struct Searcher {

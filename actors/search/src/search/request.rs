@@ -232,8 +232,6 @@ impl fmt::Display for SearchKinds {
 
 text!(SearchKinds);
 
-// Cursor of a search: the last hit of a page, and all that its rank has depended on.
-
 /// Where a page begins. Any node takes it.
 #[data(json)]
 #[serde(try_from = "String", into = "String")]

@@ -191,7 +191,7 @@ async fn complete(
     Ok(hits)
 }
 
-/// Nothing begins all names, and punctuation none.
+/// An empty text is a prefix of all names, and punctuation of none.
 fn is_punctuation(typed: &str) -> bool {
     !typed.trim().is_empty() && name_key(typed).is_empty()
 }

@@ -10,7 +10,6 @@ use crate::search::types::{
     SynonymTokens, ThesaurusId,
 };
 
-/// The thesaurus. All of it is in its table.
 #[data]
 #[derive(Default)]
 pub struct Thesaurus {}

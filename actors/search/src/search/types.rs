@@ -2,12 +2,10 @@
 
 use entity::builtin::prelude::*;
 
-/// Names the blocklist.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct BlocklistId(pub u32);
 
-/// Names the thesaurus.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct ThesaurusId(pub u32);
@@ -15,12 +13,10 @@ pub struct ThesaurusId(pub u32);
 entity::key! { BlocklistId(u32) ThesaurusId(u32) }
 
 impl ThesaurusId {
-    /// The only one.
     pub const ONLY: Self = Self(0);
 }
 
 impl BlocklistId {
-    /// The only one.
     pub const ONLY: Self = Self(0);
 }
 

@@ -20,7 +20,6 @@ const USERS_FROM: u128 = 58_000_000;
 const KEEPER: SearcherId = SearcherId(UserId(Id(USERS_FROM + 100)));
 const KEPT: &str = "kept";
 
-/// The workload of search.
 pub fn workload(chance: &mut Rng, settings: &Settings) -> Box<dyn Workload> {
     Box::new(Searching {
         clients: chance.within(1..=8).try_into().expect("a few"),
@@ -34,7 +33,7 @@ pub fn workload(chance: &mut Rng, settings: &Settings) -> Box<dyn Workload> {
 /// Accounts that have searched for a text.
 #[derive(Debug, Default)]
 struct SearchersModel {
-    /// For sure.
+    /// With an acknowledged search.
     done: BTreeSet<UserId>,
     /// Those with an unknown outcome included.
     tried: BTreeSet<UserId>,

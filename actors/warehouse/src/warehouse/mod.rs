@@ -21,7 +21,6 @@ pub mod api {
     pub use super::types::*;
 }
 
-/// Entity and routes of the warehouse.
 pub fn service() -> Service {
     let (own, report, only) =
         ("/v2/operator/warehouse", "/v2/operator/reports/{name}", Of::Only("0"));

@@ -40,7 +40,6 @@ tables! {
     5: pub Noted "noted": UserId => ();
     /// The account of the last [`NoteOwner`].
     6: pub LastOwner "last_owner": () => UserId;
-    /// All reports.
     2: pub Reports "reports": ScheduleName => SqlReport;
     /// The time zone of all reports, once it was set.
     3: pub Zones "zone": () => ReportZone;
@@ -61,7 +60,7 @@ impl WarehouseSettings {
         wrong.map_or(Ok(()), |(field, _, most)| Err(invalid(field, &format!("1 to {most}"))))
     }
 
-    /// Refuses to follow settings with another bucket, where batches would be left behind.
+    /// Refuses a change of the owner or the bucket, which would leave batches behind.
     fn check_after(&self, before: Option<&Self>) -> Result<(), WarehouseError> {
         let is_moved = before.is_some_and(|it| it.owner != self.owner || it.bucket != self.bucket);
         if is_moved { Err(WarehouseError::Moved) } else { Ok(()) }
@@ -209,7 +208,7 @@ impl Warehouse {
         self.view.clone()
     }
 
-    /// Asks who has last owned the files.
+    /// Returns the last owner of the files.
     #[query(6)]
     #[data(release = 5)]
     fn read_last_owner(&self, cx: &Context) -> Option<UserId> {
@@ -430,8 +429,6 @@ impl SetSqlReport {
         })
     }
 }
-
-// Operations that set up the warehouse, and set a report. They check with other services first.
 
 /// Turns the warehouse on, or changes it. The first time this adds the built-in reports.
 #[operation(errors(

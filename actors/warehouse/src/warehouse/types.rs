@@ -10,7 +10,6 @@ use base::zone::Zone;
 use entity::builtin::prelude::*;
 use files::objects::api::Condition;
 
-/// Names the warehouse.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct WarehouseId(pub u8);
@@ -18,7 +17,6 @@ pub struct WarehouseId(pub u8);
 entity::key! { WarehouseId(u8) }
 
 impl WarehouseId {
-    /// The only one.
     pub const ONLY: Self = Self(0);
 }
 
@@ -80,7 +78,7 @@ pub(super) fn number<const N: u32>() -> u32 {
     N
 }
 
-/// Remembers the owner of the files for the time when the warehouse is off. It tells itself so.
+/// Records the owner of the files for the time when the warehouse is off. The warehouse sends this to itself.
 #[data(release = 5)]
 pub struct NoteOwner(pub UserId);
 
@@ -125,7 +123,6 @@ pub struct Upkeep {
     pub shards_left: Vec<u32>,
 }
 
-/// Some deleted accounts.
 #[data]
 pub struct ErasedAccounts {
     /// At most [`ERASED_MAX`]; none at the end.

@@ -25,7 +25,6 @@ const FILE_EVENTS: usize = 4;
 /// Clients that load. One more sends.
 const LOADERS: usize = 2;
 
-/// The workload of the warehouse.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let (loaders, sending, acknowledged) = Default::default();
     let (calls_left, naming) =
@@ -118,7 +117,7 @@ impl Loader {
         }
     }
 
-    /// Takes in an outcome, and yields the next step. Without one the loader begins anew.
+    /// Applies an outcome, and returns the next step. On `None` the loader restarts.
     fn learn(&mut self, done: &Done) -> Option<Step> {
         match self.step {
             Step::ListBatches => {

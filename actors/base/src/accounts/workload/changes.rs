@@ -47,7 +47,6 @@ fn password_hash() -> PasswordHash {
 }
 
 impl Changes {
-    /// Some clients, some handles.
     pub(crate) fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(2..=8).try_into().expect("a few"),

@@ -52,7 +52,6 @@ pub enum Matcher {
 /// A token of a phrase.
 #[data]
 pub struct PhraseTerm {
-    /// The token.
     pub text: String,
     /// Whether it is there whenever the others are, so that engines may skip it.
     pub is_implied: bool,
@@ -83,7 +82,6 @@ pub struct IndexQueries(pub Vec<IndexQuery>);
 #[data]
 #[derive(Default)]
 pub struct IndexQuery {
-    /// Which entries.
     pub is_private: bool,
     /// All of these match. There is one at least.
     pub required: Vec<Clause>,
@@ -99,7 +97,6 @@ pub struct IndexQuery {
     pub until: Option<Time>,
     /// Ids of hits that are left out, also from counts.
     pub dropped: Vec<u64>,
-    /// The order.
     pub sort: SearchSort,
     /// Hits begin behind this one. Counts do not.
     pub after: Option<Place>,
@@ -229,7 +226,7 @@ impl IndexQuery {
 }
 
 impl Hits {
-    /// Takes in those of other entries, and keeps the first `limit`.
+    /// Merges in the hits of other entries, and keeps the first `limit`.
     pub fn merge(&mut self, other: Self, limit: u32) {
         self.hits.extend(other.hits);
         self.hits.sort_by_key(|it| Reverse(it.place));
@@ -250,7 +247,7 @@ impl Hits {
     }
 }
 
-// The meaning of a query, without an inverted index. Engines are tested against it.
+// Reference implementation of a query, without an inverted index. Engines are tested against it.
 
 impl IndexQuery {
     /// Whether an entry matches, whatever its date.

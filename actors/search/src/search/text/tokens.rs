@@ -201,8 +201,6 @@ impl ScriptRun {
     }
 }
 
-// Other spellings of a word: joined, split, without an article, or with another long vowel.
-
 /// Signs that some write within a word, and others leave out.
 const JOINERS: [char; 9] = ['-', '‐', '‑', '.', '_', '\'', '’', '·', '・'];
 
