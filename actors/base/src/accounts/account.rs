@@ -27,6 +27,8 @@ use crate::accounts::types::{
 use crate::sagas::api::SagaId;
 use crate::version::{field, is_outdated};
 
+type Cx<'a> = Context<'a, Account>;
+
 /// An account, from its reservation to its deletion.
 #[data(json)]
 #[derive(Default)]
@@ -676,7 +678,7 @@ impl Account {
 }
 
 /// Stores a session that was checked.
-fn add_session(start: StartSession, cx: &mut Context<'_, Account>) -> SessionId {
+fn add_session(start: StartSession, cx: &mut Cx<'_>) -> SessionId {
     let session = SessionId(cx.id());
     store_session(session, start, cx.now(), cx)
 }
@@ -686,7 +688,7 @@ fn store_session(
     session: SessionId,
     start: StartSession,
     created_at: Time,
-    cx: &mut Context<'_, Account>,
+    cx: &mut Cx<'_>,
 ) -> SessionId {
     for session in surplus(cx.scan_all::<Sessions>(SESSIONS_MAX), cx.now()) {
         cx.remove::<Sessions>(&session);
@@ -770,7 +772,7 @@ impl Admission {
 }
 
 /// Refuses an account whose standing allows no session.
-fn check_standing(cx: &Context<'_, Account>) -> Result<(), AdmissionError> {
+fn check_standing(cx: &Cx<'_>) -> Result<(), AdmissionError> {
     match standing(cx) {
         Standing::Active => Ok(()),
         Standing::Pending => Err(AdmissionError::Pending),
@@ -779,7 +781,7 @@ fn check_standing(cx: &Context<'_, Account>) -> Result<(), AdmissionError> {
 }
 
 /// Whether the password alone starts a session.
-fn is_password_enough(cx: &Context<'_, Account>) -> bool {
+fn is_password_enough(cx: &Cx<'_>) -> bool {
     standing(cx) == Standing::Active && !has_second_factor(cx)
 }
 
@@ -839,12 +841,12 @@ impl PasswordHash {
 }
 
 /// Ends all sessions, cancels the reset code and an unconfirmed second factor, and publishes [`SessionsEnded`].
-fn end_sessions(cx: &mut Context<'_, Account>) {
+fn end_sessions(cx: &mut Cx<'_>) {
     remove_sessions(cx);
     publish_end(None, cx);
 }
 
-fn remove_sessions(cx: &mut Context<'_, Account>) {
+fn remove_sessions(cx: &mut Cx<'_>) {
     for (session, _) in cx.scan_all::<Sessions>(SESSIONS_MAX) {
         cx.remove::<Sessions>(&session);
     }
@@ -852,7 +854,7 @@ fn remove_sessions(cx: &mut Context<'_, Account>) {
 }
 
 /// Voids the reset code, and a second factor that is not confirmed.
-fn cancel_pending(cx: &mut Context<'_, Account>) {
+fn cancel_pending(cx: &mut Cx<'_>) {
     cx.remove::<ResetCodes>(&());
     cancel_set_up(cx);
 }
@@ -866,8 +868,6 @@ pub const SHORT_TTL_MAX: Duration = Duration::from_hours(24);
 
 /// How long a replaced token still works: for requests under way, open sockets, and a repeat after a lost reply.
 const ROTATION_GRACE: Duration = Duration::from_mins(1);
-
-type Cx<'a> = Context<'a, Account>;
 
 /// Removes a replaced token, which the read cache would go on accepting. The account sends this to itself.
 #[data]
@@ -939,11 +939,11 @@ pub struct StandingChanged {
     pub standing: Standing,
 }
 
-fn standing(cx: &Context<'_, Account>) -> Standing {
+fn standing(cx: &Cx<'_>) -> Standing {
     cx.get::<Standings>(&()).unwrap_or(Standing::Active)
 }
 
-fn remove_standing(cx: &mut Context<'_, Account>) {
+fn remove_standing(cx: &mut Cx<'_>) {
     if standing(cx) != Standing::Active {
         cx.remove::<Standings>(&());
     }
@@ -994,7 +994,7 @@ pub struct LockChanged {
 }
 
 /// Publishes a lock or its end, which also accepts the pending follow requests.
-fn lock_changed(is_locked: bool, cx: &mut Context<'_, Account>) {
+fn lock_changed(is_locked: bool, cx: &mut Cx<'_>) {
     if !is_locked {
         cx.send(&cx.key(), &AcceptAll {});
     }
@@ -1033,7 +1033,7 @@ impl Account {
 }
 
 /// Publishes a display name or picture that differs from the stored one.
-fn announce_name(display_name: Option<&str>, avatar: Option<Id>, cx: &mut Context<'_, Account>) {
+fn announce_name(display_name: Option<&str>, avatar: Option<Id>, cx: &mut Cx<'_>) {
     let old = cx.get::<Names>(&()).unwrap_or_default();
     if (display_name, avatar) != (old.display_name.as_deref(), old.avatar) {
         cx.publish(&AccountNameChanged { user: cx.key() });
@@ -1041,36 +1041,36 @@ fn announce_name(display_name: Option<&str>, avatar: Option<Id>, cx: &mut Contex
 }
 
 /// Others see a pending or suspended account as they see a deleted one.
-fn check_shown(cx: &Context<'_, Account>) -> Result<(), ProfileError> {
+fn check_shown(cx: &Cx<'_>) -> Result<(), ProfileError> {
     (standing(cx) == Standing::Active).then_some(()).ok_or(ProfileError::Unknown)
 }
 
-fn remove_profile(cx: &mut Context<'_, Account>) {
+fn remove_profile(cx: &mut Cx<'_>) {
     cx.remove::<Names>(&());
     cx.remove::<Abouts>(&());
 }
 
 /// Whether a log-in needs a code.
-fn has_second_factor(cx: &Context<'_, Account>) -> bool {
+fn has_second_factor(cx: &Cx<'_>) -> bool {
     cx.get::<SecondFactors>(&()).is_some_and(|it| it.is_on)
 }
 
 /// Uses up a right code, or counts a wrong one.
-fn use_code(code: &CodeDigest, cx: &mut Context<'_, Account>) -> Result<(), FactorCodeError> {
+fn use_code(code: &CodeDigest, cx: &mut Cx<'_>) -> Result<(), FactorCodeError> {
     let mut factor = cx.get::<SecondFactors>(&()).ok_or(FactorCodeError::Wrong)?;
     let used = factor.use_code(code, cx.now());
     cx.put::<SecondFactors>(&(), &factor);
     used
 }
 
-fn remove_second_factor(cx: &mut Context<'_, Account>) {
+fn remove_second_factor(cx: &mut Cx<'_>) {
     if cx.get::<SecondFactors>(&()).is_some() {
         cx.remove::<SecondFactors>(&());
     }
 }
 
 /// Removes a key that was never confirmed.
-fn cancel_set_up(cx: &mut Context<'_, Account>) {
+fn cancel_set_up(cx: &mut Cx<'_>) {
     if !has_second_factor(cx) {
         remove_second_factor(cx);
     }
@@ -1101,7 +1101,7 @@ pub enum Stage {
 }
 
 /// The stored handle changes, oldest first.
-pub(super) fn changes(cx: &Context<'_, Account>) -> Vec<(SagaId, HandleChangeRow)> {
+pub(super) fn changes(cx: &Cx<'_>) -> Vec<(SagaId, HandleChangeRow)> {
     cx.scan_all::<HandleChanges>(HANDLE_CHANGES_MAX + 1)
 }
 
@@ -1111,7 +1111,7 @@ tables! {
 }
 
 /// Frees the external id, because the account is deleted or was refused.
-fn release_external_id(cx: &mut Context<'_, Account>) {
+fn release_external_id(cx: &mut Cx<'_>) {
     if let Some(row) = cx.get::<ExternalIdRows>(&()) {
         cx.remove::<ExternalIdRows>(&());
         cx.send(&row.external_id, &ReleaseExternalId(cx.key()));

@@ -115,17 +115,6 @@ impl Gather for ReplacePasswordHash {
     fn gather(&mut self, _: Self) {}
 }
 
-/// Starts a session. `secret` was asked for first of all: a repeat, which may take other steps on its
-/// way here, then gets the same one, and so has the token of the session that it is told of.
-pub(crate) async fn start_session(
-    user: UserId,
-    secret: Secret,
-    label: String,
-    cx: &RequestContext,
-) -> Result<Token, Problem> {
-    admit(user, secret, label, Proof::None, cx).await
-}
-
 /// The paths of the operations on the caller's own sessions, and of the one that registers a device.
 ///
 /// The gateway fills in their field `session`, which no schema has, so clients cannot send it.

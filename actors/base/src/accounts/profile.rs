@@ -141,7 +141,7 @@ impl PutProfile {
             check_line(name, DISPLAY_NAME_CHARS_MAX, too_long)?;
         }
         if let Some(about) = &self.about {
-            check_paragraphs(about)?;
+            check(about, ABOUT_CHARS_MAX, |chars| PutProfileError::AboutSize { chars })?;
         }
         if self.links.len() > PROFILE_LINKS_MAX {
             return Err(PutProfileError::LinkCount { count: self.links.len() as u64 });
@@ -157,7 +157,9 @@ impl ProfileLink {
         if self.label.is_empty() {
             return Err(PutProfileError::LinkLabelMissing);
         }
-        check_url(&self.url)
+        let too_long = |chars| PutProfileError::LinkUrlSize { chars };
+        check_line(&self.url, LINK_URL_CHARS_MAX, too_long)?;
+        normalize(&self.url).map(drop).map_err(|_why| PutProfileError::LinkUrl)
     }
 }
 
@@ -174,17 +176,6 @@ fn check_line(
 ) -> Result<(), PutProfileError> {
     check(text, chars_max, too_long)?;
     if text.contains(is_line_end) { Err(PutProfileError::LineBreak) } else { Ok(()) }
-}
-
-/// Checks the text of users about themselves.
-fn check_paragraphs(text: &str) -> Result<(), PutProfileError> {
-    check(text, ABOUT_CHARS_MAX, |chars| PutProfileError::AboutSize { chars })
-}
-
-fn check_url(url: &str) -> Result<(), PutProfileError> {
-    let too_long = |chars| PutProfileError::LinkUrlSize { chars };
-    check_line(url, LINK_URL_CHARS_MAX, too_long)?;
-    normalize(url).map(drop).map_err(|_why| PutProfileError::LinkUrl)
 }
 
 fn check(

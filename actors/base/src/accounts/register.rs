@@ -3,9 +3,10 @@
 use entity::builtin::prelude::*;
 use entity::{Command, Release};
 
-use crate::accounts::account::{Account, Confirm, Credentials, OpenPending, Status, check_label};
+use crate::accounts::account::{
+    Account, Confirm, Credentials, OpenPending, Proof, Status, admit, check_label,
+};
 use crate::accounts::handle_name::HandleName;
-use crate::accounts::log_in::start_session;
 use crate::accounts::password::{Password, PasswordMatch};
 use crate::accounts::token::{LoggedIn, Secret};
 use crate::accounts::types::{
@@ -38,6 +39,7 @@ pub struct ValidatedRegistration {
     pub open: Open,
     /// If there are any, a saga opens the account, and begins with these.
     pub first_steps: Vec<Step>,
+    /// Requested before any other step, so that a repeat which takes other steps still gets the token of its session.
     secret: Secret,
 }
 
@@ -147,7 +149,7 @@ impl Register {
         cx: &RequestContext,
     ) -> Result<LoggedIn, Problem> {
         let label = self.label.clone().unwrap_or_default();
-        let token = start_session(applicant.user, applicant.secret, label, cx)
+        let token = admit(applicant.user, applicant.secret, label, Proof::None, cx)
             .await
             .map_err(partly_done)?;
         Ok(LoggedIn::new(applicant.open.handle, token))

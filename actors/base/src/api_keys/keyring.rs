@@ -96,7 +96,6 @@ impl Keyring {
         /// The id of the key that creates it, and with which it is deleted.
         creator: Option<Id>,
     ) -> Result<bool, KeyringError> {
-        let digest = client_digest;
         // It may have been revoked since the node has verified it.
         if is_orphan(creator, cx) {
             let (field, expected) = ("creator".to_owned(), "a key that is not revoked".to_owned());
@@ -107,8 +106,11 @@ impl Keyring {
         if key.is_for_clients()
             && cx.scan_all::<Scoped>(SCOPED_KEYS_SHARED).len() == SCOPED_KEYS_SHARED
         {
-            check_scoped(&key, digest, cx)?;
-            put_client_key(&ClientKey { key, digest, creator, is_adopted: false }, cx);
+            check_scoped(&key, client_digest, cx)?;
+            put_client_key(
+                &ClientKey { key, digest: client_digest, creator, is_adopted: false },
+                cx,
+            );
             return Ok(false);
         }
         self.add_scoped_key(add, cx)?;

@@ -195,7 +195,7 @@ async fn sweep_queue(
     if control(&queue, &ControlQueue::Sweep(sweep.clone()), cx).await? {
         return Ok(());
     }
-    let start = StartSweep { sweep: sweep.clone() };
+    let start = StartSweep { sweep };
     cx.call(&queue.first_partition(), &start).await?;
     for partition in queue.partitions().skip(1) {
         cx.try_call(&partition, &start).await?.map_err(partly_done)?;

@@ -194,8 +194,8 @@ impl SetLimit {
         }
         self.check_burst()?;
         let capacity = self.quota().capacity();
-        let costs = self.costs.iter().map(|it| it.units);
-        if let Some(units) = costs.clone().find(|it| !(1..=capacity).contains(&u64::from(*it))) {
+        let mut costs = self.costs.iter().map(|it| it.units);
+        if let Some(units) = costs.find(|it| !(1..=capacity).contains(&u64::from(*it))) {
             return Err(SetLimitError::Cost { units });
         }
         let counts = [self.by.len(), self.routes.len(), self.costs.len(), self.exempt.len()];

@@ -2,7 +2,7 @@
 //!
 //! No count is stored: it is the distance from the read position to the last message, less the deleted messages between
 //! them and the member's own answers in threads. Deleted messages are counted in a Fenwick tree, so a deletion writes a few rows, however many members there are. Node `n`
-//! counts the deleted messages from `n` to just before `n + lowest_bit(n)`.
+//! counts the deleted messages from `n` to just before `n + n.isolate_lowest_one()`.
 
 use std::iter::successors;
 
@@ -162,17 +162,13 @@ fn insert(list: &mut Vec<Seq>, seq: Seq, count_max: usize) -> bool {
 
 /// The nodes that count a message.
 pub fn nodes_with(seq: Seq) -> impl Iterator<Item = u64> {
-    successors(Some(seq.0), |it| Some(it - lowest_bit(*it))).take_while(|it| *it > 0)
+    successors(Some(seq.0), |it| Some(it - it.isolate_lowest_one())).take_while(|it| *it > 0)
 }
 
 /// Nodes that together count each message behind `read` and up to `last` once.
 pub fn nodes_behind(read: Seq, last: Seq) -> impl Iterator<Item = u64> {
-    successors(Some(read.0 + 1), |it| Some(it + lowest_bit(*it)))
+    successors(Some(read.0 + 1), |it| Some(it + it.isolate_lowest_one()))
         .take_while(move |it| *it <= last.0)
-}
-
-fn lowest_bit(number: u64) -> u64 {
-    number.isolate_lowest_one()
 }
 
 impl Conversation {

@@ -126,20 +126,19 @@ impl Presence {
         #[serde(default)]
         is_away: bool,
     ) -> Result<(), HeartbeatError> {
-        let name = device;
-        if !(1..=DEVICE_CHARS_MAX).contains(&name.chars().count()) {
+        if !(1..=DEVICE_CHARS_MAX).contains(&device.chars().count()) {
             return Err(HeartbeatError::Device);
         }
 
         let (now, until) = (cx.now(), cx.now() + HEARTBEAT_TTL);
-        let before = self.devices.extract_if(.., |it| it.name == name).next();
+        let before = self.devices.extract_if(.., |it| it.name == device).next();
         let graced = before.map_or(now, |it| it.online_until.min(now + GRACE));
         if self.devices.len() >= DEVICES_MAX {
             self.devices.sort_by_key(|it| (it.online_until.max(now), it.until));
             self.devices.remove(0);
         }
         self.devices.push(Device {
-            name,
+            name: device,
             online_until: if is_away { graced } else { until },
             until,
         });
