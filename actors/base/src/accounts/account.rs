@@ -9,7 +9,8 @@ use entity::{Command, Kind};
 
 use crate::accounts::handle_name::HandleName;
 use crate::accounts::profile::{
-    AboutRow, Abouts, NameRow, Names, PatchProfile, ProfileLink, PutProfile, UserProfile, written,
+    AboutRow, Abouts, NameRow, Names, PatchProfile, ProfileLink, PutProfile, UserProfile,
+    trimmed_text,
 };
 use crate::accounts::second_factor::{
     CodeDigest, CodeOutcome, SecondFactor, SecondFactorView, SecondFactors, TotpKey,
@@ -522,7 +523,7 @@ impl Account {
         put.check()?;
 
         let PutProfile { display_name, about, avatar, links, is_locked } = put;
-        let display_name = written(display_name);
+        let display_name = trimmed_text(display_name);
         announce_name(display_name.as_deref(), avatar, cx);
         let NameRow { is_locked: was_locked, banner, custom, .. } =
             cx.get::<Names>(&()).unwrap_or_default();
@@ -535,7 +536,7 @@ impl Account {
             url: url.trim().to_owned(),
         };
         let links = links.into_iter().map(trim).collect();
-        cx.put::<Abouts>(&(), &AboutRow { about: written(about), links });
+        cx.put::<Abouts>(&(), &AboutRow { about: trimmed_text(about), links });
         Ok(())
     }
 

@@ -15,7 +15,9 @@ use crate::accounts::account::{
     Standing, StartSession, StartShortSession, Status,
 };
 use crate::accounts::handle_name::{ExternalId, HandleName};
-use crate::accounts::profile::{NameRow, Names, PatchProfile, PutProfile, UserProfile, written};
+use crate::accounts::profile::{
+    NameRow, Names, PatchProfile, PutProfile, UserProfile, trimmed_text,
+};
 use crate::accounts::token::{LoggedIn, Secret, Token};
 use crate::accounts::types::{
     AccountStatus, AdmissionError, ExternalUserError, LABEL_CHARS_MAX, Open, Opened, PasswordHash,
@@ -125,7 +127,7 @@ impl Account {
         if *self == Self::Nobody {
             let InitialProfile { display_name, custom } = profile;
             let names =
-                NameRow { display_name: written(display_name), custom, ..NameRow::default() };
+                NameRow { display_name: trimmed_text(display_name), custom, ..NameRow::default() };
             cx.put::<Names>(&(), &names);
         }
         self.open_external(cx, open.external_id, open.handle);

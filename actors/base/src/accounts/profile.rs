@@ -164,7 +164,7 @@ impl ProfileLink {
 }
 
 /// Trims a text, and maps an empty one to `None`: a form sends an empty field for a text that was removed.
-pub(super) fn written(text: Option<String>) -> Option<String> {
+pub(super) fn trimmed_text(text: Option<String>) -> Option<String> {
     text.map(|it| it.trim().to_owned()).filter(|it| !it.is_empty())
 }
 

@@ -15,7 +15,7 @@ use crate::accounts::handle_name::HandleName;
 use crate::accounts::token::Digest;
 use crate::accounts::types::{AccountStatus, Open, PasswordHash, SessionId, UserId};
 
-pub(crate) use changes::Changes;
+pub(crate) use changes::HandleChangesWorkload;
 
 /// The first account of this workload.
 const USERS_FROM: u128 = 1_000;
@@ -24,36 +24,36 @@ const USERS_FROM: u128 = 1_000;
 const SESSIONS_MAX: u32 = 30;
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Openings::new(chance))
+    Box::new(AccountsWorkload::new(chance))
 }
 
 /// Opens accounts, a few for each handle, and sessions of those that are active.
 #[derive(Debug)]
-struct Openings {
+struct AccountsWorkload {
     clients: usize,
     handles: u64,
     users: u128,
     opened: BTreeMap<UserId, (HandleName, Fate)>,
-    sessions: BTreeMap<(UserId, SessionId), Session>,
+    sessions: BTreeMap<(UserId, SessionId), SessionModel>,
     started: BTreeMap<UserId, u32>,
-    pending: PendingOperations<Operation>,
+    pending: PendingOperations<AccountCall>,
 }
 
 #[derive(Clone, Debug)]
-enum Operation {
+enum AccountCall {
     Open(UserId, HandleName),
     Start(UserId, Digest),
     End(UserId, SessionId),
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Session {
+struct SessionModel {
     digest: Digest,
     /// The outcome of the call that ends it, if there was one.
     ended: Option<Fate>,
 }
 
-impl Openings {
+impl AccountsWorkload {
     /// Draws fewer handles than there will be accounts.
     fn new(chance: &mut Rng) -> Self {
         Self {
@@ -72,7 +72,7 @@ impl Openings {
         let user = UserId(Id(USERS_FROM + self.users));
         let handle = format!("handle_{}", chance.below(self.handles));
         let handle: HandleName = handle.parse().expect("it is a handle");
-        self.pending.begin(client, Operation::Open(user, handle.clone()));
+        self.pending.begin(client, AccountCall::Open(user, handle.clone()));
         Call::command(&user, &Open { handle, password_hash: PasswordHash("hash".into()) })
     }
 
@@ -85,7 +85,7 @@ impl Openings {
             return None;
         }
         let digest = Digest([u8::try_from(chance.below(256)).expect("a byte"); 32]);
-        self.pending.begin(client, Operation::Start(user, digest));
+        self.pending.begin(client, AccountCall::Start(user, digest));
         Some(Call::command(&user, &StartSession { digest, label: String::new() }))
     }
 
@@ -94,7 +94,7 @@ impl Openings {
         let open: Vec<_> = open.map(|(name, _)| *name).collect();
         let (user, session) = *open.get(chance.index(open.len().max(1)))?;
         self.sessions.get_mut(&(user, session))?.ended = Some(Fate::Unknown);
-        self.pending.begin(client, Operation::End(user, session));
+        self.pending.begin(client, AccountCall::End(user, session));
         Some(Call::command(&user, &EndSession { session }))
     }
 
@@ -136,7 +136,7 @@ impl Openings {
     }
 }
 
-impl Workload for Openings {
+impl Workload for AccountsWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -153,17 +153,17 @@ impl Workload for Openings {
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
         let fate = Fate::of(done);
         match self.pending.end(client) {
-            Operation::Open(user, handle) => {
+            AccountCall::Open(user, handle) => {
                 self.opened.insert(user, (handle, fate));
             }
-            Operation::Start(user, digest) => {
+            AccountCall::Start(user, digest) => {
                 if let Some(session) = done.reply() {
                     let before =
-                        self.sessions.insert((user, session), Session { digest, ended: None });
+                        self.sessions.insert((user, session), SessionModel { digest, ended: None });
                     holds(before.is_none(), || format!("session {session} started twice"))?;
                 }
             }
-            Operation::End(user, session) => {
+            AccountCall::End(user, session) => {
                 let ended = self.sessions.get_mut(&(user, session)).expect("it was started");
                 ended.ended = Some(fate);
                 holds(fate != Fate::Refused, || format!("session {session} was gone"))?;
@@ -174,7 +174,7 @@ impl Workload for Openings {
 
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
         self.check_handles(view)?;
-        for ((user, session), Session { digest, ended }) in &self.sessions {
+        for ((user, session), SessionModel { digest, ended }) in &self.sessions {
             let verify = VerifySession { session: *session, digest: *digest };
             let is_in_force = view.ask_or_refusal(user, &verify)?.is_ok();
             let is_allowed = match ended {

@@ -25,7 +25,7 @@ pub struct Keyring {}
 
 tables! {
     /// The plain API keys by id.
-    1: pub Keys "keys": Id => AddApiKey;
+    1: pub PlainKeys "keys": Id => AddApiKey;
     /// The plain API keys and the client keys by digest.
     2: pub Digests "digests": String => ApiKey;
     3: pub Scoped "scoped": Id => ScopedKey;
@@ -48,8 +48,8 @@ impl Table for Secrets {
 }
 
 #[actor(
-    "api_keys.keyring", key = KeyringId, tables(Keys, Digests, Scoped, Secrets, Creators,
-    ClientKeys, Revoked, Owners, Complete), streams(KeyringChanges)
+    "api_keys.keyring", key = KeyringId, tables(PlainKeys, Digests, Scoped, Secrets, Creators,
+    ClientKeys, Revoked, Owners, AdoptionComplete), streams(KeyringChanges)
 )]
 impl Keyring {
     #[command(1)]
@@ -59,7 +59,7 @@ impl Keyring {
             return Err(ApiKeyError::Invalid { field, expected });
         }
 
-        cx.put::<Keys>(&id, &add);
+        cx.put::<PlainKeys>(&id, &add);
         cx.put::<Digests>(&add.digest.to_string(), &add.key);
         // A deletion is a commit, which invalidates the answers that nodes have cached.
         if let Some(at) = expires_at {
@@ -107,10 +107,8 @@ impl Keyring {
             && cx.scan_all::<Scoped>(SCOPED_KEYS_SHARED).len() == SCOPED_KEYS_SHARED
         {
             check_scoped(&key, client_digest, cx)?;
-            put_client_key(
-                &ClientKey { key, digest: client_digest, creator, is_adopted: false },
-                cx,
-            );
+            let row = ClientKey { key, digest: client_digest, creator, is_adopted: false };
+            put_client_key(&row, cx);
             return Ok(false);
         }
         self.add_scoped_key(add, cx)?;
@@ -123,8 +121,8 @@ impl Keyring {
     /// Deletes a key, and the keys that it has created: all nodes refuse them within a second. A repeat changes nothing.
     #[command(2, frees_space)]
     fn delete_api_key(&mut self, cx: &mut Context, id: Id) {
-        if let Some(row) = cx.get::<Keys>(&id) {
-            cx.remove::<Keys>(&id);
+        if let Some(row) = cx.get::<PlainKeys>(&id) {
+            cx.remove::<PlainKeys>(&id);
             if !probe::mutant!(DeletedApiKeyWorks) {
                 cx.remove::<Digests>(&row.digest.to_string());
             }
@@ -169,7 +167,7 @@ impl Keyring {
 
     #[query(2)]
     fn list_api_keys(&self, it: ListApiKeys, cx: &Context) -> ApiKeyPage {
-        let mut rows = cx.scan::<Keys>(&it.cursor.unwrap_or(Id::MIN), it.limit.items() + 1);
+        let mut rows = cx.scan::<PlainKeys>(&it.cursor.unwrap_or(Id::MIN), it.limit.items() + 1);
         let next = rows.drain(it.limit.items().min(rows.len())..).next().map(|it| it.0);
         ApiKeyPage { api_keys: rows.into_iter().map(|it| it.1.key).collect(), next }
     }
@@ -230,9 +228,9 @@ impl Keyring {
             cx.put::<Owners>(&owner, &ids);
         }
         if is_last {
-            cx.put::<Complete>(&(), &());
+            cx.put::<AdoptionComplete>(&(), &());
         } else {
-            cx.remove::<Complete>(&());
+            cx.remove::<AdoptionComplete>(&());
         }
     }
 
@@ -240,7 +238,7 @@ impl Keyring {
     fn read_adopted(&self, read: ReadAdopted, cx: &Context) -> Adopted {
         let ids = cx.get::<Owners>(&read.0).unwrap_or_default();
         let keys = ids.0.iter().filter_map(|it| cx.get::<ClientKeys>(it)).collect();
-        Adopted { keys, is_complete: cx.get::<Complete>(&()).is_some() }
+        Adopted { keys, is_complete: cx.get::<AdoptionComplete>(&()).is_some() }
     }
 
     #[query(8)]
@@ -304,7 +302,7 @@ fn invalid_field(key: &ApiKey, digest: Digest, cx: &Cx<'_>) -> Option<(String, S
 }
 
 fn exists(id: Id, cx: &Cx<'_>) -> bool {
-    cx.get::<Keys>(&id).is_some()
+    cx.get::<PlainKeys>(&id).is_some()
         || cx.get::<Scoped>(&id).is_some()
         || cx.get::<ClientKeys>(&id).is_some()
 }
@@ -340,7 +338,7 @@ tables! {
     /// The adopted keys by their owner.
     9: pub Owners "owners": Id => KeyIds;
     /// Has a row after the last [`AdoptKeys`].
-    10: pub Complete "adoption_complete": () => ();
+    10: pub AdoptionComplete "adoption_complete": () => ();
     /// The deleted keys that an [`AdoptKeys`] may still bring, because it has read them earlier or from a restored backup.
     8: pub Revoked "revoked": Id => ();
 }

@@ -24,11 +24,11 @@ const NUMBERS: [u8; 3] = [0, 1, 2];
 const SCOPED_NUMBERS: [u8; 3] = [3, 4, 5];
 
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    workload_of::<Keys>()
+    workload_of::<KeyringModel>()
 }
 
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-struct Keys {
+struct KeyringModel {
     /// The secret of each plain API key, by its id.
     plain: BTreeMap<u8, u8>,
     /// The creator of each scoped key, by its id.
@@ -36,7 +36,7 @@ struct Keys {
     version: u64,
 }
 
-impl Model for Keys {
+impl Model for KeyringModel {
     fn command(&self, chance: &mut Rng) -> Step<Self> {
         if chance.below(3) == 0 {
             let id = *chance.pick(&SCOPED_NUMBERS);
@@ -61,17 +61,17 @@ fn key(id: u8, secret: u8) -> ApiKey {
     ApiKey { id: Id(id.into()), name: format!("key{secret}"), scopes: Vec::new(), expires_at: None }
 }
 
-fn add(id: u8, secret: u8) -> Step<Keys> {
+fn add(id: u8, secret: u8) -> Step<KeyringModel> {
     let add = AddApiKey { key: key(id, secret), digest: Digest([secret; 32]) };
-    Step::command(&KeyringId::ONLY, &add, identity, move |Keys { plain: keys, .. }| {
+    Step::command(&KeyringId::ONLY, &add, identity, move |KeyringModel { plain: keys, .. }| {
         let is_new = keys.values().all(|it| *it != secret) && keys.insert(id, secret).is_none();
         is_new.then(|| key(id, secret))
     })
 }
 
-fn delete(id: u8) -> Step<Keys> {
+fn delete(id: u8) -> Step<KeyringModel> {
     let delete = DeleteApiKey { id: Id(id.into()) };
-    Step::command(&KeyringId::ONLY, &delete, identity, move |keys: &mut Keys| {
+    Step::command(&KeyringId::ONLY, &delete, identity, move |keys: &mut KeyringModel| {
         keys.plain.remove(&id);
         keys.version += u64::from(keys.scoped.remove(&id).is_some());
         for _ in SCOPED_NUMBERS {
@@ -82,20 +82,20 @@ fn delete(id: u8) -> Step<Keys> {
     })
 }
 
-fn find(secret: u8) -> Step<Keys> {
+fn find(secret: u8) -> Step<KeyringModel> {
     Step::query(
         &KeyringId::ONLY,
         &FindApiKey(Digest([secret; 32])),
         identity,
-        move |Keys { plain: keys, .. }| {
+        move |KeyringModel { plain: keys, .. }| {
             keys.iter().find(|it| *it.1 == secret).map(|(id, _)| key(*id, secret))
         },
     )
 }
 
-fn list() -> Step<Keys> {
+fn list() -> Step<KeyringModel> {
     let list = ListApiKeys { limit: PageLimit::MAX, cursor: None };
-    Step::query(&KeyringId::ONLY, &list, identity, |Keys { plain: keys, .. }| {
+    Step::query(&KeyringId::ONLY, &list, identity, |KeyringModel { plain: keys, .. }| {
         let api_keys = keys.iter().map(|(id, secret)| key(*id, *secret)).collect();
         Some(ApiKeyPage { api_keys, next: None })
     })
@@ -105,9 +105,9 @@ fn scoped(id: u8) -> ScopedKey {
     ScopedKey { key: key(id, id).into_scoped(), digest: Digest([id; 32]) }
 }
 
-fn add_scoped(id: u8, creator: Option<u8>) -> Step<Keys> {
+fn add_scoped(id: u8, creator: Option<u8>) -> Step<KeyringModel> {
     let add = AddScopedKey { scoped: scoped(id), secret: None };
-    let apply = move |keys: &mut Keys| {
+    let apply = move |keys: &mut KeyringModel| {
         let is_valid = !keys.scoped.contains_key(&id)
             && creator.is_none_or(|it| keys.scoped.contains_key(&it));
         is_valid.then(|| {
@@ -124,18 +124,23 @@ fn add_scoped(id: u8, creator: Option<u8>) -> Step<Keys> {
     }
 }
 
-fn list_creators() -> Step<Keys> {
+fn list_creators() -> Step<KeyringModel> {
     let observe = |it: ClientKeyPage| it.creators;
     let list = ListClientKeys(ListApiKeys { limit: PageLimit::MAX, cursor: None });
-    Step::query(&KeyringId::ONLY, &list, observe, |keys: &Keys| {
+    Step::query(&KeyringId::ONLY, &list, observe, |keys: &KeyringModel| {
         let pairs = keys.scoped.iter().filter_map(|(id, creator)| Some((*id, (*creator)?)));
         Some(pairs.map(|(id, creator)| (Id(id.into()), Id(creator.into()))).collect())
     })
 }
 
-fn list_scoped() -> Step<Keys> {
+fn list_scoped() -> Step<KeyringModel> {
     let observe = |it: ScopedKeys| (it.version.0, it.keys);
-    Step::query(&KeyringId::ONLY, &ReadScopedKeys { known: None }, observe, |keys: &Keys| {
-        Some((keys.version, keys.scoped.keys().copied().map(scoped).collect()))
-    })
+    Step::query(
+        &KeyringId::ONLY,
+        &ReadScopedKeys { known: None },
+        observe,
+        |keys: &KeyringModel| {
+            Some((keys.version, keys.scoped.keys().copied().map(scoped).collect()))
+        },
+    )
 }

@@ -16,14 +16,14 @@ use crate::audit::log::{AddAuditEntries, AuditEntry, AuditPage, SearchAuditLog, 
 const CHANGES: u64 = 8;
 
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    workload_of::<Results>()
+    workload_of::<AuditLogModel>()
 }
 
 /// The result of each change.
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-struct Results(BTreeMap<Id, &'static str>);
+struct AuditLogModel(BTreeMap<Id, &'static str>);
 
-impl Model for Results {
+impl Model for AuditLogModel {
     fn command(&self, chance: &mut Rng) -> Step<Self> {
         let (id, result) = (Id(chance.below(CHANGES).into()), *chance.pick(&[UNKNOWN, "ok"]));
         let entries = vec![AuditEntry { id, result: result.to_owned(), ..AuditEntry::default() }];

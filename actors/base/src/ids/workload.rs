@@ -9,7 +9,7 @@ use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, 
 use crate::ids::generator::{GeneratorId, IDS_MAX, Place, Take, Taken};
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Taking {
+    Box::new(IdsWorkload {
         clients: chance.within(1..=8).try_into().expect("a few"),
         generators: chance.within(1..=3).try_into().expect("a few"),
         pending: PendingOperations::default(),
@@ -18,7 +18,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 }
 
 #[derive(Debug)]
-struct Asked {
+struct PendingAllocation {
     generator: GeneratorId,
     count: u32,
     /// The end of all ranges that were acknowledged when the request began.
@@ -26,15 +26,15 @@ struct Asked {
 }
 
 #[derive(Debug)]
-struct Taking {
+struct IdsWorkload {
     clients: usize,
     generators: u16,
-    pending: PendingOperations<Asked>,
+    pending: PendingOperations<PendingAllocation>,
     /// The allocated ranges: the start of each, and its exclusive end.
     taken: BTreeMap<(GeneratorId, Place), Place>,
 }
 
-impl Taking {
+impl IdsWorkload {
     /// The end of the last acknowledged range that starts before a place.
     fn end(&self, generator: GeneratorId, before: Place) -> Place {
         let earlier = self.taken.range((generator, Place(0))..(generator, before));
@@ -42,7 +42,7 @@ impl Taking {
     }
 }
 
-impl Workload for Taking {
+impl Workload for IdsWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -52,12 +52,12 @@ impl Workload for Taking {
         let generator = GeneratorId(u16::try_from(number).expect("a few"));
         let count = u32::try_from(chance.magnitude(1..=IDS_MAX.into())).expect("small");
         let after = self.end(generator, Place(u64::MAX));
-        self.pending.begin(client, Asked { generator, count, after });
+        self.pending.begin(client, PendingAllocation { generator, count, after });
         Some(Call::command(&generator, &Take { count }))
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let Asked { generator, count, after } = self.pending.end(client);
+        let PendingAllocation { generator, count, after } = self.pending.end(client);
         holds(Fate::of(done) != Fate::Refused, || format!("{generator} gives out nothing"))?;
         let Some(Taken { first }) = done.reply() else { return Ok(()) };
         let end = Place(first.0 + u64::from(count));

@@ -34,19 +34,19 @@ impl Partition {
         let wanted = u64::from(take.limit).min(TAKEN_MAX as u64).min(self.room(cx));
         let wanted = usize::try_from(wanted).expect("a hundred");
 
-        let mut taking = PendingTake { take, wanted, bytes: 0, jobs: Vec::new() };
+        let mut pending = PendingTake { take, wanted, bytes: 0, jobs: Vec::new() };
         for priority in PRIORITIES {
             let lane = self.lanes[priority as usize];
-            let limit = lane.count.min((wanted - taking.jobs.len()) as u64);
+            let limit = lane.count.min((wanted - pending.jobs.len()) as u64);
             let limit = usize::try_from(limit).expect("a hundred");
             for ((_, sequence), queued) in cx.scan::<Ready>(&(priority as u8, lane.from), limit) {
-                if !self.take_ready(sequence, queued, &mut taking, cx) {
+                if !self.take_ready(sequence, queued, &mut pending, cx) {
                     break;
                 }
             }
         }
         self.report_permits(cx);
-        Ok(Taken { jobs: taking.jobs, left: self.takeable(cx) })
+        Ok(Taken { jobs: pending.jobs, left: self.takeable(cx) })
     }
 
     #[command(3, frees_space)]
@@ -117,35 +117,35 @@ impl Partition {
         &mut self,
         sequence: u64,
         queued: Queued,
-        taking: &mut PendingTake,
+        pending: &mut PendingTake,
         cx: &mut Cx<'_>,
     ) -> bool {
-        let Some((job, waiting)) = Self::fetch(queued, taking, cx) else { return false };
+        let Some((job, waiting)) = Self::fetch(queued, pending, cx) else { return false };
         self.remove_first(queued.priority, sequence, cx);
         Self::count_in_group(&job, cx, |it| {
             it.ready -= 1;
             it.running += 1;
         });
-        let taken = self.lease(queued.job, &job, waiting, &taking.take, cx);
-        taking.jobs.push(taken);
-        if taking.take.is_group_whole {
-            self.take_followers(&job, taking, cx);
+        let taken = self.lease(queued.job, &job, waiting, &pending.take, cx);
+        pending.jobs.push(taken);
+        if pending.take.is_group_whole {
+            self.take_followers(&job, pending, cx);
         }
         true
     }
 
-    fn take_followers(&mut self, first: &Job, taking: &mut PendingTake, cx: &mut Cx<'_>) {
+    fn take_followers(&mut self, first: &Job, pending: &mut PendingTake, cx: &mut Cx<'_>) {
         let Some(name) = &first.group else { return };
         let mut group = cx.get::<Groups>(name).expect("it has a job");
         let limit = usize::try_from(group.blocked).unwrap_or(usize::MAX);
-        let limit = limit.min(taking.wanted - taking.jobs.len());
+        let limit = limit.min(pending.wanted - pending.jobs.len());
         for ((name, sequence), queued) in cx.scan::<Blocked>(&(name.clone(), group.from), limit) {
-            let Some((job, waiting)) = Self::fetch(queued, taking, cx) else { break };
+            let Some((job, waiting)) = Self::fetch(queued, pending, cx) else { break };
             group.from = sequence;
             self.unblock(&name, sequence, &mut group, cx);
             group.running += 1;
-            let taken = self.lease(queued.job, &job, waiting, &taking.take, cx);
-            taking.jobs.push(taken);
+            let taken = self.lease(queued.job, &job, waiting, &pending.take, cx);
+            pending.jobs.push(taken);
         }
         cx.put::<Groups>(name, &group);
     }
@@ -153,7 +153,7 @@ impl Partition {
     /// Reads a waiting job, if it fits into the reply.
     fn fetch(
         queued: Queued,
-        taking: &mut PendingTake,
+        pending: &mut PendingTake,
         cx: &Cx<'_>,
     ) -> Option<(Job, Option<WaitingJob>)> {
         let id = queued.job;
@@ -165,7 +165,7 @@ impl Partition {
         // So a reply has at most one long payload, which bounds what its caller reads next.
         let is_long = long_payload(id, &job.payload, cx).is_some();
         let bytes = if is_long { PAYLOAD_BYTES_MAX } else { job.payload.len() };
-        taking.admits(&job, bytes, waiting.as_ref()).then_some((job, waiting))
+        pending.admits(&job, bytes, waiting.as_ref()).then_some((job, waiting))
     }
 
     /// Begins an attempt, which is counted before the worker starts.
@@ -580,7 +580,7 @@ impl Partition {
     /// Makes a job that counted as running in its group a dead letter, here or in another queue.
     fn give_up(&mut self, id: JobId, job: &Job, past: Attempts, cx: &mut Cx<'_>) {
         Self::count_in_group(job, cx, |it| it.running -= 1);
-        self.follow(job, cx);
+        self.unblock_group(job, cx);
         match self.settings.dead_letters.clone() {
             Some(queue) => Self::send_to(&queue, id, job, Some(past), cx),
             None => self.bury(id, past, cx),
@@ -652,7 +652,7 @@ impl Partition {
                 self.dequeue(job, cx);
             }
         }
-        self.follow(job, cx);
+        self.unblock_group(job, cx);
     }
 
     /// Removes a job from the delayed ones.

@@ -317,7 +317,7 @@ impl Partition {
         self.run_due(cx);
         self.forget_uniques(cx);
         self.delete_aged(cx);
-        self.sweep_on(cx);
+        self.continue_sweep(cx);
         self.announce(was, cx);
         if let Some(next) = self.next_due(cx) {
             self.schedule_wake_up(next.max(cx.now() + PACE), cx);
@@ -468,7 +468,7 @@ impl Partition {
 
 impl Partition {
     fn add_job(&mut self, new: NewJob, cx: &mut Cx<'_>) -> EnqueuedJob {
-        if let Some(first) = first_of(&new, cx) {
+        if let Some(first) = find_duplicate(&new, cx) {
             return first;
         }
         self.sequence += 1;
@@ -529,7 +529,7 @@ impl Partition {
 }
 
 /// The earlier job that a new one duplicates.
-fn first_of(new: &NewJob, cx: &Cx<'_>) -> Option<EnqueuedJob> {
+fn find_duplicate(new: &NewJob, cx: &Cx<'_>) -> Option<EnqueuedJob> {
     let first = |job, sequence| EnqueuedJob { job, sequence, is_duplicate: true };
     if let Some(job) = cx.get::<Jobs>(&new.id) {
         return Some(first(new.id, job.sequence));
@@ -584,7 +584,7 @@ impl Partition {
     fn run_due(&mut self, cx: &mut Cx<'_>) {
         let limit = self.moved_max();
         let rows = cx.scan::<Due>(&(self.due_from, JobId::MIN), limit);
-        self.due_from = behind(&rows, limit, Time::MAX, |it| it.0);
+        self.due_from = next_scan_start(&rows, limit, Time::MAX, |it| it.0);
         for ((at, id), ()) in rows {
             if at > cx.now() {
                 self.due_from = self.due_from.min(at);
@@ -617,7 +617,7 @@ impl Partition {
     fn forget_uniques(&mut self, cx: &mut Cx<'_>) {
         let rows = cx.scan::<UniquesDue>(&(self.uniques_from, String::new()), UNIQUES_MAX);
         let had_keys = !rows.is_empty();
-        self.uniques_from = behind(&rows, UNIQUES_MAX, Time::MAX, |it| it.0);
+        self.uniques_from = next_scan_start(&rows, UNIQUES_MAX, Time::MAX, |it| it.0);
         for ((until, key), ()) in rows {
             if until > cx.now() {
                 self.uniques_from = self.uniques_from.min(until);
@@ -637,7 +637,7 @@ impl Partition {
     fn delete_aged(&mut self, cx: &mut Cx<'_>) {
         let Some(retention) = self.retention() else { return };
         let rows = cx.scan::<Jobs>(&self.jobs_from, AGED_MAX);
-        self.jobs_from = behind(&rows, AGED_MAX, JobId::MAX, |it| *it);
+        self.jobs_from = next_scan_start(&rows, AGED_MAX, JobId::MAX, |it| *it);
         for (id, job) in rows {
             if job.enqueued_at + retention > cx.now() {
                 self.jobs_from = self.jobs_from.min(id);
@@ -669,7 +669,7 @@ impl Partition {
 /// The start of a table after `rows` are removed from its front; `end` if it has no others.
 ///
 /// It depends on the rows and not on the time: a handler that reads different rows on each rerun never finishes.
-fn behind<K, R, B>(rows: &[(K, R)], limit: usize, end: B, begin: impl Fn(&K) -> B) -> B {
+fn next_scan_start<K, R, B>(rows: &[(K, R)], limit: usize, end: B, begin: impl Fn(&K) -> B) -> B {
     rows.last().filter(|_| rows.len() == limit).map_or(end, |(key, _)| begin(key))
 }
 
@@ -713,7 +713,7 @@ impl Partition {
     }
 
     /// Unblocks the next jobs of a job's group as far as there is room, and removes the group if it is empty.
-    pub(super) fn follow(&mut self, job: &Job, cx: &mut Cx<'_>) {
+    pub(super) fn unblock_group(&mut self, job: &Job, cx: &mut Cx<'_>) {
         let Some(name) = &job.group else { return };
         let mut group = cx.get::<Groups>(name).unwrap_or_default();
         self.make_ready(name, &mut group, UNBLOCKED_MAX, cx);
@@ -865,7 +865,7 @@ impl Partition {
     }
 
     /// Runs the next page of the sweep.
-    fn sweep_on(&mut self, cx: &mut Cx<'_>) {
+    fn continue_sweep(&mut self, cx: &mut Cx<'_>) {
         let Some(mut running) = self.sweep.take() else { return };
         let is_over = match &running.sweep {
             Sweep::Purge | Sweep::Move(_) => self.sweep_jobs(&mut running, cx),

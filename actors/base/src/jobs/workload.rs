@@ -27,7 +27,7 @@ const ATTEMPTS_MAX: u32 = 3;
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let queue = QueueId::system("jobs.simulated");
     let partitions = chance.within(1..=2).try_into().expect("a few");
-    Box::new(Working {
+    Box::new(JobsWorkload {
         clients: chance.within(2..=8).try_into().expect("a few"),
         groups: chance.within(1..=3),
         partitions: queue.partitions().take(partitions).collect(),
@@ -38,7 +38,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 }
 
 #[derive(Clone, Debug)]
-enum Operation {
+enum JobCall {
     Enqueue(JobId),
     Take(PartitionId),
     Extend,
@@ -66,17 +66,17 @@ struct JobModel {
 }
 
 #[derive(Debug)]
-struct Working {
+struct JobsWorkload {
     clients: usize,
     groups: u64,
     partitions: Vec<PartitionId>,
-    pending: PendingOperations<Operation>,
+    pending: PendingOperations<JobCall>,
     /// The job that each client works on.
     held: BTreeMap<usize, (PartitionId, TakenJob)>,
     jobs: BTreeMap<JobId, JobModel>,
 }
 
-impl Working {
+impl JobsWorkload {
     fn enqueue(&mut self, client: usize, chance: &mut Rng) -> Call {
         let id = JobId(Id(IDS_FROM + self.jobs.len() as u128));
         let partition = chance.pick(&self.partitions).clone();
@@ -96,14 +96,14 @@ impl Working {
             cancelled: false,
         };
         self.jobs.insert(id, known);
-        self.pending.begin(client, Operation::Enqueue(id));
+        self.pending.begin(client, JobCall::Enqueue(id));
         let job = NewJob { start, group, ..NewJob::new(id, &()) };
         Call::command(&partition, &Enqueue { jobs: vec![job] })
     }
 
     fn take(&mut self, client: usize, chance: &mut Rng) -> Call {
         let partition = chance.pick(&self.partitions).clone();
-        self.pending.begin(client, Operation::Take(partition.clone()));
+        self.pending.begin(client, JobCall::Take(partition.clone()));
         let take = Take { limit: 1, lease_seconds: None, worker: None, is_group_whole: false };
         Call::command(&partition, &take)
     }
@@ -117,7 +117,7 @@ impl Working {
         }
         if chance.hits(Odds(200_000)) {
             self.held.insert(client, (partition.clone(), taken));
-            self.pending.begin(client, Operation::Extend);
+            self.pending.begin(client, JobCall::Extend);
             let (checkpoint, progress) = (Some("half".to_owned()), None);
             let extension = Extension { lease, seconds: 2, checkpoint, progress };
             return Some(Call::command(&partition, &Extend { leases: vec![extension] }));
@@ -134,7 +134,7 @@ impl Working {
         }
         let latest = job.leases.last().copied().unwrap_or_default();
         let finished = FinishedJob { lease, ending, checkpoint: None };
-        self.pending.begin(client, Operation::Finish(finished.clone(), latest));
+        self.pending.begin(client, JobCall::Finish(finished.clone(), latest));
         Some(Call::command(&partition, &Finish { jobs: vec![finished] }))
     }
 
@@ -143,7 +143,7 @@ impl Working {
         let job = *jobs.get(usize::try_from(chance.below(jobs.len() as u64 + 1)).ok()?)?;
         let known = self.jobs.get_mut(&job)?;
         known.cancelled = true;
-        self.pending.begin(client, Operation::Cancel);
+        self.pending.begin(client, JobCall::Cancel);
         Some(Call::command(&known.partition, &CancelJob { job }))
     }
 
@@ -214,7 +214,7 @@ impl Working {
     }
 }
 
-impl Workload for Working {
+impl Workload for JobsWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -248,31 +248,31 @@ impl Workload for Working {
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
         match self.pending.end(client) {
-            Operation::Enqueue(id) => {
+            JobCall::Enqueue(id) => {
                 let known = self.jobs.get_mut(&id).expect("it was begun");
                 known.enqueued = Fate::of(done);
                 holds(known.enqueued != Fate::Refused, || format!("{id} is refused"))?;
                 let reply = done.reply::<Enqueued>();
                 known.sequence = reply.map(|it| it.jobs[0].sequence).or(known.sequence);
             }
-            Operation::Take(partition) => {
+            JobCall::Take(partition) => {
                 for taken in done.reply::<Taken>().map_or(Vec::new(), |it| it.jobs) {
                     self.learn_taken(&taken)?;
                     self.held.insert(client, (partition.clone(), taken));
                 }
             }
-            Operation::Extend => {
+            JobCall::Extend => {
                 let state = done.reply::<Extended>().map(|it| it.leases[0]);
                 if state.is_some_and(|it| it != LeaseState::Held) {
                     self.held.remove(&client);
                 }
             }
-            Operation::Finish(finished, latest) => {
+            JobCall::Finish(finished, latest) => {
                 if let Some(reply) = done.reply::<Finished>() {
                     self.learn_finished(&finished, latest, reply.counted[0])?;
                 }
             }
-            Operation::Cancel => {}
+            JobCall::Cancel => {}
         }
         self.check_groups()
     }

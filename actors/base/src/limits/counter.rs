@@ -207,14 +207,14 @@ pub struct Allowance {
     reported: Option<u64>,
     /// Requests in flight, now and at the last report.
     running: u32,
-    running_told: u32,
+    running_reported: u32,
 }
 
 impl Allowance {
     /// A copy before the first reply, which may spend the whole quota.
     pub fn new(id: CounterId, quota: Quota, now: Time) -> Self {
         let meter = Meter::new(&quota);
-        let (others, wanted, reported, running, running_told) = Default::default();
+        let (others, wanted, reported, running, running_reported) = Default::default();
         let (spent, spent_before, spent_times) = Default::default();
         let told = (now + phase(id, &quota), now);
         let (part, since) = (PARTS, now);
@@ -231,7 +231,7 @@ impl Allowance {
             since,
             reported,
             running,
-            running_told,
+            running_reported,
         }
     }
 
@@ -273,7 +273,7 @@ impl Allowance {
             return None;
         }
         if self.is_parallel() {
-            let is_news = self.running != self.running_told;
+            let is_news = self.running != self.running_reported;
             let period = if is_news { PERIOD } else { PERIOD_MAX };
             return (is_news || self.running > 0).then(|| self.told.1 + period);
         }
@@ -303,7 +303,7 @@ impl Allowance {
         };
         self.reported = Some(settle.spent);
         (self.spent, self.spent_before, self.wanted, self.since) = (0, 0, 0, now);
-        self.running_told = self.running;
+        self.running_reported = self.running;
         settle
     }
 
@@ -338,7 +338,7 @@ impl Allowance {
     /// Estimate of the units that all nodes have spent since the last reply.
     fn assumed(&self) -> u64 {
         if self.is_parallel() {
-            let begun = u64::from(self.running.saturating_sub(self.running_told));
+            let begun = u64::from(self.running.saturating_sub(self.running_reported));
             return u64::from(self.running) + self.scaled(begun) - begun;
         }
         let spent = self.spent - self.spent_before + self.reported.unwrap_or_default();

@@ -15,7 +15,7 @@ use entity::builtin::prelude::*;
 use crate::limits::rule::{DeleteLimit, ListLimits, RuleBook, SetLimit, Tally};
 
 pub use counter::{Allowance, Counter};
-pub use rule::{Applied, Kept};
+pub use rule::{Applied, OperatorRules};
 
 /// What other services and plugins may use.
 pub mod api {

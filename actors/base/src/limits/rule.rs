@@ -508,22 +508,22 @@ refusals! {
 pub struct RuleBook {}
 
 tables! {
-    1: pub Kept "rules": LimitName => SetLimit;
+    1: pub OperatorRules "rules": LimitName => SetLimit;
     /// The last report about a rule of each node.
     1: pub Applied "applied": (LimitName, u32) => Report;
 }
 
-#[actor("limits.rules", key = BookId, tables(Kept))]
+#[actor("limits.rules", key = BookId, tables(OperatorRules))]
 impl RuleBook {
     #[command(1, frees_space)]
     fn set_limit(&mut self, rule: SetLimit, cx: &mut Context) -> Result<(), SetLimitError> {
         rule.check()?;
-        let is_new = cx.get::<Kept>(&rule.name).is_none();
-        if is_new && cx.scan_all::<Kept>(RULES_MAX).len() == RULES_MAX {
+        let is_new = cx.get::<OperatorRules>(&rule.name).is_none();
+        if is_new && cx.scan_all::<OperatorRules>(RULES_MAX).len() == RULES_MAX {
             return Err(SetLimitError::TooMany);
         }
 
-        cx.put::<Kept>(&rule.name, &rule);
+        cx.put::<OperatorRules>(&rule.name, &rule);
         Ok(())
     }
 
@@ -535,18 +535,18 @@ impl RuleBook {
         /// Which one.
         name: LimitName,
     ) -> Result<(), DeleteLimitError> {
-        if cx.get::<Kept>(&name).is_none() {
+        if cx.get::<OperatorRules>(&name).is_none() {
             return Err(DeleteLimitError::Unknown);
         }
 
-        cx.remove::<Kept>(&name);
+        cx.remove::<OperatorRules>(&name);
         Ok(())
     }
 
     /// Asks for the rules of operators.
     #[query(1)]
     fn list_rules(&self, cx: &Context) -> RuleList {
-        let rules = cx.scan_all::<Kept>(RULES_MAX);
+        let rules = cx.scan_all::<OperatorRules>(RULES_MAX);
         RuleList { rules: rules.into_iter().map(|(_, rule)| rule).collect() }
     }
 }

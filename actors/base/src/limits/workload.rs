@@ -22,11 +22,11 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let burst = u32::try_from(chance.magnitude(1..=limit.into())).expect("small");
     let quota = Quota { algorithm, limit, window_seconds: 1, burst };
     let (pending, allowances, passed) = Default::default();
-    Box::new(Limited { nodes, counters, quota, pending, allowances, passed })
+    Box::new(LimitsWorkload { nodes, counters, quota, pending, allowances, passed })
 }
 
 #[derive(Debug)]
-struct Limited {
+struct LimitsWorkload {
     nodes: usize,
     counters: u64,
     quota: Quota,
@@ -48,7 +48,7 @@ struct CounterModel {
     alone: u64,
 }
 
-impl Limited {
+impl LimitsWorkload {
     /// Most units that may have passed.
     fn allowed(&self, passed: &CounterModel) -> u64 {
         let duration = passed.times.map_or(Duration::ZERO, |(first, last)| last.since(first));
@@ -60,7 +60,7 @@ impl Limited {
     }
 }
 
-impl Workload for Limited {
+impl Workload for LimitsWorkload {
     fn clients(&self) -> usize {
         self.nodes
     }

@@ -21,17 +21,18 @@ const HISTORY_SIZE: u32 = 5;
 const SUBSCRIBERS: u64 = 3;
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    let nodes = (0..chance.within(1..=4)).map(|it| Node { lease: it, sequence: 0 }).collect();
+    let nodes =
+        (0..chance.within(1..=4)).map(|it| NodeLeaseModel { lease: it, sequence: 0 }).collect();
     let ttl_seconds = chance.magnitude(1..=30).try_into().expect("small");
     let (pending, offsets) = Default::default();
-    Box::new(Broadcasting { nodes, ttl_seconds, pending, attempts: 0, offsets })
+    Box::new(RealtimeWorkload { nodes, ttl_seconds, pending, attempts: 0, offsets })
 }
 
 #[derive(Debug)]
-struct Broadcasting {
-    nodes: Vec<Node>,
+struct RealtimeWorkload {
+    nodes: Vec<NodeLeaseModel>,
     ttl_seconds: u32,
-    pending: PendingOperations<Doing>,
+    pending: PendingOperations<RealtimeCall>,
     /// Publications that were sent.
     attempts: u64,
     /// The offsets of acknowledged publications.
@@ -39,14 +40,14 @@ struct Broadcasting {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Node {
+struct NodeLeaseModel {
     lease: u64,
     /// The sequence number of the last acknowledged update.
     sequence: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Doing {
+enum RealtimeCall {
     Publishing,
     Updating,
     Listing,
@@ -56,7 +57,7 @@ fn channel() -> ChannelName {
     ChannelName("room:1".to_owned())
 }
 
-impl Node {
+impl NodeLeaseModel {
     fn client(self, number: u64) -> Id {
         Id(u128::from(self.lease) << 64 | u128::from(number))
     }
@@ -83,16 +84,20 @@ impl Node {
     }
 }
 
-impl Workload for Broadcasting {
+impl Workload for RealtimeWorkload {
     fn clients(&self) -> usize {
         self.nodes.len()
     }
 
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
-        let doing = *chance.pick(&[Doing::Publishing, Doing::Updating, Doing::Listing]);
-        self.pending.begin(client, doing);
-        Some(match doing {
-            Doing::Publishing => {
+        let action = *chance.pick(&[
+            RealtimeCall::Publishing,
+            RealtimeCall::Updating,
+            RealtimeCall::Listing,
+        ]);
+        self.pending.begin(client, action);
+        Some(match action {
+            RealtimeCall::Publishing => {
                 self.attempts += 1;
                 let data = self.attempts.to_string();
                 let append = AppendPublication {
@@ -102,10 +107,10 @@ impl Workload for Broadcasting {
                 };
                 Call::command(&channel(), &append)
             }
-            Doing::Updating => {
+            RealtimeCall::Updating => {
                 Call::command(&channel(), &self.nodes[client].update(self.ttl_seconds))
             }
-            Doing::Listing => Call::query(&channel(), &PagePresence::FIRST),
+            RealtimeCall::Listing => Call::query(&channel(), &PagePresence::FIRST),
         })
     }
 
@@ -113,15 +118,15 @@ impl Workload for Broadcasting {
         let count = self.nodes.len() as u64;
         let node = &mut self.nodes[client];
         match (self.pending.end(client), Fate::of(done)) {
-            (Doing::Publishing, Fate::Done) => {
+            (RealtimeCall::Publishing, Fate::Done) => {
                 let offset: Offset = done.reply().ok_or("a publication has no offset")?;
                 holds(self.offsets.insert(offset), || format!("{offset:?} is given twice"))?;
             }
-            (Doing::Updating, Fate::Done) => node.sequence += 1,
-            (Doing::Updating, Fate::Refused) => {
-                *node = Node { lease: node.lease + count, sequence: 0 }
+            (RealtimeCall::Updating, Fate::Done) => node.sequence += 1,
+            (RealtimeCall::Updating, Fate::Refused) => {
+                *node = NodeLeaseModel { lease: node.lease + count, sequence: 0 };
             }
-            (Doing::Listing, Fate::Done) => {
+            (RealtimeCall::Listing, Fate::Done) => {
                 node.check(&done.reply().ok_or("the answer is no page")?)?;
             }
             _ => {}

@@ -64,7 +64,7 @@ impl Coordinator {
         self.running_count += 1;
         cx.put::<Plans>(&saga, &plan);
 
-        self.go_on(RunningSaga { saga, plan, progress }, next, cx);
+        self.perform(RunningSaga { saga, plan, progress }, next, cx);
         Ok(())
     }
 
@@ -82,7 +82,7 @@ impl Coordinator {
         if let Some(mut running) = RunningSaga::read(saga, cx)
             && let Some(next) = running.progress.advance(attempt, sign, &running.plan.steps)
         {
-            self.go_on(running, next, cx);
+            self.perform(running, next, cx);
         }
     }
 
@@ -111,7 +111,7 @@ impl Coordinator {
 }
 
 impl Coordinator {
-    fn go_on(&mut self, running: RunningSaga, next: NextSagaAction, cx: &mut Context<'_, Self>) {
+    fn perform(&mut self, running: RunningSaga, next: NextSagaAction, cx: &mut Context<'_, Self>) {
         let (saga, attempt) = (running.saga, running.progress.attempt);
         cx.put::<Positions>(&saga, &running.progress);
         let advance = |sign| Advance { saga, attempt, sign };

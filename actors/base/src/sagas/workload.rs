@@ -7,7 +7,7 @@ use entity::{Id, Release, Time};
 use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
 use crate::accounts::api::{Confirm, FindOwner, HandleName, ReleaseHandle, UserId};
-use crate::accounts::workload::Changes;
+use crate::accounts::workload::HandleChangesWorkload;
 use crate::sagas::saga::{ReadSaga, Saga, SagaId, SagaState};
 
 /// The first saga of this workload, and the account that it claims handles for.
@@ -18,26 +18,30 @@ const CLAIMED_MAX: u64 = 5;
 
 /// The workload of sagas: those of this service alone, or those of accounts.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    if chance.flips() { Box::new(Claims::new(chance)) } else { Box::new(Changes::new(chance)) }
+    if chance.flips() {
+        Box::new(SagasWorkload::new(chance))
+    } else {
+        Box::new(HandleChangesWorkload::new(chance))
+    }
 }
 
 /// Claims handles. Sagas that overlap refuse each other.
 #[derive(Debug)]
-struct Claims {
+struct SagasWorkload {
     clients: usize,
     handles: u64,
     begun: u128,
-    by_saga: BTreeMap<SagaId, Claim>,
+    by_saga: BTreeMap<SagaId, HandleClaimModel>,
     pending: PendingOperations<SagaId>,
 }
 
 #[derive(Clone, Debug)]
-struct Claim {
+struct HandleClaimModel {
     handles: BTreeSet<HandleName>,
     fate: Fate,
 }
 
-impl Claims {
+impl SagasWorkload {
     fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(2..=8).try_into().expect("a few"),
@@ -49,7 +53,11 @@ impl Claims {
     }
 
     /// Checks that the account of a saga has all of its handles, or none; returns whether it has them.
-    fn check_claim(saga: SagaId, claim: &Claim, view: &mut View<'_>) -> Result<bool, String> {
+    fn check_claim(
+        saga: SagaId,
+        claim: &HandleClaimModel,
+        view: &mut View<'_>,
+    ) -> Result<bool, String> {
         let state = view.ask_or_refusal(&saga.coordinator(), &ReadSaga { saga })?;
         let state = state.ok().map(|it| it.state);
         let is_done = match (state, claim.fate) {
@@ -70,7 +78,7 @@ impl Claims {
     }
 }
 
-impl Workload for Claims {
+impl Workload for SagasWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -88,7 +96,7 @@ impl Workload for Claims {
         });
         let last = handles.last().expect("one at least");
         let begin = claims.then(last, &Confirm { account }).command(saga);
-        self.by_saga.insert(saga, Claim { handles, fate: Fate::Unknown });
+        self.by_saga.insert(saga, HandleClaimModel { handles, fate: Fate::Unknown });
         self.pending.begin(client, saga);
         Some(Call::command(&saga.coordinator(), &begin))
     }

@@ -24,11 +24,11 @@ use crate::schedules::types::{
 use crate::zone::Zone;
 
 /// Most schedules that one [`Look`] handles.
-const LOOKED_MAX: usize = 32;
+const TICK_SCHEDULES_MAX: usize = 32;
 
 /// Most bytes of payloads that one [`Look`] handles before the last. Each is written twice, and all that a command
 /// writes has to fit into half a record.
-const LOOKED_BYTES_MAX: usize = 150_000;
+const TICK_BYTES_MAX: usize = 150_000;
 
 /// Most schedules deleted by one command, which reads their payloads.
 const DELETED_MAX: usize = 32;
@@ -183,7 +183,7 @@ impl ScheduleOwner {
             changed_at: now,
         };
         let view = schedule.view(NEXT_RUNS);
-        keep(schedule, cx);
+        store(schedule, cx);
         self.schedule_wake_up(cx);
         Ok(view)
     }
@@ -201,7 +201,7 @@ impl ScheduleOwner {
         let schedule = find(&name, cx)?;
         if schedule.is_paused != is_paused {
             let changed_at = cx.now();
-            keep(Schedule { is_paused, changed_at, ..schedule }, cx);
+            store(Schedule { is_paused, changed_at, ..schedule }, cx);
             self.schedule_wake_up(cx);
         }
         Ok(())
@@ -257,8 +257,8 @@ impl ScheduleOwner {
     fn look(&mut self, cx: &mut Context) {
         self.looks_at = self.looks_at.filter(|it| *it > cx.now());
         let mut bytes = 0;
-        for ((at, name), ()) in cx.scan_all::<Due>(LOOKED_MAX) {
-            if at > cx.now() || bytes > LOOKED_BYTES_MAX {
+        for ((at, name), ()) in cx.scan_all::<Due>(TICK_SCHEDULES_MAX) {
+            if at > cx.now() || bytes > TICK_BYTES_MAX {
                 break;
             }
             let schedule = cx.get::<Schedules>(&name).expect("what is due is there");
@@ -325,7 +325,7 @@ impl ScheduleOwner {
     fn remove(&mut self, schedule: &Schedule, cx: &mut Cx<'_>) {
         self.count -= 1;
         cx.remove::<Schedules>(&schedule.set.name);
-        displace(schedule, cx);
+        unindex(schedule, cx);
     }
 
     /// Schedules a tick for the first deadline. Wake-ups are never cancelled, so one for a distant deadline is set
@@ -364,12 +364,12 @@ fn run(mut schedule: Schedule, cx: &mut Cx<'_>) {
         }
         schedule.next = following.map(Into::into);
     }
-    keep(schedule, cx);
+    store(schedule, cx);
 }
 
 /// Stores a schedule, and indexes it in [`Due`] or [`Ended`].
-fn keep(mut schedule: Schedule, cx: &mut Cx<'_>) {
-    displace(&schedule, cx);
+fn store(mut schedule: Schedule, cx: &mut Cx<'_>) {
+    unindex(&schedule, cx);
     let (name, now) = (schedule.set.name.clone(), cx.now());
     schedule.due_at = schedule.due_at(now);
     schedule.ended_at = schedule.next.is_none().then(|| schedule.ended_at.unwrap_or(now));
@@ -382,7 +382,7 @@ fn keep(mut schedule: Schedule, cx: &mut Cx<'_>) {
 }
 
 /// Removes a schedule from [`Due`] and [`Ended`].
-fn displace(schedule: &Schedule, cx: &mut Cx<'_>) {
+fn unindex(schedule: &Schedule, cx: &mut Cx<'_>) {
     let name = &schedule.set.name;
     if let Some(at) = schedule.due_at {
         cx.remove::<Due>(&(at, name.clone()));

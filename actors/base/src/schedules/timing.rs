@@ -24,14 +24,14 @@ pub struct Timing {
     /// The time zone of its local times.
     zone: Zone,
     start: DateTime,
-    pattern: Pattern,
+    pattern: RecurrencePattern,
     /// Upper bound of its runs, if the rule ends.
     last: Option<DateTime>,
     except: Vec<Range<DateTime>>,
 }
 
 #[derive(Clone, Debug)]
-enum Pattern {
+enum RecurrencePattern {
     Once,
     /// Every so many seconds.
     Every(i64),
@@ -59,10 +59,10 @@ impl Timing {
         let start = shown(start);
         let (until, count) = rule.as_ref().map_or((None, None), |it| (it.until, it.count));
         let pattern = match rule {
-            None => Pattern::Once,
+            None => RecurrencePattern::Once,
             Some(rule) => match rule.seconds_between() {
-                Some(seconds) => Pattern::Every(seconds),
-                None => Pattern::Dates(Box::new(rule.starting(start))),
+                Some(seconds) => RecurrencePattern::Every(seconds),
+                None => RecurrencePattern::Dates(Box::new(rule.starting(start))),
             },
         };
         let except = except.iter().map(|it| it.shown(zone, &own)).collect();
@@ -142,15 +142,15 @@ impl Timing {
     fn meant(&self, from: DateTime) -> Box<dyn Iterator<Item = DateTime> + '_> {
         let start = self.start;
         match &self.pattern {
-            Pattern::Once => Box::new(iter::once(start)),
-            Pattern::Every(seconds) => {
+            RecurrencePattern::Once => Box::new(iter::once(start)),
+            RecurrencePattern::Every(seconds) => {
                 let passed = from.duration_since(start).as_secs().max(0) / seconds;
                 let after = move |it: i64| {
                     start.checked_add(SignedDuration::from_secs(it.checked_mul(*seconds)?)).ok()
                 };
                 Box::new((passed..).map_while(after))
             }
-            Pattern::Dates(rule) => match rule.unit_minutes() {
+            RecurrencePattern::Dates(rule) => match rule.unit_minutes() {
                 Some(unit) => Box::new(rule.times_within_days(unit, start, from)),
                 None => Box::new(rule.times(start, from)),
             },

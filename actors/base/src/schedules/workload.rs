@@ -26,7 +26,7 @@ const OWNER: QueueOwnerId = QueueOwnerId(Id(9_000_000));
 const MINUTE: Duration = Duration::from_mins(1);
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Scheduling {
+    Box::new(SchedulesWorkload {
         clients: chance.within(1..=4).try_into().expect("a few"),
         schedules_max: chance.within(1..=6).try_into().expect("a few"),
         minute: None,
@@ -36,7 +36,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 }
 
 #[derive(Debug)]
-enum Operation {
+enum ScheduleCall {
     Preview,
     Set(usize),
     Pause,
@@ -53,13 +53,13 @@ struct ScheduleModel {
 }
 
 #[derive(Debug)]
-struct Scheduling {
+struct SchedulesWorkload {
     clients: usize,
     schedules_max: usize,
     /// A full minute that was in the future at the time of a preview.
     minute: Option<Time>,
     schedules: Vec<ScheduleModel>,
-    pending: PendingOperations<Operation>,
+    pending: PendingOperations<ScheduleCall>,
 }
 
 fn name(number: usize) -> ScheduleName {
@@ -71,13 +71,13 @@ fn partition(number: usize) -> PartitionId {
     queue.expect("digits are a name").partitions().next().expect("it has one")
 }
 
-impl Scheduling {
+impl SchedulesWorkload {
     fn set(&mut self, client: usize, minute: Time, chance: &mut Rng) -> Call {
         let number = self.schedules.len();
         let start = minute + MINUTE * u32::try_from(chance.below(3)).expect("a few");
         let (runs, is_collapsed) = (chance.within(1..=5), chance.hits(Odds(300_000)));
         self.schedules.push(ScheduleModel { start, is_collapsed, fate: Fate::Unknown, runs });
-        self.pending.begin(client, Operation::Set(number));
+        self.pending.begin(client, ScheduleCall::Set(number));
         let set = SetSchedule {
             name: name(number),
             queue: number.to_string(),
@@ -104,7 +104,7 @@ impl Scheduling {
     }
 }
 
-impl Workload for Scheduling {
+impl Workload for SchedulesWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -117,7 +117,7 @@ impl Workload for Scheduling {
 
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let Some(minute) = self.minute else {
-            self.pending.begin(client, Operation::Preview);
+            self.pending.begin(client, ScheduleCall::Preview);
             let (start, zone) = (CalendarTime::Utc(Time(0)), Zone::default());
             let rule = Some("FREQ=MINUTELY".to_owned());
             return Some(Call::query(&OWNER, &PreviewSchedule { start, zone, rule }));
@@ -126,7 +126,7 @@ impl Workload for Scheduling {
         if count == 0 || (count < self.schedules_max && chance.hits(Odds(200_000))) {
             return Some(self.set(client, minute, chance));
         }
-        self.pending.begin(client, Operation::Pause);
+        self.pending.begin(client, ScheduleCall::Pause);
         let number = usize::try_from(chance.below(count as u64)).expect("a few");
         let is_paused = chance.hits(Odds(300_000));
         Some(Call::command(&OWNER, &PauseSchedule { name: name(number), is_paused }))
@@ -134,11 +134,11 @@ impl Workload for Scheduling {
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
         match self.pending.end(client) {
-            Operation::Preview => {
+            ScheduleCall::Preview => {
                 let next = done.reply::<SchedulePreview>().map(|it| it.upcoming[0].at);
                 self.minute = self.minute.or(next);
             }
-            Operation::Set(number) => {
+            ScheduleCall::Set(number) => {
                 let known = &mut self.schedules[number];
                 known.fate = Fate::of(done);
                 // Some of its runs may have passed before it was there.
@@ -146,7 +146,7 @@ impl Workload for Scheduling {
                     known.runs -= first.since(known.start).as_secs() / MINUTE.as_secs();
                 }
             }
-            Operation::Pause => {}
+            ScheduleCall::Pause => {}
         }
         Ok(())
     }

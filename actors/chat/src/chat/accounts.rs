@@ -11,12 +11,12 @@ use base::closing::go_on;
 use entity::builtin::prelude::*;
 
 use crate::chat::conversation::{
-    Bans, CANDIDATES_MAX, ClientIds, Conversation, ConversationAccess, Cx, Details, FormerMembers,
-    HeldInvitations, Inviters, Listing, Member, Members, Reactions, Suspension, Suspensions,
-    is_suspended, role_of, stored,
+    Bans, CANDIDATES_MAX, ClientIds, Conversation, ConversationAccess, Cx, Details,
+    DirectoryListing, FormerMembers, HeldInvitations, Inviters, Member, Members, Reactions,
+    Suspension, Suspensions, is_suspended, role_of, stored,
 };
 use crate::chat::directory::{delist, list};
-use crate::chat::inbox::{ChatInbox, Deliveries, Known, Suspended, Written};
+use crate::chat::inbox::{ChatInbox, Deliveries, KnownConversations, Suspended, WrittenMessages};
 use crate::chat::members::{active_heir, count_if_suspended, made_by};
 use crate::chat::messages::with_content;
 use crate::chat::settings::store_details;
@@ -77,7 +77,8 @@ impl ChatInbox {
             from = BEGIN;
         }
 
-        let mut known = cx.scan::<Known>(&from, FOLLOWING_MAX + 1).into_iter().map(|it| it.0);
+        let mut known =
+            cx.scan::<KnownConversations>(&from, FOLLOWING_MAX + 1).into_iter().map(|it| it.0);
         let is_suspended = cx.get::<Suspended>(&()).is_some();
         for conversation in known.by_ref().take(FOLLOWING_MAX) {
             let step = if is_suspended { StandingStep::Suspend } else { StandingStep::Reinstate };
@@ -98,12 +99,15 @@ impl ChatInbox {
         from: Option<ConversationId>,
     ) {
         let Some(from) = from else {
-            if let Some((first, ())) = cx.scan::<Known>(&ConversationId::FIRST_DIRECT, 1).pop() {
+            if let Some((first, ())) =
+                cx.scan::<KnownConversations>(&ConversationId::FIRST_DIRECT, 1).pop()
+            {
                 cx.wake_at(cx.now() + ANNOUNCE_AFTER, &AnnounceName { from: Some(first) });
             }
             return;
         };
-        let page = Page::of_rows(cx.scan::<Known>(&from, ANNOUNCED_MAX + 1), ANNOUNCED_MAX);
+        let page =
+            Page::of_rows(cx.scan::<KnownConversations>(&from, ANNOUNCED_MAX + 1), ANNOUNCED_MAX);
         cx.send_many(page.items.into_iter().map(|it| it.0), &NotePeerName { user: cx.key().0 });
         if let Some(last) = page.next {
             cx.wake_at(cx.now(), &AnnounceName { from: Some(last.next()) });
@@ -118,15 +122,17 @@ impl ChatInbox {
         /// Whether this is the final pass, which catches requests that were under way during the first.
         is_last: bool,
     ) {
-        let (known, written) =
-            (cx.scan_all::<Known>(ERASED_MAX), cx.scan_all::<Written>(ERASED_MAX));
+        let (known, written) = (
+            cx.scan_all::<KnownConversations>(ERASED_MAX),
+            cx.scan_all::<WrittenMessages>(ERASED_MAX),
+        );
         for (conversation, ()) in &known {
-            cx.remove::<Known>(conversation);
+            cx.remove::<KnownConversations>(conversation);
             cx.send(conversation, &WithdrawOffers { user: cx.key().0 });
             cx.send(conversation, &EraseUser { user: cx.key().0 });
         }
         for (id, _) in &written {
-            cx.remove::<Written>(id);
+            cx.remove::<WrittenMessages>(id);
         }
         if cx.get::<Suspended>(&()).is_some() {
             cx.remove::<Suspended>(&());
@@ -219,7 +225,9 @@ impl Conversation {
             suspension.request = waiting.map(|it| it.read);
             self.end_pending(cx, receiver);
         }
-        if self.access(user, cx) == ConversationAccess::Own && cx.get::<Listing>(&()).is_some() {
+        if self.access(user, cx) == ConversationAccess::Own
+            && cx.get::<DirectoryListing>(&()).is_some()
+        {
             suspension.was_listed = true;
             delist(cx);
         }

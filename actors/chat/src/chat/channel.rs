@@ -10,7 +10,7 @@ use social::blocks::api::{BarredPage, BlockerId, FindHidden, ListMuted};
 
 use crate::chat::conversation::{Activities, Changes, Conversation, ListDepartures, Summarize};
 use crate::chat::inbox::{ChatInbox, Deliveries, IsMember};
-use crate::chat::read::{MessageView, Users, find_messages};
+use crate::chat::read::{ChatProfiles, MessageView, find_messages};
 use crate::chat::types::{
     ChatActivity, ChatChange, ChatInboxId, ChatMessage, ConversationId, DeliverChange, ReadReceipt,
     Summary, UnreadCounts,
@@ -147,7 +147,7 @@ impl Channel for ActivityChannel {
         cx: &RequestContext,
     ) -> Result<Vec<ActivityEvent>, Problem> {
         let reader = cx.account().ok().map(UserId);
-        let users = Users::find(&items.iter().map(member).collect(), cx).await?;
+        let users = ChatProfiles::find(&items.iter().map(member).collect(), cx).await?;
         let pairs = items.iter().filter_map(|it| Some((reader?, member(it))));
         let hidden = hidden_pairs(pairs.collect(), cx).await?;
         let is_hidden =
@@ -198,7 +198,7 @@ async fn show_changes(
         actors(it, message.as_deref()).map(move |user| (it.reader.or(account), user))
     });
     let named: Vec<_> = named.collect();
-    let users = Users::find(&named.iter().map(|it| it.1).collect(), cx).await?;
+    let users = ChatProfiles::find(&named.iter().map(|it| it.1).collect(), cx).await?;
     let pairs = named.into_iter().filter_map(|(reader, user)| Some((reader?, user)));
     let hidden = hidden_pairs(pairs.collect(), cx).await?;
     let shown = items.iter().zip(messages).map(|(it, message)| {

@@ -134,7 +134,7 @@ tables! {
     14: pub Inviters "inviters": UserId => UserId;
     15: pub Pins "pins": Seq => ();
     /// One row if the conversation is in the directory of public channels.
-    16: pub Listing "listing": () => ();
+    16: pub DirectoryListing "listing": () => ();
     /// One row if the conversation has been given details, or is a direct one. Older direct ones lack it.
     18: pub Details "details": () => ConversationDetails;
     /// Suspended users who have or had a role.
@@ -186,7 +186,7 @@ pub struct DepartedUsers {
 // The longest pinned messages together are a little beyond the usual limit.
 #[actor(
     "chat.conversation", key = ConversationId, tables(Members, Invitations, Bans, Messages,
-    ClientIds, Threads, Reactions, Deletions, Notified, Admins, TakenDown, Inviters, Pins, Listing,
+    ClientIds, Threads, Reactions, Deletions, Notified, Admins, TakenDown, Inviters, Pins, DirectoryListing,
     Details, Suspensions, Uncounted, HeldInvitations, SuspendedCount, FormerMembers),
     streams(Departures, Changes, Activities), long_answers, handlers(accounts, directory, inbox,
     members, messages, reminders, settings, unread, write)

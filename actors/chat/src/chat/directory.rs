@@ -4,7 +4,7 @@ use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
 use crate::chat::conversation::{
-    CANDIDATES_MAX, Conversation, ConversationAccess, Cx, Listing, Suspension, Suspensions,
+    CANDIDATES_MAX, Conversation, ConversationAccess, Cx, DirectoryListing, Suspension, Suspensions,
 };
 use crate::chat::types::{
     ChannelDirectoryId, ConversationId, ConversationKind, ListingError, NoMemberError,
@@ -76,21 +76,21 @@ impl Conversation {
     #[query(8, json)]
     fn read_channel_listing(&self, cx: &Context) -> Result<SetChannelListing, NoMemberError> {
         self.calling_reader(cx)?;
-        Ok(SetChannelListing { is_listed: cx.get::<Listing>(&()).is_some() })
+        Ok(SetChannelListing { is_listed: cx.get::<DirectoryListing>(&()).is_some() })
     }
 }
 
 /// Puts a channel into the directory.
 pub(super) fn list(cx: &mut Cx<'_>) {
-    cx.put::<Listing>(&(), &());
+    cx.put::<DirectoryListing>(&(), &());
     cx.send(&ChannelDirectoryId::ONLY, &NoteListing { conversation: cx.key(), is_listed: true });
 }
 
 /// Takes a conversation out of the directory, if it is there.
 pub(super) fn delist(cx: &mut Cx<'_>) {
     cancel_relisting(cx);
-    if cx.get::<Listing>(&()).is_some() {
-        cx.remove::<Listing>(&());
+    if cx.get::<DirectoryListing>(&()).is_some() {
+        cx.remove::<DirectoryListing>(&());
         cx.send(
             &ChannelDirectoryId::ONLY,
             &NoteListing { conversation: cx.key(), is_listed: false },

@@ -22,7 +22,7 @@ use crate::chat::types::{
 #[data(json)]
 #[derive(Default)]
 pub struct ChatInbox {
-    /// Rows of [`Listed`]. Once it is above [`UNINDEXED_MAX`] it stays there, and the list keeps its index.
+    /// Rows of [`ConversationRoles`]. Once it is above [`UNINDEXED_MAX`] it stays there, and the list keeps its index.
     pub(super) listed: u32,
 }
 
@@ -37,11 +37,11 @@ type Cx<'a> = Context<'a, ChatInbox>;
 
 tables! {
     /// Conversations that the user is in, or is invited to.
-    1: pub Listed "listed": ConversationId => ChatRole;
+    1: pub ConversationRoles "listed": ConversationId => ChatRole;
     /// Conversations in which the user has ever had a role. They are notified when the account is deleted.
-    2: pub Known "known": ConversationId => ();
+    2: pub KnownConversations "known": ConversationId => ();
     /// The user's messages, in the order in which they were written.
-    3: pub Written "written": Id => NoteWritten;
+    3: pub WrittenMessages "written": Id => NoteWritten;
     /// One row while the account is suspended.
     7: pub Suspended "suspended": () => ();
     /// The conversations of an indexed list that have no position.
@@ -64,7 +64,7 @@ streams! {
 }
 
 #[actor(
-    "chat.inbox", key = ChatInboxId, tables(Listed, Known, Written, Waiting, Blocks, Suspended,
+    "chat.inbox", key = ChatInboxId, tables(ConversationRoles, KnownConversations, WrittenMessages, Waiting, Blocks, Suspended,
     Polled, Positions, ByActivity, Totals), streams(Deliveries), handlers(accounts, searchable)
 )]
 impl ChatInbox {
@@ -77,7 +77,7 @@ impl ChatInbox {
     #[command(2)]
     fn note_role(&mut self, note: NoteRole, cx: &mut Context) -> Result<(), InboxFullError> {
         let NoteRole { conversation, role } = note;
-        let before = cx.get::<Listed>(&conversation);
+        let before = cx.get::<ConversationRoles>(&conversation);
         if let Some(role) = role.filter(|it| *it >= ChatRole::Invited) {
             if let Some(displaced) = self.room_for(conversation, cx)? {
                 self.dismiss(displaced, cx);
@@ -89,14 +89,14 @@ impl ChatInbox {
         if before == Some(ChatRole::Invited) {
             cx.remove::<Waiting>(&conversation);
         }
-        cx.put::<Known>(&conversation, &());
+        cx.put::<KnownConversations>(&conversation, &());
         Ok(())
     }
 
     #[command(3)]
     fn note_written(&mut self, written: NoteWritten, cx: &mut Context) {
         let id = cx.id();
-        cx.put::<Written>(&id, &written);
+        cx.put::<WrittenMessages>(&id, &written);
     }
 
     /// Asks which conversations a user is in, or is invited to: the first [`UNINDEXED_MAX`], which in release 4 are all.
@@ -114,14 +114,14 @@ impl ChatInbox {
         after: Option<ConversationId>,
     ) -> ConversationIds {
         let from = after.map_or(ConversationId(Id::MIN), ConversationId::next);
-        let rows = cx.scan::<Listed>(&from, SCAN_ROWS_MAX);
+        let rows = cx.scan::<ConversationRoles>(&from, SCAN_ROWS_MAX);
         ConversationIds { conversations: rows.into_iter().map(|it| it.0).collect() }
     }
 
     /// Asks whether a conversation is in the user's list, or has room there.
     #[query(2)]
     fn check_room(&self, cx: &Context, conversation: ConversationId) -> Result<(), InboxFullError> {
-        let is_new = || cx.get::<Listed>(&conversation).is_none();
+        let is_new = || cx.get::<ConversationRoles>(&conversation).is_none();
         if self.is_indexed() && is_new() && self.polled(cx).len() >= LARGE_CONVERSATIONS_MAX {
             return Err(InboxFullError::Full);
         }
@@ -131,7 +131,7 @@ impl ChatInbox {
     /// Asks whether the inbox knows its user as a member.
     #[query(3)]
     fn is_member(&self, cx: &Context, conversation: ConversationId) -> bool {
-        cx.get::<Listed>(&conversation) >= Some(ChatRole::Member)
+        cx.get::<ConversationRoles>(&conversation) >= Some(ChatRole::Member)
     }
 
     /// Asks which messages a user has written, the latest first.
@@ -143,7 +143,7 @@ impl ChatInbox {
         limit: PageLimit,
     ) -> Page<NoteWritten, Id> {
         let items_max = limit.items();
-        let rows = cx.scan_back::<Written>(&cursor.unwrap_or(Id::MAX), items_max + 1);
+        let rows = cx.scan_back::<WrittenMessages>(&cursor.unwrap_or(Id::MAX), items_max + 1);
         Page::of_rows(rows, items_max).map(|it| it.1)
     }
 
@@ -206,21 +206,21 @@ impl ChatInbox {
     #[command(5)]
     fn note_sender(&mut self, note: NoteSender, cx: &mut Context) {
         let (NoteSender { conversation, sender }, user) = (note, cx.key().0);
-        if cx.get::<Listed>(&conversation) != Some(ChatRole::Invited) {
+        if cx.get::<ConversationRoles>(&conversation) != Some(ChatRole::Invited) {
             return;
         }
         if [(user, sender), (sender, user)].iter().any(|it| cx.get::<Blocks>(it).is_some()) {
             self.dismiss(conversation, cx);
         } else {
             let entry = WaitingEntry { sender, is_followed: false, since: cx.now() };
-            self.keep(conversation, entry, cx);
+            self.store_waiting(conversation, entry, cx);
         }
     }
 
     #[command(6)]
     fn note_followed_sender(&mut self, note: NoteFollowedSender, cx: &mut Context) {
         if let Some(entry) = cx.get::<Waiting>(&note.conversation) {
-            self.keep(note.conversation, WaitingEntry { is_followed: true, ..entry }, cx);
+            self.store_waiting(note.conversation, WaitingEntry { is_followed: true, ..entry }, cx);
         }
     }
 
@@ -265,7 +265,7 @@ impl ChatInbox {
         cx: &Cx<'_>,
     ) -> Result<Option<ConversationId>, InboxFullError> {
         let has_room = cx.release().is_finalized() || (self.listed as usize) < UNINDEXED_MAX;
-        if has_room || cx.get::<Listed>(&conversation).is_some() {
+        if has_room || cx.get::<ConversationRoles>(&conversation).is_some() {
             return Ok(None);
         }
         displaceable(cx).map(Some).ok_or(InboxFullError::Full)
@@ -359,7 +359,11 @@ impl ChatInbox {
 
     /// The conversations that have no position.
     pub(super) fn polled(&self, cx: &Cx<'_>) -> Vec<ConversationId> {
-        if self.is_indexed() { first_keys::<Polled>(cx) } else { first_keys::<Listed>(cx) }
+        if self.is_indexed() {
+            first_keys::<Polled>(cx)
+        } else {
+            first_keys::<ConversationRoles>(cx)
+        }
     }
 
     /// The conversations with the latest activity, requests last, besides those that are polled.
@@ -374,13 +378,13 @@ impl ChatInbox {
 
     /// Puts a conversation into the list, or changes the user's role there.
     pub(super) fn list(&mut self, conversation: ConversationId, role: ChatRole, cx: &mut Cx<'_>) {
-        if !self.is_indexed() && cx.get::<Listed>(&conversation).is_none() {
+        if !self.is_indexed() && cx.get::<ConversationRoles>(&conversation).is_none() {
             self.listed += 1;
             if self.is_indexed() {
-                poll(first_keys::<Listed>(cx), cx);
+                poll(first_keys::<ConversationRoles>(cx), cx);
             }
         }
-        cx.put::<Listed>(&conversation, &role);
+        cx.put::<ConversationRoles>(&conversation, &role);
         if self.is_indexed() {
             remove_position(conversation, cx);
             poll(vec![conversation], cx);
@@ -388,10 +392,10 @@ impl ChatInbox {
     }
 
     fn unlist(&mut self, conversation: ConversationId, cx: &mut Cx<'_>) {
-        if cx.get::<Listed>(&conversation).is_none() {
+        if cx.get::<ConversationRoles>(&conversation).is_none() {
             return;
         }
-        cx.remove::<Listed>(&conversation);
+        cx.remove::<ConversationRoles>(&conversation);
         if !self.is_indexed() {
             self.listed -= 1;
         } else if !remove_position(conversation, cx) {
@@ -516,7 +520,12 @@ impl ChatInbox {
         cx.send(&conversation, &EndPending { user: cx.key().0 });
     }
 
-    fn keep(&mut self, conversation: ConversationId, entry: WaitingEntry, cx: &mut Cx<'_>) {
+    fn store_waiting(
+        &mut self,
+        conversation: ConversationId,
+        entry: WaitingEntry,
+        cx: &mut Cx<'_>,
+    ) {
         cx.put::<Waiting>(&conversation, &entry);
         if conversation.is_direct() {
             return;
@@ -524,7 +533,7 @@ impl ChatInbox {
         let mut alike = entries(|it| it.is_followed == entry.is_followed, cx);
         alike.retain(|it| !it.0.is_direct());
         if alike.len() > WAITING_MAX
-            && let Some(displaced) = first_to_go(&alike)
+            && let Some(displaced) = eviction_candidate(&alike)
         {
             self.dismiss(displaced, cx);
         }
@@ -533,7 +542,7 @@ impl ChatInbox {
     /// The older invitations, whose sender is not stored.
     fn without_sender(&self, cx: &Cx<'_>) -> Vec<ConversationId> {
         let invited: Vec<_> = if self.is_indexed() {
-            let is_invited = |it: &_| cx.get::<Listed>(it) == Some(ChatRole::Invited);
+            let is_invited = |it: &_| cx.get::<ConversationRoles>(it) == Some(ChatRole::Invited);
             self.polled(cx).into_iter().filter(is_invited).collect()
         } else {
             invited(cx).collect()
@@ -551,12 +560,12 @@ impl NoteChatBlock {
 
 /// The invitation or request that is evicted from a full list of release 4: that of a stranger, or else any.
 fn displaceable(cx: &Cx<'_>) -> Option<ConversationId> {
-    first_to_go(&entries(|it| !it.is_followed, cx)).or_else(|| invited(cx).next())
+    eviction_candidate(&entries(|it| !it.is_followed, cx)).or_else(|| invited(cx).next())
 }
 
 /// The invitations and requests of a list that has no index.
 fn invited(cx: &Cx<'_>) -> impl Iterator<Item = ConversationId> + use<> {
-    let listed = cx.scan_all::<Listed>(UNINDEXED_MAX).into_iter();
+    let listed = cx.scan_all::<ConversationRoles>(UNINDEXED_MAX).into_iter();
     listed.filter(|it| it.1 == ChatRole::Invited).map(|it| it.0)
 }
 
@@ -571,7 +580,7 @@ fn entries(
 }
 
 /// The oldest entry of the senders who have the most.
-fn first_to_go(entries: &[(ConversationId, WaitingEntry)]) -> Option<ConversationId> {
+fn eviction_candidate(entries: &[(ConversationId, WaitingEntry)]) -> Option<ConversationId> {
     let mut counts = BTreeMap::<UserId, usize>::new();
     for (_, it) in entries {
         *counts.entry(it.sender).or_default() += 1;

@@ -40,7 +40,7 @@ pub(super) enum Fact {
 
 /// A call that sets a fact. Times count the calls that have begun.
 #[derive(Debug)]
-struct Write {
+struct FactWrite {
     value: u32,
     begun_at: u32,
     acknowledged_at: Option<u32>,
@@ -48,11 +48,15 @@ struct Write {
 
 /// The writes of each fact that were not refused. Every fact begins as 0.
 #[derive(Debug, Default)]
-pub(super) struct Facts(BTreeMap<(ConversationId, Fact), Vec<Write>>);
+pub(super) struct ChatOracle(BTreeMap<(ConversationId, Fact), Vec<FactWrite>>);
 
-impl Facts {
+impl ChatOracle {
     pub(super) fn begin(&mut self, key: (ConversationId, Fact), value: u32, now: u32) {
-        self.0.entry(key).or_default().push(Write { value, begun_at: now, acknowledged_at: None });
+        self.0.entry(key).or_default().push(FactWrite {
+            value,
+            begun_at: now,
+            acknowledged_at: None,
+        });
     }
 
     /// Notes the outcome of the write that began at a time. One with an unknown outcome may take effect at any time.
@@ -126,10 +130,10 @@ impl Facts {
     /// Checks that every route and channel gives a member the current messages, and other users nothing.
     pub(super) fn check_reader(
         &self,
-        reader: &Reader<'_>,
+        reader: &ConversationReader<'_>,
         view: &mut View<'_>,
     ) -> Result<(), String> {
-        let Reader { conversation, user, is_member, .. } = *reader;
+        let ConversationReader { conversation, user, is_member, .. } = *reader;
         let is_possible =
             self.values(conversation, Fact::Member(user)).contains(&u32::from(is_member));
         holds(is_possible, || {
@@ -142,7 +146,7 @@ impl Facts {
 }
 
 /// A user who tries to read a conversation.
-pub(super) struct Reader<'a> {
+pub(super) struct ConversationReader<'a> {
     pub(super) conversation: ConversationId,
     pub(super) user: UserId,
     pub(super) is_member: bool,
@@ -154,7 +158,7 @@ pub(super) struct Reader<'a> {
     pub(super) messages: &'a [MessageView],
 }
 
-impl Reader<'_> {
+impl ConversationReader<'_> {
     fn check_routes(&self, view: &mut View<'_>) -> Result<(), String> {
         let (conversation, limit) = (self.conversation, PageLimit::MAX);
         let history =

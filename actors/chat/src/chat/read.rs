@@ -101,9 +101,9 @@ pub struct ChatUser {
 }
 
 /// The profiles of some users. Deleted and suspended accounts are missing.
-pub(super) struct Users(BTreeMap<UserId, ChatUser>);
+pub(super) struct ChatProfiles(BTreeMap<UserId, ChatUser>);
 
-impl Users {
+impl ChatProfiles {
     pub(super) async fn find(
         users: &BTreeSet<UserId>,
         cx: &RequestContext,
@@ -368,7 +368,7 @@ async fn conversation_members(
 ) -> Result<ChatMembersPage, Problem> {
     let page = cx.ask(&conversation, &PageRoster { roster, cursor, limit }).await?;
     let listed = page.items.iter().map(|it| it.user).collect();
-    let (users, hidden) = (Users::find(&listed, cx).await?, hidden(&listed, cx).await?);
+    let (users, hidden) = (ChatProfiles::find(&listed, cx).await?, hidden(&listed, cx).await?);
     let members = page.items.iter().filter_map(|it| {
         let read = it.read.filter(|_| !hidden.contains(&it.user));
         Some(ChatMember { profile: users.get(it.user)?, role: it.role, read })
@@ -382,7 +382,7 @@ pub(super) async fn show_messages(
     cx: &RequestContext,
 ) -> Result<Vec<MessageView>, Problem> {
     let authors = found.iter().filter_map(|it| it.message.author).collect();
-    let (users, hidden) = (Users::find(&authors, cx).await?, hidden(&authors, cx).await?);
+    let (users, hidden) = (ChatProfiles::find(&authors, cx).await?, hidden(&authors, cx).await?);
     let messages = found.into_iter().map(|it| MessageView {
         own_reactions: Some(it.own_reactions),
         ..users.show(it.message, |author| hidden.contains(&author))
@@ -397,7 +397,9 @@ pub(super) async fn show_own(
     cx: &RequestContext,
 ) -> Result<MessageView, Problem> {
     let message = cx.ask(&conversation, &FindMessage { seq }).await?;
-    Ok(Users::find(&message.author.into_iter().collect(), cx).await?.show(message, |_| false))
+    Ok(ChatProfiles::find(&message.author.into_iter().collect(), cx)
+        .await?
+        .show(message, |_| false))
 }
 
 /// Shows conversations to the caller. An invitation across a block counts as none, which leaves a group out.
@@ -418,7 +420,7 @@ async fn show(
         find_messages(all.iter().filter_map(|(id, it)| last(*id, it)).collect(), cx).await?;
     let peers = all.iter().filter_map(|(_, it)| it.peer);
     let named = latest.values().filter_map(|it| it.author).chain(peers).collect();
-    let (users, hidden) = (Users::find(&named, cx).await?, hidden(&named, cx).await?);
+    let (users, hidden) = (ChatProfiles::find(&named, cx).await?, hidden(&named, cx).await?);
     let details = read_details(&all, cx).await?;
     let shown = all.into_iter().zip(details).map(|((conversation, it), details)| {
         let latest = last(conversation, &it).and_then(|it| latest.remove(&it));

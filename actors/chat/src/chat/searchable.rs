@@ -6,7 +6,7 @@ use entity::builtin::prelude::*;
 use entity::search::{Document, Readers, Related, Searchable};
 
 use crate::chat::conversation::{Conversation, Messages};
-use crate::chat::inbox::{ChatInbox, ConversationIds, Listed};
+use crate::chat::inbox::{ChatInbox, ConversationIds, ConversationRoles};
 use crate::chat::messages::{FoundMessage, PageMessages};
 use crate::chat::read::{MessageState, MessageView, show_messages};
 use crate::chat::types::{ChatMessage, ChatRole, ConversationId, SEARCHED_MAX, Seq, UNINDEXED_MAX};
@@ -19,9 +19,9 @@ impl ChatInbox {
     fn readable_conversations(&self, cx: &Context) -> ConversationIds {
         let rows = if self.is_indexed() {
             let polled = self.polled(cx).into_iter();
-            polled.filter_map(|it| Some((it, cx.get::<Listed>(&it)?))).collect()
+            polled.filter_map(|it| Some((it, cx.get::<ConversationRoles>(&it)?))).collect()
         } else {
-            cx.scan_all::<Listed>(UNINDEXED_MAX)
+            cx.scan_all::<ConversationRoles>(UNINDEXED_MAX)
         };
         let readable =
             rows.into_iter().filter(|(id, role)| *role >= ChatRole::Member || id.is_direct());

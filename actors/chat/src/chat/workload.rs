@@ -22,7 +22,7 @@ use crate::chat::messages::{
     AddReaction, Append, DeleteMessage, PinMessage, RemoveChatReaction, RestoreMessage, Rewrite,
     SentMessage, TakeDownMessage,
 };
-use crate::chat::oracle::{Fact, Facts, Reader};
+use crate::chat::oracle::{ChatOracle, ConversationReader, Fact};
 use crate::chat::read::{
     ChatHistory, ConversationMembers, ConversationView, MessageView, MyConversations,
 };
@@ -44,30 +44,40 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let conversations = channels.chain([ConversationId::direct(user(0), user(1))]).collect();
     let (clients, users) = (chance.index(6) + 1, chance.within(2..=7));
     let (calls, pending, last, sent, read, facts) = Default::default();
-    Box::new(Chatting { clients, users, conversations, calls, pending, last, sent, read, facts })
+    Box::new(ChatWorkload {
+        clients,
+        users,
+        conversations,
+        calls,
+        pending,
+        last,
+        sent,
+        read,
+        facts,
+    })
 }
 
 #[derive(Debug)]
-enum Doing {
+enum ChatCall {
     Send(String),
     Read(Seq),
     Other,
 }
 
 #[derive(Debug)]
-struct Chatting {
+struct ChatWorkload {
     clients: usize,
     users: u64,
     conversations: Vec<ConversationId>,
     calls: u32,
-    pending: PendingOperations<(ConversationId, UserId, Doing, u32)>,
+    pending: PendingOperations<(ConversationId, UserId, ChatCall, u32)>,
     /// The latest acknowledged message.
     last: BTreeMap<ConversationId, Seq>,
     /// Acknowledged messages, by their client ids.
     sent: BTreeMap<(ConversationId, UserId, String), Seq>,
     /// Acknowledged read positions.
     read: BTreeMap<(ConversationId, UserId), Seq>,
-    facts: Facts,
+    facts: ChatOracle,
 }
 
 fn user(number: u64) -> UserId {
@@ -82,7 +92,7 @@ fn call(by: UserId, to: ConversationId, command: &impl Command<Kind = Conversati
     Call { caller: Caller::Account(by.0), ..Call::command(&to, command) }
 }
 
-impl Workload for Chatting {
+impl Workload for ChatWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -109,8 +119,8 @@ impl Workload for Chatting {
         self.calls = Some(self.calls + 1).filter(|it| *it <= CALLS_MAX)?;
         let to = *chance.pick(&self.conversations);
         if self.users > 2 && chance.below(20) == 0 {
-            self.pending.begin(client, (to, user(0), Doing::Other, self.calls));
-            return Some(self.bar(chance));
+            self.pending.begin(client, (to, user(0), ChatCall::Other, self.calls));
+            return Some(self.block_or_mute(chance));
         }
         let users = if to.is_direct() { 2 } else { self.users };
         let (by, other) = (user(chance.below(users)), chance.within(1..=users - 1));
@@ -119,7 +129,7 @@ impl Workload for Chatting {
         let mention = chance.flips().then(|| Mention { user: user(other), handle: handle(other) });
         let (mentions, other) = (Vec::from_iter(mention), user(other));
         let (body, emoji) = (self.calls.to_string(), (*chance.pick(&["👍", "🎉"])).to_owned());
-        let mut doing = Doing::Other;
+        let mut action = ChatCall::Other;
         let (now, moderator) = (self.calls, user(99));
         let mut setting = |fact, value, call| {
             self.facts.begin((to, fact), value, now);
@@ -141,7 +151,7 @@ impl Workload for Chatting {
             11 => call(by, to, &AddReaction { seq, emoji }),
             12 => call(by, to, &RemoveChatReaction { seq, emoji }),
             13..=15 => {
-                doing = Doing::Read(seq);
+                action = ChatCall::Read(seq);
                 call(by, to, &MarkConversationRead { seq })
             }
             25 | 26 => {
@@ -153,7 +163,7 @@ impl Workload for Chatting {
                 // Calls in a row share an id, as devices do that send again.
                 let (client_id, thread) =
                     ((self.calls / 4).to_string(), (drawn == 16).then_some(seq));
-                doing = Doing::Send(client_id.clone());
+                action = ChatCall::Send(client_id.clone());
                 if to.is_direct() {
                     // It brings the other user back, unless it is a repeat: a write whose outcome stays unknown.
                     self.facts.begin((to, Fact::Member(user(1))), 1, u32::MAX);
@@ -161,26 +171,26 @@ impl Workload for Chatting {
                 call(by, to, &Append { client_id, body, mentions, thread, ..Append::default() })
             }
         };
-        self.pending.begin(client, (to, by, doing, now));
+        self.pending.begin(client, (to, by, action, now));
         Some(call)
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let (to, by, doing, begun_at) = self.pending.end(client);
+        let (to, by, action, begun_at) = self.pending.end(client);
         self.facts.end(begun_at, Fate::of(done), self.calls);
-        let seq = match doing {
-            Doing::Send(id) => {
+        let seq = match action {
+            ChatCall::Send(id) => {
                 let Some(SentMessage { seq, .. }) = done.reply() else { return Ok(()) };
                 let first = *self.sent.entry((to, by, id)).or_insert(seq);
                 holds(first == seq, || format!("a message of {to} is both {first} and {seq}"))?;
                 seq
             }
-            Doing::Read(seq) if Fate::of(done) == Fate::Done => {
+            ChatCall::Read(seq) if Fate::of(done) == Fate::Done => {
                 let read = self.read.entry((to, by)).or_default();
                 *read = seq.max(*read);
                 seq
             }
-            Doing::Read(_) | Doing::Other => return Ok(()),
+            ChatCall::Read(_) | ChatCall::Other => return Ok(()),
         };
         let last = self.last.entry(to).or_default();
         *last = seq.max(*last);
@@ -195,9 +205,9 @@ impl Workload for Chatting {
     }
 }
 
-impl Chatting {
+impl ChatWorkload {
     /// Begins or ends a block or a mute.
-    fn bar(&mut self, chance: &mut Rng) -> Call {
+    fn block_or_mute(&mut self, chance: &mut Rng) -> Call {
         let mut users: Vec<UserId> = (1..self.users).map(user).collect();
         chance.shuffle(&mut users);
         let (by, user) = (users[0], users[1]);
@@ -239,7 +249,7 @@ impl Chatting {
             holds(listed.is_some() == is_member, || format!("{user} lists {listed:?}"))?;
             let hidden = self.facts.hidden_from(user, &users, view)?;
             self.facts.check_reader(
-                &Reader {
+                &ConversationReader {
                     conversation,
                     user,
                     is_member,

@@ -22,8 +22,8 @@ use crate::chat::messages::{
     AddReaction, Append, AppendWithCustom, ChangeMessage, PinMessage, SentMessage, check_size,
 };
 use crate::chat::read::{
-    ConversationView, MessageView, Users, get_message, invited_across_block, read_conversation,
-    read_message, show_own,
+    ChatProfiles, ConversationView, MessageView, get_message, invited_across_block,
+    read_conversation, read_message, show_own,
 };
 use crate::chat::settings::{
     CreateConversation, CreateWithCustom, DeleteConversation, StartDirect, UpdateConversation,
@@ -202,7 +202,7 @@ async fn mentioned_in(
     for blocked in hidden.iter().filter(|it| it.is_blocked || it.is_blocking) {
         members.remove(&blocked.user);
     }
-    let users = Users::find(&members, cx).await?;
+    let users = ChatProfiles::find(&members, cx).await?;
     let others = members.into_iter().filter_map(|it| users.get(it));
     named.extend(others.map(|it| Mention { user: it.user, handle: it.handle }));
     Ok(named)
@@ -448,7 +448,7 @@ impl Outreach {
         let authors = is_message.then_some(UserId(cx.account()?)).into_iter().collect();
         let both = async {
             cx.require::<ReachFollowers>()?;
-            let author = Users::find(&authors, cx).await?;
+            let author = ChatProfiles::find(&authors, cx).await?;
             let reach = ReachFollowers { outreach: self.clone(), admit: admit.clone() };
             Ok(cx.call(&conversation, &reach).await?.map(|it| author.show(it, |_| false)))
         };

@@ -20,7 +20,7 @@ pub(super) enum UserRelation {
 
 /// Audiences, follows and blocks.
 #[derive(Debug)]
-pub(super) struct Facts {
+pub(super) struct PresenceOracle {
     pub(super) audiences: BTreeMap<UserId, PresenceAudience>,
     planned: Vec<UserRelation>,
     called: BTreeMap<UserRelation, Fate>,
@@ -35,7 +35,7 @@ impl UserRelation {
     }
 }
 
-impl Facts {
+impl PresenceOracle {
     pub(super) fn draw(users: &[UserId], chance: &mut Rng) -> Self {
         let all =
             [PresenceAudience::Everyone, PresenceAudience::Followed, PresenceAudience::OnlyMe];
@@ -53,13 +53,13 @@ impl Facts {
 
     /// The next planned relation, if one is left.
     pub(super) fn begin(&mut self) -> Option<UserRelation> {
-        let tie = self.planned.pop()?;
-        self.called.insert(tie, Fate::Unknown);
-        Some(tie)
+        let relation = self.planned.pop()?;
+        self.called.insert(relation, Fate::Unknown);
+        Some(relation)
     }
 
-    pub(super) fn end(&mut self, tie: UserRelation, fate: Fate) {
-        self.called.insert(tie, fate);
+    pub(super) fn end(&mut self, relation: UserRelation, fate: Fate) {
+        self.called.insert(relation, fate);
     }
 
     /// Checks which readers get the presence of a user, from the route and from the channel.
@@ -80,8 +80,8 @@ impl Facts {
 
     /// Whether the calls can have led to a reader seeing a user, or to not seeing them.
     fn allows(&self, reader: UserId, user: UserId, sees: bool) -> bool {
-        let may_be = |tie, is_there| {
-            self.called.get(&tie).unwrap_or(&Fate::Refused).allows(u64::from(is_there))
+        let may_be = |relation, is_there| {
+            self.called.get(&relation).unwrap_or(&Fate::Refused).allows(u64::from(is_there))
         };
         let by_audience = match self.audiences[&user] {
             PresenceAudience::Everyone => sees,

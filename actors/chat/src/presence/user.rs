@@ -143,7 +143,7 @@ impl Presence {
             until,
         });
         self.heard_at = Some(now);
-        self.unite(cx);
+        self.update_status(cx);
         Ok(())
     }
 
@@ -160,7 +160,7 @@ impl Presence {
         {
             (found.online_until, found.until) = (found.online_until.min(end), end);
             self.heard_at = Some(cx.now());
-            self.unite(cx);
+            self.update_status(cx);
         }
     }
 
@@ -181,7 +181,7 @@ impl Presence {
         if !probe::mutant!(PresenceStuck) {
             self.wakes_at = self.wakes_at.filter(|it| *it > cx.now());
         }
-        self.unite(cx);
+        self.update_status(cx);
     }
 
     /// Forgets everything, because the account was deleted.
@@ -206,7 +206,7 @@ impl Presence {
 
 impl Presence {
     /// Publishes the status if it has changed, and sets a wake-up for its end.
-    fn unite(&mut self, cx: &mut Cx<'_>) {
+    fn update_status(&mut self, cx: &mut Cx<'_>) {
         let now = cx.now();
         self.devices.retain(|it| it.until > now);
         let online_until =

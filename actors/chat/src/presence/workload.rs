@@ -9,7 +9,7 @@ use entity::Id;
 use entity::setting::Settings;
 use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
-use crate::presence::oracle::{Facts, UserRelation};
+use crate::presence::oracle::{PresenceOracle, UserRelation};
 use crate::presence::user::{
     MyPresence, OwnPresence, PresenceId, PresenceStatus, SendHeartbeat, SetPresenceAudience,
     SignOffDevice, UserPresence,
@@ -22,8 +22,8 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let clients = chance.index(5) + 1;
     let (users, devices) = (chance.within(1..=4), chance.within(1..=20));
     let (pending, heard, seen) = Default::default();
-    let facts = Facts::draw(&(0..users).map(user).collect::<Vec<_>>(), chance);
-    Box::new(Flapping { clients, users, devices, pending, heard, seen, facts })
+    let facts = PresenceOracle::draw(&(0..users).map(user).collect::<Vec<_>>(), chance);
+    Box::new(PresenceWorkload { clients, users, devices, pending, heard, seen, facts })
 }
 
 fn user(number: u64) -> UserId {
@@ -31,27 +31,27 @@ fn user(number: u64) -> UserId {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Doing {
+enum PresenceCall {
     Beat(PresenceId),
     SignOff,
     Look,
-    Tie(UserRelation),
+    Relation(UserRelation),
 }
 
 #[derive(Debug)]
-struct Flapping {
+struct PresenceWorkload {
     clients: usize,
     users: u64,
     devices: u64,
-    pending: PendingOperations<Doing>,
+    pending: PendingOperations<PresenceCall>,
     /// Whether a heartbeat of a user was acknowledged.
     heard: BTreeMap<PresenceId, bool>,
     /// What clients saw, by user and version.
     seen: BTreeMap<(UserId, u64), PresenceStatus>,
-    facts: Facts,
+    facts: PresenceOracle,
 }
 
-impl Flapping {
+impl PresenceWorkload {
     /// Each version has one status, and another one than its neighbours: there is one event for each real change.
     fn see(&mut self, presence: UserPresence) -> Result<(), String> {
         let UserPresence { user, status, version, .. } = presence;
@@ -64,7 +64,7 @@ impl Flapping {
     }
 }
 
-impl Workload for Flapping {
+impl Workload for PresenceWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -82,39 +82,41 @@ impl Workload for Flapping {
 
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         if chance.flips()
-            && let Some(tie) = self.facts.begin()
+            && let Some(relation) = self.facts.begin()
         {
-            self.pending.begin(client, Doing::Tie(tie));
-            return Some(tie.call());
+            self.pending.begin(client, PresenceCall::Relation(relation));
+            return Some(relation.call());
         }
         let user = PresenceId(user(chance.below(self.users)));
         let device = chance.below(self.devices).to_string();
-        let (doing, call) = match chance.below(4) {
-            0 => (Doing::SignOff, Call::command(&user, &SignOffDevice { device })),
-            1 => (Doing::Look, Call::query(&user, &MyPresence {})),
+        let (action, call) = match chance.below(4) {
+            0 => (PresenceCall::SignOff, Call::command(&user, &SignOffDevice { device })),
+            1 => (PresenceCall::Look, Call::query(&user, &MyPresence {})),
             _ => {
                 let beat = SendHeartbeat { device, is_away: chance.flips() };
-                (Doing::Beat(user), Call::command(&user, &beat))
+                (PresenceCall::Beat(user), Call::command(&user, &beat))
             }
         };
         self.heard.entry(user).or_default();
-        self.pending.begin(client, doing);
+        self.pending.begin(client, action);
         Some(call)
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let (doing, fate) = (self.pending.end(client), Fate::of(done));
-        match doing {
-            Doing::Beat(user) => *self.heard.entry(user).or_default() |= fate == Fate::Done,
-            Doing::Look => done.reply().map_or(Ok(()), |it: OwnPresence| self.see(it.presence))?,
-            Doing::SignOff => {}
-            Doing::Tie(tie) => {
+        let (action, fate) = (self.pending.end(client), Fate::of(done));
+        match action {
+            PresenceCall::Beat(user) => *self.heard.entry(user).or_default() |= fate == Fate::Done,
+            PresenceCall::Look => {
+                done.reply().map_or(Ok(()), |it: OwnPresence| self.see(it.presence))?;
+            }
+            PresenceCall::SignOff => {}
+            PresenceCall::Relation(relation) => {
                 // A follow across a block is refused.
-                self.facts.end(tie, fate);
+                self.facts.end(relation, fate);
                 return Ok(());
             }
         }
-        holds(fate != Fate::Refused, || format!("{doing:?} is refused"))
+        holds(fate != Fate::Refused, || format!("{action:?} is refused"))
     }
 
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {

@@ -22,7 +22,7 @@ use crate::links::visit::{Device, Tally, Visitor};
 const USERS_FROM: u128 = 6_000_000;
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Linking {
+    Box::new(LinksWorkload {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=4),
         codes: chance.within(1..=30),
@@ -32,7 +32,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 }
 
 #[derive(Clone, Debug)]
-enum Operation {
+enum LinkCall {
     Claim(LinkCode, UserId),
     Visit(LinkCode, u64),
     Delete(LinkCode),
@@ -49,11 +49,11 @@ struct LinkModel {
 }
 
 #[derive(Debug)]
-struct Linking {
+struct LinksWorkload {
     clients: usize,
     users: u64,
     codes: u64,
-    pending: PendingOperations<Operation>,
+    pending: PendingOperations<LinkCall>,
     links: BTreeMap<LinkCode, LinkModel>,
 }
 
@@ -63,11 +63,11 @@ impl LinkModel {
     }
 }
 
-impl Linking {
+impl LinksWorkload {
     fn claim(&mut self, client: usize, chance: &mut Rng) -> Call {
         let code: LinkCode = format!("c{}", chance.below(self.codes)).parse().expect("a code");
         let owner = UserId(Id(USERS_FROM + u128::from(chance.below(self.users))));
-        self.pending.begin(client, Operation::Claim(code.clone(), owner));
+        self.pending.begin(client, LinkCall::Claim(code.clone(), owner));
         let target = Target::read("https://example.org").expect("an address");
         let (status, expires_at, visits_max) = (RedirectStatus::Found, None, None);
         Call::command(
@@ -82,14 +82,14 @@ impl Linking {
         let mut tally = Tally::default();
         (0..count).for_each(|_| tally.add(Tally::of(&visitor)));
         let call = Call::command(&code, &CountVisits { tally });
-        self.pending.begin(client, Operation::Visit(code, count));
+        self.pending.begin(client, LinkCall::Visit(code, count));
         call
     }
 
     fn delete(&mut self, client: usize, code: LinkCode, owner: UserId) -> Call {
         self.links.entry(code.clone()).or_default().deleted = Some(Fate::Unknown);
         let call = Call::command(&code, &DeleteLink {});
-        self.pending.begin(client, Operation::Delete(code));
+        self.pending.begin(client, LinkCall::Delete(code));
         Call { caller: Caller::Account(owner.0), ..call }
     }
 
@@ -127,7 +127,7 @@ impl Linking {
     }
 }
 
-impl Workload for Linking {
+impl Workload for LinksWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -150,20 +150,20 @@ impl Workload for Linking {
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
         let fate = Fate::of(done);
         match self.pending.end(client) {
-            Operation::Claim(code, owner) => {
+            LinkCall::Claim(code, owner) => {
                 let known = self.links.entry(code.clone()).or_default();
                 let before = known.owner();
                 known.claims.push((owner, fate));
                 holds(before.is_none() || fate != Fate::Done, || format!("{code} is claimed twice"))
             }
-            Operation::Visit(code, count) => {
+            LinkCall::Visit(code, count) => {
                 holds(fate != Fate::Refused, || format!("a visit of {code} is refused"))?;
                 let known = self.links.entry(code).or_default();
                 known.visits.0 += if fate == Fate::Done { count } else { 0 };
                 known.visits.1 += count;
                 Ok(())
             }
-            Operation::Delete(code) => {
+            LinkCall::Delete(code) => {
                 self.links.entry(code.clone()).or_default().deleted = Some(fate);
                 holds(fate != Fate::Refused, || format!("{code} is not deleted"))
             }
@@ -173,13 +173,13 @@ impl Workload for Linking {
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
         for operation in self.pending.unfinished() {
             match operation.clone() {
-                Operation::Claim(code, owner) => {
+                LinkCall::Claim(code, owner) => {
                     self.links.entry(code).or_default().claims.push((owner, Fate::Unknown));
                 }
-                Operation::Visit(code, count) => {
+                LinkCall::Visit(code, count) => {
                     self.links.entry(code).or_default().visits.1 += count;
                 }
-                Operation::Delete(_) => {}
+                LinkCall::Delete(_) => {}
             }
         }
         for code in self.links.keys() {

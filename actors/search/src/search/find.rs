@@ -16,7 +16,7 @@ use social::blocks::api::{AllHidden, BlockerId};
 use social::follows::api::{AllFollowed, FollowerId};
 use social::posts::api::{Author, PostId, Visibility};
 
-use crate::search::hits::{LOAD_STEPS_MAX, Loaded, keys, load};
+use crate::search::hits::{LOAD_STEPS_MAX, LoadedHit, keys, load};
 use crate::search::index::entry::{FACETS, Keyword, hit_id};
 use crate::search::index::query::{
     FRESH_MAX_AGE_MS, Hits, HitsOrSynonyms, IndexQueries, IndexQuery, Matcher, THESAURUS_VIEW, VIEW,
@@ -45,7 +45,7 @@ const FACET_VALUES: usize = 10;
 /// Hits that the rounds of a search have loaded or dropped so far.
 #[derive(Default)]
 struct CheckedHits {
-    results: BTreeMap<u64, Loaded>,
+    results: BTreeMap<u64, LoadedHit>,
     /// Ids of the hits that the caller may not see.
     dropped: Vec<u64>,
     authors: BTreeMap<UserId, AccountProfile>,

@@ -25,13 +25,13 @@ pub(super) const LOAD_STEPS_MAX: usize = 17;
 const TAG_POSTS_CHECKED: u32 = 3;
 
 /// A result without its snippet, and the text for that.
-pub(super) type Loaded = (SearchResult, String);
+pub(super) type LoadedHit = (SearchResult, String);
 
 /// The results of some hits, by their ids.
 pub(super) async fn load(
     hits: &[Hit],
     cx: &RequestContext,
-) -> Result<BTreeMap<u64, Loaded>, Problem> {
+) -> Result<BTreeMap<u64, LoadedHit>, Problem> {
     let mut all = posts(&keys::<Author, _, _>(hits), cx).await?;
     all.extend(
         people_and_pages(&keys::<Account, _, _>(hits), &keys::<Site, _, _>(hits), cx).await?,
@@ -43,11 +43,11 @@ pub(super) async fn load(
 }
 
 /// The ids of the hits in one kind of entities, by the keys of entity and row.
-type Keys<E, R> = BTreeMap<(E, R), u64>;
+type HitKeys<E, R> = BTreeMap<(E, R), u64>;
 
-type Results = Result<Vec<(u64, Loaded)>, Problem>;
+type Results = Result<Vec<(u64, LoadedHit)>, Problem>;
 
-pub(super) fn keys<K: Kind, E: Key, R: Key>(hits: &[Hit]) -> Keys<E, R> {
+pub(super) fn keys<K: Kind, E: Key, R: Key>(hits: &[Hit]) -> HitKeys<E, R> {
     let key =
         |it: &Hit| Some((E::from_bytes(&it.entity).zip(R::from_bytes(&it.row))?, it.place.id));
     hits.iter().filter(|it| it.kind == K::TAG).filter_map(key).collect()
@@ -76,7 +76,7 @@ fn lines<'a>(texts: impl IntoIterator<Item = Option<&'a String>>) -> String {
     texts.collect::<Vec<_>>().join("\n")
 }
 
-async fn posts(keys: &Keys<UserId, PostId>, cx: &RequestContext) -> Results {
+async fn posts(keys: &HitKeys<UserId, PostId>, cx: &RequestContext) -> Results {
     let posts: Vec<_> = keys.keys().map(|&(author, post)| PostRef { author, post }).collect();
     let load = |card: PostCard| {
         let files = card.attachments.iter().flat_map(|it| match it {
@@ -97,8 +97,8 @@ async fn posts(keys: &Keys<UserId, PostId>, cx: &RequestContext) -> Results {
 
 /// Loads both in one step, because the steps of a search are limited.
 async fn people_and_pages(
-    keys: &Keys<UserId, ()>,
-    pages: &Keys<HostName, (CrawlId, Id)>,
+    keys: &HitKeys<UserId, ()>,
+    pages: &HitKeys<HostName, (CrawlId, Id)>,
     cx: &RequestContext,
 ) -> Results {
     let users: BTreeSet<_> = keys.keys().map(|it| it.0).collect();
@@ -128,7 +128,7 @@ async fn people_and_pages(
 }
 
 /// Hashtags have no owner. One with few posts must not reveal those of blocked or suspended authors.
-pub(super) async fn hashtags(keys: &Keys<TagName, ()>, cx: &RequestContext) -> Results {
+pub(super) async fn hashtags(keys: &HitKeys<TagName, ()>, cx: &RequestContext) -> Results {
     let limit = TAG_POSTS_CHECKED.try_into().expect("it is a small page");
     let latest = keys.keys().map(|it| (it.0.clone(), TaggedPosts { before: None, limit }));
     let pages: Vec<_> = cx.ask_many(latest).await?.into_iter().map(|Ok(it)| it).collect();
@@ -145,8 +145,8 @@ pub(super) async fn hashtags(keys: &Keys<TagName, ()>, cx: &RequestContext) -> R
 
 /// Uploaded files, which are for their owner alone, and entries of drives.
 async fn files(
-    files: &Keys<UserId, FileId>,
-    entries: &Keys<DriveId, EntryId>,
+    files: &HitKeys<UserId, FileId>,
+    entries: &HitKeys<DriveId, EntryId>,
     cx: &RequestContext,
 ) -> Results {
     let own: Vec<_> = files.keys().filter(|it| cx.account() == Ok(it.0.0)).collect();
@@ -170,7 +170,7 @@ async fn files(
     Ok(uploaded.chain(in_drive).collect())
 }
 
-async fn messages(keys: &Keys<ConversationId, Seq>, cx: &RequestContext) -> Results {
+async fn messages(keys: &HitKeys<ConversationId, Seq>, cx: &RequestContext) -> Results {
     let visible = visible_messages(&keys.keys().copied().collect(), cx).await?;
     let loaded = visible.into_iter().filter_map(|(key, it)| {
         let files = it.files.iter().flat_map(|it| [Some(&it.name), it.description.as_ref()]);

@@ -21,7 +21,7 @@ const KEEPER: SearcherId = SearcherId(UserId(Id(USERS_FROM + 100)));
 const KEPT: &str = "kept";
 
 pub fn workload(chance: &mut Rng, settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Searching {
+    Box::new(SearchWorkload {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=8),
         searchers_min: settings.get::<SearchersMin>(),
@@ -40,7 +40,7 @@ struct SearchersModel {
 }
 
 #[derive(Debug)]
-struct Searching {
+struct SearchWorkload {
     clients: usize,
     users: u64,
     searchers_min: u64,
@@ -48,7 +48,7 @@ struct Searching {
     searched: BTreeMap<String, SearchersModel>,
 }
 
-impl Workload for Searching {
+impl Workload for SearchWorkload {
     fn clients(&self) -> usize {
         self.clients
     }

@@ -37,7 +37,7 @@ tables! {
     /// Deleted accounts, numbered from 0. They stay, since events that name them may come at any time.
     1: pub Erased "erased": u64 => UserId;
     /// The accounts of all [`NoteClosed`].
-    5: pub Noted "noted": UserId => ();
+    5: pub NotedAccounts "noted": UserId => ();
     /// The account of the last [`NoteOwner`].
     6: pub LastOwner "last_owner": () => UserId;
     2: pub Reports "reports": ScheduleName => SqlReport;
@@ -77,7 +77,7 @@ fn shortened(mut error: String) -> String {
 }
 
 #[actor(
-    "warehouse.warehouse", key = WarehouseId, tables(Erased, Reports, Zones, Upgraded, Noted,
+    "warehouse.warehouse", key = WarehouseId, tables(Erased, Reports, Zones, Upgraded, NotedAccounts,
     LastOwner, KeysMoved)
 )]
 impl Warehouse {
@@ -122,7 +122,7 @@ impl Warehouse {
     #[command(13, frees_space)]
     fn note_closed(&mut self, NoteClosed(user): NoteClosed, cx: &mut Context) {
         self.note_erased(cx, vec![user]);
-        cx.put::<Noted>(&user, &());
+        cx.put::<NotedAccounts>(&user, &());
     }
 
     /// Notes deleted accounts, whose rows have to go. If the owner is among them, the warehouse is turned off.
@@ -133,9 +133,9 @@ impl Warehouse {
         /// At most [`ERASED_MAX`].
         users: Vec<UserId>,
     ) {
-        cx.prefetch::<Noted>(users.iter().copied());
+        cx.prefetch::<NotedAccounts>(users.iter().copied());
         for user in users {
-            if cx.get::<Noted>(&user).is_some() {
+            if cx.get::<NotedAccounts>(&user).is_some() {
                 continue;
             }
             cx.put::<Erased>(&self.view.erasures.wanted, &user);

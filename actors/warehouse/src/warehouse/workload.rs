@@ -29,11 +29,11 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let (loaders, sending, acknowledged) = Default::default();
     let (calls_left, naming) =
         (chance.within(10..=400), if chance.below(2) == 0 { Naming::Same } else { Naming::Next });
-    Box::new(Loading { calls_left, naming, loaders, sending, acknowledged })
+    Box::new(WarehouseWorkload { calls_left, naming, loaders, sending, acknowledged })
 }
 
 #[derive(Debug)]
-struct Loading {
+struct WarehouseWorkload {
     calls_left: u64,
     naming: Naming,
     loaders: [Loader; LOADERS],
@@ -50,7 +50,7 @@ enum Naming {
 
 #[derive(Debug, Default)]
 struct Loader {
-    step: Step,
+    step: LoaderStep,
     batch: String,
     /// The events of the batch that no file has, as far as they were read.
     new: Vec<u8>,
@@ -60,7 +60,7 @@ struct Loader {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-enum Step {
+enum LoaderStep {
     #[default]
     ListBatches,
     ReadBatch,
@@ -92,11 +92,13 @@ fn put(key: &str, events: Vec<u8>, condition: Condition) -> PutObject {
 impl Loader {
     fn call(&self, naming: Naming) -> Call {
         match self.step {
-            Step::ListBatches => Call::query(&OWNER, &list("batch/")),
-            Step::ReadBatch => Call::query(&OWNER, &find(&self.batch)),
-            Step::ListFiles => Call::query(&OWNER, &list("file/")),
-            Step::ReadFile => Call::query(&OWNER, &find(self.unread.last().expect("one is left"))),
-            Step::Write => {
+            LoaderStep::ListBatches => Call::query(&OWNER, &list("batch/")),
+            LoaderStep::ReadBatch => Call::query(&OWNER, &find(&self.batch)),
+            LoaderStep::ListFiles => Call::query(&OWNER, &list("file/")),
+            LoaderStep::ReadFile => {
+                Call::query(&OWNER, &find(self.unread.last().expect("one is left")))
+            }
+            LoaderStep::Write => {
                 let (last, before) = self.last.clone().unzip();
                 let (number, condition) = next_file(last);
                 let before = before.filter(|_| condition != Condition::Absent).unwrap_or_default();
@@ -110,7 +112,7 @@ impl Loader {
                 let last_in = Some("file/".to_owned());
                 Call::command(&OWNER, &SupersedeObject { put, old, last_in, kept_seconds: 1 })
             }
-            Step::Delete => {
+            LoaderStep::Delete => {
                 let objects = vec![DeletedKey { key: self.batch.clone(), version: None }];
                 Call::command(&OWNER, &DeleteObjects { bucket: BATCH_BUCKET.to_owned(), objects })
             }
@@ -118,36 +120,38 @@ impl Loader {
     }
 
     /// Applies an outcome, and returns the next step. On `None` the loader restarts.
-    fn learn(&mut self, done: &Done) -> Option<Step> {
+    fn learn(&mut self, done: &Done) -> Option<LoaderStep> {
         match self.step {
-            Step::ListBatches => {
+            LoaderStep::ListBatches => {
                 self.batch = done.reply::<ObjectList>()?.objects.into_iter().next()?.key;
-                return Some(Step::ReadBatch);
+                return Some(LoaderStep::ReadBatch);
             }
-            Step::ReadBatch => {
+            LoaderStep::ReadBatch => {
                 self.new = done.reply::<FoundObject>()?.bytes?;
-                return Some(Step::ListFiles);
+                return Some(LoaderStep::ListFiles);
             }
-            Step::ListFiles => {
+            LoaderStep::ListFiles => {
                 let files = done.reply::<ObjectList>()?.objects;
                 self.unread = files.into_iter().rev().map(|it| it.key).collect();
             }
-            Step::ReadFile => {
+            LoaderStep::ReadFile => {
                 let FoundObject { object, bytes } = done.reply()?;
                 let (events, number) = (bytes?, self.unread.pop()?["file/".len()..].parse().ok()?);
                 self.new.retain(|it| !events.contains(it));
                 let is_full = events.len() >= FILE_EVENTS;
                 self.last = Some((LastFile { number, etag: object.etag, is_full }, events));
             }
-            Step::Write => return matches!(done, Done::Reply(_)).then_some(Step::Delete),
-            Step::Delete => return None,
+            LoaderStep::Write => {
+                return matches!(done, Done::Reply(_)).then_some(LoaderStep::Delete);
+            }
+            LoaderStep::Delete => return None,
         }
-        let then = if self.new.is_empty() { Step::Delete } else { Step::Write };
-        Some(if self.unread.is_empty() { then } else { Step::ReadFile })
+        let then = if self.new.is_empty() { LoaderStep::Delete } else { LoaderStep::Write };
+        Some(if self.unread.is_empty() { then } else { LoaderStep::ReadFile })
     }
 }
 
-impl Workload for Loading {
+impl Workload for WarehouseWorkload {
     fn clients(&self) -> usize {
         LOADERS + 1
     }

@@ -24,7 +24,7 @@ const OPENED: Odds = Odds(300_000);
 
 /// Changes handles within a small pool, so that most are wanted by several accounts.
 #[derive(Debug, Default)]
-pub(crate) struct Changes {
+pub(crate) struct HandleChangesWorkload {
     clients: usize,
     handles: u64,
     opened: Vec<UserId>,
@@ -32,11 +32,11 @@ pub(crate) struct Changes {
     acknowledged: BTreeSet<UserId>,
     closed: BTreeMap<UserId, Fate>,
     sagas: BTreeSet<SagaId>,
-    pending: PendingOperations<Operation>,
+    pending: PendingOperations<HandleCall>,
 }
 
 #[derive(Clone, Debug)]
-enum Operation {
+enum HandleCall {
     Open(UserId),
     Change,
     Close(UserId),
@@ -46,7 +46,7 @@ fn password_hash() -> PasswordHash {
     PasswordHash("hash".into())
 }
 
-impl Changes {
+impl HandleChangesWorkload {
     pub(crate) fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(2..=8).try_into().expect("a few"),
@@ -90,7 +90,7 @@ impl Changes {
     }
 }
 
-impl Workload for Changes {
+impl Workload for HandleChangesWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -100,7 +100,7 @@ impl Workload for Changes {
         if self.opened.is_empty() || chance.hits(OPENED) {
             let user = UserId(Id(USERS_FROM + self.opened.len() as u128));
             self.opened.push(user);
-            self.pending.begin(client, Operation::Open(user));
+            self.pending.begin(client, HandleCall::Open(user));
             let open = Open { handle, password_hash: password_hash() };
             return Some(Call::command(&user, &open));
         }
@@ -108,24 +108,24 @@ impl Workload for Changes {
         if chance.hits(CLOSED) {
             // Two at once: the later one is refused, and says nothing about the first.
             self.closed.insert(user, Fate::Unknown);
-            self.pending.begin(client, Operation::Close(user));
+            self.pending.begin(client, HandleCall::Close(user));
             return Some(Call::command(&user, &Close { password_hash: password_hash() }));
         }
-        self.pending.begin(client, Operation::Change);
+        self.pending.begin(client, HandleCall::Change);
         Some(Call::command(&user, &ChangeHandle { handle }))
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
         match self.pending.end(client) {
-            Operation::Open(user) => {
+            HandleCall::Open(user) => {
                 self.acknowledged.extend((Fate::of(done) == Fate::Done).then_some(user));
             }
-            Operation::Change => {
+            HandleCall::Change => {
                 if let Some(HandleChange::Begun(saga)) = done.reply() {
                     holds(self.sagas.insert(saga), || format!("saga {saga} began twice"))?;
                 }
             }
-            Operation::Close(user) => {
+            HandleCall::Close(user) => {
                 if Fate::of(done) == Fate::Done {
                     self.closed.insert(user, Fate::Done);
                 }
