@@ -25,7 +25,7 @@ use crate::wires;
 #[command(name = "chaos", version, arg_required_else_help = true, after_help = EXAMPLES)]
 pub struct Cli {
     #[command(subcommand)]
-    command: Command,
+    command: ChaosCommand,
 }
 
 const EXAMPLES: &str = "\
@@ -35,10 +35,10 @@ Examples:
   chaos run --minutes 60 --report report.md";
 
 #[derive(Debug, Subcommand)]
-enum Command {
+enum ChaosCommand {
     /// Lets things go wrong, each of them once; exits with 1 when something does not hold, or nothing can be done here.
     #[command(after_help = OF_RUN)]
-    Run(Run),
+    Run(ChaosRunArguments),
     /// Says what can go wrong, and what of it this machine cannot do.
     #[command(after_help = OF_LIST)]
     List,
@@ -56,7 +56,7 @@ Examples:
   chaos list";
 
 #[derive(Args, Debug)]
-struct Run {
+struct ChaosRunArguments {
     /// What is to go wrong, by name, with commas between [default: all]
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     fault: Vec<String>,
@@ -87,13 +87,13 @@ impl Cli {
             return Err(wires::enter(&program, &arguments));
         }
         match self.command {
-            Command::Run(run) => run.run(),
-            Command::List => list().map(|()| true),
+            ChaosCommand::Run(run) => run.run(),
+            ChaosCommand::List => list().map(|()| true),
         }
     }
 }
 
-impl Run {
+impl ChaosRunArguments {
     fn run(self) -> Result<bool, ChaosError> {
         let plan = self.plan()?;
         let (stop, stopped) = watch::channel(false);

@@ -124,7 +124,7 @@ impl ChaosClient {
 
     /// Sends a repeatable call until it has a final outcome, with hedged attempts at further nodes;
     /// [`ChaosAttempt::Again`] after `REQUEST_TIMEOUT`.
-    pub(crate) async fn insist(
+    pub(crate) async fn send_hedged(
         &self,
         call: &ChaosRequest,
         trying: RetriedRequest<'_>,
@@ -155,7 +155,7 @@ impl ChaosClient {
     }
 
     /// Retries a call until it has a final outcome; [`ChaosAttempt::Again`] after `REQUEST_TIMEOUT`.
-    pub(crate) async fn persist(
+    pub(crate) async fn send_with_retries(
         &self,
         call: &ChaosRequest,
         trying: RetriedRequest<'_>,
@@ -177,7 +177,7 @@ impl ChaosClient {
     /// Sends a call that must succeed.
     pub async fn must(&self, urls: &[String], call: &ChaosRequest) -> Result<Value, ChaosError> {
         let trying = RetriedRequest { urls, first: call.key.len(), missed: &mut BTreeMap::new() };
-        match self.persist(call, trying).await {
+        match self.send_with_retries(call, trying).await {
             ChaosAttempt::Done(body) => Ok(body),
             other @ (ChaosAttempt::Again(_) | ChaosAttempt::Refused(..)) => {
                 let ChaosRequest { method, path, .. } = call;

@@ -43,24 +43,24 @@ pub struct NodeAddresses {
     pub bind: Vec<SocketAddr>,
     /// The addresses for clients.
     pub listen: Vec<SocketAddr>,
-    ground: NetworkMode,
+    network_mode: NetworkMode,
     _ports: ReservedPorts,
 }
 
 impl NodeAddresses {
     /// Picks addresses for [`NODES`] nodes.
-    pub fn find(ground: NetworkMode) -> Result<Self, ChaosError> {
+    pub fn find(network_mode: NetworkMode) -> Result<Self, ChaosError> {
         let mut ports = ReservedPorts::default();
         let mut find = |port| {
-            let places = (1..=NODES).map(|node| match ground {
+            let places = (1..=NODES).map(|node| match network_mode {
                 NetworkMode::Wires => Ok(wires::place(node, port)),
                 NetworkMode::Loopback | NetworkMode::Relays => ports.reserve(),
             });
             places.collect::<Result<Vec<_>, _>>().map_err(ChaosError::io("a port"))
         };
         let (bind, listen) = (find(7_400)?, find(8_080)?);
-        let peers = if ground == NetworkMode::Relays { find(7_400)? } else { bind.clone() };
-        Ok(Self { peers, bind, listen, ground, _ports: ports })
+        let peers = if network_mode == NetworkMode::Relays { find(7_400)? } else { bind.clone() };
+        Ok(Self { peers, bind, listen, network_mode, _ports: ports })
     }
 }
 
@@ -169,9 +169,9 @@ impl ProcessCluster {
         if self.running.contains_key(&node) {
             return Err(ChaosError::broken(format!("node {node} runs already")));
         }
-        let NodeAddresses { peers, bind, listen, ground, .. } = &self.places;
+        let NodeAddresses { peers, bind, listen, network_mode, .. } = &self.places;
         let mut words =
-            if *ground == NetworkMode::Wires { wires::within(node) } else { Vec::new() };
+            if *network_mode == NetworkMode::Wires { wires::within(node) } else { Vec::new() };
         words.extend(specially.before.iter().cloned().chain([self.roost.display().to_string()]));
         let (mut roost, data) = (command(&words[0]), &self.data(node));
         NodeFlags {

@@ -81,21 +81,21 @@ impl<'a> ChaosEnvironment<'a> {
         mut chance: Rng,
     ) -> Result<FaultOccurrence, ChaosError> {
         let mut happened = FaultOccurrence::default();
-        let mut scene = match self.open(fault, &mut chance) {
+        let mut target = match self.open(fault, &mut chance) {
             Err(ChaosError::Broken(what)) => {
                 happened.verdict.say(what);
                 return Ok(happened);
             }
             opened => opened?,
         };
-        let played = scene.play(fault, &mut happened);
-        happened.notes.append(&mut scene.notes);
+        let played = target.play(fault, &mut happened);
+        happened.notes.append(&mut target.notes);
         match played {
             Err(ChaosError::Broken(what)) => happened.verdict.say(what),
             played => played?,
         }
         for node in 1..=NODES {
-            let log = scene.cluster.log(node);
+            let log = target.cluster.log(node);
             for line in log.lines().filter(|it| it.contains(PANIC)) {
                 happened.verdict.say(format!("node {node}: {line}"));
             }
@@ -108,8 +108,8 @@ impl<'a> ChaosEnvironment<'a> {
         fault: &ChaosFault,
         chance: &mut Rng,
     ) -> Result<ClusterUnderTest<'a>, ChaosError> {
-        let places = NodeAddresses::find(fault.ground)?;
-        let relays = match fault.ground {
+        let places = NodeAddresses::find(fault.network_mode)?;
+        let relays = match fault.network_mode {
             NetworkMode::Relays => Some(self.runtime.block_on(Relays::start(&places, chance))?),
             NetworkMode::Loopback | NetworkMode::Wires => None,
         };
@@ -118,7 +118,7 @@ impl<'a> ChaosEnvironment<'a> {
             cluster.start(node)?;
         }
         let operator = ChaosOperatorClient::new(&cluster.operator()?);
-        let mut scene = ClusterUnderTest {
+        let mut target = ClusterUnderTest {
             cluster,
             operator,
             chance: chance.clone(),
@@ -130,10 +130,10 @@ impl<'a> ChaosEnvironment<'a> {
             phases: Vec::new(),
             notes: Vec::new(),
         };
-        scene.served()?;
+        target.served()?;
         // One node leads all shards. A fault that is meant for it must not hit one that is about to hand them over.
-        scene.settled()?;
-        Ok(scene)
+        target.settled()?;
+        Ok(target)
     }
 }
 
@@ -148,11 +148,11 @@ impl ClusterUnderTest<'_> {
         let start = ChaosLoad::start(&urls, &client, &token, &mut self.chance);
         let load = self.load.insert(self.stage.runtime.block_on(start)?);
         self.began = load.began();
-        self.load_goes_on()?;
+        self.await_progress()?;
         let from = self.began.elapsed();
-        let played = (fault.happen)(self).and_then(|()| self.served());
+        let played = (fault.inject)(self).and_then(|()| self.served());
         let to = self.began.elapsed();
-        for step in [played.map(drop), self.load_goes_on()] {
+        for step in [played.map(drop), self.await_progress()] {
             match step {
                 Err(ChaosError::Broken(what)) => happened.verdict.say(what),
                 other => other?,
@@ -160,29 +160,29 @@ impl ClusterUnderTest<'_> {
         }
         let end = self.began.elapsed();
         let load = self.load.take().ok_or_else(|| ChaosError::broken("there is no load"))?;
-        let ledger = self.until_stopped(load.end())??;
-        ledger.save(&self.stage.folder.join("ledger.jsonl"))?;
-        judge(&ledger, from..to, Duration::ZERO..end, happened);
+        let history = self.until_stopped(load.end())??;
+        history.save(&self.stage.folder.join("ledger.jsonl"))?;
+        judge(&history, from..to, Duration::ZERO..end, happened);
         if fault.unnoticed {
             check_unnoticed(happened);
         }
-        self.note_phases(&ledger, to);
-        self.until("copies are equal", SERVED_MAX, |scene| {
-            let urls = scene.cluster.urls().to_vec();
-            Ok(scene.ask(scene.operator.check_equal(&urls)))
+        self.note_phases(&history, to);
+        self.until("copies are equal", SERVED_MAX, |target| {
+            let urls = target.cluster.urls().to_vec();
+            Ok(target.ask(target.operator.check_equal(&urls)))
         })
         .map(drop)
     }
 
     /// Waits until each client has finished [`CALM_OPERATIONS`] more operations.
-    pub(crate) fn load_goes_on(&mut self) -> Result<(), ChaosError> {
-        let finished = |scene: &Self| scene.load.as_ref().map_or_default(ChaosLoad::finished);
+    pub(crate) fn await_progress(&mut self) -> Result<(), ChaosError> {
+        let finished = |target: &Self| target.load.as_ref().map_or_default(ChaosLoad::finished);
         let before = finished(self);
         // Each operation has its own timeout, so a slow machine only takes longer.
         for count in 1..=CALM_OPERATIONS {
-            self.until("all clients go on", SERVED_MAX, |scene| {
+            self.until("all clients go on", SERVED_MAX, |target| {
                 let mut counts =
-                    finished(scene).into_iter().zip(&before).map(|(now, then)| now - then);
+                    finished(target).into_iter().zip(&before).map(|(now, then)| now - then);
                 let slow = counts.find(|it| *it < count);
                 Ok(slow.map_or(Ok(()), |it| Err(format!("one has finished {it} operations"))))
             })?;
@@ -228,12 +228,12 @@ impl ClusterUnderTest<'_> {
         self.phases.push((name.into(), self.began.elapsed()));
     }
 
-    fn note_phases(&mut self, ledger: &ClientHistory, end: Duration) {
+    fn note_phases(&mut self, history: &ClientHistory, end: Duration) {
         let ends = self.phases.iter().skip(1).map(|(_, at)| *at).chain([end]);
         let notes = self.phases.iter().zip(ends).map(|((name, start), end)| {
             let within = *start..end;
-            let away = availability::longest(&ledger.operations, &within).as_secs_f64();
-            let p99 = availability::p99(ledger, &within).map_or(0, |it| it.as_millis());
+            let away = availability::longest(&history.operations, &within).as_secs_f64();
+            let p99 = availability::p99(history, &within).map_or(0, |it| it.as_millis());
             format!("{name}: away {away:.2} s, p99 {p99} ms")
         });
         self.notes.extend(notes.collect::<Vec<_>>());
@@ -269,18 +269,18 @@ impl ClusterUnderTest<'_> {
     /// Waits until all nodes are ready and all shards served, and returns how long it took.
     pub fn served(&mut self) -> Result<Duration, ChaosError> {
         let urls = self.cluster.urls().to_vec();
-        self.until("all serve", SERVED_MAX, |scene| {
-            Ok(scene.ask(scene.operator.check_served(&urls)))
+        self.until("all serve", SERVED_MAX, |target| {
+            Ok(target.ask(target.operator.check_served(&urls)))
         })
     }
 
     /// The leaders of the shards, according to some of the nodes.
     pub fn leaders(&mut self) -> Result<Vec<usize>, ChaosError> {
         let (urls, mut found) = (self.cluster.urls().to_vec(), Vec::new());
-        self.until("somebody knows who leads", SERVED_MAX, |scene| {
+        self.until("somebody knows who leads", SERVED_MAX, |target| {
             let mut last = String::new();
             for url in &urls {
-                match scene.ask(scene.operator.leaders(url)) {
+                match target.ask(target.operator.leaders(url)) {
                     Ok(leaders) if leaders.iter().all(Option::is_some) => {
                         found = leaders.into_iter().flatten().collect();
                         return Ok(Ok(()));
@@ -303,8 +303,8 @@ impl ClusterUnderTest<'_> {
     /// The sum of the terms of all shards: an election counts once for each shard of its group.
     pub fn terms(&mut self) -> Result<u64, ChaosError> {
         let (url, mut sum) = (self.cluster.url(1).to_owned(), 0);
-        self.until("somebody knows the terms", SERVED_MAX, |scene| {
-            let terms = scene.ask(scene.operator.terms(&url));
+        self.until("somebody knows the terms", SERVED_MAX, |target| {
+            let terms = target.ask(target.operator.terms(&url));
             Ok(terms.map(|it| sum = it.iter().sum()))
         })?;
         Ok(sum)
@@ -312,14 +312,14 @@ impl ClusterUnderTest<'_> {
 
     /// Waits until nodes that are back lead their shards again.
     pub fn settled(&mut self) -> Result<(), ChaosError> {
-        let settled = self.until("the preferred leaders serve", SERVED_MAX, |scene| {
-            Ok(scene.ask(scene.operator.check_settled(scene.cluster.url(1))))
+        let settled = self.until("the preferred leaders serve", SERVED_MAX, |target| {
+            Ok(target.ask(target.operator.check_settled(target.cluster.url(1))))
         });
         settled.map(drop)
     }
 
     /// A random node.
-    pub fn anybody(&mut self) -> usize {
+    pub fn random_node(&mut self) -> usize {
         self.chance.index(NODES) + 1
     }
 
@@ -342,20 +342,20 @@ fn check_unnoticed(happened: &mut FaultOccurrence) {
 
 /// Checks all answers that clients received.
 fn judge(
-    ledger: &ClientHistory,
+    history: &ClientHistory,
     fault: Range<Duration>,
     load: Range<Duration>,
     happened: &mut FaultOccurrence,
 ) {
-    let mut numbers: Vec<_> = ledger.operations.iter().map(|it| it.probe).collect();
+    let mut numbers: Vec<_> = history.operations.iter().map(|it| it.probe).collect();
     numbers.sort_unstable();
     numbers.dedup();
     let mut verdict = OracleVerdict::default();
     for probe in numbers {
-        let own = ledger.operations.iter().filter(|it| it.probe == probe);
+        let own = history.operations.iter().filter(|it| it.probe == probe);
         verdict += probes::judge(&own.collect::<Vec<_>>());
     }
-    for operation in &ledger.operations {
+    for operation in &history.operations {
         match &operation.outcome {
             ProbeOperationOutcome::Done { .. } => {}
             ProbeOperationOutcome::Refused(code) => {
@@ -364,14 +364,14 @@ fn judge(
             ProbeOperationOutcome::Unknown => verdict.say(format!("never answered: {operation:?}")),
         }
     }
-    for wall in &ledger.walls {
+    for wall in &history.walls {
         verdict += posts::judge(wall);
     }
     happened.verdict += verdict;
-    happened.away = availability::longest(&ledger.operations, &load);
-    let before = availability::p99(ledger, &(Duration::ZERO..fault.start));
-    happened.p99 = (before, availability::p99(ledger, &fault));
-    happened.missed.clone_from(&ledger.missed);
+    happened.away = availability::longest(&history.operations, &load);
+    let before = availability::p99(history, &(Duration::ZERO..fault.start));
+    happened.p99 = (before, availability::p99(history, &fault));
+    happened.missed.clone_from(&history.missed);
 }
 
 /// A fault. Each has a file of its own in [`faults`](crate::faults).
@@ -381,7 +381,7 @@ pub struct ChaosFault {
     /// A description for the report.
     pub about: &'static str,
     /// The network that the nodes run in.
-    pub ground: NetworkMode,
+    pub network_mode: NetworkMode,
     /// Error codes that are tolerated during the fault, besides
     /// [`PASSING`](crate::client::PASSING).
     pub passing: &'static [&'static str],
@@ -391,7 +391,7 @@ pub struct ChaosFault {
     pub possible: fn() -> Result<(), String>,
     /// Injects the fault, makes the checks that are specific to it, and removes it. The common checks follow
     /// afterwards.
-    pub happen: fn(&mut ClusterUnderTest<'_>) -> Result<(), ChaosError>,
+    pub inject: fn(&mut ClusterUnderTest<'_>) -> Result<(), ChaosError>,
 }
 
 /// A client with the operator's token.

@@ -115,30 +115,30 @@ impl ChaosLoad {
     /// Stops the clients, reads the final state, and returns the history.
     pub(crate) async fn end(self) -> Result<ClientHistory, ChaosError> {
         self.crew.is_over.store(true, Ordering::Relaxed);
-        let mut ledger = ClientHistory::default();
+        let mut history = ClientHistory::default();
         let mut count = |missed: BTreeMap<String, u64>| {
             for (why, times) in missed {
-                *ledger.missed.entry(why).or_default() += times;
+                *history.missed.entry(why).or_default() += times;
             }
         };
         for (operations, missed) in self.clients.join_all().await {
-            ledger.operations.extend(operations);
+            history.operations.extend(operations);
             count(missed);
         }
         for (author, mut wall, missed) in self.authors.join_all().await {
             count(missed);
             wall.found = author.found(&self.crew.urls).await?;
-            ledger.walls.push(wall);
+            history.walls.push(wall);
         }
-        self.reader.fill(&self.crew.urls, &mut ledger.walls).await?;
+        self.reader.fill(&self.crew.urls, &mut history.walls).await?;
         for (shard, probe) in self.probes {
             let chance = Rng::of(probe, "last");
             let mut asks = ProbeClient { number: usize::MAX, shard: shard.0, probe, chance };
             let mut missed = BTreeMap::new();
             let last = asks.operate(&self.crew, ProbeAction::Read, &mut missed).await;
-            ledger.operations.push(last);
+            history.operations.push(last);
         }
-        Ok(ledger)
+        Ok(history)
     }
 }
 
@@ -208,10 +208,12 @@ impl ProbeClient {
         let first = self.chance.index(NODES);
         let answer = if act == ProbeAction::Read {
             // Wait for the node that was asked: its answer may be stale.
-            crew.operator.persist(&call, RetriedRequest { urls: &crew.urls, first, missed }).await
+            crew.operator
+                .send_with_retries(&call, RetriedRequest { urls: &crew.urls, first, missed })
+                .await
         } else {
             let urls = crew.writing();
-            crew.operator.insist(&call, RetriedRequest { urls: &urls, first, missed }).await
+            crew.operator.send_hedged(&call, RetriedRequest { urls: &urls, first, missed }).await
         };
         let outcome = match (answer, &act) {
             (ChaosAttempt::Done(reply), ProbeAction::Write(value)) => {
@@ -263,16 +265,16 @@ pub(crate) struct ChaosUser {
 
 impl ChaosUser {
     pub(crate) async fn register(
-        anybody: &ChaosClient,
+        random_node: &ChaosClient,
         urls: &[String],
         handle: &str,
     ) -> Result<Self, ChaosError> {
         let body = json!({ "handle": handle, "password": PASSWORD });
         let (path, key) = ("/v2/accounts".to_owned(), format!("account-{handle}"));
         let made =
-            anybody.must(urls, &ChaosRequest { method: Method::POST, path, key, body }).await?;
+            random_node.must(urls, &ChaosRequest { method: Method::POST, path, key, body }).await?;
         let text = |field: &str| made[field].as_str().unwrap_or_default().to_owned();
-        Ok(Self { client: anybody.with(&text("token")), user: text("user") })
+        Ok(Self { client: random_node.with(&text("token")), user: text("user") })
     }
 
     pub(crate) async fn follow(&self, urls: &[String], whom: &Self) -> Result<(), ChaosError> {
@@ -319,11 +321,11 @@ pub(crate) struct PostWriter {
 
 impl PostWriter {
     pub(crate) async fn register(
-        anybody: &ChaosClient,
+        random_node: &ChaosClient,
         urls: &[String],
         number: usize,
     ) -> Result<Self, ChaosError> {
-        let person = ChaosUser::register(anybody, urls, &format!("author{number}")).await?;
+        let person = ChaosUser::register(random_node, urls, &format!("author{number}")).await?;
         Ok(Self { person, number })
     }
 
@@ -341,7 +343,7 @@ impl PostWriter {
             let (began, urls) = (crew.began.elapsed(), crew.writing());
             let trying =
                 RetriedRequest { urls: &urls, first: number % urls.len(), missed: &mut missed };
-            let answer = self.person.client.insist(&call, trying).await;
+            let answer = self.person.client.send_hedged(&call, trying).await;
             wall.posts.push((text, matches!(answer, ChaosAttempt::Done(_))));
             match answer {
                 ChaosAttempt::Done(_) => {
@@ -369,10 +371,10 @@ pub(crate) struct FeedFollower(ChaosUser);
 
 impl FeedFollower {
     pub(crate) async fn register(
-        anybody: &ChaosClient,
+        random_node: &ChaosClient,
         urls: &[String],
     ) -> Result<Self, ChaosError> {
-        ChaosUser::register(anybody, urls, "reader").await.map(Self)
+        ChaosUser::register(random_node, urls, "reader").await.map(Self)
     }
 
     pub(crate) async fn follow(

@@ -26,7 +26,7 @@ struct FuzzOptions {
 }
 
 struct FuzzRun<'a, C> {
-    target: &'a Target,
+    target: &'a FuzzTarget,
     check: &'a C,
     guard: HangGuard,
     reached: CoverageMap,
@@ -35,10 +35,10 @@ struct FuzzRun<'a, C> {
 }
 
 /// Fuzzes a target. The error describes the failure and its input.
-pub fn hunt(target: &Target, check: &impl Fn(&[u8])) -> Result<(), String> {
+pub fn fuzz_target(target: &FuzzTarget, check: &impl Fn(&[u8])) -> Result<(), String> {
     let order = FuzzOptions::given()?;
     let _alone = FuzzRunLock::new()?;
-    let mut hunt = FuzzRun {
+    let mut fuzz_target = FuzzRun {
         target,
         check,
         guard: HangGuard::new(target.name),
@@ -52,11 +52,11 @@ pub fn hunt(target: &Target, check: &impl Fn(&[u8])) -> Result<(), String> {
         first.extend(corpus::read(&corpus::found(target.name)).map_err(|it| it.to_string())?);
     }
     for input in first {
-        hunt.attempt(&input)?;
-        hunt.inputs.push(input);
+        fuzz_target.attempt(&input)?;
+        fuzz_target.inputs.push(input);
     }
-    hunt.go_on(&order)?;
-    hunt.keep(&order).map_err(|it| it.to_string())
+    fuzz_target.go_on(&order)?;
+    fuzz_target.keep(&order).map_err(|it| it.to_string())
 }
 
 impl FuzzOptions {
@@ -114,12 +114,12 @@ impl<C: Fn(&[u8])> FuzzRun<'_, C> {
         let new = self.reached.add(&mut || watched = watch(self.check, input, growth));
         match watched {
             Ok(()) => Ok(new),
-            Err(mishap) => Err(self.failure(input.to_vec(), mishap)),
+            Err(failure) => Err(self.failure(input.to_vec(), failure)),
         }
     }
 
     /// Minimizes a failing input, and describes the failure.
-    fn failure(&self, mut input: Vec<u8>, mut mishap: FuzzFailure) -> String {
+    fn failure(&self, mut input: Vec<u8>, mut failure: FuzzFailure) -> String {
         let (mut piece, mut cuts) = (input.len().div_ceil(2), 0);
         while piece > 0 && cuts < CUTS_MAX {
             let mut at = 0;
@@ -129,14 +129,14 @@ impl<C: Fn(&[u8])> FuzzRun<'_, C> {
                 cuts += 1;
                 self.guard.next(&shorter);
                 match watch(self.check, &shorter, self.target.growth) {
-                    Err(other) if other.is_like(&mishap) => (input, mishap) = (shorter, other),
+                    Err(other) if other.is_like(&failure) => (input, failure) = (shorter, other),
                     Ok(()) | Err(_) => at += piece,
                 }
             }
             piece /= 2;
         }
         let (name, file) = (self.target.name, corpus::kept(self.target.name));
-        format!("{name} {mishap}\n  {}\nKeep it in {}", CorpusLine(&input), file.display())
+        format!("{name} {failure}\n  {}\nKeep it in {}", CorpusLine(&input), file.display())
     }
 
     /// Saves the inputs for the next run and, on request, stores in the source the shortest ones that reach all
@@ -189,7 +189,7 @@ impl Drop for FuzzRunLock {
 
 /// A decoder of untrusted bytes, with its limits.
 #[derive(Clone, Debug)]
-pub struct Target {
+pub struct FuzzTarget {
     pub(crate) name: &'static str,
     pub(crate) seeds: Vec<Vec<u8>>,
     pub(crate) bytes_max: usize,
@@ -198,11 +198,11 @@ pub struct Target {
 }
 
 /// A target; its name is that of its file in `simulations/fuzz/corpus`.
-pub fn target(name: &'static str) -> Target {
-    Target { name, seeds: Vec::new(), bytes_max: 4_096, growth: 64, inputs: 10_000 }
+pub fn target(name: &'static str) -> FuzzTarget {
+    FuzzTarget { name, seeds: Vec::new(), bytes_max: 4_096, growth: 64, inputs: 10_000 }
 }
 
-impl Target {
+impl FuzzTarget {
     /// Initial inputs besides those of its file: valid ones, and edge cases.
     #[must_use]
     pub fn seeds(mut self, seeds: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Self {
@@ -240,7 +240,7 @@ impl Target {
     ///
     /// With the input, when `check` panics, takes long, or holds too much memory.
     pub fn run(self, check: impl Fn(&[u8])) {
-        if let Err(failure) = hunt(&self, &check) {
+        if let Err(failure) = fuzz_target(&self, &check) {
             panic!("{failure}");
         }
     }

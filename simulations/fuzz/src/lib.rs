@@ -1,6 +1,6 @@
 //! Decoders against whatever comes.
 //!
-//! A test gives a [`Target`] some inputs and a check. The inputs are mutated at random, over and over,
+//! A test gives a [`FuzzTarget`] some inputs and a check. The inputs are mutated at random, over and over,
 //! and the check must neither panic, nor hang, nor take more memory than the input explains. Where the
 //! crates were compiled with counters (`./dev fuzz`), inputs that reach something new are kept, and
 //! changed further.
@@ -18,4 +18,4 @@ pub mod guard;
 pub mod memory;
 pub mod mutation;
 
-pub use fuzzer::{Target, target};
+pub use fuzzer::{FuzzTarget, target};

@@ -25,7 +25,7 @@ pub enum WorldKind {
 /// One seed in one of the worlds, with its scenario and mutant.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct SeedCase {
-    pub realm: WorldKind,
+    pub world_kind: WorldKind,
     /// Determines the whole run.
     pub seed: u64,
     /// The scenario that narrows it.
@@ -89,8 +89,8 @@ impl WorldKind {
 
 impl SeedCase {
     /// A seed without a scenario or a mutant.
-    pub fn new(realm: WorldKind, seed: u64) -> Self {
-        Self { realm, seed, scenario: Scenario::default(), mutant: None, is_usual: false }
+    pub fn new(world_kind: WorldKind, seed: u64) -> Self {
+        Self { world_kind, seed, scenario: Scenario::default(), mutant: None, is_usual: false }
     }
 
     pub fn run(&self) -> CaseResult {
@@ -99,7 +99,7 @@ impl SeedCase {
 
     /// Runs it to its end, with options for observing it.
     pub fn look(&self, look: ObservationOptions) -> CaseResult {
-        match self.realm {
+        match self.world_kind {
             WorldKind::Executors => {
                 let report = executors::run(self.of_executors(), look);
                 CaseResult {
@@ -129,7 +129,7 @@ impl SeedCase {
     /// chooses.
     #[must_use]
     pub fn explicit(&self) -> Self {
-        let scenario = match self.realm {
+        let scenario = match self.world_kind {
             WorldKind::Executors => self.of_executors().explicit(),
             WorldKind::Nodes => self.of_nodes().explicit(),
         };
@@ -147,7 +147,7 @@ impl SeedCase {
         }
         // Tests that run side by side use the same seeds.
         let checksum = crc32c::crc32c(format!("{:?}", self.to_scenario()).as_bytes());
-        let name = format!("{}-{}-{checksum:08x}.toml", self.realm.name(), self.seed);
+        let name = format!("{}-{}-{checksum:08x}.toml", self.world_kind.name(), self.seed);
         let path = Path::new(folder).join(name);
         self.to_scenario().write(&path).expect("tests have a folder to write to");
         format!("cargo sim replay --scenario {} --trace", path.display())
@@ -171,13 +171,13 @@ impl SeedCase {
     }
 
     fn line(&self, report: &impl fmt::Display) -> String {
-        format!("{} {report}", self.realm.name())
+        format!("{} {report}", self.world_kind.name())
     }
 
     /// The whole case as a scenario, for a file.
     pub fn to_scenario(&self) -> Scenario {
         Scenario {
-            world: Some(self.realm.name().to_owned()),
+            world: Some(self.world_kind.name().to_owned()),
             seed: Some(self.seed),
             mutant: self.mutant.map(|it| it.name().to_owned()),
             ..self.scenario.clone()
@@ -188,8 +188,8 @@ impl SeedCase {
 /// The command that replays it. A case with a scenario needs a file instead.
 impl fmt::Display for SeedCase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { realm, seed, mutant, is_usual, .. } = self;
-        write!(f, "cargo sim replay --world {} --seed {seed}", realm.name())?;
+        let Self { world_kind, seed, mutant, is_usual, .. } = self;
+        write!(f, "cargo sim replay --world {} --seed {seed}", world_kind.name())?;
         if let Some(mutant) = mutant {
             write!(f, " --mutant {}", mutant.name())?;
         }
@@ -217,9 +217,9 @@ const FIRED: &str = "fired";
 
 impl SeedTotals {
     /// Counts a seed.
-    pub fn add(&mut self, realm: WorldKind, ran: &CaseResult) {
+    pub fn add(&mut self, world_kind: WorldKind, ran: &CaseResult) {
         let mut sum = |name: &str, count: u64| {
-            *self.sums.entry(format!("{}/{name}", realm.name())).or_default() += count;
+            *self.sums.entry(format!("{}/{name}", world_kind.name())).or_default() += count;
         };
         sum("seeds", 1);
         for (name, count) in &ran.sums {

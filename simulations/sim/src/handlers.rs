@@ -40,7 +40,7 @@ impl RowSource for HandlerTestRows {
 /// An entity that gets one command after the other.
 struct HandlerHarness<'a> {
     registry: &'a Registry,
-    family: &'a KindDescriptor,
+    descriptor: &'a KindDescriptor,
     key: Vec<u8>,
     live: Box<dyn EntityActivation>,
     rows: HandlerTestRows,
@@ -48,19 +48,19 @@ struct HandlerHarness<'a> {
 }
 
 impl<'a> HandlerHarness<'a> {
-    fn new(registry: &'a Registry, family: &'a KindDescriptor) -> Option<Self> {
+    fn new(registry: &'a Registry, descriptor: &'a KindDescriptor) -> Option<Self> {
         let texts = [Id(1).to_string(), "ann".to_owned(), "1".to_owned(), "meta".to_owned()];
-        let key = texts.iter().find_map(|it| (family.key_of)(it))?;
-        let live = (family.load)(None).ok()?;
+        let key = texts.iter().find_map(|it| (descriptor.key_of)(it))?;
+        let live = (descriptor.load)(None).ok()?;
         let (rows, now) = (HandlerTestRows::default(), Time(1_000_000_000));
-        Some(Self { registry, family, key, live, rows, now })
+        Some(Self { registry, descriptor, key, live, rows, now })
     }
 
     /// The `n`th handler of the kind: commands first, then queries.
     fn entry(&self, n: u8) -> (u16, bool) {
-        let commands = self.family.commands.iter().map(|it| (it.tag, true));
+        let commands = self.descriptor.commands.iter().map(|it| (it.tag, true));
         let all: Vec<_> =
-            commands.chain(self.family.queries.iter().map(|it| (it.tag, false))).collect();
+            commands.chain(self.descriptor.queries.iter().map(|it| (it.tag, false))).collect();
         all[usize::from(n) % all.len()]
     }
 
@@ -70,7 +70,7 @@ impl<'a> HandlerHarness<'a> {
         let settings = Settings::default();
         let scope = TransactionScope {
             key: &self.key,
-            durability: self.family.durability(&self.key),
+            durability: self.descriptor.durability(&self.key),
             caller,
             now: self.now,
             shard: 0,
@@ -85,10 +85,10 @@ impl<'a> HandlerHarness<'a> {
             self.live.ask(&scope, tag, body)
         };
         match ran {
-            HandlerResult::Panicked(words) => panic!("{}, {tag}: {words}", self.family.name),
+            HandlerResult::Panicked(words) => panic!("{}, {tag}: {words}", self.descriptor.name),
             HandlerResult::Done { outcome: Outcome::Reply(_), changed } => {
                 if let Some(changed) = changed {
-                    self.live = (self.family.load)(Some(&changed.head)).unwrap();
+                    self.live = (self.descriptor.load)(Some(&changed.head)).unwrap();
                 }
                 self.keep(effects);
             }
@@ -111,10 +111,10 @@ impl<'a> HandlerHarness<'a> {
 
 /// Runs bytes as commands: the kind, and for each command the index of its handler, its caller, the length of its body,
 /// and its body.
-fn run_all(registry: &Registry, families: &[&KindDescriptor], bytes: &[u8]) {
+fn run_all(registry: &Registry, descriptors: &[&KindDescriptor], bytes: &[u8]) {
     let Some((kind, mut rest)) = bytes.split_first() else { return };
-    let family = families[usize::from(*kind) % families.len()];
-    let Some(mut rig) = HandlerHarness::new(registry, family) else { return };
+    let descriptor = descriptors[usize::from(*kind) % descriptors.len()];
+    let Some(mut rig) = HandlerHarness::new(registry, descriptor) else { return };
     while let Some((&[entry, caller, length], after)) = rest.split_first_chunk::<3>() {
         let (body, behind) = after.split_at(usize::from(length).min(after.len()));
         let callers = [
@@ -122,7 +122,7 @@ fn run_all(registry: &Registry, families: &[&KindDescriptor], bytes: &[u8]) {
             Caller::Account(Id(1)),
             Caller::Itself,
             Caller::Anyone,
-            Caller::Entity(Address { kind: rig.family.tag, key: rig.key.clone() }),
+            Caller::Entity(Address { kind: rig.descriptor.tag, key: rig.key.clone() }),
         ];
         let (tag, is_command) = rig.entry(entry);
         rig.run(tag, is_command, &callers[usize::from(caller) % callers.len()], body);
@@ -131,7 +131,7 @@ fn run_all(registry: &Registry, families: &[&KindDescriptor], bytes: &[u8]) {
 }
 
 /// Every command and query of which there are golden bytes, alone.
-fn golden(families: &[&KindDescriptor]) -> Vec<Vec<u8>> {
+fn golden(descriptors: &[&KindDescriptor]) -> Vec<Vec<u8>> {
     let services = actors::services();
     let files = services.iter().map(|it| folder_of(it).unwrap().join("golden/wire.hex"));
     // A service without entities has none.
@@ -144,8 +144,8 @@ fn golden(families: &[&KindDescriptor]) -> Vec<Vec<u8>> {
             words.next().unwrap(),
             data_encoding::HEXLOWER.decode(words.nth(1).unwrap().as_bytes()).unwrap(),
         );
-        for (kind, family) in (0..).zip(families) {
-            let entries = family.commands.iter().chain(&family.queries);
+        for (kind, descriptor) in (0..).zip(descriptors) {
+            let entries = descriptor.commands.iter().chain(&descriptor.queries);
             let place = (0..).zip(entries).find(|(_, it)| it.name == name);
             let Some((place, _)) = place else { continue };
             // The length of a body has to fit into one byte.
@@ -159,11 +159,11 @@ fn golden(families: &[&KindDescriptor]) -> Vec<Vec<u8>> {
 #[test]
 fn arbitrary_commands_cause_no_panic() {
     let registry = catalogue::registry(&SHAPE);
-    let families: Vec<_> = registry.kinds().collect();
-    let seeds = golden(&families);
+    let descriptors: Vec<_> = registry.kinds().collect();
+    let seeds = golden(&descriptors);
     assert!(seeds.len() > 30, "{} commands are known", seeds.len());
     fuzz::target("handlers").seeds(seeds).bytes_max(1_024).growth(4_096).run(|bytes| {
-        run_all(&registry, &families, bytes);
+        run_all(&registry, &descriptors, bytes);
     });
 }
 
@@ -171,26 +171,26 @@ fn arbitrary_commands_cause_no_panic() {
 #[test]
 fn arbitrary_stored_bytes_are_decoded_or_refused() {
     let registry = catalogue::registry(&SHAPE);
-    let families: Vec<_> = registry.kinds().collect();
-    let seeds = golden(&families);
+    let descriptors: Vec<_> = registry.kinds().collect();
+    let seeds = golden(&descriptors);
     fuzz::target("stored").seeds(seeds).growth(4_096).run(|bytes| {
         let Some((&[kind, _, _, length], body)) = bytes.split_first_chunk::<4>() else { return };
-        let family = families[usize::from(kind) % families.len()];
+        let descriptor = descriptors[usize::from(kind) % descriptors.len()];
         let (key, row) = body.split_at(usize::from(length).min(body.len()));
-        if let Ok(live) = (family.load)(Some(body)) {
+        if let Ok(live) = (descriptor.load)(Some(body)) {
             let head = live.head(Release::NEWEST);
-            assert_eq!((family.load)(Some(&head)).unwrap().head(Release::NEWEST), head);
+            assert_eq!((descriptor.load)(Some(&head)).unwrap().head(Release::NEWEST), head);
         }
-        family.head.text(body);
-        if (family.is_key)(key) {
-            let text = (family.show_key)(key);
-            assert_eq!((family.key_of)(&text).as_deref(), Some(key), "{text}");
+        descriptor.head.text(body);
+        if (descriptor.is_key)(key) {
+            let text = (descriptor.show_key)(key);
+            assert_eq!((descriptor.key_of)(&text).as_deref(), Some(key), "{text}");
         }
-        for table in &family.tables {
+        for table in &descriptor.tables {
             (table.show_key)(key);
             table.row.text(row);
         }
-        for entry in family.commands.iter().chain(&family.queries) {
+        for entry in descriptor.commands.iter().chain(&descriptor.queries) {
             entry.show(body);
             entry.layouts.show_outcome(&Outcome::Reply(Bytes::copy_from_slice(body)));
             (entry.problem)(body).ok();

@@ -9,12 +9,12 @@ use simulations::nodes::plan::NodeSeedPlan;
 use testkit::by_day_or_night;
 
 /// The environment of a process: its working directory, and padding that shifts its memory addresses.
-struct Place<'a> {
+struct ProcessEnvironment<'a> {
     folder: &'a Path,
     padding: usize,
 }
 
-impl Place<'_> {
+impl ProcessEnvironment<'_> {
     fn run(&self, arguments: &[&str]) -> String {
         let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));
         command.args(arguments);
@@ -24,7 +24,7 @@ impl Place<'_> {
 }
 
 /// Runs a seed in two environments, and reports where the traces diverge.
-fn compare(world: &str, seed: u64, here: &Place<'_>, there: &Place<'_>) {
+fn compare(world: &str, seed: u64, here: &ProcessEnvironment<'_>, there: &ProcessEnvironment<'_>) {
     let seed = seed.to_string();
     let line = ["replay", "--world", world, "--seed", &seed];
     let (first, second) = thread::scope(|scope| {
@@ -55,9 +55,9 @@ fn parted<'t>(first: &'t str, second: &'t str) -> Option<(Option<&'t str>, Optio
 fn compare_all(world: &str, seeds: impl Iterator<Item = u64>) {
     let elsewhere = env::temp_dir();
     for seed in seeds {
-        let here = Place { folder: Path::new(env!("CARGO_MANIFEST_DIR")), padding: 0 };
+        let here = ProcessEnvironment { folder: Path::new(env!("CARGO_MANIFEST_DIR")), padding: 0 };
         let padding = 5_000 + usize::try_from(seed).unwrap();
-        compare(world, seed, &here, &Place { folder: &elsewhere, padding });
+        compare(world, seed, &here, &ProcessEnvironment { folder: &elsewhere, padding });
     }
 }
 
@@ -76,7 +76,7 @@ fn a_seed_is_all_that_counts_for_executors() {
 /// State that one seed leaves in a thread or a process does not affect the next.
 #[test]
 fn a_seed_among_others_is_the_same() {
-    let here = Place { folder: Path::new(env!("CARGO_MANIFEST_DIR")), padding: 0 };
+    let here = ProcessEnvironment { folder: Path::new(env!("CARGO_MANIFEST_DIR")), padding: 0 };
     let count = by_day_or_night(2, 4);
     let seeds = format!("0..{count}");
     for world in ["executors", "nodes"] {
@@ -97,7 +97,7 @@ fn where_traces_part_is_found() {
 
 #[test]
 fn other_seeds_are_other_worlds() {
-    let here = Place { folder: Path::new(env!("CARGO_MANIFEST_DIR")), padding: 0 };
+    let here = ProcessEnvironment { folder: Path::new(env!("CARGO_MANIFEST_DIR")), padding: 0 };
     let hash = |seed| {
         here.run(&["replay", "--seed", seed, "--until", "1"]).split(' ').nth(4).unwrap().to_owned()
     };

@@ -17,13 +17,13 @@ pub fn dead_letter(registry: &Registry, letter: &DeadLetter) -> String {
 pub fn address(registry: &Registry, of: &Address) -> String {
     registry.kind(of.kind).map_or_else(
         || format!("kind {}", of.kind),
-        |family| format!("{} {}", family.name, (family.show_key)(&of.key)),
+        |descriptor| format!("{} {}", descriptor.name, (descriptor.show_key)(&of.key)),
     )
 }
 
 /// A command: its name and JSON.
 pub fn command(registry: &Registry, kind: u16, tag: u16, body: &[u8]) -> String {
-    let command = registry.kind(kind).and_then(|family| family.command(tag));
+    let command = registry.kind(kind).and_then(|descriptor| descriptor.command(tag));
     command.map_or_else(
         || format!("command {tag}"),
         |entry| format!("{} {}", entry.name, entry.show(body)),

@@ -12,9 +12,9 @@ use crate::finding::Finding;
 pub struct Timeline {
     /// Names of the lanes, from top to bottom.
     pub lanes: Vec<String>,
-    pub spans: Vec<Span>,
-    pub marks: Vec<Mark>,
-    pub operations: Vec<Operation>,
+    pub spans: Vec<TimelineSpan>,
+    pub marks: Vec<TimelineMark>,
+    pub operations: Vec<TimelineOperation>,
 }
 
 /// Category of an event, shown as its colour.
@@ -31,7 +31,7 @@ pub enum Colour {
 
 /// An interval in a lane.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Span {
+pub struct TimelineSpan {
     pub lane: usize,
     pub from: Duration,
     /// `None` if it lasts to the end of the run.
@@ -42,7 +42,7 @@ pub struct Span {
 
 /// An instantaneous event in a lane.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Mark {
+pub struct TimelineMark {
     pub lane: usize,
     pub at: Duration,
     pub colour: Colour,
@@ -51,7 +51,7 @@ pub struct Mark {
 
 /// A client's operation.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Operation {
+pub struct TimelineOperation {
     pub workload: &'static str,
     pub client: usize,
     pub entity: Address,
@@ -90,7 +90,7 @@ impl Colour {
     }
 }
 
-impl Operation {
+impl TimelineOperation {
     /// Whether it may be involved: it belongs to the workload whose check failed, if any,
     /// and addressed one of the violation's keys, if any are known.
     fn is_involved_in(&self, finding: &Finding) -> bool {
@@ -112,13 +112,13 @@ impl Timeline {
     /// Opens a span.
     pub fn begin(&mut self, lane: &str, from: Duration, colour: Colour, text: String) {
         let lane = self.lane(lane);
-        self.spans.push(Span { lane, from, to: None, colour, text });
+        self.spans.push(TimelineSpan { lane, from, to: None, colour, text });
     }
 
     /// Closes the lane's latest open span that has this colour and whose text starts with `text`.
     pub fn end(&mut self, lane: &str, to: Duration, colour: Colour, text: &str) {
         let lane = self.lane(lane);
-        let is_it = |it: &&mut Span| {
+        let is_it = |it: &&mut TimelineSpan| {
             it.lane == lane && it.to.is_none() && it.colour == colour && it.text.starts_with(text)
         };
         if let Some(span) = self.spans.iter_mut().rev().find(is_it) {
@@ -129,13 +129,14 @@ impl Timeline {
     /// Adds a mark.
     pub fn mark(&mut self, lane: &str, at: Duration, colour: Colour, text: String) {
         let lane = self.lane(lane);
-        self.marks.push(Mark { lane, at, colour, text });
+        self.marks.push(TimelineMark { lane, at, colour, text });
     }
 
     /// Renders an HTML page. With a finding, it shows only the operations that the finding
     /// concerns.
     pub fn page(&self, title: &str, finding: Option<&Finding>) -> String {
-        let shown = |it: &&Operation| finding.is_none_or(|finding| it.is_involved_in(finding));
+        let shown =
+            |it: &&TimelineOperation| finding.is_none_or(|finding| it.is_involved_in(finding));
         let operations: Vec<_> = self.operations.iter().filter(shown).collect();
         let (skipped, operations) =
             operations.split_at(operations.len().saturating_sub(OPERATIONS_MAX));
@@ -150,7 +151,7 @@ impl Timeline {
         page: &mut String,
         title: &str,
         skipped: usize,
-        operations: &[&Operation],
+        operations: &[&TimelineOperation],
     ) -> std::fmt::Result {
         let title = escaped(title);
         writeln!(page, "<!doctype html><meta charset=utf-8><title>roost, simulated</title>")?;

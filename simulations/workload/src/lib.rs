@@ -16,6 +16,6 @@ pub mod wrong;
 
 pub use crate::chance::{Odds, Rng};
 pub use call::{Call, Done};
-pub use view::{Asked, View};
+pub use view::{QueryBackend, View};
 pub use work::{Fate, Load, Make, PendingOperations, Workload};
 pub use wrong::{Under, Wrong, holds};

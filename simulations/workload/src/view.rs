@@ -16,7 +16,7 @@ use crate::Call;
 const CLOCK_SKEW_MAX: Duration = Duration::from_mins(1);
 
 /// A simulated world that answers the queries of a check.
-pub trait Asked {
+pub trait QueryBackend {
     /// Runs a query.
     ///
     /// # Errors
@@ -42,11 +42,11 @@ pub trait Asked {
 
 /// A world in which everything has settled.
 pub struct View<'a> {
-    world: &'a mut dyn Asked,
+    world: &'a mut dyn QueryBackend,
 }
 
 impl<'a> View<'a> {
-    pub fn of(world: &'a mut dyn Asked) -> Self {
+    pub fn of(world: &'a mut dyn QueryBackend) -> Self {
         Self { world }
     }
 

@@ -15,30 +15,30 @@ use super::executor::{self, ExecutorBenchConfig};
 use super::figure::{Figure, heading};
 use super::import::Import;
 use super::progress::{BenchProgress, unless_stopped};
-use super::push::Push;
+use super::push::PushBench;
 use super::served::ServedError;
-use super::served::backup::Backup;
-use super::served::crawl::Crawl;
-use super::served::drive::Drive;
-use super::served::durable::Durable;
-use super::served::failover::Failover;
-use super::served::files::Files;
-use super::served::jobs::Jobs;
-use super::served::keys::Keys;
-use super::served::limits::Limits;
-use super::served::observe::Observe;
-use super::served::phases::{Drain, Split};
-use super::served::realtime::{Broadcast, Chat, Feed};
-use super::served::recommend::Recommend;
-use super::served::restart::Restart;
-use super::served::rolling::Rolling;
-use super::served::search::Search;
-use super::served::site::Site;
-use super::served::sockets::Sockets;
-use super::served::video::Video;
-use super::served::warehouse::Warehouse;
-use super::served::webhooks::Webhooks;
-use super::thumbnails::Thumbnails;
+use super::served::backup::BackupBench;
+use super::served::crawl::CrawlBench;
+use super::served::drive::DriveBench;
+use super::served::durable::DurableBench;
+use super::served::failover::FailoverBench;
+use super::served::files::FilesBench;
+use super::served::jobs::JobsBench;
+use super::served::keys::KeysBench;
+use super::served::limits::LimitsBench;
+use super::served::observe::ObserveBench;
+use super::served::phases::{DrainBench, SplitBench};
+use super::served::realtime::{BroadcastBench, ChatBench, FeedBench};
+use super::served::recommend::RecommendBench;
+use super::served::restart::RestartBench;
+use super::served::rolling::RollingBench;
+use super::served::search::SearchBench;
+use super::served::site::SiteBench;
+use super::served::sockets::SocketsBench;
+use super::served::video::VideoBench;
+use super::served::warehouse::WarehouseBench;
+use super::served::webhooks::WebhooksBench;
+use super::thumbnails::ThumbnailsBench;
 use super::{cluster, recovery};
 
 /// Runs benchmarks on this machine or against a running cluster.
@@ -46,7 +46,7 @@ use super::{cluster, recovery};
 #[command(name = "roost-bench", version, after_help = EXAMPLES)]
 pub struct Bench {
     #[command(subcommand)]
-    task: Task,
+    task: BenchTask,
     /// Prints one line of JSON per measurement instead of a table.
     #[arg(long, global = true)]
     json: bool,
@@ -87,9 +87,9 @@ Examples:
   roost-bench recovery";
 
 #[derive(Clone, Debug, Subcommand)]
-enum Task {
+enum BenchTask {
     #[command(flatten)]
-    Measure(Box<What>),
+    Measure(Box<Benchmark>),
     /// Fills a running cluster with test data: accounts, follows and posts.
     ///
     /// Each person of the list of edges gets an account (`p0007` for person 7), each edge `a b` becomes
@@ -99,18 +99,18 @@ enum Task {
 }
 
 #[derive(Clone, Debug, Subcommand)]
-enum What {
+enum Benchmark {
     /// Throughput during a backup and during the join of a node, as a share of the throughput without.
     #[command(after_help = OF_BACKUP)]
-    Backup(Backup),
+    Backup(BackupBench),
     /// Fan-out latency: posts of one author are delivered to very many WebSocket connections. Creates accounts in a
     /// running cluster, or starts a temporary one with `--spawn`.
     #[command(after_help = OF_BROADCAST)]
-    Broadcast(Broadcast),
+    Broadcast(BroadcastBench),
     /// Latency of chat messages, from the sender to the WebSocket connections of all members. Creates accounts in a
     /// running cluster, or starts a temporary one with `--spawn`.
     #[command(after_help = OF_CHAT)]
-    Chat(Chat),
+    Chat(ChatBench),
     /// Throughput of one shard on one core with an in-memory log, and memory per idle entity.
     #[command(after_help = OF_EXECUTOR)]
     Executor {
@@ -131,82 +131,82 @@ enum What {
     },
     /// Throughput of several nodes in one process, with data on disk and an in-memory network.
     #[command(after_help = OF_CLUSTER)]
-    Cluster(Cluster),
+    Cluster(ClusterBench),
     /// Failed requests and the pause of each shard while nodes are drained under load.
     #[command(after_help = OF_DRAIN)]
-    Drain(Drain),
+    Drain(DrainBench),
     /// Time and traffic of `roost sync` for many small files and for one changed byte, and pages of a large folder.
     #[command(
         after_help = "Examples:\n  roost-bench drive --spawn 3\n  roost-bench drive --spawn 3 --rclone rclone\n  roost-bench drive --spawn 1 --watch --syncthing syncthing"
     )]
-    Drive(Drive),
+    Drive(DriveBench),
     /// Throughput and latency of small durable writes over HTTP or WebSocket, optionally compared with etcd or Restate.
     #[command(after_help = OF_DURABLE)]
-    Durable(Durable),
+    Durable(DurableBench),
     /// Failover time: kills nodes of a cluster that it starts, while clients write.
     #[command(after_help = OF_FAILOVER)]
-    Failover(Failover),
+    Failover(FailoverBench),
     /// Traces and logs: intake of OTLP, searches, and what sampling costs.
     #[command(after_help = "Examples:\n  roost-bench observe --spawn 3 --records 10000000")]
-    Observe(Observe),
+    Observe(ObserveBench),
     /// Feed latency: posts are delivered to the WebSocket connections of all followers. Creates accounts in a
     /// running cluster, or starts a temporary one with `--spawn`.
     #[command(after_help = OF_FEED)]
-    Feed(Feed),
+    Feed(FeedBench),
     /// Object storage: large uploads over S3 and tus with the memory that they take, downloads, small objects, lists.
     #[command(after_help = OF_FILES)]
-    Files(Files),
+    Files(FilesBench),
     /// Pages per second of the crawler on a generated web, its politeness and its memory.
     #[command(after_help = "Examples:\n  roost-bench crawl --spawn 3 --scrapy scrapy")]
-    Crawl(Crawl),
+    Crawl(CrawlBench),
     /// Rate of small jobs, and time from enqueueing to start.
     #[command(after_help = OF_JOBS)]
-    Jobs(Jobs),
+    Jobs(JobsBench),
     /// Key-value stores over the Redis protocol, compared with `redis-server`: durable writes, a cache, keys with an
     /// expiry, a list as a queue.
     #[command(after_help = OF_KEYS)]
-    Keys(Keys),
+    Keys(KeysBench),
     /// Accuracy of rate limits that all nodes share: sends more than a rule allows, and counts what passes.
     #[command(after_help = OF_LIMITS)]
-    Limits(Limits),
+    Limits(LimitsBench),
     /// Rate at which messages are encrypted and sent to browsers, with a push service in the same process.
     #[command(after_help = OF_PUSH)]
-    Push(Push),
+    Push(PushBench),
     /// Recommendations: recall@10 on held-out follows and ratings, variety, and latency.
     #[command(after_help = OF_RECOMMEND)]
-    Recommend(Recommend),
+    Recommend(RecommendBench),
     /// Recovery of a node with much data after a kill.
     #[command(after_help = OF_RESTART)]
-    Restart(Restart),
+    Restart(RestartBench),
     /// Rolling restart under WebSocket connections: lost and repeated posts, and the time until all have resumed.
     #[command(after_help = OF_ROLLING)]
-    Rolling(Rolling),
+    Rolling(RollingBench),
     /// Search: ranking, the rate of queries beside tantivy and `OpenSearch`, suggestions, and the cost of indexing.
     #[command(after_help = OF_SEARCH)]
-    Search(Search),
+    Search(SearchBench),
     /// Latency of a whole site beside one busy client, and goodput under overload.
     #[command(after_help = OF_SITE)]
-    Site(Site),
+    Site(SiteBench),
     /// Memory and CPU time of idle WebSocket connections.
     #[command(after_help = OF_SOCKETS)]
-    Sockets(Sockets),
+    Sockets(SocketsBench),
     /// Failed requests and the longest wait while shards are split under load.
     #[command(after_help = OF_SPLIT)]
-    Split(Split),
+    Split(SplitBench),
     /// CPU time of a thumbnail, compared with `vipsthumbnail`.
     #[command(after_help = OF_THUMBNAILS)]
-    Thumbnails(Thumbnails),
+    Thumbnails(ThumbnailsBench),
     /// Time until an uploaded video can be watched, compared with one `ffmpeg` process.
     #[command(after_help = OF_VIDEO)]
-    Video(Video),
+    Video(VideoBench),
     /// Events per second into the warehouse, and the time of a query beside that of the engine alone.
     #[command(
         after_help = "Examples:\n  roost-bench warehouse --spawn 3 --duckdb /usr/local/bin/duckdb"
     )]
-    Warehouse(Warehouse),
+    Warehouse(WarehouseBench),
     /// Deliveries of webhooks per second, while another receiver hangs.
     #[command(after_help = "Examples:\n  roost-bench webhooks --spawn 3")]
-    Webhooks(Webhooks),
+    Webhooks(WebhooksBench),
     /// Startup time: writes a log and rows, and opens them again.
     #[command(after_help = OF_RECOVERY)]
     Recovery {
@@ -345,7 +345,7 @@ Examples:
   roost-bench recovery --size 256 --json";
 
 #[derive(Args, Clone, Debug)]
-struct Cluster {
+struct ClusterBench {
     /// Number of nodes, 1 to 5.
     #[arg(long, value_name = "NUMBER", default_value_t = 3,
         value_parser = clap::value_parser!(u32).range(1..=5))]
@@ -395,8 +395,8 @@ impl Bench {
     /// Runs the benchmark or the import.
     pub async fn run(self) -> Result<(), Box<dyn Error>> {
         match self.task {
-            Task::Measure(ref what) => self.measure(what).boxed_local().await,
-            Task::Import(import) => Ok(import.run().boxed_local().await?),
+            BenchTask::Measure(ref what) => self.measure(what).boxed_local().await,
+            BenchTask::Import(import) => Ok(import.run().boxed_local().await?),
         }
     }
 
@@ -404,7 +404,7 @@ impl Bench {
     ///
     /// A temporary cluster is removed afterwards, also on Ctrl-C and SIGTERM, which end the process. The last figure is
     /// the CPU steal time: above a few percent, the other figures mostly measure the host.
-    async fn measure(&self, what: &What) -> Result<(), Box<dyn Error>> {
+    async fn measure(&self, what: &Benchmark) -> Result<(), Box<dyn Error>> {
         let progress = if self.json { BenchProgress::hidden() } else { BenchProgress::drawn() };
         show(&progress);
         let before = MachineCpuTime::now();
@@ -435,7 +435,7 @@ impl Bench {
     }
 }
 
-impl What {
+impl Benchmark {
     async fn measure(&self, progress: &BenchProgress) -> Result<Vec<Figure>, Box<dyn Error>> {
         let served: LocalBoxFuture<'_, Result<_, ServedError>> = match self {
             Self::Backup(backup) => backup.run(progress).boxed_local(),
@@ -485,8 +485,8 @@ impl What {
     }
 }
 
-impl Cluster {
-    fn run(&self) -> Result<Vec<Figure>, cluster::BenchError> {
+impl ClusterBench {
+    fn run(&self) -> Result<Vec<Figure>, cluster::ClusterBenchError> {
         let heartbeat = Duration::from_millis(self.heartbeat.into());
         let timing = Timing {
             heartbeat,

@@ -24,7 +24,7 @@ const AUTH: &str = "BTBZMqHH6r4Tts7J_aSIgg";
 
 /// Measures how many messages are encrypted and sent to browsers. The push service is in the same process.
 #[derive(Args, Clone, Debug)]
-pub(super) struct Push {
+pub(super) struct PushBench {
     /// Number of messages.
     #[arg(long, value_name = "NUMBER", default_value_t = 10_000,
           value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
@@ -35,7 +35,7 @@ pub(super) struct Push {
     in_flight: u16,
 }
 
-impl Push {
+impl PushBench {
     pub(super) async fn run(
         &self,
         progress: &BenchProgress,

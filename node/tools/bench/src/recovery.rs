@@ -25,7 +25,7 @@ const VALUE_BYTES: usize = 1_024;
 const AT_ONCE: u64 = 32;
 
 #[derive(Debug, thiserror::Error)]
-pub enum BenchError {
+pub enum RecoveryBenchError {
     #[error(transparent)]
     Io(#[from] io::Error),
     #[error(transparent)]
@@ -36,11 +36,11 @@ pub enum BenchError {
 
 /// Writes `bytes` of log and of rows, closes them, and opens them again. What the system still has in
 /// its cache need not come from the disk.
-pub fn run(bytes: u64) -> Result<Vec<Figure>, BenchError> {
+pub fn run(bytes: u64) -> Result<Vec<Figure>, RecoveryBenchError> {
     run_in(BenchFolder::new()?.path(), bytes)
 }
 
-fn run_in(folder: &Path, bytes: u64) -> Result<Vec<Figure>, BenchError> {
+fn run_in(folder: &Path, bytes: u64) -> Result<Vec<Figure>, RecoveryBenchError> {
     let (log, rows) = (folder.join("log"), folder.join("rows"));
     write_log(&log, bytes)?;
     write_rows(&rows, bytes)?;
@@ -68,7 +68,7 @@ fn disk(path: &Path) -> io::Result<Arc<dyn Folder>> {
     Ok(Arc::new(DiskFolder::open(path, 0)?))
 }
 
-fn write_log(path: &Path, bytes: u64) -> Result<(), BenchError> {
+fn write_log(path: &Path, bytes: u64) -> Result<(), RecoveryBenchError> {
     let (appender, mut writer, _) = wal::open(&disk(path)?, &wal::Options::new(0), || {})?;
     let entry = Bytes::from(vec![7; VALUE_BYTES]);
     for round in 0..rounds(bytes) {
@@ -84,12 +84,12 @@ fn write_log(path: &Path, bytes: u64) -> Result<(), BenchError> {
 }
 
 /// Returns how many bytes were read.
-fn open_log(path: &Path) -> Result<u64, BenchError> {
+fn open_log(path: &Path) -> Result<u64, RecoveryBenchError> {
     let (_, _, recovered) = wal::open(&disk(path)?, &wal::Options::new(0), || {})?;
     Ok(recovered.bytes)
 }
 
-fn write_rows(path: &Path, bytes: u64) -> Result<(), BenchError> {
+fn write_rows(path: &Path, bytes: u64) -> Result<(), RecoveryBenchError> {
     let engine = FjallEngine::open(path, engine_fjall::Options::default())?;
     for round in 0..rounds(bytes) {
         for group in 0..GROUPS {

@@ -27,7 +27,7 @@ const TURN: usize = 100;
 
 /// Makes thumbnails of a photo as JPEG.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Thumbnails {
+pub(crate) struct ThumbnailsBench {
     /// The photo.
     #[arg(value_name = "FILE")]
     photo: PathBuf,
@@ -37,7 +37,7 @@ pub(crate) struct Thumbnails {
     count: u32,
 }
 
-impl Thumbnails {
+impl ThumbnailsBench {
     pub(crate) fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, Box<dyn Error>> {
         let photo = fs::canonicalize(&self.photo);
         let photo = photo.map_err(|error| format!("{}: {error}", self.photo.display()))?;

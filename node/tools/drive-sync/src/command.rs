@@ -80,18 +80,18 @@ pub struct SyncFolder {
     #[arg(long, value_name = "NUMBER", requires = "restore", conflicts_with_all = ["status", "trash", "watch"])]
     run: Option<u64>,
     #[command(flatten)]
-    output: Output,
+    output: SyncOutputOptions,
 }
 
 /// The form of what is printed.
 #[derive(Args, Clone, Copy, Debug)]
-struct Output {
+struct SyncOutputOptions {
     /// Prints JSON: one line, or with --watch a line for each run that has news.
     #[arg(long)]
     json: bool,
 }
 
-impl Output {
+impl SyncOutputOptions {
     fn print(
         self,
         value: &Value,
@@ -301,7 +301,7 @@ fn run_json(summary: &SyncSummary, sent_bytes: u64, received_bytes: u64) -> Valu
     run
 }
 
-fn list_trash(folder: &Path, output: Output) -> Result<(), SyncError> {
+fn list_trash(folder: &Path, output: SyncOutputOptions) -> Result<(), SyncError> {
     StatusFiles::of(folder)?;
     let files = LocalTrash::open(folder)?.list()?;
     if output.json {
@@ -319,7 +319,7 @@ fn restore(
     folder: &Path,
     path: &DrivePath,
     run: Option<u64>,
-    output: Output,
+    output: SyncOutputOptions,
 ) -> Result<(), SyncError> {
     StatusFiles::of(folder)?;
     let restored = LocalTrash::open(folder)?.restore(path, run)?;

@@ -40,75 +40,75 @@ pub(super) const CLOCK: ChaosFault = ChaosFault {
     name: "clock",
     about: "the clock of the node that leads most shards jumps by a minute and by an hour, and runs ten \
             times as fast and as slow: it leads nothing then, and keeps the time of the others",
-    ground: NetworkMode::Loopback,
+    network_mode: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: || machine::faketime().map(drop),
-    happen,
+    inject,
 };
 
-fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
-    let file = scene.cluster.folder().join("clock");
+fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+    let file = target.cluster.folder().join("clock");
     let set =
         |clock: &str| fs::write(&file, clock).map_err(ChaosError::io(file.display().to_string()));
     set("+0")?;
     let specially = StartOverrides::with_clock(&file).map_err(ChaosError::Broken)?;
-    let node = scene.busiest()?;
-    scene.cluster.kill(node)?;
-    scene.cluster.start_specially(node, &specially)?;
-    scene.served()?;
-    scene.settled()?;
+    let node = target.busiest()?;
+    target.cluster.kill(node)?;
+    target.cluster.start_specially(node, &specially)?;
+    target.served()?;
+    target.settled()?;
     for (clock, name, is_right) in CLOCKS {
-        scene.phase(name);
+        target.phase(name);
         let mut turn = 1;
         loop {
             set(clock)?;
-            leads(scene, node, is_right)?;
-            let before = scene.terms()?;
-            is_well(scene, node).map_err(|error| match error {
+            leads(target, node, is_right)?;
+            let before = target.terms()?;
+            is_well(target, node).map_err(|error| match error {
                 ChaosError::Broken(what) => ChaosError::Broken(format!("{name}: {what}")),
                 other @ (ChaosError::Io(..) | ChaosError::Stopped) => other,
             })?;
-            let elections = scene.terms()?.saturating_sub(before);
+            let elections = target.terms()?.saturating_sub(before);
             if elections == 0 {
                 break;
             }
-            scene.note(format!("{name}: {elections} new terms of shards in turn {turn}"));
+            target.note(format!("{name}: {elections} new terms of shards in turn {turn}"));
             if turn == TURNS {
                 return Err(ChaosError::broken(format!("{name}: elections in each turn")));
             }
             turn += 1;
             set("+0 x1")?;
-            scene.settled()?;
+            target.settled()?;
         }
     }
     Ok(())
 }
 
 /// Waits until a node leads a group, or none: it must give up leadership while its clock is wrong.
-fn leads(scene: &mut ClusterUnderTest<'_>, node: usize, is_right: bool) -> Result<(), ChaosError> {
+fn leads(target: &mut ClusterUnderTest<'_>, node: usize, is_right: bool) -> Result<(), ChaosError> {
     let what = if is_right { "it leads again" } else { "it leads nothing" };
-    let url = scene.cluster.url(node).to_owned();
-    let waited = scene.until(what, SERVED_MAX, |scene| {
-        Ok(scene.ask(scene.operator.check_leads(&url, node, is_right)))
+    let url = target.cluster.url(node).to_owned();
+    let waited = target.until(what, SERVED_MAX, |target| {
+        Ok(target.ask(target.operator.check_leads(&url, node, is_right)))
     })?;
-    scene.note(format!("{what} after {:.1} s", waited.as_secs_f64()));
-    if is_right { scene.settled() } else { Ok(()) }
+    target.note(format!("{what} after {:.1} s", waited.as_secs_f64()));
+    if is_right { target.settled() } else { Ok(()) }
 }
 
 /// Checks that the node has the time of the others, and that the cluster still works.
-fn is_well(scene: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosError> {
-    scene.rest(DURATION)?;
-    let ahead = ahead(scene, node)?;
+fn is_well(target: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosError> {
+    target.rest(DURATION)?;
+    let ahead = ahead(target, node)?;
     if ahead.abs() > EXACT_SECONDS {
         return Err(ChaosError::broken(format!("the time of the node is {ahead} s ahead")));
     }
-    scene.served()?;
-    write(scene, node).map_err(|answer| ChaosError::broken(format!("{answer:?}")))
+    target.served()?;
+    write(target, node).map_err(|answer| ChaosError::broken(format!("{answer:?}")))
 }
 
 /// Writes to all shards without an idempotency key. The receiving node then makes the command's id from its own time.
-fn write(scene: &ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosAttempt> {
+fn write(target: &ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosAttempt> {
     for number in 0..WRITES {
         let call = ChaosRequest {
             method: Method::PUT,
@@ -116,7 +116,7 @@ fn write(scene: &ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosAttempt> 
             key: String::new(),
             body: json!({ "value": "" }),
         };
-        match scene.ask(scene.operator.ask(scene.cluster.url(node), &call)) {
+        match target.ask(target.operator.ask(target.cluster.url(node), &call)) {
             ChaosAttempt::Done(_) => {}
             other @ (ChaosAttempt::Again(_) | ChaosAttempt::Refused(..)) => return Err(other),
         }
@@ -125,9 +125,9 @@ fn write(scene: &ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosAttempt> 
 }
 
 /// How many seconds the time of a node is ahead of that of another one.
-fn ahead(scene: &ClusterUnderTest<'_>, node: usize) -> Result<i64, ChaosError> {
+fn ahead(target: &ClusterUnderTest<'_>, node: usize) -> Result<i64, ChaosError> {
     let seconds = |node: usize| {
-        let time = scene.ask(scene.operator.clock(scene.cluster.url(node)));
+        let time = target.ask(target.operator.clock(target.cluster.url(node)));
         let time = time.ok_or_else(|| ChaosError::broken(format!("node {node} has no time")))?;
         Ok((time.0 / 1_000_000).cast_signed())
     };

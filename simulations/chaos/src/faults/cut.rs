@@ -22,64 +22,64 @@ pub(super) const CUT: ChaosFault = ChaosFault {
     name: "cut",
     about: "the node that leads most shards is cut off: both ways, unheard, deaf, from one other, again and \
             again; then nobody hears anybody",
-    ground: NetworkMode::Wires,
+    network_mode: NetworkMode::Wires,
     passing: &[],
     unnoticed: false,
     possible: machine::has_wires,
-    happen,
+    inject,
 };
 
-fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
-    let node = scene.busiest()?;
-    scene.phase("alone, and only asked");
+fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+    let node = target.busiest()?;
+    target.phase("alone, and only asked");
     // The isolated node gets only reads, so no uncommitted write delays its answers: only the missing quorum does.
-    scene.write_to(&ClusterUnderTest::others(node));
-    scene.load_goes_on()?;
-    alone(scene, node)?;
-    scene.write_to(&[1, 2, 3]);
-    let node = scene.busiest()?;
-    scene.phase("alone");
-    alone(scene, node)?;
+    target.write_to(&ClusterUnderTest::others(node));
+    target.await_progress()?;
+    alone(target, node)?;
+    target.write_to(&[1, 2, 3]);
+    let node = target.busiest()?;
+    target.phase("alone");
+    alone(target, node)?;
     for (name, ways) in
         [("unheard", from as fn(usize) -> DirectedLinks), ("deaf", to), ("apart", between)]
     {
-        let node = scene.busiest()?;
-        scene.phase(name);
+        let node = target.busiest()?;
+        target.phase(name);
         let lost = BlackholeRoutes::new(&ways(node))?;
-        scene.rest(DURATION)?;
+        target.rest(DURATION)?;
         drop(lost);
-        scene.served()?;
+        target.served()?;
     }
-    let node = scene.busiest()?;
-    scene.phase("comes and goes");
+    let node = target.busiest()?;
+    target.phase("comes and goes");
     for _ in 0..FLAPS {
         let lost = BlackholeRoutes::new(&around(node))?;
-        scene.rest(FLAP)?;
+        target.rest(FLAP)?;
         drop(lost);
-        scene.rest(FLAP)?;
+        target.rest(FLAP)?;
     }
-    scene.served()?;
-    scene.phase("everybody alone");
+    target.served()?;
+    target.phase("everybody alone");
     let lost = BlackholeRoutes::new(&(1..=NODES).flat_map(from).collect::<Vec<_>>())?;
-    scene.rest(DURATION)?;
+    target.rest(DURATION)?;
     drop(lost);
-    scene.served().map(drop)
+    target.served().map(drop)
 }
 
 /// Isolates a node, which must then report that it is not ready.
-fn alone(scene: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosError> {
+fn alone(target: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosError> {
     let lost = BlackholeRoutes::new(&around(node))?;
-    scene.rest(DURATION)?;
-    let url = scene.cluster.url(node);
+    target.rest(DURATION)?;
+    let url = target.cluster.url(node);
     let (seen, is_ready) =
-        (scene.ask(scene.operator.seen_by(url)), scene.ask(scene.operator.is_ready(url)));
+        (target.ask(target.operator.seen_by(url)), target.ask(target.operator.is_ready(url)));
     drop(lost);
     let is_alone = seen.as_ref().is_ok_and(|it| it.iter().eq([&node]));
     if is_ready || !is_alone {
         let what = format!("node {node} is alone, sees {seen:?}, and is ready: {is_ready}");
         return Err(ChaosError::broken(what));
     }
-    scene.served().map(drop)
+    target.served().map(drop)
 }
 
 fn around(node: usize) -> DirectedLinks {

@@ -42,56 +42,58 @@ pub(super) const DEAF_SOCKETS: ChaosFault = ChaosFault {
     name: "deaf-sockets",
     about: "at each node 60 clients follow a feed and read nothing of it, and 60 are gone without a word, while \
             long posts are published",
-    ground: NetworkMode::Wires,
+    network_mode: NetworkMode::Wires,
     passing: &[],
     unnoticed: true,
     possible: machine::has_wires,
-    happen,
+    inject,
 };
 
-fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
-    let urls = scene.cluster.urls().to_vec();
-    let (anybody, mut sockets, mut guests) = (ChaosClient::new(&[]), Vec::new(), Vec::new());
-    let speaker = scene.ask(ChaosUser::register(&anybody, &urls, "speaker"))?;
-    let deaf = scene.ask(ChaosUser::register(&anybody, &urls, "deaf"))?;
-    scene.ask(deaf.follow(&urls, &speaker))?;
-    let memory = |scene: &ClusterUnderTest<'_>| {
-        (1..=NODES).map(|it| scene.cluster.memory_bytes(it, "VmRSS")).collect::<Vec<_>>()
+fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+    let urls = target.cluster.urls().to_vec();
+    let (random_node, mut sockets, mut guests) = (ChaosClient::new(&[]), Vec::new(), Vec::new());
+    let speaker = target.ask(ChaosUser::register(&random_node, &urls, "speaker"))?;
+    let deaf = target.ask(ChaosUser::register(&random_node, &urls, "deaf"))?;
+    target.ask(deaf.follow(&urls, &speaker))?;
+    let memory = |target: &ClusterUnderTest<'_>| {
+        (1..=NODES).map(|it| target.cluster.memory_bytes(it, "VmRSS")).collect::<Vec<_>>()
     };
-    let before = memory(scene);
+    let before = memory(target);
     for node in 1..=NODES {
-        let (guest, to) = (NamespaceClient::new(node)?, scene.cluster.address(node));
+        let (guest, to) = (NamespaceClient::new(node)?, target.cluster.address(node));
         for _ in 0..CLIENTS {
             for from in [guest.address(), Ipv4Addr::UNSPECIFIED] {
-                sockets.push(scene.ask(follow(from, to, &deaf))?);
+                sockets.push(target.ask(follow(from, to, &deaf))?);
             }
         }
         guests.push(guest);
     }
     for url in &urls {
-        let open = scene.ask(scene.operator.metric(url, GAUGE)).map_err(ChaosError::broken)?;
+        let open = target.ask(target.operator.metric(url, GAUGE)).map_err(ChaosError::broken)?;
         if open < f64::from(2 * CLIENTS) {
             return Err(ChaosError::broken(format!("{url} has {open} sockets")));
         }
     }
     guests.iter_mut().try_for_each(NamespaceClient::vanish)?;
     let (began, text, mut more, mut posts) = (Instant::now(), "x".repeat(TEXT_BYTES), 0, 0);
-    let took = scene.until("nobody is left", NOTICED_MAX, |scene| {
+    let took = target.until("nobody is left", NOTICED_MAX, |target| {
         let call = ChaosUser::publication(posts, &text);
         posts += 1;
-        scene.ask(speaker.client.must(&urls, &call))?;
-        for (now, then) in memory(scene).into_iter().zip(&before) {
+        target.ask(speaker.client.must(&urls, &call))?;
+        for (now, then) in memory(target).into_iter().zip(&before) {
             more = more.max(now.saturating_sub(*then));
         }
-        scene.rest(PACE)?;
-        Ok(urls.iter().try_for_each(|url| match scene.ask(scene.operator.metric(url, GAUGE))? {
-            0.0 => Ok(()),
-            open => Err(format!("{url} has {open} sockets after {:?}", began.elapsed())),
+        target.rest(PACE)?;
+        Ok(urls.iter().try_for_each(|url| {
+            match target.ask(target.operator.metric(url, GAUGE))? {
+                0.0 => Ok(()),
+                open => Err(format!("{url} has {open} sockets after {:?}", began.elapsed())),
+            }
         }))
     })?;
     drop(sockets);
     let (took, mib) = (took.as_secs_f64(), more >> 20);
-    scene.note(format!("the last was cut after {took:.1} s and {posts} posts; {mib} MiB more"));
+    target.note(format!("the last was cut after {took:.1} s and {posts} posts; {mib} MiB more"));
     if more > MORE_BYTES {
         return Err(ChaosError::broken(format!("a node took {mib} MiB more")));
     }

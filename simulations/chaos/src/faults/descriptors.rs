@@ -24,33 +24,35 @@ pub(super) const DESCRIPTORS: ChaosFault = ChaosFault {
     name: "descriptors",
     about: "a node may have 256 files open, and 600 connections are opened to it; then another node is \
             killed, so that the cluster needs it",
-    ground: NetworkMode::Loopback,
+    network_mode: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: || machine::has("prlimit"),
-    happen,
+    inject,
 };
 
-fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
-    let node = scene.anybody();
-    scene.cluster.kill(node)?;
+fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+    let node = target.random_node();
+    target.cluster.kill(node)?;
     let before = vec!["prlimit".to_owned(), format!("--nofile={FILES_MAX}:{FILES_MAX}")];
-    scene.cluster.start_specially(node, &StartOverrides { before, ..StartOverrides::default() })?;
-    scene.served()?;
-    scene.phase("connections come");
-    let address = scene.cluster.address(node);
+    target
+        .cluster
+        .start_specially(node, &StartOverrides { before, ..StartOverrides::default() })?;
+    target.served()?;
+    target.phase("connections come");
+    let address = target.cluster.address(node);
     let open = || TcpStream::connect_timeout(&address, CONNECT_MAX).ok();
     let connections: Vec<_> = (0..CONNECTIONS).filter_map(|_| open()).collect();
-    scene.rest(DURATION)?;
-    scene.phase("another one is killed");
+    target.rest(DURATION)?;
+    target.phase("another one is killed");
     let other = node % NODES + 1;
-    scene.cluster.kill(other)?;
-    scene.rest(DURATION)?;
-    scene.note(format!("{} connections", connections.len()));
-    if let Some(status) = scene.cluster.ended(node)? {
+    target.cluster.kill(other)?;
+    target.rest(DURATION)?;
+    target.note(format!("{} connections", connections.len()));
+    if let Some(status) = target.cluster.ended(node)? {
         return Err(ChaosError::broken(format!("without files node {node} ends with {status}")));
     }
     drop(connections);
-    scene.cluster.start(other)?;
-    scene.served().map(drop)
+    target.cluster.start(other)?;
+    target.served().map(drop)
 }

@@ -20,30 +20,30 @@ const INJECTED: &str = "(INJECTED)";
 pub(super) const FSYNC: ChaosFault = ChaosFault {
     name: "fsync",
     about: "an fsync of any node fails, and of the one that leads most shards",
-    ground: NetworkMode::Loopback,
+    network_mode: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: machine::can_trace,
-    happen,
+    inject,
 };
 
-fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
-    for node in [scene.anybody(), scene.busiest()?] {
-        let file = scene.cluster.folder().join(format!("trace-{node}"));
-        let number = scene.chance.within(2..=20);
+fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+    for node in [target.random_node(), target.busiest()?] {
+        let file = target.cluster.folder().join(format!("trace-{node}"));
+        let number = target.chance.within(2..=20);
         let error = format!("inject=fsync,fdatasync:error=EIO:when={number}");
-        let traced = StraceGuard::start(scene.cluster.pid(node)?, &file, &[&error])?;
-        let status = scene.cluster.end_within(node, END_MAX)?;
+        let traced = StraceGuard::start(target.cluster.pid(node)?, &file, &[&error])?;
+        let status = target.cluster.end_within(node, END_MAX)?;
         drop(traced);
         if status.success() {
             return Err(ChaosError::broken(format!("node {node} ends with {status}")));
         }
         check(&file)?;
-        scene.note(format!("ends with {status}"));
-        scene.load_goes_on()?;
-        scene.cluster.start(node)?;
-        scene.served()?;
-        scene.settled()?;
+        target.note(format!("ends with {status}"));
+        target.await_progress()?;
+        target.cluster.start(node)?;
+        target.served()?;
+        target.settled()?;
     }
     Ok(())
 }

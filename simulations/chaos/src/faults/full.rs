@@ -48,52 +48,52 @@ pub(super) const FULL: ChaosFault = ChaosFault {
     name: "full",
     about: "all nodes restart on nearly full disks; then the disk of the node that leads most shards is full to the \
             last byte, then all disks are",
-    ground: NetworkMode::Loopback,
+    network_mode: NetworkMode::Loopback,
     passing: &["storage_full"],
     unnoticed: false,
     possible: machine::has_wires,
-    happen,
+    inject,
 };
 
-fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     for node in 1..=NODES {
-        scene.cluster.signal(node, Signal::TERM)?;
-        scene.cluster.end_within(node, END_MAX)?;
-        let disk = SmallFileSystem::give(&scene.cluster.data(node), DISK_MIB)?;
-        scene.disks.push(disk);
-        scene.cluster.start(node)?;
-        scene.served()?;
+        target.cluster.signal(node, Signal::TERM)?;
+        target.cluster.end_within(node, END_MAX)?;
+        let disk = SmallFileSystem::give(&target.cluster.data(node), DISK_MIB)?;
+        target.disks.push(disk);
+        target.cluster.start(node)?;
+        target.served()?;
     }
     for fill in [fill_nearly, fill_up] {
-        fill(scene)?;
-        scene.served()?;
-        scene.load_goes_on()?;
+        fill(target)?;
+        target.served()?;
+        target.await_progress()?;
     }
     Ok(())
 }
 
-fn fill_nearly(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
-    scene.phase("all nearly full");
-    scene.disks.iter().try_for_each(|it| it.fill(NEARLY_FULL_BYTES))?;
-    serve_only_reads(scene)?;
-    (1..=NODES).try_for_each(|node| scene.cluster.kill(node))?;
-    (1..=NODES).try_for_each(|node| scene.cluster.start(node))?;
-    serve_only_reads(scene)?;
-    scene.disks.iter().try_for_each(SmallFileSystem::free)
+fn fill_nearly(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+    target.phase("all nearly full");
+    target.disks.iter().try_for_each(|it| it.fill(NEARLY_FULL_BYTES))?;
+    serve_only_reads(target)?;
+    (1..=NODES).try_for_each(|node| target.cluster.kill(node))?;
+    (1..=NODES).try_for_each(|node| target.cluster.start(node))?;
+    serve_only_reads(target)?;
+    target.disks.iter().try_for_each(SmallFileSystem::free)
 }
 
 /// Waits until each node refuses a write and answers a read. A node that ends is not restarted, and fails this.
-fn serve_only_reads(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+fn serve_only_reads(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     let write = ChaosRequest {
         method: Method::PUT,
         body: json!({ "value": "" }),
         ..ChaosRequest::get(PROBE)
     };
-    for url in scene.cluster.urls().to_vec() {
-        scene.until("nearly full disks serve only reads", SERVED_MAX, |scene| {
+    for url in target.cluster.urls().to_vec() {
+        target.until("nearly full disks serve only reads", SERVED_MAX, |target| {
             Ok(
                 match [&write, &ChaosRequest::get(PROBE)]
-                    .map(|it| scene.ask(scene.operator.ask(&url, it)))
+                    .map(|it| target.ask(target.operator.ask(&url, it)))
                 {
                     [ChaosAttempt::Refused(507, _), ChaosAttempt::Done(_)] => Ok(()),
                     answers => Err(format!("{url}: {answers:?}")),
@@ -104,25 +104,25 @@ fn serve_only_reads(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> 
     Ok(())
 }
 
-fn fill_up(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
-    let node = scene.busiest()?;
-    scene.phase("one full");
-    scene.disks[node - 1].fill(0)?;
-    gives_up(scene, node)?;
-    keep_running(scene)?;
-    (1..=NODES).try_for_each(|node| read_at(scene, node))?;
-    scene.phase("all full");
-    ClusterUnderTest::others(node).iter().try_for_each(|it| scene.disks[it - 1].fill(0))?;
-    keep_running(scene)?;
-    scene.phase("full no more");
-    scene.disks.iter().try_for_each(SmallFileSystem::free)?;
-    keep_running(scene)
+fn fill_up(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+    let node = target.busiest()?;
+    target.phase("one full");
+    target.disks[node - 1].fill(0)?;
+    gives_up(target, node)?;
+    keep_running(target)?;
+    (1..=NODES).try_for_each(|node| read_at(target, node))?;
+    target.phase("all full");
+    ClusterUnderTest::others(node).iter().try_for_each(|it| target.disks[it - 1].fill(0))?;
+    keep_running(target)?;
+    target.phase("full no more");
+    target.disks.iter().try_for_each(SmallFileSystem::free)?;
+    keep_running(target)
 }
 
 /// Waits until a node leads nothing.
-fn gives_up(scene: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosError> {
-    let given_up = scene.until("it leads nothing", LEADING_MAX, |scene| {
-        let leaders = scene.leaders()?;
+fn gives_up(target: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosError> {
+    let given_up = target.until("it leads nothing", LEADING_MAX, |target| {
+        let leaders = target.leaders()?;
         Ok(if leaders.contains(&node) { Err(format!("{leaders:?} lead")) } else { Ok(()) })
     });
     given_up.map(drop)
@@ -130,12 +130,12 @@ fn gives_up(scene: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosEr
 
 /// Reads through a node. The read is retried only if the node has just started, or another one has exited and taken the
 /// quorum with it.
-fn read_at(scene: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosError> {
+fn read_at(target: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosError> {
     let call = ChaosRequest::get(PROBE);
     let what = format!("node {node} reads while disks are full");
-    let read = scene.until(&what, RESTART_MAX, |scene| {
-        let answer = scene.ask(scene.operator.ask(scene.cluster.url(node), &call));
-        let has_ended = restart_ended(scene)?;
+    let read = target.until(&what, RESTART_MAX, |target| {
+        let answer = target.ask(target.operator.ask(target.cluster.url(node), &call));
+        let has_ended = restart_ended(target)?;
         match answer {
             ChaosAttempt::Done(_) => Ok(Ok(())),
             ChaosAttempt::Again(code) if has_ended || RESTARTING.contains(&code.as_str()) => {
@@ -150,22 +150,22 @@ fn read_at(scene: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosErr
 }
 
 /// Restarts nodes that exit, for a while, as a service manager would.
-fn keep_running(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+fn keep_running(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     for _ in 0..DURATION.as_millis() / POLL_INTERVAL.as_millis() {
-        scene.rest(POLL_INTERVAL)?;
-        restart_ended(scene)?;
+        target.rest(POLL_INTERVAL)?;
+        restart_ended(target)?;
     }
     Ok(())
 }
 
 /// Restarts the nodes that have exited. Returns whether there were any.
-fn restart_ended(scene: &mut ClusterUnderTest<'_>) -> Result<bool, ChaosError> {
+fn restart_ended(target: &mut ClusterUnderTest<'_>) -> Result<bool, ChaosError> {
     let mut has_ended = false;
     for node in 1..=NODES {
-        if scene.cluster.ended(node)?.is_some() {
+        if target.cluster.ended(node)?.is_some() {
             has_ended = true;
-            scene.note(format!("node {node} ended"));
-            scene.cluster.start(node)?;
+            target.note(format!("node {node} ended"));
+            target.cluster.start(node)?;
         }
     }
     Ok(has_ended)

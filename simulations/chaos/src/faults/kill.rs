@@ -12,28 +12,28 @@ const AWAY: Duration = Duration::from_secs(4);
 pub(super) const KILL: ChaosFault = ChaosFault {
     name: "kill",
     about: "any node is killed, then the one that leads most shards, then all at once",
-    ground: NetworkMode::Loopback,
+    network_mode: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: || Ok(()),
-    happen,
+    inject,
 };
 
-fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
-    for (name, node) in [("any one", scene.anybody()), ("the busiest", scene.busiest()?)] {
-        scene.phase(name);
-        scene.cluster.kill(node)?;
-        scene.rest(AWAY)?;
-        scene.cluster.start(node)?;
-        scene.served()?;
-        scene.settled()?;
+fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+    for (name, node) in [("any one", target.random_node()), ("the busiest", target.busiest()?)] {
+        target.phase(name);
+        target.cluster.kill(node)?;
+        target.rest(AWAY)?;
+        target.cluster.start(node)?;
+        target.served()?;
+        target.settled()?;
     }
-    scene.phase("all at once");
+    target.phase("all at once");
     for node in 1..=NODES {
-        scene.cluster.kill(node)?;
+        target.cluster.kill(node)?;
     }
     for node in 1..=NODES {
-        scene.cluster.start(node)?;
+        target.cluster.start(node)?;
     }
-    scene.served().map(drop)
+    target.served().map(drop)
 }

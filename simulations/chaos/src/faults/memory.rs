@@ -32,45 +32,45 @@ pub(super) const MEMORY: ChaosFault = ChaosFault {
     name: "memory",
     about: "a node may have 96 MiB of memory more than it begins with, and 4,000 bodies are sent to it that do \
             not end",
-    ground: NetworkMode::Loopback,
+    network_mode: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: || machine::has("prlimit"),
-    happen,
+    inject,
 };
 
-fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
-    let node = scene.busiest()?;
+fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+    let node = target.busiest()?;
     let settings = vec![(LAZY.0.to_owned(), LAZY.1.to_owned())];
     let lazily = StartOverrides { settings: settings.clone(), ..StartOverrides::default() };
-    scene.cluster.kill(node)?;
-    scene.cluster.start_specially(node, &lazily)?;
-    scene.served()?;
-    let bytes = scene.cluster.memory_bytes(node, "VmData") + (MORE_MIB << 20);
+    target.cluster.kill(node)?;
+    target.cluster.start_specially(node, &lazily)?;
+    target.served()?;
+    let bytes = target.cluster.memory_bytes(node, "VmData") + (MORE_MIB << 20);
     let before = vec!["prlimit".to_owned(), format!("--data={bytes}:{bytes}")];
     let specially = StartOverrides { before, settings };
-    scene.cluster.kill(node)?;
-    scene.cluster.start_specially(node, &specially)?;
-    scene.served()?;
-    let address = scene.cluster.address(node);
+    target.cluster.kill(node)?;
+    target.cluster.start_specially(node, &specially)?;
+    target.served()?;
+    let address = target.cluster.address(node);
     let (mut bodies, mut ends, mut most, mut how) = (Vec::new(), 0, 0, String::new());
     for _ in 0..DURATION.as_millis() / POLL_INTERVAL.as_millis() {
         let missing = BODIES - bodies.len().min(BODIES);
         bodies.extend((0..missing.min(BODIES / 10)).filter_map(|_| body(address)));
-        most = most.max(scene.cluster.memory_bytes(node, "VmRSS"));
-        if let Some(status) = scene.cluster.ended(node)? {
+        most = most.max(target.cluster.memory_bytes(node, "VmRSS"));
+        if let Some(status) = target.cluster.ended(node)? {
             (ends, bodies) = (ends + 1, Vec::new());
             how = status.to_string();
-            scene.cluster.start_specially(node, &specially)?;
+            target.cluster.start_specially(node, &specially)?;
         }
-        scene.rest(POLL_INTERVAL)?;
+        target.rest(POLL_INTERVAL)?;
     }
-    scene.note(format!("{ends} ends ({how}), at most {} MiB", most >> 20));
+    target.note(format!("{ends} ends ({how}), at most {} MiB", most >> 20));
     drop(bodies);
-    if scene.cluster.ended(node)?.is_some() {
-        scene.cluster.start_specially(node, &specially)?;
+    if target.cluster.ended(node)?.is_some() {
+        target.cluster.start_specially(node, &specially)?;
     }
-    scene.served().map(drop)
+    target.served().map(drop)
 }
 
 /// Begins to send a body that does not end.

@@ -18,24 +18,24 @@ const REST: Duration = Duration::from_secs(3);
 pub(super) const PAUSE: ChaosFault = ChaosFault {
     name: "pause",
     about: "the node that leads most shards stands still for 1, 5 and 30 seconds",
-    ground: NetworkMode::Loopback,
+    network_mode: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: || Ok(()),
-    happen,
+    inject,
 };
 
-fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     for duration in PAUSES {
-        let node = scene.busiest()?;
-        scene.phase(format!("{} s", duration.as_secs()));
-        scene.cluster.signal(node, Signal::STOP)?;
-        let rested = scene.rest(duration);
-        scene.cluster.signal(node, Signal::CONT)?;
+        let node = target.busiest()?;
+        target.phase(format!("{} s", duration.as_secs()));
+        target.cluster.signal(node, Signal::STOP)?;
+        let rested = target.rest(duration);
+        target.cluster.signal(node, Signal::CONT)?;
         rested?;
         // The node still believes that it leads, and must not serve stale reads.
-        scene.rest(REST)?;
-        scene.served()?;
+        target.rest(REST)?;
+        target.served()?;
     }
     Ok(())
 }

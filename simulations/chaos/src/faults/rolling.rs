@@ -17,23 +17,23 @@ const REST: Duration = Duration::from_secs(3);
 pub(super) const ROLLING: ChaosFault = ChaosFault {
     name: "rolling",
     about: "every node is told to end and started again, one after the other",
-    ground: NetworkMode::Loopback,
+    network_mode: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: || Ok(()),
-    happen,
+    inject,
 };
 
-fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     for node in 1..=NODES {
-        scene.cluster.signal(node, Signal::TERM)?;
-        let status = scene.cluster.end_within(node, END_MAX)?;
+        target.cluster.signal(node, Signal::TERM)?;
+        let status = target.cluster.end_within(node, END_MAX)?;
         if !status.success() {
             return Err(ChaosError::broken(format!("node {node} was told to end: {status}")));
         }
-        scene.cluster.start(node)?;
-        scene.served()?;
-        scene.rest(REST)?;
+        target.cluster.start(node)?;
+        target.served()?;
+        target.rest(REST)?;
     }
     Ok(())
 }

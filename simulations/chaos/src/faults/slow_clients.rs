@@ -38,11 +38,11 @@ pub(super) const SLOW_CLIENTS: ChaosFault = ChaosFault {
     name: "slow-clients",
     about: "to each node come 150 clients that send a byte every half second, 150 that say nothing, and 150 \
             sockets on which nobody says who it is",
-    ground: NetworkMode::Loopback,
+    network_mode: NetworkMode::Loopback,
     passing: &[],
     unnoticed: true,
     possible: || Ok(()),
-    happen,
+    inject,
 };
 
 /// The behaviour of a slow client.
@@ -61,12 +61,12 @@ struct SlowClient {
     stream: TcpStream,
 }
 
-fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     let mut slow = Vec::new();
     for node in 1..=NODES {
         for _ in 0..CLIENTS {
             for kind in [SlowClientKind::Dripping, SlowClientKind::Silent, SlowClientKind::Socket] {
-                slow.push(SlowClient::new(kind, scene.cluster.address(node))?);
+                slow.push(SlowClient::new(kind, target.cluster.address(node))?);
             }
         }
     }
@@ -74,15 +74,15 @@ fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     while began.elapsed() < DURATION {
         let mut left = Vec::new();
         for client in slow {
-            left.extend(client.go_on());
+            left.extend(client.step());
         }
         slow = left;
         if !slow.is_empty() {
             last = began.elapsed();
         }
-        scene.rest(PACE)?;
+        target.rest(PACE)?;
     }
-    scene.note(format!("the last of them was sent away after {:.1} s", last.as_secs_f64()));
+    target.note(format!("the last of them was sent away after {:.1} s", last.as_secs_f64()));
     if last > GREETING_MAX {
         let kinds = [SlowClientKind::Dripping, SlowClientKind::Silent, SlowClientKind::Socket];
         let left = kinds.map(|kind| (slow.iter().filter(|it| it.kind == kind).count(), kind));
@@ -106,7 +106,7 @@ impl SlowClient {
     }
 
     /// Takes the client's next step; none if the node has closed its connection.
-    fn go_on(mut self) -> Option<Self> {
+    fn step(mut self) -> Option<Self> {
         if self.kind == SlowClientKind::Dripping {
             self.stream.write_all(b"x").ok()?;
         }

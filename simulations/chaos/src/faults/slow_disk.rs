@@ -17,21 +17,21 @@ const DELAY_MICROS: u32 = 2_000_000;
 pub(super) const SLOW_DISK: ChaosFault = ChaosFault {
     name: "slow-disk",
     about: "each fsync of the node that leads most shards takes 2 seconds",
-    ground: NetworkMode::Loopback,
+    network_mode: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: machine::can_trace,
-    happen,
+    inject,
 };
 
-fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
-    let node = scene.busiest()?;
+fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+    let node = target.busiest()?;
     let delay = format!("inject=fsync,fdatasync:delay_enter={DELAY_MICROS}");
-    let file = scene.cluster.folder().join("trace");
-    let traced = StraceGuard::start(scene.cluster.pid(node)?, &file, &[&delay])?;
-    scene.rest(DURATION)?;
-    let leads = scene.leaders()?.into_iter().filter(|it| *it == node).count();
-    scene.note(format!("leads {leads} shards after {} s", DURATION.as_secs()));
+    let file = target.cluster.folder().join("trace");
+    let traced = StraceGuard::start(target.cluster.pid(node)?, &file, &[&delay])?;
+    target.rest(DURATION)?;
+    let leads = target.leaders()?.into_iter().filter(|it| *it == node).count();
+    target.note(format!("leads {leads} shards after {} s", DURATION.as_secs()));
     drop(traced);
     Ok(())
 }

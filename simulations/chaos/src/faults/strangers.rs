@@ -38,35 +38,35 @@ pub(super) const STRANGERS: ChaosFault = ChaosFault {
     name: "strangers",
     about: "clients without a certificate of the cluster come to the ports where nodes hear each other, and then \
             5,000 datagrams of noise and 250 handshakes that stop half way per second and node",
-    ground: NetworkMode::Loopback,
+    network_mode: NetworkMode::Loopback,
     passing: &[],
     unnoticed: true,
     possible: || Ok(()),
-    happen,
+    inject,
 };
 
-fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     for own_certificate in [false, true] {
-        let stranger = scene.ask(async { ForeignQuicClient::new(own_certificate) })?;
+        let stranger = target.ask(async { ForeignQuicClient::new(own_certificate) })?;
         for node in 1..=NODES {
-            refused(scene, &stranger, node)?;
+            refused(target, &stranger, node)?;
         }
     }
-    let first = scene.ask(first_datagram())?;
-    let memory = |scene: &ClusterUnderTest<'_>| {
-        (1..=NODES).map(|it| scene.cluster.memory_bytes(it, "VmRSS")).collect::<Vec<_>>()
+    let first = target.ask(first_datagram())?;
+    let memory = |target: &ClusterUnderTest<'_>| {
+        (1..=NODES).map(|it| target.cluster.memory_bytes(it, "VmRSS")).collect::<Vec<_>>()
     };
-    let (before, began, mut more) = (memory(scene), Instant::now(), 0);
+    let (before, began, mut more) = (memory(target), Instant::now(), 0);
     while began.elapsed() < DURATION {
         for node in 1..=NODES {
-            burst(scene, &first, scene.cluster.peer(node))?;
+            burst(target, &first, target.cluster.peer(node))?;
         }
-        for (now, then) in memory(scene).into_iter().zip(&before) {
+        for (now, then) in memory(target).into_iter().zip(&before) {
             more = more.max(now.saturating_sub(*then));
         }
-        scene.rest(PACE)?;
+        target.rest(PACE)?;
     }
-    scene.note(format!("each was refused and named; a node took at most {} MiB more", more >> 20));
+    target.note(format!("each was refused and named; a node took at most {} MiB more", more >> 20));
     if more > MORE_BYTES {
         return Err(ChaosError::broken(format!("a node took {} MiB more", more >> 20)));
     }
@@ -75,18 +75,18 @@ fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
 
 /// Connects until the node has logged that it refused this address.
 fn refused(
-    scene: &mut ClusterUnderTest<'_>,
+    target: &mut ClusterUnderTest<'_>,
     stranger: &ForeignQuicClient,
     node: usize,
 ) -> Result<(), ChaosError> {
-    let (to, name) = (scene.cluster.peer(node), stranger.address()?.to_string());
+    let (to, name) = (target.cluster.peer(node), stranger.address()?.to_string());
     let what = format!("node {node} says that it has refused {name}");
-    scene
-        .until(&what, LOG_TIMEOUT, |scene| {
-            if scene.ask(stranger.stays(to))? {
+    target
+        .until(&what, LOG_TIMEOUT, |target| {
+            if target.ask(stranger.stays(to))? {
                 return Err(ChaosError::broken(format!("node {node} has let a stranger in")));
             }
-            let log = scene.cluster.log(node);
+            let log = target.cluster.log(node);
             let mut refusals = log.lines().filter(|it| it.contains("connection refused"));
             let is_logged = refusals.any(|it| it.contains(&name));
             Ok(if is_logged { Ok(()) } else { Err("it does not".to_owned()) })
@@ -94,13 +94,17 @@ fn refused(
         .map(drop)
 }
 
-fn burst(scene: &mut ClusterUnderTest<'_>, first: &[u8], to: SocketAddr) -> Result<(), ChaosError> {
+fn burst(
+    target: &mut ClusterUnderTest<'_>,
+    first: &[u8],
+    to: SocketAddr,
+) -> Result<(), ChaosError> {
     let socket = || UdpSocket::bind((Ipv4Addr::LOCALHOST, 0));
     let noise = socket().map_err(ChaosError::io("a socket"))?;
     for number in 0..NOISE {
-        let length = 1 + scene.chance.below(NOISE_BYTES_MAX);
+        let length = 1 + target.chance.below(NOISE_BYTES_MAX);
         let mut bytes: Vec<u8> =
-            (0..length).map(|_| scene.chance.draw().to_le_bytes()[0]).collect();
+            (0..length).map(|_| target.chance.draw().to_le_bytes()[0]).collect();
         if number % 2 == 0 {
             bytes.splice(..INITIAL.len().min(bytes.len()), INITIAL);
         }

@@ -27,23 +27,23 @@ const WEATHERS: [(&str, NetworkFaults); 6] = [
 pub(super) const WEATHER: ChaosFault = ChaosFault {
     name: "weather",
     about: "what nodes send each other is lost, doubled, damaged, late and overtaken",
-    ground: NetworkMode::Relays,
+    network_mode: NetworkMode::Relays,
     passing: &[],
     unnoticed: false,
     possible: || Ok(()),
-    happen,
+    inject,
 };
 
-fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     for (name, weather) in WEATHERS {
-        let before = scene.terms()?;
-        scene.phase(name);
-        scene.relays()?.change(weather);
-        scene.rest(DURATION)?;
-        scene.relays()?.change(FAIR);
-        scene.served()?;
-        let after = scene.terms()?;
-        scene.note(format!("{name}: {} new terms of shards", after.saturating_sub(before)));
+        let before = target.terms()?;
+        target.phase(name);
+        target.relays()?.change(weather);
+        target.rest(DURATION)?;
+        target.relays()?.change(FAIR);
+        target.served()?;
+        let after = target.terms()?;
+        target.note(format!("{name}: {} new terms of shards", after.saturating_sub(before)));
     }
     Ok(())
 }

@@ -25,10 +25,10 @@ pub(crate) fn longest(operations: &[ProbeOperation], load: &Range<Duration>) -> 
 
 /// The p99 latency, retries included, of operations that began within a period; `None` without
 /// operations.
-pub(crate) fn p99(ledger: &ClientHistory, within: &Range<Duration>) -> Option<Duration> {
-    let began = ledger.operations.iter().filter(|it| it.writes().is_some());
+pub(crate) fn p99(history: &ClientHistory, within: &Range<Duration>) -> Option<Duration> {
+    let began = history.operations.iter().filter(|it| it.writes().is_some());
     let took = began.map(|it| (it.began, it.ended.saturating_sub(it.began)));
-    let posts = ledger.walls.iter().flat_map(|it| it.times.iter().copied());
+    let posts = history.walls.iter().flat_map(|it| it.times.iter().copied());
     let both = took.chain(posts).filter(|(began, _)| within.contains(began));
     let mut all: Vec<_> = both.map(|(_, took)| took).collect();
     all.sort_unstable();

@@ -11,8 +11,8 @@ use simulations::commands::{mutants, replay, run, shrink};
 #[derive(Parser)]
 #[command(after_help = EXAMPLES)]
 enum Sim {
-    Run(run::Run),
-    Replay(Box<replay::Replay>),
+    Run(run::RunCommand),
+    Replay(Box<replay::ReplayCommand>),
     Shrink(shrink::Shrink),
     Mutants(mutants::Mutants),
 }

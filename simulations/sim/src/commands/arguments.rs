@@ -14,9 +14,9 @@ use crate::workloads::catalogue::names;
 
 /// One seed, as the command line or a file names it.
 #[derive(Args, Clone, Debug)]
-pub struct Chosen {
+pub struct CaseArguments {
     /// Which world: executors or nodes.
-    #[arg(long, value_parser = realm)]
+    #[arg(long, value_parser = world_kind)]
     world: Option<WorldKind>,
     /// The seed.
     #[arg(long, required_unless_present = "scenario")]
@@ -32,7 +32,7 @@ pub struct Chosen {
     mutant: Option<Mutant>,
 }
 
-impl Chosen {
+impl CaseArguments {
     /// The case that the arguments select. Fails if the file cannot be read, or no seed is given.
     pub fn case(&self) -> io::Result<SeedCase> {
         let scenario = self.scenario.as_deref().map(Scenario::read).transpose()?;
@@ -41,12 +41,12 @@ impl Chosen {
         let seed = self.seed.or(scenario.seed);
         let seed = seed.ok_or_else(|| io::Error::other("nobody names a seed"))?;
         let named = scenario.world.as_deref().map_or(Some(WorldKind::Nodes), WorldKind::of);
-        let realm =
+        let world_kind =
             self.world.or(named).ok_or_else(|| io::Error::other("there is no such world"))?;
         let unknown = || io::Error::other("there is no such mutant");
         let named = scenario.mutant.as_deref().map(|it| Mutant::of(it).ok_or_else(unknown));
         let mutant = self.mutant.map(Ok).or(named).transpose()?;
-        Ok(SeedCase { scenario, mutant, ..SeedCase::new(realm, seed) })
+        Ok(SeedCase { scenario, mutant, ..SeedCase::new(world_kind, seed) })
     }
 }
 
@@ -64,7 +64,7 @@ pub fn range(text: &str) -> Result<Range<u64>, String> {
 }
 
 /// Reads the name of a world.
-pub fn realm(text: &str) -> Result<WorldKind, String> {
+pub fn world_kind(text: &str) -> Result<WorldKind, String> {
     WorldKind::of(text).ok_or_else(|| "executors or nodes".to_owned())
 }
 

@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::{arguments, jobs};
 use crate::mutants::spec::MutantTrial;
-use crate::mutants::spec::{self, Simulation};
+use crate::mutants::spec::{self, MutantSimulation};
 
 /// The folder for the scenarios of failed trials.
 const FOUND: &str = "target/sim";
@@ -57,7 +57,7 @@ impl Mutants {
         Ok(killed == simulated.len())
     }
 
-    fn run_one(&self, name: &str, simulation: &Simulation) -> bool {
+    fn run_one(&self, name: &str, simulation: &MutantSimulation) -> bool {
         let before = cpu_seconds();
         let trial = match self.measure.clone() {
             Some(seeds) => MutantTrial::measure(simulation, seeds),

@@ -7,15 +7,15 @@ use std::{fs, io};
 use clap::Args;
 use tracing_subscriber::EnvFilter;
 
-use super::arguments::{self, Chosen};
+use super::arguments::{self, CaseArguments};
 use crate::case::ObservationOptions;
 
 /// Runs one seed again, and shows as much of it as is wanted.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
-pub struct Replay {
+pub struct ReplayCommand {
     #[command(flatten)]
-    chosen: Chosen,
+    chosen: CaseArguments,
     /// Three nodes, four shards, a minute of calls: for figures.
     #[arg(long)]
     usual: bool,
@@ -43,7 +43,7 @@ Examples:
   cargo sim replay --seed 7 --visual seed.html
   cargo sim replay --scenario target/sim/shrunk.toml --log runtime=debug";
 
-impl Replay {
+impl ReplayCommand {
     /// Replays the seed, and returns whether it passed.
     #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
     pub fn run(self) -> io::Result<bool> {

@@ -16,9 +16,9 @@ use crate::scenario::Scenario;
 #[derive(Args, Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 #[command(after_help = EXAMPLES)]
-pub struct Run {
+pub struct RunCommand {
     /// Which world: executors or nodes. Both, if none is named.
-    #[arg(long, value_parser = arguments::realm)]
+    #[arg(long, value_parser = arguments::world_kind)]
     world: Option<WorldKind>,
     /// Seeds from the first one to before the second one.
     #[arg(long, value_parser = arguments::range, default_value = "0..1000000000")]
@@ -64,7 +64,7 @@ Examples:
   cargo sim run --scenario simulations/scenarios/churn.toml --seeds 0..300
   cargo sim run --minutes 10 --jobs 2 --table --complete";
 
-impl Run {
+impl RunCommand {
     /// Runs the seeds, and returns whether all passed.
     #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
     pub fn run(&self) -> io::Result<bool> {
@@ -97,17 +97,18 @@ impl Run {
         scenario.choose(self.workload);
         scenario.nodes = self.nodes.or(scenario.nodes);
         let named = scenario.world.as_deref().and_then(WorldKind::of);
-        let realms = self.world.or(named).map_or_else(|| WorldKind::ALL.to_vec(), |it| vec![it]);
+        let world_kinds =
+            self.world.or(named).map_or_else(|| WorldKind::ALL.to_vec(), |it| vec![it]);
         for seed in self.seeds.clone() {
-            for realm in &realms {
+            for world_kind in &world_kinds {
                 let case = SeedCase {
                     scenario: scenario.clone(),
                     mutant: self.mutant,
                     is_usual: self.usual,
-                    ..SeedCase::new(*realm, seed)
+                    ..SeedCase::new(*world_kind, seed)
                 };
                 let ran = case.run();
-                tally.add(*realm, &ran);
+                tally.add(*world_kind, &ran);
                 if ran.finding.is_some() {
                     wrong += 1;
                     // One write, so that no line of another process comes in between.

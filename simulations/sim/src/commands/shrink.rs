@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::arguments::Chosen;
+use super::arguments::CaseArguments;
 use crate::case::SeedCase;
 use crate::scenario::Scenario;
 use crate::shrink::Shrinker;
@@ -16,7 +16,7 @@ use crate::shrink::Shrinker;
 #[command(after_help = EXAMPLES)]
 pub struct Shrink {
     #[command(flatten)]
-    chosen: Chosen,
+    chosen: CaseArguments,
     /// Time limit, in seconds.
     #[arg(long, default_value_t = 300)]
     seconds: u64,

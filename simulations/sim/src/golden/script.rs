@@ -245,9 +245,10 @@ impl ScriptRunner {
     }
 
     fn encode(&self, asked: &ScriptRequest) -> Result<Call, String> {
-        let (family, entry) = entry(&self.shard.registry, &request_names(asked))?;
+        let (descriptor, entry) = entry(&self.shard.registry, &request_names(asked))?;
         let key = self.names.replace(&asked.key)?;
-        let key = (family.key_of)(&key).ok_or(format!("`{key}` is no key of {}", family.name))?;
+        let key =
+            (descriptor.key_of)(&key).ok_or(format!("`{key}` is no key of {}", descriptor.name))?;
         let caller = match &asked.caller {
             ScriptCaller::Operator => Caller::Operator,
             ScriptCaller::Anyone => Caller::Anyone,
@@ -257,7 +258,7 @@ impl ScriptRunner {
             }
         };
         let body = entry.layouts.request.encode(&self.names.replace(&asked.json)?)?;
-        let to = Address { kind: family.tag, key };
+        let to = Address { kind: descriptor.tag, key };
         Ok(Call {
             to,
             caller,
@@ -269,7 +270,7 @@ impl ScriptRunner {
 }
 
 /// Lets a test run routes and channels on what a script has stored.
-impl workload::Asked for ScriptRunner {
+impl workload::QueryBackend for ScriptRunner {
     fn answer(&mut self, call: Call) -> Result<Outcome, String> {
         match self.shard.send(call) {
             Answer::Outcome(outcome) => Ok(outcome),
@@ -298,13 +299,13 @@ fn entry<'a>(
     RequestNames(kind, way, name): &RequestNames<'_>,
 ) -> Result<(&'a entity::registry::KindDescriptor, &'a Entry), String> {
     let mut kinds = registry.kinds();
-    let family = kinds.find(|it| it.name == *kind).ok_or(format!("no kind is named {kind}"))?;
+    let descriptor = kinds.find(|it| it.name == *kind).ok_or(format!("no kind is named {kind}"))?;
     let entries = match way {
-        ScriptRequestKind::Call => &family.commands,
-        ScriptRequestKind::Ask => &family.queries,
+        ScriptRequestKind::Call => &descriptor.commands,
+        ScriptRequestKind::Ask => &descriptor.queries,
     };
     let entry = entries.iter().find(|it| it.name == *name);
-    Ok((family, entry.ok_or(format!("{kind} has no {name} in its contract"))?))
+    Ok((descriptor, entry.ok_or(format!("{kind} has no {name} in its contract"))?))
 }
 
 /// The part of a reply that a binding selects.

@@ -53,9 +53,9 @@ impl RowFormatter<'_> {
         let (_, tag) = <(u16, u16)>::from_bytes(&write.key[..4]).ok_or_else(strange)?;
         let length = usize::from(*write.key.get(4).ok_or_else(strange)?);
         let (key, rest) = write.key[5..].split_at_checked(length).ok_or_else(strange)?;
-        let family = self.registry.kind(tag).ok_or(format!("no kind has the tag {tag}"))?;
-        let entity = format!("{} {}", family.name, (family.show_key)(key));
-        let part = part(family, rest, write.value.as_deref())?;
+        let descriptor = self.registry.kind(tag).ok_or(format!("no kind has the tag {tag}"))?;
+        let entity = format!("{} {}", descriptor.name, (descriptor.show_key)(key));
+        let part = part(descriptor, rest, write.value.as_deref())?;
         Ok(format!("{entity} {part}"))
     }
 
@@ -173,15 +173,15 @@ impl RowFormatter<'_> {
 }
 
 /// A part of an entity: its state, a row, a stream's length, an item.
-fn part(family: &KindDescriptor, key: &[u8], value: Option<&[u8]>) -> Result<String, String> {
-    let strange = || format!("{}: a part of another layout: {key:02x?}", family.name);
+fn part(descriptor: &KindDescriptor, key: &[u8], value: Option<&[u8]>) -> Result<String, String> {
+    let strange = || format!("{}: a part of another layout: {key:02x?}", descriptor.name);
     let (part, rest) = key.split_first().ok_or_else(strange)?;
     if *part == Part::Head as u8 {
-        return Ok(value.map_or("head".to_owned(), |it| format!("= {}", family.head.text(it))));
+        return Ok(value.map_or("head".to_owned(), |it| format!("= {}", descriptor.head.text(it))));
     }
     let (tag, rest) = rest.split_first().ok_or_else(strange)?;
-    let table = family.tables.iter().find(|it| it.tag == *tag).ok_or_else(|| {
-        format!("{} writes to table {tag}, which its `Tables` do not list", family.name)
+    let table = descriptor.tables.iter().find(|it| it.tag == *tag).ok_or_else(|| {
+        format!("{} writes to table {tag}, which its `Tables` do not list", descriptor.name)
     })?;
     if *part == Part::Stream as u8 {
         let last = value.and_then(Offset::from_bytes).ok_or_else(strange)?;

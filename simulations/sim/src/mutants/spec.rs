@@ -27,12 +27,12 @@ pub struct MutantSpec {
     /// The test file that kills it, relative to the repository.
     pub script: Option<String>,
     /// The simulation that kills it. Beside a script it runs only at night, to check the oracles.
-    pub simulation: Option<Simulation>,
+    pub simulation: Option<MutantSimulation>,
 }
 
 /// A scenario in which oracles detect a mutant.
 #[derive(Clone, Debug)]
-pub struct Simulation {
+pub struct MutantSimulation {
     /// Seed 0 of the scenario, with the mutant.
     pub case: SeedCase,
     /// The oracles whose findings count as a kill.
@@ -42,7 +42,7 @@ pub struct Simulation {
 }
 
 #[derive(Deserialize)]
-struct Fields {
+struct MutantSpecFields {
     script: Option<String>,
     #[serde(default)]
     oracles: BTreeSet<String>,
@@ -74,7 +74,7 @@ fn read_file(
     names: &[String],
     specs: &mut BTreeMap<String, MutantSpec>,
 ) -> Result<(), Box<dyn Error>> {
-    let tables: BTreeMap<String, Fields> = toml::from_str(&fs::read_to_string(path)?)?;
+    let tables: BTreeMap<String, MutantSpecFields> = toml::from_str(&fs::read_to_string(path)?)?;
     for (name, fields) in tables.into_iter().filter(|it| names.is_empty() || names.contains(&it.0))
     {
         let spec = parse(&name, fields).map_err(|error| format!("{name}: {error}"))?;
@@ -85,8 +85,8 @@ fn read_file(
     Ok(())
 }
 
-fn parse(name: &str, fields: Fields) -> Result<MutantSpec, Box<dyn Error>> {
-    let Fields { script, oracles, seeds_max, scenario } = fields;
+fn parse(name: &str, fields: MutantSpecFields) -> Result<MutantSpec, Box<dyn Error>> {
+    let MutantSpecFields { script, oracles, seeds_max, scenario } = fields;
     let is_script_only = script.is_some() && scenario.is_empty() && oracles.is_empty();
     let mut scenario: Scenario = scenario.try_into()?;
     let mutant = Mutant::of(name);
@@ -98,17 +98,17 @@ fn parse(name: &str, fields: Fields) -> Result<MutantSpec, Box<dyn Error>> {
         return Ok(MutantSpec { name: name.to_owned(), script, simulation: None });
     }
 
-    let realm = scenario.world.as_deref().and_then(WorldKind::of);
-    let realm = realm.ok_or("`world` must be \"executors\" or \"nodes\"")?;
-    if let Some(unknown) = realm.unknown_name(&scenario) {
+    let world_kind = scenario.world.as_deref().and_then(WorldKind::of);
+    let world_kind = world_kind.ok_or("`world` must be \"executors\" or \"nodes\"")?;
+    if let Some(unknown) = world_kind.unknown_name(&scenario) {
         return Err(format!("`{unknown}` is no workload, fault, point or knob of its world").into());
     } else if oracles.is_empty() {
         return Err("`oracles` is missing".into());
     } else if scenario.seed.is_some() || seeds_max.is_some() && script.is_none() {
         return Err("a kill must not depend on single seeds".into());
     }
-    let case = SeedCase { scenario, mutant, ..SeedCase::new(realm, 0) };
-    let simulation = Some(Simulation { case, oracles, seeds_max });
+    let case = SeedCase { scenario, mutant, ..SeedCase::new(world_kind, 0) };
+    let simulation = Some(MutantSimulation { case, oracles, seeds_max });
     Ok(MutantSpec { name: name.to_owned(), script, simulation })
 }
 
@@ -119,7 +119,7 @@ const SEEDS: u64 = 9;
 /// Characters of a finding that are shown.
 const SHOWN_CHARS: usize = 100;
 
-/// The result of some seeds of a [`Simulation`].
+/// The result of some seeds of a [`MutantSimulation`].
 #[derive(Clone, Debug, Default)]
 pub struct MutantTrial {
     /// Seeds that have run.
@@ -136,7 +136,7 @@ pub struct MutantTrial {
 
 impl MutantTrial {
     /// Runs the fixed seeds until it is certain whether most of them detect the mutant.
-    pub fn vote(simulation: &Simulation) -> Self {
+    pub fn vote(simulation: &MutantSimulation) -> Self {
         let mut trial = Self { kills_min: SEEDS / 2 + 1, ..Self::default() };
         while trial.kills.max(trial.seeds - trial.kills) < trial.kills_min {
             trial.run(simulation, trial.seeds);
@@ -144,9 +144,9 @@ impl MutantTrial {
         trial
     }
 
-    /// Runs all of `seeds`, of which 70 % must detect the mutant. With [`Simulation::seeds_max`] one kill is enough, and
+    /// Runs all of `seeds`, of which 70 % must detect the mutant. With [`MutantSimulation::seeds_max`] one kill is enough, and
     /// further seeds run until there is one.
-    pub fn measure(simulation: &Simulation, seeds: Range<u64>) -> Self {
+    pub fn measure(simulation: &MutantSimulation, seeds: Range<u64>) -> Self {
         let mut trial = Self::default();
         for seed in seeds.clone() {
             trial.run(simulation, seed);
@@ -169,7 +169,7 @@ impl MutantTrial {
         self.failed_control.as_ref().map(|it| &it.0).or(miss.map(|it| &it.0))
     }
 
-    fn run(&mut self, simulation: &Simulation, seed: u64) {
+    fn run(&mut self, simulation: &MutantSimulation, seed: u64) {
         let mut case = SeedCase { seed, ..simulation.case.clone() };
         self.seeds += 1;
         match case.run().finding {

@@ -44,7 +44,7 @@ use super::sockets::workload_state::{SimulatedGateway, SocketWorkload};
 use crate::case::ObservationOptions;
 use crate::chance::Rng;
 use crate::finding::{Finding, Oracle};
-use crate::timeline::{Colour, Operation, Timeline};
+use crate::timeline::{Colour, Timeline, TimelineOperation};
 use crate::workloads::catalogue;
 use crate::world::trace::TraceHash;
 
@@ -57,7 +57,7 @@ pub struct NodeWorld {
     pub recorder: TimelineRecorder,
     pub counts: NodeWorldCounts,
     /// Checks the invariants.
-    pub witness: Arc<Shared<AppliedEntryChecker>>,
+    pub entry_checker: Arc<Shared<AppliedEntryChecker>>,
     pub readers: Arc<Shared<ReaderObservations>>,
     /// The connected clients, if the seed has any.
     pub sockets: Option<Rc<SocketWorkload>>,
@@ -127,7 +127,7 @@ impl NodeWorld {
         let crews = catalogue::crews(plan.seed, &plan.workloads, &shape, &plan.scenario);
         let sockets = plan.sockets.clone().map(|it| Rc::new(SocketWorkload::new(it)));
         let privacy = plan.has_privacy().then(Rc::default);
-        let (net, bustle) = (
+        let (net, livelock) = (
             SimulatedNetwork::new(plan.seed, plan.scenario.regions),
             Arc::new(LivelockDetector::begin()),
         );
@@ -137,7 +137,7 @@ impl NodeWorld {
             plan,
             net,
             database,
-            bustle,
+            livelock,
             registry,
             founders,
         };
@@ -147,7 +147,7 @@ impl NodeWorld {
             trace: Shared::new(TraceHash::new(look.is_printed)),
             recorder: TimelineRecorder::new(look.is_drawn),
             counts: NodeWorldCounts::default(),
-            witness: Arc::default(),
+            entry_checker: Arc::default(),
             readers: Arc::default(),
             sockets,
             privacy,
@@ -230,7 +230,7 @@ impl NodeWorld {
         }
         self.note("on", &[u64::from(node.0)], &[]);
         self.draw(|it, now| it.begin(&lane(node), now, Colour::Alive, lane(node)));
-        let (witness, seen) = (Arc::clone(&self.witness), Arc::clone(&self.seen));
+        let (entry_checker, seen) = (Arc::clone(&self.entry_checker), Arc::clone(&self.seen));
         let (laws, time_bounds) = (Arc::clone(&self.laws), self.time_bounds());
         let committed = self.sockets.as_ref().map(|it| it.watch());
         let watch = move |changed: &AppliedChange<'_>| {
@@ -239,18 +239,18 @@ impl NodeWorld {
             }
             let steps = changed.steps.unwrap_or_default();
             let judged = laws.with(|laws| laws.changed(changed.group, changed.applied, steps));
-            witness.with(|witness| {
-                judged.and(time_bounds.check(steps)).unwrap_or_else(|it| witness.blame(it));
-                witness.changed(node, changed);
+            entry_checker.with(|entry_checker| {
+                judged.and(time_bounds.check(steps)).unwrap_or_else(|it| entry_checker.blame(it));
+                entry_checker.changed(node, changed);
             });
             let (group, index) = (changed.group, changed.applied);
-            let reign = steps.last().map(|it| it.reign);
-            seen.with(|seen| seen.push(AppliedPosition { node, group, index, reign }));
+            let leadership = steps.last().map(|it| it.reign);
+            seen.with(|seen| seen.push(AppliedPosition { node, group, index, leadership }));
         };
-        let witness = Arc::clone(&self.witness);
+        let entry_checker = Arc::clone(&self.entry_checker);
         let on_failure = move |what: &str| {
             let finding = Oracle::Survival.finds(format!("node {}: {what}", node.0));
-            witness.with(|it| it.blame(finding));
+            entry_checker.with(|it| it.blame(finding));
         };
         let Some(mut machine) = self.machines.borrow_mut().remove(&node) else { return };
         machine.start(&self.parts, Arc::new(watch), on_failure).await;
@@ -271,7 +271,7 @@ impl NodeWorld {
                 }
                 it.began(node, log, applied)
             });
-            let judged = judged.and_then(|()| self.look_for_damage(node, running));
+            let judged = judged.and_then(|()| self.check_for_damage(node, running));
             if let Err(finding) = judged {
                 self.blame(finding);
             }
@@ -280,11 +280,11 @@ impl NodeWorld {
             }
         }
         self.machines.borrow_mut().insert(node, machine);
-        self.open_door(node);
+        self.open_gateway(node);
     }
 
     /// Starts serving clients on a node, if it runs.
-    pub(super) fn open_door(&self, node: NodeId) {
+    pub(super) fn open_gateway(&self, node: NodeId) {
         let machines = self.machines.borrow();
         let running = machines.get(&node).and_then(|it| it.running.as_ref());
         if let (Some(sockets), Some(running)) = (&self.sockets, running) {
@@ -297,7 +297,7 @@ impl NodeWorld {
                 &running.clock,
                 Centrifugo::default(),
             );
-            site.doors.borrow_mut().insert(node, door);
+            site.gateways.borrow_mut().insert(node, door);
             site.start_search(node, &running.client);
         }
     }
@@ -305,7 +305,7 @@ impl NodeWorld {
     /// Cuts the power of a machine, and checks that no task of its node survives.
     pub(super) async fn switch_off(&self, node: NodeId) {
         self.cut_power(node);
-        self.mourn(node).await;
+        self.check_tasks_ended(node).await;
     }
 
     /// Cuts the power of a machine in this moment.
@@ -319,7 +319,7 @@ impl NodeWorld {
     }
 
     /// Checks that no task survives of a node whose power was cut.
-    pub(super) async fn mourn(&self, node: NodeId) {
+    pub(super) async fn check_tasks_ended(&self, node: NodeId) {
         let Some(killed) = self.killed.borrow_mut().remove(&node) else { return };
         sleep(Duration::from_micros(1)).await;
         let left = killed.context.tasks();
@@ -336,13 +336,13 @@ impl NodeWorld {
 
     fn carried(&self, from: NodeId, to: NodeId, message: &Bytes) {
         self.counts.messages.set(self.counts.messages.get() + 1);
-        self.parts.bustle.count();
+        self.parts.livelock.count();
         let applied = self.seen.with(std::mem::take);
         for it in &applied {
             let numbers = [u64::from(it.node.0), u64::from(it.group), it.index];
             self.note("applied", &numbers, &[]);
         }
-        self.look_at_laws(&applied);
+        self.check_raft_invariants(&applied);
         self.draw_leaders();
         self.note("message", &[u64::from(from.0), u64::from(to.0)], message);
     }
@@ -353,7 +353,7 @@ impl NodeWorld {
     }
 
     pub(super) fn blame(&self, finding: Finding) {
-        self.witness.with(|witness| witness.blame(finding));
+        self.entry_checker.with(|entry_checker| entry_checker.blame(finding));
     }
 
     /// Whether a violation was found.
@@ -361,13 +361,13 @@ impl NodeWorld {
         if let Some(what) = self.readers.with(|it| it.violation.take()) {
             self.blame(Oracle::Readers.finds(what));
         }
-        self.witness.with(|witness| witness.violation.is_some())
+        self.entry_checker.with(|entry_checker| entry_checker.violation.is_some())
     }
 }
 
 /// Most events within a virtual second: deliveries of messages, and clock readings, of which every turn of a shard
 /// takes one. The maximum in 700 seeds was 8,000.
-pub const BUSTLE_MAX: u64 = 200_000;
+pub const EVENTS_PER_SECOND_MAX: u64 = 200_000;
 
 /// Counts the events of each virtual second. Nodes that keep each other busy forever would never let a run end.
 pub struct LivelockDetector {
@@ -391,7 +391,7 @@ impl LivelockDetector {
             *second = now;
             *count
         });
-        if count > BUSTLE_MAX {
+        if count > EVENTS_PER_SECOND_MAX {
             self.overrun.notify_one();
         }
     }
@@ -453,7 +453,7 @@ impl NodeWorld {
         self.draw(|it, now| {
             let (entity, text) = (call.to.clone(), format!("{call} {done}"));
             let to = Some(now);
-            it.operations.push(Operation { workload, client, entity, from, to, text });
+            it.operations.push(TimelineOperation { workload, client, entity, from, to, text });
         });
     }
 
@@ -528,8 +528,8 @@ impl NodeWorld {
     async fn open_database(&self) {
         let (Some(model), Some(fdb)) = (&self.parts.database, self.parts.fdb()) else { return };
         fdb.register(true).await.expect("it is empty and sound");
-        let (witness, sockets) =
-            (Arc::clone(&self.witness), self.sockets.as_ref().map(|it| it.watch()));
+        let (entry_checker, sockets) =
+            (Arc::clone(&self.entry_checker), self.sockets.as_ref().map(|it| it.watch()));
         let landed = move |ShardId(group), index, records: Vec<Record>| {
             let step = |verdict, record| AppliedRaftEntry {
                 index,
@@ -544,16 +544,16 @@ impl NodeWorld {
             sockets
                 .as_ref()
                 .inspect(|it| it(&AppliedChange { group, applied: index, steps: Some(&steps) }));
-            witness.with(|witness| {
-                let judged = steps.iter().try_for_each(|it| witness.took_effect(group, it));
-                judged.unwrap_or_else(|finding| witness.blame(finding));
+            entry_checker.with(|entry_checker| {
+                let judged = steps.iter().try_for_each(|it| entry_checker.took_effect(group, it));
+                judged.unwrap_or_else(|finding| entry_checker.blame(finding));
             });
         };
         model.watch(PREFIX, self.parts.plan.shards + SPLITS_MAX, Box::new(landed));
     }
 
     /// Changes the faults of the database repeatedly during the fault phase.
-    pub(super) fn trouble_database(self: &Rc<Self>) {
+    pub(super) fn inject_database_faults(self: &Rc<Self>) {
         let Some(model) = self.parts.database.clone() else { return };
         let (world, mut chance) =
             (Rc::clone(self), Rng::of(self.parts.plan.seed, "database: weather"));

@@ -79,14 +79,15 @@ impl NodeWorld {
         let turns = if failure == DiskFailure::Rows { 30 } else { 1 };
         for _ in 0..turns {
             if self.phase.get() == NodeWorldPhase::Faults {
-                self.until_dark(node, &|it| it.fail(failure)).await;
+                self.until_disk_stops(node, &|it| it.fail(failure)).await;
             }
         }
-        let is_dark = self.machines.borrow().get(&node).is_some_and(SimulatedMachine::is_dark);
+        let is_disk_stopped =
+            self.machines.borrow().get(&node).is_some_and(SimulatedMachine::is_disk_stopped);
         match failure {
-            DiskFailure::Sync => probe::sometimes!(SyncFailed, is_dark),
-            DiskFailure::Space => probe::sometimes!(LogFull, is_dark),
-            DiskFailure::Rows => probe::sometimes!(FlushFailed, is_dark),
+            DiskFailure::Sync => probe::sometimes!(SyncFailed, is_disk_stopped),
+            DiskFailure::Space => probe::sometimes!(LogFull, is_disk_stopped),
+            DiskFailure::Rows => probe::sometimes!(FlushFailed, is_disk_stopped),
         }
         if !self.running().contains(&node) {
             return;
@@ -101,11 +102,11 @@ impl NodeWorld {
     /// Cuts the power between two operations of the log, also of those that it does in one go, as when it creates or
     /// removes a segment.
     async fn fail_within_writes(&self, node: NodeId, after: u64) {
-        self.until_dark(node, &|it| it.darken(after)).await;
+        self.until_disk_stops(node, &|it| it.stop_disk_after(after)).await;
     }
 
     /// Applies `work` to a running machine, and waits briefly until its log has stopped.
-    async fn until_dark(&self, node: NodeId, work: &dyn Fn(&SimulatedMachine) -> bool) {
+    async fn until_disk_stops(&self, node: NodeId, work: &dyn Fn(&SimulatedMachine) -> bool) {
         let on_machine = |work: &dyn Fn(&SimulatedMachine) -> bool| {
             self.machines.borrow().get(&node).is_some_and(work)
         };
@@ -113,7 +114,7 @@ impl NodeWorld {
             return;
         }
         for _ in 0..WRITES_LOOKS {
-            if on_machine(&SimulatedMachine::is_dark) {
+            if on_machine(&SimulatedMachine::is_disk_stopped) {
                 return;
             }
             sleep(WRITES_PERIOD).await;
@@ -134,7 +135,7 @@ impl NodeWorld {
             self.cut_power(*node);
         }
         for node in struck {
-            self.mourn(node).await;
+            self.check_tasks_ended(node).await;
             sleep(chance.duration(1_000..=1_000_000)).await;
             self.switch_on(node).await;
         }
@@ -325,7 +326,7 @@ impl NodeWorld {
         if leader_dies == 0 {
             self.switch_off(leader).await;
         }
-        self.mourn(follower).await;
+        self.check_tasks_ended(follower).await;
         sleep(chance.duration(1_000..=100_000)).await;
         self.switch_on(follower).await;
         if leader_dies == 1 {

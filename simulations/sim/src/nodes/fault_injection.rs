@@ -130,21 +130,21 @@ impl NodeFault {
 
 impl NodeWorld {
     /// Starts the seed's recurring faults, each on its own schedule.
-    pub(super) fn begin_mishaps(self: &Rc<Self>) {
+    pub(super) fn begin_faults(self: &Rc<Self>) {
         probe::setting::stir(true);
-        self.parts.net.suffer(&self.parts.plan.faults);
+        self.parts.net.set_faults(&self.parts.plan.faults);
         for machine in self.machines.borrow().values() {
-            machine.suffer(self.parts.plan.faults.sync_micros);
+            machine.set_faults(self.parts.plan.faults.sync_micros);
         }
-        for mishap in NodeFault::ALL {
-            let Some(mean) = self.parts.plan.faults.mean(mishap.class()) else { continue };
-            tokio::task::spawn_local(Rc::clone(self).repeat(mishap, mean));
+        for fault in NodeFault::ALL {
+            let Some(mean) = self.parts.plan.faults.mean(fault.class()) else { continue };
+            tokio::task::spawn_local(Rc::clone(self).repeat(fault, mean));
         }
     }
 
     /// Injects one kind of fault repeatedly. Each has its own random stream, so that leaving one out shifts no other.
-    async fn repeat(self: Rc<Self>, mishap: NodeFault, mean: Duration) {
-        let (seed, name) = (self.parts.plan.seed, mishap.class().name());
+    async fn repeat(self: Rc<Self>, fault: NodeFault, mean: Duration) {
+        let (seed, name) = (self.parts.plan.seed, fault.class().name());
         let mut chance = Rng::of(seed, &format!("when: {name}"));
         let mean = u64::try_from(mean.as_micros()).expect("seconds");
         for number in 1.. {
@@ -157,24 +157,24 @@ impl NodeWorld {
                 self.counts.faults.set(self.counts.faults.get() + 1);
                 let chance = &mut Rng::of(seed, &format!("{name} {number}"));
                 self.under_way.set(self.under_way.get() + 1);
-                self.go_wrong(mishap, number, chance).await;
+                self.inject_fault(fault, number, chance).await;
                 self.under_way.set(self.under_way.get() - 1);
             }
         }
     }
 
-    async fn go_wrong(self: &Rc<Self>, mishap: NodeFault, number: u64, chance: &mut Rng) {
+    async fn inject_fault(self: &Rc<Self>, fault: NodeFault, number: u64, chance: &mut Rng) {
         let running = self.running();
         if running.is_empty() {
             return;
         }
         let node = *chance.pick(&running);
-        let name = mishap.class().name();
+        let name = fault.class().name();
         self.note("mishap", &[number, u64::from(node.0)], name.as_bytes());
         self.draw_fault(node, format!("{name} {number}"));
-        match mishap {
+        match fault {
             NodeFault::Kill => self.kill(node, chance).await,
-            NodeFault::Pause => self.stand_still(node, chance).await,
+            NodeFault::Pause => self.suspend(node, chance).await,
             NodeFault::Cut => self.cut(node, chance).await,
             NodeFault::HandOver => self.hand_over(chance).await,
             NodeFault::Echo => self.echo(chance).await,
@@ -186,18 +186,18 @@ impl NodeWorld {
             NodeFault::Swizzle => self.swizzle(chance).await,
             NodeFault::DiskError => self.fail_disk(node, chance).await,
             NodeFault::Stall => {
-                let suffer = |micros| {
+                let set_faults = |micros| {
                     let machines = self.machines.borrow();
                     // The machine may be gone, and a disk stays fast once the faults have ended.
                     if let Some(machine) = machines.get(&node)
                         && self.phase.get() == NodeWorldPhase::Faults
                     {
-                        machine.suffer(micros);
+                        machine.set_faults(micros);
                     }
                 };
-                suffer(STALL_MICROS);
+                set_faults(STALL_MICROS);
                 sleep(chance.duration(1_000..=STALL_MICROS)).await;
-                suffer(self.parts.plan.faults.sync_micros);
+                set_faults(self.parts.plan.faults.sync_micros);
             }
             NodeFault::Weigh => self.weigh(node, chance).await,
             NodeFault::Drain => self.operate(node, chance).await,
@@ -330,7 +330,7 @@ impl NodeWorld {
     /// Proposes an old record of a shard again: it must not be applied twice.
     async fn echo(&self, chance: &mut Rng) {
         let id = self.any_group(chance);
-        let record = self.witness.with(|witness| witness.any_record(id, chance));
+        let record = self.entry_checker.with(|entry_checker| entry_checker.any_record(id, chance));
         let leading = self.groups(id).into_iter().find(Group::believes_to_lead);
         if let (Some(group), Some(record)) = (leading, record) {
             group.propose(record, |_| {}).await;
@@ -353,7 +353,7 @@ impl NodeWorld {
     pub(super) fn any_group(&self, chance: &mut Rng) -> u32 {
         let shard = self.any_shard(chance);
         let groups: Vec<_> =
-            self.witness.with(|it| it.placement.roster.home(shard)).groups().collect();
+            self.entry_checker.with(|it| it.placement.roster.home(shard)).groups().collect();
         if let [only] = groups[..] { only } else { *chance.pick(&groups) }
     }
 
@@ -412,7 +412,7 @@ impl NodeWorld {
 
     /// Checks that a starting node finds no damage on a disk without injected faults. It would repair itself
     /// from other nodes, unnoticed.
-    pub(super) fn look_for_damage(
+    pub(super) fn check_for_damage(
         &self,
         node: NodeId,
         running: &SimulatedNode,
@@ -500,7 +500,7 @@ impl NodeWorld {
     /// The clock of a node, half of the time a leader, jumps ahead or back for some seconds, in which the node may
     /// restart. If the node serves a shard, its time must not follow.
     async fn jump_clock(&self, node: NodeId, chance: &mut Rng) {
-        if self.witness.with(|it| it.placement.roster.nodes.len()) < 3 {
+        if self.entry_checker.with(|it| it.placement.roster.nodes.len()) < 3 {
             return;
         }
         let leading = self.groups(self.any_group(chance)).into_iter().find(Group::believes_to_lead);
@@ -551,7 +551,7 @@ impl NodeWorld {
     /// wait for the CPU. Time passes between them then, and new events may be handled before those that waited. Half of
     /// the time the whole machine is suspended, and its network returns last: it gets the responses to what it had
     /// sent, and nothing that happened since.
-    async fn stand_still(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
+    async fn suspend(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         let is_suspended = chance.flips();
         let node = self.busy_leader().await.filter(|_| chance.flips()).unwrap_or(node);
         let is_over = || self.phase.get() != NodeWorldPhase::Faults;
@@ -596,7 +596,7 @@ impl NodeWorld {
     /// Gives every leader on a node an entry in flight: a record that has taken effect before, and does not again.
     async fn propose_again(&self, node: NodeId, chance: &mut Rng) {
         for group in self.led_by(node) {
-            let record = self.witness.with(|it| it.any_record(group.id(), chance));
+            let record = self.entry_checker.with(|it| it.any_record(group.id(), chance));
             if let Some(record) = record {
                 group.propose(record, |_| {}).await;
             }

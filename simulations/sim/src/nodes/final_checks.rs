@@ -19,7 +19,7 @@ use runtime::client::Client;
 use tokio::runtime::Runtime;
 use tokio::task::LocalSet;
 use workload::chance::Rng;
-use workload::{Asked, Call};
+use workload::{Call, QueryBackend};
 
 use super::cluster::{CALM, NodeWorld, NodeWorldPhase};
 use super::load::attempt;
@@ -34,16 +34,16 @@ const WRONG: Duration = Duration::from_secs(1);
 
 impl NodeWorld {
     /// Stops the faults. Nodes that no quorum needs may stay broken for ever.
-    pub(super) async fn calm_down(self: &Rc<Self>) {
+    pub(super) async fn stop_faults(self: &Rc<Self>) {
         self.phase.set(NodeWorldPhase::Recovery);
         probe::setting::stir(false);
         self.note("calm", &[], &[]);
         self.draw(|it, now| it.mark("world", now, Colour::Fault, "calm".to_owned()));
         self.parts.net.heal();
         self.parts.database.as_ref().inspect(|it| it.set(CALM));
-        self.parts.net.suffer(&self.parts.plan.faults.calm());
+        self.parts.net.set_faults(&self.parts.plan.faults.calm());
         for machine in self.machines.borrow().values() {
-            machine.suffer(1_000);
+            machine.set_faults(1_000);
             machine.skew(0);
             machine.fill(false, false);
             if let Some(running) = &machine.running {
@@ -104,12 +104,12 @@ impl NodeWorld {
         let all = |it: &mut super::invariants::AppliedEntryChecker| {
             it.placement.roster.assignments.keys().copied().chain([META.0]).collect::<BTreeSet<_>>()
         };
-        self.witness.with(all).into_iter()
+        self.entry_checker.with(all).into_iter()
     }
 
     /// How many shards there are, with the new one of a split under way.
     pub(super) fn shard_count(&self) -> u32 {
-        let splits = self.witness.with(|it| it.placement.roster.splits.len());
+        let splits = self.entry_checker.with(|it| it.placement.roster.splits.len());
         self.parts.plan.shards + u32::try_from(splits).expect("a few")
     }
 
@@ -215,7 +215,7 @@ pub(super) struct SettledClusterClient<'a> {
     pub(super) client: Client,
 }
 
-impl Asked for SettledClusterClient<'_> {
+impl QueryBackend for SettledClusterClient<'_> {
     fn answer(&mut self, call: Call) -> Result<Outcome, String> {
         match self.tasks.block_on(self.runtime, attempt(&self.client, &call, None)) {
             Answer::Outcome(outcome) => Ok(outcome),

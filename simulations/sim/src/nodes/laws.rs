@@ -34,10 +34,10 @@ use super::matching::LogMatching;
 use crate::finding::{Finding, Oracle};
 
 /// A term and its leader. One term may have several leaders, one after the other.
-pub(super) type Reign = (u64, u64);
+pub(super) type Leadership = (u64, u64);
 
 /// An entry begins with its proposer and term; a vote begins likewise with its candidate.
-pub(super) const REIGN_BYTES: usize = 16;
+pub(super) const LEADERSHIP_BYTES: usize = 16;
 
 /// Interval between checks of the invariants.
 const PERIOD: Duration = Duration::from_millis(50);
@@ -50,7 +50,7 @@ pub struct RaftInvariants {
     /// The logs of all nodes, including the last state of those that are off.
     logs: BTreeMap<NodeId, (Appender, u64)>,
     /// The leaderships seen so far, by group.
-    reigns: BTreeSet<(u32, Reign)>,
+    leaderships: BTreeSet<(u32, Leadership)>,
     /// The highest applied index of each group on any node.
     fronts: BTreeMap<u32, u64>,
     /// The last entry of each group that was applied anywhere.
@@ -79,7 +79,7 @@ pub struct RaftInvariants {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct AppliedEntry {
     index: u64,
-    reign: Reign,
+    leadership: Leadership,
     sum: u32,
 }
 
@@ -90,7 +90,7 @@ pub struct AppliedPosition {
     pub group: u32,
     pub index: u64,
     /// The leadership under which it was proposed; none when a snapshot was installed.
-    pub reign: Option<Reign>,
+    pub leadership: Option<Leadership>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -186,7 +186,8 @@ impl RaftInvariants {
             let Some((first, last)) = log.first_index().zip(log.last_index()) else { continue };
             for (index, bytes) in log.read(first..last + 1, usize::MAX).unwrap_or_default() {
                 let written = self.entries.get(&(*group, index));
-                let is_other = |it: &Bytes| it.get(..REIGN_BYTES) != bytes.get(..REIGN_BYTES);
+                let is_other =
+                    |it: &Bytes| it.get(..LEADERSHIP_BYTES) != bytes.get(..LEADERSHIP_BYTES);
                 let is_read = written.is_none_or(|it| *it == bytes || is_other(it));
                 Oracle::Raft.checks(is_read, || {
                     format!("{member:?} of group {group} reads {index} otherwise than it was")
@@ -250,8 +251,8 @@ impl RaftInvariants {
     }
 
     /// The number of leaderships seen in all groups.
-    pub fn reigns(&self) -> u64 {
-        self.reigns.len() as u64
+    pub fn leaderships(&self) -> u64 {
+        self.leaderships.len() as u64
     }
 
     fn see(&mut self, node: NodeId, began: Moment, status: &Status) -> Result<(), Finding> {
@@ -296,10 +297,11 @@ impl RaftInvariants {
             Oracle::Raft.checks(gone.is_none(), || describe(&format!("{gone:?} has left")))?;
         }
         if status.leads {
-            let reign = (term, member.id());
-            self.lost.see_leader(reign, status);
-            let is_new = self.reigns.insert((group, reign));
-            let last = self.committed.get(&group).filter(|it| is_new && it.reign <= reign);
+            let leadership = (term, member.id());
+            self.lost.see_leader(leadership, status);
+            let is_new = self.leaderships.insert((group, leadership));
+            let last =
+                self.committed.get(&group).filter(|it| is_new && it.leadership <= leadership);
             let is_whole = last.is_none_or(|it| self.may_have(member, group, *it));
             Oracle::Raft.checks(is_whole, || describe(&format!("it leads without {last:?}")))?;
         }
@@ -330,14 +332,14 @@ impl RaftInvariants {
     /// two sets that is one of both, and with one set that one and another. A change without a joint entry counts the
     /// new voters alone, from the moment at which it is in the leader's log.
     fn applied(&mut self, applied: AppliedPosition) -> Result<(), Finding> {
-        let AppliedPosition { node, group, index, reign } = applied;
-        let Some(reign) = reign else { return Ok(()) };
+        let AppliedPosition { node, group, index, leadership } = applied;
+        let Some(leadership) = leadership else { return Ok(()) };
         if self.committed.get(&group).is_some_and(|last| last.index >= index) {
             return Ok(());
         }
         let log = self.logs.get(&node).map(|(log, _)| log.group(group));
         let Some(bytes) = log.and_then(|log| bytes_of(&log, index)) else { return Ok(()) };
-        let entry = AppliedEntry { index, reign, sum: crc32c::crc32c(&bytes) };
+        let entry = AppliedEntry { index, leadership, sum: crc32c::crc32c(&bytes) };
         self.entries.insert((group, index), bytes);
         self.committed.insert(group, entry);
         let Some(voters) = self.voters_at(group, index) else { return Ok(()) };
@@ -375,8 +377,9 @@ impl RaftInvariants {
     /// the place: that one was elected without the entry.
     fn has_lost(&self, member: Member, group: u32, entry: AppliedEntry) -> bool {
         let log = self.logs.get(&NodeId(member.node));
-        let present = log.and_then(|(log, _)| reign_of(&bytes_of(&log.group(group), entry.index)?));
-        self.lost.contains(group, member, entry) && present < Some(entry.reign)
+        let present =
+            log.and_then(|(log, _)| leadership_of(&bytes_of(&log.group(group), entry.index)?));
+        self.lost.contains(group, member, entry) && present < Some(entry.leadership)
     }
 
     /// Whether a member has an entry, as far as can be seen.
@@ -409,12 +412,12 @@ fn stored_vote(log: &GroupLog) -> Ballot {
 
 /// A vote, as it is stored.
 fn ballot_of(bytes: &Bytes) -> Option<Ballot> {
-    let is_elected = *bytes.get(REIGN_BYTES)? != 0;
-    reign_of(bytes).map(|(term, whom)| (term, whom, is_elected))
+    let is_elected = *bytes.get(LEADERSHIP_BYTES)? != 0;
+    leadership_of(bytes).map(|(term, whom)| (term, whom, is_elected))
 }
 
 /// The proposer and the term of an entry.
-pub(super) fn reign_of(bytes: &Bytes) -> Option<Reign> {
+pub(super) fn leadership_of(bytes: &Bytes) -> Option<Leadership> {
     let number = |from: usize| bytes.get(from..from + 8)?.try_into().ok().map(u64::from_le_bytes);
     number(0).zip(number(8))
 }
@@ -426,11 +429,12 @@ fn bytes_of(log: &GroupLog, index: u64) -> Option<Bytes> {
 
 impl NodeWorld {
     /// Checks all members, and each entry that was applied since the last check.
-    pub(super) fn look_at_laws(&self, applied: &[AppliedPosition]) {
+    pub(super) fn check_raft_invariants(&self, applied: &[AppliedPosition]) {
         let now = self.parts.began.elapsed();
         let judged = self.laws.with(|laws| -> Result<Option<u64>, Finding> {
             // The replicas of a dissolved group remove their logs one by one.
-            let is_there = |group| self.witness.with(|it| !it.placement.roster.is_dissolved(group));
+            let is_there =
+                |group| self.entry_checker.with(|it| !it.placement.roster.is_dissolved(group));
             for it in applied.iter().filter(|it| is_there(it.group)) {
                 laws.applied(*it)?;
             }

@@ -37,7 +37,7 @@ pub(super) struct KeyedCall {
 
 impl NodeWorld {
     /// Makes the setup calls, which must succeed, before the faults begin.
-    pub(super) async fn lay_ground(self: &Rc<Self>) {
+    pub(super) async fn run_setup(self: &Rc<Self>) {
         let crews = self.crews.borrow().len();
         for crew in 0..crews {
             let calls = self.crews.borrow_mut()[crew].ground();
@@ -171,7 +171,7 @@ impl NodeWorld {
     fn answered(&self, call: &Call, key: &RequestId) {
         let RequestId::Outside { account, key, .. } = key else { return };
         let row = storage::reply_outside(Slot::of(&call.to.key), *account, key);
-        self.witness.with(|witness| witness.answered(&row));
+        self.entry_checker.with(|entry_checker| entry_checker.answered(&row));
     }
 
     /// The client of a random running node, if there is one.

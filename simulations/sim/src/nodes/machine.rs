@@ -107,7 +107,7 @@ pub struct SharedNodeSetup {
     pub net: SimulatedNetwork,
     /// `FoundationDB`, if it is the ledger.
     pub database: Option<Model>,
-    pub bustle: Arc<LivelockDetector>,
+    pub livelock: Arc<LivelockDetector>,
     pub registry: Arc<Registry>,
     /// The members that found the meta group.
     pub founders: Vec<Member>,
@@ -120,12 +120,12 @@ struct NodeClock {
     before: Shared<Duration>,
     skew_micros: AtomicI64,
     jump_micros: Arc<AtomicI64>,
-    bustle: Arc<LivelockDetector>,
+    livelock: Arc<LivelockDetector>,
 }
 
 impl Clock for NodeClock {
     fn now(&self) -> Time {
-        self.bustle.count();
+        self.livelock.count();
         let lived =
             self.context.with(|it| it.as_ref().map(|(context, born)| context.now() - *born));
         let passed = self.before.with(|it| *it) + lived.unwrap_or_default();
@@ -143,7 +143,7 @@ impl SimulatedMachine {
             before: Shared::new(parts.began.elapsed()),
             skew_micros: AtomicI64::new(0),
             jump_micros: Arc::default(),
-            bustle: Arc::clone(&parts.bustle),
+            livelock: Arc::clone(&parts.livelock),
         };
         Self {
             node,
@@ -288,7 +288,7 @@ impl SimulatedMachine {
 
     /// Makes the disk of a running machine lose power after `after` more operations. The caller then cuts the machine's
     /// power: see [`SimulatedMachine::is_disk_stopped`].
-    pub fn darken(&self, after: u64) -> bool {
+    pub fn stop_disk_after(&self, after: u64) -> bool {
         if self.running.is_some() {
             self.folder.halt_after(after);
         }
@@ -315,7 +315,7 @@ impl SimulatedMachine {
     }
 
     /// Whether the power of its disk has failed, or its log has stopped as it should.
-    pub fn is_dark(&self) -> bool {
+    pub fn is_disk_stopped(&self) -> bool {
         self.folder.is_halted()
     }
 
@@ -398,7 +398,7 @@ impl SimulatedMachine {
     }
 
     /// Sets the longest duration of an fsync.
-    pub fn suffer(&self, sync_micros: u64) {
+    pub fn set_faults(&self, sync_micros: u64) {
         self.sync_micros.with(|it| *it = sync_micros);
     }
 

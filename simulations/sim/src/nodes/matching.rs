@@ -10,7 +10,7 @@ use bytes::Bytes;
 use cluster::transport::NodeId;
 use wal::GroupLog;
 
-use super::laws::{Reign, reign_of};
+use super::laws::{Leadership, leadership_of};
 use crate::finding::{Finding, Oracle};
 
 /// Entries of a log that are compared again in each check, in case its end was truncated and rewritten.
@@ -22,7 +22,7 @@ const READ_BYTES_MAX: usize = 256 << 10;
 /// Checks Raft's log matching property against the entries seen so far.
 #[derive(Default)]
 pub(super) struct LogMatching {
-    links: BTreeMap<(u32, u64, Reign), LogLink>,
+    links: BTreeMap<(u32, u64, Leadership), LogLink>,
     /// Up to where the log of each node was compared.
     read: BTreeMap<(NodeId, u32), u64>,
 }
@@ -31,7 +31,7 @@ pub(super) struct LogMatching {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct LogLink {
     sum: u32,
-    before: Option<Reign>,
+    before: Option<Leadership>,
 }
 
 impl LogMatching {
@@ -48,9 +48,9 @@ impl LogMatching {
         let entries = log.read(from..last + 1, READ_BYTES_MAX).unwrap_or_default();
         let mut before = None;
         for (index, bytes) in entries {
-            let Some(reign) = reign_of(&bytes) else { return Ok(()) };
-            self.compare((group, index, reign), &bytes, before, node)?;
-            before = Some(reign);
+            let Some(leadership) = leadership_of(&bytes) else { return Ok(()) };
+            self.compare((group, index, leadership), &bytes, before, node)?;
+            before = Some(leadership);
             self.read.insert((node, group), index);
         }
         Ok(())
@@ -58,9 +58,9 @@ impl LogMatching {
 
     fn compare(
         &mut self,
-        place: (u32, u64, Reign),
+        place: (u32, u64, Leadership),
         bytes: &Bytes,
-        before: Option<Reign>,
+        before: Option<Leadership>,
         node: NodeId,
     ) -> Result<(), Finding> {
         let link = LogLink { sum: crc32c::crc32c(bytes), before };

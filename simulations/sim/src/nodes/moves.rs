@@ -160,7 +160,7 @@ impl NodeWorld {
     }
 
     pub(super) fn roster(&self) -> ClusterMetadata {
-        self.witness.with(|it| it.placement.roster.clone())
+        self.entry_checker.with(|it| it.placement.roster.clone())
     }
 
     /// Sends a command. One that is acknowledged has its effect, and one that is refused has none.
@@ -295,7 +295,7 @@ impl NodeWorld {
         }
         self.cut_power(node);
         let machine = self.machines.borrow_mut().remove(&node);
-        self.mourn(node).await;
+        self.check_tasks_ended(node).await;
         machine
     }
 
@@ -304,11 +304,11 @@ impl NodeWorld {
         if let Some((parent, _)) = self.roster().splitting() {
             return Some(format!("shard {} is being split", parent.0));
         }
-        if let Some(what) = self.witness.with(|it| it.stays.unsettled(&it.placement.roster)) {
+        if let Some(what) = self.entry_checker.with(|it| it.stays.unsettled(&it.placement.roster)) {
             return Some(what);
         }
         let are_all_there = self.lost.borrow().is_subset(&self.moves.removed.borrow());
         let is_judged = are_all_there && self.parts.plan.faults.has(FaultClass::Drain);
-        self.witness.with(|it| it.placement.unsettled()).filter(|_| is_judged)
+        self.entry_checker.with(|it| it.placement.unsettled()).filter(|_| is_judged)
     }
 }

@@ -39,7 +39,7 @@ struct NetworkState {
     /// Directed cuts between pairs of nodes.
     cuts: BTreeSet<(NodeId, NodeId)>,
     /// Packets in flight, by arrival time.
-    parcels: BTreeMap<(Instant, u64), NetworkPacket>,
+    packets: BTreeMap<(Instant, u64), NetworkPacket>,
     /// When the last message of a lane arrives: the next one is not earlier.
     lanes: BTreeMap<(NodeId, NodeId, Lane), Instant>,
     /// See [`NodeFaultRates::thin_link`].
@@ -116,7 +116,7 @@ impl SimulatedNetwork {
             overtaking: Odds::NEVER,
             delay_micros: 1_000,
             cuts: BTreeSet::new(),
-            parcels: BTreeMap::new(),
+            packets: BTreeMap::new(),
             lanes: BTreeMap::new(),
             thin_link: None,
             busy_until: BTreeMap::new(),
@@ -129,7 +129,7 @@ impl SimulatedNetwork {
     }
 
     /// Loses and delays messages from now on as `faults` says.
-    pub fn suffer(&self, faults: &NodeFaultRates) {
+    pub fn set_faults(&self, faults: &NodeFaultRates) {
         self.0.state.with(|it| {
             (it.loss, it.delay_micros) = (faults.loss, faults.delay_micros);
             (it.overtaking, it.thin_link) = (faults.overtaking, faults.thin_link);
@@ -190,7 +190,7 @@ impl SimulatedNetwork {
                 *last
             };
             state.sent += 1;
-            state.parcels.insert((arrives, state.sent), NetworkPacket { from, to, message });
+            state.packets.insert((arrives, state.sent), NetworkPacket { from, to, message });
         });
         self.0.news.notify_one();
     }
@@ -209,7 +209,7 @@ impl SimulatedNetwork {
                     node.receive(from, message);
                 }
             }
-            let next = self.0.state.with(|it| it.parcels.first_key_value().map(|((at, _), _)| *at));
+            let next = self.0.state.with(|it| it.packets.first_key_value().map(|((at, _), _)| *at));
             let next = next.unwrap_or_else(|| Instant::now() + Duration::from_secs(1));
             tokio::select! {
                 biased;
@@ -221,7 +221,7 @@ impl SimulatedNetwork {
 
     fn due(&self) -> Option<NetworkPacket> {
         self.0.state.with(|state| {
-            let first = state.parcels.first_entry()?;
+            let first = state.packets.first_entry()?;
             (first.key().0 <= Instant::now()).then(|| first.remove())
         })
     }

@@ -85,9 +85,9 @@ pub(super) async fn run(world: Rc<NodeWorld>) {
     client.check_counters().await;
 }
 
-struct NodeClock(runtime::client::Client);
+struct ClientClock(runtime::client::Client);
 
-impl Clock for NodeClock {
+impl Clock for ClientClock {
     fn now(&self) -> Time {
         self.0.now()
     }
@@ -123,7 +123,8 @@ impl IdempotentClient {
 
     async fn repeat(&mut self, number: u64, first: &IdempotentReply) {
         let name = hex(&sha256(number.to_string().as_bytes()));
-        let stored = |world: &NodeWorld| world.witness.with(|it| it.count_replies(name.as_bytes()));
+        let stored =
+            |world: &NodeWorld| world.entry_checker.with(|it| it.count_replies(name.as_bytes()));
         let before = stored(&self.world);
         let repeat = self.request(number).await;
         if repeat.as_ref() != Some(first) {
@@ -163,9 +164,9 @@ impl IdempotentClient {
         for _ in 0..ATTEMPTS_MAX {
             if let Some(client) = self.world.any_client(&mut self.chance) {
                 let context = client.router().peers().context().clone();
-                let ports = ports(self.chance.draw(), Arc::new(NodeClock(client.clone())));
+                let ports = ports(self.chance.draw(), Arc::new(ClientClock(client.clone())));
                 let driver = Driver::new(&client, &ports, &config(), &Secret::of(&[0; 32]));
-                let drive = RequestScope {
+                let scope = RequestScope {
                     caller: Caller::Account(self.account),
                     key: key.clone(),
                     deadline: Instant::now() + TIMEOUT,
@@ -173,7 +174,7 @@ impl IdempotentClient {
                     is_counted: false,
                 };
                 // As a task of the node, which may end between two commands.
-                let running = context.spawn(async move { driver.run(&drive, operation).await });
+                let running = context.spawn(async move { driver.run(&scope, operation).await });
                 match timeout(TIMEOUT, running).await {
                     Ok(Ok(Err(problem))) if problem.class.status >= 500 => {}
                     Ok(Ok(reply)) => return Some(reply),

@@ -13,7 +13,7 @@ use tokio::runtime::{Builder, RngSeed};
 use tokio::task::{JoinHandle, LocalSet};
 use workload::View;
 
-use super::cluster::{BUSTLE_MAX, NodeWorld, NodeWorldPhase};
+use super::cluster::{EVENTS_PER_SECOND_MAX, NodeWorld, NodeWorldPhase};
 use super::final_checks::SettledClusterClient;
 use super::plan::NodeSeedPlan;
 use super::readers;
@@ -50,7 +50,7 @@ pub struct NodeSeedReport {
     /// Entries applied, by all replicas together.
     pub applied: u64,
     /// Leaderships seen in all groups.
-    pub reigns: u64,
+    pub leaderships: u64,
     /// Virtual duration of the run.
     pub seconds: u64,
     /// Counts of what happened to connected clients.
@@ -111,7 +111,7 @@ pub fn run(mut plan: NodeSeedPlan, look: ObservationOptions) -> NodeSeedReport {
         faults: 0,
         kills: 0,
         applied: 0,
-        reigns: 0,
+        leaderships: 0,
         seconds: 0,
         sockets: None,
         workloads,
@@ -133,11 +133,11 @@ fn simulate(plan: NodeSeedPlan, look: ObservationOptions) -> NodeSeedReport {
     let (world, is_whole) = tasks.block_on(&runtime, async {
         let world = NodeWorld::new(plan, look);
         let until = look.until.unwrap_or(Duration::MAX);
-        let violated = world.witness.with(|it| Arc::clone(&it.violated));
+        let violated = world.entry_checker.with(|it| Arc::clone(&it.violated));
         let is_whole = tokio::select! {
             biased;
-            () = world.parts.bustle.overrun() => {
-                let what = format!("more than {BUSTLE_MAX} things happen within a second");
+            () = world.parts.livelock.overrun() => {
+                let what = format!("more than {EVENTS_PER_SECOND_MAX} things happen within a second");
                 world.blame(Oracle::Bounds.finds(what));
                 false
             }
@@ -159,7 +159,7 @@ async fn live(world: &Rc<NodeWorld>) {
     }
     world.begin().await;
     if !world.is_wrong() {
-        world.lay_ground().await;
+        world.run_setup().await;
     }
     let sockets = world.sockets.clone();
     if let Some(sockets) = sockets.as_ref().filter(|_| !world.is_wrong()) {
@@ -173,8 +173,8 @@ async fn live(world: &Rc<NodeWorld>) {
         return;
     }
     world.phase.set(NodeWorldPhase::Faults);
-    world.begin_mishaps();
-    world.trouble_database();
+    world.begin_faults();
+    world.inject_database_faults();
     if world.parts.plan.scenario.replica_reads {
         super::sessions::begin(world);
     }
@@ -195,7 +195,7 @@ async fn live(world: &Rc<NodeWorld>) {
     let upgrade = world.parts.plan.scenario.upgrade.then(|| Rc::clone(world));
     let upgrade = upgrade.map(|it| tokio::task::spawn_local(super::upgrade::run(it)));
     tokio::time::sleep(world.parts.plan.duration).await;
-    world.calm_down().await;
+    world.stop_faults().await;
     if let Some(privacy) = privacy
         && privacy.await.is_err()
     {
@@ -267,7 +267,7 @@ fn report(world: &NodeWorld) -> NodeSeedReport {
     let (plan, counts) = (&world.parts.plan, &world.counts);
     let seen = setting::seen();
     let overfull = seen.overfull.as_ref().map(|it| Oracle::Bounds.finds(it.as_str()));
-    let (applied, violation) = world.witness.with(|it| (it.applied, it.violation.clone()));
+    let (applied, violation) = world.entry_checker.with(|it| (it.applied, it.violation.clone()));
     NodeSeedReport {
         seed: plan.seed,
         shape: (plan.nodes, plan.shards, plan.copies),
@@ -279,7 +279,7 @@ fn report(world: &NodeWorld) -> NodeSeedReport {
         faults: counts.faults.get(),
         kills: counts.kills.get(),
         applied,
-        reigns: world.laws.with(|it| it.reigns()),
+        leaderships: world.laws.with(|it| it.leaderships()),
         seconds: world.parts.began.elapsed().as_secs(),
         sockets: world.sockets.as_ref().map(|it| it.counts.get()),
         workloads: plan.names(),
@@ -301,7 +301,7 @@ impl NodeSeedReport {
             ("commands", self.calls),
             ("unknown", self.unknown),
             ("entries", self.applied),
-            ("leaders", self.reigns),
+            ("leaders", self.leaderships),
             ("faults", self.faults),
             ("restarts", self.kills),
             ("connections", connections),

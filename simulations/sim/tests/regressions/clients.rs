@@ -103,14 +103,14 @@ fn connect(
 ) -> (SimulatedGateway, SimulatedPipe) {
     let node = cluster.node(node);
     let door = SimulatedGateway::open(&node.context, &node.client, &node.clock, realtime);
-    let nature = PipeBehavior {
+    let behavior = PipeBehavior {
         bytes_max: (u64::MAX, u64::MAX),
         fate: PipeFailure::Closed,
         delay_micros: 1_000,
         window: 1 << 16,
         is_silent: (false, false),
     };
-    let pipe = door.connect(&nature, &mut Rng::of(0, "socket")).unwrap();
+    let pipe = door.connect(&behavior, &mut Rng::of(0, "socket")).unwrap();
     (door, pipe)
 }
 

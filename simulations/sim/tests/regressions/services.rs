@@ -20,7 +20,7 @@ use simulations::chance::Rng;
 use simulations::golden::script::perform;
 use simulations::world::cluster::BEGINNING;
 use simulations::world::shard::SimulatedShard;
-use workload::{Asked, Call, Done, View, Workload};
+use workload::{Call, Done, QueryBackend, View, Workload};
 
 use super::rig::SHARD;
 
@@ -64,7 +64,7 @@ impl ColdShard {
     }
 }
 
-impl Asked for ColdShard {
+impl QueryBackend for ColdShard {
     fn answer(&mut self, call: Call) -> Result<Outcome, String> {
         let Call { to, caller, tag, body, is_command } = call;
         let id = is_command.then(|| self.sender.name(SHARD, self.now).unwrap().1);

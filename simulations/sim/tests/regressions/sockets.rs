@@ -101,9 +101,9 @@ impl User {
     }
 }
 
-async fn perform(door: &SimulatedGateway, token: &str, key: &str, deed: ClientAction) -> Value {
-    let outcome = request(pipe(door), deed.http(), token, key).await;
-    let ActionOutcome::Done(reply) = outcome else { panic!("{deed:?}: {outcome:?}") };
+async fn perform(door: &SimulatedGateway, token: &str, key: &str, action: ClientAction) -> Value {
+    let outcome = request(pipe(door), action.http(), token, key).await;
+    let ActionOutcome::Done(reply) = outcome else { panic!("{action:?}: {outcome:?}") };
     reply
 }
 

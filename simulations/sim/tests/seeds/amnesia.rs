@@ -7,7 +7,7 @@ use entity::{Release, Time};
 use simulations::scenario::Scenario;
 use simulations::workloads::WorkloadDriver;
 use simulations::workloads::catalogue::{self, WorldShape};
-use workload::{Asked, Call, Done, View, Wrong};
+use workload::{Call, Done, QueryBackend, View, Wrong};
 
 const SHAPE: WorldShape =
     WorldShape { shards: 2, pull_above_followers: 256, has_public_feed: false };
@@ -31,14 +31,14 @@ impl RowSource for Amnesia {
     }
 }
 
-impl Asked for Amnesia {
+impl QueryBackend for Amnesia {
     fn answer(&mut self, call: Call) -> Result<Outcome, String> {
         self.now.0 += 100;
-        let family = self.registry.kind(call.to.kind).expect("the kind is registered");
-        let live = (family.load)(None).expect("there is nothing to decode");
+        let descriptor = self.registry.kind(call.to.kind).expect("the kind is registered");
+        let live = (descriptor.load)(None).expect("there is nothing to decode");
         let scope = TransactionScope {
             key: &call.to.key,
-            durability: family.durability(&call.to.key),
+            durability: descriptor.durability(&call.to.key),
             caller: &call.caller,
             now: self.now,
             shard: 0,
@@ -58,7 +58,7 @@ impl Asked for Amnesia {
             live.ask(&scope, call.tag, &call.body)
         };
         let HandlerResult::Done { outcome, .. } = ran else {
-            panic!("{} fails on {call}", family.name)
+            panic!("{} fails on {call}", descriptor.name)
         };
         Ok(outcome)
     }

@@ -24,9 +24,9 @@ enum Return {
 
 /// A register as a specification for stateright.
 #[derive(Clone, Debug, Default)]
-struct Theirs(u64);
+struct StaterightRegister(u64);
 
-impl SequentialSpec for Theirs {
+impl SequentialSpec for StaterightRegister {
     type Op = RegisterRequest;
     type Ret = Return;
 
@@ -43,7 +43,7 @@ impl SequentialSpec for Theirs {
 }
 
 /// The state of a thread of [`valid`].
-enum Doing {
+enum ThreadState {
     Nothing,
     Asked(RegisterRequest),
     Did(Return),
@@ -61,32 +61,32 @@ fn asked(chance: &mut Rng) -> RegisterRequest {
 
 /// Generates a linearizable history of `count` operations by `threads` threads, some of which are never answered.
 fn valid(count: usize, threads: u64, doubts: Odds, chance: &mut Rng) -> Vec<Event> {
-    let (mut register, mut events) = (Theirs::default(), Vec::new());
-    let mut threads: Vec<Doing> = (0..threads).map(|_| Doing::Nothing).collect();
+    let (mut register, mut events) = (StaterightRegister::default(), Vec::new());
+    let mut threads: Vec<ThreadState> = (0..threads).map(|_| ThreadState::Nothing).collect();
     let mut begun = 0;
     for _ in 0..8 * count {
         let thread = chance.index(threads.len());
         let next = match threads[thread] {
-            Doing::Nothing if begun < count => {
+            ThreadState::Nothing if begun < count => {
                 begun += 1;
                 let asked = asked(chance);
                 events.push(Event::Begin(thread, asked));
-                Doing::Asked(asked)
+                ThreadState::Asked(asked)
             }
-            Doing::Asked(asked) if chance.hits(doubts) => {
-                threads.push(Doing::Nothing);
-                Doing::Left(Some(asked))
+            ThreadState::Asked(asked) if chance.hits(doubts) => {
+                threads.push(ThreadState::Nothing);
+                ThreadState::Left(Some(asked))
             }
-            Doing::Asked(asked) => Doing::Did(register.invoke(&asked)),
-            Doing::Left(Some(asked)) => {
+            ThreadState::Asked(asked) => ThreadState::Did(register.invoke(&asked)),
+            ThreadState::Left(Some(asked)) => {
                 register.invoke(&asked);
-                Doing::Left(None)
+                ThreadState::Left(None)
             }
-            Doing::Did(told) => {
+            ThreadState::Did(told) => {
                 events.push(Event::End(thread, told));
-                Doing::Nothing
+                ThreadState::Nothing
             }
-            Doing::Nothing | Doing::Left(None) => continue,
+            ThreadState::Nothing | ThreadState::Left(None) => continue,
         };
         threads[thread] = next;
     }
@@ -134,7 +134,7 @@ fn history(events: &[Event]) -> History<Register> {
 }
 
 fn theirs(events: &[Event]) -> bool {
-    let mut tester = LinearizabilityTester::new(Theirs::default());
+    let mut tester = LinearizabilityTester::new(StaterightRegister::default());
     for event in events {
         match *event {
             Event::Begin(thread, asked) => tester.on_invoke(thread, asked).unwrap(),

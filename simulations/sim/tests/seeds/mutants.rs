@@ -27,10 +27,10 @@ fn most_seeds_of_nodes_kill(part: Part) {
     most_seeds_kill(WorldKind::Nodes, part);
 }
 
-fn most_seeds_kill(realm: WorldKind, part: Part) {
+fn most_seeds_kill(world_kind: WorldKind, part: Part) {
     let specs = spec::read(FOLDER, &[]).unwrap().into_iter().filter(|it| it.script.is_none());
     let simulations = specs.map(|it| (it.name, it.simulation.unwrap()));
-    for (name, simulation) in part.of(simulations.filter(|it| it.1.case.realm == realm)) {
+    for (name, simulation) in part.of(simulations.filter(|it| it.1.case.world_kind == world_kind)) {
         let trial = MutantTrial::vote(&simulation);
         assert!(trial.is_killed(), "{name}: {trial}\n  repeat: cargo sim mutants --only {name}");
     }

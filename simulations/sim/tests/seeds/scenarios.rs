@@ -48,9 +48,9 @@ fn every_scenario_holds(part: Part) {
         scenario.lasting = by_day_or_night(Some(FAULT_MILLIS), scenario.lasting);
         scenario.nodes = scenario.nodes.or(by_day_or_night(Some(3), None));
         scenario.shards = scenario.shards.or(by_day_or_night(Some(2), None));
-        let realm = WorldKind::of(scenario.world.as_deref().unwrap()).unwrap();
+        let world_kind = WorldKind::of(scenario.world.as_deref().unwrap()).unwrap();
         for seed in 0..by_day_or_night(SEEDS, SEEDS_AT_NIGHT) {
-            let case = SeedCase { scenario: scenario.clone(), ..SeedCase::new(realm, seed) };
+            let case = SeedCase { scenario: scenario.clone(), ..SeedCase::new(world_kind, seed) };
             let ran = case.run();
             let line = ran.line;
             assert!(ran.finding.is_none(), "{name}: {line}\n  repeat: {}", case.repeat(FOUND));
@@ -61,9 +61,9 @@ fn every_scenario_holds(part: Part) {
 /// Shrinking starts from a scenario that spells out all choices of the seed.
 #[test]
 fn a_seed_that_is_written_out_is_the_same_world() {
-    for realm in WorldKind::ALL {
+    for world_kind in WorldKind::ALL {
         for seed in 20_000..by_day_or_night(20_001, 20_006) {
-            let case = SeedCase::new(realm, seed);
+            let case = SeedCase::new(world_kind, seed);
             assert_eq!(case.explicit().run().line, case.run().line);
         }
     }
@@ -72,12 +72,12 @@ fn a_seed_that_is_written_out_is_the_same_world() {
 #[test]
 fn scenarios_name_what_there_is() {
     for (name, scenario) in scenarios() {
-        let realm = WorldKind::of(scenario.world.as_deref().unwrap()).unwrap();
+        let world_kind = WorldKind::of(scenario.world.as_deref().unwrap()).unwrap();
         assert!(scenario.what.is_some(), "{name} says nothing");
         assert!(
             scenario.faults.is_some() && scenario.workloads.is_some(),
             "{name} is not narrowed"
         );
-        assert_eq!(realm.unknown_name(&scenario), None, "{name}");
+        assert_eq!(world_kind.unknown_name(&scenario), None, "{name}");
     }
 }

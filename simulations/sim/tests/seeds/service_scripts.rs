@@ -20,7 +20,7 @@ use entity::{Caller, Channel, Id};
 use probe::{Mutant, assert_kills};
 use serde_json::{Value, from_value, json};
 use simulations::golden::script::{self, ScriptLine, ScriptRunner, difference, perform};
-use workload::{Asked, Call, View};
+use workload::{Call, QueryBackend, View};
 
 const ANN: Id = Id(1);
 const BEN: Id = Id(2);

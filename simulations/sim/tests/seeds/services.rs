@@ -13,8 +13,8 @@ const SEEDS: [(WorldKind, u64); 3] =
     [(WorldKind::Executors, 0), (WorldKind::Executors, 1), (WorldKind::Nodes, 0)];
 
 /// A seed of a sweep: with its core workloads by day, with all of its workloads at night.
-pub(crate) fn sweep_case(realm: WorldKind, seed: u64) -> SeedCase {
-    let mut case = SeedCase::new(realm, seed);
+pub(crate) fn sweep_case(world_kind: WorldKind, seed: u64) -> SeedCase {
+    let mut case = SeedCase::new(world_kind, seed);
     if !is_night() {
         let drawn = case.explicit().scenario.workloads.into_iter().flatten();
         let core = drawn.filter(|it| FIRST.contains(&it.as_str()));
@@ -27,10 +27,10 @@ test_in_parts!(every_service_holds_in_a_few_seeds);
 
 fn every_service_holds_in_a_few_seeds(part: Part) {
     for workload in part.of(names().into_iter().filter(|it| !FIRST.contains(it))) {
-        for (realm, seed) in SEEDS {
-            let mut case = SeedCase::new(realm, seed);
+        for (world_kind, seed) in SEEDS {
+            let mut case = SeedCase::new(world_kind, seed);
             case.scenario.choose(Some(workload));
-            if realm == WorldKind::Nodes && !is_night() {
+            if world_kind == WorldKind::Nodes && !is_night() {
                 case.scenario = Scenario {
                     nodes: Some(3),
                     shards: Some(2),

@@ -377,7 +377,7 @@ fn printable(text: &str) -> String {
 
 /// The outcome, and a line for each effect.
 fn output(registry: &Registry, call: &Call, output: &HandlerOutput) -> String {
-    let (family, entry) = contract(registry, call);
+    let (descriptor, entry) = contract(registry, call);
     let mut lines = vec![match &output.result {
         Ok(Outcome::Reply(it)) => format!("ok {}", json(entry.callable.map(|it| it.reply), it)),
         Ok(Outcome::Refusal(it)) => {
@@ -385,7 +385,7 @@ fn output(registry: &Registry, call: &Call, output: &HandlerOutput) -> String {
         }
         Err(failure) => failure.clone(),
     }];
-    let head = family.format.as_ref().map(|it| it.head);
+    let head = descriptor.format.as_ref().map(|it| it.head);
     lines.extend(output.head.iter().map(|it| format!("state {}", json(head, it))));
     lines.extend(output.messages.iter().map(|it| {
         if it.kind == Coordinator::TAG {
@@ -397,22 +397,24 @@ fn output(registry: &Registry, call: &Call, output: &HandlerOutput) -> String {
         format!(
             "timer at {}: {}",
             it.at,
-            describe::command(registry, family.tag, it.command, &it.body)
+            describe::command(registry, descriptor.tag, it.command, &it.body)
         )
     }));
     lines.extend(output.events.iter().filter_map(|(tag, body)| {
         let event = registry.events.get(*tag)?;
         Some(format!("event {} {}", event.name, json(Some(event.show), body)))
     }));
-    lines.extend(output.rows.iter().filter_map(|(key, value)| row(family, key, value.as_deref())));
+    lines.extend(
+        output.rows.iter().filter_map(|(key, value)| row(descriptor, key, value.as_deref())),
+    );
     let rest = lines.get(EFFECTS_MAX).map(|_| "…".to_owned());
     let lines = lines.iter().take(EFFECTS_MAX).map(|it| printable(it)).chain(rest);
     lines.collect::<Vec<_>>().join("\n      ")
 }
 
 /// A write to a table or a stream; none if its kind hides its values.
-fn row(family: &KindDescriptor, key: &[u8], value: Option<&[u8]>) -> Option<String> {
-    family.format.as_ref()?.tables.iter().find_map(|table| {
+fn row(descriptor: &KindDescriptor, key: &[u8], value: Option<&[u8]>) -> Option<String> {
+    descriptor.format.as_ref()?.tables.iter().find_map(|table| {
         let key = (table.key)(key.strip_prefix(table.range(&[], 0).from.as_slice())?);
         let value = value.map_or_else(|| "removed".to_owned(), |it| json(Some(table.row), it));
         Some(format!("{}[{key}] {value}", table.name))
@@ -420,9 +422,10 @@ fn row(family: &KindDescriptor, key: &[u8], value: Option<&[u8]>) -> Option<Stri
 }
 
 fn contract<'a>(registry: &'a Registry, call: &Call) -> (&'a KindDescriptor, &'a Entry) {
-    let family = registry.kind(call.to.kind).expect("its handler has run");
-    let entry = if call.is_command { family.command(call.tag) } else { family.query(call.tag) };
-    (family, entry.expect("its handler has run"))
+    let descriptor = registry.kind(call.to.kind).expect("its handler has run");
+    let entry =
+        if call.is_command { descriptor.command(call.tag) } else { descriptor.query(call.tag) };
+    (descriptor, entry.expect("its handler has run"))
 }
 
 fn json(show: Option<Show>, bytes: &[u8]) -> String {

@@ -8,7 +8,7 @@ use cluster::slots::ShardId;
 use entity::operation::{Done, Step};
 use entity::registry::Outcome;
 use entity::{Caller, Command, Event, Id, Kind, Operation, Problem, Query, Service, Setting, Time};
-use workload::{Asked, Call};
+use workload::{Call, QueryBackend};
 
 use super::Rng;
 use super::history::{key, result, value};
@@ -223,7 +223,7 @@ impl TestCluster {
 /// Performs the steps of an operation.
 struct TestGateway<'a>(&'a mut TestCluster);
 
-impl Asked for TestGateway<'_> {
+impl QueryBackend for TestGateway<'_> {
     fn answer(&mut self, call: Call) -> Result<Outcome, String> {
         Ok(self.0.send(&call))
     }

@@ -1,7 +1,7 @@
 //! The cluster as an invariant sees it.
 
 use entity::{Caller, Kind, Query, Time};
-use workload::{Asked, Call};
+use workload::{Call, QueryBackend};
 
 use super::history::result;
 use crate::world::cluster::ExecutorWorld;

@@ -29,7 +29,7 @@ impl ExecutorWorld {
             return;
         }
         self.stop_all();
-        if self.backup.is_empty() || self.mishap.flips() {
+        if self.backup.is_empty() || self.fault_chance.flips() {
             let copy = |it: &SimulatedShard| ShardCopy {
                 memory: it.memory.clone(),
                 watch: it.watch.clone(),

@@ -17,11 +17,11 @@ use super::cluster::{BEGINNING, ExecutorWorld, ExecutorWorldPhase};
 use super::event::{InFlightMessage, WorldEvent};
 use super::sabotage::Sabotage;
 use crate::finding::{Oracle, Wrong};
-use crate::timeline::Operation;
+use crate::timeline::TimelineOperation;
 
 /// An unanswered call.
 #[derive(Clone, Debug)]
-pub struct Pending {
+pub struct PendingCall {
     /// Index of the workload.
     crew: usize,
     /// The client; `None` during the setup.
@@ -74,7 +74,7 @@ impl ExecutorWorld {
         let (sent, verb) = self.name(gateway, &call);
         let (birth, attempt) = (self.now, 0);
         let pending =
-            Pending { crew, client, call, gateway, verb, sent, birth, attempt, first: None };
+            PendingCall { crew, client, call, gateway, verb, sent, birth, attempt, first: None };
         self.calls.insert(id, pending);
         self.attempt(id);
     }
@@ -97,7 +97,7 @@ impl ExecutorWorld {
     fn attempt(&mut self, id: u64) {
         let pending = self.calls.get_mut(&id).expect("it is not answered");
         pending.attempt += 1;
-        let Pending { call, verb, attempt, .. } = pending.clone();
+        let PendingCall { call, verb, attempt, .. } = pending.clone();
         let ShardId(shard) = self.directory.shard_of(&call.to.key);
         let Call { to, caller, tag, body, .. } = call;
         // Every fourth call is sampled: its context must change nothing else, whatever fails.
@@ -161,9 +161,9 @@ impl ExecutorWorld {
 
     /// A repeat of a command gets the answer of the first one. An ephemeral entity may have forgotten both.
     fn compare(&mut self, id: u64, bytes: &Bytes) {
-        let is_kept = |it: &Pending| {
-            let family = self.registry.kind(it.call.to.kind);
-            let durability = family.map(|family| family.durability(&it.call.to.key));
+        let is_kept = |it: &PendingCall| {
+            let descriptor = self.registry.kind(it.call.to.kind);
+            let durability = descriptor.map(|descriptor| descriptor.durability(&it.call.to.key));
             it.call.is_command && durability == Some(Durability::Durable)
         };
         let is_kept = self.calls.get(&id).is_some_and(is_kept);
@@ -189,18 +189,18 @@ impl ExecutorWorld {
         if matches!(pending.verb, Verb::Command(RequestId::Outside { .. }))
             && *done != Done::Unknown
         {
-            self.repeats.insert(id, Pending { first: Some(done.clone()), ..pending.clone() });
+            self.repeats.insert(id, PendingCall { first: Some(done.clone()), ..pending.clone() });
             if self.phase == ExecutorWorldPhase::Recovery {
                 self.begin_repeats();
             }
         }
-        let Pending { crew, client, call, gateway, sent, birth, .. } = pending;
+        let PendingCall { crew, client, call, gateway, sent, birth, .. } = pending;
         let (workload, from) = (self.crews[crew].name, birth.since(BEGINNING));
         self.draw(|it, now| {
             let (entity, text) = (call.to.clone(), format!("{call} {done}"));
             let client = client.unwrap_or(0);
             let to = Some(now);
-            it.operations.push(Operation { workload, client, entity, from, to, text });
+            it.operations.push(TimelineOperation { workload, client, entity, from, to, text });
         });
         self.log(|it| it.answered(&call, done));
         if let Some(sent) = sent {
@@ -239,7 +239,7 @@ impl ExecutorWorld {
             if is_kept {
                 delay += REPEAT_PAUSE;
                 self.retry_after(id, repeat.attempt, delay);
-                self.calls.insert(id, Pending { birth: self.now, ..repeat });
+                self.calls.insert(id, PendingCall { birth: self.now, ..repeat });
             }
         }
     }

@@ -15,7 +15,7 @@ use entity::{Release, Time};
 use workload::chance::Rng;
 
 use super::backup::ShardCopy;
-use super::clients::Pending;
+use super::clients::PendingCall;
 use super::cuts::LinkHistory;
 use super::event::{EventQueue, ExecutorFault, InFlightMessage, WorldEvent};
 use super::plan::{ExecutorFaultRates, WorldPlan};
@@ -64,9 +64,9 @@ pub struct ExecutorWorld {
     pub(super) stopped_until: Time,
     pub(super) gateways: Vec<CommandIdAllocator>,
     pub(super) crews: Vec<WorkloadDriver>,
-    pub(super) calls: BTreeMap<u64, Pending>,
+    pub(super) calls: BTreeMap<u64, PendingCall>,
     /// Answered calls with an `Idempotency-Key`, which are repeated after the fault phase.
-    pub(super) repeats: BTreeMap<u64, Pending>,
+    pub(super) repeats: BTreeMap<u64, PendingCall>,
     /// The first answer to each command.
     pub(super) answered: BTreeMap<u64, Bytes>,
     pub(super) directory: Arc<Directory>,
@@ -76,7 +76,7 @@ pub struct ExecutorWorld {
     /// The runs of handlers, if they are recorded.
     pub(crate) journal: Option<HandlerJournal>,
     pub(super) net: Rng,
-    pub(super) mishap: Rng,
+    pub(super) fault_chance: Rng,
     /// Faults drawn for each class, including those that the scenario skips.
     pub events: BTreeMap<&'static str, u64>,
 }
@@ -138,7 +138,7 @@ impl ExecutorWorld {
             stir,
             journal: None,
             net: Rng::of(seed, "net"),
-            mishap: Rng::of(seed, "faults"),
+            fault_chance: Rng::of(seed, "faults"),
             events: BTreeMap::new(),
             plan,
         };
@@ -195,10 +195,10 @@ impl ExecutorWorld {
                 }
             }
             WorldEvent::Advance { shard } => self.advance(shard),
-            WorldEvent::Arrive(parcel) => self.arrive(parcel),
+            WorldEvent::Arrive(message) => self.arrive(message),
             WorldEvent::Think { crew, client } => self.think(crew, client),
             WorldEvent::Retry { call, attempt } => self.retry(call, attempt),
-            WorldEvent::Fault(fault) => self.go_wrong(fault),
+            WorldEvent::Fault(fault) => self.inject_fault(fault),
             WorldEvent::Restart { shard } => {
                 if !self.shards[shard].is_led(self.now) {
                     self.begin(shard);
@@ -247,7 +247,7 @@ impl ExecutorWorld {
         }
         let micros = self.faults.clock_micros;
         let is_wrong = self.faults.clock.is_some();
-        let drift = self.mishap.below(2 * micros + 1).cast_signed() - micros.cast_signed();
+        let drift = self.fault_chance.below(2 * micros + 1).cast_signed() - micros.cast_signed();
         let knobs = match self.phase {
             ExecutorWorldPhase::Setup => ExecutorLimits::default(),
             ExecutorWorldPhase::Faults | ExecutorWorldPhase::Recovery => self.plan.knobs.clone(),
@@ -322,7 +322,7 @@ impl ExecutorWorld {
         } else if let ExecutorOutput::Ended = output {
             self.log_fault(format_args!("a leader of shard {shard} steps down"));
             self.shards[shard].crash(seat);
-            let at = self.now + self.mishap.duration(100..=200_000);
+            let at = self.now + self.fault_chance.duration(100..=200_000);
             self.agenda.plan(at, WorldEvent::Restart { shard });
         }
     }
@@ -410,7 +410,7 @@ impl ExecutorWorld {
         }
         // A new executor reloads its state, which hides bugs in the old one's memory: half of the
         // seeds keep theirs.
-        if self.mishap.flips() {
+        if self.fault_chance.flips() {
             self.replace_all();
         } else {
             self.keep_newest();

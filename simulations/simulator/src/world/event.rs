@@ -155,7 +155,7 @@ impl WorldEvent {
                 trace.note(now, "barrier", &numbers, &[]);
             }
             Self::Advance { shard } => trace.note(now, "advance", &[*shard as u64], &[]),
-            Self::Arrive(parcel) => parcel.note(now, trace),
+            Self::Arrive(message) => message.note(now, trace),
             Self::Think { crew, client } => {
                 trace.note(now, "think", &[*crew as u64, *client as u64], &[]);
             }

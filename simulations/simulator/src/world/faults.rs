@@ -72,7 +72,7 @@ impl ExecutorWorld {
     }
 
     /// Injects a fault.
-    pub(super) fn go_wrong(&mut self, fault: ExecutorFault) {
+    pub(super) fn inject_fault(&mut self, fault: ExecutorFault) {
         if self.phase != ExecutorWorldPhase::Faults {
             return;
         }
@@ -80,12 +80,12 @@ impl ExecutorWorld {
         let number = self.events.entry(name).or_default();
         *number += 1;
         let number = *number;
-        self.mishap = Rng::of(seed, &format!("{name} {number}"));
+        self.fault_chance = Rng::of(seed, &format!("{name} {number}"));
         if !self.plan.scenario.happens(name, number) {
             return self.plan_fault(fault);
         }
         self.counts.faults += 1;
-        let shard = self.mishap.index(self.shards.len());
+        let shard = self.fault_chance.index(self.shards.len());
         self.draw(|it, now| {
             it.mark(&format!("shard {shard}"), now, Colour::Fault, format!("{name} {number}"));
         });
@@ -94,7 +94,8 @@ impl ExecutorWorld {
             ExecutorFault::Crash => self.crash(shard),
             ExecutorFault::Takeover => self.take_over(shard),
             ExecutorFault::Cut => {
-                self.shards[shard].cut_until = self.now + self.mishap.duration(1_000..=5_000_000);
+                self.shards[shard].cut_until =
+                    self.now + self.fault_chance.duration(1_000..=5_000_000);
             }
             ExecutorFault::GatewayCrash => {
                 let gateway = self.net.index(self.gateways.len());
@@ -103,7 +104,7 @@ impl ExecutorWorld {
             ExecutorFault::Clock => self.move_clock(shard),
             ExecutorFault::Cold => {
                 let reads =
-                    if self.mishap.flips() { ReadBehavior::Cold } else { ReadBehavior::Warm };
+                    if self.fault_chance.flips() { ReadBehavior::Cold } else { ReadBehavior::Warm };
                 self.shards[shard].memory.reads = reads;
             }
             ExecutorFault::Restore => self.copy_or_restore(),
@@ -115,7 +116,7 @@ impl ExecutorWorld {
         let Some(seat) = self.shards[shard].newest() else { return };
         self.shards[shard].crash(seat);
         self.look(shard);
-        let at = self.now + self.mishap.duration(100..=2_000_000);
+        let at = self.now + self.fault_chance.duration(100..=2_000_000);
         self.agenda.plan(at, WorldEvent::Restart { shard });
     }
 
@@ -128,23 +129,23 @@ impl ExecutorWorld {
             return;
         }
         if let Some(seat) = self.shards[shard].newest() {
-            let at = self.now + self.mishap.duration(1_000..=3_000_000);
+            let at = self.now + self.fault_chance.duration(1_000..=3_000_000);
             self.agenda.plan(at, WorldEvent::Stop { shard, seat });
         }
-        if self.mishap.flips() {
+        if self.fault_chance.flips() {
             return self.begin(shard);
         }
-        let until = self.now + self.mishap.duration(100_000..=1_000_000);
+        let until = self.now + self.fault_chance.duration(100_000..=1_000_000);
         if let Some(life) = self.shards[shard].lives.last_mut() {
             life.still_until = until;
         }
-        let at = self.now + self.mishap.duration(1_000..=100_000);
+        let at = self.now + self.fault_chance.duration(1_000..=100_000);
         self.agenda.plan(at, WorldEvent::Restart { shard });
     }
 
     fn move_clock(&mut self, shard: usize) {
         let micros = self.faults.clock_micros;
-        let drift = self.mishap.below(2 * micros + 1).cast_signed() - micros.cast_signed();
+        let drift = self.fault_chance.below(2 * micros + 1).cast_signed() - micros.cast_signed();
         if let Some(life) = self.shards[shard].lives.last_mut() {
             life.clock_micros = drift;
         }

@@ -8,8 +8,8 @@ use super::event::{InFlightMessage, WorldEvent};
 
 impl ExecutorWorld {
     /// Sends a message, which may be lost, duplicated or delayed.
-    pub(super) fn send(&mut self, parcel: &InFlightMessage) {
-        let mut ends = parcel.ends().into_iter().flatten();
+    pub(super) fn send(&mut self, message: &InFlightMessage) {
+        let mut ends = message.ends().into_iter().flatten();
         let is_cut = ends.any(|end| self.shards[end].cut_until > self.now);
         let is_lost = self.net.hits(self.faults.loss);
         let is_twice = self.net.hits(self.faults.duplicate);
@@ -20,14 +20,14 @@ impl ExecutorWorld {
             let longest = if is_late { 30_000_000 } else { self.faults.delay_micros };
             let at = self.now + self.net.duration(50..=50 + longest);
             if !is_cut && !is_lost {
-                self.agenda.plan(at, WorldEvent::Arrive(parcel.clone()));
+                self.agenda.plan(at, WorldEvent::Arrive(message.clone()));
             }
         }
     }
 
     /// Delivers a message.
-    pub(super) fn arrive(&mut self, parcel: InFlightMessage) {
-        match parcel {
+    pub(super) fn arrive(&mut self, message: InFlightMessage) {
+        match message {
             InFlightMessage::Request { to, ticket, request } => {
                 if let Some(seat) = self.addressee(to) {
                     self.shards[to].request(seat, ticket, request);

@@ -3,13 +3,13 @@
 use cluster::request::{Answer, Failure, Request, Trace, Verb};
 use entity::Time;
 use entity::registry::Outcome;
-use workload::{Asked, Call};
+use workload::{Call, QueryBackend};
 
 use super::cluster::ExecutorWorld;
 use super::desk::StepEffects;
 use super::sabotage::Sabotage;
 
-impl Asked for ExecutorWorld {
+impl QueryBackend for ExecutorWorld {
     fn answer(&mut self, call: Call) -> Result<Outcome, String> {
         let shard = self.directory.shard_for(&call.to).ok_or("there is no such shard")?.0 as usize;
         let mut answer = self.ask(shard, &call)?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use entity::{Address, Key};
 use simulator::finding::{Oracle, Under};
 use simulator::scenario::Scenario;
-use simulator::timeline::{Colour, Operation, Timeline};
+use simulator::timeline::{Colour, Timeline, TimelineOperation};
 
 #[test]
 fn a_scenario_comes_back_and_what_is_misspelt_does_not() {
@@ -33,7 +33,7 @@ fn a_page_shows_what_happened() {
     timeline.begin("n1", second(1), Colour::Leads, "shard 0, term 2".to_owned());
     timeline.end("n1", second(2), Colour::Leads, "shard 0");
     timeline.mark("n2", second(3), Colour::Fault, "kill <n2>".to_owned());
-    let operation = |workload, key: u64, text: &str| Operation {
+    let operation = |workload, key: u64, text: &str| TimelineOperation {
         workload,
         client: 1,
         entity: Address { kind: 7, key: key.to_bytes() },

@@ -78,7 +78,7 @@ impl Default for ClusterBenchConfig {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum BenchError {
+pub enum ClusterBenchError {
     #[error(transparent)]
     Start(#[from] StartError),
     #[error(transparent)]
@@ -100,14 +100,14 @@ const WARM_UP: Duration = Duration::from_secs(3);
 const CALM_DOWN: Duration = Duration::from_secs(5);
 
 /// Runs a load on a cluster of its own. Call it outside of every runtime.
-pub fn run(load: &ClusterBenchConfig) -> Result<Vec<Figure>, BenchError> {
+pub fn run(load: &ClusterBenchConfig) -> Result<Vec<Figure>, ClusterBenchError> {
     match &load.folder {
         Some(folder) => run_in(load, folder),
         None => run_in(load, BenchFolder::new()?.path()),
     }
 }
 
-fn run_in(load: &ClusterBenchConfig, folder: &Path) -> Result<Vec<Figure>, BenchError> {
+fn run_in(load: &ClusterBenchConfig, folder: &Path) -> Result<Vec<Figure>, ClusterBenchError> {
     let tally = Arc::new(BenchCounters::default());
     let nodes = InProcessNodes::start(load, folder, &tally)?;
     nodes.found(load)?;
@@ -244,7 +244,7 @@ impl InProcessNodes {
         load: &ClusterBenchConfig,
         folder: &Path,
         tally: &Arc<BenchCounters>,
-    ) -> Result<Self, BenchError> {
+    ) -> Result<Self, ClusterBenchError> {
         let nodes: Vec<_> = (1..=load.nodes).map(NodeId).collect();
         let candidates: Vec<_> =
             nodes.iter().map(|it| PlacementCandidate::new(*it, "", 100)).collect();
@@ -294,7 +294,7 @@ impl InProcessNodes {
     }
 
     /// Makes them a cluster, and waits until every shard answers through every node.
-    pub(super) fn found(&self, load: &ClusterBenchConfig) -> Result<(), BenchError> {
+    pub(super) fn found(&self, load: &ClusterBenchConfig) -> Result<(), ClusterBenchError> {
         self.ask(0, META, |client| {
             let (key, request) = found(load);
             Box::pin(async move { client.command(Caller::Operator, Some(key), request).await })
@@ -334,7 +334,7 @@ impl InProcessNodes {
         node: usize,
         shard: ShardId,
         ask: impl Fn(Client) -> futures::future::BoxFuture<'static, Answer>,
-    ) -> Result<(), BenchError> {
+    ) -> Result<(), ClusterBenchError> {
         let (running, mut last) = (&self.running[node], None);
         for _ in 0..ATTEMPTS_MAX {
             let asked = ask(self.clients[node].clone());
@@ -344,7 +344,7 @@ impl InProcessNodes {
             }
             sleep(SETTLE_PAUSE);
         }
-        Err(BenchError::Silent { shard: shard.0, node: node + 1, last })
+        Err(ClusterBenchError::Silent { shard: shard.0, node: node + 1, last })
     }
 
     /// Waits until every shard has its preferred leader, or time is up.

@@ -4,4 +4,4 @@ mod counters;
 mod load;
 mod network;
 
-pub use load::{BenchError, ClusterBenchConfig, run};
+pub use load::{ClusterBenchConfig, ClusterBenchError, run};

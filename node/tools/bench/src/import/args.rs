@@ -9,8 +9,8 @@ use client::access::{AccessError, ClusterAccess, LoginRole, read_authorities, re
 use serde_json::Value;
 
 use super::graph::Graph;
-use super::phases::{Phases, Summary};
-use super::plan::Plan;
+use super::phases::{ImportSummary, Importer};
+use super::plan::ImportPlan;
 use super::{ImportError, input};
 
 /// Arguments of an import.
@@ -79,7 +79,7 @@ impl Import {
     }
 
     /// Imports all that is not imported yet.
-    pub async fn import(self) -> Result<Summary, ImportError> {
+    pub async fn import(self) -> Result<ImportSummary, ImportError> {
         self.open()?.run().await
     }
 
@@ -89,13 +89,13 @@ impl Import {
         write!(std::io::stdout(), "{text}").ok();
     }
 
-    fn open(&self) -> Result<Phases, ImportError> {
+    fn open(&self) -> Result<Importer, ImportError> {
         let graph = Graph::read(&self.follows, self.people_max)?;
         let posts = input::posts(&self.posts, self.posts_max)?;
         if graph.people.is_empty() && !posts.is_empty() {
             return Err(ImportError::NoPeople { path: self.follows.clone() });
         }
-        let plan = Plan { graph, posts, seed: self.seed };
+        let plan = ImportPlan { graph, posts, seed: self.seed };
         let ca_file = self.ca_file.as_deref();
         let (to, authorities, token) = if let Some(login) = self.login()? {
             (login.to, login.authorities, Some(login.token))
@@ -103,7 +103,7 @@ impl Import {
             let token = self.token_file.as_deref().map(read_token).transpose()?;
             (self.to.clone(), read_authorities(ca_file)?, token)
         };
-        let phases = Phases::open(plan, &to, &authorities, &self.state, self.concurrency.into())?;
+        let phases = Importer::open(plan, &to, &authorities, &self.state, self.concurrency.into())?;
         Ok(phases.with_operator_token(token))
     }
 

@@ -16,30 +16,30 @@ use tokio::time::{Instant, sleep};
 use super::ImportError;
 use super::graph::handle;
 use super::lanes::{self, Watermark};
-use super::plan::{Phase, Plan};
-use super::progress::Progress;
-use super::state::{Account, Site, State};
-use super::verify::{Verified, verify};
+use super::plan::{ImportPhase, ImportPlan};
+use super::progress::ImportProgress;
+use super::state::{ImportState, ImportedAccount, ImportedSite};
+use super::verify::{FeedVerification, verify};
 
 /// Items between writes of the state: at most this many are repeated after a crash.
 const WRITE_EVERY: usize = 1_000;
 
 #[derive(Debug)]
-pub struct Phases {
-    plan: Arc<Plan>,
+pub struct Importer {
+    plan: Arc<ImportPlan>,
     api: Api,
-    state: State,
+    state: ImportState,
     concurrency: usize,
     operator_token: Option<String>,
 }
 
 /// What an import did.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Summary {
-    phases: Vec<(Phase, usize, Duration)>,
+pub struct ImportSummary {
+    phases: Vec<(ImportPhase, usize, Duration)>,
 }
 
-impl Summary {
+impl ImportSummary {
     pub(crate) fn json(&self) -> Value {
         let mut json = json!({ "type": "summary" });
         for (phase, count, lasted) in &self.phases {
@@ -49,7 +49,7 @@ impl Summary {
     }
 }
 
-impl fmt::Display for Summary {
+impl fmt::Display for ImportSummary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (phase, count, lasted) in &self.phases {
             let seconds = lasted.as_secs_f64();
@@ -62,17 +62,17 @@ impl fmt::Display for Summary {
     }
 }
 
-impl Phases {
+impl Importer {
     /// Prepares or resumes an import. `authorities` are as for [`Transport::new`].
     pub fn open(
-        plan: Plan,
+        plan: ImportPlan,
         to: &[String],
         authorities: &str,
         state: &Path,
         concurrency: usize,
     ) -> Result<Self, ImportError> {
         let api = Api::from(Transport::new(to, authorities)?).bulk();
-        let state = State::open(state, &plan, &to.join(","))?;
+        let state = ImportState::open(state, &plan, &to.join(","))?;
         Ok(Self { plan: Arc::new(plan), api, state, concurrency, operator_token: None })
     }
 
@@ -83,47 +83,49 @@ impl Phases {
     }
 
     /// Runs the rest of the import.
-    pub async fn run(&mut self) -> Result<Summary, ImportError> {
+    pub async fn run(&mut self) -> Result<ImportSummary, ImportError> {
         let mut phases = Vec::new();
-        for phase in Plan::PHASES {
+        for phase in ImportPlan::PHASES {
             let begun = Instant::now();
             let count = self.advance(phase).await?;
             phases.push((phase, count, begun.elapsed()));
-            let is_left = self.state.done(Phase::Posts) < self.plan.count(Phase::Posts);
-            if phase == Phase::Follows && (count > 0 || is_left) {
+            let is_left = self.state.done(ImportPhase::Posts) < self.plan.count(ImportPhase::Posts);
+            if phase == ImportPhase::Follows && (count > 0 || is_left) {
                 settle(&self.site()).await?;
             }
         }
-        Ok(Summary { phases })
+        Ok(ImportSummary { phases })
     }
 
     /// Reads every feed again.
-    pub(crate) async fn verify(&self) -> Result<Verified, ImportError> {
+    pub(crate) async fn verify(&self) -> Result<FeedVerification, ImportError> {
         verify(&self.site()).await
     }
 
-    fn site(&self) -> Site {
+    fn site(&self) -> ImportedSite {
         let (plan, api) = (Arc::clone(&self.plan), self.api.clone());
         let accounts = Arc::new(self.state.accounts.clone());
-        Site { plan, accounts, api, width: self.concurrency }
+        ImportedSite { plan, accounts, api, width: self.concurrency }
     }
 
-    pub fn accounts(&self) -> &BTreeMap<usize, Account> {
+    pub fn accounts(&self) -> &BTreeMap<usize, ImportedAccount> {
         &self.state.accounts
     }
 
     /// Runs the rest of one phase, and returns the number of its items that were left.
-    async fn advance(&mut self, phase: Phase) -> Result<usize, ImportError> {
+    async fn advance(&mut self, phase: ImportPhase) -> Result<usize, ImportError> {
         let all = self.plan.count(phase);
         let mut watermark = Watermark::new(self.state.done(phase));
-        let (done, left): (Vec<usize>, Vec<usize>) = (self.state.done(phase)..all)
-            .partition(|item| phase == Phase::Accounts && self.state.accounts.contains_key(item));
+        let (done, left): (Vec<usize>, Vec<usize>) =
+            (self.state.done(phase)..all).partition(|item| {
+                phase == ImportPhase::Accounts && self.state.accounts.contains_key(item)
+            });
         for item in done {
             watermark.add(item);
         }
         let count = left.len();
-        let mut progress = Progress::new(phase.name(), all, all - count);
-        let requests = Arc::new(Requests::new(self));
+        let mut progress = ImportProgress::new(phase.name(), all, all - count);
+        let requests = Arc::new(ImportRequests::new(self));
         let api = self.api.clone();
         let work = move |item| {
             let (requests, api) = (Arc::clone(&requests), api.clone());
@@ -134,7 +136,7 @@ impl Phases {
         let lane_of = |item| plan.person(phase, item) % width;
         lanes::run(left.into_iter(), lane_of, work, |item, reply: Value| {
             progress.advance();
-            if phase == Phase::Accounts {
+            if phase == ImportPhase::Accounts {
                 state.add(item, account(item, &reply)?)?;
             }
             let low = watermark.add(item);
@@ -148,40 +150,40 @@ impl Phases {
 }
 
 /// Builds the request of each item.
-struct Requests {
-    plan: Arc<Plan>,
-    accounts: BTreeMap<usize, Account>,
+struct ImportRequests {
+    plan: Arc<ImportPlan>,
+    accounts: BTreeMap<usize, ImportedAccount>,
     secret: [u8; 32],
     operator_token: Option<String>,
 }
 
-impl Requests {
-    fn new(Phases { plan, state, operator_token, .. }: &Phases) -> Self {
+impl ImportRequests {
+    fn new(Importer { plan, state, operator_token, .. }: &Importer) -> Self {
         let (accounts, secret) = (state.accounts.clone(), state.header.secret);
         Self { plan: Arc::clone(plan), accounts, secret, operator_token: operator_token.clone() }
     }
 
-    fn call(&self, phase: Phase, item: usize) -> Call {
+    fn call(&self, phase: ImportPhase, item: usize) -> Call {
         let (method, path, body) = match phase {
-            Phase::Accounts => {
+            ImportPhase::Accounts => {
                 let handle = handle(self.plan.graph.people[item]);
                 let body = json!({ "handle": handle, "password": self.password(item) });
                 let is_operator = self.operator_token.is_some();
                 let path = if is_operator { "/v2/operator/accounts" } else { "/v2/accounts" };
                 (Method::POST, path.to_owned(), Some(body))
             }
-            Phase::Follows => {
+            ImportPhase::Follows => {
                 let followed = &self.accounts[&self.plan.graph.follows[item].1];
                 (Method::PUT, format!("/v2/me/following/{}", followed.user), None)
             }
-            Phase::Posts => {
+            ImportPhase::Posts => {
                 let body = json!({ "body": self.plan.posts[item] });
                 (Method::POST, "/v2/posts".to_owned(), Some(body))
             }
         };
         let token = match phase {
-            Phase::Accounts => self.operator_token.clone(),
-            Phase::Follows | Phase::Posts => {
+            ImportPhase::Accounts => self.operator_token.clone(),
+            ImportPhase::Follows | ImportPhase::Posts => {
                 Some(self.accounts[&self.plan.person(phase, item)].token.clone())
             }
         };
@@ -195,10 +197,10 @@ impl Requests {
 }
 
 /// The account that a registration made.
-fn account(person: usize, reply: &Value) -> Result<Account, ImportError> {
+fn account(person: usize, reply: &Value) -> Result<ImportedAccount, ImportError> {
     let field = |name: &str| reply.get(name).and_then(Value::as_str).map(ToOwned::to_owned);
     match (field("user"), field("token")) {
-        (Some(user), Some(token)) => Ok(Account { user, token }),
+        (Some(user), Some(token)) => Ok(ImportedAccount { user, token }),
         _ => Err(ImportError::Api(ApiError::Refused {
             what: format!("registering person {person}"),
             status: 201,
@@ -217,7 +219,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 ///
 /// A follow is acknowledged when the follower has stored it. The author learns of it later, perhaps only when a node is
 /// back, and posts published before that do not reach the follower.
-pub(crate) async fn settle(site: &Site) -> Result<(), ImportError> {
+pub(crate) async fn settle(site: &ImportedSite) -> Result<(), ImportError> {
     let mut followers: BTreeMap<usize, u64> = BTreeMap::new();
     for (_, author) in &site.plan.graph.follows {
         *followers.entry(*author).or_default() += 1;
@@ -231,7 +233,7 @@ pub(crate) async fn settle(site: &Site) -> Result<(), ImportError> {
     lanes::run(authors, |it| it % site.width, work, |_, ()| Ok(())).await
 }
 
-async fn wait(site: &Site, author: usize, expected: u64) -> Result<(), ImportError> {
+async fn wait(site: &ImportedSite, author: usize, expected: u64) -> Result<(), ImportError> {
     let account = &site.accounts[&author];
     let call = Call {
         method: Method::GET,

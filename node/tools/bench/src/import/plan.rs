@@ -7,7 +7,7 @@ use super::graph::Graph;
 /// One part of an import. Each needs the one before.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Phase {
+pub enum ImportPhase {
     /// One account per person.
     Accounts,
     /// Every follow.
@@ -16,7 +16,7 @@ pub enum Phase {
     Posts,
 }
 
-impl Phase {
+impl ImportPhase {
     /// Its name for display.
     pub fn name(self) -> &'static str {
         match self {
@@ -29,7 +29,7 @@ impl Phase {
 
 /// Everything that is to be there in the end.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct ImportPlan {
     pub graph: Graph,
     /// The texts of the posts.
     pub posts: Vec<String>,
@@ -37,28 +37,29 @@ pub struct Plan {
     pub seed: u64,
 }
 
-impl Plan {
-    pub const PHASES: [Phase; 3] = [Phase::Accounts, Phase::Follows, Phase::Posts];
+impl ImportPlan {
+    pub const PHASES: [ImportPhase; 3] =
+        [ImportPhase::Accounts, ImportPhase::Follows, ImportPhase::Posts];
 
-    pub fn count(&self, phase: Phase) -> usize {
+    pub fn count(&self, phase: ImportPhase) -> usize {
         match phase {
-            Phase::Accounts => self.graph.people.len(),
-            Phase::Follows => self.graph.follows.len(),
-            Phase::Posts => self.posts.len(),
+            ImportPhase::Accounts => self.graph.people.len(),
+            ImportPhase::Follows => self.graph.follows.len(),
+            ImportPhase::Posts => self.posts.len(),
         }
     }
 
     /// Index of the person that an item registers, lets follow, or lets write.
-    pub fn person(&self, phase: Phase, item: usize) -> usize {
+    pub fn person(&self, phase: ImportPhase, item: usize) -> usize {
         match phase {
-            Phase::Accounts => item,
-            Phase::Follows => self.graph.follows[item].0,
-            Phase::Posts => author(self.seed, item as u64, self.graph.people.len()),
+            ImportPhase::Accounts => item,
+            ImportPhase::Follows => self.graph.follows[item].0,
+            ImportPhase::Posts => author(self.seed, item as u64, self.graph.people.len()),
         }
     }
 
     /// The idempotency key of an item. It is the same in every run, so that a retry has no second effect.
-    pub fn key(&self, phase: Phase, item: usize) -> String {
+    pub fn key(&self, phase: ImportPhase, item: usize) -> String {
         format!("import-{}-{}-{item}", self.seed, phase.name())
     }
 }

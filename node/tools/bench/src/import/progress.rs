@@ -10,7 +10,7 @@ use tokio::time::Instant;
 const LINE_EVERY: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
-pub(crate) enum Progress {
+pub(crate) enum ImportProgress {
     Bar(ProgressBar),
     Lines {
         name: &'static str,
@@ -21,7 +21,7 @@ pub(crate) enum Progress {
     },
 }
 
-impl Progress {
+impl ImportProgress {
     /// Starts the display for `count` items, of which `done` are finished.
     pub(crate) fn new(name: &'static str, count: usize, done: usize) -> Self {
         if !std::io::stderr().is_terminal() {

@@ -14,17 +14,17 @@ use client::api::Api;
 use serde::{Deserialize, Serialize};
 
 use super::ImportError;
-use super::plan::{Phase, Plan};
+use super::plan::{ImportPhase, ImportPlan};
 
 /// Only the owner may read and write the file.
 const MODE: u32 = 0o600;
 
 /// The imported accounts, and a client for their requests.
 #[derive(Clone, Debug)]
-pub(crate) struct Site {
-    pub(crate) plan: Arc<Plan>,
+pub(crate) struct ImportedSite {
+    pub(crate) plan: Arc<ImportPlan>,
     /// By the index of their person.
-    pub(crate) accounts: Arc<BTreeMap<usize, Account>>,
+    pub(crate) accounts: Arc<BTreeMap<usize, ImportedAccount>>,
     pub(crate) api: Api,
     /// Concurrent requests.
     pub(crate) width: usize,
@@ -32,7 +32,7 @@ pub(crate) struct Site {
 
 /// Identifies an import.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) struct Header {
+pub(crate) struct ImportHeader {
     to: String,
     seed: u64,
     people: usize,
@@ -42,8 +42,8 @@ pub(crate) struct Header {
     pub(crate) secret: [u8; 32],
 }
 
-impl Header {
-    fn new(plan: &Plan, to: &str) -> Self {
+impl ImportHeader {
+    fn new(plan: &ImportPlan, to: &str) -> Self {
         Self {
             to: to.to_owned(),
             seed: plan.seed,
@@ -69,7 +69,7 @@ impl Header {
 
 /// An account that was registered.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Account {
+pub struct ImportedAccount {
     pub user: String,
     /// The token of its session.
     pub token: String,
@@ -77,25 +77,25 @@ pub struct Account {
 
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
-enum Line {
-    Import(Header),
-    Account { person: usize, account: Account },
-    Done { phase: Phase, count: usize },
+enum ImportStateLine {
+    Import(ImportHeader),
+    Account { person: usize, account: ImportedAccount },
+    Done { phase: ImportPhase, count: usize },
 }
 
 #[derive(Debug)]
-pub(crate) struct State {
+pub(crate) struct ImportState {
     path: PathBuf,
     file: File,
-    pub(crate) header: Header,
+    pub(crate) header: ImportHeader,
     /// Accounts by the index of their person.
-    pub(crate) accounts: BTreeMap<usize, Account>,
-    done: BTreeMap<Phase, usize>,
+    pub(crate) accounts: BTreeMap<usize, ImportedAccount>,
+    done: BTreeMap<ImportPhase, usize>,
 }
 
-impl State {
+impl ImportState {
     /// Opens the file, or makes it.
-    pub(crate) fn open(path: &Path, plan: &Plan, to: &str) -> Result<Self, ImportError> {
+    pub(crate) fn open(path: &Path, plan: &ImportPlan, to: &str) -> Result<Self, ImportError> {
         let failed = |error| ImportError::File { path: path.to_owned(), error };
         let text = match std::fs::read_to_string(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
@@ -106,11 +106,11 @@ impl State {
         let mut options = OpenOptions::new();
         let file = options.create(true).append(true).mode(MODE).open(path).map_err(failed)?;
         file.set_len(whole as u64).map_err(failed)?;
-        let header = Header::new(plan, to);
+        let header = ImportHeader::new(plan, to);
         let (accounts, done) = (BTreeMap::new(), BTreeMap::new());
         let mut state = Self { path: path.to_owned(), file, header, accounts, done };
         if whole == 0 {
-            state.write(&Line::Import(state.header.clone()))?;
+            state.write(&ImportStateLine::Import(state.header.clone()))?;
         }
         for (line, number) in text[..whole].lines().zip(1..) {
             state.read_line(line, number)?;
@@ -125,16 +125,16 @@ impl State {
             problem: format!("expected a state of `roost-bench import`: {error}"),
         };
         match serde_json::from_str(text).map_err(wrong)? {
-            Line::Import(header) => {
+            ImportStateLine::Import(header) => {
                 if let Some(what) = header.difference(&self.header) {
                     return Err(ImportError::OtherImport { path: self.path.clone(), what });
                 }
                 self.header = header;
             }
-            Line::Account { person, account } => {
+            ImportStateLine::Account { person, account } => {
                 self.accounts.insert(person, account);
             }
-            Line::Done { phase, count } => {
+            ImportStateLine::Done { phase, count } => {
                 self.done.insert(phase, count);
             }
         }
@@ -142,24 +142,28 @@ impl State {
     }
 
     /// How many items of a phase are done: all those before this number.
-    pub(crate) fn done(&self, phase: Phase) -> usize {
+    pub(crate) fn done(&self, phase: ImportPhase) -> usize {
         self.done.get(&phase).copied().unwrap_or(0)
     }
 
-    pub(crate) fn add(&mut self, person: usize, account: Account) -> Result<(), ImportError> {
-        self.write(&Line::Account { person, account: account.clone() })?;
+    pub(crate) fn add(
+        &mut self,
+        person: usize,
+        account: ImportedAccount,
+    ) -> Result<(), ImportError> {
+        self.write(&ImportStateLine::Account { person, account: account.clone() })?;
         self.accounts.insert(person, account);
         Ok(())
     }
 
     /// Remembers that all items of a phase before number `count` are done.
-    pub(crate) fn set_done(&mut self, phase: Phase, count: usize) -> Result<(), ImportError> {
-        self.write(&Line::Done { phase, count })?;
+    pub(crate) fn set_done(&mut self, phase: ImportPhase, count: usize) -> Result<(), ImportError> {
+        self.write(&ImportStateLine::Done { phase, count })?;
         self.done.insert(phase, count);
         Ok(())
     }
 
-    fn write(&mut self, line: &Line) -> Result<(), ImportError> {
+    fn write(&mut self, line: &ImportStateLine) -> Result<(), ImportError> {
         let text = serde_json::to_string(line).expect("a line is plain data");
         let failed = |error| ImportError::File { path: self.path.clone(), error };
         self.file.write_all(format!("{text}\n").as_bytes()).map_err(failed)
@@ -173,33 +177,33 @@ mod tests {
     use super::*;
     use crate::import::Graph;
 
-    fn plan(seed: u64) -> Plan {
-        Plan { graph: Graph::default(), posts: Vec::new(), seed }
+    fn plan(seed: u64) -> ImportPlan {
+        ImportPlan { graph: Graph::default(), posts: Vec::new(), seed }
     }
 
-    fn account(name: &str) -> Account {
-        Account { user: name.to_owned(), token: format!("roost_{name}") }
+    fn account(name: &str) -> ImportedAccount {
+        ImportedAccount { user: name.to_owned(), token: format!("roost_{name}") }
     }
 
     #[test]
     fn the_next_run_goes_on() {
         let path = std::env::temp_dir().join(format!("roost-state-{}.jsonl", world::id()));
-        let mut first = State::open(&path, &plan(1), "a").expect("a new file");
+        let mut first = ImportState::open(&path, &plan(1), "a").expect("a new file");
         first.add(3, account("c")).expect("written");
-        first.set_done(Phase::Follows, 10).expect("written");
-        first.set_done(Phase::Follows, 20).expect("written");
+        first.set_done(ImportPhase::Follows, 10).expect("written");
+        first.set_done(ImportPhase::Follows, 20).expect("written");
         first.file.write_all(b"{\"done\":{\"phase\":\"pos").expect("written");
 
-        let second = State::open(&path, &plan(1), "a").expect("the same import");
+        let second = ImportState::open(&path, &plan(1), "a").expect("the same import");
         assert_eq!(second.header, first.header);
         assert_eq!(second.accounts, BTreeMap::from([(3, account("c"))]));
-        assert_eq!((second.done(Phase::Follows), second.done(Phase::Posts)), (20, 0));
+        assert_eq!((second.done(ImportPhase::Follows), second.done(ImportPhase::Posts)), (20, 0));
         let mode = std::fs::metadata(&path).expect("it is there").permissions().mode();
         assert_eq!(mode & 0o777, MODE);
 
         let text = std::fs::read_to_string(&path).expect("it is there");
         assert!(text.ends_with('\n'), "{text}");
-        let error = State::open(&path, &plan(2), "a").expect_err("another seed");
+        let error = ImportState::open(&path, &plan(2), "a").expect_err("another seed");
         assert!(error.to_string().contains("another seed"), "{error}");
         std::fs::remove_file(&path).expect("it is there");
     }

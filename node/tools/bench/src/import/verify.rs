@@ -14,9 +14,9 @@ use tokio::time::{Instant, sleep};
 use super::ImportError;
 use super::graph::handle;
 use super::lanes;
-use super::plan::{Phase, Plan};
-use super::progress::Progress;
-use super::state::Site;
+use super::plan::{ImportPhase, ImportPlan};
+use super::progress::ImportProgress;
+use super::state::ImportedSite;
 
 /// How long to wait for a post to reach any of the feeds that lack some: deliveries may be under way.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -26,10 +26,10 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 /// The result of comparing all feeds with the imported data.
 #[derive(Clone, Debug)]
-pub(crate) struct Verified {
+pub(crate) struct FeedVerification {
     feeds: u64,
     posts: u64,
-    all: Differences,
+    all: FeedDifferences,
     /// Feeds that differ, and the owner of one of them.
     wrong: u64,
     example: String,
@@ -38,7 +38,7 @@ pub(crate) struct Verified {
 
 /// How feeds differ from what they should be.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-struct Differences {
+struct FeedDifferences {
     /// Expected posts that are absent.
     missing: u64,
     /// Duplicates.
@@ -50,8 +50,8 @@ struct Differences {
 }
 
 /// The expected contents of feeds.
-struct Expected {
-    plan: Arc<Plan>,
+struct ExpectedFeedContents {
+    plan: Arc<ImportPlan>,
     /// The rows of each author.
     rows: BTreeMap<usize, Vec<usize>>,
     /// The people that each person follows.
@@ -59,32 +59,32 @@ struct Expected {
 }
 
 #[derive(Deserialize)]
-struct Page {
-    items: Vec<Item>,
+struct FeedPageBody {
+    items: Vec<FeedItemBody>,
     next: Option<String>,
 }
 
 #[derive(Deserialize)]
-struct Item {
+struct FeedItemBody {
     post: String,
     handle: String,
     body: String,
 }
 
 /// Reads every feed, and compares.
-pub(crate) async fn verify(site: &Site) -> Result<Verified, ImportError> {
-    let (begun, count) = (Instant::now(), site.plan.count(Phase::Accounts));
-    let expected = Arc::new(Expected::of(&site.plan));
+pub(crate) async fn verify(site: &ImportedSite) -> Result<FeedVerification, ImportError> {
+    let (begun, count) = (Instant::now(), site.plan.count(ImportPhase::Accounts));
+    let expected = Arc::new(ExpectedFeedContents::of(&site.plan));
     let asked = site.clone();
     let work = move |person| {
         let (site, expected) = (asked.clone(), Arc::clone(&expected));
         async move { examine(&site, &expected, person).await }
     };
     let feeds = settled(count, site.width, work).await?;
-    let mut verified = Verified {
+    let mut verified = FeedVerification {
         feeds: 0,
         posts: 0,
-        all: Differences::default(),
+        all: FeedDifferences::default(),
         wrong: 0,
         example: String::new(),
         lasted: begun.elapsed(),
@@ -97,18 +97,18 @@ pub(crate) async fn verify(site: &Site) -> Result<Verified, ImportError> {
 
 /// Examines all feeds, and again those that lack posts, as long as any of them gets some. In a long backlog of
 /// deliveries, one feed alone may get nothing for minutes.
-async fn settled<W: Future<Output = Result<(u64, Differences), ImportError>> + Send>(
+async fn settled<W: Future<Output = Result<(u64, FeedDifferences), ImportError>> + Send>(
     count: usize,
     width: usize,
     examine: impl Fn(usize) -> W + Clone + Send + 'static,
-) -> Result<Vec<(u64, Differences)>, ImportError> {
-    let mut progress = Progress::new("feeds", count, 0);
-    let mut feeds = vec![(0, Differences::default()); count];
+) -> Result<Vec<(u64, FeedDifferences)>, ImportError> {
+    let mut progress = ImportProgress::new("feeds", count, 0);
+    let mut feeds = vec![(0, FeedDifferences::default()); count];
     let mut lacking: Vec<usize> = (0..count).collect();
     let (mut missing_min, mut deadline) = (u64::MAX, Instant::now());
     loop {
         let begun = Instant::now();
-        let report = |person: usize, feed: (u64, Differences)| {
+        let report = |person: usize, feed: (u64, FeedDifferences)| {
             feeds[person] = feed;
             if feed.1.missing == 0 {
                 progress.advance();
@@ -131,16 +131,16 @@ async fn settled<W: Future<Output = Result<(u64, Differences), ImportError>> + S
 
 /// How many posts a feed has, and how it differs from what it should be.
 async fn examine(
-    site: &Site,
-    expected: &Expected,
+    site: &ImportedSite,
+    expected: &ExpectedFeedContents,
     person: usize,
-) -> Result<(u64, Differences), ImportError> {
+) -> Result<(u64, FeedDifferences), ImportError> {
     let found = read(site, person).await?;
     Ok((found.len() as u64, compare(&expected.feed(person), &found)))
 }
 
 /// A whole feed, oldest first.
-async fn read(site: &Site, person: usize) -> Result<Vec<Item>, ImportError> {
+async fn read(site: &ImportedSite, person: usize) -> Result<Vec<FeedItemBody>, ImportError> {
     let (mut items, mut cursor) = (Vec::new(), String::new());
     loop {
         let call = Call {
@@ -151,7 +151,7 @@ async fn read(site: &Site, person: usize) -> Result<Vec<Item>, ImportError> {
             body: None,
         };
         let page = site.api.send(&call).await?;
-        let page: Page = serde_json::from_value(page).map_err(|error| {
+        let page: FeedPageBody = serde_json::from_value(page).map_err(|error| {
             let (what, answer) = (call.path, format!("{error}; is this another release?"));
             ApiError::Refused { what, status: 200, answer }
         })?;
@@ -163,11 +163,11 @@ async fn read(site: &Site, person: usize) -> Result<Vec<Item>, ImportError> {
     Ok(items)
 }
 
-impl Expected {
-    fn of(plan: &Arc<Plan>) -> Self {
+impl ExpectedFeedContents {
+    fn of(plan: &Arc<ImportPlan>) -> Self {
         let (mut rows, mut followed) = (BTreeMap::new(), BTreeMap::new());
-        for row in 0..plan.count(Phase::Posts) {
-            let author = plan.person(Phase::Posts, row);
+        for row in 0..plan.count(ImportPhase::Posts) {
+            let author = plan.person(ImportPhase::Posts, row);
             rows.entry(author).or_insert_with(Vec::new).push(row);
         }
         for (follower, author) in &plan.graph.follows {
@@ -186,8 +186,8 @@ impl Expected {
 }
 
 /// Compares a feed, oldest first, with what it should be.
-fn compare(right: &BTreeMap<String, Vec<&str>>, found: &[Item]) -> Differences {
-    let (mut all, mut seen) = (Differences::default(), BTreeSet::new());
+fn compare(right: &BTreeMap<String, Vec<&str>>, found: &[FeedItemBody]) -> FeedDifferences {
+    let (mut all, mut seen) = (FeedDifferences::default(), BTreeSet::new());
     let mut by_author: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for item in found {
         if seen.insert(&item.post) {
@@ -204,7 +204,7 @@ fn compare(right: &BTreeMap<String, Vec<&str>>, found: &[Item]) -> Differences {
 }
 
 /// Compares what a feed has of one author with what it should.
-fn compare_author(right: &[&str], found: &[&str]) -> Differences {
+fn compare_author(right: &[&str], found: &[&str]) -> FeedDifferences {
     let mut counts: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for text in right {
         counts.entry(text).or_default().0 += 1;
@@ -212,7 +212,7 @@ fn compare_author(right: &[&str], found: &[&str]) -> Differences {
     for text in found {
         counts.entry(text).or_default().1 += 1;
     }
-    let mut all = Differences::default();
+    let mut all = FeedDifferences::default();
     for (right, found) in counts.into_values() {
         all.missing += right.saturating_sub(found);
         let more = found.saturating_sub(right);
@@ -225,7 +225,7 @@ fn compare_author(right: &[&str], found: &[&str]) -> Differences {
     all
 }
 
-impl Differences {
+impl FeedDifferences {
     fn add(&mut self, other: Self) {
         self.missing += other.missing;
         self.twice += other.twice;
@@ -234,12 +234,12 @@ impl Differences {
     }
 }
 
-impl Verified {
-    fn add(&mut self, owner: String, posts: u64, differences: Differences) {
+impl FeedVerification {
+    fn add(&mut self, owner: String, posts: u64, differences: FeedDifferences) {
         self.feeds += 1;
         self.posts += posts;
         self.all.add(differences);
-        if differences != Differences::default() {
+        if differences != FeedDifferences::default() {
             self.wrong += 1;
             self.example = owner;
         }
@@ -267,10 +267,10 @@ impl Verified {
     }
 }
 
-impl fmt::Display for Verified {
+impl fmt::Display for FeedVerification {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { feeds, posts, all, lasted, .. } = self;
-        let Differences { missing, twice, foreign, disordered } = all;
+        let FeedDifferences { missing, twice, foreign, disordered } = all;
         let seconds = lasted.as_secs_f64();
         writeln!(
             f,
@@ -294,10 +294,10 @@ mod tests {
                 panic!("{text}")
             };
             let [post, handle, body] = [post, handle, body].map(str::to_owned);
-            Item { post, handle, body }
+            FeedItemBody { post, handle, body }
         };
-        let found: Vec<Item> = found.iter().map(item).collect();
-        let Differences { missing, twice, foreign, disordered } = compare(&right, &found);
+        let found: Vec<FeedItemBody> = found.iter().map(item).collect();
+        let FeedDifferences { missing, twice, foreign, disordered } = compare(&right, &found);
         assert_eq!((missing, twice, foreign, disordered), expected);
     }
 
@@ -320,7 +320,7 @@ mod tests {
         let examine = move |person: usize| async move {
             let missing = u64::from(begun.elapsed().as_secs() < arrivals[person]);
             sleep(latency).await;
-            Ok((1 - missing, Differences { missing, ..Differences::default() }))
+            Ok((1 - missing, FeedDifferences { missing, ..FeedDifferences::default() }))
         };
         let feeds = settled(arrivals.len(), 2, examine).await.unwrap();
         feeds.iter().map(|(_, found)| found.missing).collect()

@@ -12,7 +12,7 @@ use super::operator::{BenchOperatorClient, ServedError};
 use super::phases::PhasedWriters;
 use super::restart::fill;
 use super::spawned::stop;
-use super::target::{Target, register};
+use super::target::{TargetOptions, register};
 use super::tus;
 use crate::figure::Figure;
 use crate::progress::BenchProgress;
@@ -21,9 +21,9 @@ use crate::scratch::BenchFolder;
 /// Stores rows and a file. Then, in each round, makes a full backup and has a new node join, while clients write as fast as
 /// they are answered.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Backup {
+pub(crate) struct BackupBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Rows written before the measurement, in MiB.
     #[arg(long, value_name = "MIB", default_value_t = 128,
           value_parser = clap::value_parser!(u64).range(1..=65_536))]
@@ -46,7 +46,7 @@ pub(crate) struct Backup {
     seconds: u64,
 }
 
-impl Backup {
+impl BackupBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         // As many groups as four nodes have. Else shards would migrate after each join and removal, far into the next round.
         let target = self.target.with_variable("ROOST_SETTINGS", "shards.groups=4");

@@ -42,7 +42,7 @@ pub(super) const ANSWER_MAX: Duration = Duration::from_secs(15);
 
 /// What carries requests.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
-pub(super) enum Wire {
+pub(super) enum WireProtocol {
     /// HTTP/1.1 and JSON, one request on a connection at a time.
     Http,
     /// WebSocket and JSON, many requests on a connection.

@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep};
 
 use super::operator::{BenchOperatorClient, ServedError};
 use super::program::locate;
-use super::target::Target;
+use super::target::TargetOptions;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
@@ -52,9 +52,9 @@ class Spider(scrapy.Spider):
 
 /// Crawls a generated web of pages of 20 kB.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Crawl {
+pub(crate) struct CrawlBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Number of pages.
     #[arg(long, value_name = "NUMBER", default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     pages: u64,
@@ -80,7 +80,7 @@ struct CrawlVisits {
     gap_min: Option<Duration>,
 }
 
-impl Crawl {
+impl CrawlBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let target =
             self.target.with_variable("ROOST_CRAWLER", "{allowed_networks = '127.0.61.0/24'}");

@@ -25,7 +25,7 @@ use super::load::Latencies;
 use super::operator::ServedError;
 use super::program::locate;
 use super::spawned::SpawnedCluster;
-use super::target::{Target, TargetCluster, register};
+use super::target::{TargetCluster, TargetOptions, register};
 use super::watching::DevicePair;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
@@ -42,9 +42,9 @@ const START_PERIOD: Duration = Duration::from_millis(100);
 
 /// Synchronizes folders as `roost sync` does.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Drive {
+pub(crate) struct DriveBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Number of small files (10 KiB).
     #[arg(long, value_name = "NUMBER", default_value_t = 10_000,
           value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
@@ -83,7 +83,7 @@ struct DriveAccount {
     token: String,
 }
 
-impl Drive {
+impl DriveBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, mut figures) = (self.target.open(progress).await?, Vec::new());
         for round in 1..=self.rounds {

@@ -12,12 +12,12 @@ use tokio::time::Instant;
 
 use super::connection::{
     BaselineProcesses, Etcd, HttpLoadConnection, MultiplexedSocket, NO_ANSWER, ProbeOutcome,
-    ProbeWrite, Wire, WriteConnection,
+    ProbeWrite, WireProtocol, WriteConnection,
 };
 use super::load::{Latencies, SendSchedule};
 use super::operator::{ReportedShardMap, ServedError};
 use super::spawned::SpawnedCluster;
-use super::target::{Target, TargetCluster};
+use super::target::{TargetCluster, TargetOptions};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
@@ -35,17 +35,17 @@ const PROBES: u64 = 10_000;
 
 /// Measures durable commands through the front door of a cluster.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Durable {
+pub(crate) struct DurableBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Protocol of the requests. Several are measured in turn, each on a cluster of its own if one is
     /// started.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "http")]
-    wire: Vec<Wire>,
+    wire: Vec<WireProtocol>,
     /// Routing: to any node, or to the leader of the shard.
     #[arg(long, value_enum, value_delimiter = ',',
-          default_values_t = [Routing::Random, Routing::Leader])]
-    routing: Vec<Routing>,
+          default_values_t = [WriteRouting::Random, WriteRouting::Leader])]
+    routing: Vec<WriteRouting>,
     /// Number of repetitions.
     #[arg(long, value_name = "NUMBER", default_value_t = 1,
           value_parser = clap::value_parser!(u8).range(1..=100))]
@@ -75,7 +75,7 @@ pub(crate) struct Durable {
 
 /// To which node a command goes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
-enum Routing {
+enum WriteRouting {
     /// Any.
     Random,
     /// The one that leads the shard.
@@ -83,8 +83,8 @@ enum Routing {
 }
 
 struct WriteTarget<'a> {
-    wire: Wire,
-    routing: Routing,
+    wire: WireProtocol,
+    routing: WriteRouting,
     /// None for etcd and Restate: any member takes any write.
     map: Option<&'a ReportedShardMap>,
     /// Each client's node and connection.
@@ -97,7 +97,7 @@ struct WriteTarget<'a> {
 /// State shared by all clients.
 struct DurableClientState {
     map: Option<ReportedShardMap>,
-    routing: Routing,
+    routing: WriteRouting,
     value: Arc<str>,
     pace: SendSchedule,
 }
@@ -113,10 +113,10 @@ struct DurableClientStats {
     errors: BTreeMap<String, u64>,
 }
 
-impl Durable {
+impl DurableBench {
     /// One round over HTTP to any node, with the defaults of the other options.
-    pub(super) fn by_default(target: Target) -> Self {
-        let (wire, routing) = (vec![Wire::Http], vec![Routing::Random]);
+    pub(super) fn by_default(target: TargetOptions) -> Self {
+        let (wire, routing) = (vec![WireProtocol::Http], vec![WriteRouting::Random]);
         Self {
             target,
             wire,
@@ -137,9 +137,11 @@ impl Durable {
             progress.within(format!("round {round} of {}: ", self.rounds));
             for wire in &self.wire {
                 figures.extend(match wire {
-                    Wire::Http | Wire::Socket => self.of_roost(*wire, progress).await?,
-                    Wire::Etcd => self.of_etcd(progress).await?,
-                    Wire::Restate => self.of_restate(progress).await?,
+                    WireProtocol::Http | WireProtocol::Socket => {
+                        self.of_roost(*wire, progress).await?
+                    }
+                    WireProtocol::Etcd => self.of_etcd(progress).await?,
+                    WireProtocol::Restate => self.of_restate(progress).await?,
                 });
             }
         }
@@ -148,7 +150,7 @@ impl Durable {
 
     async fn of_roost(
         &self,
-        wire: Wire,
+        wire: WireProtocol,
         progress: &BenchProgress,
     ) -> Result<Vec<Figure>, ServedError> {
         let cluster = self.target.open(progress).await?;
@@ -169,7 +171,7 @@ impl Durable {
         let clients: Result<Vec<_>, _> = (0..ETCD_CLIENTS).map(|_| Etcd::new(&urls)).collect();
         let clients = clients?.into_iter().cycle().take(self.clients());
         let ways = clients.map(|etcd| (0, WriteConnection::Etcd(Box::new(etcd)))).collect();
-        let (wire, routing) = (Wire::Etcd, Routing::Random);
+        let (wire, routing) = (WireProtocol::Etcd, WriteRouting::Random);
         let subject = WriteTarget { wire, routing, map: None, ways, used: &used, progress };
         Ok(self.measure(subject).await)
     }
@@ -179,7 +181,8 @@ impl Durable {
         let urls = members.urls.iter().cycle().take(self.clients());
         let ways =
             urls.map(|url| (0, WriteConnection::Http(HttpLoadConnection::restate(url)))).collect();
-        let (wire, routing, used) = (Wire::Restate, Routing::Random, || Some(members.used()));
+        let (wire, routing, used) =
+            (WireProtocol::Restate, WriteRouting::Random, || Some(members.used()));
         Ok(self
             .measure(WriteTarget { wire, routing, map: None, ways, used: &used, progress })
             .await)
@@ -221,7 +224,7 @@ impl Durable {
     }
 
     /// Name of the case in figures.
-    fn case(&self, wire: Wire, routing: Routing) -> String {
+    fn case(&self, wire: WireProtocol, routing: WriteRouting) -> String {
         let name = |it: Option<clap::builder::PossibleValue>| {
             it.map_or_default(|it| it.get_name().to_owned())
         };
@@ -231,17 +234,17 @@ impl Durable {
 
     async fn ways(
         &self,
-        wire: Wire,
-        routing: Routing,
+        wire: WireProtocol,
+        routing: WriteRouting,
         cluster: &TargetCluster,
     ) -> Result<Vec<(u32, WriteConnection)>, ServedError> {
         let mut urls = cluster.map.urls.clone();
         let leads = |node: &u32| cluster.map.leaders.values().any(|it| it == node);
-        if routing == Routing::Leader && urls.keys().any(leads) {
+        if routing == WriteRouting::Leader && urls.keys().any(leads) {
             urls.retain(|node, _| leads(node));
         }
         let mut sockets = BTreeMap::new();
-        for (node, url) in urls.iter().filter(|_| wire == Wire::Socket) {
+        for (node, url) in urls.iter().filter(|_| wire == WireProtocol::Socket) {
             for _ in 0..SOCKETS {
                 let socket = MultiplexedSocket::open(url, &cluster.token, None)
                     .await
@@ -309,7 +312,7 @@ impl DurableClientState {
     /// Any probe, of those that a node leads if that is wanted and it leads any.
     fn probe(&self, node: u32) -> u64 {
         let any = || world::chance() % PROBES;
-        let map = self.map.as_ref().filter(|_| self.routing == Routing::Leader);
+        let map = self.map.as_ref().filter(|_| self.routing == WriteRouting::Leader);
         let Some(map) = map.filter(|map| map.leaders.values().any(|it| *it == node)) else {
             return any();
         };

@@ -17,7 +17,7 @@ use super::connection::{HttpLoadConnection, NO_ANSWER, ProbeOutcome, ProbeWrite,
 use super::load::Latencies;
 use super::operator::{ReportedShardMap, ServedError, SettleCondition};
 use super::spawned::SpawnedCluster;
-use super::target::{Target, TargetCluster};
+use super::target::{TargetCluster, TargetOptions};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
@@ -36,9 +36,9 @@ const LAST_TRIES: u64 = 40;
 /// Kills nodes of a cluster that is started for this, the one first that leads most shards, and checks
 /// every command that was acknowledged.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Failover {
+pub(crate) struct FailoverBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Number of kills.
     #[arg(long, value_name = "NUMBER", default_value_t = 20)]
     kills: u32,
@@ -72,7 +72,7 @@ pub struct KilledNode {
     led: Vec<ShardId>,
 }
 
-impl Failover {
+impl FailoverBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, mut spawned) =
             self.target.spawn("their processes are killed", progress).await?;

@@ -20,7 +20,7 @@ use tokio::time::{Instant, timeout};
 
 use super::operator::{BenchOperatorClient, ServedError};
 use super::spawned::SpawnedCluster;
-use super::target::{Target, TargetCluster, register};
+use super::target::{TargetCluster, TargetOptions, register};
 use super::tus;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
@@ -52,9 +52,9 @@ const MEMORY_PERIOD: Duration = Duration::from_millis(5);
 
 /// Stores and reads objects with a client of S3.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Files {
+pub(crate) struct FilesBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Size of the large object, in MiB. At most 1024 of them go through tus.
     #[arg(long, value_name = "MIB", default_value_t = 256,
           value_parser = clap::value_parser!(u64).range(1..=1_048_576))]
@@ -112,7 +112,7 @@ pub(super) fn service(
     Ok(ObjectService { name, store: builder.build().map_err(failed)? })
 }
 
-impl Files {
+impl FilesBench {
     /// Measures each case in turns.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let cluster = self.target.open(progress).await?;

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::load::Latencies;
 use super::operator::ServedError;
 use super::spawned::SpawnedCluster;
-use super::target::{Target, TargetCluster};
+use super::target::{TargetCluster, TargetOptions};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
@@ -40,9 +40,9 @@ const TIMEOUT: Duration = Duration::from_hours(1);
 
 /// Measures jobs in a cluster: each is enqueued by a command of its own, and leased and finished in batches.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Jobs {
+pub(crate) struct JobsBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Number of small jobs.
     #[arg(long, value_name = "NUMBER", default_value_t = 100_000,
           value_parser = clap::value_parser!(u64).range(6..=10_000_000))]
@@ -63,7 +63,7 @@ struct BenchQueueClient {
     token: String,
 }
 
-impl Jobs {
+impl JobsBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let cluster = self.target.open(progress).await?;
         let queue = BenchQueueClient::of(&cluster)?;

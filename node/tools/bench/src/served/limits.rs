@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::connection::{MultiplexedSocket, ProbeOutcome};
 use super::load::SendSchedule;
 use super::operator::ServedError;
-use super::target::{Target, TargetCluster};
+use super::target::{TargetCluster, TargetOptions};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
@@ -35,13 +35,13 @@ const REFUSED: &str = "too_many_requests";
 
 /// Sends more than a rule allows to all nodes, and counts what passes.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Limits {
+pub(crate) struct LimitsBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Algorithms of the rule.
     #[arg(long, value_enum, value_delimiter = ',', value_name = "NAME,...",
           default_values = ["token-bucket", "fixed-window", "sliding-counter", "sliding-log"])]
-    algorithm: Vec<Algorithm>,
+    algorithm: Vec<LimitAlgorithm>,
     /// Spread of the commands over the nodes.
     #[arg(long, value_enum, value_delimiter = ',', value_name = "NAME,...",
           default_values = ["even", "skewed"])]
@@ -66,7 +66,7 @@ pub(crate) struct Limits {
 
 /// How requests are counted.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
-enum Algorithm {
+enum LimitAlgorithm {
     TokenBucket,
     FixedWindow,
     SlidingLog,
@@ -90,7 +90,7 @@ struct RateLimitStats {
     errors: u64,
 }
 
-impl Limits {
+impl LimitsBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let cluster = self.target.open(progress).await?;
@@ -105,7 +105,7 @@ impl Limits {
                 "window_seconds": self.window,
                 "routes": ["/v2/operator/probes/*"],
             });
-            if *algorithm == Algorithm::TokenBucket {
+            if *algorithm == LimitAlgorithm::TokenBucket {
                 rule["burst"] = json!(self.limit);
             }
             api.send(&call(&cluster, Method::PUT, Some(rule))).await?;

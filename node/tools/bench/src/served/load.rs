@@ -216,17 +216,17 @@ impl Latencies {
     }
 
     /// Sorts the samples, for quantiles.
-    pub fn sorted(mut self) -> Sorted {
+    pub fn sorted(mut self) -> SortedLatencies {
         self.0.sort_unstable();
-        Sorted(self.0)
+        SortedLatencies(self.0)
     }
 }
 
 /// Samples of latency in ascending order.
 #[derive(Clone, Debug)]
-pub struct Sorted(Vec<Duration>);
+pub struct SortedLatencies(Vec<Duration>);
 
-impl Sorted {
+impl SortedLatencies {
     /// A quantile, given per mille, in milliseconds; 0 without samples.
     pub fn ms(&self, per_mille: usize) -> f64 {
         let at = (self.0.len() * per_mille).div_ceil(1_000).saturating_sub(1);

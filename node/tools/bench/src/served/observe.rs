@@ -11,10 +11,10 @@ use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::durable::Durable;
+use super::durable::DurableBench;
 use super::load::Latencies;
 use super::operator::{BenchOperatorClient, ServedError};
-use super::target::Target;
+use super::target::TargetOptions;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
@@ -35,9 +35,9 @@ const SETTLE: Duration = Duration::from_secs(5);
 
 /// Measures traces and logs.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Observe {
+pub(crate) struct ObserveBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Spans that are sent, and as many log lines, in OTLP's JSON.
     #[arg(long, value_name = "NUMBER", default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(BATCH_RECORDS..=100_000_000))]
     records: u64,
@@ -46,7 +46,7 @@ pub(crate) struct Observe {
     rounds: u8,
 }
 
-impl Observe {
+impl ObserveBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let target = self.target.with_variable("ROOST_TELEMETRY", "{disk_mib = 65536}");
         let (cluster, spawned) = target.spawn("it fills the stores", progress).await?;
@@ -117,8 +117,9 @@ impl Observe {
         let mut figures = Vec::new();
         for _ in 0..self.rounds {
             for (case, settings) in [("unsampled", "{traces_per_second = 0}"), ("sampled", "{}")] {
-                let durable =
-                    Durable::by_default(self.target.with_variable("ROOST_TELEMETRY", settings));
+                let durable = DurableBench::by_default(
+                    self.target.with_variable("ROOST_TELEMETRY", settings),
+                );
                 let measured = durable.run(progress).await?.into_iter();
                 let kept = measured.filter(|it| ["rate", "cpu_us_per_op"].contains(&it.metric));
                 figures.extend(kept.map(|it| Figure { case: case.to_owned(), ..it }));

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::connection::{HttpLoadConnection, ProbeOutcome, ProbeWrite};
 use super::load::{Latencies, SendSchedule};
 use super::operator::{BenchOperatorClient, ReportedShardMap, ServedError};
-use super::target::{Target, TargetCluster};
+use super::target::{TargetCluster, TargetOptions};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
@@ -192,9 +192,9 @@ const DRAIN_IN_FLIGHT: u16 = 512;
 
 /// Drains and undrains one node after the other. Clients keep writing to all nodes, and retry nothing.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Drain {
+pub(crate) struct DrainBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Requests per second, at fixed times.
     #[arg(long, value_name = "NUMBER", default_value_t = 5_000,
           value_parser = clap::value_parser!(u64).range(1..=100_000))]
@@ -209,7 +209,7 @@ pub(crate) struct Drain {
     seconds: u64,
 }
 
-impl Drain {
+impl DrainBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, _spawned) = self.target.spawn("its nodes are drained", progress).await?;
         let mut phases =
@@ -231,9 +231,9 @@ const SPLIT_IN_FLIGHT: u16 = 512;
 
 /// Splits each shard once. Clients keep writing to all nodes, and retry nothing.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Split {
+pub(crate) struct SplitBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Requests per second, at fixed times.
     #[arg(long, value_name = "NUMBER", default_value_t = 2_000,
           value_parser = clap::value_parser!(u64).range(1..=100_000))]
@@ -244,7 +244,7 @@ pub(crate) struct Split {
     seconds: u64,
 }
 
-impl Split {
+impl SplitBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, _spawned) = self.target.spawn("its shards are split", progress).await?;
         let mut phases =

@@ -21,9 +21,9 @@ use super::load::{Latencies, SendSchedule};
 use super::operator::ServedError;
 use super::spawned::SpawnedCluster;
 use super::subscriber::{ChannelSubscriber, NodeUrls, PublishHandle, ReceivedPosts};
-use super::target::{Target, TargetCluster};
+use super::target::{TargetCluster, TargetOptions};
 use crate::figure::{Figure, as_count, as_float};
-use crate::import::{Account, Graph, Phases, Plan};
+use crate::import::{Graph, ImportPlan, ImportedAccount, Importer};
 use crate::progress::BenchProgress;
 use crate::scratch::BenchFolder;
 
@@ -92,12 +92,12 @@ pub(super) async fn people(
     graph: &Graph,
     cluster: &TargetCluster,
     progress: &BenchProgress,
-) -> Result<Vec<Account>, ServedError> {
+) -> Result<Vec<ImportedAccount>, ServedError> {
     let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
     let folder = BenchFolder::new()?;
-    let plan = Plan { graph: graph.clone(), posts: Vec::new(), seed: world::chance() };
+    let plan = ImportPlan { graph: graph.clone(), posts: Vec::new(), seed: world::chance() };
     let state = folder.path().join("people");
-    let phases = Phases::open(plan, &urls, "", &state, AT_ONCE)?;
+    let phases = Importer::open(plan, &urls, "", &state, AT_ONCE)?;
     let mut phases = phases.with_operator_token(Some(cluster.token.clone()));
     // The import draws its own progress.
     progress.clear();
@@ -222,15 +222,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 pub(super) struct SubscriberPool {
     readers: JoinSet<ReceivedPosts>,
     received: Arc<AtomicU64>,
-    voices: Vec<PublishHandle>,
+    publish_handles: Vec<PublishHandle>,
 }
 
 impl SubscriberPool {
     /// Opens a socket for each of these people, that follows a channel.
     pub(super) async fn open(
         cluster: &TargetCluster,
-        people: &[Account],
-        channel: impl Fn(&Account) -> String,
+        people: &[ImportedAccount],
+        channel: impl Fn(&ImportedAccount) -> String,
         progress: &BenchProgress,
     ) -> Result<Self, ServedError> {
         let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
@@ -241,13 +241,13 @@ impl SubscriberPool {
     pub(super) async fn open_at(
         urls: &[String],
         resume_at: Option<&NodeUrls>,
-        people: &[Account],
-        channel: impl Fn(&Account) -> String,
+        people: &[ImportedAccount],
+        channel: impl Fn(&ImportedAccount) -> String,
         progress: &BenchProgress,
     ) -> Result<Self, ServedError> {
         progress.begin_items("opening sockets", people.len() as u64);
-        let (received, voices) = (Arc::default(), Vec::new());
-        let mut audience = Self { readers: JoinSet::new(), received, voices };
+        let (received, publish_handles) = (Arc::default(), Vec::new());
+        let mut audience = Self { readers: JoinSet::new(), received, publish_handles };
         for (some, url) in people.chunks(OPENING).zip(urls.iter().cycle()) {
             let opening =
                 some.iter().map(|it| {
@@ -259,7 +259,7 @@ impl SubscriberPool {
             for reader in join_all(opening).await {
                 let reader = reader.map_err(ServedError::Other)?;
                 let (voice, said) = PublishHandle::new();
-                audience.voices.push(voice);
+                audience.publish_handles.push(voice);
                 audience.readers.spawn(reader.read(Arc::clone(&audience.received), said));
                 progress.advance();
             }
@@ -281,13 +281,13 @@ impl SubscriberPool {
     }
 
     /// The handles that publish on each socket, in their order.
-    fn voices(&self) -> &[PublishHandle] {
-        &self.voices
+    fn publish_handles(&self) -> &[PublishHandle] {
+        &self.publish_handles
     }
 
     /// Closes all sockets, once every other `PublishHandle` is dropped; returns what each has received.
     pub(super) async fn leave(self) -> Vec<ReceivedPosts> {
-        drop(self.voices);
+        drop(self.publish_handles);
         self.readers.join_all().await
     }
 }
@@ -298,16 +298,16 @@ const BROADCAST_IN_FLIGHT: u64 = 16;
 
 /// Opens sockets on all nodes that get whatever one author publishes, and publishes at fixed times.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Broadcast {
+pub(crate) struct BroadcastBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Number of WebSocket connections, spread over all nodes.
     #[arg(long, value_name = "NUMBER", default_value_t = 1_000,
           value_parser = clap::value_parser!(u16).range(1..=15_000))]
     subscribers: u16,
     /// Channels that they subscribe to.
     #[arg(long, value_enum, default_value = "channel")]
-    by: By,
+    by: BroadcastAudience,
     /// Posts per second.
     #[arg(long, value_name = "NUMBER", default_value_t = 20,
           value_parser = clap::value_parser!(u64).range(1..=10_000))]
@@ -320,21 +320,21 @@ pub(crate) struct Broadcast {
 
 /// Where sockets listen.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
-pub(super) enum By {
+pub(super) enum BroadcastAudience {
     /// All to one channel: the author's posts.
     Channel,
     /// Each to a channel of its own: the feed of a follower of the author.
     Followers,
 }
 
-impl By {
+impl BroadcastAudience {
     /// Registers an author and `count` subscribers.
     pub(super) async fn people(
         self,
         count: u16,
         cluster: &TargetCluster,
         progress: &BenchProgress,
-    ) -> Result<(Account, Vec<Account>), ServedError> {
+    ) -> Result<(ImportedAccount, Vec<ImportedAccount>), ServedError> {
         // The first one is the author.
         let follows = match self {
             Self::Channel => Vec::new(),
@@ -346,7 +346,7 @@ impl By {
     }
 
     /// The channel on which a subscriber gets the posts of the author.
-    pub(super) fn channel(self, author: &Account, subscriber: &Account) -> String {
+    pub(super) fn channel(self, author: &ImportedAccount, subscriber: &ImportedAccount) -> String {
         match self {
             Self::Channel => format!("posts:{}", author.user),
             Self::Followers => format!("feed:{}", subscriber.user),
@@ -354,16 +354,16 @@ impl By {
     }
 }
 
-impl Broadcast {
+impl BroadcastBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let cluster = self.target.open(progress).await?;
         let (author, people) = self.by.people(self.subscribers, &cluster, progress).await?;
-        let feed = |of: &Account| By::Followers.channel(&author, of);
-        let channel = |of: &Account| self.by.channel(&author, of);
+        let feed = |of: &ImportedAccount| BroadcastAudience::Followers.channel(&author, of);
+        let channel = |of: &ImportedAccount| self.by.channel(&author, of);
         let alone =
             SubscriberPool::open(&cluster, std::slice::from_ref(&author), feed, progress).await?;
-        let voice = alone.voices()[0].clone();
+        let voice = alone.publish_handles()[0].clone();
         let audience = SubscriberPool::open(&cluster, &people, channel, progress).await?;
         let publishing = PublishingOptions {
             bench: "broadcast",
@@ -382,9 +382,9 @@ const CHAT_IN_FLIGHT: u8 = 128;
 
 /// Gives each member of some conversations a socket, and has members send messages at fixed times.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Chat {
+pub(crate) struct ChatBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Number of conversations.
     #[arg(long, value_name = "NUMBER", default_value_t = 50,
           value_parser = clap::value_parser!(u16).range(1..=1_000))]
@@ -410,7 +410,7 @@ pub(super) struct BenchConversation {
     is_large: bool,
 }
 
-impl Chat {
+impl ChatBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let cluster = self.target.open(progress).await?;
@@ -426,16 +426,17 @@ impl Chat {
                 gather(&urls, members).await.map_err(|it| ServedError::Other(it.to_string()))?;
             rooms.extend(members.iter().map(|it| (&it.user, room.clone())));
         }
-        let channel = |of: &Account| match &rooms[&of.user] {
+        let channel = |of: &ImportedAccount| match &rooms[&of.user] {
             BenchConversation { conversation, is_large: true } => {
                 format!("conversation:{conversation}")
             }
             BenchConversation { is_large: false, .. } => format!("chat:{}", of.user),
         };
         let audience = SubscriberPool::open(&cluster, &people, channel, progress).await?;
-        let voices = audience.voices().iter().zip(&people);
-        let voices = voices.map(|(voice, of)| voice.in_conversation(&rooms[&of.user].conversation));
-        let authors = voices.map(|voice| BenchPublisher { voice, reach }).collect();
+        let publish_handles = audience.publish_handles().iter().zip(&people);
+        let publish_handles =
+            publish_handles.map(|(voice, of)| voice.in_conversation(&rooms[&of.user].conversation));
+        let authors = publish_handles.map(|voice| BenchPublisher { voice, reach }).collect();
         let publishing = PublishingOptions {
             bench: "chat",
             case: "",
@@ -450,10 +451,10 @@ impl Chat {
 /// Creates a conversation, and has all members join it.
 pub(super) async fn gather(
     urls: &[String],
-    members: &[Account],
+    members: &[ImportedAccount],
 ) -> Result<BenchConversation, Box<dyn std::error::Error>> {
     let api = Api::any(urls)?;
-    let send = async |by: &Account, method, path: &str, body| -> Result<Value, ApiError> {
+    let send = async |by: &ImportedAccount, method, path: &str, body| -> Result<Value, ApiError> {
         let (token, key) = (Some(by.token.clone()), format!("bench-{}", world::chance()));
         api.send(&Call { method, path: path.to_owned(), token, key, body }).await
     };
@@ -473,9 +474,9 @@ pub(super) async fn gather(
 /// Makes people who follow each other in a cluster that is started for it, opens a socket for each of them, and
 /// publishes over these.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Feed {
+pub(crate) struct FeedBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// File with the follows: two numbers per line, who follow each other.
     #[arg(long, value_name = "EDGES")]
     follows: PathBuf,
@@ -499,7 +500,7 @@ pub(crate) struct Feed {
     seconds: u64,
 }
 
-impl Feed {
+impl FeedBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let graph = Graph::read(&self.follows, self.people_max)?;
@@ -534,16 +535,16 @@ impl Feed {
 async fn publish(
     publishing: &PublishingOptions,
     cluster: &TargetCluster,
-    people: &[(u64, Account)],
+    people: &[(u64, ImportedAccount)],
     progress: &BenchProgress,
 ) -> Result<Vec<Figure>, ServedError> {
     let accounts: Vec<_> = people.iter().map(|(_, account)| account.clone()).collect();
-    let channel = |it: &Account| format!("feed:{}", it.user);
+    let channel = |it: &ImportedAccount| format!("feed:{}", it.user);
     let audience = SubscriberPool::open(cluster, &accounts, channel, progress).await?;
-    let voices = audience.voices().iter().cloned();
+    let publish_handles = audience.publish_handles().iter().cloned();
     let authors = people
         .iter()
-        .zip(voices)
+        .zip(publish_handles)
         .map(|((reach, _), voice)| BenchPublisher { voice, reach: *reach });
     let authors = authors.collect();
     publishing.measure(cluster, authors, audience, progress).await

@@ -16,7 +16,7 @@ use tokio::time::sleep;
 use super::load::{PreparedRequest, all, during};
 use super::operator::ServedError;
 use super::spawned::SpawnedCluster;
-use super::target::Target;
+use super::target::TargetOptions;
 use crate::figure::{Figure, as_float};
 use crate::import::input;
 use crate::progress::BenchProgress;
@@ -38,9 +38,9 @@ const POLL: (Duration, u32, usize) = (Duration::from_secs(1), 600, 50);
 
 /// Starts a temporary cluster for each file, loads a part of it, and asks for the rest.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Recommend {
+pub(crate) struct RecommendBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Friendships, two numbers in each line. Each is a follow in both directions; a fifth is held out.
     #[arg(long, value_name = "FILE", required_unless_present = "ratings")]
     follows: Option<PathBuf>,
@@ -70,7 +70,7 @@ struct RecommendCluster {
 /// The answers to registrations, by number.
 struct RegisteredAccounts(BTreeMap<u64, Value>);
 
-impl Recommend {
+impl RecommendBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let follows = self.follows.as_deref().map(input::edges).transpose()?;
         let ratings = self.ratings.as_deref().map(input::ratings).transpose()?;
@@ -199,7 +199,7 @@ impl Recommend {
 }
 
 impl RecommendCluster {
-    async fn start(target: &Target, progress: &BenchProgress) -> Result<Self, ServedError> {
+    async fn start(target: &TargetOptions, progress: &BenchProgress) -> Result<Self, ServedError> {
         let (cluster, spawned) = target.spawn("it needs a site without views", progress).await?;
         progress.begin("registering accounts");
         Ok(Self { spawned, operator: cluster.token })

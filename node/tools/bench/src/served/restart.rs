@@ -19,7 +19,7 @@ use super::failover::{NodeEndpoints, PAUSE};
 use super::load::{Latencies, SendSchedule};
 use super::operator::{ReplicaPositions, ReportedShardMap, ServedError, SettleCondition};
 use super::spawned::SpawnedCluster;
-use super::target::Target;
+use super::target::TargetOptions;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
@@ -50,9 +50,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Kills nodes that hold much data, of a cluster that is started for this, one after the other, while commands come at
 /// a fixed rate.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Restart {
+pub(crate) struct RestartBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Data written before the measurement, in MiB. Every node holds a replica.
     #[arg(long, value_name = "MIB", default_value_t = 1_024,
           value_parser = clap::value_parser!(u64).range(1..=65_536))]
@@ -87,7 +87,7 @@ impl RestartTimes {
     }
 }
 
-impl Restart {
+impl RestartBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, mut spawned) =
             self.target.spawn("a process of it is killed", progress).await?;

@@ -14,10 +14,10 @@ use tokio::time::Instant;
 
 use super::load::{Latencies, SendSchedule};
 use super::operator::{ReportedShardMap, ServedError, SettleCondition};
-use super::realtime::{By, SubscriberPool};
+use super::realtime::{BroadcastAudience, SubscriberPool};
 use super::spawned::SpawnedCluster;
 use super::subscriber::ReceivedPosts;
-use super::target::Target;
+use super::target::TargetOptions;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
@@ -27,16 +27,16 @@ const CALM: Duration = Duration::from_secs(2);
 /// Restarts one node after the other while an author publishes. All sockets begin on the node that restarts first, and
 /// resume from their positions on any node.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Rolling {
+pub(crate) struct RollingBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Number of WebSocket connections, each with an account of its own.
     #[arg(long, value_name = "NUMBER", default_value_t = 2_000,
           value_parser = clap::value_parser!(u16).range(1..=15_000))]
     sockets: u16,
     /// Channels that they subscribe to.
     #[arg(long, value_enum, default_value = "channel")]
-    by: By,
+    by: BroadcastAudience,
     /// Posts per second.
     #[arg(long, value_name = "NUMBER", default_value_t = 5,
           value_parser = clap::value_parser!(u64).range(1..=100))]
@@ -50,7 +50,7 @@ pub(crate) struct Rolling {
     kill: bool,
 }
 
-impl Rolling {
+impl RollingBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let (cluster, mut spawned) = self.target.spawn("its nodes are restarted", progress).await?;

@@ -12,7 +12,7 @@ use super::connection::{MultiplexedSocket, ProbeOutcome, ProbeWrite};
 use super::load::Latencies;
 use super::operator::ServedError;
 use super::spawned::SpawnedCluster;
-use super::target::{Target, TargetCluster};
+use super::target::{TargetCluster, TargetOptions};
 use super::wire::trust;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
@@ -25,9 +25,9 @@ const REST: Duration = Duration::from_secs(3);
 
 /// Measures idle WebSocket connections.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Sockets {
+pub(crate) struct SocketsBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Number of connections, spread over all nodes. This process needs as many open files, each node its share.
     #[arg(long, value_name = "NUMBER", default_value_t = 6_000,
           value_parser = clap::value_parser!(u64).range(1..=60_000))]
@@ -49,7 +49,7 @@ struct OpenedSockets {
     errors: u64,
 }
 
-impl Sockets {
+impl SocketsBench {
     /// Opens the sockets, waits, and sends a write on each.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();

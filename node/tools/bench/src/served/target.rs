@@ -18,7 +18,7 @@ use crate::progress::BenchProgress;
 
 /// Which cluster is measured.
 #[derive(Args, Clone, Debug)]
-pub(super) struct Target {
+pub(super) struct TargetOptions {
     /// Addresses of the nodes of a running cluster, in any order.
     #[arg(
         long,
@@ -56,7 +56,7 @@ pub(super) struct TargetCluster {
     pub(super) map: ReportedShardMap,
 }
 
-impl Target {
+impl TargetOptions {
     /// Adds an environment variable for the temporary cluster.
     pub(super) fn with_variable(&self, name: &'static str, value: &'static str) -> Self {
         let mut target = self.clone();

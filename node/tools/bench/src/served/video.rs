@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep};
 use super::operator::ServedError;
 use super::program::roost;
 use super::spawned::SpawnedCluster;
-use super::target::{Target, TargetCluster, register};
+use super::target::{TargetCluster, TargetOptions, register};
 use crate::figure::Figure;
 use crate::progress::BenchProgress;
 use crate::scratch::BenchFolder;
@@ -37,9 +37,9 @@ const BUFFER_SECONDS: u32 = 2;
 
 /// Uploads a generated clip in 720p, and waits until it can be watched.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Video {
+pub(crate) struct VideoBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Length of the clip.
     #[arg(long, value_name = "SECONDS", default_value_t = 60,
           value_parser = clap::value_parser!(u32).range(1..=14_400))]
@@ -74,7 +74,7 @@ struct ClipUploader {
     token: PathBuf,
 }
 
-impl Video {
+impl VideoBench {
     /// Measures both in turns.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let scratch = BenchFolder::new()?;

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 use super::files::{BUCKET, failed, service};
 use super::operator::{BenchOperatorClient, ServedError};
 use super::program::locate;
-use super::target::{Target, register};
+use super::target::{TargetOptions, register};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
@@ -43,9 +43,9 @@ const QUERY: &str = "SELECT COUNT(*) AS events, COUNT(DISTINCT user_id) AS users
 
 /// Sends events as the clients of `PostHog` do, and queries them.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Warehouse {
+pub(crate) struct WarehouseBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Number of events, in batches of 100.
     #[arg(long, value_name = "NUMBER", default_value_t = 5_000_000, value_parser = clap::value_parser!(u64).range(100..=100_000_000))]
     events: u64,
@@ -57,7 +57,7 @@ pub(crate) struct Warehouse {
     duckdb: PathBuf,
 }
 
-impl Warehouse {
+impl WarehouseBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let duckdb = locate(&self.duckdb)?;
         let section = format!("{{duckdb = {}}}", json!(duckdb)).leak();

@@ -20,7 +20,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::operator::{BenchOperatorClient, ServedError};
-use super::target::{Target, register};
+use super::target::{TargetOptions, register};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
@@ -35,9 +35,9 @@ const TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Measures deliveries while their posts are published, and then alone, as a replay.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Webhooks {
+pub(crate) struct WebhooksBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Number of posts.
     #[arg(long, value_name = "NUMBER", default_value_t = 20_000,
           value_parser = clap::value_parser!(u64).range(1..=100_000))]
@@ -47,7 +47,7 @@ pub(crate) struct Webhooks {
 /// The ids that have arrived, and the number of repeats among the requests.
 type ReceivedDeliveries = Arc<Shared<(BTreeSet<Vec<u8>>, u64)>>;
 
-impl Webhooks {
+impl WebhooksBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, spawned) =
             self.target.spawn("the receiver listens on loopback", progress).await?;

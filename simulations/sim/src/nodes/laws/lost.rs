@@ -10,14 +10,14 @@ use raft::group::Status;
 use raft::type_config::Member;
 use wal::GroupLog;
 
-use super::{AppliedEntry, Reign, bytes_of, owner, reign_of};
+use super::{AppliedEntry, Leadership, bytes_of, leadership_of, owner};
 
 /// The lost entries that a leader may still count, by group and member.
 #[derive(Default)]
 pub(super) struct LostEntries {
     entries: BTreeMap<(u32, Member), Vec<AppliedEntry>>,
     /// The match index that each leader was last seen to have for each member.
-    matched: BTreeMap<(u32, Reign, Member), u64>,
+    matched: BTreeMap<(u32, Leadership, Member), u64>,
 }
 
 impl LostEntries {
@@ -26,7 +26,11 @@ impl LostEntries {
         let Some((member, last)) = owner(log).zip(log.last_index()) else { return };
         let entry = |index| {
             let bytes = bytes_of(log, index)?;
-            Some(AppliedEntry { index, reign: reign_of(&bytes)?, sum: crc32c::crc32c(&bytes) })
+            Some(AppliedEntry {
+                index,
+                leadership: leadership_of(&bytes)?,
+                sum: crc32c::crc32c(&bytes),
+            })
         };
         self.entries
             .entry((group, member))
@@ -36,13 +40,15 @@ impl LostEntries {
 
     /// Drops the acknowledgements that a leader has withdrawn by lowering a match index. What it has committed by then
     /// stays committed, and may be applied later.
-    pub(super) fn see_leader(&mut self, reign: Reign, status: &Status) {
+    pub(super) fn see_leader(&mut self, leadership: Leadership, status: &Status) {
         for &(member, index) in &status.matched {
-            let before = self.matched.insert((status.group, reign, member), index);
+            let before = self.matched.insert((status.group, leadership, member), index);
             if before > Some(index)
                 && let Some(entries) = self.entries.get_mut(&(status.group, member))
             {
-                entries.retain(|it| it.reign != reign || it.index <= index.max(status.committed));
+                entries.retain(|it| {
+                    it.leadership != leadership || it.index <= index.max(status.committed)
+                });
             }
         }
     }

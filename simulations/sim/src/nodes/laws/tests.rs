@@ -93,12 +93,12 @@ const FOLLOWER: Member = Member { node: 2, life: 1 };
 const THIRD: Member = Member { node: 3, life: 1 };
 
 /// The proposer of the entry whose quorum is checked.
-fn reign() -> Reign {
+fn leadership() -> Leadership {
     (2, MEMBER.id())
 }
 
 /// Starts a member whose log has an entry of this leadership at index 1, or none.
-fn start(laws: &mut RaftInvariants, member: Member, entry: Option<Reign>) {
+fn start(laws: &mut RaftInvariants, member: Member, entry: Option<Leadership>) {
     let append = entry.map(|(term, leader)| {
         let entry = [term.to_le_bytes(), leader.to_le_bytes()].concat();
         (0, Write::Append { first: 1, entries: vec![entry.into()] })
@@ -109,24 +109,25 @@ fn start(laws: &mut RaftInvariants, member: Member, entry: Option<Reign>) {
 }
 
 /// Three voters: the leader has its entry, the third member lacks it, and the follower has this one.
-fn three_voters(of_follower: Option<Reign>) -> RaftInvariants {
+fn three_voters(of_follower: Option<Leadership>) -> RaftInvariants {
     let mut laws = RaftInvariants::default();
     laws.changed(0, 0, &[]).unwrap();
     laws.change(0, 0, &[BTreeSet::from([MEMBER, FOLLOWER, THIRD])]).unwrap();
-    for (member, entry) in [(MEMBER, Some(reign())), (FOLLOWER, of_follower), (THIRD, None)] {
+    for (member, entry) in [(MEMBER, Some(leadership())), (FOLLOWER, of_follower), (THIRD, None)] {
         start(&mut laws, member, entry);
     }
     laws
 }
 
 /// The follower loses the end of its log, and has this entry afterwards.
-fn lose_tail(laws: &mut RaftInvariants, then: Option<Reign>) {
+fn lose_tail(laws: &mut RaftInvariants, then: Option<Leadership>) {
     laws.forgets(NodeId(FOLLOWER.node));
     start(laws, FOLLOWER, then);
 }
 
 fn has_quorum(mut laws: RaftInvariants) -> bool {
-    laws.applied(AppliedPosition { node: NODE, group: 0, index: 1, reign: Some(reign()) }).is_ok()
+    laws.applied(AppliedPosition { node: NODE, group: 0, index: 1, leadership: Some(leadership()) })
+        .is_ok()
 }
 
 #[test]
@@ -144,8 +145,8 @@ fn the_voters_of_the_next_change_commit_only_if_all_majorities_meet() {
         let count = u32::try_from(new.len()).unwrap().to_le_bytes();
         let ids: Vec<_> =
             count.into_iter().chain(new.iter().flat_map(|it| it.id().to_le_bytes())).collect();
-        let reign = [reign().0, reign().1].map(u64::to_le_bytes).concat();
-        let entries = vec![[&reign[..], &[3, 1, 0, 0, 0], &ids, &ids].concat().into()];
+        let leadership = [leadership().0, leadership().1].map(u64::to_le_bytes).concat();
+        let entries = vec![[&leadership[..], &[3, 1, 0, 0, 0], &ids, &ids].concat().into()];
         let append = vec![(0, Write::Append { first: 2, entries })];
         laws.logs[&NODE].0.submit(append, Box::new(drop)).unwrap();
         assert_eq!(has_quorum(laws), is_right, "{old:?} {new:?}");
@@ -156,7 +157,7 @@ fn the_voters_of_the_next_change_commit_only_if_all_majorities_meet() {
 fn an_acknowledgement_counts_although_the_disk_loses_it_later() {
     // The follower's entry after each loss. An older one is back if its truncation was lost too.
     for losses in [vec![None], vec![None, None], vec![Some((1, THIRD.id()))]] {
-        let mut laws = three_voters(Some(reign()));
+        let mut laws = three_voters(Some(leadership()));
         for then in &losses {
             lose_tail(&mut laws, *then);
         }
@@ -170,7 +171,7 @@ fn a_loss_excuses_no_other_commit_without_a_quorum() {
         ("it never had the entry", None, None),
         ("it lost one of another term", Some((1, MEMBER.id())), None),
         ("it lost one of another leader", Some((2, THIRD.id())), None),
-        ("a later leader has filled the place", Some(reign()), Some((3, THIRD.id()))),
+        ("a later leader has filled the place", Some(leadership()), Some((3, THIRD.id()))),
     ];
     for (case, before, after) in cases {
         let mut laws = three_voters(before);
@@ -181,7 +182,7 @@ fn a_loss_excuses_no_other_commit_without_a_quorum() {
 
 #[test]
 fn an_entry_that_was_truncated_before_the_loss_does_not_count() {
-    let mut laws = three_voters(Some(reign()));
+    let mut laws = three_voters(Some(leadership()));
     let (log, _) = &laws.logs[&NodeId(FOLLOWER.node)];
     log.submit(vec![(0, Write::Truncate { after: None })], Box::new(drop)).unwrap();
     lose_tail(&mut laws, None);
@@ -194,7 +195,7 @@ async fn a_withdrawn_acknowledgement_counts_only_for_what_had_committed() {
     // The follower's match index at two moments, the commit index, and whether the entry may be applied.
     let cases = [([1, 1], 0, true), ([0, 0], 0, true), ([1, 0], 1, true), ([1, 0], 0, false)];
     for (indexes, committed, is_right) in cases {
-        let mut laws = three_voters(Some(reign()));
+        let mut laws = three_voters(Some(leadership()));
         lose_tail(&mut laws, None);
         for index in indexes {
             let matched = vec![(FOLLOWER, index)];

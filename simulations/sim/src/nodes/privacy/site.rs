@@ -47,7 +47,7 @@ pub(super) type PrivacyRequest = (&'static str, String, Option<Value>);
 #[derive(Default)]
 pub struct PrivacySite {
     /// The gateway of each node.
-    pub(in crate::nodes) doors: RefCell<BTreeMap<NodeId, SimulatedGateway>>,
+    pub(in crate::nodes) gateways: RefCell<BTreeMap<NodeId, SimulatedGateway>>,
     /// The search index of each node. It outlives the node, even its disk: so it is often ahead of the rows.
     indexes: RefCell<BTreeMap<NodeId, Arc<ScanIndex>>>,
     /// The id and the token of each user.
@@ -124,7 +124,7 @@ impl PrivacySite {
     pub(super) fn connect(&self, world: &NodeWorld, chance: &mut Rng) -> Option<SimulatedPipe> {
         let running = world.running();
         let node = (!running.is_empty()).then(|| *chance.pick(&running))?;
-        self.doors.borrow().get(&node)?.connect(&PipeBehavior::calm(), chance)
+        self.gateways.borrow().get(&node)?.connect(&PipeBehavior::calm(), chance)
     }
 
     /// Repeats a request until a node answers it: the reply, or the refusal. A write is then repeated once more.

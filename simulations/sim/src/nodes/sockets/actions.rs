@@ -162,8 +162,8 @@ impl LoggedPost {
 
 impl ActionLog {
     /// Records the start of an action.
-    pub fn begin(&mut self, user: usize, order: (usize, u64), deed: &ClientAction, now: Time) {
-        match deed {
+    pub fn begin(&mut self, user: usize, order: (usize, u64), action: &ClientAction, now: Time) {
+        match action {
             ClientAction::Publish { body } => {
                 self.posts.insert(body.clone(), LoggedPost::new(user, order));
             }
@@ -185,11 +185,11 @@ impl ActionLog {
     pub fn end(
         &mut self,
         user: usize,
-        deed: &ClientAction,
+        action: &ClientAction,
         reply: &Value,
         now: Time,
     ) -> Result<(), String> {
-        match deed {
+        match action {
             ClientAction::Register { .. } | ClientAction::LogIn { .. } => {
                 let found = read(reply, "user")?.parse();
                 let found = found.map_err(|error| format!("{error}: {reply}"))?;

@@ -40,14 +40,14 @@ pub struct FinalStreams {
 type PostStreamChange = (String, bool);
 
 /// The post that each user publishes after the faults have ended.
-pub fn last_words(user: usize) -> String {
+pub fn final_post(user: usize) -> String {
     format!("the last words of {user}")
 }
 
 impl FinalStreams {
     /// Reads all streams.
     pub async fn read(sockets: &SocketWorkload, world: &NodeWorld) -> Result<Self, String> {
-        let users: Vec<_> = sockets.book.borrow().users.iter().copied().flatten().collect();
+        let users: Vec<_> = sockets.action_log.borrow().users.iter().copied().flatten().collect();
         let mut truth = Self::default();
         for user in users {
             truth.feeds.push(read(world, FollowedChannel::Feed, user).await?);
@@ -113,9 +113,9 @@ pub fn behind(sockets: &SocketWorkload, truth: &FinalStreams) -> Option<String> 
 
 /// Runs all delivery checks.
 pub fn judge(sockets: &SocketWorkload, truth: &FinalStreams) -> Result<(), String> {
-    let (book, seen) = (sockets.book.borrow(), sockets.seen.borrow());
-    let court = DeliveryChecker { book: &book, truth, posts: by_id(&book)? };
-    for (user, posts) in truth.posts[..book.users.len()].iter().enumerate() {
+    let (action_log, seen) = (sockets.action_log.borrow(), sockets.seen.borrow());
+    let court = DeliveryChecker { action_log: &action_log, truth, posts: by_id(&action_log)? };
+    for (user, posts) in truth.posts[..action_log.users.len()].iter().enumerate() {
         court.feed(user).map_err(|what| format!("the feed of user {user}: {what}"))?;
         let changes = posts.iter().map(posted);
         court.whole(changes, user).map_err(|what| format!("posts of user {user}: {what}"))?;
@@ -139,9 +139,9 @@ pub fn judge(sockets: &SocketWorkload, truth: &FinalStreams) -> Result<(), Strin
 }
 
 /// Posts by their ids. All have one: publishers retry until they get an answer.
-fn by_id(book: &ActionLog) -> Result<BTreeMap<&str, (&str, &LoggedPost)>, String> {
+fn by_id(action_log: &ActionLog) -> Result<BTreeMap<&str, (&str, &LoggedPost)>, String> {
     let mut posts = BTreeMap::new();
-    for (body, post) in &book.posts {
+    for (body, post) in &action_log.posts {
         let id = post.id.as_deref().ok_or_else(|| format!("nobody was told of {body:?}"))?;
         let before = posts.insert(id, (&**body, post));
         holds(before.is_none(), || format!("two posts have the id {id}"))?;
@@ -151,7 +151,7 @@ fn by_id(book: &ActionLog) -> Result<BTreeMap<&str, (&str, &LoggedPost)>, String
 
 /// Compares the acknowledged actions, the streams, and what devices have received.
 struct DeliveryChecker<'a> {
-    book: &'a ActionLog,
+    action_log: &'a ActionLog,
     truth: &'a FinalStreams,
     posts: BTreeMap<&'a str, (&'a str, &'a LoggedPost)>,
 }
@@ -162,11 +162,11 @@ impl DeliveryChecker<'_> {
     /// followed author.
     fn feed(&self, user: usize) -> Result<(), String> {
         let items = &self.truth.feeds[user];
-        for author in 0..self.book.users.len() {
+        for author in 0..self.action_log.users.len() {
             if self.is_steady(user, author) {
                 self.whole(items.iter().map(delivered), author)?;
             }
-            let words = last_words(author);
+            let words = final_post(author);
             let is_last = |it: &&FeedItem| self.found(it).is_some_and(|(body, _)| body == words);
             let count = items.iter().filter(is_last).count();
             let expected = usize::from(self.follows(user, author));
@@ -198,7 +198,7 @@ impl DeliveryChecker<'_> {
             };
             holds(is_new, || format!("{body:?} comes or goes twice, or goes before it comes"))?;
         }
-        let own = self.book.posts.iter().filter(|(_, it)| it.author == author);
+        let own = self.action_log.posts.iter().filter(|(_, it)| it.author == author);
         for (body, post) in own {
             holds(there.contains(&**body), || format!("{body:?} has not come"))?;
             let is_gone = post.deleted_by.is_some();
@@ -270,7 +270,7 @@ impl DeliveryChecker<'_> {
 
     /// Whether a post is shown as it was written.
     fn is_shown(&self, shown: &Value, body: &str, post: &LoggedPost) -> bool {
-        let author = self.book.users[post.author].map(|it| it.to_string());
+        let author = self.action_log.users[post.author].map(|it| it.to_string());
         shown["body"] == body
             && shown["post"].as_str() == post.id.as_deref()
             && shown["author"].as_str() == author.as_deref()
@@ -326,11 +326,11 @@ impl DeliveryChecker<'_> {
     }
 
     fn is_steady(&self, user: usize, author: usize) -> bool {
-        user == author || self.book.steady.contains(&(user, author))
+        user == author || self.action_log.steady.contains(&(user, author))
     }
 
     fn follows(&self, user: usize, author: usize) -> bool {
-        user == author || self.book.follows.contains(&(user, author))
+        user == author || self.action_log.follows.contains(&(user, author))
     }
 }
 
@@ -379,7 +379,7 @@ pub struct ChannelObservations {
     /// Full reads of the feed.
     pub looks: Vec<FullRead>,
     /// Whether it needs a full read, after a gap.
-    pub is_blind: bool,
+    pub needs_full_read: bool,
 }
 
 /// Items without a gap among them.
@@ -453,7 +453,7 @@ impl ChannelObservations {
                 let is_reachable = is_there && known.last - since.offset <= known.recovered_max;
                 holds(!is_reachable, || format!("{since:?} was not recovered although {known:?}"))?;
             }
-            self.is_blind = true;
+            self.needs_full_read = true;
             self.runs.push(ContiguousItems { from: position.offset, items: Vec::new() });
             self.position = Some(position);
             return Ok(());
@@ -554,7 +554,7 @@ mod tests {
         for (number, (begun, expected)) in cases.into_iter().enumerate() {
             let mut seen = seen();
             assert_eq!(seen.begin(begun, KNOWN).is_ok(), expected, "{number}");
-            assert!(!expected || seen.is_blind);
+            assert!(!expected || seen.needs_full_read);
         }
     }
 

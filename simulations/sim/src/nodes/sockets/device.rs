@@ -50,7 +50,7 @@ pub struct SimulatedDevice {
     /// The action in progress.
     pub(super) hand: Option<PendingAction>,
     /// Number of actions so far.
-    pub(super) deeds: u64,
+    pub(super) action_count: u64,
     /// The time of its next action.
     pub(super) next_at: Instant,
     /// The pages of a full read, so far.
@@ -61,7 +61,7 @@ pub struct SimulatedDevice {
 
 /// An action in progress.
 pub(super) struct PendingAction {
-    pub(super) deed: ClientAction,
+    pub(super) action: ClientAction,
     pub(super) key: String,
     /// Earliest time of the next attempt.
     pub(super) at: Instant,
@@ -86,7 +86,7 @@ impl SimulatedDevice {
             token: String::new(),
             out_at: None,
             hand: None,
-            deeds: 0,
+            action_count: 0,
             next_at: Instant::now(),
             look: None,
         }
@@ -116,32 +116,35 @@ impl SimulatedDevice {
             return None;
         }
         let node = *self.chance.pick(&going);
-        let nature = match self.phase() {
-            NodeWorldPhase::Faults => self.sockets.plan.faults.nature(&mut self.chance),
+        let behavior = match self.phase() {
+            NodeWorldPhase::Faults => self.sockets.plan.faults.behavior(&mut self.chance),
             NodeWorldPhase::Setup | NodeWorldPhase::Recovery => PipeBehavior::calm(),
         };
-        let doors = self.sockets.doors.borrow();
-        Some((node, doors.get(&node)?.connect(&nature, &mut self.chance)?))
+        let gateways = self.sockets.gateways.borrow();
+        Some((node, gateways.get(&node)?.connect(&behavior, &mut self.chance)?))
     }
 
     /// Starts the next action, if there is one.
-    pub(super) fn take_up(&mut self) {
-        if self.hand.is_some() || self.out_at.is_some() || self.token.is_empty() && self.deeds > 0 {
+    pub(super) fn start_action(&mut self) {
+        if self.hand.is_some()
+            || self.out_at.is_some()
+            || self.token.is_empty() && self.action_count > 0
+        {
             return;
         }
-        if let Some(deed) = self.next() {
-            self.begin(deed);
+        if let Some(action) = self.next() {
+            self.begin(action);
         }
     }
 
-    fn begin(&mut self, deed: ClientAction) {
-        self.deeds += 1;
+    fn begin(&mut self, action: ClientAction) {
+        self.action_count += 1;
         self.world.counts.calls.set(self.world.counts.calls.get() + 1);
-        let key = format!("d{}n{}", self.number, self.deeds);
-        let (now, order) = (self.now(), (self.number, self.deeds));
-        self.sockets.book.borrow_mut().begin(self.user, order, &deed, now);
+        let key = format!("d{}n{}", self.number, self.action_count);
+        let (now, order) = (self.now(), (self.number, self.action_count));
+        self.sockets.action_log.borrow_mut().begin(self.user, order, &action, now);
         let is_http = self.chance.hits(self.sockets.plan.http);
-        self.hand = Some(PendingAction { deed, key, at: Instant::now(), is_http, first: None });
+        self.hand = Some(PendingAction { action, key, at: Instant::now(), is_http, first: None });
     }
 
     /// Its next action: an assigned one or, during faults, a random one.
@@ -151,12 +154,12 @@ impl SimulatedDevice {
             return assigned;
         }
         let plan = &self.world.parts.plan;
-        let is_done = self.deeds >= self.sockets.plan.deeds_max;
+        let is_done = self.action_count >= self.sockets.plan.actions_max;
         if self.phase() != NodeWorldPhase::Faults || is_done || Instant::now() < self.next_at {
             return None;
         }
         let mean = u64::try_from(plan.duration.as_micros()).expect("seconds");
-        let mean = mean / self.sockets.plan.deeds_max;
+        let mean = mean / self.sockets.plan.actions_max;
         self.next_at = Instant::now() + self.chance.duration(10..=10 + 2 * mean);
         Some(self.imagine())
     }
@@ -169,19 +172,19 @@ impl SimulatedDevice {
             return ClientAction::LogOut { session };
         }
         let what = self.chance.below(10);
-        let book = self.sockets.book.borrow();
+        let action_log = self.sockets.action_log.borrow();
         if what == 0
-            && let Some(post) = book.any_of(self.number)
+            && let Some(post) = action_log.any_of(self.number)
         {
             return ClientAction::Delete { post: post.to_owned() };
         }
-        let whom = self.chance.index(book.users.len());
+        let whom = self.chance.index(action_log.users.len());
         // Only the first device of a user, so that it is known what was done last.
         let is_free = self.number == self.user && whom != self.user;
         if what < 3
             && is_free
-            && !book.steady.contains(&(self.user, whom))
-            && let Some(user) = book.users[whom]
+            && !action_log.steady.contains(&(self.user, whom))
+            && let Some(user) = action_log.users[whom]
         {
             let is_follow = self.chance.flips();
             return if is_follow {
@@ -192,7 +195,7 @@ impl SimulatedDevice {
         }
         let padding = usize::try_from(self.chance.magnitude(1..=2_000)).expect("small");
         ClientAction::Publish {
-            body: format!("d{} n{} {}", self.number, self.deeds, "x".repeat(padding)),
+            body: format!("d{} n{} {}", self.number, self.action_count, "x".repeat(padding)),
         }
     }
 
@@ -202,7 +205,7 @@ impl SimulatedDevice {
         let outcome = match self.connect() {
             None => ActionOutcome::Again,
             Some((_, pipe)) => {
-                let asked = http::request(pipe, hand.deed.http(), &self.token, &hand.key);
+                let asked = http::request(pipe, hand.action.http(), &self.token, &hand.key);
                 timeout(ANSWER_MAX, asked).await.unwrap_or(ActionOutcome::Again)
             }
         };
@@ -219,7 +222,7 @@ impl SimulatedDevice {
                 ActionOutcome::Again
             }
             (ActionOutcome::Done(reply), Some(first)) if reply != *first => {
-                return self.blame(&format!("{:?} is answered {first}, then {reply}", hand.deed));
+                return self.blame(&format!("{:?} is answered {first}, then {reply}", hand.action));
             }
             (outcome, _) => outcome,
         };
@@ -229,25 +232,25 @@ impl SimulatedDevice {
                 self.hand = Some(hand);
             }
             // It was asked for before. A socket does not take the ended token for a repeat.
-            ActionOutcome::Refused(_) if matches!(hand.deed, ClientAction::LogOut { .. }) => {
+            ActionOutcome::Refused(_) if matches!(hand.action, ClientAction::LogOut { .. }) => {
                 self.out_at = Some(Instant::now());
             }
             ActionOutcome::Refused(why) => {
-                self.blame(&format!("{:?} was refused: {why}", hand.deed));
+                self.blame(&format!("{:?} was refused: {why}", hand.action));
             }
             ActionOutcome::Done(value) => {
                 let now = self.now();
                 let ended = {
-                    let mut book = self.sockets.book.borrow_mut();
-                    book.end(self.user, &hand.deed, &value, now)
+                    let mut action_log = self.sockets.action_log.borrow_mut();
+                    action_log.end(self.user, &hand.action, &value, now)
                 };
                 if let Err(what) = ended {
-                    self.blame(&format!("{:?}: {what}", hand.deed));
+                    self.blame(&format!("{:?}: {what}", hand.action));
                 }
                 if let Some(token) = value["token"].as_str() {
                     token.clone_into(&mut self.token);
                 }
-                if matches!(hand.deed, ClientAction::LogOut { .. }) {
+                if matches!(hand.action, ClientAction::LogOut { .. }) {
                     self.out_at = Some(Instant::now());
                 }
             }
@@ -256,7 +259,7 @@ impl SimulatedDevice {
 
     /// Whether its session has ended, or may have.
     pub(super) fn is_out(&self) -> bool {
-        let may_be = |it: &PendingAction| matches!(it.deed, ClientAction::LogOut { .. });
+        let may_be = |it: &PendingAction| matches!(it.action, ClientAction::LogOut { .. });
         self.out_at.is_some() || self.hand.as_ref().is_some_and(may_be)
     }
 
@@ -284,7 +287,7 @@ impl SimulatedDevice {
             return Some(next.to_owned());
         }
         self.with_seen(FollowedChannel::Feed, |seen| {
-            seen.is_blind = false;
+            seen.needs_full_read = false;
             seen.looks.push(look);
         });
         self.sockets.count(|it| it.looks += 1);

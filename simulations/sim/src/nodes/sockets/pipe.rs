@@ -86,29 +86,29 @@ enum PipeRead {
 
 impl SimulatedPipe {
     /// The end of the client, and that of the node.
-    pub fn pair(nature: &PipeBehavior, chance: &mut Rng) -> (Self, Self) {
+    pub fn pair(behavior: &PipeBehavior, chance: &mut Rng) -> (Self, Self) {
         let mut flow = |left| {
-            let PipeBehavior { window, delay_micros, .. } = *nature;
+            let PipeBehavior { window, delay_micros, .. } = *behavior;
             let chance = Rng::of(chance.draw(), "pipe");
             Arc::new(Shared::new(PipeDirection::new(left, window, delay_micros, chance)))
         };
-        let (up, down) = (flow(nature.bytes_max.0), flow(nature.bytes_max.1));
+        let (up, down) = (flow(behavior.bytes_max.0), flow(behavior.bytes_max.1));
         let end = |incoming: &Arc<Shared<PipeDirection>>,
                    outgoing: &Arc<Shared<PipeDirection>>,
                    is_silent| Self {
             incoming: Arc::clone(incoming),
             outgoing: Arc::clone(outgoing),
-            fate: nature.fate,
+            fate: behavior.fate,
             is_silent,
             arrival: Box::pin(sleep_until(Instant::now())),
         };
-        (end(&down, &up, nature.is_silent.0), end(&up, &down, nature.is_silent.1))
+        (end(&down, &up, behavior.is_silent.0), end(&up, &down, behavior.is_silent.1))
     }
 
     /// Breaks the connection: the outgoing direction has reached its limit of bytes.
     fn break_off(&self) {
         match self.fate {
-            PipeFailure::Deaf => become_(&self.outgoing, PipeState::Lost),
+            PipeFailure::Deaf => set_state(&self.outgoing, PipeState::Lost),
             PipeFailure::Dead => self.become_both(PipeState::Lost),
             PipeFailure::Closed => self.become_both(PipeState::Ended),
             PipeFailure::Reset => self.become_both(PipeState::Broken),
@@ -116,13 +116,13 @@ impl SimulatedPipe {
     }
 
     fn become_both(&self, state: PipeState) {
-        become_(&self.outgoing, state);
-        become_(&self.incoming, state);
+        set_state(&self.outgoing, state);
+        set_state(&self.incoming, state);
     }
 }
 
 /// A direction that has broken once does not change any more.
-fn become_(flow: &Shared<PipeDirection>, state: PipeState) {
+fn set_state(flow: &Shared<PipeDirection>, state: PipeState) {
     let wakers = flow.with(|flow| {
         if flow.state == PipeState::Open {
             flow.state = state;
@@ -251,7 +251,7 @@ impl AsyncWrite for SimulatedPipe {
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        become_(&self.outgoing, PipeState::Ended);
+        set_state(&self.outgoing, PipeState::Ended);
         Poll::Ready(Ok(()))
     }
 }
@@ -272,8 +272,8 @@ mod tests {
 
     use super::*;
 
-    fn pair(nature: PipeBehavior) -> (SimulatedPipe, SimulatedPipe) {
-        SimulatedPipe::pair(&nature, &mut Rng::of(1, "test"))
+    fn pair(behavior: PipeBehavior) -> (SimulatedPipe, SimulatedPipe) {
+        SimulatedPipe::pair(&behavior, &mut Rng::of(1, "test"))
     }
 
     /// Reads until the pipe ends, or is silent for an hour.
@@ -297,8 +297,8 @@ mod tests {
             (PipeFailure::Reset, b"", "ConnectionReset", "ConnectionReset"),
         ];
         for (fate, expected, end, end_back) in cases {
-            let nature = PipeBehavior { bytes_max: (3, 9), fate, ..PipeBehavior::calm() };
-            let (mut client, mut node) = pair(nature);
+            let behavior = PipeBehavior { bytes_max: (3, 9), fate, ..PipeBehavior::calm() };
+            let (mut client, mut node) = pair(behavior);
             // The writer learns of the break with the next byte at the earliest.
             client.write_all(b"abcd").await.ok();
             let (there, here) = tokio::join!(heard(&mut node), heard(&mut client));
@@ -309,9 +309,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_one_way_cut_affects_one_direction_only() {
-        let nature =
+        let behavior =
             PipeBehavior { bytes_max: (3, 9), fate: PipeFailure::Deaf, ..PipeBehavior::calm() };
-        let (mut client, mut node) = pair(nature);
+        let (mut client, mut node) = pair(behavior);
         client.write_all(b"abcd").await.unwrap();
         node.write_all(b"still there").await.unwrap();
         let mut received = [0; 9];
@@ -322,8 +322,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn whoever_goes_is_missed_or_not() {
         for (is_silent, expected) in [(false, "end"), (true, "silence")] {
-            let nature = PipeBehavior { is_silent: (is_silent, false), ..PipeBehavior::calm() };
-            let (mut client, mut node) = pair(nature);
+            let behavior = PipeBehavior { is_silent: (is_silent, false), ..PipeBehavior::calm() };
+            let (mut client, mut node) = pair(behavior);
             client.write_all(b"abc").await.unwrap();
             drop(client);
             assert_eq!(heard(&mut node).await, (b"abc".to_vec(), expected.to_owned()));

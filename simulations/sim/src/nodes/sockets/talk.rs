@@ -44,7 +44,7 @@ pub(super) struct DeviceConnection {
     /// When a failed subscription is retried.
     again: BTreeMap<FollowedChannel, Instant>,
     /// Whether it connected without a token.
-    is_nobody: bool,
+    is_anonymous: bool,
     is_welcome: bool,
     opened: Instant,
     heard: Instant,
@@ -107,7 +107,7 @@ impl DeviceConnection {
             asked: BTreeMap::new(),
             live: BTreeSet::new(),
             again: BTreeMap::new(),
-            is_nobody: device.token.is_empty(),
+            is_anonymous: device.token.is_empty(),
             is_welcome: false,
             opened: now,
             heard: now,
@@ -189,10 +189,10 @@ impl DeviceConnection {
             return Err(DisconnectCause::Over);
         }
         // A device that has received its token reconnects with it.
-        let is_somebody_else = self.is_nobody && !device.token.is_empty();
+        let has_new_token = self.is_anonymous && !device.token.is_empty();
         let is_leaving =
             device.phase() == NodeWorldPhase::Faults && self.leave_at.is_some_and(|at| at <= now);
-        if is_leaving || is_somebody_else {
+        if is_leaving || has_new_token {
             return Err(DisconnectCause::Over);
         }
         let mut lines = Vec::new();
@@ -203,7 +203,7 @@ impl DeviceConnection {
             lines.extend(self.hop(device));
             lines.extend(FollowedChannel::ALL.into_iter().filter_map(|it| self.follow(device, it)));
         }
-        device.take_up();
+        device.start_action();
         lines.extend(self.ask(device));
         lines.extend(self.look(device));
         if now >= self.ping_at && device.ping_period.is_some() {
@@ -218,7 +218,7 @@ impl DeviceConnection {
     fn is_idle(&self, device: &SimulatedDevice) -> bool {
         let is_free = device.hand.is_none() && device.look.is_none() && device.out_at.is_none();
         let is_following = device.token.is_empty() || self.live.len() == FollowedChannel::ALL.len();
-        let sees = !device.with_seen(FollowedChannel::Feed, |it| it.is_blind);
+        let sees = !device.with_seen(FollowedChannel::Feed, |it| it.needs_full_read);
         let has_no_orders = device.sockets.todo.borrow()[device.number].is_empty();
         is_free && is_following && sees && has_no_orders
     }
@@ -278,7 +278,7 @@ impl DeviceConnection {
         if is_asked || hand.at > Instant::now() {
             return None;
         }
-        let (method, data) = hand.deed.rpc(&hand.key);
+        let (method, data) = hand.action.rpc(&hand.key);
         let rpc = json!({ "rpc": { "method": method, "data": data } });
         Some(self.command(rpc, PendingSocketCommand::Deed { at: Instant::now() }))
     }
@@ -286,8 +286,8 @@ impl DeviceConnection {
     /// Begins a full read, if one is needed.
     fn look(&mut self, device: &mut SimulatedDevice) -> Option<Value> {
         let is_live = self.live.contains(&FollowedChannel::Feed);
-        let is_blind = device.with_seen(FollowedChannel::Feed, |it| it.is_blind);
-        if device.look.is_some() || !is_live || !is_blind || self.look_at > Instant::now() {
+        let needs_full_read = device.with_seen(FollowedChannel::Feed, |it| it.needs_full_read);
+        if device.look.is_some() || !is_live || !needs_full_read || self.look_at > Instant::now() {
             return None;
         }
         device.begin_look();

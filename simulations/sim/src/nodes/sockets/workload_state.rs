@@ -41,8 +41,8 @@ use crate::scenario::Scenario;
 pub struct SocketWorkload {
     pub plan: SocketPlan,
     pub counts: Cell<SocketCounts>,
-    pub(super) doors: RefCell<BTreeMap<NodeId, SimulatedGateway>>,
-    pub(super) book: RefCell<ActionLog>,
+    pub(super) gateways: RefCell<BTreeMap<NodeId, SimulatedGateway>>,
+    pub(super) action_log: RefCell<ActionLog>,
     pub(super) seen: RefCell<BTreeMap<(usize, FollowedChannel), ChannelObservations>>,
     /// Each device's queue of actions.
     pub(super) todo: RefCell<Vec<VecDeque<ClientAction>>>,
@@ -100,12 +100,12 @@ impl SocketCounts {
 impl SocketWorkload {
     pub fn new(plan: SocketPlan) -> Self {
         let (users, devices) = (plan.users, plan.devices.len());
-        let book = ActionLog { users: vec![None; users], ..ActionLog::default() };
+        let action_log = ActionLog { users: vec![None; users], ..ActionLog::default() };
         Self {
             plan,
             counts: Cell::default(),
-            doors: RefCell::default(),
-            book: RefCell::new(book),
+            gateways: RefCell::default(),
+            action_log: RefCell::new(action_log),
             seen: RefCell::default(),
             todo: RefCell::new(vec![VecDeque::new(); devices]),
             idle: RefCell::new(vec![false; devices]),
@@ -125,7 +125,7 @@ impl SocketWorkload {
     ) {
         let door =
             SimulatedGateway::open(context, client, clock, Centrifugo::with_knobs(self.plan.knobs));
-        self.doors.borrow_mut().insert(node, door);
+        self.gateways.borrow_mut().insert(node, door);
     }
 
     /// A callback for each applied change.
@@ -136,7 +136,7 @@ impl SocketWorkload {
 
     /// The owner of the channel that a user's devices follow, once the account exists.
     pub(super) fn owner(&self, user: usize, topic: FollowedChannel) -> Option<UserId> {
-        self.book.borrow().users[topic.owner(user, self.plan.users)]
+        self.action_log.borrow().users[topic.owner(user, self.plan.users)]
     }
 
     /// The last item of the channel that has committed.
@@ -217,9 +217,9 @@ impl SocketWorkload {
         let mut chance = Rng::of(world.parts.plan.seed, "sockets: ground");
         for user in firsts {
             for whom in firsts.iter().filter(|it| *it != user) {
-                let id = self.book.borrow().users[*whom];
+                let id = self.action_log.borrow().users[*whom];
                 if let Some(id) = id.filter(|_| chance.flips()) {
-                    self.book.borrow_mut().steady.insert((*user, *whom));
+                    self.action_log.borrow_mut().steady.insert((*user, *whom));
                     self.assign(*user, ClientAction::Follow { whom: *whom, user: id });
                 }
             }
@@ -245,10 +245,10 @@ impl SocketWorkload {
                 }
                 let node = *chance.pick(&running);
                 world.note("close", &[u64::from(node.0)], &[]);
-                let door = sockets.doors.borrow_mut().remove(&node);
+                let door = sockets.gateways.borrow_mut().remove(&node);
                 if let Some(door) = door {
                     door.close().await;
-                    world.open_door(node);
+                    world.open_gateway(node);
                 }
             }
         });
@@ -263,7 +263,7 @@ impl SocketWorkload {
             world.settle().await;
         }
         for user in 0..self.plan.users {
-            self.assign(user, ClientAction::Publish { body: checker::last_words(user) });
+            self.assign(user, ClientAction::Publish { body: checker::final_post(user) });
         }
         self.wait_for(world, devices).await;
         if !world.is_wrong() {
@@ -288,15 +288,15 @@ impl SocketWorkload {
         let all_is_seen = || checker::behind(self, &truth).is_none();
         self.wait_until(world, "devices do not get all that there is", all_is_seen).await;
         for ((_, topic), seen) in &mut *self.seen.borrow_mut() {
-            seen.is_blind |= *topic == FollowedChannel::Feed;
+            seen.needs_full_read |= *topic == FollowedChannel::Feed;
         }
         self.wait_for(world, self.plan.devices.len()).await;
         checker::judge(self, &truth)
     }
 
     /// Queues an action for a device.
-    fn assign(&self, device: usize, deed: ClientAction) {
-        self.todo.borrow_mut()[device].push_back(deed);
+    fn assign(&self, device: usize, action: ClientAction) {
+        self.todo.borrow_mut()[device].push_back(action);
     }
 
     /// Waits until the first `devices` devices have done their tasks, and follow all their
@@ -364,8 +364,8 @@ impl SimulatedGateway {
     }
 
     /// Connects, and returns the client's end; `None` if nothing listens.
-    pub fn connect(&self, nature: &PipeBehavior, chance: &mut Rng) -> Option<SimulatedPipe> {
-        let (here, there) = SimulatedPipe::pair(nature, chance);
+    pub fn connect(&self, behavior: &PipeBehavior, chance: &mut Rng) -> Option<SimulatedPipe> {
+        let (here, there) = SimulatedPipe::pair(behavior, chance);
         self.arrivals.send(there).ok().map(|()| here)
     }
 
@@ -418,7 +418,7 @@ pub struct SocketPlan {
     /// The user of each device. The list starts with each user's first device.
     pub devices: Vec<usize>,
     /// Most actions of one device during the fault phase.
-    pub deeds_max: u64,
+    pub actions_max: u64,
     /// Probability that an action is an HTTP request on a connection of its own.
     pub http: Odds,
     /// Limits of the gateways.
@@ -476,7 +476,7 @@ impl SocketPlan {
         Some(Self {
             users,
             devices,
-            deeds_max: scenario.fixed.calls(chance.magnitude(5..=60)),
+            actions_max: scenario.fixed.calls(chance.magnitude(5..=60)),
             http: if chance.flips() { Odds(300_000) } else { Odds::NEVER },
             knobs,
             faults: SocketFaultRates::new(&mut Rng::of(seed, "sockets: swarm"), scenario),
@@ -530,7 +530,7 @@ impl SocketFaultRates {
     }
 
     /// How the next connection behaves.
-    pub fn nature(&self, chance: &mut Rng) -> PipeBehavior {
+    pub fn behavior(&self, chance: &mut Rng) -> PipeBehavior {
         let mut bytes = || self.cut_bytes.map_or(u64::MAX, |mean| 1 + chance.below(2 * mean));
         let bytes_max = (bytes(), bytes());
         let fates = [PipeFailure::Deaf, PipeFailure::Dead, PipeFailure::Closed, PipeFailure::Reset];

@@ -7,5 +7,5 @@ mod scenarios;
 mod stores;
 
 pub(super) use connection::{Connection, Endpoint};
-pub(crate) use scenarios::Keys;
+pub(crate) use scenarios::KeysBench;
 pub(super) use stores::Stores;

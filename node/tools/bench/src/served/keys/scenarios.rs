@@ -15,9 +15,9 @@ use super::redis::{RedisProcesses, benchmark};
 use super::stores::Stores;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
-use crate::served::load::Sorted;
+use crate::served::load::SortedLatencies;
 use crate::served::operator::ServedError;
-use crate::served::target::Target;
+use crate::served::target::TargetOptions;
 
 /// Longest warm-up before a round.
 const WARM_UP_MAX: Duration = Duration::from_millis(500);
@@ -27,9 +27,9 @@ const CPU_TICK: Duration = Duration::from_millis(10);
 
 /// Measures stores through their Redis ports.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Keys {
+pub(crate) struct KeysBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// What is measured.
     #[arg(
         long,
@@ -37,7 +37,7 @@ pub(crate) struct Keys {
         value_delimiter = ',',
         default_value = "durable,volatile,benchmark,ranks,expiry,queue"
     )]
-    scenarios: Vec<Scenario>,
+    scenarios: Vec<KeysScenario>,
     /// The Redis that `durable`, `volatile` and `benchmark` compare with. redis-benchmark has to lie beside it.
     #[arg(long, value_name = "FILE", default_value = "redis-server")]
     redis_server: PathBuf,
@@ -95,7 +95,7 @@ pub(crate) struct Keys {
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum Scenario {
+enum KeysScenario {
     /// SET in a durable store, in turn with a Redis primary and two replicas (appendfsync always, WAIT 1).
     Durable,
     /// Pipelined GET and SET in a volatile store, in turn with one Redis without persistence.
@@ -124,23 +124,23 @@ struct MeasurementRound {
     rate: f64,
     rate_per_cpu: f64,
     errors: u64,
-    took: Sorted,
+    took: SortedLatencies,
 }
 
 type RedisMeasurement = Result<Vec<Figure>, ServedError>;
 
-impl Keys {
+impl KeysBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> RedisMeasurement {
         let mut figures = Vec::new();
         for scenario in &self.scenarios {
             let (stores, _) = Stores::start(&self.target, &self.layout, progress).await?;
             figures.extend(match scenario {
-                Scenario::Durable => self.durable(&stores, progress).await?,
-                Scenario::Volatile => self.volatile(&stores, progress).await?,
-                Scenario::Benchmark => self.benchmark(&stores, progress).await?,
-                Scenario::Ranks => self.ranks(&stores, progress).await?,
-                Scenario::Expiry => self.expiry(&stores, progress).await?,
-                Scenario::Queue => self.queue(&stores, progress).await?,
+                KeysScenario::Durable => self.durable(&stores, progress).await?,
+                KeysScenario::Volatile => self.volatile(&stores, progress).await?,
+                KeysScenario::Benchmark => self.benchmark(&stores, progress).await?,
+                KeysScenario::Ranks => self.ranks(&stores, progress).await?,
+                KeysScenario::Expiry => self.expiry(&stores, progress).await?,
+                KeysScenario::Queue => self.queue(&stores, progress).await?,
             });
         }
         Ok(figures)

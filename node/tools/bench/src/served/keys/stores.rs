@@ -14,7 +14,7 @@ use super::connection::Endpoint;
 use crate::progress::BenchProgress;
 use crate::served::operator::{BenchOperatorClient, ReplicaPositions, ServedError};
 use crate::served::spawned::SpawnedCluster;
-use crate::served::target::{Target, TargetCluster};
+use crate::served::target::{TargetCluster, TargetOptions};
 
 /// Memory of a volatile store, in bytes: so much that nothing is evicted.
 const MEMORY_BYTES: u64 = 1 << 40;
@@ -34,19 +34,19 @@ pub(in crate::served) struct Stores {
 
 /// The body of `/v2/operator/store-ports`.
 #[derive(Deserialize)]
-struct Ports {
-    ports: Vec<Port>,
+struct StorePortsBody {
+    ports: Vec<StorePortBody>,
 }
 
 #[derive(Deserialize)]
-struct Port {
+struct StorePortBody {
     address: SocketAddr,
 }
 
 impl Stores {
     /// Starts a cluster whose stores will have this layout.
     pub(in crate::served) async fn start(
-        target: &Target,
+        target: &TargetOptions,
         layout: &str,
         progress: &BenchProgress,
     ) -> Result<(Self, TargetCluster), ServedError> {
@@ -106,7 +106,7 @@ impl Stores {
 async fn ports(urls: &[String], token: &str) -> Result<Vec<SocketAddr>, ServedError> {
     let operator = BenchOperatorClient::new(&urls[0], token)?;
     for _ in 0..POLLS_MAX {
-        let Ports { ports } = operator.get("store-ports").await?;
+        let StorePortsBody { ports } = operator.get("store-ports").await?;
         if ports.len() == urls.len() {
             return Ok(ports.into_iter().map(|it| it.address).collect());
         }

@@ -2,4 +2,4 @@
 
 mod run;
 
-pub(crate) use run::Search;
+pub(crate) use run::SearchBench;

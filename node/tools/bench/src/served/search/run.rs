@@ -23,7 +23,7 @@ use crate::progress::BenchProgress;
 use crate::served::load::{PreparedRequest, all, during};
 use crate::served::operator::{BenchOperatorClient, ServedError};
 use crate::served::spawned::SpawnedCluster;
-use crate::served::target::{Target, register};
+use crate::served::target::{TargetOptions, register};
 
 /// Accounts that share the posts and the searches.
 const ACCOUNTS: usize = 200;
@@ -42,9 +42,9 @@ const POSTS_PER_STEP: usize = 10_000;
 
 /// Starts temporary clusters, publishes texts, and searches them.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Search {
+pub(crate) struct SearchBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// A table with texts in its column `post`.
     #[arg(long, value_name = "FILE", required_unless_present = "relevance")]
     texts: Option<PathBuf>,
@@ -54,7 +54,7 @@ pub(crate) struct Search {
     /// What is measured with the texts.
     #[arg(long, value_enum, value_delimiter = ',', value_name = "NAME,...",
           default_values = ["queries", "suggestions", "indexing"])]
-    scenarios: Vec<Scenario>,
+    scenarios: Vec<SearchScenario>,
     /// Judged sets for nDCG@10, in JSON: `documents` is a list of texts, `queries` one of pairs of a text and the numbers
     /// of its relevant documents.
     #[arg(long, value_name = "FILE,...", value_delimiter = ',')]
@@ -74,7 +74,7 @@ pub(crate) struct Search {
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
-enum Scenario {
+enum SearchScenario {
     /// The rate of queries of one or two words, beside tantivy alone on the same index.
     Queries,
     /// The latency of suggestions.
@@ -87,7 +87,7 @@ fn figure(case: &str, metric: &'static str, value: f64, unit: &'static str) -> F
     Figure { case: case.to_owned(), ..Figure::new("search", metric, value, unit) }
 }
 
-impl Search {
+impl SearchBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let mut figures = Vec::new();
         for file in &self.relevance {
@@ -108,7 +108,7 @@ impl Search {
         let Some(texts) = self.texts.as_deref().map(TextCorpus::read).transpose()? else {
             return Ok(figures);
         };
-        if self.scenarios.iter().any(|it| *it != Scenario::Indexing) {
+        if self.scenarios.iter().any(|it| *it != SearchScenario::Indexing) {
             let posts: Vec<_> =
                 (0..self.posts.unwrap_or(texts.len())).map(|it| texts.post(it)).collect();
             let site = SearchCluster::start(&self.target, ACCOUNTS, progress).await?;
@@ -117,15 +117,15 @@ impl Search {
                 site.publish(some).await?;
             }
             site.settle().await?;
-            if self.scenarios.contains(&Scenario::Queries) {
+            if self.scenarios.contains(&SearchScenario::Queries) {
                 figures.extend(self.queries(&site, &texts, &posts, progress).await?);
             }
-            if self.scenarios.contains(&Scenario::Suggestions) {
+            if self.scenarios.contains(&SearchScenario::Suggestions) {
                 progress.begin("suggestions");
                 figures.extend(self.suggestions(&site, &texts).await?);
             }
         }
-        if self.scenarios.contains(&Scenario::Indexing) {
+        if self.scenarios.contains(&SearchScenario::Indexing) {
             figures.extend(self.indexing(&texts, progress).await?);
         }
         Ok(figures)
@@ -421,7 +421,7 @@ pub(super) struct SearchCluster {
 
 impl SearchCluster {
     pub(super) async fn start(
-        target: &Target,
+        target: &TargetOptions,
         accounts: usize,
         progress: &BenchProgress,
     ) -> Result<Self, ServedError> {

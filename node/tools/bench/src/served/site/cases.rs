@@ -20,7 +20,7 @@ use crate::figure::{Figure, as_count, as_float};
 use crate::progress::BenchProgress;
 use crate::served::files::failed;
 use crate::served::operator::ServedError;
-use crate::served::target::Target;
+use crate::served::target::TargetOptions;
 
 /// Load before each measurement, during which connections are opened.
 const WARM_UP: Duration = Duration::from_secs(1);
@@ -53,9 +53,9 @@ const RECOVERY_STEP: Duration = Duration::from_millis(500);
 
 /// Runs a site at fixed rates on a temporary cluster, with each system in turn as the busy neighbour.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Site {
+pub(crate) struct SiteBench {
     #[command(flatten)]
-    target: Target,
+    target: TargetOptions,
     /// Cases to measure. Ratios to the control need `control` among them [default: all]
     #[arg(long, value_name = "CASE,...", value_enum, value_delimiter = ',')]
     beside: Vec<Case>,
@@ -132,7 +132,7 @@ enum Case {
 
 type SiteMeasurement = Result<Vec<Figure>, ServedError>;
 
-impl Site {
+impl SiteBench {
     /// Measures the chosen cases on one cluster.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> SiteMeasurement {
         world::raise_files();

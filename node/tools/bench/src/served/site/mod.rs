@@ -4,4 +4,4 @@ mod cases;
 mod requests;
 mod traffic;
 
-pub(crate) use cases::Site;
+pub(crate) use cases::SiteBench;

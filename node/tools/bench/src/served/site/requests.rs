@@ -12,7 +12,7 @@ use serde_json::json;
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 
-use crate::import::{Account, Graph};
+use crate::import::{Graph, ImportedAccount};
 use crate::progress::BenchProgress;
 use crate::served::connection::HttpLoadConnection;
 use crate::served::files::failed;
@@ -21,7 +21,7 @@ use crate::served::load::{self, PreparedRequest};
 use crate::served::operator::{ServedError, terms};
 use crate::served::realtime::{SubscriberPool, gather, people};
 use crate::served::spawned::SpawnedCluster;
-use crate::served::target::{Target, TargetCluster};
+use crate::served::target::{TargetCluster, TargetOptions};
 
 /// Members of a conversation.
 const MEMBERS: usize = 4;
@@ -285,7 +285,7 @@ pub(super) struct Fixture {
 impl Fixture {
     /// Starts and fills the cluster. The number of accounts is rounded up to whole conversations.
     pub(super) async fn start(
-        target: &Target,
+        target: &TargetOptions,
         count: usize,
         progress: &BenchProgress,
     ) -> Result<Self, ServedError> {
@@ -310,7 +310,7 @@ impl Fixture {
 
         let (online, mut audiences) = (&accounts[..count.min(ONLINE_MAX)], Vec::new());
         for (group, node) in online.chunks(online.len().div_ceil(urls.len())).zip(urls.chunks(1)) {
-            let channel = |it: &Account| format!("chat:{}", it.user);
+            let channel = |it: &ImportedAccount| format!("chat:{}", it.user);
             audiences.push(SubscriberPool::open_at(node, None, group, channel, progress).await?);
         }
         let callers = |members, store| {
@@ -394,7 +394,7 @@ fn star(followers: u32) -> Graph {
     Graph { people, follows }
 }
 
-fn post(author: &Account) -> PreparedRequest {
+fn post(author: &ImportedAccount) -> PreparedRequest {
     let (path, body) = ("/v2/posts".to_owned(), json!({ "body": text() }).to_string());
     PreparedRequest { method: Method::POST, path, token: author.token.clone(), body }
 }

@@ -12,7 +12,7 @@ use super::requests::{Callers, SiteClient, SiteRequestKind};
 use crate::served::ServedError;
 use crate::served::connection::NO_ANSWER;
 use crate::served::files::failed;
-use crate::served::load::{Latencies, SendSchedule, Sorted};
+use crate::served::load::{Latencies, SendSchedule, SortedLatencies};
 
 /// Error code of a request for which no connection was free.
 pub(super) const NOT_SENT: &str = "not_sent";
@@ -139,7 +139,7 @@ impl TrafficSamples {
     }
 
     /// Returns their latencies. Failures are included, since timeouts are the slowest requests.
-    pub(super) fn latencies(&self) -> Sorted {
+    pub(super) fn latencies(&self) -> SortedLatencies {
         let mut latencies = Latencies::default();
         for sample in self.measured() {
             latencies.push(sample.took);
