@@ -20,6 +20,9 @@ pub const NODES: usize = 3;
 /// Number of shards.
 pub const SHARDS: u32 = 4;
 
+/// Timeout for a TCP connection to a node.
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Timeout for a killed process to exit.
 const KILL_MAX: Duration = Duration::from_secs(10);
 

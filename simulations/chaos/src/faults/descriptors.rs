@@ -3,7 +3,7 @@
 use std::net::TcpStream;
 use std::time::Duration;
 
-use crate::cluster::{NODES, NetworkMode, StartOverrides};
+use crate::cluster::{CONNECT_TIMEOUT, NODES, NetworkMode, StartOverrides};
 use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
 use crate::machine;
@@ -16,9 +16,6 @@ const CONNECTIONS: usize = 600;
 
 /// How long the connections stay open.
 const DURATION: Duration = Duration::from_secs(10);
-
-/// Timeout for a TCP connection.
-const CONNECT_MAX: Duration = Duration::from_secs(5);
 
 pub(super) const DESCRIPTORS: ChaosFault = ChaosFault {
     name: "descriptors",
@@ -41,7 +38,7 @@ fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     target.served()?;
     target.phase("connections come");
     let address = target.cluster.address(node);
-    let open = || TcpStream::connect_timeout(&address, CONNECT_MAX).ok();
+    let open = || TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).ok();
     let connections: Vec<_> = (0..CONNECTIONS).filter_map(|_| open()).collect();
     target.rest(DURATION)?;
     target.phase("another one is killed");

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use crate::cluster::{NetworkMode, StartOverrides};
+use crate::cluster::{CONNECT_TIMEOUT, NetworkMode, StartOverrides};
 use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
 use crate::machine;
@@ -24,9 +24,6 @@ const DURATION: Duration = Duration::from_secs(12);
 
 /// Poll interval for whether the node has exited because of the fault; it is restarted then.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-
-/// Timeout for a TCP connection.
-const CONNECT_MAX: Duration = Duration::from_secs(5);
 
 pub(super) const MEMORY: ChaosFault = ChaosFault {
     name: "memory",
@@ -75,7 +72,7 @@ fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
 
 /// Begins to send a body that does not end.
 fn body(address: SocketAddr) -> Option<TcpStream> {
-    let mut stream = TcpStream::connect_timeout(&address, CONNECT_MAX).ok()?;
+    let mut stream = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).ok()?;
     stream.set_nonblocking(true).ok()?;
     let length = BODY_BYTES + 1;
     let head = format!(

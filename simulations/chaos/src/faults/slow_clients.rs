@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::cluster::{NODES, NetworkMode};
+use crate::cluster::{CONNECT_TIMEOUT, NODES, NetworkMode};
 use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
 
@@ -22,9 +22,6 @@ const PACE: Duration = Duration::from_millis(500);
 
 /// The nodes' timeout for a request head or for authentication, with a margin.
 const GREETING_MAX: Duration = Duration::from_secs(13);
-
-/// Timeout for a TCP connection.
-const CONNECT_MAX: Duration = Duration::from_secs(5);
 
 /// A request head that never ends.
 const HEAD: &str = "GET /livez HTTP/1.1\r\nhost: x\r\nx: ";
@@ -94,7 +91,7 @@ fn inject(target: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
 impl SlowClient {
     fn new(kind: SlowClientKind, address: SocketAddr) -> Result<Self, ChaosError> {
         let failed = || ChaosError::io("a slow client");
-        let mut stream = TcpStream::connect_timeout(&address, CONNECT_MAX).map_err(failed())?;
+        let mut stream = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).map_err(failed())?;
         stream.set_nonblocking(true).map_err(failed())?;
         let says = match kind {
             SlowClientKind::Dripping => HEAD,

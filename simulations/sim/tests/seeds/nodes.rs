@@ -18,9 +18,6 @@ const MOVED_MAX: Duration = Duration::from_millis(100);
 /// That limit where a node stops right after another one: a leader waits for a member that then cannot take over.
 const ENDED_MAX: Duration = Duration::from_millis(500);
 
-/// The folder for the scenarios of failed cases.
-const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
-
 /// The seeds of the sweep.
 fn seeds() -> Range<u64> {
     1_000..1_000 + by_day_or_night(8, 100)
@@ -51,7 +48,8 @@ fn nothing_is_wrong_in_some_seeds() {
         let scenario = scenario_of(number);
         let report = run(NodeSeedPlan::of(number, &scenario), ObservationOptions::default());
         let case = SeedCase { scenario, ..SeedCase::new(WorldKind::Nodes, number) };
-        assert!(report.violation.is_none(), "{report}\n  repeat: {}", case.repeat(FOUND));
+        let repeat = || case.repeat(env!("CARGO_TARGET_TMPDIR"));
+        assert!(report.violation.is_none(), "{report}\n  repeat: {}", repeat());
         assert!(report.seconds >= fault_seconds(), "{report}");
         count += 1;
         kills += report.kills;

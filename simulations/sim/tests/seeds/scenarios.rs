@@ -12,9 +12,6 @@ use testkit::{by_day_or_night, is_night};
 
 use crate::parts::{Part, test_in_parts};
 
-/// The folder for the scenarios of failed cases.
-const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
-
 /// Seeds of each scenario by day.
 const SEEDS: u64 = 1;
 
@@ -53,7 +50,8 @@ fn every_scenario_holds(part: Part) {
             let case = SeedCase { scenario: scenario.clone(), ..SeedCase::new(world_kind, seed) };
             let ran = case.run();
             let line = ran.line;
-            assert!(ran.finding.is_none(), "{name}: {line}\n  repeat: {}", case.repeat(FOUND));
+            let repeat = || case.repeat(env!("CARGO_TARGET_TMPDIR"));
+            assert!(ran.finding.is_none(), "{name}: {line}\n  repeat: {}", repeat());
         }
     }
 }

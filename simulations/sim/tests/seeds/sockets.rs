@@ -9,9 +9,6 @@ use simulations::nodes::sockets::workload_state::{CLASSES, SocketCounts};
 use simulations::scenario::Scenario;
 use testkit::{by_day_or_night, is_night};
 
-/// The folder for the scenarios of failed cases.
-const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
-
 /// At night the seeds that have sockets. By day a few small ones, with all faults of connections.
 fn cases() -> Vec<SeedCase> {
     let cases = (20_000..).map(|it| SeedCase::new(WorldKind::Nodes, it));
@@ -44,7 +41,8 @@ fn nothing_is_missed_in_a_few_seeds() {
     for case in &cases {
         let report =
             run(NodeSeedPlan::of(case.seed, &case.scenario), ObservationOptions::default());
-        assert!(report.violation.is_none(), "{report}\n  repeat: {}", case.repeat(FOUND));
+        let repeat = || case.repeat(env!("CARGO_TARGET_TMPDIR"));
+        assert!(report.violation.is_none(), "{report}\n  repeat: {}", repeat());
         all.add(&report.sockets.unwrap_or_default());
     }
     let SocketCounts { connections, pushed, recovered, gaps, lies, looks, silent, slow, stopped } =

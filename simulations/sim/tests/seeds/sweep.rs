@@ -8,9 +8,6 @@ use simulations::workloads::catalogue::FIRST;
 
 use crate::services::sweep_case;
 
-/// The folder for the scenarios of failed cases.
-const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
-
 #[test]
 fn nothing_is_wrong_in_sixty_seeds() {
     let mut summary = SweepSummary::default();
@@ -19,7 +16,8 @@ fn nothing_is_wrong_in_sixty_seeds() {
         let case = sweep_case(WorldKind::Executors, number);
         let report =
             run(ExecutorSeedPlan::of(number, &case.scenario), ObservationOptions::default());
-        assert!(report.violation.is_none(), "{report}\n  repeat: {}", case.repeat(FOUND));
+        let repeat = || case.repeat(env!("CARGO_TARGET_TMPDIR"));
+        assert!(report.violation.is_none(), "{report}\n  repeat: {}", repeat());
         summary.add(&report);
         workloads.extend(report.workloads);
     }
