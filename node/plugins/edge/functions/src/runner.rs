@@ -29,7 +29,7 @@ use futures::future::{join, try_join_all};
 use gateway::Gateway;
 use gateway::action::{Action, Nothing};
 use gateway::driver::RequestScope;
-use gateway::job_runner::Job;
+use gateway::job_runner::{Failure, Job};
 use gateway::metrics::Metrics;
 use gateway::part::Mount;
 use isolate::{
@@ -131,18 +131,14 @@ impl FunctionRunner {
         }
     }
 
-    pub(crate) async fn run_job(
-        self: Arc<Self>,
-        job: Job,
-    ) -> Result<(), gateway::job_runner::Failure> {
+    pub(crate) async fn run_job(self: Arc<Self>, job: Job) -> Result<(), Failure> {
         let Some(FunctionJob { function, cause, body }) =
             read_call(&self.gateway.client, &job).await?
         else {
             return Ok(());
         };
         let loaded = self.load(&function, None).await?;
-        let gone =
-            || gateway::job_runner::Failure::Permanent(format!("there is no function {function}"));
+        let gone = || Failure::Permanent(format!("there is no function {function}"));
         let (id, at_ms) = (job.id.to_string(), job.id.0.time().0 / 1_000);
         let call = match body.map(|it| it.text().to_owned()) {
             Some(json) => Call::Queue { queue: cause, id, attempts: job.attempt, at_ms, json },

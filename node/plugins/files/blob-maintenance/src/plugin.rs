@@ -393,8 +393,7 @@ async fn collect(objects: &ObjectClient, job: &Job) -> Result<(), Failure> {
         }
         objects.store().remove(names(storage, &blobs)).await?;
         forget_reads(objects, storage, blobs.clone()).await?;
-        let noted = objects.call(storage, &RemovedBlobs { blobs }).await;
-        noted?;
+        objects.call(storage, &RemovedBlobs { blobs }).await?;
     }
 }
 
@@ -406,8 +405,7 @@ async fn garbage(
 ) -> Result<Vec<BlobId>, Failure> {
     let micros = grace.as_micros().try_into().expect("an hour at most");
     let before = Time(objects.client().now().0.saturating_sub(micros));
-    let asked = objects.ask(storage, &ListGarbage { before }).await;
-    Ok(asked?.blobs)
+    Ok(objects.ask(storage, &ListGarbage { before }).await?.blobs)
 }
 
 fn names(storage: StorageId, blobs: &[BlobId]) -> Vec<BlobName> {
@@ -471,10 +469,9 @@ async fn remove_forgotten(
     forgotten: &mut ForgottenBlobs,
 ) -> Result<(), Failure> {
     let Some((storage, mut blobs)) = forgotten.clone() else { return Ok(()) };
-    let noted = objects.call(storage, &RemovedBlobs { blobs: blobs.clone() }).await;
-    noted?;
-    let known = objects.ask(storage, &AreKnown { blobs: blobs.clone() }).await;
-    let mut known = known?.blobs.into_iter();
+    objects.call(storage, &RemovedBlobs { blobs: blobs.clone() }).await?;
+    let known = objects.ask(storage, &AreKnown { blobs: blobs.clone() }).await?;
+    let mut known = known.blobs.into_iter();
     blobs.retain(|_| known.next() == Some(KnownBlob::Unknown));
     objects.store().remove(names(storage, &blobs)).await?;
     forget_reads(objects, storage, blobs).await?;

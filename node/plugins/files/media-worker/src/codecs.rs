@@ -17,7 +17,7 @@ pub(crate) const AV1: &str = "libaom-av1";
 pub(crate) const JPEG: &str = "mjpeg";
 
 /// Decoders of pictures, sound and captions in videos. No other is run for them: each is code that strangers could reach.
-const DECODERS: &str = "\
+pub(crate) const DECODERS: &str = "\
     cfhd,cinepak,dnxhd,dvvideo,ffv1,ffvhuff,flv,h263,h264,hevc,huffyuv,indeo3,indeo5,libdav1d,mjpeg,mjpegb,mpeg1video,\
     mpeg2video,mpeg4,msmpeg4,msmpeg4v2,msvideo1,prores,qtrle,rawvideo,rv30,rv40,svq1,svq3,theora,utvideo,v210,vc1,vp6f,vp8,vp9,\
     wmv1,wmv2,wmv3,\
@@ -29,11 +29,6 @@ const DECODERS: &str = "\
 
 /// Decoders without which most uploads could not be read.
 const USUAL_DECODERS: [&str; 7] = ["aac", "h264", "hevc", "libdav1d", "opus", "vp8", "vp9"];
-
-/// All decoders that may run, as `FFmpeg` takes a list.
-pub(crate) fn decoders() -> &'static str {
-    DECODERS
-}
 
 /// The decoder for a codec, if it may run.
 pub(crate) fn decoder_of(id: codec::Id) -> Option<Codec> {

@@ -59,7 +59,7 @@ impl MediaInput {
         let mut options = Dictionary::new();
         options.set("format_whitelist", FORMATS);
         options.set("protocol_whitelist", "none");
-        options.set("codec_whitelist", codecs::decoders());
+        options.set("codec_whitelist", codecs::DECODERS);
         options.set("probesize", &PROBED_BYTES.to_string());
         options.set("analyzeduration", &PROBED_MICROSECONDS.to_string());
         // It may have been opened before.

@@ -20,7 +20,7 @@ use s3s::{S3Request, S3Result, s3_error};
 use crate::access::{Backend, admitted, owner};
 use crate::checksums::{Digests, VerifiedDigests, claimed, kind_of, set_checksum, type_of};
 use crate::conditions::{condition, source_conditions};
-use crate::errors::failed;
+use crate::errors::{custom, failed};
 use crate::fields::judge;
 use crate::form::PostForm;
 use crate::second_pass::FirstPass;
@@ -120,12 +120,7 @@ impl Backend {
         let usage = self.objects.ask_recent(owner, ReadUsage {}).await.map_err(failed)?;
         if usage.used_bytes + length > usage.quota_bytes {
             let message = "The storage of this account would be exceeded; delete something first.";
-            let mut error = s3s::S3Error::with_message(
-                s3s::S3ErrorCode::Custom("QuotaExceeded".into()),
-                message,
-            );
-            error.set_status_code(http::StatusCode::FORBIDDEN);
-            return Err(error);
+            return Err(custom("QuotaExceeded", http::StatusCode::FORBIDDEN, message));
         }
         Ok(())
     }
