@@ -120,32 +120,32 @@ impl Driver {
     /// Runs an operation until it replies or refuses.
     pub fn run<'a, T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send + 'a>(
         &'a self,
-        drive: &'a RequestScope,
+        scope: &'a RequestScope,
         operation: impl Fn(RequestContext) -> F + Send + Sync + 'a,
     ) -> impl Future<Output = Result<T, Problem>> + Send + 'a {
-        typed(self.run_boxed(drive, erase(operation)))
+        typed(self.run_boxed(scope, erase(operation)))
     }
 
     fn run_boxed<'a>(
         &'a self,
-        drive: &'a RequestScope,
+        scope: &'a RequestScope,
         start: Box<StartOperation<'a>>,
     ) -> BoxFuture<'a, Result<AnyReply, Problem>> {
-        Box::pin(async move { self.run_erased(drive, &*start).await })
+        Box::pin(async move { self.run_erased(scope, &*start).await })
     }
 
     pub(crate) async fn run_erased(
         &self,
-        drive: &RequestScope,
+        scope: &RequestScope,
         start: &StartOperation<'_>,
     ) -> Result<AnyReply, Problem> {
         let mut taken = OperationProgress::default();
-        let is_upgraded = self.is_upgraded(drive.deadline).await.ok_or_else(late)?;
-        if let Some(key) = &drive.key
+        let is_upgraded = self.is_upgraded(scope.deadline).await.ok_or_else(late)?;
+        if let Some(key) = &scope.key
             && (key.has_token_ended || is_upgraded)
         {
             // Boxed to keep the future small for other requests.
-            match Box::pin(self.run_keyed(drive, key, start)).await {
+            match Box::pin(self.run_keyed(scope, key, start)).await {
                 Ok(reply) => return Ok(reply),
                 Err(RunAbort::Problem(problem)) => return Err(problem),
                 Err(RunAbort::NoCheckpoint) => taken.is_repeat = true,
@@ -153,7 +153,7 @@ impl Driver {
         }
         let release =
             if is_upgraded && !taken.is_repeat { Release::NEWEST } else { Release::OLDEST };
-        let (mut execution, caught_up) = (start(&drive.caller, release), CaughtUp::default());
+        let (mut execution, caught_up) = (start(&scope.caller, release), CaughtUp::default());
         let result = loop {
             let progress = if taken.may_differ {
                 // The reply stored under a request id may be that of another command.
@@ -167,15 +167,15 @@ impl Driver {
                 Progress::Finished(result) => break result,
             };
             let may_have_happened = taken.calls > 0 || matches!(step, Step::Call(_));
-            let performing = self.perform(drive, step, &caught_up, &mut taken);
-            let performed = timeout_at(drive.deadline, performing).await;
+            let performing = self.perform(scope, step, &caught_up, &mut taken);
+            let performed = timeout_at(scope.deadline, performing).await;
             let performed = performed.unwrap_or_else(|_late| Err(too_late(may_have_happened)));
             let done = self.or_unsupported(performed).map_err(|it| after(it, taken.calls))?;
             taken.may_differ |=
                 taken.is_repeat && matches!(done, Done::Answers(_) | Done::Reached(_));
             execution.complete(done);
         };
-        if drive.is_counted {
+        if scope.is_counted {
             self.batcher.take(execution.gathered());
         }
         result.map_err(|problem| {
@@ -198,12 +198,12 @@ impl Driver {
     /// Takes one step of a request without a key.
     pub(crate) async fn take_step(
         &self,
-        drive: &RequestScope,
+        scope: &RequestScope,
         step: Step,
         caught_up: &CaughtUp,
     ) -> Result<Done, Problem> {
         let mut taken = OperationProgress::default();
-        self.or_unsupported(self.perform(drive, step, caught_up, &mut taken).await)
+        self.or_unsupported(self.perform(scope, step, caught_up, &mut taken).await)
     }
 
     fn or_unsupported(&self, performed: Result<Done, Problem>) -> Result<Done, Problem> {
@@ -228,13 +228,13 @@ impl Driver {
         }
     }
 
-    pub(crate) fn client_for(&self, drive: &RequestScope) -> Client {
-        self.client.traced(drive.trace).wanted_for(drive.deadline - Instant::now())
+    pub(crate) fn client_for(&self, scope: &RequestScope) -> Client {
+        self.client.traced(scope.trace).wanted_for(scope.deadline - Instant::now())
     }
 
     async fn perform(
         &self,
-        drive: &RequestScope,
+        scope: &RequestScope,
         step: Step,
         caught_up: &CaughtUp,
         taken: &mut OperationProgress,
@@ -245,7 +245,7 @@ impl Driver {
         if matches!(step, Step::Pause(_) | Step::HashPassword(_) | Step::VerifyPassword { .. }) {
             crate::scheduler::rest();
         }
-        let (client, caller) = (|| self.client_for(drive), || drive.caller.clone());
+        let (client, caller) = (|| self.client_for(scope), || scope.caller.clone());
         Ok(match step {
             Step::Ask(asked) => answered(client().ask_after(caught_up, caller(), asked).await)?,
             Step::AskAs(account, asked) => {
@@ -262,8 +262,8 @@ impl Driver {
                 Done::Reached(answers.into_iter().map(|it| outcome(it).ok()).collect())
             }
             Step::AskView(write_check::VIEW, draft) => {
-                let key = drive.key.as_ref().filter(|_| taken.names == 0);
-                Box::pin(self.check_write(&draft, &drive.caller, key, drive.deadline)).await?
+                let key = scope.key.as_ref().filter(|_| taken.names == 0);
+                Box::pin(self.check_write(&draft, &scope.caller, key, scope.deadline)).await?
             }
             Step::AskView(DELIVERY_VIEW, question) => {
                 let delivery = await_delivery(client(), &self.shard_count, &question);
@@ -271,24 +271,24 @@ impl Driver {
             }
             Step::AskView(view, question) => {
                 let (me, rpc) = (self.client.router().peers().me(), self.client.node().rpc());
-                let limit = drive.deadline.saturating_duration_since(Instant::now());
+                let limit = scope.deadline.saturating_duration_since(Instant::now());
                 Done::Viewed(rpc.call(me, view, question, limit).await.ok())
             }
-            Step::Call(request) => Done::Outcome(self.call(drive, request, taken).await?),
+            Step::Call(request) => Done::Outcome(self.call(scope, request, taken).await?),
             Step::HashPassword(password) => Done::Hash(self.passwords.hash(password).await?),
             Step::VerifyPassword { password, hash } => {
                 Done::Verified(self.passwords.verify(password, hash).await?)
             }
-            Step::Secret => Done::Secret(match &drive.key {
+            Step::Secret => Done::Secret(match &scope.key {
                 None => self.ports.secret(),
                 Some(key) => {
                     taken.secrets += 1;
                     key.secret(&self.secret, taken.secrets)
                 }
             }),
-            Step::Request => Done::Request(match &drive.key {
+            Step::Request => Done::Request(match &scope.key {
                 None => self.ports.id(),
-                Some(key) => self.begin(drive, key, taken).await?,
+                Some(key) => self.begin(scope, key, taken).await?,
             }),
             Step::Pause(duration) => {
                 sleep(duration).await;
@@ -305,21 +305,21 @@ impl Driver {
 
     async fn call(
         &self,
-        drive: &RequestScope,
+        scope: &RequestScope,
         mut request: Request,
         taken: &mut OperationProgress,
     ) -> Result<Outcome, Problem> {
-        if let Some(key) = &drive.key
+        if let Some(key) = &scope.key
             && taken.names == 0
             && !key.is_home_of(&request.to)
         {
-            self.begin(drive, key, taken).await?;
+            self.begin(scope, key, taken).await?;
         }
-        let name = drive.key.as_ref().map(|key| taken.name(key));
+        let name = scope.key.as_ref().map(|key| taken.name(key));
         if taken.may_differ {
             request.body = Bytes::new();
         }
-        let answer = self.client_for(drive).command(drive.caller.clone(), name, request).await;
+        let answer = self.client_for(scope).command(scope.caller.clone(), name, request).await;
         if taken.may_differ && answer == Answer::Failure(Failure::Malformed) {
             return Err(not_repeatable());
         }
@@ -331,13 +331,13 @@ impl Driver {
     /// Starts an idempotent request. Each retry gets the same id.
     async fn begin(
         &self,
-        drive: &RequestScope,
+        scope: &RequestScope,
         key: &IdempotencyKey,
         taken: &mut OperationProgress,
     ) -> Result<Id, Problem> {
         let name = Some(taken.name(key));
         let command = idempotency_entity::begin(key.scope);
-        let answer = self.client_for(drive).command(drive.caller.clone(), name, command).await;
+        let answer = self.client_for(scope).command(scope.caller.clone(), name, command).await;
         match outcome(answer)? {
             // The first attempt may have sent another command under this request id.
             Outcome::Reply(bytes) => {

@@ -46,7 +46,7 @@ impl From<Problem> for RunAbort {
 /// One attempt of a request.
 struct KeyedRun<'a> {
     driver: &'a Driver,
-    drive: RequestScope,
+    scope: RequestScope,
     key: IdempotencyKey,
     attempt: u64,
     caught_up: CaughtUp,
@@ -78,11 +78,11 @@ impl Driver {
     /// Runs an operation, or replays the earlier attempts under its key.
     pub(crate) async fn run_keyed(
         &self,
-        drive: &RequestScope,
+        scope: &RequestScope,
         key: &IdempotencyKey,
         start: &StartOperation<'_>,
     ) -> Result<AnyReply, RunAbort> {
-        let mut run = KeyedRun::new(self, drive, key);
+        let mut run = KeyedRun::new(self, scope, key);
         run.open().await.map_err(|it| run.explain(it))?;
         // Terminates: the operation starts again only after a name is used, and every name but the last has a step.
         loop {
@@ -94,10 +94,10 @@ impl Driver {
 }
 
 impl<'a> KeyedRun<'a> {
-    fn new(driver: &'a Driver, drive: &RequestScope, key: &IdempotencyKey) -> Self {
+    fn new(driver: &'a Driver, scope: &RequestScope, key: &IdempotencyKey) -> Self {
         Self {
             driver,
-            drive: RequestScope { caller: drive.caller.clone(), key: None, ..*drive },
+            scope: RequestScope { caller: scope.caller.clone(), key: None, ..*scope },
             key: key.clone(),
             attempt: u64::from_le_bytes(driver.ports.bytes()),
             caught_up: CaughtUp::default(),
@@ -113,7 +113,7 @@ impl<'a> KeyedRun<'a> {
 
     /// Finds the key of a visitor, and the first attempt of a request whose token is no longer valid.
     async fn open(&mut self) -> Result<(), RunAbort> {
-        let deadline = self.drive.deadline;
+        let deadline = self.scope.deadline;
         let opening = async {
             if let Some(own) = self.key.of_visitor() {
                 // Before there were checkpoints, visitors shared their keys.
@@ -136,7 +136,7 @@ impl<'a> KeyedRun<'a> {
         &mut self,
         start: &StartOperation<'_>,
     ) -> Result<Option<Result<AnyReply, Problem>>, RunAbort> {
-        let (mut execution, mut position) = (start(&self.drive.caller, Release::NEWEST), 0);
+        let (mut execution, mut position) = (start(&self.scope.caller, Release::NEWEST), 0);
         let result = loop {
             match execution.resume() {
                 Progress::Step(step) if position == self.done.len() => self.advance(step).await?,
@@ -158,7 +158,7 @@ impl<'a> KeyedRun<'a> {
     /// Gets the result of the next step, or goes back to the results of an earlier attempt.
     async fn advance(&mut self, step: Step) -> Result<(), RunAbort> {
         let may_have_happened = self.calls() > 0 || matches!(step, Step::Call(_));
-        let deadline = self.drive.deadline;
+        let deadline = self.scope.deadline;
         let advancing = async {
             match self.replayed.pop_front() {
                 Some(stored) => self.replay(step, stored).await,
@@ -183,7 +183,7 @@ impl<'a> KeyedRun<'a> {
         self.is_denied |= problem.is_some_and(|it| matches!(it.status, 401 | 403));
         let is_other_read = self.key.has_other_reads && problem.is_none() && self.has_only_read();
         if self.last != LastCheckpoint::EarlierEnd && self.needs_home() && !is_other_read {
-            let (deadline, may_have_happened) = (self.drive.deadline, self.calls() > 0);
+            let (deadline, may_have_happened) = (self.scope.deadline, self.calls() > 0);
             let ending = async {
                 if problem.is_none_or(is_final) {
                     self.store(self.carrier(None), None, true).await.map(|it| it.is_some())
@@ -199,7 +199,7 @@ impl<'a> KeyedRun<'a> {
         if self.is_unauthorized() {
             return Err(token_invalid().into());
         }
-        if self.drive.is_counted && self.last == LastCheckpoint::Own {
+        if self.scope.is_counted && self.last == LastCheckpoint::Own {
             self.driver.batcher.take(gathered);
         }
         Ok(true)
@@ -284,7 +284,7 @@ impl<'a> KeyedRun<'a> {
 
     /// Performs a step that is not a command.
     async fn perform(&self, step: Step) -> Result<Done, Problem> {
-        self.driver.take_step(&self.drive, step, &self.caught_up).await
+        self.driver.take_step(&self.scope, step, &self.caught_up).await
     }
 
     /// Sends a command of the operation under the next name.
@@ -364,8 +364,8 @@ impl<'a> KeyedRun<'a> {
         self.caught_up.forget();
         let name = self.key.name(self.names + 1, checkpoint);
         // A forged token must not use up the account's share of the queue.
-        let caller = if self.key.has_token_ended { &Caller::Anyone } else { &self.drive.caller };
-        self.driver.client_for(&self.drive).command(caller.clone(), Some(name), command).await
+        let caller = if self.key.has_token_ended { &Caller::Anyone } else { &self.scope.caller };
+        self.driver.client_for(&self.scope).command(caller.clone(), Some(name), command).await
     }
 
     /// Replaces the unstored steps by those of an earlier attempt.
