@@ -6,15 +6,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{HeaderMap, Method, Uri};
+use cluster::request::Answer;
 use cluster::stream::StreamId;
 use edge::upstreams::api::{
     AbortCanary, AbortReason, Balancing, Catalog, CatalogId, ClientKey, HeaderMatch,
-    IDENTITY_HEADERS, ListUpstreams, ProxyRoute, UpstreamChanges,
+    IDENTITY_HEADERS, ListUpstreams, ProxyRoute, UpstreamChanges, UpstreamList,
 };
-use entity::{Caller, Stream};
+use entity::operation::Request;
+use entity::registry::Outcome;
+use entity::{Address, Caller, Command, Data, Query, Release, Stream};
 use gateway::changes::{Loaded, on_change};
 use percent_encoding::percent_decode_str;
-use runtime::client::address;
+use runtime::client::{Client, address};
 
 use crate::backend::UpstreamBackend;
 use crate::balancer::{BalancingStrategy, CanarySample, CanaryVerdict, hash};
@@ -218,9 +221,12 @@ impl UpstreamBackend {
             };
         let abort =
             AbortCanary { name: self.upstream.name.clone(), revision: self.revision, reason };
-        let cx = self.node.client.context_as(Caller::Anyone);
+        let request =
+            Request { to: catalog(), tag: AbortCanary::TAG, body: abort.encoded(Release::NEWEST) };
+        let client = self.node.client.clone();
         self.node.client.supervisor().spawn("proxy.canaries", async move {
-            let is_done = cx.try_call(&CatalogId::ONLY, &abort).await.is_ok();
+            let is_done =
+                matches!(client.command(Caller::Anyone, None, request).await, Answer::Outcome(_));
             tracing::warn!(upstream = abort.name, ?reason, is_done, "rolling back a canary");
         });
     }
@@ -231,21 +237,31 @@ impl UpstreamBackend {
 /// Applies each change, until the node ends.
 pub(crate) async fn follow(proxy: Arc<ReverseProxy>) {
     let client = &proxy.node.client;
-    let cx = client.context_as(Caller::Anyone);
-    let entity = address::<Catalog>(&CatalogId::ONLY);
-    let stream = StreamId { entity, stream: UpstreamChanges::TAG };
+    let stream = StreamId { entity: catalog(), stream: UpstreamChanges::TAG };
     let load = || async {
-        let upstreams = match cx.ask(&CatalogId::ONLY, &ListUpstreams {}).await {
-            Ok(list) => list.upstreams,
-            Err(error) => {
-                tracing::warn!(%error, "reading the upstreams failed; the known ones stay");
-                return Loaded::Failed;
-            }
-        };
+        let Some(UpstreamList { upstreams }) = read(client).await else { return Loaded::Failed };
         let is_locked =
             upstreams.iter().flat_map(|it| &it.upstream.routes).any(ProxyRoute::is_locked);
         proxy.configure(upstreams);
         if is_locked { Loaded::Locked } else { Loaded::Whole }
     };
     on_change(client, stream, load).await;
+}
+
+pub(crate) fn catalog() -> Address {
+    address::<Catalog>(&CatalogId::ONLY)
+}
+
+async fn read(client: &Client) -> Option<UpstreamList> {
+    let body = ListUpstreams {}.encoded(Release::NEWEST);
+    let request = Request { to: catalog(), tag: ListUpstreams::TAG, body };
+    let answer = client.ask(Caller::Anyone, vec![request]).await.pop();
+    let list = match &answer {
+        Some(Answer::Outcome(Outcome::Reply(bytes))) => UpstreamList::decode(bytes).ok(),
+        _ => None,
+    };
+    if list.is_none() {
+        tracing::warn!(?answer, "reading the upstreams failed; the known ones stay");
+    }
+    list
 }
