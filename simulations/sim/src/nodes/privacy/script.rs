@@ -1,15 +1,17 @@
-//! A fixed script for the privacy workload. It puts a secret behind each access check, and the readers then try every
-//! route and channel, so that a missing check is detected with any seed.
+//! The course of the privacy workload: random changes, or a fixed script. The script puts a secret behind each access
+//! check, and the readers then try every route and channel, so that a missing check is detected with any seed.
 
 use std::rc::Rc;
 
 use futures::future::join_all;
+use tokio::task::spawn_local;
 
 use super::model::UserIndex;
 use super::posting::PostChoices;
-use super::site::{PrivacyReader, PrivacySite};
+use super::site::{PrivacyReader, PrivacySite, USERS, blame};
 use super::writer::PrivacyWriter;
 use crate::chance::Odds;
+use crate::finding::Oracle;
 use crate::nodes::cluster::NodeWorld;
 
 const AUTHOR: UserIndex = 0;
@@ -17,6 +19,42 @@ const FORMER_FOLLOWER: UserIndex = 1;
 const BLOCKED: UserIndex = 2;
 const STRANGER: UserIndex = 3;
 const READERS: [UserIndex; 3] = [STRANGER, BLOCKED, FORMER_FOLLOWER];
+
+impl PrivacySite {
+    /// Lets the users write and read until the faults are over.
+    pub(in crate::nodes) async fn run(self: Rc<Self>, world: Rc<NodeWorld>) {
+        let mut writer = PrivacyWriter::new(&self, &world);
+        let mut readers = Vec::new();
+        let lived = async {
+            writer.register().await?;
+            if world.parts.plan.scenario.privacy_script {
+                writer.run_script(&self, &world).await?;
+            } else {
+                writer.follow_most().await?;
+                for user in 0..USERS {
+                    readers.push(spawn_local(
+                        PrivacyReader::new(&self, &world, user, "routes").ask_routes(),
+                    ));
+                    readers.push(spawn_local(
+                        PrivacyReader::new(&self, &world, user, "channels").follow_channels(),
+                    ));
+                }
+                writer.write().await?;
+            }
+            writer.check_nothing_is_withheld().await?;
+            writer.check_search().await
+        };
+        if let Err(what) = lived.await {
+            blame(&world, what);
+        }
+        for reader in readers {
+            if reader.is_finished() {
+                world.blame(Oracle::Panic.finds("a reader panicked"));
+            }
+            reader.abort();
+        }
+    }
+}
 
 impl PrivacyWriter<'_> {
     pub(super) async fn run_script(

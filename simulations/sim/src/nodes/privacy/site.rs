@@ -13,13 +13,11 @@ use runtime::client::Client;
 use search_view::SearchView;
 use search_view::scan::ScanIndex;
 use serde_json::{Value, json};
-use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::client_async;
 use tokio_tungstenite::tungstenite::Message;
 
 use super::model::{PrivacyModel, ProtectedItem, UserIndex};
-use super::writer::PrivacyWriter;
 use crate::chance::{Odds, Rng};
 use crate::finding::Oracle;
 use crate::nodes::cluster::NodeWorld;
@@ -79,40 +77,6 @@ impl PostIds {
 }
 
 impl PrivacySite {
-    /// Lets the users write and read until the faults are over.
-    pub(in crate::nodes) async fn run(self: Rc<Self>, world: Rc<NodeWorld>) {
-        let mut writer = PrivacyWriter::new(&self, &world);
-        let mut readers = Vec::new();
-        let lived = async {
-            writer.register().await?;
-            if world.parts.plan.scenario.privacy_script {
-                writer.run_script(&self, &world).await?;
-            } else {
-                writer.follow_most().await?;
-                for user in 0..USERS {
-                    readers.push(spawn_local(
-                        PrivacyReader::new(&self, &world, user, "routes").ask_routes(),
-                    ));
-                    readers.push(spawn_local(
-                        PrivacyReader::new(&self, &world, user, "channels").follow_channels(),
-                    ));
-                }
-                writer.write().await?;
-            }
-            writer.check_nothing_is_withheld().await?;
-            writer.check_search().await
-        };
-        if let Err(what) = lived.await {
-            blame(&world, what);
-        }
-        for reader in readers {
-            if reader.is_finished() {
-                world.blame(Oracle::Panic.finds("a reader panicked"));
-            }
-            reader.abort();
-        }
-    }
-
     /// Starts search on a node. Every other node begins with an empty index each time.
     pub(in crate::nodes) fn start_search(&self, node: NodeId, client: &Client) {
         let mut indexes = self.indexes.borrow_mut();
@@ -219,7 +183,7 @@ impl PrivacyReader {
     }
 
     /// Asks one route after the other, until it is aborted.
-    async fn ask_routes(mut self) {
+    pub(super) async fn ask_routes(mut self) {
         loop {
             let routes = self.routes();
             let route = self.chance.pick(&routes).clone();
@@ -245,7 +209,7 @@ impl PrivacyReader {
     }
 
     /// Connects again and again, until it is aborted.
-    async fn follow_channels(mut self) {
+    pub(super) async fn follow_channels(mut self) {
         loop {
             let connected = self.chance.duration(1_000_000..=CONNECTED_MICROS_MAX);
             // The connection may end first, and faults may leave it silent.
