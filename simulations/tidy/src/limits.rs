@@ -10,46 +10,40 @@ use crate::lex::{Token, after_prefix, closing};
 /// What a doc comment says when it states a limit.
 const STATEMENTS: [&str; 4] = ["_MAX`]", "at most", "At most", "bytes"];
 
-/// Types with a field whose limit is not stated yet, each with its service. Remove names, and add none.
-const UNSTATED: &str = "\
-    accounts::ExternalId accounts::HandleName accounts::PatchProfile chat::ChangeMessage chat::ChatMessage \
-    chat::ConversationDetails chat::ConversationIds chat::ConversationWritten chat::EmojiCount chat::InboxPage \
-    chat::InspectedConversation chat::MessageMissed chat::MessageWritten chat::ReactionChange chat::StandingStep \
-    chat::UpdateConversation chat::UserInvited drive::Change drive::CheckedBlocks drive::Committed \
-    drive::FoundProperties jobs::Attempts jobs::Job jobs::QueueId limits::LimitName links::Target media::FileUses \
-    moderation::Step moderation::SubjectContent notifications::Address notifications::MailAddressView \
-    notifications::Notice notifications::Reword notifications::SetTemplate objects::BlobKinds \
-    objects::BucketImportStep objects::CreateBucket objects::DeletedObjects objects::FoundReads \
-    objects::KnownBlobs objects::ObjectList polls::OpenPoll posts::Attachment posts::ChangePost \
-    posts::ChangePostV1 posts::Details posts::Post schedules::ScheduleName search::MarkSearcher stores::Applied \
-    stores::Coordinate stores::FindEntry stores::Invalidated stores::KeyEntry stores::Published stores::Ran \
-    stores::StoreName upstreams::SetUpstream";
-
-/// Finds fields that hold a `String` or `Vec` and do not say how long it may get: those of a service's `types.rs`, and of
-/// its handlers' requests and replies. A field without a name is documented by the struct or variant it is in.
+/// Finds fields that hold a `String` or `Vec` and do not say how long it may get: those of a service's `types.rs`, of its
+/// requests, replies and events, and of the types within them. A field without a name is documented by the struct or variant it is in.
 pub fn unstated_limits(files: &[File]) -> Vec<Fault> {
     let in_services = || files.iter().filter_map(|file| Some((file.service()?.1, file)));
     let (mut faults, mut exchanged) = (Vec::new(), BTreeSet::new());
     for (folder, file) in in_services() {
+        let published = file.tokens.windows(5).filter(|it| it[0].is("publishes"));
+        exchanged.extend(published.flatten().map(|it| (folder, &*it.text)));
         for handler in handlers(file) {
             faults.extend(handler.faults());
             exchanged.extend(handler.signature().map(|it| (folder, &*it.text)));
         }
     }
-    for (folder, file) in in_services() {
-        for (at, it) in file.tokens.windows(2).enumerate() {
-            let is_type = (it[0].is("struct") || it[0].is("enum")) && it[1].is_word();
-            if is_type && (file.name() == "types.rs" || exchanged.contains(&(folder, &*it[1].text)))
-            {
-                let service = folder.rsplit('/').next().expect("a split has a first part");
-                let name = format!("{service}::{}", it[1].text);
-                if !UNSTATED.split(' ').any(|it| it == name) {
-                    faults.extend(Item { file, at }.faults());
-                }
-            }
-        }
+    let types: Vec<_> =
+        in_services().flat_map(|(folder, file)| types(file).map(move |it| (folder, it))).collect();
+    let is_root = |(folder, it): &(&str, Item<'_>)| {
+        it.file.name() == "types.rs" || exchanged.contains(&(*folder, it.name()))
+    };
+    let (mut checked, mut others): (Vec<_>, Vec<_>) = types.into_iter().partition(is_root);
+    while let Some((folder, item)) = checked.pop() {
+        let is_nested =
+            |(of, it): &mut (&str, Item<'_>)| *of == folder && item.has_field_of(it.name());
+        checked.extend(others.extract_if(.., is_nested));
+        faults.extend(item.faults());
     }
+    faults.sort_by(|one, other| (&one.path, one.line).cmp(&(&other.path, other.line)));
     faults
+}
+
+/// The structs and enums of a file, but for the `struct Old for New` of `old_layouts!`, which takes no documentation.
+fn types(file: &File) -> impl Iterator<Item = Item<'_>> {
+    let is_type = |it: &[Token]| (it[0].is("struct") || it[0].is("enum")) && it[1].is_word();
+    let found = file.tokens.windows(3).enumerate().filter(move |(_, it)| is_type(it));
+    found.filter(|(_, it)| !it[2].is("for")).map(|(at, _)| Item { file, at })
 }
 
 /// The methods with `#[command]` or `#[query]`.
@@ -82,6 +76,15 @@ impl<'a> Item<'a> {
 
     fn tokens(self) -> &'a [Token] {
         &self.file.tokens
+    }
+
+    fn name(self) -> &'a str {
+        &self.tokens()[self.at + 1].text
+    }
+
+    fn has_field_of(self, name: &str) -> bool {
+        let body = self.open().map(|open| &self.tokens()[open..closing(self.tokens(), open)]);
+        body.unwrap_or_default().iter().any(|it| it.is(name))
     }
 
     /// The tokens of a handler up to its body.
@@ -221,19 +224,21 @@ mod tests {
             "fn f(a: String) -> Vec<u8> {}\nstruct A { a: BTreeMap<u8, u8>, f: fn(u8) -> u8 }",
             &[],
         );
+        check("old_layouts! { struct AV1 for A { a: String; b = 0 } }", &[]);
         let other = File::new("actors/chat/src/chat/room.rs", "struct A { a: String }");
         assert_eq!(unstated_limits(&[other]), []);
     }
 
     #[test]
-    fn requests_and_replies_are_checked_in_any_file() {
-        let types = "struct A { a: String }\nstruct B { b: Vec<u8> }\nstruct C { c: String }";
-        let handler = "#[query(1)] fn a(&self, a: A) -> B { C }";
+    fn requests_replies_and_events_are_checked_in_any_file() {
+        let types = "struct A { a: String }\nstruct B { b: Vec<u8>, d: D }\nstruct C { c: String }\n\
+            struct D { d: String }\nstruct E { e: String }";
+        let handler = "#[query(1)] fn a(&self, a: A) -> B { C } fn b() { s.publishes::<E>() }";
         let files = [
             File::new("actors/chat/src/chat/room.rs", types),
             File::new("actors/chat/src/chat/pins.rs", handler),
         ];
         let lines: Vec<usize> = unstated_limits(&files).iter().map(|it| it.line).collect();
-        assert_eq!(lines, [1, 2]);
+        assert_eq!(lines, [1, 2, 4, 5]);
     }
 }

@@ -79,7 +79,7 @@ event! {
 pub struct Session {
     /// The digest of the token's secret.
     pub digest: Digest,
-    /// The name that its owner sees.
+    /// The name that its owner sees, at most [`LABEL_CHARS_MAX`] characters.
     pub label: String,
     pub created_at: Time,
     pub expires_at: Time,

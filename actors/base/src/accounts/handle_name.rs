@@ -13,7 +13,7 @@ pub const HANDLE_CHARS_MIN: usize = 3;
 /// Longest handle, in characters: it fits into every line that shows one.
 pub const HANDLE_CHARS_MAX: usize = 30;
 
-/// Names an account for people: 3 to 30 characters of a-z, 0-9 and `_`. Capital letters are accepted
+/// Names an account for people: at least 3 and at most 30 characters of a-z, 0-9 and `_`. Capital letters are accepted
 /// and become small ones.
 #[data(json)]
 #[derive(Ord, PartialOrd)]
@@ -73,7 +73,7 @@ impl HandleName {
 /// Longest external id, in bytes. It has to fit the key of an entity.
 const EXTERNAL_ID_BYTES_MAX: usize = 200;
 
-/// An application's own id of a user: 1 to 200 visible ASCII characters. Case matters.
+/// An application's own id of a user: at least 1 and at most 200 visible ASCII characters. Case matters.
 #[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]

@@ -58,7 +58,7 @@ pub struct PatchProfile {
     /// The application's own fields, which are replaced as a whole. They are as public as the profile.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub custom: Option<Option<Custom>>,
-    /// The `ETag` that it has to have.
+    /// The `ETag` that it has to have: at most the 64,000 bytes of a command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub if_match: Option<String>,
 }
@@ -66,7 +66,7 @@ pub struct PatchProfile {
 /// A link of a profile.
 #[data(json)]
 pub struct ProfileLink {
-    /// The text of the link, 1 to 40 characters.
+    /// The text of the link, at least 1 and at most 40 characters.
     #[schemars(length(min = 1, max = LINK_LABEL_CHARS_MAX))]
     pub label: String,
     /// Where it leads: an `http` or `https` address of at most 2048 characters.

@@ -25,6 +25,7 @@ const FIFO: &str = ".fifo";
 
 /// Names a queue. One of the system is `service.queue`, of a-z, 0-9 and `_`; one of an account is the account's id, a
 /// colon and a name of 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`.
+/// It has at most 107 characters in all.
 #[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]

@@ -100,7 +100,7 @@ pub struct RouteCost {
     pub units: u32,
 }
 
-/// Names a rule: 1 to 63 characters of a-z, 0-9, `_` and `-`.
+/// Names a rule: at least 1 and at most 63 characters of a-z, 0-9, `_` and `-`.
 #[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
@@ -234,6 +234,7 @@ pub const PATTERN_BYTES_MAX: usize = 128;
 const METHODS: [&str; 5] = ["DELETE", "GET", "PATCH", "POST", "PUT"];
 
 /// Routes: perhaps a method, then a path as `/openapi.json` has it. A `*` at its end stands for any rest.
+/// It has at most 128 characters.
 #[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]

@@ -10,7 +10,7 @@ use crate::text::text;
 /// Longest name of a schedule, in characters. With a time it fits into a deduplication key.
 pub const NAME_CHARS_MAX: usize = 64;
 
-/// Names a schedule among those of its owner: 1 to 64 characters of A-Z, a-z, 0-9, `-` and `_`.
+/// Names a schedule among those of its owner: at least 1 and at most 64 characters of A-Z, a-z, 0-9, `-` and `_`.
 #[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]

@@ -23,9 +23,9 @@ pub(super) const CANDIDATES_MAX: usize = 1_000;
 #[derive(Default)]
 pub struct Conversation {
     pub(super) kind: ConversationKind,
-    /// A group or channel has one from its creation until its deletion.
+    /// A group or channel has one from its creation until its deletion. It has at most 100 characters.
     pub(super) name: Option<String>,
-    /// The users of a direct conversation, whether or not it is in their lists.
+    /// The users of a direct conversation, whether or not it is in their lists: at most two.
     pub(super) pair: Vec<UserId>,
     pub(super) members: u32,
     /// It stays large when members leave: clients switch channels once at most.
@@ -49,13 +49,13 @@ pub struct Member {
     pub(super) role: ChatRole,
     pub(super) since: Time,
     pub(super) read: Seq,
-    /// Unread messages that mention the member, in their order.
+    /// Unread messages that mention the member, in their order: at most 100.
     pub(super) mentions: Vec<Seq>,
     /// The latest message that the member was notified of.
     pub(super) notified: Seq,
     pub(super) typed_at: Time,
     pub(super) is_muted: bool,
-    /// The member's own answers in threads behind `read`, in their order. They are not unread.
+    /// The member's own answers in threads behind `read`, in their order: at most 100. They are not unread.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) answers: Vec<Seq>,
 }

@@ -693,6 +693,7 @@ pub struct MessageFiles {
     pub seq: Seq,
     /// The author, who owns the files.
     pub author: UserId,
+    /// At most 4.
     pub files: Vec<FileId>,
 }
 

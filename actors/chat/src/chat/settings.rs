@@ -70,7 +70,7 @@ pub struct UpdateConversation {
     /// Replaces all of the application's own fields; `null` removes them.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub custom: Option<Option<Custom>>,
-    /// The `ETag` that it has to have.
+    /// The `ETag` that it has to have: at most the 64,000 bytes of a command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub if_match: Option<String>,
 }

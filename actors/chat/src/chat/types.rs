@@ -198,13 +198,13 @@ pub struct ChatMessage {
     pub version: u64,
     /// Who wrote it; none once it is deleted.
     pub author: Option<UserId>,
-    /// What the author's client calls it.
+    /// What the author's client calls it, at most 64 characters.
     pub client_id: String,
-    /// The text.
+    /// The text, at most 4,096 characters.
     pub body: String,
-    /// Members whom the text names.
+    /// Members whom the text names: at most 50, and all of a small conversation for `@everyone`.
     pub mentions: Vec<Mention>,
-    /// Files of the author.
+    /// Files of the author, at most 4.
     pub files: Vec<ChatFile>,
     /// The message that it quotes.
     pub reply_to: Option<Seq>,
@@ -212,7 +212,7 @@ pub struct ChatMessage {
     pub thread: Option<Seq>,
     /// Messages in the thread that it begins.
     pub replies: u64,
-    /// In the order in which they were first given.
+    /// In the order in which they were first given, at most 20.
     pub reactions: Vec<EmojiCount>,
     /// When the conversation took it.
     pub created_at: Time,
@@ -243,7 +243,7 @@ pub struct ChatFile {
 /// A reaction to a message.
 #[data(json)]
 pub struct EmojiCount {
-    /// Which one.
+    /// Which one, at most 16 characters.
     pub emoji: String,
     /// How many users have given it.
     pub count: u32,
@@ -310,7 +310,7 @@ pub struct ReactionChange {
     pub seq: Seq,
     /// By whom.
     pub user: UserId,
-    /// Which one.
+    /// Which one, at most 16 characters.
     pub emoji: String,
     /// Whether it was given.
     pub is_given: bool,
@@ -447,7 +447,7 @@ pub struct MessageWritten {
     pub seq: Seq,
     /// Who wrote it.
     pub author: UserId,
-    /// Its text.
+    /// Its text, at most 4,096 characters.
     pub body: String,
     /// The application's own fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -472,9 +472,9 @@ pub struct MessageMissed {
     pub seq: Seq,
     /// Who wrote it.
     pub author: UserId,
-    /// The beginning of its text.
+    /// The beginning of its text, at most 200 characters.
     pub excerpt: String,
-    /// Who has not read it.
+    /// Who has not read it: at most the members of a small conversation, or the 50 whom it mentions.
     pub users: Vec<UserId>,
     /// Whether it mentions them.
     pub is_mention: bool,
@@ -485,7 +485,7 @@ pub struct MessageMissed {
 pub struct UserInvited {
     /// To which.
     pub conversation: ConversationId,
-    /// Its name.
+    /// Its name, at most 100 characters.
     pub name: String,
     /// Who has invited.
     pub actor: UserId,
@@ -502,14 +502,14 @@ pub struct ConversationWritten {
     pub actor: UserId,
     /// Its kind.
     pub kind: ConversationKind,
-    /// Its name; a direct conversation has none.
+    /// Its name, at most 100 characters; a direct conversation has none.
     pub name: Option<String>,
     /// Whether only admins write.
     pub is_read_only: bool,
-    /// What it is about.
+    /// What it is about, at most 500 characters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic: Option<String>,
-    /// The heading under which lists group it with others.
+    /// The heading under which lists group it with others, at most 100 characters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub category: Option<String>,
     /// Its picture.

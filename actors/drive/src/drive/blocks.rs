@@ -28,7 +28,7 @@ pub(super) const STEP_BYTES: usize = 60_000;
 /// Blocks and lists that have to be sent.
 #[data(json)]
 pub struct CheckedBlocks {
-    /// In the order of the question.
+    /// In the order of the question, at most 900.
     pub missing: Vec<BlockHash>,
 }
 

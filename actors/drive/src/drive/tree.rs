@@ -321,7 +321,7 @@ pub struct CommitDriveFiles {
 /// Files that were written.
 #[data(json, version = 2, previous = CommittedV1)]
 pub struct Committed {
-    /// In the order of the request.
+    /// In the order of the request, at most 100.
     pub files: Vec<CommittedFile>,
     /// Behind this commit in the changes of the drive. Older stored replies lack it.
     pub changes: Option<ChangeCursor>,
@@ -334,7 +334,7 @@ pub struct CommittedFile {
     pub entry: EntryId,
     /// Its revision with the content.
     pub revision: RevisionId,
-    /// The name of the conflicted copy, if the content has become one.
+    /// The name of the conflicted copy, if the content has become one: at most 255 characters.
     pub conflicted_name: Option<String>,
 }
 

@@ -72,7 +72,7 @@ pub enum Change {
     Copy(DrivePath),
     /// Sets and removes properties.
     Describe {
-        /// In this order.
+        /// In this order: at most the 64,000 bytes of a command.
         changes: Vec<Property>,
         /// When a file was changed, if that is set too.
         modified_at: Option<Time>,

@@ -9,7 +9,7 @@ use crate::upstreams::types::{AbortReason, HeaderMatch, ProxyRoute, UPSTREAMS_MA
 /// Creates or replaces an upstream: it holds on all nodes within two seconds. It has at most 9,000 bytes.
 #[data(json, version = 2, previous = SetUpstreamV1)]
 pub struct SetUpstream {
-    /// 1 to 63 characters of a-z, 0-9, `_` and `-`.
+    /// At least 1 and at most 63 characters of a-z, 0-9, `_` and `-`.
     pub name: String,
     /// The requests that it gets; at least one route, and at most as many as fit. None with the protocol `tcp`.
     #[serde(default)]

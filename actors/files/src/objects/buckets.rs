@@ -43,7 +43,7 @@ impl Storage {
 /// Creates a bucket.
 #[data(json)]
 pub struct CreateBucket {
-    /// Its name, 3 to 63 characters. Other accounts may have one of the same name.
+    /// Its name, at least 3 and at most 63 characters. Other accounts may have one of the same name.
     pub bucket: String,
 }
 

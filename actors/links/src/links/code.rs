@@ -16,7 +16,7 @@ pub const DRAWN_CHARS: usize = 7;
 
 const ALPHABET: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
-/// Names a link: 1 to 64 characters of A-Z, a-z, 0-9, `-` and `_`. Capital letters are others than small ones.
+/// Names a link: at least 1 and at most 64 characters of A-Z, a-z, 0-9, `-` and `_`. Capital letters are others than small ones.
 #[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
@@ -77,7 +77,7 @@ text! { LinkCode }
 /// Longest address of a link, in characters.
 pub const TARGET_CHARS_MAX: usize = URL_CHARS_MAX;
 
-/// An absolute `http` or `https` address, in ASCII as it is sent.
+/// An absolute `http` or `https` address, in ASCII as it is sent: at most 2,048 characters.
 #[data(json)]
 #[derive(Ord, PartialOrd)]
 pub struct Target(pub String);

@@ -20,16 +20,17 @@ pub struct SubjectContent {
     /// The account that it is or belongs to.
     pub owner: UserId,
     /// Its texts: the warning and body of a post, the body of a message, the name and description of a file, or those
-    /// of a profile or conversation.
+    /// of a profile or conversation. At most 6.
     pub texts: Vec<String>,
     /// The question and choices of a poll, the names and descriptions of a message's files, or the handle of a profile.
+    /// At most 36.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_texts: Vec<String>,
     /// The application's own fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub custom: Option<Custom>,
     /// Its attachments, the file itself, or the pictures of a profile or conversation. The address is
-    /// `/media/OWNER/FILE/SIZE`.
+    /// `/media/OWNER/FILE/SIZE`. At most 4 files.
     pub files: Vec<SubjectFile>,
     /// Whether it is taken down.
     pub is_taken_down: bool,

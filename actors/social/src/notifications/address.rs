@@ -59,7 +59,7 @@ pub enum Address {
     },
     /// An app on a device of Apple.
     Apns {
-        /// The device token: up to 200 hexadecimal digits.
+        /// The device token: at most 200 hexadecimal digits.
         token: String,
         /// The bundle id of the app: at most 155 bytes.
         topic: String,
@@ -76,7 +76,7 @@ pub enum Address {
     },
     /// A phone that gets text messages.
     Phone {
-        /// Its number as E.164 has it: `+` and 7 to 15 digits.
+        /// Its number as E.164 has it: `+` and at least 7 and at most 15 digits.
         number: String,
     },
 }

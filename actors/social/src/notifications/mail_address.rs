@@ -67,7 +67,7 @@ refusals! {
 /// The mail address of an account.
 #[data(json)]
 pub struct MailAddressView {
-    /// Where reset links are sent, if the account has an address.
+    /// Where reset links are sent, if the account has an address: at most 254 bytes.
     pub address: Option<String>,
     /// Whether the site sends reset links.
     pub is_mail_configured: bool,

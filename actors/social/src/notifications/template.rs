@@ -44,11 +44,11 @@ pub struct SetTemplate {
     pub category: Category,
     /// The language.
     pub language: Language,
-    /// The title with one actor, or none: 1 to 500 characters.
+    /// The title with one actor, or none: at least 1 and at most 500 characters.
     pub one: String,
-    /// The title with two actors: 1 to 500 characters.
+    /// The title with two actors: at least 1 and at most 500 characters.
     pub two: String,
-    /// The title with more: 1 to 500 characters.
+    /// The title with more: at least 1 and at most 500 characters.
     pub many: String,
     /// What follows the title: at most 500 characters, mostly `{excerpt}`.
     pub body: String,

@@ -288,10 +288,10 @@ pub struct PollView {
 /// Opens a poll, which closes by itself.
 #[data(json)]
 pub struct OpenPoll {
-    /// What is asked: 1 to 200 characters.
+    /// What is asked: at least 1 and at most 200 characters.
     #[schemars(length(min = 1, max = TEXT_CHARS_MAX))]
     pub question: String,
-    /// What can be answered: 2 to 8 texts of 1 to 200 characters.
+    /// What can be answered: at least 2 and at most 8 texts of 1 to 200 characters.
     #[schemars(length(min = CHOICES_MIN, max = CHOICES_MAX))]
     pub choices: Vec<String>,
     /// How long it takes votes, in seconds: at most a week.

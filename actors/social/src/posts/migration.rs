@@ -26,9 +26,9 @@ pub struct PostAttachments {
     pub post: PostId,
     /// Whether it is for everyone.
     pub is_public: bool,
-    /// Its pictures and videos.
+    /// Its pictures and videos, at most 4.
     pub files: Vec<FileId>,
-    /// Its polls.
+    /// Its polls, at most 4.
     pub polls: Vec<PollId>,
 }
 

@@ -161,7 +161,7 @@ impl Visibility {
 pub enum Attachment {
     /// A poll.
     Poll(PollId),
-    /// Pictures and videos of the author, 1 to 4.
+    /// Pictures and videos of the author, at least 1 and at most 4.
     Files(Vec<AttachedPicture>),
 }
 
@@ -219,17 +219,17 @@ pub struct Mention {
 pub struct ChangePost {
     /// Which post.
     pub post: PostId,
-    /// The new text.
+    /// The new text, at most 4,096 characters.
     pub body: Option<String>,
-    /// Accounts that the new text names.
+    /// Accounts that the new text names, at most 50.
     pub mentions: Vec<Mention>,
-    /// The new content warning; `null` removes it.
+    /// The new content warning, at most 200 characters; `null` removes it.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub warning: Option<Option<String>>,
     /// Replaces all of the application's own fields; `null` removes them.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub custom: Option<Option<Custom>>,
-    /// The `ETag` that it has to have.
+    /// The `ETag` that it has to have: at most the 64,000 bytes of a command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub if_match: Option<String>,
 }
@@ -506,9 +506,9 @@ pub struct Details {
     pub reply_to: Option<PostRef>,
     /// When its text was changed last.
     pub edited_at: Option<Time>,
-    /// What readers are told before they see the text.
+    /// What readers are told before they see the text, at most 200 characters.
     pub warning: Option<String>,
-    /// Accounts that the text names.
+    /// Accounts that the text names, at most 50.
     pub mentions: Vec<Mention>,
     /// How often its text was changed.
     pub edits: u32,
@@ -516,7 +516,7 @@ pub struct Details {
     pub visibility: Visibility,
     /// The post that it quotes.
     pub quote: Option<PostRef>,
-    /// What is attached to it.
+    /// What is attached to it, at most 4.
     pub attachments: Vec<Attachment>,
     /// The application's own fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -10,7 +10,7 @@ use crate::stores::store::Budget;
 /// Commands of some connections to one partition. They run in order, until the batch has done enough for one turn.
 #[data(json)]
 pub struct Batch {
-    /// As many as fit into a command.
+    /// As many as fit into a command: at most 64,000 bytes.
     pub units: Vec<Unit>,
     /// The memory of the partition, if it is volatile: it forgets that with everything else.
     pub budget: Option<Budget>,
@@ -121,7 +121,7 @@ pub enum Outcome {
     },
     /// It has found nothing, and waits.
     Blocked(Blocked),
-    /// The stamp of each key of a `WATCH`, which changes when the key does.
+    /// The stamp of each key of a `WATCH`, which changes when the key does: at most 1,000.
     Watched(Vec<u64>),
     /// The short replies of consecutive quick calls of one [pipeline](Mode::Pipeline). None is an error.
     Replies {
@@ -142,11 +142,11 @@ impl Outcome {
 /// A call that waits for keys.
 #[data(json)]
 pub struct Blocked {
-    /// The marks of its keys.
+    /// The marks of its keys, at most 1,000.
     pub marks: Vec<u64>,
     /// How long it waits, in milliseconds; 0 is for ever.
     pub timeout_ms: u64,
-    /// Words that retries have in other form, by their index: `$` as the id that it has meant.
+    /// Words that retries have in other form, by their index: `$` as the id that it has meant. At most one for each key.
     pub pinned: Vec<(u32, Binary)>,
 }
 

@@ -31,7 +31,7 @@ pub struct Binary(pub Vec<u8>);
 pub struct Blob {
     /// All that is in no chunk.
     pub inline: Binary,
-    /// In order.
+    /// In order: at most as many as fit into the 64,000 bytes of a command, row or reply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub chunks: Vec<ChunkRef>,
 }

@@ -29,6 +29,7 @@ pub enum Topic {
 }
 
 /// Messages of channels: an item of the stream that nodes with subscribers follow, and the command that publishes them.
+/// It has at most the 64,000 bytes of an item.
 #[data(json, version = 2, previous = PublishedV1)]
 #[derive(Default)]
 pub struct Published(pub Vec<(Audience, Binary, Blob)>);

@@ -18,7 +18,7 @@ pub const STORE_DATA: Permission = Permission::of(STORES_SCOPE).per("store").una
 /// Longest name of a store, in characters.
 pub const NAME_CHARS_MAX: usize = 63;
 
-/// Names a store: 1 to 63 characters of a-z, 0-9 and `-`.
+/// Names a store: at least 1 and at most 63 characters of a-z, 0-9 and `-`.
 #[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]

@@ -36,12 +36,12 @@ pub struct FindEntry(pub String);
 /// A key with its value.
 #[data(json)]
 pub struct KeyEntry {
-    /// Its name.
+    /// Its name, at most 24,000 bytes.
     pub key: String,
     /// Its value, if that is UTF-8. A list has neither this nor `value_base64` for a value above 24,000 bytes, and for a
     /// key that holds no string.
     pub value: Option<String>,
-    /// Its value, if that is not UTF-8.
+    /// Its value, if that is not UTF-8: at most 700,000 bytes before they are encoded.
     pub value_base64: Option<String>,
     /// Rises with each change, also across deletions.
     pub version: u64,

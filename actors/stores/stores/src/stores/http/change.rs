@@ -31,7 +31,7 @@ pub enum Action {
 pub struct Change {
     /// With the writes at most [`CHANGE_KEYS_MAX`].
     pub conditions: Vec<KeyCondition>,
-    /// Of different keys.
+    /// Of different keys. With the conditions at most [`CHANGE_KEYS_MAX`].
     pub writes: Vec<(String, Action)>,
 }
 
@@ -39,14 +39,14 @@ pub struct Change {
 #[data(json)]
 #[derive(Default)]
 pub struct Applied {
-    /// Each key that was written, in the order of the keys.
+    /// Each key that was written, in the order of the keys: at most 128.
     pub written: Vec<WrittenKey>,
 }
 
 /// A key that was written.
 #[data(json)]
 pub struct WrittenKey {
-    /// Which key.
+    /// Which key, at most 512 bytes.
     pub key: String,
     /// Its version now; 0 if it was deleted.
     pub version: u64,

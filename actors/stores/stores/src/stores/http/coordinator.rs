@@ -31,6 +31,7 @@ tables! {
 /// A transaction.
 #[data(json)]
 pub struct Transaction {
+    /// Those that take part: at most 128, as each has a condition or a write.
     partitions: Vec<PartitionId>,
     votes: u32,
     finished: u32,

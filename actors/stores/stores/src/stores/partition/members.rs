@@ -23,6 +23,7 @@ const SMALL_COUNT_MAX: u64 = 128;
 /// A member with its row.
 #[derive(Clone)]
 pub(crate) struct Member {
+    /// An argument of a call, which a client sends with at most 64 MiB.
     pub(crate) name: Vec<u8>,
     pub(crate) element: Element,
 }
