@@ -20,8 +20,8 @@ use crate::data::DataFlavor;
 /// - `#[data(version = 2, previous = PostV1)]`: a later layout that the previous release has too. The one before is
 ///   only read, through `From<PostV1>`. Leave out `previous` if it was never stored.
 /// - `#[data(json)]`, or `json` in front of the others: it is also read from JSON, and has a schema. Routes, channels,
-///   events and job payloads need that of all their types. Other types get it only with the feature `simulated`. For
-///   a request that a handler declares, write `#[command(N, json)]`.
+///   events and job payloads need that of all their types. Other types compile faster without. For a
+///   request that a handler declares, write `#[command(N, json)]`.
 /// - `#[data(secret)]`, or `secret` in front of the others: `Debug` shows the name alone, so that
 ///   no log can hold the value.
 ///
