@@ -1,4 +1,4 @@
-//! Admission control: while the node's threads fall behind, concurrency is limited, and callers take turns by cost.
+//! Fair scheduling of operations: while the node's threads fall behind, concurrency is limited, and callers take turns by cost.
 //!
 //! The runtime polls its tasks in the order in which they wake. So each operation that runs delays every step of all
 //! others, and of consensus, while one that waits here costs nothing.
