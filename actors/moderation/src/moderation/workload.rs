@@ -187,7 +187,7 @@ impl Workload for ModerationWorkload {
         let fate = Fate::of(done);
         match self.pending.end(client) {
             ModerationStep::AwaitAccount(user) => {
-                self.open.extend((fate == Fate::Done).then_some(user))
+                self.open.extend((fate == Fate::Done).then_some(user));
             }
             ModerationStep::ChangeStanding(note) => {
                 holds(fate != Fate::Refused, || format!("{note} is refused"))?;

@@ -60,7 +60,7 @@ impl SharedCacheConnection {
                         tracing::info!(?server, "shared cache connected");
                         has_warned = false;
                         self.link.with(|it| {
-                            *it = Some(OpenConnection { connection, failures: 0, has_warned })
+                            *it = Some(OpenConnection { connection, failures: 0, has_warned });
                         });
                     }
                     Err(error) => {
