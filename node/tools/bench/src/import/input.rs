@@ -53,14 +53,14 @@ fn decode(bytes: &[u8]) -> Result<String, LineError> {
     Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n"))
 }
 
-pub(super) fn parse_edges(bytes: &[u8]) -> Result<Vec<[u64; 2]>, LineError> {
+pub fn parse_edges(bytes: &[u8]) -> Result<Vec<[u64; 2]>, LineError> {
     let text = decode(bytes)?;
     let lines = (1..).zip(text.lines().map(str::trim));
     let lines = lines.filter(|(_, text)| !text.is_empty() && !text.starts_with('#'));
     lines.map(|(line, text)| edge(text).map_err(|problem| (line, problem))).collect()
 }
 
-fn edge(text: &str) -> Result<[u64; 2], String> {
+pub fn edge(text: &str) -> Result<[u64; 2], String> {
     match numbers::<2>(text.split_whitespace()) {
         Some([one, other]) if one == other => {
             Err(format!("{one} cannot follow {other}: users cannot follow themselves"))
@@ -75,7 +75,7 @@ fn numbers<'a, const N: usize>(words: impl IntoIterator<Item = &'a str>) -> Opti
     numbers?.try_into().ok()
 }
 
-fn parse_posts(bytes: &[u8], posts_max: usize) -> Result<Vec<String>, LineError> {
+pub fn parse_posts(bytes: &[u8], posts_max: usize) -> Result<Vec<String>, LineError> {
     parse_csv(bytes, ["post"], posts_max, |[text]| {
         if text.trim().is_empty() {
             return Err("the column \"post\" is empty. Write a text, or remove the row".to_owned());
@@ -146,60 +146,4 @@ fn has_valid_quotes(record: &StringRecord, source: &str) -> bool {
         Some(rest.strip_prefix(',').unwrap_or(rest))
     });
     rest.is_some()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_byte_order_mark_crlf_and_empty_lines_change_nothing() {
-        let variants =
-            |text: &str| [text.to_owned(), format!("\u{feff}\n{text}\n").replace('\n', "\r\n")];
-        for text in variants("# people\n0 1\n\n1\t2") {
-            assert_eq!(parse_edges(text.as_bytes()), Ok(vec![[0, 1], [1, 2]]), "{text}");
-        }
-        for text in variants("id,post\n1,\"안녕, \"\"a\"\"\nb\"\n\n,5\" disk") {
-            let posts = parse_posts(text.as_bytes(), usize::MAX).expect(&text);
-            assert_eq!(posts, ["안녕, \"a\"\nb", "5\" disk"], "{text}");
-        }
-    }
-
-    #[test]
-    fn lines_are_two_numbers() {
-        assert_eq!(edge("12 7"), Ok([12, 7]));
-        for text in ["12", "12,7", "12 7 1", "a b", "1 -2", "1.2", "3 3"] {
-            assert!(edge(text).is_err(), "{text}");
-        }
-    }
-
-    #[test]
-    fn errors_name_the_line_and_the_cause() {
-        let cases: [(&[u8], u64, &str); 11] = [
-            (b"", 1, "expected one column"),
-            (b"post;reply\na;b\n", 1, "expected one column"),
-            (b"My posts\npost\n", 1, "expected one column"),
-            (b"\npost,post\na,b\n", 2, "expected one column"),
-            (b"post,reply\r\n\r\na,b\r\n\r\nc\r\n", 5, "expected 2 fields"),
-            (b"post,reply\n\"a\nb\",c\n,d\n", 4, "is empty"),
-            (b"post,reply\na,\"b\nc,d\n", 2, "quote"),
-            (b"post,reply\n\"a\" b,c\n", 2, "quote"),
-            (b"post\n\"", 2, "quote"),
-            (b"post\nok\ncaf\xe9\n", 3, "not UTF-8"),
-            (b"\xff\xfep\0", 1, "not UTF-8"),
-        ];
-        for (bytes, line, cause) in cases {
-            let error = parse_posts(bytes, usize::MAX).expect_err(cause);
-            assert!(error.0 == line && error.1.contains(cause), "{error:?}");
-        }
-    }
-
-    #[test]
-    fn arbitrary_input_is_a_column_or_refused() {
-        let seeds = ["post\nhello\n", "id,post\n1,\"a, \"\"b\"\"\n\"\n2,c\n", "post,post\na\n"];
-        fuzz::target("import-texts").seeds(seeds).inputs(2_000).run(|bytes| {
-            let Ok(texts) = parse_posts(bytes, 5) else { return };
-            assert!(texts.len() <= 5);
-        });
-    }
 }

@@ -9,7 +9,7 @@ use super::ImportError;
 
 /// Processes all `items`. Those of one owner share a lane and keep their order; `report` is called for each finished
 /// one. The first error aborts the rest.
-pub(crate) async fn run<T, W>(
+pub async fn run<T, W>(
     items: impl Iterator<Item = usize>,
     lane_of: impl Fn(usize) -> usize,
     work: impl Fn(usize) -> W + Clone + Send + 'static,
@@ -48,80 +48,23 @@ where
 
 /// Tracks the end of the contiguous prefix of finished items.
 #[derive(Debug)]
-pub(crate) struct Watermark {
+pub struct Watermark {
     low: usize,
     above: BTreeSet<usize>,
 }
 
 impl Watermark {
     /// Everything before number `low` is done.
-    pub(crate) fn new(low: usize) -> Self {
+    pub fn new(low: usize) -> Self {
         Self { low, above: BTreeSet::new() }
     }
 
     /// Adds a finished item, and returns the number before which all are finished.
-    pub(crate) fn add(&mut self, item: usize) -> usize {
+    pub fn add(&mut self, item: usize) -> usize {
         self.above.insert(item);
         while self.above.remove(&self.low) {
             self.low += 1;
         }
         self.low
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use client::api::ApiError;
-
-    #[test]
-    fn the_watermark_stops_at_a_gap() {
-        let mut watermark = Watermark::new(3);
-        let lows = [5, 3, 7, 4, 6].map(|item| watermark.add(item));
-        assert_eq!(lows, [3, 4, 4, 6, 8]);
-    }
-
-    #[tokio::test]
-    async fn a_lane_keeps_its_order() {
-        let mut seen = Vec::new();
-        let work = async |item: usize| Ok(item);
-        let done = run(
-            0..100,
-            |item| item % 7,
-            work,
-            |item, result: usize| {
-                assert_eq!(item, result);
-                seen.push(item);
-                Ok(())
-            },
-        );
-        done.await.expect("nothing fails");
-        for lane in 0..7 {
-            let of_lane: Vec<_> = seen.iter().filter(|it| *it % 7 == lane).collect();
-            assert!(of_lane.is_sorted(), "{of_lane:?}");
-        }
-        assert_eq!(seen.len(), 100);
-    }
-
-    #[tokio::test]
-    async fn the_first_error_ends_everything() {
-        let work = |item: usize| async move {
-            match item {
-                3 => Err(ApiError::Address { to: String::new() }.into()),
-                _ => Ok(()),
-            }
-        };
-        let mut count = 0;
-        let done = run(
-            0..10,
-            |_| 0,
-            work,
-            |_, ()| {
-                count += 1;
-                Ok(())
-            },
-        );
-        done.await.expect_err("item 3 fails");
-        assert_eq!(count, 3);
     }
 }

@@ -2,17 +2,16 @@
 //!
 //! [`Importer`] executes an [`ImportPlan`] phase by phase, and records its progress in a state file for the next run.
 
-pub mod error;
-
 mod args;
-mod graph;
-pub(crate) mod input;
-mod lanes;
+pub mod error;
+pub mod graph;
+pub mod input;
+pub mod lanes;
 mod phases;
 pub mod plan;
 mod progress;
-mod state;
-mod verify;
+pub mod state;
+pub mod verify;
 
 pub use args::Import;
 pub use error::ImportError;

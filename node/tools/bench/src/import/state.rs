@@ -32,7 +32,7 @@ pub(crate) struct ImportedSite {
 
 /// Identifies an import.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) struct ImportHeader {
+pub struct ImportHeader {
     to: String,
     seed: u64,
     people: usize,
@@ -84,18 +84,18 @@ enum ImportStateLine {
 }
 
 #[derive(Debug)]
-pub(crate) struct ImportState {
+pub struct ImportState {
     path: PathBuf,
     file: File,
-    pub(crate) header: ImportHeader,
+    pub header: ImportHeader,
     /// Accounts by the index of their person.
-    pub(crate) accounts: BTreeMap<usize, ImportedAccount>,
+    pub accounts: BTreeMap<usize, ImportedAccount>,
     done: BTreeMap<ImportPhase, usize>,
 }
 
 impl ImportState {
     /// Opens the file, or makes it.
-    pub(crate) fn open(path: &Path, plan: &ImportPlan, to: &str) -> Result<Self, ImportError> {
+    pub fn open(path: &Path, plan: &ImportPlan, to: &str) -> Result<Self, ImportError> {
         let failed = |error| ImportError::File { path: path.to_owned(), error };
         let text = match std::fs::read_to_string(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
@@ -142,22 +142,18 @@ impl ImportState {
     }
 
     /// How many items of a phase are done: all those before this number.
-    pub(crate) fn done(&self, phase: ImportPhase) -> usize {
+    pub fn done(&self, phase: ImportPhase) -> usize {
         self.done.get(&phase).copied().unwrap_or(0)
     }
 
-    pub(crate) fn add(
-        &mut self,
-        person: usize,
-        account: ImportedAccount,
-    ) -> Result<(), ImportError> {
+    pub fn add(&mut self, person: usize, account: ImportedAccount) -> Result<(), ImportError> {
         self.write(&ImportStateLine::Account { person, account: account.clone() })?;
         self.accounts.insert(person, account);
         Ok(())
     }
 
     /// Remembers that all items of a phase before number `count` are done.
-    pub(crate) fn set_done(&mut self, phase: ImportPhase, count: usize) -> Result<(), ImportError> {
+    pub fn set_done(&mut self, phase: ImportPhase, count: usize) -> Result<(), ImportError> {
         self.write(&ImportStateLine::Done { phase, count })?;
         self.done.insert(phase, count);
         Ok(())
@@ -167,44 +163,5 @@ impl ImportState {
         let text = serde_json::to_string(line).expect("a line is plain data");
         let failed = |error| ImportError::File { path: self.path.clone(), error };
         self.file.write_all(format!("{text}\n").as_bytes()).map_err(failed)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::os::unix::fs::PermissionsExt;
-
-    use super::*;
-    use crate::import::Graph;
-
-    fn plan(seed: u64) -> ImportPlan {
-        ImportPlan { graph: Graph::default(), posts: Vec::new(), seed }
-    }
-
-    fn account(name: &str) -> ImportedAccount {
-        ImportedAccount { user: name.to_owned(), token: format!("roost_{name}") }
-    }
-
-    #[test]
-    fn the_next_run_goes_on() {
-        let path = std::env::temp_dir().join(format!("roost-state-{}.jsonl", world::id()));
-        let mut first = ImportState::open(&path, &plan(1), "a").expect("a new file");
-        first.add(3, account("c")).expect("written");
-        first.set_done(ImportPhase::Follows, 10).expect("written");
-        first.set_done(ImportPhase::Follows, 20).expect("written");
-        first.file.write_all(b"{\"done\":{\"phase\":\"pos").expect("written");
-
-        let second = ImportState::open(&path, &plan(1), "a").expect("the same import");
-        assert_eq!(second.header, first.header);
-        assert_eq!(second.accounts, BTreeMap::from([(3, account("c"))]));
-        assert_eq!((second.done(ImportPhase::Follows), second.done(ImportPhase::Posts)), (20, 0));
-        let mode = std::fs::metadata(&path).expect("it is there").permissions().mode();
-        assert_eq!(mode & 0o777, MODE);
-
-        let text = std::fs::read_to_string(&path).expect("it is there");
-        assert!(text.ends_with('\n'), "{text}");
-        let error = ImportState::open(&path, &plan(2), "a").expect_err("another seed");
-        assert!(error.to_string().contains("another seed"), "{error}");
-        std::fs::remove_file(&path).expect("it is there");
     }
 }

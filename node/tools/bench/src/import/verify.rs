@@ -38,15 +38,15 @@ pub(crate) struct FeedVerification {
 
 /// How feeds differ from what they should be.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-struct FeedDifferences {
+pub struct FeedDifferences {
     /// Expected posts that are absent.
-    missing: u64,
+    pub missing: u64,
     /// Duplicates.
-    twice: u64,
+    pub twice: u64,
     /// Unexpected posts.
-    foreign: u64,
+    pub foreign: u64,
     /// Authors whose posts are not in the order in which they were published.
-    disordered: u64,
+    pub disordered: u64,
 }
 
 /// The expected contents of feeds.
@@ -65,10 +65,10 @@ struct FeedPageBody {
 }
 
 #[derive(Deserialize)]
-struct FeedItemBody {
-    post: String,
-    handle: String,
-    body: String,
+pub struct FeedItemBody {
+    pub post: String,
+    pub handle: String,
+    pub body: String,
 }
 
 /// Reads every feed, and compares.
@@ -97,7 +97,7 @@ pub(crate) async fn verify(site: &ImportedSite) -> Result<FeedVerification, Impo
 
 /// Examines all feeds, and again those that lack posts, as long as any of them gets some. In a long backlog of
 /// deliveries, one feed alone may get nothing for minutes.
-async fn settled<W: Future<Output = Result<(u64, FeedDifferences), ImportError>> + Send>(
+pub async fn settled<W: Future<Output = Result<(u64, FeedDifferences), ImportError>> + Send>(
     count: usize,
     width: usize,
     examine: impl Fn(usize) -> W + Clone + Send + 'static,
@@ -186,7 +186,7 @@ impl ExpectedFeedContents {
 }
 
 /// Compares a feed, oldest first, with what it should be.
-fn compare(right: &BTreeMap<String, Vec<&str>>, found: &[FeedItemBody]) -> FeedDifferences {
+pub fn compare(right: &BTreeMap<String, Vec<&str>>, found: &[FeedItemBody]) -> FeedDifferences {
     let (mut all, mut seen) = (FeedDifferences::default(), BTreeSet::new());
     let mut by_author: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for item in found {
@@ -278,62 +278,5 @@ impl fmt::Display for FeedVerification {
              {foreign} foreign, {disordered} authors out of order",
             "feeds"
         )
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A feed as `post author text`, oldest first; the right one has a and b by x, and c by y.
-    #[track_caller]
-    fn check(found: &[&str], expected: (u64, u64, u64, u64)) {
-        let right = BTreeMap::from([("x".to_owned(), vec!["a", "b"]), ("y".to_owned(), vec!["c"])]);
-        let item = |text: &&str| {
-            let [post, handle, body] = text.split(' ').collect::<Vec<_>>()[..] else {
-                panic!("{text}")
-            };
-            let [post, handle, body] = [post, handle, body].map(str::to_owned);
-            FeedItemBody { post, handle, body }
-        };
-        let found: Vec<FeedItemBody> = found.iter().map(item).collect();
-        let FeedDifferences { missing, twice, foreign, disordered } = compare(&right, &found);
-        assert_eq!((missing, twice, foreign, disordered), expected);
-    }
-
-    #[test]
-    fn feeds_are_compared() {
-        check(&["1 x a", "2 y c", "3 x b"], (0, 0, 0, 0));
-        check(&["2 y c", "1 x a", "3 x b"], (0, 0, 0, 0));
-        check(&["1 x a", "2 y c"], (1, 0, 0, 0));
-        check(&[], (3, 0, 0, 0));
-        check(&["1 x a", "2 y c", "3 x b", "1 x a"], (0, 1, 0, 0));
-        check(&["1 x a", "2 y c", "3 x b", "4 x b"], (0, 1, 0, 0));
-        check(&["1 x a", "2 y c", "3 x b", "4 x z", "5 z a"], (0, 0, 2, 0));
-        check(&["3 x b", "2 y c", "1 x a"], (0, 0, 0, 1));
-        check(&["1 x a", "2 x c", "3 x b"], (1, 0, 1, 0));
-    }
-
-    /// What each feed lacks in the end, if its one post arrives after so many seconds and a reply is `latency` old.
-    async fn missing(arrivals: &'static [u64], latency: Duration) -> Vec<u64> {
-        let begun = Instant::now();
-        let examine = move |person: usize| async move {
-            let missing = u64::from(begun.elapsed().as_secs() < arrivals[person]);
-            sleep(latency).await;
-            Ok((1 - missing, FeedDifferences { missing, ..FeedDifferences::default() }))
-        };
-        let feeds = settled(arrivals.len(), 2, examine).await.unwrap();
-        feeds.iter().map(|(_, found)| found.missing).collect()
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_late_post_is_awaited_while_other_feeds_get_theirs() {
-        assert_eq!(missing(&[100, 75, 50, 25, 0], Duration::ZERO).await, [0; 5]);
-        assert_eq!(missing(&[100, 25, 0], Duration::ZERO).await, [1, 0, 0]);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn only_a_read_that_began_after_the_timeout_finds_a_post_missing() {
-        assert_eq!(missing(&[60], Duration::from_secs(40)).await, [0]);
     }
 }

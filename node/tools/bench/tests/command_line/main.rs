@@ -1,6 +1,8 @@
 //! Refusals of `roost-bench`. Cargo builds a package's programs for its integration tests, so these tests also
 //! provide `roost-bench` to the tests of other packages.
 
+mod import;
+
 use std::fs;
 use std::process::Command;
 
