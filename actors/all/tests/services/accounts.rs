@@ -3,20 +3,16 @@
 use std::time::Duration;
 
 use actors::accounts::api::{
-    AccountStatus, Confirm, Credentials, Digest, FindOwner, HandleName, HandleOwned, Lapse,
-    ListSessions, Open, PasswordHash, Reserve, SESSIONS_MAX, StartSession, Status, TakenError,
-    Token, UserId, VerifySession,
+    AccountStatus, Confirm, Credentials, Digest, FindOwner, HandleOwned, Lapse, ListSessions, Open,
+    PasswordHash, Reserve, SESSIONS_MAX, StartSession, Status, TakenError, UserId, VerifySession,
 };
 use entity::{Caller, Id};
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::world::{Answered, World, hash};
+use crate::users::{handle, is_in_force, log_in, register, token, try_register};
+use crate::world::{World, hash};
 
 const SEEDS: u64 = 200;
-
-fn handle(text: &str) -> HandleName {
-    text.parse().expect("a handle")
-}
 
 fn open(world: &mut World, account: u128, name: &str) {
     let password_hash = PasswordHash("password".into());
@@ -26,25 +22,6 @@ fn open(world: &mut World, account: u128, name: &str) {
 
 fn status(world: &World, account: u128) -> AccountStatus {
     world.ask(&UserId(Id(account)), &Status {}).expect("it never refuses")
-}
-
-fn register(world: &mut World, id: u128, name: &str, password: &str) -> Answered {
-    let json = json!({ "handle": name, "password": password }).to_string();
-    world.request_again(Id(id), &Caller::Anyone, "POST /v2/accounts", &json)
-}
-
-fn log_in(world: &mut World, name: &str, password: &str) -> Answered {
-    let json = json!({ "handle": name, "password": password, "label": "phone" }).to_string();
-    world.request(&Caller::Anyone, "POST /v2/sessions", &json)
-}
-
-fn token(reply: &Value) -> Token {
-    reply["token"].as_str().expect("a text").parse().expect("a token")
-}
-
-fn is_in_force(world: &World, token: &Token) -> bool {
-    let verify = VerifySession { session: token.session, digest: token.digest() };
-    world.ask(&token.user, &verify).is_ok()
 }
 
 #[test]
@@ -114,7 +91,7 @@ fn messages_that_come_again_change_nothing() {
 fn a_registered_user_is_logged_in() {
     for seed in 0..SEEDS {
         let mut world = World::new(seed);
-        let reply = register(&mut world, 7, "Ann", "long enough").expect("free");
+        let reply = register(&mut world, 7, "Ann");
         assert_eq!(reply["handle"], "ann");
         let token = token(&reply);
         assert_eq!(token.user, UserId(Id(7)));
@@ -127,8 +104,8 @@ fn a_registered_user_is_logged_in() {
 #[test]
 fn a_repeat_needs_the_password() {
     let mut world = World::new(0);
-    let first = register(&mut world, 7, "ann", "long enough").expect("free");
-    let again = register(&mut world, 7, "ann", "long enough").expect("a repeat");
+    let first = register(&mut world, 7, "ann");
+    let again = try_register(&mut world, 7, "ann", "long enough").expect("a repeat");
     assert_eq!(first["user"], again["user"]);
     assert!(is_in_force(&world, &token(&first)) && is_in_force(&world, &token(&again)));
     let cases = [
@@ -136,14 +113,14 @@ fn a_repeat_needs_the_password() {
         ("bob", "long enough", (409, "account_other_handle")),
     ];
     for (name, password, expected) in cases {
-        assert_eq!(register(&mut world, 7, name, password), Err(expected), "{name} {password}");
+        assert_eq!(try_register(&mut world, 7, name, password), Err(expected), "{name} {password}");
     }
 }
 
 #[test]
 fn registrations_are_refused() {
     let mut world = World::new(0);
-    register(&mut world, 1, "ann", "long enough").expect("free");
+    register(&mut world, 1, "ann");
     let longest = "비".repeat(128);
     let too_long = "비".repeat(129);
     let cases = [
@@ -154,7 +131,11 @@ fn registrations_are_refused() {
         ("bob", &longest, None),
     ];
     for ((name, password, expected), id) in cases.into_iter().zip(2..) {
-        assert_eq!(register(&mut world, id, name, password).err(), expected, "{name} {password}");
+        assert_eq!(
+            try_register(&mut world, id, name, password).err(),
+            expected,
+            "{name} {password}"
+        );
     }
 }
 
@@ -162,10 +143,10 @@ fn registrations_are_refused() {
 fn a_password_is_the_same_from_every_keyboard() {
     let mut world = World::new(0);
     let (composed, decomposed) = ("Blåbær på fjorden", "Bla\u{30A}bær pa\u{30A}\u{3000}fjorden");
-    register(&mut world, 1, "ann", decomposed).expect("free");
+    try_register(&mut world, 1, "ann", decomposed).expect("free");
     for password in [composed, decomposed] {
         log_in(&mut world, "ann", password).expect("right");
-        register(&mut world, 1, "ann", password).expect("a repeat");
+        try_register(&mut world, 1, "ann", password).expect("a repeat");
     }
     assert_eq!(log_in(&mut world, "ann", "Blabær pa fjorden"), Err((401, "credentials_wrong")));
 }
@@ -196,29 +177,29 @@ fn reserved_handles_are_kept_and_not_given_out() {
     let mut world = World::new(0);
     let refused = Err((422, "handle_reserved"));
     for name in ["admin", "Support", "_root_"] {
-        assert_eq!(register(&mut world, 1, name, "long enough"), refused, "{name}");
+        assert_eq!(try_register(&mut world, 1, name, "long enough"), refused, "{name}");
     }
     let password_hash = PasswordHash(hash("long enough", 7));
     let opened = world.call(&UserId(Id(2)), &Open { handle: handle("admin"), password_hash });
     opened.expect("as an earlier release did");
     world.settle();
     log_in(&mut world, "admin", "long enough").expect("it keeps its handle");
-    register(&mut world, 2, "admin", "long enough").expect("a repeat");
+    try_register(&mut world, 2, "admin", "long enough").expect("a repeat");
 }
 
 #[test]
 fn an_account_that_does_not_become_active_in_time_is_refused_for_now() {
     let mut world = World::new(0);
     world.is_stuck = true;
-    assert_eq!(register(&mut world, 1, "ann", "long enough"), Err((503, "account_opening")));
+    assert_eq!(try_register(&mut world, 1, "ann", "long enough"), Err((503, "account_opening")));
     world.is_stuck = false;
-    register(&mut world, 1, "ann", "long enough").expect("a repeat goes on");
+    try_register(&mut world, 1, "ann", "long enough").expect("a repeat goes on");
 }
 
 #[test]
 fn only_handle_and_password_together_log_in() {
     let mut world = World::new(0);
-    register(&mut world, 1, "ann", "long enough").expect("free");
+    register(&mut world, 1, "ann");
     let reply = log_in(&mut world, "ANN", "long enough").expect("right");
     assert!(is_in_force(&world, &token(&reply)));
     for (name, password) in [("ann", "another one"), ("bob", "long enough")] {
@@ -230,7 +211,7 @@ fn only_handle_and_password_together_log_in() {
 #[test]
 fn a_session_ends_by_its_owner_or_by_itself() {
     let mut world = World::new(0);
-    let one = token(&register(&mut world, 1, "ann", "long enough").expect("free"));
+    let one = token(&register(&mut world, 1, "ann"));
     let other = token(&log_in(&mut world, "ann", "long enough").expect("right"));
     let ann = Caller::Account(Id(1));
     let line = format!("DELETE /v2/me/sessions/{}", one.session);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use actors::accounts::api::{
     AccountStatus, ChangeHandle, ChangeHandleError, Close, Credentials, FindOwner, HANDLE_KEPT,
-    HandleName, Profile, Status, Token, UserId, VerifySession,
+    Profile, Status, UserId,
 };
 use actors::follows::api::{FollowerId, Following};
 use actors::page::PageLimit;
@@ -12,6 +12,7 @@ use actors::posts::api::{AuthorId, Counts, Publish};
 use entity::{Caller, Id};
 use serde_json::{Value, json};
 
+use crate::users::{handle, is_in_force, log_in, owner, register, token, user};
 use crate::world::{Answered, World};
 
 const SEEDS: u64 = 50;
@@ -19,40 +20,15 @@ const SEEDS: u64 = 50;
 /// Longer than requests under way, and what is removed after them, can take.
 const SETTLED: Duration = Duration::from_mins(10);
 
-fn handle(text: &str) -> HandleName {
-    text.parse().expect("a handle")
-}
-
-fn register(world: &mut World, id: u128, name: &str) -> Value {
-    let json = json!({ "handle": name, "password": "long enough" }).to_string();
-    world.request_again(Id(id), &Caller::Anyone, "POST /v2/accounts", &json).expect("free")
-}
-
 fn rename(world: &mut World, id: u128, name: &str) -> Answered {
     let json = json!({ "handle": name }).to_string();
     let profile = world.request(&Caller::Account(Id(id)), "PUT /v2/me/handle", &json)?;
     Ok(profile["handle"].clone())
 }
 
-fn log_in(world: &mut World, name: &str, password: &str) -> Answered {
-    let json = json!({ "handle": name, "password": password }).to_string();
-    world.request(&Caller::Anyone, "POST /v2/sessions", &json)
-}
-
 fn delete(world: &mut World, id: u128, password: &str) -> Answered {
     let json = json!({ "password": password }).to_string();
     world.request(&Caller::Account(Id(id)), "POST /v2/me/deletion", &json)
-}
-
-fn owner(world: &World, name: &str) -> Option<u128> {
-    world.ask(&handle(name), &FindOwner {}).ok().map(|it| it.user.0.0)
-}
-
-fn is_in_force(world: &World, logged_in: &Value) -> bool {
-    let token = logged_in["token"].as_str().expect("a text");
-    let token: Token = token.parse().expect("a token");
-    let verify = VerifySession { session: token.session, digest: token.digest() };
-    world.ask(&token.user, &verify).is_ok()
 }
 
 #[test]
@@ -62,7 +38,7 @@ fn a_handle_that_was_given_up_is_kept_for_its_account() {
     register(&mut world, 2, "bob");
     assert_eq!(rename(&mut world, 1, "ann"), Ok(json!("ann")), "it has it");
     assert_eq!(rename(&mut world, 1, "Anna"), Ok(json!("anna")));
-    assert_eq!((owner(&world, "ann"), owner(&world, "anna")), (None, Some(1)));
+    assert_eq!((owner(&world, "ann"), owner(&world, "anna")), (None, Some(user(1))));
     let taken = Err((409, "handle_taken"));
     assert_eq!(rename(&mut world, 2, "ann"), taken);
     assert_eq!(rename(&mut world, 2, "anna"), taken);
@@ -145,8 +121,8 @@ fn another_password_ends_all_sessions_but_the_new_one() {
     assert_eq!(put("long enough?", "another one"), Err((403, "password_wrong")));
     assert_eq!(put("long enough", "short"), Err((422, "password_size")));
     let new = put("long enough", "another one").expect("right");
-    assert!(is_in_force(&world, &new));
-    assert!(!sessions.iter().any(|it| is_in_force(&world, it)));
+    assert!(is_in_force(&world, &token(&new)));
+    assert!(!sessions.iter().any(|it| is_in_force(&world, &token(it))));
     assert_eq!(log_in(&mut world, "ann", "long enough"), Err((401, "credentials_wrong")));
     log_in(&mut world, "ann", "another one").expect("right");
 }
@@ -170,9 +146,9 @@ fn a_reset_code_is_good_once_for_an_hour_and_a_few_attempts() {
     let code = reset_code(&mut world, "ann");
     assert_eq!(reset(&mut world, "bob", &code, "another one"), refused, "there is no account");
     assert_eq!(reset(&mut world, "ann", &code, "short"), Err((422, "password_size")));
-    assert!(is_in_force(&world, &session));
+    assert!(is_in_force(&world, &token(&session)));
     reset(&mut world, "ann", &code, "another one").expect("right");
-    assert!(!is_in_force(&world, &session));
+    assert!(!is_in_force(&world, &token(&session)));
     assert_eq!(reset(&mut world, "ann", &code, "and another"), refused, "it was used");
     log_in(&mut world, "ann", "another one").expect("right");
 
@@ -210,9 +186,9 @@ fn a_deleted_account_leaves_no_posts_and_no_follows() {
         world.settle();
     }
     assert_eq!(delete(&mut world, 1, "long enough?"), Err((403, "password_wrong")));
-    assert!(is_in_force(&world, &session));
+    assert!(is_in_force(&world, &token(&session)));
     delete(&mut world, 1, "long enough").expect("right");
-    assert!(!is_in_force(&world, &session));
+    assert!(!is_in_force(&world, &token(&session)));
     assert_eq!(delete(&mut world, 1, "long enough"), Err((404, "user_unknown")));
 
     world.pass(SETTLED);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use actors::accounts::api::{Secret, SetStanding, Standing};
+use actors::accounts::api::{SetStanding, Standing};
 use actors::blocks::api::{BlockerId, Mute};
 use actors::chat::api::{
     AddReaction, Append, ChatActivity, ChatChange, ChatFile, ChatInbox, ChatInboxId, Conversation,
@@ -11,12 +11,12 @@ use actors::chat::api::{
 };
 use actors::chat::channel::{ActivityChannel, ActivityEvent, ConversationChannel};
 use actors::media::api::FileId;
-use actors::notifications::api::{self as notifications, AddTarget, DispatcherId, ListDeliveries};
+use actors::notifications::api::{DispatcherId, ListDeliveries};
 use entity::{Address, Caller, Channel, Id, Key, Kind, Offset};
 use serde_json::{Value, json};
 
-use crate::feeds::{user, world};
-use crate::notifications::listed;
+use crate::notifications::{add_device, listed};
+use crate::users::{caller, set_standing, tell, try_ask, user, world};
 use crate::world::{Answered, World};
 
 const OWNER: u128 = 1;
@@ -27,16 +27,6 @@ const LATE: u128 = 4;
 /// Tables that older data lacks: `waiting` and `blocks` of an inbox, and `inviters` of a conversation.
 const LATER_OF_INBOX: [u8; 2] = [5, 6];
 const LATER_OF_CONVERSATION: [u8; 1] = [14];
-
-fn try_ask(world: &mut World, by: u128, line: &str, body: &Value) -> Answered {
-    let answered = world.request(&Caller::Account(Id(by)), line, &body.to_string());
-    world.pass(Duration::from_millis(1));
-    answered
-}
-
-fn tell(world: &mut World, by: u128, line: &str) -> Value {
-    try_ask(world, by, line, &json!({})).unwrap_or_else(|problem| panic!("{line}: {problem:?}"))
-}
 
 fn block(world: &mut World, method: &str, (by, other): (u128, u128)) {
     tell(world, by, &format!("{method} /v2/me/blocks/{}", user(other)));
@@ -58,7 +48,7 @@ fn create(world: &mut World, kind: &str) -> ConversationId {
 /// Leaves an invitation by the member, and all blocks so far, without these tables.
 fn invite_without_inviter(world: &mut World, chat: ConversationId) {
     let inbox = Address { kind: ChatInbox::TAG, key: user(INVITED).to_bytes() };
-    let (member, invite) = (Caller::Account(Id(MEMBER)), Invite { user: user(INVITED) });
+    let (member, invite) = (caller(MEMBER), Invite { user: user(INVITED) });
     // Creates the inbox, unless a block has.
     world
         .call(&ChatInboxId(user(INVITED)), &NoteRole { conversation: chat, role: None })
@@ -185,11 +175,11 @@ fn the_activity_of_a_suspended_member_is_hidden() {
 #[test]
 fn a_deleted_conversation_closes_at_once_and_leaves_no_row() {
     let world = &mut world(0, 1..5);
-    let (chat, owner) = (create(world, "channel"), Caller::Account(Id(OWNER)));
+    let (chat, owner) = (create(world, "channel"), caller(OWNER));
     world.call_as(&owner, &chat, &Invite { user: user(INVITED) }).unwrap();
     // More than a page of members and of messages.
     for member in 100..210 {
-        world.call_as(&Caller::Account(Id(member)), &chat, &Join {}).unwrap();
+        world.call_as(&caller(member), &chat, &Join {}).unwrap();
     }
     for number in 0..110 {
         let (client_id, thread) = (number.to_string(), (number > 0).then_some(Seq(1)));
@@ -206,7 +196,7 @@ fn a_deleted_conversation_closes_at_once_and_leaves_no_row() {
     world.request(&owner, &delete, "{}").unwrap();
     for by in [OWNER, INVITED, LATE] {
         for line in [format!("GET {path}/messages"), format!("POST {path}/members")] {
-            let answer = world.request(&Caller::Account(Id(by)), &line, "{}");
+            let answer = world.request(&caller(by), &line, "{}");
             assert_eq!(answer, Err((404, "conversation_unknown")), "{by}: {line}");
         }
     }
@@ -216,11 +206,6 @@ fn a_deleted_conversation_closes_at_once_and_leaves_no_row() {
         let listed = world.ask(&ChatInboxId(user(by)), &ListedConversations {}).unwrap();
         assert!(listed.conversations.is_empty(), "{by}");
     }
-}
-
-fn set_standing(world: &mut World, of: u128, standing: Standing) {
-    world.call(&user(of), &SetStanding { standing }).expect("it has an account");
-    world.pass(Duration::from_secs(1));
 }
 
 fn say(world: &mut World, by: u128, chat: ConversationId, body: &str) {
@@ -412,7 +397,7 @@ fn a_message_without_text_is_notified_by_its_files() {
     };
     let files = [("bill.pdf", false), ("door.mp4", true)].map(file).into();
     let append = Append { client_id: "a".to_owned(), files, ..Append::default() };
-    world.call_as(&Caller::Account(Id(MEMBER)), &chat, &append).unwrap();
+    world.call_as(&caller(MEMBER), &chat, &append).unwrap();
     world.pass(NOTIFY_AFTER * 2);
     assert_eq!(listed(world), ["chat_message: 📎 bill.pdf 🎬 door.mp4"]);
 }
@@ -421,9 +406,7 @@ fn a_message_without_text_is_notified_by_its_files() {
 fn whom_a_user_has_answered_is_no_stranger() {
     let world = &mut world(0, 1..3);
     let (chat, dispatcher) = (create(world, "group"), DispatcherId(user(OWNER)));
-    let address = notifications::Address::Fcm { token: "token".to_owned() };
-    let add = AddTarget { address, label: String::new(), secret: Secret([0; 32]) };
-    world.call(&dispatcher, &add).unwrap();
+    add_device(world);
     for turn in 0..15 {
         say(world, MEMBER, chat, &format!("Question {turn}"));
         world.pass(Duration::from_mins(2));

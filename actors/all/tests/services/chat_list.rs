@@ -9,19 +9,14 @@ use actors::chat::api::{
     UNINDEXED_MAX, WAITING_MAX,
 };
 use actors::page::PageLimit;
-use entity::{Caller, Id, Release};
+use entity::{Id, Release};
 use serde_json::{Value, json};
 
-use crate::feeds::{user, world};
-use crate::notifications::{ask, tell};
+use crate::users::{ask, caller, tell, user, world};
 use crate::world::World;
 
 const SUPPORT: u128 = 1;
 const CUSTOMER: u128 = 2;
-
-fn caller(number: u128) -> Caller {
-    Caller::Account(Id(number))
-}
 
 fn order(number: usize) -> ConversationId {
     ConversationId(Id(10_000 + number as u128))

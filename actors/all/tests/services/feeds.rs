@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use actors::accounts::api::{Open, PasswordHash, UserId};
 use actors::feeds::api::{
     BODY_DELIVERED_MAX, Backlog, DeliverEdit, FanOutId, FeedId, ITEMS_MAX, Newest, Page, Spread,
     SpreadError, TASKS_MAX,
@@ -19,28 +18,13 @@ use entity::setting::Setting;
 use entity::{Caller, Id};
 use serde_json::{Value, json};
 
+use crate::users::{request, user, world};
 use crate::world::{Answered, World};
 
 pub(crate) const SEEDS: u64 = 100;
 
 /// Followers who exist only so that there are many.
 pub(crate) const CROWD: Range<u128> = 10_000..10_257;
-
-pub(crate) fn user(number: u128) -> UserId {
-    UserId(Id(number))
-}
-
-pub(crate) fn world(seed: u64, users: Range<u128>) -> World {
-    let mut world = World::new(seed);
-    world.set::<PullAboveFollowers>(256);
-    for number in users {
-        let handle = format!("user_{number}").parse().expect("a handle");
-        let open = Open { handle, password_hash: PasswordHash(String::new()) };
-        world.call(&user(number), &open).expect("nobody's yet");
-    }
-    world.settle();
-    world
-}
 
 pub(crate) fn follow(world: &mut World, follower: u128, author: u128) {
     let follow = Follow { user: user(author) };
@@ -69,8 +53,7 @@ pub(crate) fn delete(world: &mut World, author: u128, post: PostId) {
 }
 
 pub(crate) fn home(world: &mut World, reader: u128, fields: &Value) -> Answered {
-    let caller = Caller::Account(user(reader).0);
-    world.request(&caller, "GET /v2/me/feed", &fields.to_string())
+    request(world, reader, "GET /v2/me/feed", fields)
 }
 
 pub(crate) fn posts(page: &Value) -> Vec<PostId> {
@@ -350,7 +333,7 @@ fn a_post_to_a_million_followers_costs_no_more_than_one_to_ten_thousand() {
         for follower in CROWD.start + threshold..CROWD.start + crowd {
             let add = AddFollower { follower: user(follower) };
             world.call(&AuthorId(user(1)), &add).expect("it never refuses");
-            // Nobody reads their feeds, which would take most of the test's memory.
+            // Their feeds are never read, and would take most of the test's memory.
             world.drop_messages();
         }
 

@@ -5,10 +5,8 @@ use actors::identities::api::register_openly;
 use entity::Caller;
 use serde_json::json;
 
-use crate::interruptions::{
-    ANN, AS_ANN, PASSWORD, mail_reset_link, must, register, set_mail_address, visit_provider,
-    with_password,
-};
+use crate::interruptions::{mail_reset_link, must, register, set_mail_address};
+use crate::users::{ANN, AS_ANN, PASSWORD, visit_provider, with_password};
 use crate::world::World;
 
 #[test]

@@ -1,4 +1,4 @@
-//! Pages of the home feed: what follows from all follows and posts, whatever the feed has been told of them.
+//! Pages of the home feed: they match the follows and posts, whichever messages the feed has received.
 
 use std::collections::BTreeSet;
 
@@ -8,14 +8,15 @@ use entity::{Address, Key, Kind};
 use serde_json::json;
 
 use crate::feeds::{
-    CROWD, SEEDS, add_followers, delete, follow, home, publish, read_all, unfollow, user, world,
+    CROWD, SEEDS, add_followers, delete, follow, home, publish, read_all, unfollow,
 };
+use crate::users::{user, world};
 use crate::world::World;
 
 /// Tables of a feed that releases before gaps did not write: arrivals, gaps, their ends, what has been taken in.
 const LATER_TABLES: [u8; 4] = [4, 5, 6, 7];
 
-/// What was done: the reader is 1, the others publish.
+/// The follows and posts so far. User 1 reads, and the others publish.
 #[derive(Default)]
 struct Facts {
     followed: BTreeSet<u128>,
@@ -23,7 +24,7 @@ struct Facts {
 }
 
 impl Facts {
-    /// Does something.
+    /// Follows, unfollows, publishes or deletes at random.
     fn go_on(&mut self, world: &mut World, authors: u128) {
         let author = 2 + world.below(usize::try_from(authors).expect("a few")) as u128;
         match world.below(8) {
@@ -196,7 +197,7 @@ fn a_feed_of_an_earlier_release_becomes_whole() {
     }
 }
 
-/// Steps that ask, and entities that are asked, for the first page and for all pages.
+/// Query steps and queries for the first page and for all pages.
 fn questions(world: &mut World) -> [(usize, usize); 2] {
     world.asked = (0, 0);
     home(world, 1, &json!({ "limit": 20 })).expect("a page");

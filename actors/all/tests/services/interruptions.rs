@@ -3,33 +3,28 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
-use actors::accounts::api::{
-    Credentials, Digest, FindOwner, HandleName, ListSessions, ReadProfile, UserId,
-};
+use actors::accounts::api::{Credentials, Digest, ListSessions, ReadProfile, UserId};
 use actors::blocks::api::{Block, BlockerId};
 use actors::identities::api::{
     AddIdentity, IdentityId, IdentityOwnerId, LinkedIdentity, ListIdentities, ReadTicket,
-    issue_ticket, register_openly, register_with,
+    register_openly, register_with,
 };
 use actors::jobs::api::{Enqueue, JobId, NewJob, QueueId, ReadPartition, Take};
 use actors::lists::api::{AddMember, CreateList, ListOwnerId, MyLists};
 use actors::moderation::registration::{RegisterForApproval, RegisterInvited};
 use actors::notifications::api::{Address, Channel, Delivery, DispatcherId, Line, SetMailAddress};
 use actors::objects::api::{
-    BeginUpload, Condition, CreateBucket, DeleteBucket, DeleteBucketError, DeleteBucketWithUploads,
-    DeleteObjects, DeletedKey, FindUpload, NewBody, ObjectHeaders, ObjectPlace, PutObject,
-    StorageId, UploadId,
+    CreateBucket, DeleteBucket, DeleteBucketError, DeleteBucketWithUploads, DeleteObjects,
+    DeletedKey, FindUpload, StorageId, UploadId,
 };
 use entity::digest::sha256;
 use entity::{Caller, Id, Release};
 use serde_json::{Value, json};
 
+use crate::lifecycle::{BUCKET, begin_upload, put_object};
+use crate::users::{ANN, AS_ANN, BEN, PASSWORD, log_in, owner, visit_provider, with_password};
 use crate::world::{DIED, World};
 
-pub(crate) const ANN: UserId = UserId(Id(1));
-const BEN: UserId = UserId(Id(2));
-pub(crate) const AS_ANN: Caller = Caller::Account(ANN.0);
-pub(crate) const PASSWORD: &str = "long enough";
 const LINK: &str = "POST /v2/me/identities";
 
 /// The caller, method and path, and fields.
@@ -77,33 +72,10 @@ pub(crate) fn register(world: &mut World, user: UserId, fields: &Value) {
     world.settle();
 }
 
-pub(crate) fn with_password(handle: &str) -> Value {
-    json!({ "handle": handle, "password": PASSWORD })
-}
-
-/// The cookie of a browser that returns from a provider.
-pub(crate) fn visit_provider(world: &mut World) -> String {
-    let ticket =
-        world.operate(&Caller::Anyone, async |cx| issue_ticket("a", ["b", "c"], "", &cx).await);
-    format!("roost_identity={ticket}")
-}
-
 fn is_valid(world: &World, cookie: &str) -> bool {
     let (identity, secret) = cookie["roost_identity=".len()..].split_once('.').expect("two parts");
     let digest = Digest(sha256(secret.as_bytes()));
     world.ask(&IdentityId(identity.parse().expect("an id")), &ReadTicket(digest)).is_ok()
-}
-
-fn owner(world: &World, handle: &str) -> Option<UserId> {
-    world
-        .ask(&handle.parse::<HandleName>().expect("a handle"), &FindOwner {})
-        .ok()
-        .map(|it| it.user)
-}
-
-fn logs_in(world: &mut World, password: &str) -> bool {
-    let fields = json!({ "handle": "ann", "password": password }).to_string();
-    world.request(&Caller::Anyone, "POST /v2/sessions", &fields).is_ok()
 }
 
 fn linked_count(world: &World) -> usize {
@@ -125,7 +97,7 @@ fn a_new_password_comes_with_its_session() {
         },
         |world| {
             let sessions = world.ask(&ANN, &ListSessions {}).unwrap().sessions.len();
-            json!([sessions, logs_in(world, "another one")])
+            json!([sessions, log_in(world, "ann", "another one").is_ok()])
         },
     );
 }
@@ -220,24 +192,11 @@ fn a_taken_handle_costs_no_ticket() {
 
 #[test]
 fn a_bucket_loses_its_uploads_only_when_it_is_deleted() {
-    let (mut world, storage, bucket) = (World::new(0), StorageId(ANN), "tea".to_owned());
-    let (upload, place) =
-        (UploadId(Id(1)), ObjectPlace { bucket: bucket.clone(), key: "a".into() });
-    let begin = BeginUpload {
-        upload,
-        place: place.clone(),
-        headers: ObjectHeaders::default(),
-        metadata: Vec::new(),
-        tags: Vec::new(),
-        checksum: None,
-        length: None,
-    };
-    let BeginUpload { headers, metadata, tags, .. } = begin.clone();
-    let (body, etag, condition) = (NewBody::Inline(vec![1]), "1".to_owned(), Condition::Any);
-    let put = PutObject { place, body, etag, headers, metadata, tags, checksum: None, condition };
+    let (mut world, storage, bucket) = (World::new(0), StorageId(ANN), BUCKET.to_owned());
+    let upload = UploadId(Id(1));
     world.call(&storage, &CreateBucket { bucket: bucket.clone() }).unwrap();
-    world.call(&storage, &begin).unwrap();
-    world.call(&storage, &put).unwrap();
+    world.call(&storage, &begin_upload(upload, "a")).unwrap();
+    world.call(&storage, &put_object("a", "1")).unwrap();
 
     let delete = DeleteBucketWithUploads(DeleteBucket { bucket: bucket.clone() });
     assert_eq!(world.call(&storage, &delete), Err(DeleteBucketError::NotEmpty));
@@ -268,7 +227,7 @@ pub(crate) fn set_mail_address(world: &mut World) {
     world.call(&DispatcherId(ANN), &SetMailAddress { target }).expect("it is confirmed");
 }
 
-/// Yields the token in the mail.
+/// Returns the token in the mail.
 pub(crate) fn mail_reset_link(world: &mut World) -> String {
     must(world, &Caller::Anyone, "POST /v2/reset-links", &json!({ "account": "ann" }));
     next_mail(world).link.expect("a link").split_once('#').expect("a token").1.to_owned()
@@ -285,7 +244,7 @@ fn a_reset_link_is_spent_only_with_its_password() {
             (Caller::Anyone, line.into(), json!({ "token": token, "password": "another one" }))
         },
         |world| {
-            let is_changed = logs_in(world, "another one");
+            let is_changed = log_in(world, "ann", "another one").is_ok();
             let fields = json!({ "token": token, "password": "a third one" }).to_string();
             json!([is_changed, world.request(&Caller::Anyone, line, &fields).is_ok()])
         },
@@ -308,7 +267,7 @@ fn invitation_uses(world: &mut World) -> Value {
 fn an_invitation_is_spent_only_with_its_account() {
     assert_atomic(
         |world| (Caller::Anyone, "POST /v2/accounts".into(), invite(world, "ann")),
-        |world| json!([invitation_uses(world), logs_in(world, PASSWORD)]),
+        |world| json!([invitation_uses(world), log_in(world, "ann", PASSWORD).is_ok()]),
     );
 }
 

@@ -6,8 +6,8 @@ use actors::accounts::api::UserId;
 use actors::objects::api::{
     BeginUpload, BucketOption, Condition, CreateBucket, DeleteIfError, DeleteIfUnchanged,
     DeleteObjects, DeletedKey, Expiration, FindUpload, LifecycleFilter, LifecycleRule,
-    ListVersions, NewBody, NoncurrentExpiration, ObjectHeaders, ObjectPlace, PageVersions,
-    PutObject, ReadUsage, SetOption, StorageId, UploadId, Versioning,
+    ListVersions, NewBody, NoncurrentExpiration, ObjectPlace, PageVersions, PutObject, ReadUsage,
+    SetOption, StorageId, UploadId, Versioning,
 };
 use entity::Id;
 
@@ -15,7 +15,7 @@ use crate::world::World;
 
 const OWNER: StorageId = StorageId(UserId(Id(1)));
 
-const BUCKET: &str = "box";
+pub(crate) const BUCKET: &str = "box";
 
 /// A day, and the hour within which rules are applied.
 const DAY: Duration = Duration::from_hours(25);
@@ -35,20 +35,20 @@ fn place(key: &str) -> ObjectPlace {
     ObjectPlace { bucket: BUCKET.into(), key: key.into() }
 }
 
-/// Stores a text, which is its `ETag` too.
-fn put(world: &mut World, key: &str, text: &str) -> Id {
+pub(crate) fn begin_upload(upload: UploadId, key: &str) -> BeginUpload {
+    let (headers, metadata, tags, checksum, length) = Default::default();
+    BeginUpload { upload, place: place(key), headers, metadata, tags, checksum, length }
+}
+
+/// The text is the object's `ETag` too.
+pub(crate) fn put_object(key: &str, text: &str) -> PutObject {
     let (headers, metadata, tags, checksum) = Default::default();
     let (place, body, etag) = (place(key), NewBody::Inline(text.into()), text.into());
-    let put = PutObject {
-        place,
-        body,
-        etag,
-        headers,
-        metadata,
-        tags,
-        checksum,
-        condition: Condition::Any,
-    };
+    PutObject { place, body, etag, headers, metadata, tags, checksum, condition: Condition::Any }
+}
+
+fn put(world: &mut World, key: &str, text: &str) -> Id {
+    let put = put_object(key, text);
     world.call(&OWNER, &put).expect("there is room").version.expect("versions are kept")
 }
 
@@ -110,11 +110,8 @@ fn rules_select_objects_and_uploads() {
         put(&mut world, key, text);
     }
     let uploads = [(1, "keep"), (2, "tmp/c")].map(|(number, key)| {
-        let (upload, headers) = (UploadId(Id(number)), ObjectHeaders::default());
-        let (metadata, tags, checksum, length) = Default::default();
-        let begin =
-            BeginUpload { upload, place: place(key), headers, metadata, tags, checksum, length };
-        world.call(&OWNER, &begin).unwrap();
+        let upload = UploadId(Id(number));
+        world.call(&OWNER, &begin_upload(upload, key)).unwrap();
         FindUpload { upload }
     });
     world.pass(DAY);

@@ -5,12 +5,13 @@ use std::time::Duration;
 use actors::accounts::api::{AnnounceLock, SetStanding, Standing};
 use actors::feeds::api::{FeedChannel, FeedEvent, FeedItem};
 use actors::posts::api::{AuthorId, Publish, RestorePost, TakeDownPost};
-use entity::{Caller, Channel, Release};
+use entity::{Channel, Release};
 use serde_json::{Value, json};
 
-use crate::feeds::{follow, user, world};
-use crate::notifications::{ask, publish, tell};
-use crate::world::{Answered, World};
+use crate::feeds::follow;
+use crate::notifications::publish;
+use crate::users::{ask, caller, request, tell, user, world};
+use crate::world::World;
 
 const AUTHOR: u128 = 1;
 const FOLLOWER: u128 = 2;
@@ -21,10 +22,6 @@ fn three(seed: u64) -> World {
     follow(&mut world, FOLLOWER, AUTHOR);
     world.settle();
     world
-}
-
-fn request(world: &mut World, by: u128, line: &str, fields: &Value) -> Answered {
-    world.request(&Caller::Account(user(by).0), line, &fields.to_string())
 }
 
 /// Locks or unlocks the account. Its sweep has only begun.
@@ -145,8 +142,7 @@ fn a_feed_shows_an_edit_to_the_readers_of_its_post() {
     ask(world, AUTHOR, &format!("PATCH /v2/posts/{post}"), &json!({ "body": "taken" }));
     let items = [FeedItem::Edited { author: user(AUTHOR), post: post.parse().unwrap() }];
     let shown = [FOLLOWER, STRANGER].map(|reader| {
-        let caller = Caller::Account(user(reader).0);
-        world.operate(&caller, async |cx| FeedChannel::show(&items, &cx).await).remove(0)
+        world.operate(&caller(reader), async |cx| FeedChannel::show(&items, &cx).await).remove(0)
     });
     assert!(matches!(&shown[0], FeedEvent::Edited(it) if it.body == "taken"), "{shown:?}");
     assert!(matches!(shown[1], FeedEvent::Withdrawn { .. }), "{shown:?}");

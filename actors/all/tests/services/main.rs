@@ -1,4 +1,4 @@
-//! Services from outside: operations and messages, in every order that chance comes up with.
+//! Services from outside: operations and messages, in seeded random orders.
 
 mod access_keys;
 mod accounts;
@@ -24,6 +24,7 @@ mod sagas;
 mod stores;
 mod suspension;
 mod units;
+mod users;
 mod warehouse;
 mod webhooks;
 mod world;

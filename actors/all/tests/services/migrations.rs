@@ -1,4 +1,4 @@
-//! What the migrations after an upgrade ask of entities, and tell them.
+//! The queries and commands of the migrations that follow an upgrade.
 
 use actors::accounts::api::UserId;
 use actors::chat::api::{
@@ -9,7 +9,7 @@ use actors::media::api::{
     AddFile, BackfillUse, FileAudience, FileId, FileUse, FileUses, Library, LibraryId, ReadUses,
     USES_MAX,
 };
-use actors::moderation::api::{MigrationId, NoteScanProgress, ScanProgress, file_audience};
+use actors::moderation::api::{MigrationId, NoteScanProgress, ScanProgress};
 use actors::polls::api::{
     BackfillOrigin, ErasePoll, Open, OpenPoll, Origin, Poll, PollId, PollOrigin, ReadOrigin,
 };
@@ -17,10 +17,10 @@ use actors::posts::api::{AuthorId, PageAttachments, PostId, PostRef, PublishPost
 use entity::{Address, Caller, Id, Key, Kind, Table};
 use serde_json::{from_value, json};
 
-use crate::feeds::{follow, user, world};
+use crate::feeds::follow;
+use crate::users::{ANN, audience, caller, world};
 use crate::world::World;
 
-const ANN: UserId = UserId(Id(1));
 const FILE: FileId = FileId(Id(2));
 const POLL: PollId = PollId(Id(3));
 
@@ -42,10 +42,7 @@ fn an_old_file_is_open_until_the_step_is_complete_and_then_follows_its_post() {
         json!({ "body": "?", "mentions": [], "visibility": "followers", "attachments": [] });
     let post =
         world.call(&AuthorId(ANN), &from_value::<PublishPost>(publish).unwrap()).unwrap().post;
-    let audiences = |world: &mut World| {
-        let callers = [2, 3].map(|it| Caller::Account(user(it).0));
-        callers.map(|it| world.operate(&it, async |cx| file_audience(ANN, FILE, &cx).await).ok())
-    };
+    let audiences = |world: &mut World| [2, 3].map(|it| audience(world, &caller(it), FILE));
     assert_eq!(audiences(&mut world), [Some(FileAudience::Untracked); 2]);
 
     let found = BackfillUse { files: vec![FILE], by: FileUse::Post(post.0), is_public: false };
@@ -133,9 +130,8 @@ fn pages_have_each_message_once_also_if_it_is_taken_down() {
     let file = json!({ "file": FILE, "name": "a", "bytes": 1, "is_video": false });
     let files = vec![from_value::<ChatFile>(file).unwrap()];
     for number in 1..=250 {
-        let (body, mentions, reply_to, thread) = Default::default();
         let (client_id, files) = (number.to_string(), files.clone());
-        let append = Append { client_id, body, mentions, files, reply_to, thread };
+        let append = Append { client_id, files, ..Append::default() };
         world.call_as(&ann, &chat, &append).unwrap();
         if number % 2 == 0 {
             world.call(&chat, &TakeDownMessage { seq: Seq(number) }).unwrap();

@@ -6,21 +6,26 @@ use actors::accounts::api::UserId;
 use actors::media::api::{
     AddFile, AnySize, DeleteFile, FileId, LibraryId, LocateFile, NoteProcessed, Outcome, Size,
 };
-use actors::moderation::api::{EVIDENCE_TTL, file_audience};
+use actors::moderation::api::EVIDENCE_TTL;
 use actors::videos::api::{ReadVideo, VideoId, VideoState};
 use entity::{Caller, Id};
 use serde_json::{Value, json};
 
+use crate::users::{ANN, BEN, PASSWORD, audience, register};
 use crate::world::{Answered, World};
 
-const ANN: UserId = UserId(Id(1));
-const BEN: UserId = UserId(Id(2));
 const MIA: UserId = UserId(Id(3));
 const FILE: FileId = FileId(Id(4));
-const PASSWORD: &str = "long enough";
 const MINUTE: Duration = Duration::from_mins(1);
 const ERASE: &str = "DELETE /v2/operator/accounts/ann";
 const ACTIONS: &str = "POST /v2/moderation/actions";
+
+/// Gives ann a processed file.
+fn add_file(world: &mut World, file: FileId, name: &str, outcome: Outcome) {
+    let add = AddFile { file, name: name.to_owned(), content_type: String::new(), bytes: 1 };
+    world.call(&LibraryId(ANN), &add).expect("there is room");
+    let Ok(()) = world.call(&LibraryId(ANN), &NoteProcessed { file, outcome });
+}
 
 /// A site with the moderator mia, on which ann has sent ben a rude message with a file.
 struct Site {
@@ -35,15 +40,10 @@ impl Site {
             Self { world: World::new(seed), subject: Value::Null, address: String::new() };
         let world = &mut site.world;
         for (user, handle) in [(ANN, "ann"), (BEN, "ben"), (MIA, "mia")] {
-            let body = json!({ "handle": handle, "password": PASSWORD }).to_string();
-            world.request_again(user.0, &Caller::Anyone, "POST /v2/accounts", &body).expect("free");
+            register(world, user.0.0, handle);
         }
         world.request(&Caller::Operator, "PUT /v2/operator/moderators/mia", "{}").expect("known");
-        let (name, content_type) = ("a.txt".to_owned(), String::new());
-        let add = AddFile { file: FILE, name, content_type, bytes: 1 };
-        world.call(&LibraryId(ANN), &add).expect("there is room");
-        let Ok(()) = world
-            .call(&LibraryId(ANN), &NoteProcessed { file: FILE, outcome: Outcome::Ready(None) });
+        add_file(world, FILE, "a.txt", Outcome::Ready(None));
 
         let chat = site.must(ANN, &format!("PUT /v2/me/conversations/{BEN}"), &json!({}));
         let chat = chat["conversation"].as_str().expect("an id");
@@ -70,6 +70,11 @@ impl Site {
     fn delete(&mut self) {
         self.must(ANN, &format!("DELETE {}", self.address), &json!({}));
         self.world.call(&LibraryId(ANN), &DeleteFile { file: FILE }).expect("it is there");
+    }
+
+    /// Whether ann, ben and mia may fetch the file.
+    fn may_fetch(&mut self) -> [bool; 3] {
+        [ANN, BEN, MIA].map(|it| audience(&mut self.world, &Caller::Account(it.0), FILE).is_some())
     }
 
     /// The cases on which a moderator has acted.
@@ -122,11 +127,7 @@ fn evidence_outlasts_edit_deletion_and_suspension_in_any_order() {
         }
         site.world.pass(MINUTE);
         assert_eq!(site.kept(), (json!(reported), reported.is_some()), "order {order}");
-        let may_fetch = [ANN, BEN, MIA].map(|it| {
-            site.world
-                .operate(&Caller::Account(it.0), async |cx| file_audience(ANN, FILE, &cx).await)
-                .is_ok()
-        });
+        let may_fetch = site.may_fetch();
         assert_eq!(may_fetch, [false, false, reported.is_some()], "order {order}");
     }
 }
@@ -163,11 +164,7 @@ fn evidence_outlasts_the_action_on_its_report() {
     ];
     let kept = |site: &mut Site| {
         site.world.pass(MINUTE);
-        let may_fetch = [ANN, BEN, MIA].map(|it| {
-            site.world
-                .operate(&Caller::Account(it.0), async |cx| file_audience(ANN, FILE, &cx).await)
-                .is_ok()
-        });
+        let may_fetch = site.may_fetch();
         (site.closed()[0]["evidence"][0]["content"]["texts"][0].clone(), may_fetch)
     };
     for (end, is_deleted) in endings.into_iter().flat_map(|it| [(it, false), (it, true)]) {
@@ -230,15 +227,10 @@ fn a_conversation_that_its_owner_has_cleared_keeps_its_evidence() {
 #[test]
 fn a_file_is_for_its_owner_until_it_is_attached() {
     let (mut site, file) = (Site::new(1), FileId(Id(5)));
-    let add = AddFile { file, name: "a.txt".to_owned(), content_type: String::new(), bytes: 1 };
-    site.world.call(&LibraryId(ANN), &add).unwrap();
-    let Ok(()) =
-        site.world.call(&LibraryId(ANN), &NoteProcessed { file, outcome: Outcome::Ready(None) });
+    add_file(&mut site.world, file, "a.txt", Outcome::Ready(None));
     let may_fetch = |site: &mut Site| {
         let callers = [Caller::Account(ANN.0), Caller::Account(BEN.0), Caller::Anyone];
-        callers.map(|it| {
-            site.world.operate(&it, async |cx| file_audience(ANN, file, &cx).await).is_ok()
-        })
+        callers.map(|it| audience(&mut site.world, &it, file).is_some())
     };
     assert_eq!(may_fetch(&mut site), [true, false, false]);
 
@@ -271,9 +263,7 @@ fn moderators_are_notified_of_open_cases_but_not_of_their_own() {
 #[test]
 fn a_reported_video_is_processed_although_its_owner_cancels_it() {
     let (mut site, file) = (Site::new(1), FileId(Id(5)));
-    let add = AddFile { file, name: "a.mp4".to_owned(), content_type: String::new(), bytes: 1 };
-    site.world.call(&LibraryId(ANN), &add).unwrap();
-    let Ok(()) = site.world.call(&LibraryId(ANN), &NoteProcessed { file, outcome: Outcome::Video });
+    add_file(&mut site.world, file, "a.mp4", Outcome::Video);
     site.world.settle();
     let cancel = format!("POST /v2/videos/{}/cancel", file.0);
     assert_eq!(site.must(ANN, &cancel, &json!({}))["state"], "cancelled");

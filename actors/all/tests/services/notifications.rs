@@ -15,36 +15,18 @@ use actors::notifications::api::{
 use actors::page::PageLimit;
 use actors::polls::api::{PollId, Vote};
 use actors::posts::api::{AuthorId, PostRef, RestorePost, SetSuspended, TakeDownPost};
-use entity::{Caller, Id, Key, Kind, Time};
+use entity::{Id, Key, Kind, Time};
 use serde_json::{Value, json};
 
-use crate::feeds::{follow, unfollow, user, world};
-use crate::world::{Answered, World};
+use crate::feeds::{follow, unfollow};
+use crate::users::{ask, caller, tell, try_ask, user, world};
+use crate::world::World;
 
 /// The user whose notifications are looked at.
 const READER: u128 = 1;
 
 /// The tables of an inbox, and of a dispatcher, that older data lacks.
 const LATER_TABLES: [u8; 3] = [7, 8, 9];
-
-fn caller(number: u128) -> Caller {
-    Caller::Account(Id(number))
-}
-
-/// Makes a request, and lets its messages and wake-ups arrive.
-fn try_ask(world: &mut World, by: u128, line: &str, body: &Value) -> Answered {
-    let answered = world.request(&caller(by), line, &body.to_string());
-    world.pass(Duration::from_millis(1));
-    answered
-}
-
-pub(crate) fn ask(world: &mut World, by: u128, line: &str, body: &Value) -> Value {
-    try_ask(world, by, line, body).unwrap_or_else(|problem| panic!("{line}: {problem:?}"))
-}
-
-pub(crate) fn tell(world: &mut World, by: u128, line: &str) -> Value {
-    ask(world, by, line, &json!({}))
-}
 
 pub(crate) fn publish(world: &mut World, by: u128, post: &Value) -> String {
     ask(world, by, "POST /v2/posts", post)["post"].as_str().expect("an id").to_owned()
@@ -69,7 +51,7 @@ pub(crate) fn listed(world: &mut World) -> Vec<String> {
 }
 
 /// All notifications as they are stored, the latest first.
-fn stored(world: &World) -> Vec<Line> {
+pub(crate) fn stored(world: &World) -> Vec<Line> {
     let (mut lines, mut cursor) = (Vec::new(), None);
     loop {
         let list = ListNotifications { cursor, limit: PageLimit::default() };
@@ -103,6 +85,12 @@ fn unlisted(category: Category, key: &str) -> Line {
         link: None,
         at: Time(0),
     }
+}
+
+pub(crate) fn add_device(world: &mut World) {
+    let address = Address::Fcm { token: "token".to_owned() };
+    let add = AddTarget { address, label: String::new(), secret: Secret([0; 32]) };
+    world.call(&DispatcherId(user(READER)), &add).expect("it is the first");
 }
 
 fn notify(world: &mut World, actor: u128, key: impl Into<String>) {
@@ -350,7 +338,7 @@ fn strangers_do_not_push_others_out_of_the_inbox() {
     }
     assert_eq!([2, 3, 4].map(|it| from(&world, user(it))), [1, 1, ITEMS_MAX - 2]);
 
-    let mut crowded = crate::feeds::world(0, 1..1);
+    let mut crowded = crate::users::world(0, 1..1);
     follow(&mut crowded, READER, 2);
     notify(&mut crowded, 2, "followed");
     for actor in (1_000..).take(ITEMS_MAX) {
@@ -367,9 +355,7 @@ fn strangers_have_a_budget_of_their_own() {
         list.items
     };
     let mut world = world(0, 1..1);
-    let address = Address::Fcm { token: "token".to_owned() };
-    let add = AddTarget { address, label: String::new(), secret: Secret([0; 32]) };
-    world.call(&DispatcherId(user(READER)), &add).expect("it is the first");
+    add_device(&mut world);
     follow(&mut world, READER, 2);
     world.settle();
     forget_later_tables::<Dispatcher>(&mut world);

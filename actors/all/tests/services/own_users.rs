@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use actors::accounts::api::{FindOwner, HandleName, Token, VerifySession};
-use actors::identities::api::{issue_ticket, register_openly};
+use actors::identities::api::register_openly;
 use entity::route::Input;
 use entity::{Caller, Release, RequestContext, Route};
 use serde_json::{Value, json};
 
+use crate::users::{is_in_force, owner, token, visit_provider};
 use crate::world::World;
 
 fn route(name: &str) -> Route {
@@ -16,7 +16,7 @@ fn route(name: &str) -> Route {
     services.into_iter().flat_map(|it| it.routes).find(|it| it.name == name).expect("a route")
 }
 
-/// Runs a route as a node does that dies after some steps. Yields whether it has replied.
+/// Runs a route as a node does that dies after some steps. Returns whether it has replied.
 fn interrupt(world: &mut World, name: &str, fields: &Value, steps: usize) -> bool {
     let fields = fields.as_object().expect("an object").clone();
     let (route, input) = (route(name), Input { fields, ..Input::default() });
@@ -25,24 +25,18 @@ fn interrupt(world: &mut World, name: &str, fields: &Value, steps: usize) -> boo
 }
 
 fn holder(world: &World) -> Option<Value> {
-    let handle: HandleName = "ann".parse().expect("a handle");
-    world.ask(&handle, &FindOwner {}).ok().map(|it| json!(it.user))
+    owner(world, "ann").map(|it| json!(it))
 }
 
 #[test]
 fn a_log_in_completes_an_interrupted_registration_of_release_4() {
-    let visit = |world: &mut World| {
-        let ticket =
-            world.operate(&Caller::Anyone, async |cx| issue_ticket("a", ["b", "c"], "", &cx).await);
-        format!("roost_identity={ticket}")
-    };
     let is_reached = (0..64).any(|steps| {
         let mut world = World::new(0);
         world.finalized = Release(4);
-        let fields = json!({ "handle": "ann", "cookie": visit(&mut world) });
+        let fields = json!({ "handle": "ann", "cookie": visit_provider(&mut world) });
         let is_done = interrupt(&mut world, "Register", &fields, steps);
         world.pass(Duration::from_hours(1));
-        let fields = json!({ "cookie": visit(&mut world) }).to_string();
+        let fields = json!({ "cookie": visit_provider(&mut world) }).to_string();
         let entered = world.request(&Caller::Anyone, "POST /v2/identity-sessions", &fields);
         let expected = holder(&world).ok_or((404, "identity_unlinked"));
         assert_eq!(entered.map(|it| it["user"].clone()), expected, "after {steps} steps");
@@ -68,13 +62,12 @@ fn a_second_request_for_an_external_id_finds_the_account_of_the_first() {
 #[test]
 fn a_refresh_extends_the_session_and_the_old_token_lasts_a_minute() {
     let mut world = World::new(0);
-    let token = |it: Value| it["token"].as_str().unwrap().parse::<Token>().unwrap();
     let account = r#"{"handle":"ann","password":"long enough"}"#;
-    let old = token(world.request(&Caller::Anyone, "POST /v2/accounts", account).unwrap());
+    let old = token(&world.request(&Caller::Anyone, "POST /v2/accounts", account).unwrap());
     world.pass(Duration::from_hours(29 * 24));
     let (caller, fields) = (Caller::Account(old.user.0), json!({ "session": old.session }));
     let new =
-        token(world.request(&caller, "POST /v2/me/session/refresh", &fields.to_string()).unwrap());
+        token(&world.request(&caller, "POST /v2/me/session/refresh", &fields.to_string()).unwrap());
     for (seconds, expected) in [
         (59, [true, true]),
         (2, [false, true]),
@@ -82,9 +75,7 @@ fn a_refresh_extends_the_session_and_the_old_token_lasts_a_minute() {
         (86_400, [false, false]),
     ] {
         world.pass(Duration::from_secs(seconds));
-        let valid = [&old, &new].map(|it| {
-            world.ask(&it.user, &VerifySession { session: it.session, digest: it.digest() }).is_ok()
-        });
+        let valid = [&old, &new].map(|it| is_in_force(&world, it));
         assert_eq!(valid, expected, "after {seconds} more seconds");
     }
 }

@@ -5,32 +5,29 @@ use std::time::Duration;
 use actors::accounts::api::Standing::{Active, Suspended};
 use actors::accounts::api::{
     Digest, EndAllSessions, EndSession, RotateSession, SESSION_TTL, SessionId, SetStanding,
-    StartSession, UserId,
+    StartSession,
 };
 use actors::chat::api::{Append, ConversationId, CreateConversation, Invite, Join, NOTIFY_AFTER};
 use actors::follows::api::{AcceptAll, FollowerId, RequestFollow};
 use actors::notifications::api::{
     ACTORS_MAX, AddAddress, Address, Delivery, DispatcherId, InboxId, JoinAllTopic, Language,
-    ListDeliveries, ListNotifications, ListTargets, Notice, Notify, Sendable, StrangerPushes,
-    SubscriberId, sendable,
+    ListDeliveries, ListTargets, Notice, Notify, Sendable, StrangerPushes, SubscriberId, sendable,
 };
-use actors::page::PageLimit;
 use actors::posts::api::{AuthorId, SetSuspended};
 use entity::{Caller, Id, Operation, Release};
 use serde_json::{from_value, json};
 
-use crate::feeds::{follow, user, world};
-use crate::notifications::{ask, listed, publish, tell};
+use crate::feeds::follow;
+use crate::notifications::{listed, publish, stored};
+use crate::users::{ANN, AS_ANN, ask, register, tell, user, world};
 use crate::world::World;
 
-const ANN: UserId = UserId(Id(1));
 const MINUTE: Duration = Duration::from_mins(1);
 
 fn with_ann(finalized: Release) -> World {
     let mut world = World::new(1);
     world.finalized = finalized;
-    let body = json!({ "handle": "ann", "password": "long enough" }).to_string();
-    world.request_again(ANN.0, &Caller::Anyone, "POST /v2/accounts", &body).expect("it is free");
+    register(&mut world, 1, "ann");
     world.pass(MINUTE);
     world
 }
@@ -41,9 +38,14 @@ fn log_in(world: &mut World, label: &str) -> SessionId {
     let session = world.call(&ANN, &start).expect("the account is active");
     let address = Address::Fcm { token: label.to_owned() };
     let add = AddAddress { address, label: label.to_owned(), session: Some(session) };
-    world.operate(&Caller::Account(ANN.0), async |cx| add.run(&cx).await);
+    world.operate(&AS_ANN, async |cx| add.run(&cx).await);
     world.pass(MINUTE);
     session
+}
+
+/// How many users each notification names or counts.
+fn actor_counts(world: &World) -> Vec<u128> {
+    stored(world).iter().map(|it| it.actors.len() as u128 + u128::from(it.others)).collect()
 }
 
 fn devices(world: &mut World) -> Vec<String> {
@@ -78,15 +80,12 @@ fn a_waiting_delivery_is_not_sent_after_the_log_out() {
     let mut world = with_ann(Release::NEWEST);
     let session = log_in(&mut world, "phone");
     world.call(&InboxId(ANN), &Notify { notice: Notice::new("test", "a") }).unwrap();
-    let list = ListNotifications { cursor: None, limit: PageLimit::default() };
-    let Ok(mut list) = world.ask(&InboxId(ANN), &list);
     let address = Address::Fcm { token: "phone".to_owned() };
-    let example = Delivery::example(list.items.remove(0).line, Language::default());
+    let example = Delivery::example(stored(&world).remove(0), Language::default());
     let delivery = Delivery { user: ANN, target: address.target(), address, ..example };
     let is_sent = |world: &mut World| {
         world.pass(MINUTE);
-        world.operate(&Caller::Account(ANN.0), async |cx| sendable(&delivery, &cx).await)
-            != Sendable::Obsolete
+        world.operate(&AS_ANN, async |cx| sendable(&delivery, &cx).await) != Sendable::Obsolete
     };
     assert!(is_sent(&mut world));
     world.call(&ANN, &EndSession { session }).unwrap();
@@ -157,11 +156,7 @@ fn a_large_group_does_not_count_a_suspended_account() {
     for (is_suspended, count) in [(true, fans - 1), (false, fans)] {
         let Ok(()) = world.call(&AuthorId(user(2)), &SetSuspended { is_suspended });
         world.pass(10 * MINUTE);
-        let list = ListNotifications { cursor: None, limit: PageLimit::default() };
-        let Ok(list) = world.ask(&InboxId(ANN), &list);
-        let counts =
-            list.items.iter().map(|it| it.line.actors.len() as u128 + u128::from(it.line.others));
-        assert_eq!(counts.collect::<Vec<_>>(), [count; 3]);
+        assert_eq!(actor_counts(&world), [count; 3]);
     }
 }
 
@@ -170,9 +165,9 @@ fn requests_and_chat_count_a_suspended_account_once_or_not_at_all() {
     let others = ACTORS_MAX as u128 + 3;
     let (mut world, chat) = (world(0, 1..2 + others), ConversationId(Id(7)));
     let group = from_value::<CreateConversation>(json!({ "kind": "group", "name": "Tea" }));
-    world.call_as(&Caller::Account(ANN.0), &chat, &group.unwrap()).unwrap();
+    world.call_as(&AS_ANN, &chat, &group.unwrap()).unwrap();
     for other in (2..2 + others).map(user) {
-        world.call_as(&Caller::Account(ANN.0), &chat, &Invite { user: other }).unwrap();
+        world.call_as(&AS_ANN, &chat, &Invite { user: other }).unwrap();
         world.call_as(&Caller::Account(other.0), &chat, &Join {}).unwrap();
         world.call(&FollowerId(other), &RequestFollow { user: ANN }).unwrap();
         world.call(&FollowerId(ANN), &RequestFollow { user: other }).unwrap();
@@ -190,10 +185,6 @@ fn requests_and_chat_count_a_suspended_account_once_or_not_at_all() {
     for (standing, count) in [(Suspended, others - 1), (Active, others)] {
         world.call(&user(2), &SetStanding { standing }).unwrap();
         world.pass(10 * MINUTE);
-        let list = ListNotifications { cursor: None, limit: PageLimit::default() };
-        let Ok(list) = world.ask(&InboxId(ANN), &list);
-        let lines = list.items.iter().map(|it| &it.line);
-        let counts = lines.map(|it| it.actors.len() as u128 + u128::from(it.others));
-        assert_eq!(counts.collect::<Vec<_>>(), [count; 3]);
+        assert_eq!(actor_counts(&world), [count; 3]);
     }
 }

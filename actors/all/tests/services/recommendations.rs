@@ -14,7 +14,8 @@ use actors::recommendations::api::{
 use entity::{Caller, Id};
 use serde_json::{Value, json};
 
-use crate::feeds::{delete, follow, user, world};
+use crate::feeds::{delete, follow};
+use crate::users::{user, world};
 use crate::world::{Answered, World, hash};
 
 const VIDEO: FileId = FileId(Id(77));

@@ -2,23 +2,16 @@
 
 use std::time::Duration;
 
-use actors::accounts::api::{Confirm, FindOwner, HandleName, ReleaseHandle, UserId};
+use actors::accounts::api::{Confirm, ReleaseHandle, UserId};
 use actors::sagas::api::{ReadSaga, Saga, SagaId, SagaState, SagaView};
 use entity::{Caller, Id, Refusal, Release, Time};
 
+use crate::users::{handle, owner, user};
 use crate::world::World;
 
 const SEEDS: u64 = 50;
 
 const FREE: Time = Time(0);
-
-fn handle(text: &str) -> HandleName {
-    text.parse().expect("a handle")
-}
-
-fn owner(world: &World, name: &str) -> Option<u128> {
-    world.ask(&handle(name), &FindOwner {}).ok().map(|it| it.user.0.0)
-}
 
 /// Claims handles for an account that has the id of the saga.
 fn claims(names: &[&str], account: u128) -> Saga {
@@ -53,7 +46,7 @@ fn sagas_that_overlap_take_effect_as_a_whole_or_not_at_all() {
         for (saga, names) in [(1, ["one", "two", "three"]), (2, ["three", "two", "four"])] {
             let is_done = view(&world, saga).state == SagaState::Done;
             for name in names {
-                let is_owner = owner(&world, name) == Some(saga);
+                let is_owner = owner(&world, name) == Some(user(saga));
                 assert_eq!(is_owner, is_done, "seed {seed}: {name} and saga {saga}");
             }
         }
@@ -83,7 +76,7 @@ fn a_step_that_has_to_succeed_is_repeated_and_operators_see_it() {
     world.call(&handle("two"), &ReleaseHandle { account: other, until: FREE }).expect("its owner");
     world.pass(Duration::from_mins(5));
     assert_eq!(view(&world, 1).state, SagaState::Done);
-    assert_eq!(owner(&world, "two"), Some(1));
+    assert_eq!(owner(&world, "two"), Some(user(1)));
 }
 
 #[test]
@@ -96,7 +89,7 @@ fn an_ended_saga_names_the_step_that_was_refused() {
     let found = world.request(&Caller::Operator, &line, "{}").expect("it is kept");
     assert_eq!(found["state"], "compensated");
     assert_eq!(found["step"], "accounts.handle two: Confirm");
-    assert_eq!((owner(&world, "one"), owner(&world, "two")), (None, Some(9)));
+    assert_eq!((owner(&world, "one"), owner(&world, "two")), (None, Some(user(9))));
     let line = format!("GET /v2/operator/sagas/{}", Id(2));
     let unknown = world.request(&Caller::Operator, &line, "{}");
     assert_eq!(unknown, Err((404, "saga_unknown")));

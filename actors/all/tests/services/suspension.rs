@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actors::accounts::api::SetStanding;
-use actors::accounts::api::Standing::{self, Active, Suspended};
+use actors::accounts::api::Standing::{Active, Suspended};
 use actors::chat::api::{Append, ConversationId, Seq, StartDirect, TakeDownMessage};
 use actors::notifications::api::{
     InboxChange, InboxCounts, NotificationEvent, NotificationsChannel,
@@ -18,14 +18,10 @@ use actors::search::api::{
 use entity::{Caller, Channel};
 use serde_json::{Value, json};
 
-use crate::feeds::{delete, follow, unfollow, user, world};
-use crate::notifications::{ask, listed, publish, tell};
+use crate::feeds::{delete, follow, unfollow};
+use crate::notifications::{listed, publish};
+use crate::users::{ask, set_standing, tell, user, world};
 use crate::world::World;
-
-fn set(world: &mut World, number: u128, standing: Standing) {
-    world.call(&user(number), &SetStanding { standing }).expect("it is there");
-    world.pass(Duration::from_secs(1));
-}
 
 fn get(world: &mut World, path: &str) -> Value {
     world.settle();
@@ -72,7 +68,7 @@ fn counts_leave_out_a_suspended_account() {
         ask(world, other, &format!("POST {poll}/votes"), &json!({ "choice": 0 }));
     }
     for (standing, count) in [(Suspended, 1), (Active, 2), (Suspended, 1)] {
-        set(world, 2, standing);
+        set_standing(world, 2, standing);
         // The second pass changes nothing.
         world.pass(Duration::from_mins(6));
         let below = get(world, &reactions);
@@ -87,7 +83,7 @@ fn counts_leave_out_a_suspended_account() {
     unfollow(world, 2, 1);
     tell(world, 2, &format!("DELETE {reactions}/like"));
     for standing in [Suspended, Active] {
-        set(world, 2, standing);
+        set_standing(world, 2, standing);
         assert_eq!(follows(world), json!([1, 1]));
         assert_eq!(get(world, &reactions)["likes"], 1);
     }
@@ -118,7 +114,7 @@ fn an_export_has_posts_that_a_suspension_or_a_take_down_hides() {
         world.call(&AuthorId(user(2)), &TakeDownPost { post: post.parse().unwrap() }).unwrap();
     }
     for standing in [Suspended, Active] {
-        set(world, 2, standing);
+        set_standing(world, 2, standing);
         for limit in [1, 2, 100] {
             assert_eq!(export(world, limit), all, "{standing:?}, {limit}");
         }
@@ -139,7 +135,7 @@ fn an_export_has_votes_and_own_messages_that_are_taken_down() {
         world.call_as(&Caller::Account(user(by.into()).0), &chat, &append).unwrap();
         world.call(&chat, &TakeDownMessage { seq: Seq(by) }).unwrap();
     }
-    set(world, 2, Suspended);
+    set_standing(world, 2, Suspended);
 
     let page = ask(world, 2, "GET /v2/me/export", &json!({}));
     let items = page["items"].as_array().unwrap();
@@ -163,15 +159,15 @@ fn answers_outlast_a_suspension_and_a_take_down_above_them() {
         page["items"][0]["card"].is_null()
     };
     let (author, post) = (AuthorId(user(2)), rude.parse().unwrap());
-    set(world, 2, Suspended);
+    set_standing(world, 2, Suspended);
     assert!(is_gap(world));
     world.call(&author, &TakeDownPost { post }).unwrap();
-    set(world, 2, Active);
+    set_standing(world, 2, Active);
     assert!(is_gap(world));
-    set(world, 2, Suspended);
+    set_standing(world, 2, Suspended);
     world.call(&author, &RestorePost { post }).unwrap();
     assert!(is_gap(world));
-    set(world, 2, Active);
+    set_standing(world, 2, Active);
     assert!(!is_gap(world));
 }
 
@@ -182,7 +178,7 @@ fn notifications_of_a_suspended_account_come_back_as_they_were() {
         publish(world, by, &json!({ "body": format!("@user_1 {body}") }));
     }
     let all = listed(world);
-    set(world, 2, Suspended);
+    set_standing(world, 2, Suspended);
     assert_eq!(listed(world), ["mention: @user_1 new", "mention: @user_1 old"]);
     let mut cursor = Value::Null;
     for text in ["@user_1 new", "@user_1 old"] {
@@ -196,13 +192,13 @@ fn notifications_of_a_suspended_account_come_back_as_they_were() {
         NotificationsChannel::show(&[InboxChange::Counts(counts(4))], &cx).await
     });
     assert_eq!(live, [NotificationEvent::Counts(counts(2))]);
-    set(world, 2, Active);
+    set_standing(world, 2, Active);
     assert_eq!(listed(world), all);
 
     for follower in 3..8 {
         follow(world, follower, 1);
         world.settle();
-        set(world, follower, if follower == 3 { Active } else { Suspended });
+        set_standing(world, follower, if follower == 3 { Active } else { Suspended });
     }
     let group = &get(world, "/v2/me/notifications")["items"][0];
     assert_eq!(
@@ -211,10 +207,10 @@ fn notifications_of_a_suspended_account_come_back_as_they_were() {
     );
     assert_eq!(group["others"], 0);
     for follower in 4..8 {
-        set(world, follower, Active);
+        set_standing(world, follower, Active);
     }
     for (standing, others) in [(Suspended, 1), (Active, 2)] {
-        set(world, 3, standing);
+        set_standing(world, 3, standing);
         assert_eq!(get(world, "/v2/me/notifications")["items"][0]["others"], others);
     }
 }
@@ -232,9 +228,9 @@ fn a_trend_follows_its_posts_the_bar_and_the_blocklist() {
     // The sweep that a change of mind overtakes ends.
     world.call(&user(2), &SetStanding { standing: Suspended }).unwrap();
     world.pass(Duration::from_millis(20));
-    set(world, 2, Active);
+    set_standing(world, 2, Active);
     assert_eq!(trend(world), tea(102, 300));
-    set(world, 2, Suspended);
+    set_standing(world, 2, Suspended);
     assert_eq!(trend(world), tea(2, 200));
 
     world.call(&AuthorId(user(1)), &TakeDownPost { post }).unwrap();
@@ -290,7 +286,7 @@ fn a_popular_search_needs_enough_accounts_that_are_not_suspended() {
     let (counter, tea) = (QueryCounterId(245), IsSuggested { q: "tea".to_owned() });
     for (by, standing, expected) in [(1, Suspended, true), (2, Suspended, false), (1, Active, true)]
     {
-        set(world, by, standing);
+        set_standing(world, by, standing);
         assert_eq!(world.ask(&counter, &tea), Ok(expected));
     }
 }

@@ -8,7 +8,7 @@ use actors::warehouse::api::{
 use entity::{Address, Key, Kind};
 use serde_json::json;
 
-use crate::feeds::user;
+use crate::users::user;
 use crate::world::World;
 
 /// The table that marks the product reports as added.

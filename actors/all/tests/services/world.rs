@@ -23,10 +23,10 @@ use entity::{
 };
 use serde_json::Value;
 
-/// What a request came to: JSON, or status and code of the problem.
+/// The JSON of a reply, or the status and code of a problem.
 pub(crate) type Answered = Result<Value, (u16, &'static str)>;
 
-/// The end of a request whose node has died.
+/// The result of a request whose node has died.
 pub(crate) const DIED: (u16, &str) = (0, "died");
 
 #[derive(Default)]
@@ -61,7 +61,7 @@ impl RowSource for Stored {
     }
 }
 
-/// A command on its way.
+/// A message or a timer that has not been delivered.
 struct Sent {
     from: Address,
     to: Address,
@@ -76,7 +76,7 @@ pub(crate) struct World {
     /// One queue for each pair of keys: entities of several kinds with one key live together. Within a queue order is
     /// kept, among them it is not.
     links: BTreeMap<(Vec<u8>, Vec<u8>), VecDeque<Sent>>,
-    /// Messages of a sender who is cut off.
+    /// Messages that [`World::hold`] has delayed.
     held: BTreeMap<(Vec<u8>, Vec<u8>), VecDeque<Sent>>,
     wake_ups: Vec<(Time, Sent)>,
     pub(crate) now: Time,
@@ -96,13 +96,13 @@ pub(crate) struct World {
     pub(crate) is_disk_full: bool,
     /// Adapts the routes, as the configuration of a site does.
     pub(crate) configure: fn(&mut [Service]),
-    /// Messages that were refused and had nobody to tell.
+    /// Refused messages that had no command to send back.
     pub(crate) dead_letters: usize,
     /// Most messages sent by one command.
     pub(crate) messages_max: usize,
     /// Messages sent and rows written by all commands.
     pub(crate) work: (usize, usize),
-    /// Questions of all requests: steps that ask, and entities that are asked.
+    /// Query steps of all requests, and the queries in them.
     pub(crate) asked: (usize, usize),
 }
 
@@ -135,7 +135,7 @@ impl World {
         self.registry.settings.set::<S>(value).expect("within its range");
     }
 
-    /// A number below `end`, as the seed has it.
+    /// A seeded random number below `end`.
     pub(crate) fn below(&mut self, end: usize) -> usize {
         self.chance = self.chance.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         usize::try_from(self.chance >> 33).expect("31 bits") % end
@@ -192,7 +192,7 @@ impl World {
         decode(&self.answer(&of, &Caller::Operator, Q::TAG, &query.encoded(Release::NEWEST)))
     }
 
-    /// Runs a part of a handler on an entity without rows, and yields its effects or why it was unwound.
+    /// Runs a part of a handler on an entity without rows, and returns its effects or why it was unwound.
     pub(crate) fn try_handler<E: Entity>(
         &self,
         handler: impl FnOnce(&mut Context<'_, E>),
@@ -216,7 +216,7 @@ impl World {
         self.entities[of].rows.keys().filter(|it| it[0] == Part::Row as u8).count()
     }
 
-    /// Delivers one message, on a link that chance chooses. Tells whether there was one.
+    /// Delivers one message, on a random link. Returns whether there was one.
     pub(crate) fn deliver(&mut self) -> bool {
         if self.links.is_empty() {
             return false;
@@ -232,13 +232,12 @@ impl World {
         true
     }
 
-    /// Holds back what a sender has on its way.
+    /// Delays the pending messages of a sender until [`World::release`].
     pub(crate) fn hold(&mut self, from: &[u8]) {
         let links = std::mem::take(&mut self.links).into_iter();
         (self.held, self.links) = links.partition(|((sender, _), _)| sender == from);
     }
 
-    /// Lets it go on.
     pub(crate) fn release(&mut self) {
         self.links.append(&mut self.held);
     }
@@ -252,7 +251,7 @@ impl World {
         while self.deliver() {}
     }
 
-    /// Lets time pass; what should wake up meanwhile does.
+    /// Advances the clock, fires the timers that fall due, and delivers all messages.
     pub(crate) fn pass(&mut self, duration: Duration) {
         let end = self.now + duration;
         self.settle();
@@ -272,7 +271,7 @@ impl World {
         self.request_again(id, caller, line, json)
     }
 
-    /// As [`World::request`], under the name of an earlier one.
+    /// As [`World::request`], with a given request id, as a retry has.
     pub(crate) fn request_again(
         &mut self,
         id: Id,
@@ -375,8 +374,7 @@ impl World {
     fn answer(&self, of: &Address, caller: &Caller, tag: u16, body: &[u8]) -> Outcome {
         let nothing = Stored::default();
         let stored = self.entities.get(of).unwrap_or(&nothing);
-        let live = self.family(of).load;
-        let live = live(stored.head.as_deref()).expect("its own bytes");
+        let live = (self.family(of).load)(stored.head.as_deref()).expect("its own bytes");
         match live.ask(&self.scope(of, caller, stored), tag, body) {
             HandlerResult::Done { outcome, .. } => outcome,
             HandlerResult::Miss(_)
@@ -392,8 +390,7 @@ impl World {
         self.now = Time(self.now.0 + 1);
         let nothing = Stored::default();
         let stored = self.entities.get(to).unwrap_or(&nothing);
-        let live = self.family(to).load;
-        let live = live(stored.head.as_deref()).expect("its own bytes");
+        let live = (self.family(to).load)(stored.head.as_deref()).expect("its own bytes");
         let mut effects = Effects { chance: self.entropy, ..Effects::default() };
         match live.run(&self.scope(to, caller, stored), &mut effects, tag, body) {
             HandlerResult::Done { outcome: Outcome::Refusal(refusal), .. } => {

@@ -108,8 +108,7 @@ fn an_activation_that_lost_the_shard_while_it_was_loading_never_serves() {
         }
         assert!(world.shards[0].ended > 0, "it noticed");
         world.shards[0].memory.delay_fetches(0);
-        world.crash(0);
-        world.settle();
+        world.fail_over(0);
         assert_eq!((count(&mut world, "a"), count(&mut world, "b")), (0, 2));
     });
 }

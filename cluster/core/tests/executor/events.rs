@@ -51,8 +51,7 @@ fn the_log_has_each_event_at_its_offset() {
     let mut world = World::new(1);
     announce(&mut world, 2).unwrap().unwrap();
     announce(&mut world, 1).unwrap().unwrap_err();
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
     announce(&mut world, 2).unwrap().unwrap();
     let page = read(&mut world, 0);
     assert_eq!((offsets(&page), page.last, page.next), (vec![1, 2, 3, 4], Offset(4), None));
@@ -89,8 +88,7 @@ fn consumers_keep_their_positions() {
     announce(&mut world, 4).unwrap().unwrap();
     assert_eq!(store(&mut world, "search", 3), Ok(()));
     assert_eq!(store(&mut world, "search", 2), Ok(()), "a late repeat");
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
     let expected =
         ConsumerView { name: "search".into(), position: Offset(3), lag: 1, is_behind: false };
     assert_eq!(consumer(&mut world), expected);
@@ -112,8 +110,7 @@ fn consumers_learn_that_old_events_are_gone() {
     world.pass(8 * DAY);
     for _ in 0..40 {
         announce(&mut world, 2).unwrap().unwrap();
-        world.crash(0);
-        world.settle();
+        world.fail_over(0);
     }
     assert!(consumer(&mut world).is_behind);
     let page = read(&mut world, 10);
@@ -131,8 +128,7 @@ fn an_erased_event_keeps_its_offset_and_consumers_their_position() {
     let erased = &mut expected.events[1];
     let events = [0, 2, 3].map(|it| (Offset(it), erased.at)).to_vec();
     world.call(&ShardId(0), &EraseEvents { events }).unwrap().unwrap();
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
     [erased.name, erased.from, erased.body] = ["events.erased", "", "{}"].map(str::to_owned);
     assert_eq!((read(&mut world, 0), consumer(&mut world)), (expected, before));
 }

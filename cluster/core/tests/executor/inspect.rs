@@ -94,8 +94,7 @@ fn broken() -> World {
     let (mut world, mut registry) = (World::with(1, knobs), Registry::default());
     registry.add::<Lamp>();
     (world.registry, world.release) = (Arc::new(registry), Release::NEWEST.with_application(1));
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
     let quarantine = QuarantineEntity { kind: "lamp".into(), key: "1".into() };
     world.call(&ShardId(0), &quarantine).unwrap().unwrap();
     world
@@ -103,9 +102,7 @@ fn broken() -> World {
 
 fn view(world: &mut World, lamp: u64, caller: Caller) -> Result<EntityContents, Failure> {
     let read = request::<Lamp, _>(&lamp, ReadEntity::TAG, &ReadEntity { table: None }, Verb::Query);
-    let ticket = world.send(Request { caller, ..read });
-    world.settle();
-    decode::<_, Never>(world.answers.remove(&ticket).unwrap()).map(|Ok(it)| it)
+    decode::<_, Never>(world.exchange(Request { caller, ..read })).map(|Ok(it)| it)
 }
 
 #[test]
@@ -114,8 +111,7 @@ fn the_view_of_a_crashed_entity_runs_neither_default_nor_upgrade() {
     // Lamp 2 has no head, that of lamp 3 is old, and lamp 4 has an old row and a new one.
     for (release, watts, lamps) in [(1, 60, &[3, 4][..]), (2, 70, &[4])] {
         world.release = Release::NEWEST.with_application(release);
-        world.crash(0);
-        world.settle();
+        world.fail_over(0);
         for lamp in lamps {
             world.call(lamp, &Dim(watts)).unwrap().unwrap();
         }
@@ -126,8 +122,7 @@ fn the_view_of_a_crashed_entity_runs_neither_default_nor_upgrade() {
         let fault = HandlerFault { entity, tag: 1, is_query: false, at, cause };
         world.call(&ShardId(0), &ReportFault { fault }).unwrap().unwrap();
     }
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
 
     CONVERSIONS.set(0);
     let watts = |bytes: &[u8]| Lamp::decode(bytes).ok().map(|it| it.watts);
@@ -153,8 +148,7 @@ fn a_quarantined_entity_of_a_retired_kind_is_not_listed() {
         assert_eq!(page.entities.len(), count);
         assert_eq!(world.shards[0].executor.status().quarantined, count);
         world.registry = Arc::default();
-        world.crash(0);
-        world.settle();
+        world.fail_over(0);
     }
 }
 

@@ -44,8 +44,7 @@ fn a_crash_at_any_step_leaves_all_or_nothing() {
                 let command = refill(&mut world, &shelf, 40);
                 let ticket = world.send(command.clone());
                 run(&mut world, steps);
-                world.crash(0);
-                world.settle();
+                world.fail_over(0);
                 assert_eq!(
                     version(&mut world, &shelf),
                     u64::from(world.answers.contains_key(&ticket))
@@ -90,12 +89,10 @@ fn a_volatile_entity_is_restored_once_with_its_replies() {
         for _ in 0..2 {
             assert_eq!(reply_to(&mut world, command.clone()), 1);
             suspend(&mut world);
-            world.crash(0);
-            world.settle();
+            world.fail_over(0);
         }
         assert_eq!(version(&mut world, &shelf), 1);
-        world.crash(0);
-        world.settle();
+        world.fail_over(0);
         assert_eq!(version(&mut world, &shelf), 0);
         assert!(!has_journal(&world));
     });
@@ -183,8 +180,7 @@ fn a_leader_that_winds_down_leaves_its_journal_to_the_next() {
         run(&mut world, 20);
         assert_eq!(world.shards[0].memory.time(), last, "the log grows after {steps} steps");
         assert!(!world.shards[0].executor.has_work());
-        world.crash(0);
-        world.settle();
+        world.fail_over(0);
         assert_eq!(reply_to(&mut world, command), 1);
         assert_eq!(version(&mut world, &shelf), 1);
     }
@@ -336,9 +332,7 @@ fn refill(world: &mut World, shelf: &Name, count: u64) -> Request {
 }
 
 fn reply_to(world: &mut World, command: Request) -> u64 {
-    let ticket = world.send(command);
-    world.settle();
-    decode::<_, entity::Never>(world.answers.remove(&ticket).unwrap()).unwrap().unwrap()
+    decode::<_, entity::Never>(world.exchange(command)).unwrap().unwrap()
 }
 
 fn version(world: &mut World, shelf: &Name) -> u64 {

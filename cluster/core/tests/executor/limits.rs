@@ -84,9 +84,7 @@ fn malformed_requests_are_refused_at_the_door() {
         {
             *birth = world.now;
         }
-        let ticket = world.send(request);
-        world.settle();
-        assert_eq!(world.answers.remove(&ticket), Some(Answer::Failure(expected)));
+        assert_eq!(world.exchange(request), Answer::Failure(expected));
     }
     let elsewhere = good.clone();
     world.shards[0]

@@ -8,8 +8,7 @@ fn a_wake_up_never_comes_before_its_time() {
         World::with(1, ExecutorLimits { records_in_flight_max: 1, ..ExecutorLimits::default() });
     world.call(&name("a"), &Later { n: 2, seconds: 60 }).unwrap().unwrap();
     let (now, due) = (world.now, world.now + Duration::from_mins(1));
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
     world.shards[0].memory.keep_history();
     // The clock jumps ahead, a due wake-up has to fetch rows, and the clock jumps back before they arrive.
     world.shards[0].memory.reads = ReadBehavior::Cold;
@@ -60,12 +59,10 @@ fn messages_are_handled_once_and_in_order() {
 
 #[test]
 fn a_repeated_or_lost_envelope_changes_nothing() {
-    let mut world = World::new(2);
-    let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
-    let forward = Forward { others: vec![name(&far)], n: 2, wants_refusal: false };
+    let (mut world, near, far) = two_shards();
     world.is_cut = true;
     for _ in 0..3 {
-        world.call(&name(&near), &forward).unwrap().unwrap();
+        forward_two(&mut world, &near, &far);
     }
     let sent: Vec<_> = world.wire.drain(..).collect();
     assert_eq!(sent.len(), 3);
@@ -88,12 +85,10 @@ fn a_repeated_or_lost_envelope_changes_nothing() {
 
 #[test]
 fn envelopes_that_overtake_each_other_need_no_resend() {
-    let mut world = World::new(2);
-    let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
-    let forward = Forward { others: vec![name(&far)], n: 2, wants_refusal: false };
+    let (mut world, near, far) = two_shards();
     world.is_cut = true;
     for _ in 0..3 {
-        world.call(&name(&near), &forward).unwrap().unwrap();
+        forward_two(&mut world, &near, &far);
     }
     for (to, envelope) in std::mem::take(&mut world.wire).into_iter().rev() {
         world.shards[to.0 as usize].executor.input(envelope);
@@ -104,11 +99,9 @@ fn envelopes_that_overtake_each_other_need_no_resend() {
 
 #[test]
 fn misrouted_messages_are_resent_once_without_delay() {
-    let mut world = World::new(2);
-    let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
-    let forward = Forward { others: vec![name(&far)], n: 2, wants_refusal: false };
+    let (mut world, near, far) = two_shards();
     world.is_cut = true;
-    world.call(&name(&near), &forward).unwrap().unwrap();
+    forward_two(&mut world, &near, &far);
     assert_eq!(world.lost(), 1);
     let redirect = |world: &mut World, shard: usize| {
         let other = ShardId(u32::from(shard == 0));
@@ -137,11 +130,9 @@ fn injected_resends_wait_for_time_to_pass() {
         let points = [(Point::ResentSoon, 1)].into();
         let _in_force = ProbeConfig { points, ..ProbeConfig::default() }.enforce();
         probe::setting::stir(true);
-        let mut world = World::new(2);
-        let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
-        let forward = Forward { others: vec![name(&far)], n: 2, wants_refusal: false };
+        let (mut world, near, far) = two_shards();
         world.is_cut = true;
-        world.call(&name(&near), &forward).unwrap().unwrap();
+        forward_two(&mut world, &near, &far);
         assert_eq!(world.lost(), 1);
         world.pass(Duration::from_millis(1));
         assert_eq!(world.lost(), 1);
@@ -150,8 +141,7 @@ fn injected_resends_wait_for_time_to_pass() {
 
 #[test]
 fn messages_survive_crashes_on_both_ends() {
-    let mut world = World::new(2);
-    let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
+    let (mut world, near, far) = two_shards();
     let targets = vec![name(&far), name(&near), name(&far)];
     let forward = Forward { others: targets, n: 2, wants_refusal: false };
     for round in 1..=20 {
@@ -159,12 +149,10 @@ fn messages_survive_crashes_on_both_ends() {
         world.start(&name(&near), &forward);
         world.step();
         world.step();
-        world.crash(round % 2);
-        world.settle();
+        world.fail_over(round % 2);
         world.is_cut = false;
         world.pass(Duration::from_secs(1));
-        world.crash((round + 1) % 2);
-        world.settle();
+        world.fail_over((round + 1) % 2);
         assert_eq!(count(&mut world, &far), u64::from(round) * 4);
         assert_eq!(count(&mut world, &near), u64::from(round) * 2);
     }
@@ -172,8 +160,7 @@ fn messages_survive_crashes_on_both_ends() {
 
 #[test]
 fn a_refused_message_becomes_a_dead_letter_or_comes_back() {
-    let mut world = World::new(2);
-    let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
+    let (mut world, near, far) = two_shards();
     let forward = |wants_refusal| Forward { others: vec![name(&far)], n: 101, wants_refusal };
     world.call(&name(&near), &forward(true)).unwrap().unwrap();
     assert_eq!(look(&mut world, &near).refusals, 1);
@@ -215,9 +202,7 @@ fn a_shard_obeys_operators_only() {
         Verb::Command(id),
     );
     request.caller = entity::Caller::Account(Id(1));
-    let ticket = world.send(request);
-    world.settle();
-    assert_eq!(world.answers.remove(&ticket), Some(Answer::Failure(Failure::Malformed)));
+    assert_eq!(world.exchange(request), Answer::Failure(Failure::Malformed));
 }
 
 #[test]
@@ -297,6 +282,19 @@ fn two_shards_full_of_answers_to_each_other_go_on() {
     });
 }
 
+/// Two shards, and the name of a tally in each.
+fn two_shards() -> (World, String, String) {
+    let world = World::new(2);
+    let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
+    (world, near, far)
+}
+
+/// Makes one tally send another a message that adds 2.
+fn forward_two(world: &mut World, from: &str, to: &str) {
+    let forward = Forward { others: vec![name(to)], n: 2, wants_refusal: false };
+    world.call(&name(from), &forward).unwrap().unwrap();
+}
+
 fn letters(world: &mut World, shard: u32) -> Vec<DeadLetterView> {
     world.ask(&ShardId(shard), &ListDeadLetters { after: None }).unwrap().unwrap().letters
 }
@@ -304,11 +302,9 @@ fn letters(world: &mut World, shard: u32) -> Vec<DeadLetterView> {
 #[test]
 fn an_envelope_is_acknowledged_only_after_its_effect_has_committed() {
     assert_kills(Mutant::AckEarly, || {
-        let mut world = World::new(2);
-        let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
+        let (mut world, near, far) = two_shards();
         world.shards[1].memory.script([CommitFate::DropUnknown]);
-        let forward = Forward { others: vec![name(&far)], n: 2, wants_refusal: false };
-        world.call(&name(&near), &forward).unwrap().unwrap();
+        forward_two(&mut world, &near, &far);
         world.pass(Duration::from_secs(1));
         assert_eq!(count(&mut world, &far), 2);
     });
@@ -317,11 +313,9 @@ fn an_envelope_is_acknowledged_only_after_its_effect_has_committed() {
 #[test]
 fn a_lost_envelope_is_resent_after_a_crash_of_its_sender() {
     assert_kills(Mutant::EnvelopesUnstored, || {
-        let mut world = World::new(2);
-        let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
+        let (mut world, near, far) = two_shards();
         world.is_cut = true;
-        let forward = Forward { others: vec![name(&far)], n: 2, wants_refusal: false };
-        world.call(&name(&near), &forward).unwrap().unwrap();
+        forward_two(&mut world, &near, &far);
         assert_eq!(world.lost(), 1);
         world.crash(0);
         world.is_cut = false;

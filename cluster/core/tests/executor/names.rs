@@ -17,8 +17,7 @@ fn a_repeat_has_no_second_effect() {
     let id = world.next_id();
     let first = world.call_as("a", &Add { n: 4 }, id.clone());
     assert_eq!(world.call_as("a", &Add { n: 4 }, id.clone()), first);
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
     assert_eq!(world.call_as("a", &Add { n: 4 }, id), first, "nor on another node");
     assert_eq!(count(&mut world, "a"), 4);
 }
@@ -29,8 +28,7 @@ fn a_repeat_of_a_refusal_is_refused_again() {
     let id = world.next_id();
     let first = world.call_as("a", &Add { n: 101 }, id.clone());
     assert!(matches!(first, Answer::Outcome(Outcome::Refusal(_))));
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
     assert_eq!(world.call_as("a", &Add { n: 2 }, id), first, "whatever it says now");
     assert_eq!(count(&mut world, "a"), 0);
 }
@@ -71,8 +69,7 @@ fn acknowledged_commands_are_forgotten_and_never_executed_again() {
     let acknowledging = RequestId::Inside { sender: SENDER, number: 2, birth, acknowledged: 1 };
     world.call_as("a", &Add { n: 2 }, acknowledging);
     assert_eq!(world.call_as("a", &Add { n: 4 }, first.clone()), Answer::Failure(Failure::Expired));
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
     let answer = world.call_as("a", &Add { n: 4 }, first);
     assert_eq!(answer, Answer::Failure(Failure::Expired), "the next activation knows");
     assert_eq!(count(&mut world, "a"), 6);
@@ -96,8 +93,7 @@ fn an_idempotency_key_is_kept_for_a_day() {
     let mut world = World::new(1);
     let first = world.call_as("a", &Add { n: 4 }, outside(1, "key", 1));
     world.pass(Duration::from_hours(23));
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
     assert_eq!(world.call_as("a", &Add { n: 4 }, outside(1, "key", 1)), first);
     let reused = world.call_as("a", &Add { n: 6 }, outside(1, "key", 2));
     assert_eq!(reused, Answer::Failure(Failure::KeyReused));
@@ -114,8 +110,7 @@ fn another_attempt_gets_the_first_checkpoint_and_no_bare_reply() {
     let stored = [("new", with_checkpoint("new", "asked")), ("old", outside(1, "old", 1))];
     for (key, id) in stored {
         let first = world.call_as("a", &Add { n: 4 }, id.clone());
-        world.crash(0);
-        world.settle();
+        world.fail_over(0);
         assert_eq!(world.call_as("a", &Add { n: 4 }, id.clone()), first, "a retry");
         let Answer::Outcome(outcome) = first else { panic!("{first:?}") };
         let first = FirstCommand { checkpoint: Bytes::copy_from_slice(id.checkpoint()), outcome };
@@ -160,8 +155,7 @@ fn a_clock_that_jumps_ahead_and_back_makes_nothing_new() {
     world.pass(Duration::from_hours(1));
     world.now = now;
     world.call(&name("b"), &Add { n: 2 }).unwrap().unwrap();
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
     let again = world.call_as("a", &Add { n: 4 }, id);
     assert!(again == first || again == Answer::Failure(Failure::Expired), "{again:?}");
     assert_eq!(count(&mut world, "a"), 4);

@@ -121,8 +121,7 @@ impl Machine {
         registry.add::<Sheet>();
         registry.interceptor = Some(Box::new(clock.clone()));
         world.registry = Arc::new(registry);
-        world.crash(0);
-        world.settle();
+        world.fail_over(0);
         let (sender, started) = channel();
         world.shards[0].executor.set_workers(Box::new(Threads(clock.clone(), sender)));
         Self { world, clock, started, running: Vec::new() }
@@ -293,8 +292,7 @@ fn messages_to_a_slow_entity_hold_up_no_others() {
     for _ in 0..2_000 {
         machine.step();
     }
-    machine.world.crash(0);
-    machine.world.settle();
+    machine.world.fail_over(0);
     assert_eq!(count(&mut machine.world, "slow"), 170_004);
 }
 
@@ -347,8 +345,7 @@ fn a_detached_run_sees_uncommitted_rows_and_is_not_repeated() {
         machine.run_threads();
     }
     assert_eq!(tickets.map(|it| machine.answer(it).unwrap() / 6_000), [1, 2, 2, 3, 4]);
-    machine.world.crash(0);
-    machine.world.settle();
+    machine.world.fail_over(0);
     let mut inline = World::new(1);
     for _ in 0..4 {
         inline.call(&name("a"), &Add { n: 6_000 }).unwrap().unwrap();

@@ -121,13 +121,8 @@ fn diaries(knobs: ExecutorLimits) -> World {
     registry.add::<Tally>();
     registry.add::<Sheet>();
     world.registry = Arc::new(registry);
-    fail_over(&mut world);
+    world.fail_over(0);
     world
-}
-
-fn fail_over(world: &mut World) {
-    world.crash(0);
-    world.settle();
 }
 
 fn dictate(world: &mut World, from: &str, to: &str, numbers: &[u64]) {
@@ -175,7 +170,7 @@ fn timers_and_messages_wait_and_run_in_order_after_the_release() {
             dictate(&mut world, "b", "a", numbers);
         }
         if fails_over {
-            fail_over(&mut world);
+            world.fail_over(0);
         }
         assert_eq!(reasons(&mut world), ["Write panicked: unlucky"]);
         assert_eq!(world.call(&name("a"), &Write(9)), Err(Failure::Quarantined));
@@ -186,7 +181,7 @@ fn timers_and_messages_wait_and_run_in_order_after_the_release() {
         IS_FIXED.set(true);
         release(&mut world, "a");
         assert_eq!(numbers(&mut world, "a"), [13, 1, 2, 3, 4, 5, 6]);
-        fail_over(&mut world);
+        world.fail_over(0);
         world.pass(Duration::from_mins(1));
         assert_eq!(numbers(&mut world, "a"), [13, 1, 2, 3, 4, 5, 6, 7]);
         assert_eq!((reasons(&mut world), letter_codes(&mut world)), (vec![], vec![]));
@@ -214,7 +209,7 @@ fn a_message_that_panics_leaves_its_receiver_open_to_all_others() {
         dictate(&mut world, "b", "a", &[1, 13, 5]);
         world.call(&name("a"), &WriteLater(4, 1)).unwrap().unwrap();
         world.call(&name("a"), &Write(2)).unwrap().unwrap();
-        fail_over(&mut world);
+        world.fail_over(0);
         dictate(&mut world, "c", "a", &[3]);
         dictate(&mut world, "b", "a", &[6]);
         world.pass(Duration::from_secs(2));
@@ -227,7 +222,7 @@ fn a_message_that_panics_leaves_its_receiver_open_to_all_others() {
         if is_released {
             release(&mut world, "a");
         } else {
-            fail_over(&mut world);
+            world.fail_over(0);
         }
         assert_eq!(numbers(&mut world, "a"), [1, 2, 3, 4, 13, 5, 6]);
         assert_eq!((reasons(&mut world), letter_codes(&mut world)), (vec![], vec![]));
@@ -243,14 +238,14 @@ fn work_waits_for_an_entity_that_cannot_be_loaded() {
         // The sender has a stored head, so it needs no default.
         world.call(&name("b"), &Write(0)).unwrap().unwrap();
         HAS_DEFAULT.set(false);
-        fail_over(&mut world);
+        world.fail_over(0);
         world.pass(Duration::from_secs(message_second));
         dictate(&mut world, "b", "a", &[2]);
         world.pass(Duration::from_secs(4));
         assert!(reasons(&mut world)[0].starts_with("Write cannot load the state"));
 
         HAS_DEFAULT.set(true);
-        fail_over(&mut world);
+        world.fail_over(0);
         release(&mut world, "a");
         let expected = if message_second == 0 { [2, 1, 3] } else { [1, 2, 3] };
         assert_eq!(numbers(&mut world, "a"), expected);
@@ -273,7 +268,7 @@ fn the_work_of_a_disabled_handler_waits_for_the_next_program() {
     assert_eq!([numbers(&mut world, "b"), numbers(&mut world, "c")], [[0; 0]; 2]);
     assert_eq!(reasons(&mut world).len(), 3);
 
-    fail_over(&mut world);
+    world.fail_over(0);
     assert_eq!([numbers(&mut world, "b"), numbers(&mut world, "c")], [[1, 2], [3, 4]]);
     assert_eq!(reasons(&mut world), ["Write overflowed its stack"]);
 }
@@ -294,7 +289,7 @@ fn a_failover_after_the_release_keeps_the_order() {
     IS_FIXED.set(true);
     world.start(&SHARD, &Release { kind: "diary".into(), key: "a".into() });
     world.step();
-    fail_over(&mut world);
+    world.fail_over(0);
     assert_eq!(numbers(&mut world, "a"), [13, 1]);
 }
 
@@ -373,7 +368,7 @@ fn an_operator_quarantines_an_entity_and_discards_its_work() {
     }
     assert_eq!(letter_codes(&mut world), ["message_discarded"]);
     release(&mut world, "a");
-    fail_over(&mut world);
+    world.fail_over(0);
     world.pass(Duration::from_mins(1));
     assert_eq!(numbers(&mut world, "a"), [1, 2]);
     let again = Release { kind: "diary".into(), key: "a".into() };
@@ -401,7 +396,7 @@ fn a_fault_of_the_last_process_is_quarantined_before_any_handler_runs() {
         world.crash(0);
         world.shards[0].executor.set_monitor(Some(Arc::new(monitor)));
         world.pass(Duration::from_secs(2));
-        fail_over(&mut world);
+        world.fail_over(0);
         let command = if is_query { "ReadDiary" } else { "Write" };
         assert_eq!(reasons(&mut world), [format!("{command} overflowed its stack")]);
         assert_eq!(world.ask(&name("a"), &ReadDiary {}), Err(Failure::Quarantined));
@@ -420,7 +415,7 @@ fn a_fault_from_before_the_release_is_ignored() {
     let old = fault(&world, false);
     assert!(quarantines(&mut world, &old));
     release(&mut world, "a");
-    fail_over(&mut world);
+    world.fail_over(0);
     assert!(!quarantines(&mut world, &old));
     let new = fault(&world, false);
     assert!(quarantines(&mut world, &new));

@@ -85,16 +85,14 @@ fn upgrading() -> World {
 
 fn activate(world: &mut World, release: u16) {
     world.release = Release::NEWEST.with_application(release);
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
 }
 
 #[test]
 fn a_new_command_tells_its_shard_that_the_cluster_is_finalized() {
     let mut world = upgrading();
     world.release = Release::OLDEST.with_application(1);
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
     assert_eq!(world.ask(&1, &IsFinalized {}), Ok(Ok(false)));
     assert_eq!(world.call(&1, &Knock {}), Ok(Ok(())));
     assert_eq!(world.ask(&1, &IsFinalized {}), Ok(Ok(true)));

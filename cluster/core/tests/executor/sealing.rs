@@ -61,14 +61,12 @@ fn take_over(world: &mut World, keys: &[u8]) {
     registry.add::<Safe>();
     registry.settings.sealer = Sealer::new(&keys.iter().map(|it| [*it; 32]).collect::<Vec<_>>());
     world.registry = registry.into();
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
 }
 
 fn keep(world: &mut World, safe: u64, id: cluster::request::RequestId) -> Result<String, Failure> {
-    let ticket = world.send(request::<Safe, _>(&safe, Keep::TAG, &Keep {}, Verb::Command(id)));
-    world.settle();
-    decode::<_, Never>(world.answers.remove(&ticket).unwrap()).map(Result::unwrap)
+    let keep = request::<Safe, _>(&safe, Keep::TAG, &Keep {}, Verb::Command(id));
+    decode::<_, Never>(world.exchange(keep)).map(Result::unwrap)
 }
 
 fn password(world: &mut World, safe: u64) -> String {

@@ -19,8 +19,7 @@ fn a_stream_has_contiguous_offsets_and_forgets_the_oldest() {
             world.shards[0].executor.input(ExecutorInput::Follow(log_of("a")));
         }
         world.call(&name("a"), &Add { n: 2 * n }).unwrap().unwrap();
-        world.crash(0);
-        world.settle();
+        world.fail_over(0);
         if n >= 20 {
             world.shards[0].executor.input(ExecutorInput::Follow(log_of("a")));
         }

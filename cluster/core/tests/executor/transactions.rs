@@ -36,8 +36,7 @@ fn a_head_that_cannot_be_read_harms_only_its_entity() {
     let mut world = World::new(1);
     world.call(&name("a"), &Add { n: 2 }).unwrap().unwrap();
     world.shards[0].memory.damage(|key| key.ends_with(&[0]) && key[2..4] == [0, 1]);
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
     assert_eq!(world.call(&name("a"), &Add { n: 2 }), Err(Failure::Unreadable));
     assert_eq!(world.ask(&name("a"), &Look), Err(Failure::Unreadable));
     assert_eq!(world.call(&name("b"), &Add { n: 2 }), Ok(Ok(2)));
@@ -50,8 +49,7 @@ fn a_row_that_is_not_in_memory_is_fetched_and_the_handler_runs_again() {
     for n in [4, 4, 6] {
         world.call(&name("a"), &Add { n }).unwrap().unwrap();
     }
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
     let tickets: Vec<_> =
         (0..20).map(|n| world.start(&name(&format!("{}", n % 3)), &Add { n })).collect();
     world.settle();
@@ -84,8 +82,7 @@ fn an_ephemeral_entity_keeps_nothing_and_promises_nothing() {
     assert_eq!(world.shards[0].memory.take_history(), [], "no record was written");
     let refused = world.call(&name("a"), &Remember { n: 13 });
     assert_eq!(refused, Err(Failure::Limit(Limit::Ephemeral)));
-    world.crash(0);
-    world.settle();
+    world.fail_over(0);
     assert_eq!(world.ask(&name("a"), &Recall), Ok(Ok(Recalled(0, 0))));
     world.call(&name("a"), &Add { n: 5 }).unwrap().unwrap();
     world.call(&name("a"), &Note).unwrap().unwrap();

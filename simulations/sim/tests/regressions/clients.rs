@@ -17,13 +17,12 @@ use simulations::nodes::sockets::actions::ActionOutcome;
 use simulations::nodes::sockets::http;
 use simulations::nodes::sockets::pipe::{PipeBehavior, PipeFailure, SimulatedPipe};
 use simulations::nodes::sockets::workload_state::SimulatedGateway;
-use simulations::workloads::counter::{Total, Totals};
+use simulations::workloads::counter::Totals;
 use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
-use workload::Call;
 
-use super::rig::{Cluster, SECOND, SHARD, assert_kills, reply, request, run, until};
+use super::rig::{Cluster, SECOND, SHARD, assert_kills, assert_passes, reply, total_query, until};
 
 #[test]
 fn commands_wait_for_an_id_no_longer_than_their_deadline() {
@@ -38,18 +37,16 @@ fn commands_wait_for_an_id_no_longer_than_their_deadline() {
 
 #[test]
 fn requests_leave_a_leader_that_stands_still_but_receives() {
-    run(4, &|cluster| {
-        Box::pin(async move {
-            let (leader, spare) = (cluster.replicas[0], cluster.spares[0]);
-            cluster.write(spare).await;
-            cluster.node(leader).context.pause();
-            // The spare has no replica, so only other nodes can tell it of the new leader.
-            assert_eq!(cluster.write(spare).await, 3);
-            sleep(2 * SECOND).await;
-            assert_eq!(timeout(SECOND, cluster.write(spare)).await, Ok(4));
-            cluster.node(leader).context.resume();
-            assert_eq!(cluster.write(leader).await, 5);
-        })
+    assert_passes(4, async |cluster| {
+        let (leader, spare) = (cluster.replicas[0], cluster.spares[0]);
+        cluster.write(spare).await;
+        cluster.node(leader).context.pause();
+        // The spare has no replica, so only other nodes can tell it of the new leader.
+        assert_eq!(cluster.write(spare).await, 3);
+        sleep(2 * SECOND).await;
+        assert_eq!(timeout(SECOND, cluster.write(spare)).await, Ok(4));
+        cluster.node(leader).context.resume();
+        assert_eq!(cluster.write(leader).await, 5);
     });
 }
 
@@ -83,7 +80,7 @@ fn answers_cached_during_an_earlier_subscription_are_not_served() {
         for sum in 1..=2 {
             // The first read subscribes to the shard, and the second one uses the cache.
             for _ in 0..2 {
-                let query = vec![request(Call::query(&0, &Total {}))];
+                let query = total_query();
                 let answers = cluster.node(reader).client.ask_recent(Caller::Operator, query).await;
                 assert_eq!(reply::<Totals>(&answers[0]).sum, sum);
                 sleep(SECOND / 2).await;
@@ -190,40 +187,36 @@ async fn gather(cluster: &Cluster, shards: &[ShardId]) -> NodeId {
 #[test]
 fn an_isolated_node_keeps_its_clients_only_if_it_holds_every_group_alone() {
     for shards in [&[SHARD, META][..], &[SHARD], &[META]] {
-        run(3, &|cluster| {
-            Box::pin(async move {
-                let node = gather(&cluster, shards).await;
-                let mut socket = Socket::connect(&cluster).await;
-                cluster.isolate(node);
-                sleep(5 * SECOND).await;
-                socket.send(json!({ "id": 2, "subscribe": { "channel": "public:all" } })).await;
-                if shards == [SHARD, META] {
-                    socket.expect_reply("subscribe").await;
-                    assert_eq!(cluster.write(node).await, 2);
-                } else {
-                    socket.expect_disconnect().await;
-                }
-            })
+        assert_passes(3, async |cluster| {
+            let node = gather(&cluster, shards).await;
+            let mut socket = Socket::connect(&cluster).await;
+            cluster.isolate(node);
+            sleep(5 * SECOND).await;
+            socket.send(json!({ "id": 2, "subscribe": { "channel": "public:all" } })).await;
+            if shards == [SHARD, META] {
+                socket.expect_reply("subscribe").await;
+                assert_eq!(cluster.write(node).await, 2);
+            } else {
+                socket.expect_disconnect().await;
+            }
         });
     }
 }
 
 #[test]
 fn an_isolated_node_disconnects_its_clients_while_its_last_move_is_under_way() {
-    run(3, &|cluster| {
-        Box::pin(async move {
-            let node = gather(&cluster, &[META]).await;
-            let mut socket = Socket::connect(&cluster).await;
-            for other in [cluster.replicas[0], cluster.replicas[2]] {
-                cluster.block(node, other, SHARD);
-            }
-            cluster.assign_shard(SHARD, &[node]).await;
-            cluster.isolate(node);
-            sleep(5 * SECOND).await;
-            assert!(cluster.router(node).roster().is_sole_member(node));
-            socket.send(json!({ "id": 2, "ping": {} })).await;
-            socket.expect_disconnect().await;
-        })
+    assert_passes(3, async |cluster| {
+        let node = gather(&cluster, &[META]).await;
+        let mut socket = Socket::connect(&cluster).await;
+        for other in [cluster.replicas[0], cluster.replicas[2]] {
+            cluster.block(node, other, SHARD);
+        }
+        cluster.assign_shard(SHARD, &[node]).await;
+        cluster.isolate(node);
+        sleep(5 * SECOND).await;
+        assert!(cluster.router(node).roster().is_sole_member(node));
+        socket.send(json!({ "id": 2, "ping": {} })).await;
+        socket.expect_disconnect().await;
     });
 }
 
@@ -240,37 +233,35 @@ async fn disconnect(cluster: &Cluster, through: NodeId) -> Option<u64> {
 
 #[test]
 fn an_order_to_disconnect_fails_only_if_it_misses_a_node_that_keeps_its_clients() {
-    run(3, &|cluster| {
-        Box::pin(async move {
-            let [sender, node, third] = cluster.replicas;
-            cluster.isolate(node);
-            sleep(15 * SECOND).await;
-            assert_eq!(disconnect(&cluster, sender).await, None);
+    assert_passes(3, async |cluster| {
+        let [sender, node, third] = cluster.replicas;
+        cluster.isolate(node);
+        sleep(15 * SECOND).await;
+        assert_eq!(disconnect(&cluster, sender).await, None);
+        cluster.heal();
+        sleep(15 * SECOND).await;
+
+        // The sender does not learn of the last move, which leaves the node alone.
+        cluster.assign_shard(META, &[node, sender, third]).await;
+        until("it leads the meta group", &|| cluster.leads(node, META)).await;
+        gather(&cluster, &[SHARD]).await;
+        for other in [node, third] {
+            cluster.block(sender, other, META);
+        }
+        gather(&cluster, &[META]).await;
+        cluster.isolate(node);
+        sleep(15 * SECOND).await;
+        assert!(!cluster.router(sender).roster().is_sole_member(node));
+        assert!(cluster.router(third).roster().is_sole_member(node));
+        for (through, code) in [(node, None), (sender, Some(100)), (third, Some(100))] {
+            assert_eq!(disconnect(&cluster, through).await, code, "through {through:?}");
+        }
+
+        // The node answers for the meta group again, after it has missed the order.
+        let heal = async {
+            sleep(5 * SECOND).await;
             cluster.heal();
-            sleep(15 * SECOND).await;
-
-            // The sender does not learn of the last move, which leaves the node alone.
-            cluster.assign_shard(META, &[node, sender, third]).await;
-            until("it leads the meta group", &|| cluster.leads(node, META)).await;
-            gather(&cluster, &[SHARD]).await;
-            for other in [node, third] {
-                cluster.block(sender, other, META);
-            }
-            gather(&cluster, &[META]).await;
-            cluster.isolate(node);
-            sleep(15 * SECOND).await;
-            assert!(!cluster.router(sender).roster().is_sole_member(node));
-            assert!(cluster.router(third).roster().is_sole_member(node));
-            for (through, code) in [(node, None), (sender, Some(100)), (third, Some(100))] {
-                assert_eq!(disconnect(&cluster, through).await, code, "through {through:?}");
-            }
-
-            // The node answers for the meta group again, after it has missed the order.
-            let heal = async {
-                sleep(5 * SECOND).await;
-                cluster.heal();
-            };
-            assert_eq!(tokio::join!(disconnect(&cluster, third), heal).0, Some(100));
-        })
+        };
+        assert_eq!(tokio::join!(disconnect(&cluster, third), heal).0, Some(100));
     });
 }

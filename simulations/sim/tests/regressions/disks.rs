@@ -1,10 +1,9 @@
 //! Space that the log takes on a disk.
 
-use futures::FutureExt;
 use probe::Mutant;
 use tokio::time::sleep;
 
-use super::rig::{Cluster, SECOND, assert_kills, run, throughout, until};
+use super::rig::{Cluster, SECOND, assert_kills, assert_passes, throughout, until};
 
 /// Writes until each log has a second segment.
 async fn write_a_segment(cluster: &Cluster) {
@@ -30,7 +29,7 @@ fn a_full_disk_is_freed_of_the_log() {
 
 #[test]
 fn a_follower_whose_disk_hangs_does_not_keep_the_disk_of_its_leader_full() {
-    let script = async |mut cluster: Cluster| {
+    assert_passes(3, async |mut cluster| {
         let [leader, follower, stalled] = cluster.replicas;
         cluster.stall_disk(stalled);
         while cluster.node(leader).log.segments() == 1 {
@@ -42,13 +41,12 @@ fn a_follower_whose_disk_hangs_does_not_keep_the_disk_of_its_leader_full() {
         sleep(30 * SECOND).await;
         let has_shrunk = |node| cluster.node(node).log.segments() == 1;
         until("the logs have shrunk", &|| has_shrunk(leader) && has_shrunk(follower)).await;
-    };
-    run(3, &|it| script(it).boxed_local());
+    });
 }
 
 #[test]
 fn old_entries_are_purged_unless_a_member_is_away() {
-    let script = async |mut cluster: Cluster| {
+    assert_passes(3, async |mut cluster| {
         let [leader, follower, away] = cluster.replicas;
         write_a_segment(&cluster).await;
         cluster.kill(away);
@@ -57,6 +55,5 @@ fn old_entries_are_purged_unless_a_member_is_away() {
         cluster.start(away).await;
         sleep(50 * SECOND).await;
         until("the logs have shrunk", &|| segments(&cluster) == [1; 3]).await;
-    };
-    run(3, &|it| script(it).boxed_local());
+    });
 }

@@ -80,12 +80,7 @@ fn the_followers_of_a_quiesced_group_call_no_election() {
 #[test]
 fn a_group_whose_members_all_restart_does_not_wait_for_a_lease() {
     assert_passes(3, async |mut cluster| {
-        for node in cluster.nodes() {
-            cluster.kill(node);
-        }
-        for node in cluster.nodes() {
-            cluster.start(node).await;
-        }
+        cluster.restart_all().await;
         sleep(SECOND * 3 / 2).await;
         assert!(cluster.replicas.iter().any(|it| cluster.leads(*it, SHARD)));
     });

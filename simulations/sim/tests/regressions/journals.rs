@@ -6,7 +6,7 @@ use entity::builtin::prelude::*;
 use futures::FutureExt;
 use workload::Call;
 
-use super::rig::{Cluster, SHARD, reply, request, run, until};
+use super::rig::{Cluster, SHARD, assert_passes, reply, request, until};
 
 const DURABLE: u64 = 0;
 const VOLATILE: u64 = 1;
@@ -71,20 +71,19 @@ impl Cluster {
 
 #[test]
 fn the_next_leader_completes_a_large_command() {
-    let script = async |mut cluster: Cluster| {
+    assert_passes(3, async |mut cluster| {
         let [leader, one, other] = cluster.replicas;
         assert_eq!(cluster.rewrite(one, DURABLE).await, 1);
         cluster.kill(leader);
         for node in [one, other] {
             assert!(cluster.has_edition(node, DURABLE, 1).await);
         }
-    };
-    run(3, &|cluster| script(cluster).boxed_local());
+    });
 }
 
 #[test]
 fn a_volatile_entity_outlasts_planned_changes_of_the_leader() {
-    let script = async |cluster: Cluster| {
+    assert_passes(4, async |cluster| {
         let ([leader, one, other], spare) = (cluster.replicas, cluster.spares[0]);
         assert_eq!(cluster.rewrite(other, VOLATILE).await, 1);
         // A transfer, and then the removal of the leader from its group.
@@ -95,6 +94,5 @@ fn a_volatile_entity_outlasts_planned_changes_of_the_leader() {
         }
         cluster.arrive(other, cluster.migrate(&cluster.replicas).await).await;
         assert!(cluster.has_edition(other, VOLATILE, 1).await);
-    };
-    run(4, &|cluster| script(cluster).boxed_local());
+    });
 }

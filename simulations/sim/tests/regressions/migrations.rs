@@ -7,14 +7,16 @@ use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::Caller;
 use futures::FutureExt;
-use probe::{Mutant, Point, ProbeConfig};
+use probe::{Mutant, Point};
 use runtime::changes::ChangeFeed;
 use runtime::meta;
-use simulations::workloads::counter::{Total, Totals};
+use simulations::workloads::counter::Totals;
 use tokio::time::{sleep, timeout};
-use workload::Call;
 
-use super::rig::{Cluster, SECOND, SHARD, assert_kills, reply, request, run, throughout, until};
+use super::rig::{
+    Cluster, SECOND, SHARD, assert_kills, assert_passes, inject, reply, throughout, total_query,
+    until,
+};
 
 impl Cluster {
     fn home(&self, node: NodeId) -> ShardGroupPlacement {
@@ -40,7 +42,7 @@ impl Cluster {
     }
 
     async fn sum(&self, node: NodeId) -> u64 {
-        let total = vec![request(Call::query(&0, &Total {}))];
+        let total = total_query();
         reply::<Totals>(&self.node(node).client.ask(Caller::Operator, total).boxed_local().await[0])
             .sum
     }
@@ -89,25 +91,23 @@ async fn count_writes(feed: &ChangeFeed, position: &mut Position) -> u64 {
 
 #[test]
 fn the_leader_of_a_shared_group_steps_down_if_its_heir_cannot_take_over() {
-    run(3, &|cluster| {
-        Box::pin(async move {
-            let mut nodes = [cluster.replicas[0], cluster.replicas[1]];
-            let id = cluster.migrate(&nodes).await;
-            cluster.arrive(nodes[0], id).await;
-            // The preferred member takes over meanwhile.
-            sleep(10 * SECOND).await;
-            nodes.sort_by_key(|it| cluster.router(*it).group(id).unwrap().believes_to_lead());
-            let [heir, leader] = nodes;
-            let [member, leading] = nodes.map(|it| cluster.router(it).group(id).unwrap());
-            assert!(leading.believes_to_lead());
-            cluster.block(leader, heir, ShardId(id));
-            // From now on the leader refuses each proposal at once.
-            leading.transfer(member.member()).await;
-            cluster.try_write(leader).await;
-            assert!(!cluster.router(leader).group(id).unwrap().believes_to_lead());
-            cluster.heal();
-            assert_eq!(cluster.write(leader).await, 2);
-        })
+    assert_passes(3, async |cluster| {
+        let mut nodes = [cluster.replicas[0], cluster.replicas[1]];
+        let id = cluster.migrate(&nodes).await;
+        cluster.arrive(nodes[0], id).await;
+        // The preferred member takes over meanwhile.
+        sleep(10 * SECOND).await;
+        nodes.sort_by_key(|it| cluster.router(*it).group(id).unwrap().believes_to_lead());
+        let [heir, leader] = nodes;
+        let [member, leading] = nodes.map(|it| cluster.router(it).group(id).unwrap());
+        assert!(leading.believes_to_lead());
+        cluster.block(leader, heir, ShardId(id));
+        // From now on the leader refuses each proposal at once.
+        leading.transfer(member.member()).await;
+        cluster.try_write(leader).await;
+        assert!(!cluster.router(leader).group(id).unwrap().believes_to_lead());
+        cluster.heal();
+        assert_eq!(cluster.write(leader).await, 2);
     });
 }
 
@@ -138,44 +138,38 @@ fn a_leader_with_an_old_roster_does_not_run_a_shard_that_has_left() {
 #[test]
 fn a_power_failure_at_any_moment_of_a_migration_loses_nothing() {
     for millis in (0..40).step_by(4) {
-        run(3, &|mut cluster| {
-            async move {
-                let node = cluster.replicas[0];
-                let group = cluster.migrate(&cluster.replicas).await;
-                let has_leader =
-                    || cluster.router(node).group(group).is_some_and(|it| it.leader().is_some());
-                until("the target has a leader", &has_leader).await;
-                sleep(millis * SECOND / 1_000).await;
-                cluster.replicas.into_iter().for_each(|it| cluster.kill(it));
-                for node in cluster.replicas {
-                    cluster.start(node).await;
-                }
-                cluster.arrive(node, group).await;
-                assert_eq!(cluster.write(node).await, 2);
+        assert_passes(3, async |mut cluster| {
+            let node = cluster.replicas[0];
+            let group = cluster.migrate(&cluster.replicas).await;
+            let has_leader =
+                || cluster.router(node).group(group).is_some_and(|it| it.leader().is_some());
+            until("the target has a leader", &has_leader).await;
+            sleep(millis * SECOND / 1_000).await;
+            cluster.replicas.into_iter().for_each(|it| cluster.kill(it));
+            for node in cluster.replicas {
+                cluster.start(node).await;
             }
-            .boxed_local()
+            cluster.arrive(node, group).await;
+            assert_eq!(cluster.write(node).await, 2);
         });
     }
 }
 
 #[test]
 fn a_migration_to_a_lost_node_is_aborted_and_another_one_succeeds() {
-    run(4, &|mut cluster| {
-        async move {
-            let (node, lost) = (cluster.replicas[0], cluster.spares[0]);
-            cluster.kill(lost);
-            let to = cluster.router(node).roster().next_group();
-            cluster.step(node, MigrationStep::Begin(to, vec![lost])).await;
-            assert_eq!(cluster.write(node).await, 2);
-            cluster.step(node, MigrationStep::Abort).await;
-            assert!(cluster.router(node).roster().is_dissolved(to));
+    assert_passes(4, async |mut cluster| {
+        let (node, lost) = (cluster.replicas[0], cluster.spares[0]);
+        cluster.kill(lost);
+        let to = cluster.router(node).roster().next_group();
+        cluster.step(node, MigrationStep::Begin(to, vec![lost])).await;
+        assert_eq!(cluster.write(node).await, 2);
+        cluster.step(node, MigrationStep::Abort).await;
+        assert!(cluster.router(node).roster().is_dissolved(to));
 
-            cluster.start(lost).await;
-            cluster.arrive(node, cluster.migrate(&cluster.replicas).await).await;
-            assert_eq!(cluster.write(lost).await, 3);
-            until("the aborted group is gone", &|| cluster.router(lost).group(to).is_none()).await;
-        }
-        .boxed_local()
+        cluster.start(lost).await;
+        cluster.arrive(node, cluster.migrate(&cluster.replicas).await).await;
+        assert_eq!(cluster.write(lost).await, 3);
+        until("the aborted group is gone", &|| cluster.router(lost).group(to).is_none()).await;
     });
 }
 
@@ -183,9 +177,7 @@ fn a_migration_to_a_lost_node_is_aborted_and_another_one_succeeds() {
 fn a_lagging_replica_answers_no_strong_read() {
     assert_kills(Mutant::LogEndUnawaited, 3, async |cluster| {
         let [leader, node, _] = cluster.replicas;
-        let points = [(Point::PlacementSkipped, 1), (Point::SingleShardReadLocally, 1)].into();
-        let _in_force = ProbeConfig { points, ..ProbeConfig::default() }.enforce();
-        probe::setting::stir(true);
+        let _in_force = inject([Point::PlacementSkipped, Point::SingleShardReadLocally]);
         assert_eq!(cluster.write(leader).await, 2);
         assert_eq!(
             timeout(SECOND / 100, cluster.sum(node)).await,

@@ -2,19 +2,17 @@
 
 use cluster::slots::META;
 use cluster::transport::NodeId;
-use futures::FutureExt;
 use runtime::readiness::{NotReady, Unready};
 use tokio::time::sleep;
 
-use super::rig::{Cluster, SECOND, SHARD, run, throughout, until};
+use super::rig::{Cluster, SECOND, SHARD, assert_passes, throughout, until};
 
 /// Runs `script` on a cluster whose nodes are all ready.
 fn run_ready(nodes: u32, script: impl AsyncFn(Cluster)) {
-    let ready = async |cluster: Cluster| {
+    assert_passes(nodes, async |cluster| {
         until("all are ready", &|| are_all_ready(&cluster)).await;
         script(cluster).await;
-    };
-    run(nodes, &|it| ready(it).boxed_local());
+    });
 }
 
 fn readiness(cluster: &Cluster, node: NodeId) -> Result<(), NotReady> {

@@ -2,14 +2,15 @@
 
 use cluster::transport::NodeId;
 use entity::Caller;
-use probe::{Mutant, Point, ProbeConfig};
+use probe::{Mutant, Point};
 use runtime::reads::{Consistency, Reads, SessionStamp};
-use simulations::workloads::counter::{Total, Totals};
+use simulations::workloads::counter::Totals;
 use tokio::time::sleep;
-use workload::Call;
 
 use super::recovery::lose_acknowledged_write;
-use super::rig::{Cluster, SECOND, SHARD, assert_kills, reply, request, throughout, until};
+use super::rig::{
+    Cluster, SECOND, SHARD, assert_kills, inject, reply, throughout, total_query, until,
+};
 
 #[test]
 fn an_isolated_leader_does_not_report_the_members() {
@@ -53,9 +54,7 @@ fn a_crash_after_a_purge_loses_no_rows() {
             cluster.write(cluster.replicas[0]).await;
         }
         let last = cluster.group(cluster.replicas[0], SHARD).unwrap().status().last;
-        let points = [(Point::PlacementSkipped, 1), (Point::LogForgotten, 1)].into();
-        let _in_force = ProbeConfig { points, ..ProbeConfig::default() }.enforce();
-        probe::setting::stir(true);
+        let _in_force = inject([Point::PlacementSkipped, Point::LogForgotten]);
         let is_purged = |node| cluster.group(node, SHARD).unwrap().status().purged >= last - 1;
         until("the logs are purged", &|| cluster.replicas.into_iter().all(is_purged)).await;
         sleep(SECOND / 10).await;
@@ -109,7 +108,7 @@ async fn read(cluster: &Cluster, node: NodeId, consistency: Consistency) -> (u64
     let reads = Reads::new(&running.node, consistency);
     let asking = reads.scope(Box::pin(async {
         Reads::allow_replicas();
-        running.client.ask(Caller::Operator, vec![request(Call::query(&0, &Total {}))]).await
+        running.client.ask(Caller::Operator, total_query()).await
     }));
     (reply::<Totals>(&asking.await[0]).sum, reads.stamp())
 }

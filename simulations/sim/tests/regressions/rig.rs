@@ -31,7 +31,7 @@ use simulations::nodes::machine::{SimulatedMachine, SimulatedNode};
 use simulations::nodes::network::SimulatedSocket;
 use simulations::nodes::plan::NodeSeedPlan;
 use simulations::scenario::Scenario;
-use simulations::workloads::counter::Add;
+use simulations::workloads::counter::{Add, Total};
 use tasks::{ClockDrift, NodeContext, Shared};
 use tokio::runtime::{Builder, RngSeed};
 use tokio::task::{LocalSet, spawn_local};
@@ -71,27 +71,29 @@ struct Links {
 
 /// Runs `script` on two new clusters of `nodes`: it must pass without `mutant`, and panic with it.
 pub(super) fn assert_kills(mutant: Mutant, nodes: u32, script: impl AsyncFn(Cluster)) {
-    probe::assert_kills(mutant, || run(nodes, &|cluster| script(cluster).boxed_local()));
+    probe::assert_kills(mutant, || run(Release::NEWEST, nodes, &|it| script(it).boxed_local()));
 }
 
 /// Runs `script` on a new cluster of `nodes`.
 pub(super) fn assert_passes(nodes: u32, script: impl AsyncFn(Cluster)) {
-    run(nodes, &|cluster| script(cluster).boxed_local());
-}
-
-pub(super) fn run<'a>(nodes: u32, script: &dyn Fn(Cluster) -> LocalBoxFuture<'a, ()>) {
-    run_at(Release::NEWEST, nodes, script);
+    assert_passes_at(Release::NEWEST, nodes, script);
 }
 
 /// Runs `script` on a cluster whose nodes have announced `release`. Below the floor it begins right after the founding.
-pub(super) fn run_at<'a>(
-    release: Release,
-    nodes: u32,
-    script: &dyn Fn(Cluster) -> LocalBoxFuture<'a, ()>,
-) {
-    let points = BTreeMap::from([(Point::PlacementSkipped, 1)]);
-    let _in_force = ProbeConfig { points, ..ProbeConfig::default() }.enforce();
+pub(super) fn assert_passes_at(release: Release, nodes: u32, script: impl AsyncFn(Cluster)) {
+    run(release, nodes, &|cluster| script(cluster).boxed_local());
+}
+
+/// Makes these injection points always fire, until the guard is dropped.
+pub(super) fn inject<const N: usize>(points: [Point; N]) -> impl Sized {
+    let points = points.map(|it| (it, 1)).into();
+    let guard = ProbeConfig { points, ..ProbeConfig::default() }.enforce();
     probe::setting::stir(true);
+    guard
+}
+
+fn run<'a>(release: Release, nodes: u32, script: &dyn Fn(Cluster) -> LocalBoxFuture<'a, ()>) {
+    let _in_force = inject([Point::PlacementSkipped]);
     let mut builder = Builder::new_current_thread();
     builder.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&SEED.to_le_bytes()));
     let runtime = builder.build().unwrap();
@@ -208,6 +210,16 @@ impl Cluster {
     pub(super) fn kill(&mut self, node: NodeId) {
         self.links.borrow_mut().up.remove(&node);
         self.machine(node).kill().unwrap();
+    }
+
+    /// Cuts the power of all nodes, and then starts them again.
+    pub(super) async fn restart_all(&mut self) {
+        for node in self.nodes() {
+            self.kill(node);
+        }
+        for node in self.nodes() {
+            self.start(node).await;
+        }
     }
 
     /// Kills the process of a node. Its machine reports the closed port.
@@ -328,6 +340,11 @@ async fn deliver(world: Rc<NodeWorld>, links: Rc<RefCell<Links>>) {
 
 pub(super) fn request(Call { to, tag, body, .. }: Call) -> Request {
     Request { to, tag, body }
+}
+
+/// Queries the counter 0.
+pub(super) fn total_query() -> Vec<Request> {
+    vec![request(Call::query(&0, &Total {}))]
 }
 
 pub(super) fn reply<R: entity::Data>(answer: &Answer) -> R {

@@ -2,7 +2,7 @@
 
 use actors::accounts::token::Token;
 use futures::{SinkExt, StreamExt};
-use probe::{Mutant, Point, ProbeConfig};
+use probe::{Mutant, Point};
 use serde_json::{Value, json};
 use simulations::chance::Rng;
 use simulations::nodes::sockets::actions::{ActionOutcome, ClientAction};
@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
 
-use super::rig::{Cluster, SECOND, assert_kills};
+use super::rig::{Cluster, SECOND, assert_kills, inject};
 
 #[test]
 fn a_connection_is_closed_soon_after_its_session_has_ended() {
@@ -31,9 +31,7 @@ fn a_connection_is_closed_soon_after_its_session_has_ended() {
 fn items_from_before_and_during_a_recovery_arrive_once() {
     for mutant in [Mutant::RecoveryDoubled, Mutant::RecoverySkipped] {
         assert_kills(mutant, 3, async |cluster| {
-            let points = [(Point::PlacementSkipped, 1), (Point::PastLate, 1)].into();
-            let _in_force = ProbeConfig { points, ..ProbeConfig::default() }.enforce();
-            probe::setting::stir(true);
+            let _in_force = inject([Point::PlacementSkipped, Point::PastLate]);
             let mut user = User::connect(&cluster).await;
             user.publish("first").await;
             user.receive().await;

@@ -27,7 +27,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, from_value, json};
 use tokio::time::sleep;
 
-use super::rig::{Cluster, SECOND, SHARD, run_at, throughout, until};
+use super::rig::{Cluster, SECOND, SHARD, assert_passes_at, throughout, until};
 
 const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
@@ -58,15 +58,6 @@ fn migrate(cluster: &Cluster, nodes: &[NodeId]) {
     }
 }
 
-async fn restart_all(cluster: &mut Cluster) {
-    for node in NODES {
-        cluster.kill(node);
-    }
-    for node in NODES {
-        cluster.start(node).await;
-    }
-}
-
 /// Whether all nodes are ready and have stored `release`, and the shard writes it.
 fn serves_at(cluster: &Cluster, release: Release) -> bool {
     let is_ready = |it| {
@@ -80,10 +71,10 @@ fn serves_at(cluster: &Cluster, release: Release) -> bool {
 
 #[test]
 fn no_shard_runs_until_all_nodes_have_started_with_this_program() {
-    let script = async |mut cluster: Cluster| {
+    assert_passes_at(BELOW_FLOOR, 3, async |mut cluster| {
         announce(&cluster, NODES[0]).await;
         announce(&cluster, NODES[1]).await;
-        restart_all(&mut cluster).await;
+        cluster.restart_all().await;
         let waits = |it| {
             cluster.node(it).node.readiness() == Err(NotReady::BelowFloor)
                 && cluster.group(it, SHARD).is_none()
@@ -94,29 +85,27 @@ fn no_shard_runs_until_all_nodes_have_started_with_this_program() {
         announce(&cluster, NODES[2]).await;
         until("it serves", &|| serves_at(&cluster, Release::OLDEST)).await;
         assert_eq!(cluster.write(NODES[0]).await, 1);
-    };
-    run_at(BELOW_FLOOR, 3, &|it| script(it).boxed_local());
+    });
 }
 
 #[test]
 fn the_release_is_raised_wherever_the_power_fails() {
     for micros in [0, 500, 1_000, 2_000, 4_000, 8_000, 300_000] {
-        let script = async |mut cluster: Cluster| {
+        assert_passes_at(BELOW_FLOOR, 3, async |mut cluster| {
             for node in NODES {
                 announce(&cluster, node).await;
             }
             sleep(Duration::from_micros(micros)).await;
-            restart_all(&mut cluster).await;
+            cluster.restart_all().await;
             until("it serves", &|| serves_at(&cluster, Release::OLDEST)).await;
             assert_eq!(cluster.write(NODES[0]).await, 1);
-        };
-        run_at(BELOW_FLOOR, 3, &|it| script(it).boxed_local());
+        });
     }
 }
 
 #[test]
 fn the_previous_release_serves_until_an_operator_finalizes() {
-    let script = async |cluster: Cluster| {
+    assert_passes_at(Release::OLDEST, 3, async |cluster| {
         until("it serves", &|| serves_at(&cluster, Release::OLDEST)).await;
         for (node, sum) in NODES.into_iter().zip(2..) {
             announce(&cluster, node).await;
@@ -128,13 +117,12 @@ fn the_previous_release_serves_until_an_operator_finalizes() {
 
         finalize(&cluster).await;
         assert_eq!(cluster.write(NODES[0]).await, 5);
-    };
-    run_at(Release::OLDEST, 3, &|it| script(it).boxed_local());
+    });
 }
 
 #[test]
 fn a_raised_cluster_is_ready_when_its_data_is_migrated() {
-    let script = async |cluster: Cluster| {
+    assert_passes_at(BELOW_FLOOR, 3, async |cluster| {
         for node in NODES {
             announce(&cluster, node).await;
         }
@@ -149,8 +137,7 @@ fn a_raised_cluster_is_ready_when_its_data_is_migrated() {
         throughout(10 * SECOND, "the followers wait", &|| nodes[1..].iter().all(waits)).await;
         migrate(&cluster, &nodes[..1]);
         until("it serves", &|| serves_at(&cluster, Release::OLDEST)).await;
-    };
-    run_at(BELOW_FLOOR, 3, &|it| script(it).boxed_local());
+    });
 }
 
 #[test]
@@ -167,7 +154,7 @@ fn migrations_end_with_the_same_rows_wherever_the_power_fails() {
 /// in all, and the rows.
 fn migrated(fails_after: Option<u64>) -> (u64, Rows) {
     let result = RefCell::default();
-    let script = async |mut cluster: Cluster| {
+    assert_passes_at(Release::OLDEST, 3, async |mut cluster| {
         let lacking = store_old_rows(&cluster).boxed_local().await;
         let applied = |it: &Cluster| it.group(it.replicas[0], SHARD).unwrap().status().applied;
         let before = applied(&cluster);
@@ -177,7 +164,7 @@ fn migrated(fails_after: Option<u64>) -> (u64, Rows) {
             while applied(&cluster) < before + entries {
                 sleep(Duration::from_millis(1)).await;
             }
-            restart_all(&mut cluster).await;
+            cluster.restart_all().await;
             migrate(&cluster, &NODES);
         }
         sleep(20 * SECOND).await;
@@ -190,8 +177,7 @@ fn migrated(fails_after: Option<u64>) -> (u64, Rows) {
         };
         assert_eq!([count(Author::TAG, Locked::TAG), count(Topic::TAG, Members::TAG)], [1, 2]);
         result.replace((applied(&cluster) - before, rows));
-    };
-    run_at(Release::OLDEST, 3, &|it| script(it).boxed_local());
+    });
     result.take()
 }
 

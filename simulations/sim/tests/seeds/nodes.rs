@@ -83,15 +83,7 @@ fn the_seeds_cover_every_cluster_size_and_core_workload() {
 #[test]
 fn planned_shard_moves_delay_no_request() {
     let scenario = calm(&["weigh"]);
-    for number in 0..by_day_or_night(1, 4) {
-        let plan = NodeSeedPlan::usual(number, &scenario);
-        let report = run(
-            NodeSeedPlan { knobs: ExecutorLimits::default(), ..plan },
-            ObservationOptions::default(),
-        );
-        assert!(report.violation.is_none() && report.faults > 3, "{report}");
-        assert!(report.unknown == 0 && report.slowest < MOVED_MAX, "{:?} {report}", report.slowest);
-    }
+    assert_no_delay(&scenario, by_day_or_night(1, 4), 3);
 }
 
 /// When nodes shut down gracefully and restart, no request waits for an election.
@@ -117,13 +109,18 @@ fn planned_shutdowns_delay_no_request() {
 #[test]
 fn splits_delay_no_request() {
     let scenario = Scenario { workloads: Some(["bank".to_owned()].into()), ..calm(&["split"]) };
-    for number in 0..by_day_or_night(1, 12) {
-        let plan = NodeSeedPlan::usual(number, &scenario);
+    assert_no_delay(&scenario, by_day_or_night(1, 12), 1);
+}
+
+/// Asserts that each seed has more than `faults_above` faults, and that none of them delays a request.
+fn assert_no_delay(scenario: &Scenario, seed_count: u64, faults_above: u64) {
+    for number in 0..seed_count {
+        let plan = NodeSeedPlan::usual(number, scenario);
         let report = run(
             NodeSeedPlan { knobs: ExecutorLimits::default(), ..plan },
             ObservationOptions::default(),
         );
-        assert!(report.violation.is_none() && report.faults > 1, "{report}");
+        assert!(report.violation.is_none() && report.faults > faults_above, "{report}");
         assert!(report.unknown == 0 && report.slowest < MOVED_MAX, "{:?} {report}", report.slowest);
     }
 }

@@ -90,7 +90,7 @@ mod merge {
         PostIdsPage { posts: posts.iter().copied().map(post).collect(), next: next.map(post) }
     }
 
-    /// Merges at most three posts: those on the page, where it goes on, and who would have to be asked again.
+    /// Merges at most three posts: expects those on the page, the next cursor, and the authors to query again.
     #[track_caller]
     fn check(
         known: &NewestPosts,

@@ -93,7 +93,7 @@ mod meter {
         Time(BEGIN + seconds * 1_000_000)
     }
 
-    /// Asks once at each of these seconds. Yields when it was allowed.
+    /// Asks once at each of these seconds. Returns those at which it was allowed.
     fn allowed(quota: &Quota, seconds: &[u64]) -> Vec<u64> {
         let mut meter = Meter::new(quota);
         let mut found = Vec::new();

@@ -296,7 +296,7 @@ mod item {
         notices.fold(first, |item, notice| item.with(notice, Time(1)))
     }
 
-    /// Who is named, how many others there are, and what the user reads.
+    /// The named actors, the number of others, and the excerpt.
     fn shown(item: &Item) -> (Vec<u128>, u32, String) {
         let line = item.line();
         (line.actors.iter().map(|it| it.0.0).collect(), line.others, line.excerpt)

@@ -139,7 +139,7 @@ fn names(numbers: impl IntoIterator<Item = usize>) -> Reply {
     Reply::array(numbers.into_iter().map(|it| Reply::bulk(it.to_string())))
 }
 
-/// Checks reads far from both ends of 12,000 numbers, and yields the most rows that one has read.
+/// Checks reads far from both ends of 12,000 numbers, and returns the most rows that one has read.
 fn read_the_middle(world: &mut World) -> usize {
     let cases = [
         ("ZREVRANK z 5000", Reply::Integer(6_999)),

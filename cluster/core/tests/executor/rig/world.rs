@@ -152,6 +152,12 @@ impl World {
         shard.seat += 1;
     }
 
+    /// Crashes an executor, and waits until its successor serves.
+    pub(crate) fn fail_over(&mut self, shard: u32) {
+        self.crash(shard);
+        self.settle();
+    }
+
     /// Like [`World::crash`], but the new executor receives the old one's completions from the
     /// ledger.
     pub(crate) fn crash_on_its_seat(&mut self, shard: u32) {
@@ -291,6 +297,13 @@ impl World {
         ticket
     }
 
+    /// Sends a request, and waits for its answer.
+    pub(crate) fn exchange(&mut self, request: Request) -> Answer {
+        let ticket = self.send(request);
+        self.settle();
+        self.answers.remove(&ticket).expect("answered")
+    }
+
     /// Sends a command under the next number.
     pub(crate) fn start<C: Command>(&mut self, key: &<C::Kind as Kind>::Key, command: &C) -> u64 {
         let id = self.next_id();
@@ -313,9 +326,7 @@ impl World {
     ) -> Answer {
         let key = Name(name.into());
         let tag = super::kinds::Add::TAG;
-        let ticket = self.send(request::<Tally, _>(&key, tag, command, Verb::Command(id)));
-        self.settle();
-        self.answers.remove(&ticket).expect("answered")
+        self.exchange(request::<Tally, _>(&key, tag, command, Verb::Command(id)))
     }
 
     /// Sends a command, and waits for its answer.
@@ -335,9 +346,7 @@ impl World {
         key: &<Q::Kind as Kind>::Key,
         query: &Q,
     ) -> Result<Result<Q::Reply, Q::Error>, Failure> {
-        let ticket = self.send(request::<Q::Kind, _>(key, Q::TAG, query, Verb::Query));
-        self.settle();
-        decode(self.answers.remove(&ticket).expect("answered"))
+        decode(self.exchange(request::<Q::Kind, _>(key, Q::TAG, query, Verb::Query)))
     }
 }
 
