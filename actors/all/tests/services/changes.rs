@@ -13,20 +13,20 @@ use entity::{Caller, Id};
 use serde_json::{Value, json};
 
 use crate::users::{handle, is_in_force, log_in, owner, register, token, user};
-use crate::world::{Answered, World};
+use crate::world::{HttpResult, World};
 
 const SEEDS: u64 = 50;
 
 /// Longer than requests under way, and what is removed after them, can take.
 const SETTLED: Duration = Duration::from_mins(10);
 
-fn rename(world: &mut World, id: u128, name: &str) -> Answered {
+fn rename(world: &mut World, id: u128, name: &str) -> HttpResult {
     let json = json!({ "handle": name }).to_string();
     let profile = world.request(&Caller::Account(Id(id)), "PUT /v2/me/handle", &json)?;
     Ok(profile["handle"].clone())
 }
 
-fn delete(world: &mut World, id: u128, password: &str) -> Answered {
+fn delete(world: &mut World, id: u128, password: &str) -> HttpResult {
     let json = json!({ "password": password }).to_string();
     world.request(&Caller::Account(Id(id)), "POST /v2/me/deletion", &json)
 }
@@ -127,7 +127,7 @@ fn another_password_ends_all_sessions_but_the_new_one() {
     log_in(&mut world, "ann", "another one").expect("right");
 }
 
-fn reset(world: &mut World, name: &str, code: &Value, password: &str) -> Answered {
+fn reset(world: &mut World, name: &str, code: &Value, password: &str) -> HttpResult {
     let json = json!({ "handle": name, "code": code, "password": password }).to_string();
     world.request(&Caller::Anyone, "POST /v2/password-resets", &json)
 }

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use crate::notifications::{add_device, listed};
 use crate::users::{caller, set_standing, tell, try_ask, user, world};
-use crate::world::{Answered, World};
+use crate::world::{HttpResult, World};
 
 const OWNER: u128 = 1;
 const MEMBER: u128 = 2;
@@ -32,7 +32,7 @@ fn block(world: &mut World, method: &str, (by, other): (u128, u128)) {
     tell(world, by, &format!("{method} /v2/me/blocks/{}", user(other)));
 }
 
-fn join(world: &mut World, by: u128, chat: ConversationId) -> Answered {
+fn join(world: &mut World, by: u128, chat: ConversationId) -> HttpResult {
     try_ask(world, by, &format!("POST /v2/conversations/{chat}/members"), &json!({}))
 }
 
@@ -71,7 +71,7 @@ fn is_on_roster(world: &mut World, chat: ConversationId) -> bool {
     roster.expect("members read it")["items"] != json!([])
 }
 
-const UNKNOWN: Answered = Err((404, "conversation_unknown"));
+const UNKNOWN: HttpResult = Err((404, "conversation_unknown"));
 
 #[test]
 fn a_block_ends_an_old_invitation() {

@@ -12,16 +12,16 @@ use actors::drive::api::{
 use entity::{Caller, Id, Release};
 use serde_json::{Value, from_value, json};
 
-use crate::world::{Answered, World};
+use crate::world::{HttpResult, World};
 
 const ANN: DriveId = DriveId(UserId(Id(1)));
 const BEN: DriveId = DriveId(UserId(Id(2)));
 
-fn request(world: &mut World, line: &str, fields: &Value) -> Answered {
+fn request(world: &mut World, line: &str, fields: &Value) -> HttpResult {
     world.request(&Caller::Account(ANN.0.0), &line.replace(' ', " /v2/drive/"), &fields.to_string())
 }
 
-fn commit(world: &mut World, mut file: Value) -> Answered {
+fn commit(world: &mut World, mut file: Value) -> HttpResult {
     file["content"] = json!(BlockHash::empty());
     request(world, "POST commits", &json!({ "files": [file] }))
 }

@@ -19,7 +19,7 @@ use entity::{Caller, Id};
 use serde_json::{Value, json};
 
 use crate::users::{request, user, world};
-use crate::world::{Answered, World};
+use crate::world::{HttpResult, World};
 
 pub(crate) const SEEDS: u64 = 100;
 
@@ -52,7 +52,7 @@ pub(crate) fn delete(world: &mut World, author: u128, post: PostId) {
     world.call(&AuthorId(user(author)), &Delete { post }).expect("it is there");
 }
 
-pub(crate) fn home(world: &mut World, reader: u128, fields: &Value) -> Answered {
+pub(crate) fn home(world: &mut World, reader: u128, fields: &Value) -> HttpResult {
     request(world, reader, "GET /v2/me/feed", fields)
 }
 

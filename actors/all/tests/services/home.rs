@@ -18,14 +18,14 @@ const LATER_TABLES: [u8; 4] = [4, 5, 6, 7];
 
 /// The follows and posts so far. User 1 reads, and the others publish.
 #[derive(Default)]
-struct Facts {
+struct FeedModel {
     followed: BTreeSet<u128>,
     posts: BTreeSet<(PostId, u128)>,
 }
 
-impl Facts {
+impl FeedModel {
     /// Follows, unfollows, publishes or deletes at random.
-    fn go_on(&mut self, world: &mut World, authors: u128) {
+    fn random_step(&mut self, world: &mut World, authors: u128) {
         let author = 2 + world.below(usize::try_from(authors).expect("a few")) as u128;
         match world.below(8) {
             0 | 1 => {
@@ -69,10 +69,10 @@ fn pages_show_what_follows_from_the_facts() {
     for seed in 0..SEEDS / 5 {
         let mut world = world(seed, 1..7);
         add_followers(&mut world, 6, CROWD);
-        let mut facts = Facts::default();
+        let mut model = FeedModel::default();
         for _ in 0..4 {
             for _ in 0..40 {
-                facts.go_on(&mut world, 5);
+                model.random_step(&mut world, 5);
                 for _ in 0..world.below(4) {
                     world.deliver();
                 }
@@ -82,7 +82,7 @@ fn pages_show_what_follows_from_the_facts() {
             }
             world.settle();
             let limit = 1 + world.below(20);
-            assert_eq!(read_all(&mut world, 1, limit, |_| {}), facts.home(), "seed {seed}");
+            assert_eq!(read_all(&mut world, 1, limit, |_| {}), model.home(), "seed {seed}");
         }
         assert_eq!(world.dead_letters, 0, "seed {seed}");
     }
@@ -181,24 +181,24 @@ fn what_was_shown_right_after_a_follow_stays() {
 fn a_feed_of_an_earlier_release_becomes_whole() {
     for seed in 0..SEEDS / 4 {
         let mut world = world(seed, 1..7);
-        let mut facts = Facts::default();
+        let mut model = FeedModel::default();
         for _ in 0..150 {
-            facts.go_on(&mut world, 5);
+            model.random_step(&mut world, 5);
         }
         world.settle();
         age(&mut world, 1);
-        assert_eq!(read_all(&mut world, 1, 7, |_| {}), facts.home(), "seed {seed}");
+        assert_eq!(read_all(&mut world, 1, 7, |_| {}), model.home(), "seed {seed}");
         for _ in 0..50 {
-            facts.go_on(&mut world, 5);
+            model.random_step(&mut world, 5);
             world.deliver();
         }
         world.settle();
-        assert_eq!(read_all(&mut world, 1, 7, |_| {}), facts.home(), "seed {seed}");
+        assert_eq!(read_all(&mut world, 1, 7, |_| {}), model.home(), "seed {seed}");
     }
 }
 
 /// Query steps and queries for the first page and for all pages.
-fn questions(world: &mut World) -> [(usize, usize); 2] {
+fn query_counts(world: &mut World) -> [(usize, usize); 2] {
     world.asked = (0, 0);
     home(world, 1, &json!({ "limit": 20 })).expect("a page");
     let first = std::mem::take(&mut world.asked);
@@ -217,14 +217,14 @@ fn a_page_asks_few_authors() {
         world.settle();
     }
     // Nothing is known of the authors yet: all are asked, in two lists.
-    assert_eq!(questions(&mut world)[0], (5, 1_543));
+    assert_eq!(query_counts(&mut world)[0], (5, 1_543));
     world.settle();
     // Then those who have a post for the page, even if no author has published since the follow.
-    assert_eq!(questions(&mut world)[0], (3, 62));
+    assert_eq!(query_counts(&mut world)[0], (3, 62));
     for author in authors.take(30) {
         publish(&mut world, author);
         world.settle();
     }
     // The texts and names of 20 posts, when the stream has them.
-    assert_eq!(questions(&mut world)[0], (2, 41));
+    assert_eq!(query_counts(&mut world)[0], (2, 41));
 }

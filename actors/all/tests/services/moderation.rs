@@ -12,7 +12,7 @@ use entity::{Caller, Id};
 use serde_json::{Value, json};
 
 use crate::users::{ANN, BEN, PASSWORD, audience, register};
-use crate::world::{Answered, World};
+use crate::world::{HttpResult, World};
 
 const MIA: UserId = UserId(Id(3));
 const FILE: FileId = FileId(Id(4));
@@ -28,13 +28,13 @@ fn add_file(world: &mut World, file: FileId, name: &str, outcome: Outcome) {
 }
 
 /// A site with the moderator mia, on which ann has sent ben a rude message with a file.
-struct Site {
+struct ModeratedSite {
     world: World,
     subject: Value,
     address: String,
 }
 
-impl Site {
+impl ModeratedSite {
     fn new(seed: u64) -> Self {
         let mut site =
             Self { world: World::new(seed), subject: Value::Null, address: String::new() };
@@ -55,7 +55,7 @@ impl Site {
         site
     }
 
-    fn send(&mut self, user: UserId, line: &str, body: &Value) -> Answered {
+    fn send(&mut self, user: UserId, line: &str, body: &Value) -> HttpResult {
         self.world.request(&Caller::Account(user.0), line, &body.to_string())
     }
 
@@ -63,7 +63,7 @@ impl Site {
         self.send(user, line, body).unwrap_or_else(|it| panic!("{line}: {it:?}"))
     }
 
-    fn report(&mut self) -> Answered {
+    fn report(&mut self) -> HttpResult {
         self.send(BEN, "POST /v2/reports", &json!({ "subject": self.subject, "reason": "abuse" }))
     }
 
@@ -96,7 +96,7 @@ impl Site {
 #[test]
 fn evidence_outlasts_edit_deletion_and_suspension_in_any_order() {
     for order in 0..24_u8 {
-        let mut site = Site::new(order.into());
+        let mut site = ModeratedSite::new(order.into());
         let (mut steps, mut rest) =
             (vec!["report", "edit", "delete", "suspend"], usize::from(order));
         let (mut text, mut reported) = (Some("Rude."), None);
@@ -134,13 +134,13 @@ fn evidence_outlasts_edit_deletion_and_suspension_in_any_order() {
 
 #[test]
 fn evidence_ends_with_its_time_its_case_or_an_erasure() {
-    let endings: [fn(&mut Site); 3] = [
+    let endings: [fn(&mut ModeratedSite); 3] = [
         |it| it.world.pass(60 * MINUTE),
         |it| drop(it.must(MIA, ACTIONS, &json!({ "action": "dismiss", "subject": it.subject }))),
         |it| drop(it.world.request(&Caller::Operator, ERASE, "{}").unwrap()),
     ];
     for (end, is_closed) in endings.into_iter().flat_map(|it| [(it, false), (it, true)]) {
-        let mut site = Site::new(1);
+        let mut site = ModeratedSite::new(1);
         site.report().unwrap();
         if is_closed {
             site.must(ANN, "POST /v2/me/deletion", &json!({ "password": PASSWORD }));
@@ -157,18 +157,18 @@ fn evidence_ends_with_its_time_its_case_or_an_erasure() {
 
 #[test]
 fn evidence_outlasts_the_action_on_its_report() {
-    let endings: [fn(&mut Site); 3] = [
+    let endings: [fn(&mut ModeratedSite); 3] = [
         |it| it.world.pass(EVIDENCE_TTL),
         |it| drop(it.must(MIA, ACTIONS, &json!({ "action": "restore", "subject": it.subject }))),
         |it| drop(it.world.request(&Caller::Operator, ERASE, "{}").unwrap()),
     ];
-    let kept = |site: &mut Site| {
+    let kept = |site: &mut ModeratedSite| {
         site.world.pass(MINUTE);
         let may_fetch = site.may_fetch();
         (site.closed()[0]["evidence"][0]["content"]["texts"][0].clone(), may_fetch)
     };
     for (end, is_deleted) in endings.into_iter().flat_map(|it| [(it, false), (it, true)]) {
-        let mut site = Site::new(1);
+        let mut site = ModeratedSite::new(1);
         site.report().unwrap();
         if is_deleted {
             site.delete();
@@ -184,12 +184,12 @@ fn evidence_outlasts_the_action_on_its_report() {
 
 #[test]
 fn a_suspended_account_keeps_its_case_while_that_has_evidence() {
-    let endings: [fn(&mut Site); 2] = [
+    let endings: [fn(&mut ModeratedSite); 2] = [
         |it| it.world.pass(EVIDENCE_TTL),
         |it| drop(it.world.request(&Caller::Operator, ERASE, "{}").unwrap()),
     ];
     for end in endings {
-        let mut site = Site::new(1);
+        let mut site = ModeratedSite::new(1);
         site.subject = json!({ "account": ANN });
         // The dismissal of a later report erases only the copy of that one.
         for (about, action) in [("Rude.", "suspend"), ("Kind.", "dismiss")] {
@@ -210,7 +210,7 @@ fn a_suspended_account_keeps_its_case_while_that_has_evidence() {
 
 #[test]
 fn a_conversation_that_its_owner_has_cleared_keeps_its_evidence() {
-    let mut site = Site::new(1);
+    let mut site = ModeratedSite::new(1);
     let new = json!({ "name": "Rude.", "invited": [BEN] });
     let group = site.must(ANN, "POST /v2/conversations", &new)["conversation"].take();
     site.world.settle();
@@ -226,9 +226,9 @@ fn a_conversation_that_its_owner_has_cleared_keeps_its_evidence() {
 
 #[test]
 fn a_file_is_for_its_owner_until_it_is_attached() {
-    let (mut site, file) = (Site::new(1), FileId(Id(5)));
+    let (mut site, file) = (ModeratedSite::new(1), FileId(Id(5)));
     add_file(&mut site.world, file, "a.txt", Outcome::Ready(None));
-    let may_fetch = |site: &mut Site| {
+    let may_fetch = |site: &mut ModeratedSite| {
         let callers = [Caller::Account(ANN.0), Caller::Account(BEN.0), Caller::Anyone];
         callers.map(|it| audience(&mut site.world, &it, file).is_some())
     };
@@ -242,9 +242,9 @@ fn a_file_is_for_its_owner_until_it_is_attached() {
 
 #[test]
 fn moderators_are_notified_of_open_cases_but_not_of_their_own() {
-    let mut site = Site::new(1);
+    let mut site = ModeratedSite::new(1);
     site.world.request(&Caller::Operator, "PUT /v2/operator/moderators/ann", "{}").unwrap();
-    let notified = |site: &mut Site| {
+    let notified = |site: &mut ModeratedSite| {
         site.world.settle();
         [ANN, BEN, MIA].map(|it| {
             site.must(it, "GET /v2/me/notifications", &json!({})).to_string().contains("\"report\"")
@@ -262,7 +262,7 @@ fn moderators_are_notified_of_open_cases_but_not_of_their_own() {
 
 #[test]
 fn a_reported_video_is_processed_although_its_owner_cancels_it() {
-    let (mut site, file) = (Site::new(1), FileId(Id(5)));
+    let (mut site, file) = (ModeratedSite::new(1), FileId(Id(5)));
     add_file(&mut site.world, file, "a.mp4", Outcome::Video);
     site.world.settle();
     let cancel = format!("POST /v2/videos/{}/cancel", file.0);

@@ -16,14 +16,14 @@ use serde_json::{Value, json};
 
 use crate::feeds::{delete, follow};
 use crate::users::{user, world};
-use crate::world::{Answered, World, hash};
+use crate::world::{HttpResult, World, hash};
 
 const VIDEO: FileId = FileId(Id(77));
 
 /// A post with its author.
 type Post = (u128, PostId);
 
-fn request(world: &mut World, caller: u128, line: &str, fields: &Value) -> Answered {
+fn request(world: &mut World, caller: u128, line: &str, fields: &Value) -> HttpResult {
     let answer = world.request(&Caller::Account(user(caller).0), line, &fields.to_string());
     world.settle();
     answer
@@ -73,7 +73,7 @@ fn with_video(post: &mut PublishPost) {
 }
 
 /// Reports views that have `more` fields.
-fn report(world: &mut World, viewer: u128, posts: &[Post], more: &Value) -> Answered {
+fn report(world: &mut World, viewer: u128, posts: &[Post], more: &Value) -> HttpResult {
     let view = |(author, post): &Post| {
         let mut view = more.clone();
         (view["author"], view["post"]) = (json!(user(*author)), json!(post));

@@ -13,7 +13,7 @@ use actors::posts::api::PullAboveFollowers;
 use entity::{Caller, Id};
 use serde_json::{Value, json};
 
-use crate::world::{Answered, World};
+use crate::world::{HttpResult, World};
 
 pub(crate) const ANN: UserId = UserId(Id(1));
 pub(crate) const BEN: UserId = UserId(Id(2));
@@ -49,7 +49,7 @@ pub(crate) fn with_password(handle: &str) -> Value {
     json!({ "handle": handle, "password": PASSWORD })
 }
 
-pub(crate) fn try_register(world: &mut World, id: u128, name: &str, password: &str) -> Answered {
+pub(crate) fn try_register(world: &mut World, id: u128, name: &str, password: &str) -> HttpResult {
     let json = json!({ "handle": name, "password": password }).to_string();
     world.request_again(Id(id), &Caller::Anyone, "POST /v2/accounts", &json)
 }
@@ -58,7 +58,7 @@ pub(crate) fn register(world: &mut World, id: u128, name: &str) -> Value {
     try_register(world, id, name, PASSWORD).expect("a free handle")
 }
 
-pub(crate) fn log_in(world: &mut World, name: &str, password: &str) -> Answered {
+pub(crate) fn log_in(world: &mut World, name: &str, password: &str) -> HttpResult {
     let json = json!({ "handle": name, "password": password, "label": "phone" }).to_string();
     world.request(&Caller::Anyone, "POST /v2/sessions", &json)
 }
@@ -89,12 +89,12 @@ pub(crate) fn set_standing(world: &mut World, of: u128, standing: Standing) {
 }
 
 /// Makes a request as a user, without waiting for its messages.
-pub(crate) fn request(world: &mut World, by: u128, line: &str, fields: &Value) -> Answered {
+pub(crate) fn request(world: &mut World, by: u128, line: &str, fields: &Value) -> HttpResult {
     world.request(&caller(by), line, &fields.to_string())
 }
 
 /// Makes a request, and lets its messages and wake-ups arrive.
-pub(crate) fn try_ask(world: &mut World, by: u128, line: &str, body: &Value) -> Answered {
+pub(crate) fn try_ask(world: &mut World, by: u128, line: &str, body: &Value) -> HttpResult {
     let answered = request(world, by, line, body);
     world.pass(Duration::from_millis(1));
     answered

@@ -24,18 +24,18 @@ use entity::{
 use serde_json::Value;
 
 /// The JSON of a reply, or the status and code of a problem.
-pub(crate) type Answered = Result<Value, (u16, &'static str)>;
+pub(crate) type HttpResult = Result<Value, (u16, &'static str)>;
 
 /// The result of a request whose node has died.
 pub(crate) const DIED: (u16, &str) = (0, "died");
 
 #[derive(Default)]
-pub(crate) struct Stored {
+pub(crate) struct StoredEntity {
     head: Option<Bytes>,
     rows: BTreeMap<Vec<u8>, Bytes>,
 }
 
-impl Stored {
+impl StoredEntity {
     pub(crate) fn write(&mut self, rows: BTreeMap<Vec<u8>, Option<Bytes>>) {
         for (key, row) in rows {
             match row {
@@ -46,7 +46,7 @@ impl Stored {
     }
 }
 
-impl RowSource for Stored {
+impl RowSource for StoredEntity {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         Read::Ready(self.rows.get(key).cloned())
     }
@@ -62,7 +62,7 @@ impl RowSource for Stored {
 }
 
 /// A message or a timer that has not been delivered.
-struct Sent {
+struct QueuedCommand {
     from: Address,
     to: Address,
     tag: u16,
@@ -72,13 +72,13 @@ struct Sent {
 
 pub(crate) struct World {
     registry: Registry,
-    entities: BTreeMap<Address, Stored>,
+    entities: BTreeMap<Address, StoredEntity>,
     /// One queue for each pair of keys: entities of several kinds with one key live together. Within a queue order is
     /// kept, among them it is not.
-    links: BTreeMap<(Vec<u8>, Vec<u8>), VecDeque<Sent>>,
+    links: BTreeMap<(Vec<u8>, Vec<u8>), VecDeque<QueuedCommand>>,
     /// Messages that [`World::hold`] has delayed.
-    held: BTreeMap<(Vec<u8>, Vec<u8>), VecDeque<Sent>>,
-    wake_ups: Vec<(Time, Sent)>,
+    held: BTreeMap<(Vec<u8>, Vec<u8>), VecDeque<QueuedCommand>>,
+    wake_ups: Vec<(Time, QueuedCommand)>,
     pub(crate) now: Time,
     chance: u64,
     requests: u128,
@@ -197,7 +197,7 @@ impl World {
         &self,
         handler: impl FnOnce(&mut Context<'_, E>),
     ) -> Result<Effects, UnwindReason> {
-        let (of, nothing) = (Address { kind: E::TAG, key: Vec::new() }, Stored::default());
+        let (of, nothing) = (Address { kind: E::TAG, key: Vec::new() }, StoredEntity::default());
         let (scope, mut effects) =
             (self.scope(&of, &Caller::Operator, &nothing), Effects::default());
         let mut cx = Context::new(Transaction::new(&scope, &mut effects));
@@ -265,7 +265,7 @@ impl World {
     }
 
     /// Makes a request as the gateway does. `line` is its method and path.
-    pub(crate) fn request(&mut self, caller: &Caller, line: &str, json: &str) -> Answered {
+    pub(crate) fn request(&mut self, caller: &Caller, line: &str, json: &str) -> HttpResult {
         self.requests += 1;
         let id = Id((1_000_000_000_000_000 << 64) + self.requests);
         self.request_again(id, caller, line, json)
@@ -278,7 +278,7 @@ impl World {
         caller: &Caller,
         line: &str,
         json: &str,
-    ) -> Answered {
+    ) -> HttpResult {
         let (method, path) = line.split_once(' ').expect("a method and a path");
         let mut services = actors::services();
         (self.configure)(&mut services);
@@ -322,7 +322,7 @@ impl World {
         if let Some(left) = &mut self.commands_left {
             *left = left.checked_sub(1).ok_or(DIED)?;
         }
-        let frees_space = self.family(to).command(*tag).is_some_and(|it| it.frees_space);
+        let frees_space = self.descriptor(to).command(*tag).is_some_and(|it| it.frees_space);
         if self.is_disk_full && !frees_space { Err((507, "storage_full")) } else { Ok(()) }
     }
 
@@ -372,25 +372,25 @@ impl World {
     }
 
     fn answer(&self, of: &Address, caller: &Caller, tag: u16, body: &[u8]) -> Outcome {
-        let nothing = Stored::default();
+        let nothing = StoredEntity::default();
         let stored = self.entities.get(of).unwrap_or(&nothing);
-        let live = (self.family(of).load)(stored.head.as_deref()).expect("its own bytes");
+        let live = (self.descriptor(of).load)(stored.head.as_deref()).expect("its own bytes");
         match live.ask(&self.scope(of, caller, stored), tag, body) {
             HandlerResult::Done { outcome, .. } => outcome,
             HandlerResult::Miss(_)
             | HandlerResult::Limit(_)
             | HandlerResult::Panicked(_)
             | HandlerResult::Malformed => {
-                panic!("query {tag} of {} failed", self.family(of).name)
+                panic!("query {tag} of {} failed", self.descriptor(of).name)
             }
         }
     }
 
     fn run(&mut self, to: &Address, caller: &Caller, tag: u16, body: &[u8]) -> Outcome {
         self.now = Time(self.now.0 + 1);
-        let nothing = Stored::default();
+        let nothing = StoredEntity::default();
         let stored = self.entities.get(to).unwrap_or(&nothing);
-        let live = (self.family(to).load)(stored.head.as_deref()).expect("its own bytes");
+        let live = (self.descriptor(to).load)(stored.head.as_deref()).expect("its own bytes");
         let mut effects = Effects { chance: self.entropy, ..Effects::default() };
         match live.run(&self.scope(to, caller, stored), &mut effects, tag, body) {
             HandlerResult::Done { outcome: Outcome::Refusal(refusal), .. } => {
@@ -405,10 +405,10 @@ impl World {
                 outcome
             }
             HandlerResult::Panicked(text) => {
-                panic!("command {tag} of {}: {text}", self.family(to).name)
+                panic!("command {tag} of {}: {text}", self.descriptor(to).name)
             }
             HandlerResult::Limit(limit) => {
-                panic!("command {tag} of {}: {limit:?}", self.family(to).name)
+                panic!("command {tag} of {}: {limit:?}", self.descriptor(to).name)
             }
             HandlerResult::Miss(_) | HandlerResult::Malformed => {
                 panic!("all rows are there, all bodies are typed")
@@ -426,30 +426,30 @@ impl World {
             for key in targets {
                 let to = Address { kind, key };
                 let (from, refused) = (of.clone(), refused.clone());
-                self.send(Sent { from, to, tag: command, body: body.clone(), refused });
+                self.send(QueuedCommand { from, to, tag: command, body: body.clone(), refused });
             }
         }
         for it in effects.wake_ups {
             let (from, to) = (of.clone(), of.clone());
-            let sent = Sent { from, to, tag: it.command, body: it.body, refused: None };
+            let sent = QueuedCommand { from, to, tag: it.command, body: it.body, refused: None };
             self.wake_ups.push((it.at, sent));
         }
     }
 
-    fn send(&mut self, sent: Sent) {
+    fn send(&mut self, sent: QueuedCommand) {
         self.work.0 += 1;
         let link = (sent.from.key.clone(), sent.to.key.clone());
         self.links.entry(link).or_default().push_back(sent);
     }
 
-    fn receive(&mut self, sent: Sent) {
+    fn receive(&mut self, sent: QueuedCommand) {
         let caller = Caller::Entity(sent.from.clone());
         if let Outcome::Refusal(_) = self.run(&sent.to, &caller, sent.tag, &sent.body) {
             let Some((tag, body)) = sent.refused else {
                 self.dead_letters += 1;
                 return;
             };
-            self.send(Sent { from: sent.to, to: sent.from, tag, body, refused: None });
+            self.send(QueuedCommand { from: sent.to, to: sent.from, tag, body, refused: None });
         }
     }
 
@@ -458,7 +458,7 @@ impl World {
         due.min_by_key(|(_, (at, _))| *at).map(|(index, _)| index)
     }
 
-    fn family(&self, of: &Address) -> &entity::registry::KindDescriptor {
+    fn descriptor(&self, of: &Address) -> &entity::registry::KindDescriptor {
         self.registry.kind(of.kind).expect("registered")
     }
 
@@ -466,7 +466,7 @@ impl World {
         &'a self,
         of: &'a Address,
         caller: &'a Caller,
-        state: &'a Stored,
+        state: &'a StoredEntity,
     ) -> TransactionScope<'a> {
         TransactionScope {
             key: &of.key,

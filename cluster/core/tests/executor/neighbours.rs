@@ -17,30 +17,30 @@ use super::*;
 
 /// Microseconds of virtual time.
 #[derive(Clone, Debug, Default)]
-struct Clock(Arc<AtomicU64>);
+struct VirtualClock(Arc<AtomicU64>);
 
-struct Timed(Box<dyn EntityActivation>, Clock);
+struct TimedActivation(Box<dyn EntityActivation>, VirtualClock);
 
-struct Threads(Clock, Sender<DetachedRun>);
+struct VirtualWorkers(VirtualClock, Sender<DetachedRun>);
 
-struct Committed<'a>(&'a dyn Ledger);
+struct CommittedRows<'a>(&'a dyn Ledger);
 
 /// One shard with its thread, and any number of other threads.
-struct Machine {
+struct ThreadedShard {
     world: World,
-    clock: Clock,
+    clock: VirtualClock,
     started: Receiver<DetachedRun>,
     /// Each with its end and its time.
     running: Vec<(u64, u64, FinishedRun)>,
 }
 
-impl Interceptor for Clock {
+impl Interceptor for VirtualClock {
     fn wrap(&self, _: u16, entity: Box<dyn EntityActivation>) -> Box<dyn EntityActivation> {
-        Box::new(Timed(entity, self.clone()))
+        Box::new(TimedActivation(entity, self.clone()))
     }
 }
 
-impl EntityActivation for Timed {
+impl EntityActivation for TimedActivation {
     fn run(
         &self,
         scope: &TransactionScope<'_>,
@@ -70,7 +70,7 @@ impl EntityActivation for Timed {
     }
 }
 
-impl Workers for Threads {
+impl Workers for VirtualWorkers {
     fn elapsed(&self) -> Duration {
         Duration::from_micros(self.0.0.load(Relaxed))
     }
@@ -83,7 +83,7 @@ impl Workers for Threads {
 }
 
 /// A monitor that gives all runs together a second.
-impl Monitor for Clock {
+impl Monitor for VirtualClock {
     fn begin(&self, _: &HandlerRun<'_>) {}
 
     fn set_reading(&self, _: bool) {}
@@ -103,7 +103,7 @@ impl Monitor for Clock {
     }
 }
 
-impl RowSource for Committed<'_> {
+impl RowSource for CommittedRows<'_> {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         self.0.get(key)
     }
@@ -113,17 +113,17 @@ impl RowSource for Committed<'_> {
     }
 }
 
-impl Machine {
+impl ThreadedShard {
     fn new(knobs: ExecutorLimits) -> Self {
         let (mut world, clock, mut registry) =
-            (World::with(1, knobs), Clock::default(), Registry::default());
+            (World::with(1, knobs), VirtualClock::default(), Registry::default());
         registry.add::<Tally>();
         registry.add::<Sheet>();
         registry.interceptor = Some(Box::new(clock.clone()));
         world.registry = Arc::new(registry);
         world.fail_over(0);
         let (sender, started) = channel();
-        world.shards[0].executor.set_workers(Box::new(Threads(clock.clone(), sender)));
+        world.shards[0].executor.set_workers(Box::new(VirtualWorkers(clock.clone(), sender)));
         Self { world, clock, started, running: Vec::new() }
     }
 
@@ -156,7 +156,7 @@ impl Machine {
     fn run_threads(&mut self) {
         let (now, shard) = (self.clock.0.fetch_add(100, Relaxed) + 100, &mut self.world.shards[0]);
         for run in self.started.try_iter() {
-            let finished = run.run(&Committed(&shard.memory.seat(shard.seat)));
+            let finished = run.run(&CommittedRows(&shard.memory.seat(shard.seat)));
             let end = self.clock.0.swap(now, Relaxed);
             self.running.push((end, end - now, finished));
         }
@@ -184,7 +184,7 @@ impl Machine {
 /// One account keeps 200 commands that take `cost` waiting, spread over some entities, and another sends ten cheap ones at a
 /// time. Checks the order of each entity and the greedy caller's progress, and returns the other's longest wait.
 fn longest_wait_beside(cost: u64, entities: u64) -> u64 {
-    let mut machine = Machine::new(ExecutorLimits::default());
+    let mut machine = ThreadedShard::new(ExecutorLimits::default());
     let first = machine.send(1, "first", cost);
     machine.answer(first).unwrap();
     let (mut greedy, mut sums, mut sent, mut longest) = (VecDeque::new(), BTreeMap::new(), 0, 0);
@@ -234,7 +234,7 @@ fn slow_entities_delay_nobody_else() {
 
 #[test]
 fn the_first_slow_run_yields_and_takes_effect_once() {
-    let mut machine = Machine::new(ExecutorLimits::default());
+    let mut machine = ThreadedShard::new(ExecutorLimits::default());
     let (slow, light) = (machine.send(1, "a", 300_000), machine.send(2, "b", 2));
     assert_eq!(machine.answer(light), Ok(2));
     assert!(machine.now() <= 7_000, "{} microseconds", machine.now());
@@ -244,7 +244,7 @@ fn the_first_slow_run_yields_and_takes_effect_once() {
 #[test]
 fn an_endless_run_with_yield_points_is_ended() {
     for is_message in [true, false] {
-        let mut machine = Machine::new(ExecutorLimits::default());
+        let mut machine = ThreadedShard::new(ExecutorLimits::default());
         machine.world.shards[0].executor.set_monitor(Some(Arc::new(machine.clock.clone())));
         if is_message {
             machine.forward(&name("a"), u64::MAX - 1);
@@ -263,7 +263,7 @@ fn an_endless_run_with_yield_points_is_ended() {
 
 #[test]
 fn the_callers_of_one_slow_entity_share_it_by_cost() {
-    let mut machine = Machine::new(ExecutorLimits::default());
+    let mut machine = ThreadedShard::new(ExecutorLimits::default());
     for _ in 0..20 {
         machine.send(1, "a", 50_000);
     }
@@ -274,8 +274,8 @@ fn the_callers_of_one_slow_entity_share_it_by_cost() {
 }
 
 /// A machine with three messages in the mailbox of an entity, of which the first one runs.
-fn with_mailbox(slow: &Name) -> Machine {
-    let mut machine = Machine::new(ExecutorLimits::default());
+fn with_mailbox(slow: &Name) -> ThreadedShard {
+    let mut machine = ThreadedShard::new(ExecutorLimits::default());
     for n in [90_000, 4, 80_000] {
         machine.forward(slow, n);
     }
@@ -298,8 +298,10 @@ fn messages_to_a_slow_entity_hold_up_no_others() {
 
 #[test]
 fn full_mailboxes_hold_the_link_and_lose_nothing() {
-    let mut machine =
-        Machine::new(ExecutorLimits { outbox_bytes_soft: 2_000, ..ExecutorLimits::default() });
+    let mut machine = ThreadedShard::new(ExecutorLimits {
+        outbox_bytes_soft: 2_000,
+        ..ExecutorLimits::default()
+    });
     let others = [vec![name("a"); 30], vec![name("b"); 3]].concat();
     machine.world.start(&name("sender"), &Forward { others, n: 6_000, wants_refusal: false });
     for _ in 0..3_000 {
@@ -314,7 +316,7 @@ fn full_mailboxes_hold_the_link_and_lose_nothing() {
 fn a_mailbox_keeps_its_order_through_a_failover_and_a_split() {
     for splits in [false, true] {
         let slow = name(&World::new(2).name_in(1, 0));
-        let Machine { mut world, .. } = with_mailbox(&slow);
+        let ThreadedShard { mut world, .. } = with_mailbox(&slow);
         let forward = Forward { others: vec![slow.clone()], n: 6, wants_refusal: false };
         world.start(&name("sender"), &forward);
         world.step();
@@ -337,7 +339,7 @@ fn a_mailbox_keeps_its_order_through_a_failover_and_a_split() {
 
 #[test]
 fn a_detached_run_sees_uncommitted_rows_and_is_not_repeated() {
-    let mut machine = Machine::new(ExecutorLimits::default());
+    let mut machine = ThreadedShard::new(ExecutorLimits::default());
     let requests = [6_000; 4].map(|n| machine.add(1, "a", n));
     let tickets = [0, 1, 1, 2, 3].map(|it| machine.world.send(requests[it].clone()));
     for _ in 0..1_000 {
@@ -356,7 +358,7 @@ fn a_detached_run_sees_uncommitted_rows_and_is_not_repeated() {
 
 #[test]
 fn a_request_is_not_begun_after_its_deadline() {
-    let mut machine = Machine::new(ExecutorLimits::default());
+    let mut machine = ThreadedShard::new(ExecutorLimits::default());
     for ticket in 100..104 {
         let request = machine.add(1, "a", 10_000);
         machine.world.shards[0].executor.request(ticket, request, Duration::from_millis(20));
@@ -370,7 +372,8 @@ fn a_request_is_not_begun_after_its_deadline() {
 
 #[test]
 fn a_full_queue_refuses_only_those_that_have_filled_it() {
-    let mut machine = Machine::new(ExecutorLimits { queue_max: 256, ..ExecutorLimits::default() });
+    let mut machine =
+        ThreadedShard::new(ExecutorLimits { queue_max: 256, ..ExecutorLimits::default() });
     let flood = [2; 257].map(|n| machine.send(1, "a", n));
     let light = machine.send(2, "a", 2);
     assert_eq!([flood[256], light].map(|it| machine.answer(it)), [Err(Failure::Overloaded), Ok(4)]);

@@ -90,9 +90,9 @@ impl Diary {
 }
 
 /// The monitor of a node that has restarted after a fault, which has disabled its handler or not.
-struct Restarted(HandlerFault, bool);
+struct RestartedMonitor(HandlerFault, bool);
 
-impl Monitor for Restarted {
+impl Monitor for RestartedMonitor {
     fn begin(&self, run: &HandlerRun<'_>) {
         assert_ne!(*run.entity, self.0.entity, "the process would end again");
     }
@@ -259,7 +259,7 @@ fn the_work_of_a_disabled_handler_waits_for_the_next_program() {
     for n in [1, 2] {
         world.call(&name("b"), &WriteLater(n, n)).unwrap().unwrap();
     }
-    let monitor = Restarted(fault(&world, false), true);
+    let monitor = RestartedMonitor(fault(&world, false), true);
     world.crash(0);
     world.shards[0].executor.set_monitor(Some(Arc::new(monitor)));
     world.pass(Duration::from_secs(3));
@@ -392,7 +392,7 @@ fn a_fault_of_the_last_process_is_quarantined_before_any_handler_runs() {
         let mut world = diaries(ExecutorLimits::default());
         world.release = entity::Release(cluster_release);
         world.call(&name("a"), &WriteLater(1, 1)).unwrap().unwrap();
-        let monitor = Restarted(fault(&world, is_query), false);
+        let monitor = RestartedMonitor(fault(&world, is_query), false);
         world.crash(0);
         world.shards[0].executor.set_monitor(Some(Arc::new(monitor)));
         world.pass(Duration::from_secs(2));

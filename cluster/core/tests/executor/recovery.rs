@@ -65,9 +65,9 @@ fn a_lost_child_is_rebuilt_from_the_log_of_its_parent() {
         world.begin_split(parent);
         world.end_split(parent);
 
-        let mut remains = SurvivingState::of(&mut world);
-        remains.logs.insert(child, Vec::new());
-        let mut world = remains.restore(&remains.recover(&remains.logs));
+        let mut surviving = SurvivingState::of(&mut world);
+        surviving.logs.insert(child, Vec::new());
+        let mut world = surviving.restore(&surviving.recover(&surviving.logs));
         assert_eq!(world.ask(&splits::moved(), &LogOf).unwrap().unwrap().0, [(1, 2)]);
     });
 }
@@ -90,23 +90,23 @@ fn a_forwarded_message_stays_ahead_of_later_ones() {
         world.broken_link = Some((parent, child));
         world.settle();
 
-        let remains = SurvivingState::of(&mut world);
-        let mut world = remains.restore(&remains.recover(&remains.logs));
+        let surviving = SurvivingState::of(&mut world);
+        let mut world = surviving.restore(&surviving.recover(&surviving.logs));
         assert_eq!(world.ask(&to, &LogOf).unwrap().unwrap().0, [(1, 2), (2, 4)]);
     });
 }
 
 fn simulate(seed: u64) {
     let mut chance = Rng::of(seed, "recovery");
-    let mut remains = disaster(&mut chance);
+    let mut surviving = disaster(&mut chance);
     let (has_logs, has_all_shards) = (chance.below(5) > 0, chance.below(8) > 0);
     if !has_all_shards {
-        remains.logs.remove(&ShardId(chance.index(remains.logs.len()).try_into().unwrap()));
+        surviving.logs.remove(&ShardId(chance.index(surviving.logs.len()).try_into().unwrap()));
     }
     let purged = BTreeMap::new();
-    let recovery = remains.recover(if has_logs { &remains.logs } else { &purged });
-    assert!(recovery.at > remains.ended_at, "seed {seed}: times and ids are given out again");
-    let mut world = remains.restore(&recovery);
+    let recovery = surviving.recover(if has_logs { &surviving.logs } else { &purged });
+    assert!(recovery.at > surviving.ended_at, "seed {seed}: times and ids are given out again");
+    let mut world = surviving.restore(&recovery);
     for sender in 0..ENTITIES {
         let to_all = forward((0..ENTITIES).map(entity).collect(), number(STEPS, sender));
         world.call(&entity(sender), &to_all).unwrap().unwrap();
@@ -122,7 +122,7 @@ fn simulate(seed: u64) {
         || recovery.shards().any(|it| recovery.is_lost(it));
     if has_all_shards && (has_logs || !reports_loss) {
         let lost: Vec<_> =
-            remains.sent().into_iter().filter(|it| !counts.contains_key(it)).collect();
+            surviving.sent().into_iter().filter(|it| !counts.contains_key(it)).collect();
         assert!(lost.is_empty() && !reports_loss, "lost {lost:?}: {context}");
     }
     // A child that is ahead of its parent has the effects of messages that the parent is still waiting for.
@@ -176,16 +176,16 @@ fn disaster(chance: &mut Rng) -> SurvivingState {
         world.settle();
         moments.push((world.now, (*world.directory).clone()));
     }
-    let mut remains = SurvivingState::of(&mut world);
+    let mut surviving = SurvivingState::of(&mut world);
     let lag = 1 + chance.index(LAG_MAX);
     let recent = &moments[moments.len() - 1 - lag..];
-    for log in remains.logs.values_mut() {
+    for log in surviving.logs.values_mut() {
         let safe = log.partition_point(|it| it.time < recent[0].0);
         if chance.below(3) > 0 {
             log.truncate(safe + chance.index(log.len() - safe + 1));
         }
     }
-    SurvivingState { known: chance.pick(recent).1.clone(), ..remains }
+    SurvivingState { known: chance.pick(recent).1.clone(), ..surviving }
 }
 
 impl SurvivingState {

@@ -35,7 +35,7 @@ fn shop() -> MetaFixture {
 }
 
 fn assert_refused(meta: &mut MetaFixture, catalog: Catalog, code: &str) {
-    let why = meta.roster().check_program(Some(&catalog)).unwrap_err();
+    let why = meta.metadata().check_program(Some(&catalog)).unwrap_err();
     assert!(why.starts_with(code), "{why}");
     assert_eq!(register(meta, 1, catalog), Err(CatalogError::Incompatible { why }));
 }
@@ -53,10 +53,10 @@ fn nodes_can_go_back_until_the_application_is_finalized() {
     );
     for catalog in [new(), program(1, &["cart"]), new()] {
         register(&mut meta, 2, catalog).unwrap();
-        assert_eq!(meta.roster().releases().application(), 1);
+        assert_eq!(meta.metadata().releases().application(), 1);
     }
     assert_eq!([meta.call(&finalize), meta.call(&finalize)], [Ok(()), Ok(())]);
-    assert_eq!(meta.roster().releases(), Release::NEWEST.with_application(2));
+    assert_eq!(meta.metadata().releases(), Release::NEWEST.with_application(2));
     assert_refused(&mut meta, program(1, &["cart"]), "release_too_old");
     assert_refused(&mut meta, program(2, &["cart"]), "kind_missing");
     assert_eq!(meta.call(&FinalizeApplication { release: 1 }), Err(CatalogError::Lower));
@@ -69,7 +69,7 @@ fn a_new_kind_is_adopted_when_all_nodes_have_it() {
     let mut meta = shop();
     for (node, kinds) in [(1, 1), (2, 2)] {
         register(&mut meta, node, program(1, &["cart", "order"])).unwrap();
-        assert_eq!(meta.roster().catalog.unwrap().kinds.len(), kinds);
+        assert_eq!(meta.metadata().catalog.unwrap().kinds.len(), kinds);
     }
     assert_refused(&mut meta, program(1, &["cart"]), "kind_missing");
 }
@@ -88,6 +88,6 @@ fn a_cluster_keeps_its_application() {
         register(&mut MetaFixture::founded(), 1, program(1, &[])),
         Err(CatalogError::Builtin)
     );
-    assert_eq!(MetaFixture::founded().roster().check_program(None), Ok(()));
-    assert!(shop().roster().check_program(None).unwrap_err().starts_with("application_differs"));
+    assert_eq!(MetaFixture::founded().metadata().check_program(None), Ok(()));
+    assert!(shop().metadata().check_program(None).unwrap_err().starts_with("application_differs"));
 }

@@ -12,17 +12,17 @@ use crate::rig::{MetaFixture, found, node};
 /// Migrates shards until none is due. Returns the number of shards in each group.
 fn regroup(meta: &mut MetaFixture, setting: u64) -> Vec<usize> {
     for _ in 0..50 {
-        let roster = meta.roster();
-        let Some((shard, to)) = roster.next_migration(setting, &BTreeSet::new()) else {
-            let mut sizes: Vec<_> = roster
+        let metadata = meta.metadata();
+        let Some((shard, to)) = metadata.next_migration(setting, &BTreeSet::new()) else {
+            let mut sizes: Vec<_> = metadata
                 .assignments
                 .range(..META.0)
-                .map(|it| roster.shards_of(*it.0).count())
+                .map(|it| metadata.shards_of(*it.0).count())
                 .collect();
             sizes.sort_unstable();
             return sizes;
         };
-        let home = roster.home(shard);
+        let home = metadata.home(shard);
         let mut take = |later, step| meta.call(&Migrate { shard, epoch: home.epoch + later, step });
         take(0, MigrationStep::Begin(to, [1, 2, 3].map(NodeId).into())).unwrap();
         assert_eq!(take(0, MigrationStep::Arrive), Err(MigrateError::Changed), "not sealed");
@@ -32,10 +32,10 @@ fn regroup(meta: &mut MetaFixture, setting: u64) -> Vec<usize> {
         assert_eq!(take(0, MigrationStep::Seal(to)), Err(MigrateError::Changed), "too late");
         take(1, MigrationStep::Release).unwrap();
         assert_eq!(
-            meta.roster().is_dissolved(home.group),
-            roster.shards_of(home.group).count() == 1
+            meta.metadata().is_dissolved(home.group),
+            metadata.shards_of(home.group).count() == 1
         );
-        assert!(!roster.is_dissolved(to), "an old roster says nothing of a new group");
+        assert!(!metadata.is_dissolved(to), "an old roster says nothing of a new group");
     }
     panic!("the migrations never end");
 }
@@ -50,7 +50,7 @@ fn groups_follow_the_setting_pins_and_nodes() {
     assert_eq!(regroup(&mut meta, 0), [7]);
     assert_eq!(meta.describe().assignments.len(), 8, "it lists shards, and not groups");
 
-    let placed = meta.roster().placement(&BTreeSet::new())[&ShardId(2)].clone();
+    let placed = meta.metadata().placement(&BTreeSet::new())[&ShardId(2)].clone();
     for (node, expected) in
         [(Some(placed[0]), vec![7]), (Some(placed[1]), vec![1, 6]), (None, vec![7])]
     {
@@ -69,8 +69,8 @@ fn a_new_cluster_needs_no_migration() {
         let nodes = ["a", "b", "c", "d", "e"][..count].iter().map(|it| node(it)).collect();
         let mut meta = MetaFixture::new();
         meta.call(&Found { shards, nodes, ..found(&[]) }).unwrap();
-        assert_eq!(meta.roster().assignments.len(), groups + 1);
-        assert_eq!(meta.roster().next_migration(0, &BTreeSet::new()), None);
+        assert_eq!(meta.metadata().assignments.len(), groups + 1);
+        assert_eq!(meta.metadata().next_migration(0, &BTreeSet::new()), None);
         assert_eq!(meta.describe().assignments.len(), shards as usize + 1);
     }
 }

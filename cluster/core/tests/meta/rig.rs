@@ -101,7 +101,7 @@ impl MetaFixture {
         self.memory.rows().map(|(key, row)| (key.clone(), row.clone())).collect()
     }
 
-    pub(crate) fn roster(&mut self) -> ClusterMetadata {
+    pub(crate) fn metadata(&mut self) -> ClusterMetadata {
         let (from, to) = ClusterMetadata::rows();
         let rows = self.rows().into_iter();
         ClusterMetadata::read(rows.filter(|(key, _)| from[..] <= key[..] && key[..] < to[..]))

@@ -32,9 +32,11 @@ fn a_cluster_is_founded_once() {
         let nodes: BTreeSet<u32> = assignment.members.iter().map(|it| it.node).collect();
         assert_eq!((assignment.version, nodes), (1, BTreeSet::from([1, 2, 3])));
     }
-    let roster = meta.roster();
-    assert_eq!(roster.shard_for(&Address { kind: Meta::TAG, key: MetaKey.to_bytes() }), Ok(META));
-    assert!(roster.directory().is_some() && roster.has(ShardId(3)) && !roster.has(ShardId(4)));
+    let metadata = meta.metadata();
+    assert_eq!(metadata.shard_for(&Address { kind: Meta::TAG, key: MetaKey.to_bytes() }), Ok(META));
+    assert!(
+        metadata.directory().is_some() && metadata.has(ShardId(3)) && !metadata.has(ShardId(4))
+    );
 }
 
 #[test]
@@ -45,21 +47,21 @@ fn nodes_are_drained_one_at_a_time_and_never_the_last() {
     assert_eq!(meta.call(&PinShard { shard: 1, node: Some(NodeId(1)) }), Ok(()));
     assert_eq!(meta.call(&drain(1, true)), Err(MoveError::NotEmpty));
     assert_eq!(meta.call(&drain(1, false)), Ok(()));
-    assert!(!meta.roster().placement(&BTreeSet::new())[&ShardId(1)].contains(&NodeId(1)));
+    assert!(!meta.metadata().placement(&BTreeSet::new())[&ShardId(1)].contains(&NodeId(1)));
     assert_eq!(meta.call(&drain(1, true)), Ok(()));
     assert_eq!(meta.call(&drain(2, false)), Err(MoveError::Draining));
     assert_eq!(meta.call(&RemoveNode { node: NodeId(1) }), Err(MoveError::NotEmpty));
     let pin = |node| PinShard { shard: 0, node: Some(NodeId(node)) };
     assert_eq!(meta.call(&pin(1)), Err(MoveError::Unavailable));
     assert_eq!(meta.call(&pin(3)), Ok(()));
-    assert_eq!(meta.roster().placement(&BTreeSet::new())[&ShardId(0)], [NodeId(3), NodeId(2)]);
+    assert_eq!(meta.metadata().placement(&BTreeSet::new())[&ShardId(0)], [NodeId(3), NodeId(2)]);
 
-    for (shard, nodes) in meta.roster().placement(&BTreeSet::new()) {
+    for (shard, nodes) in meta.metadata().placement(&BTreeSet::new()) {
         meta.call(&Assign { shard: shard.0, after: 1, nodes, voters: Vec::new() }).unwrap();
     }
     assert_eq!(meta.call(&SetWeight { node: NodeId(2), weight: 0 }), Err(MoveError::Copies));
     assert_eq!(meta.call(&drain(2, false)), Ok(()));
-    for shard in meta.roster().shards() {
+    for shard in meta.metadata().shards() {
         let nodes = vec![NodeId(3)];
         meta.call(&Assign { shard: shard.0, after: 2, nodes, voters: Vec::new() }).unwrap();
     }
@@ -125,10 +127,10 @@ fn nodes_join_under_their_name_and_disk() {
     assert_eq!(meta.call(&Join { node: node("d") }), Ok(NodeId(4)));
     let heavier = NodeRecord { weight: 200, ..node("d") };
     assert_eq!(meta.call(&Join { node: heavier.clone() }), Ok(NodeId(4)), "the same disk");
-    assert_eq!(meta.roster().nodes[&NodeId(4)], heavier);
+    assert_eq!(meta.metadata().nodes[&NodeId(4)], heavier);
     let wiped = NodeRecord { disk: 1, ..node("d") };
     assert_eq!(meta.call(&Join { node: wiped }), Ok(NodeId(5)), "another disk is another node");
-    assert_eq!(meta.roster().nodes[&NodeId(4)].weight, 0, "and the old one holds nothing");
+    assert_eq!(meta.metadata().nodes[&NodeId(4)].weight, 0, "and the old one holds nothing");
     assert_eq!(meta.call(&Join { node: node("") }), Err(JoinError::Node));
     for number in 6..=NODES_MAX {
         meta.call(&Join { node: node(&format!("n{number}")) }).unwrap();
@@ -144,11 +146,11 @@ fn a_replica_that_lost_data_gets_a_new_member_id() {
     assert!(first.node == 2 && first.life > 1, "{first:?}");
     let life = meta.call(&begin).unwrap();
     assert!(life.life > first.life, "the one before may have begun: {life:?}");
-    let members = meta.roster().members(ShardId(1));
+    let members = meta.metadata().members(ShardId(1));
     assert!(members.iter().filter(|it| it.node == 2).eq([&life]), "{members:?}");
     let other = meta.call(&BeginLife { group: META.0, node: NodeId(2) }).unwrap();
     assert_ne!(other.life, life.life, "lives are counted across groups");
-    assert_eq!(meta.roster().follower(NodeId(2)), other);
+    assert_eq!(meta.metadata().follower(NodeId(2)), other);
     for unknown in [(1, 9), (77, 2), (META.0, 9)] {
         let begin = BeginLife { group: unknown.0, node: NodeId(unknown.1) };
         assert_eq!(meta.call(&begin), Err(LifeError::Unknown), "{unknown:?}");
@@ -161,10 +163,10 @@ fn stale_shard_assignments_are_refused() {
     meta.call(&Join { node: node("d") }).unwrap();
     let nodes = |nodes: &[u32]| nodes.iter().copied().map(NodeId).collect::<Vec<_>>();
     let assign = Assign { shard: 0, after: 1, nodes: nodes(&[4, 1, 2]), voters: vec![] };
-    let before = meta.roster().members(ShardId(0));
+    let before = meta.metadata().members(ShardId(0));
     assert_eq!(meta.call(&assign), Ok(()));
     assert_eq!(meta.call(&assign), Err(AssignError::Changed), "somebody was quicker");
-    let members = meta.roster().members(ShardId(0));
+    let members = meta.metadata().members(ShardId(0));
     assert_eq!(members.iter().map(|it| it.node).collect::<Vec<_>>(), [4, 1, 2]);
     assert!(members[1..].iter().all(|it| before.contains(it)), "who holds it stays who he is");
     assert!(members[0].life > 1, "who begins is somebody new");
@@ -184,13 +186,13 @@ fn a_voter_keeps_its_member_id() {
     }
     let nodes = |nodes: [u32; 3]| nodes.map(NodeId).to_vec();
     let shard = ShardId(0);
-    let voters = meta.roster().members(shard);
+    let voters = meta.metadata().members(shard);
     let away = Assign { shard: 0, after: 1, nodes: nodes([1, 2, 4]), voters: vec![] };
     meta.call(&away).unwrap();
-    let moving = meta.roster().members(shard);
+    let moving = meta.metadata().members(shard);
     let back = Assign { shard: 0, after: 2, nodes: nodes([3, 4, 5]), voters: voters.clone() };
     meta.call(&back).unwrap();
-    let members = meta.roster().members(shard);
+    let members = meta.metadata().members(shard);
     let of = |all: &[Member], node: u32| all.iter().find(|it| it.node == node).copied().unwrap();
     assert_eq!(members[0], of(&voters, 3), "it has not left yet");
     assert_eq!(members[1], of(&moving, 4), "it is on its way");
@@ -202,19 +204,19 @@ fn a_node_is_forgotten_when_it_holds_nothing_and_another_has_its_place() {
     let mut meta = MetaFixture::founded();
     let retire = Retire { node: NodeId(2) };
     assert_eq!(meta.call(&retire), Err(RetireError::Needed), "nobody has its place");
-    let name = meta.roster().nodes[&NodeId(2)].name.clone();
+    let name = meta.metadata().nodes[&NodeId(2)].name.clone();
     let wiped = NodeRecord { disk: 77, ..node(&name) };
     assert_eq!(meta.call(&Join { node: wiped }), Ok(NodeId(4)));
     assert_eq!(meta.call(&retire), Err(RetireError::Needed), "it holds copies");
-    let roster = meta.roster();
-    for (shard, assignment) in roster.assignments.into_iter().map(|it| (ShardId(it.0), it.1)) {
+    let metadata = meta.metadata();
+    for (shard, assignment) in metadata.assignments.into_iter().map(|it| (ShardId(it.0), it.1)) {
         let nodes = [1, 3, 4].map(NodeId).to_vec();
         let (shard, after, voters) = (shard.0, assignment.version, vec![]);
         meta.call(&Assign { shard, after, nodes, voters }).unwrap();
     }
     assert_eq!(meta.call(&retire), Ok(()));
     assert_eq!(meta.call(&retire), Ok(()), "a repeat has no effect");
-    assert!(!meta.roster().nodes.contains_key(&NodeId(2)));
+    assert!(!meta.metadata().nodes.contains_key(&NodeId(2)));
     assert_eq!(meta.call(&Join { node: node("e") }), Ok(NodeId(5)), "numbers are not used again");
     meta.caller = Caller::Anyone;
     assert_eq!(meta.call(&retire), Err(RetireError::Forbidden));
@@ -225,40 +227,40 @@ fn the_version_of_a_cluster_rises_when_every_node_can_read_it() {
     let at = |name: &str, release| NodeRecord { release, ..node(name) };
     let mut meta = MetaFixture::new();
     assert_eq!(meta.call(&Finalize { release: 1 }), Err(FinalizeError::NotFounded));
-    assert_eq!(meta.roster().release(), Release::OLDEST, "nobody has said anything yet");
+    assert_eq!(meta.metadata().release(), Release::OLDEST, "nobody has said anything yet");
     let (old, new) = (Release::OLDEST.0, Release::NEWEST.0);
     let nodes = vec![at("a", new), at("b", old), at("c", old)];
     let found = Found { nodes, ..found(&[]) };
     assert_eq!(meta.call(&found), Ok(()));
-    assert_eq!(meta.roster().cluster.release, old, "what all of them can read");
+    assert_eq!(meta.metadata().cluster.release, old, "what all of them can read");
     assert_eq!(meta.call(&Join { node: at("d", old - 1) }), Err(JoinError::TooOld));
     assert_eq!(meta.call(&Finalize { release: old - 1 }), Err(FinalizeError::Lower));
     assert_eq!(meta.call(&Finalize { release: new }), Err(FinalizeError::Behind));
     for (name, release) in [("b", new), ("b", old), ("b", new), ("c", new)] {
         meta.call(&Join { node: at(name, release) }).unwrap();
-        assert_eq!(meta.roster().release(), Release::OLDEST, "a restart raises nothing");
+        assert_eq!(meta.metadata().release(), Release::OLDEST, "a restart raises nothing");
     }
     assert_eq!(meta.call(&Finalize { release: new }), Ok(()));
     assert_eq!(meta.call(&Finalize { release: new }), Ok(()), "a repeat has no effect");
-    assert_eq!(meta.roster().release(), Release::NEWEST);
+    assert_eq!(meta.metadata().release(), Release::NEWEST);
     assert_eq!(meta.call(&Join { node: at("b", old) }), Err(JoinError::TooOld), "it is too late");
     assert_eq!(meta.call(&found), Ok(()), "a repeat of the founding changes nothing");
-    assert_eq!(meta.roster().release(), Release::NEWEST);
+    assert_eq!(meta.metadata().release(), Release::NEWEST);
     meta.caller = Caller::Anyone;
     assert_eq!(meta.call(&Finalize { release: new }), Err(FinalizeError::Forbidden));
 }
 
 #[test]
 fn an_old_cluster_is_below_the_floor_until_its_release_is_stored() {
-    assert!(!MetaFixture::new().roster().is_below_floor(), "there is no cluster yet");
+    assert!(!MetaFixture::new().metadata().is_below_floor(), "there is no cluster yet");
     let (mut meta, raise) = (MetaFixture::founded(), Finalize { release: Release::OLDEST.0 });
     for name in ["a", "b", "c"] {
         assert_eq!(meta.call(&raise), Err(FinalizeError::Behind));
         meta.call(&Join { node: NodeRecord { release: Release::NEWEST.0, ..node(name) } }).unwrap();
-        assert!(meta.roster().is_below_floor());
+        assert!(meta.metadata().is_below_floor());
     }
     assert_eq!(meta.call(&raise), Ok(()));
-    assert!(!meta.roster().is_below_floor());
+    assert!(!meta.metadata().is_below_floor());
     assert_eq!(meta.describe().cluster.release, Release::OLDEST.0);
     assert_eq!(meta.call(&Join { node: node("a") }), Err(JoinError::TooOld));
 }
@@ -296,7 +298,7 @@ fn a_node_goes_on_with_the_folder_that_it_had() {
     assert_eq!(meta.call(&resume(&starts)), Ok(()));
     let ahead = Starts { heard: starts.count + 1, ..starts.clone() };
     assert_eq!(meta.call(&resume(&ahead)), Err(ResumeError::Ahead), "the cluster was put back");
-    assert_eq!(meta.roster().starts, [(NodeId(2), starts.newest().unwrap())].into());
+    assert_eq!(meta.metadata().starts, [(NodeId(2), starts.newest().unwrap())].into());
     let nobody = Resume { node: NodeId(9), starts: starts.clone() };
     assert_eq!(meta.call(&nobody), Err(ResumeError::Unknown));
     let foreign = Resume { starts: Starts { heard: 1, ..starts.clone() }, ..nobody };
@@ -343,12 +345,12 @@ fn one_shard_at_a_time_is_split_and_none_in_a_backup() {
     for (begin, expected) in cases {
         assert_eq!(meta.call(&begin), expected, "{begin:?}");
     }
-    assert_eq!(meta.roster().splitting(), Some((ShardId(0), ShardId(4))));
+    assert_eq!(meta.metadata().splitting(), Some((ShardId(0), ShardId(4))));
 
     for _ in 0..2 {
         meta.call(&EndSplit { child: ShardId(4) }).unwrap();
     }
-    assert_eq!(meta.roster().directory().as_deref(), Directory::after(4, &[ShardId(0)]).as_ref());
+    assert_eq!(meta.metadata().directory().as_deref(), Directory::after(4, &[ShardId(0)]).as_ref());
     assert_eq!(meta.call(&split(4, 5)), Ok(()));
 }
 
@@ -361,8 +363,8 @@ fn a_restore_begins_before_the_founding_and_never_goes_back() {
     meta.call(&found(&["a"])).unwrap();
     assert_eq!(meta.call(&set(RestoreStage::Blobs)), Ok(RestoreStage::Blobs));
     assert_eq!(meta.call(&set(RestoreStage::Rows)), Ok(RestoreStage::Blobs));
-    let roster = ClusterMetadata::read(meta.rows());
-    assert_eq!((roster.incarnation(), roster.restore), (9, RestoreStage::Blobs));
+    let metadata = ClusterMetadata::read(meta.rows());
+    assert_eq!((metadata.incarnation(), metadata.restore), (9, RestoreStage::Blobs));
 }
 
 /// Every row of a shard that has done a little of everything, as it is stored. `UPDATE_GOLDEN=1` writes

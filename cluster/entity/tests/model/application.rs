@@ -240,15 +240,15 @@ fn defects_of_an_actor_do_not_reach_the_executor() {
 
     let head = CartV1 { prices: [(Sku("poison".into()), 1.0)].into() }.encoded(Release::NEWEST);
     let registry = try_registry(&[second()]).unwrap();
-    let family = registry.kind(Cart::TAG).unwrap();
-    assert_eq!((family.load)(Some(&head)).err(), Some(DataError::Invalid));
-    assert_eq!((family.format.as_ref().unwrap().head)(&head), Err(DataError::Invalid));
+    let descriptor = registry.kind(Cart::TAG).unwrap();
+    assert_eq!((descriptor.load)(Some(&head)).err(), Some(DataError::Invalid));
+    assert_eq!((descriptor.format.as_ref().unwrap().head)(&head), Err(DataError::Invalid));
 }
 
 /// The rows of a run that has used up its time.
-struct Late;
+struct OverdueRows;
 
-impl RowSource for Late {
+impl RowSource for OverdueRows {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         NoRows.get(key)
     }
@@ -282,7 +282,7 @@ impl Importer {
 fn a_bulk_write_is_a_yield_point() {
     let service = || Service::new("imports").entity::<Importer>();
     assert!(matches!(run_on(service(), &NoRows, 1, &Fill {}), HandlerResult::Done { .. }));
-    assert!(matches!(run_on(service(), &Late, 1, &Fill {}), HandlerResult::Miss(_)));
+    assert!(matches!(run_on(service(), &OverdueRows, 1, &Fill {}), HandlerResult::Miss(_)));
 }
 
 #[test]

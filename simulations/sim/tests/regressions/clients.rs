@@ -22,7 +22,9 @@ use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
 
-use super::rig::{Cluster, SECOND, SHARD, assert_kills, assert_passes, reply, total_query, until};
+use super::rig::{
+    SECOND, SHARD, ScriptedCluster, assert_kills, assert_passes, reply, total_query, until,
+};
 
 #[test]
 fn commands_wait_for_an_id_no_longer_than_their_deadline() {
@@ -94,12 +96,12 @@ fn answers_cached_during_an_earlier_subscription_are_not_served() {
 
 /// Opens a gateway on a node, and connects to it.
 fn connect(
-    cluster: &Cluster,
+    cluster: &ScriptedCluster,
     node: NodeId,
     realtime: Centrifugo,
 ) -> (SimulatedGateway, SimulatedPipe) {
     let node = cluster.node(node);
-    let door = SimulatedGateway::open(&node.context, &node.client, &node.clock, realtime);
+    let gateway = SimulatedGateway::open(&node.context, &node.client, &node.clock, realtime);
     let behavior = PipeBehavior {
         bytes_max: (u64::MAX, u64::MAX),
         fate: PipeFailure::Closed,
@@ -107,21 +109,21 @@ fn connect(
         window: 1 << 16,
         is_silent: (false, false),
     };
-    let pipe = door.connect(&behavior, &mut Rng::of(0, "socket")).unwrap();
-    (door, pipe)
+    let pipe = gateway.connect(&behavior, &mut Rng::of(0, "socket")).unwrap();
+    (gateway, pipe)
 }
 
 /// An anonymous WebSocket client of the second replica. A token that cannot be verified would disconnect it too.
-struct Socket {
+struct AnonymousSocket {
     stream: WebSocketStream<SimulatedPipe>,
-    _door: SimulatedGateway,
+    _gateway: SimulatedGateway,
 }
 
-impl Socket {
-    async fn connect(cluster: &Cluster) -> Self {
-        let (door, pipe) = connect(cluster, cluster.replicas[1], Centrifugo::default());
+impl AnonymousSocket {
+    async fn connect(cluster: &ScriptedCluster) -> Self {
+        let (gateway, pipe) = connect(cluster, cluster.replicas[1], Centrifugo::default());
         let (stream, _) = client_async("ws://localhost/connection/websocket", pipe).await.unwrap();
-        let mut socket = Self { stream, _door: door };
+        let mut socket = Self { stream, _gateway: gateway };
         socket.send(json!({ "id": 1, "connect": {} })).await;
         socket.expect_reply("connect").await;
         socket
@@ -153,7 +155,7 @@ impl Socket {
 #[test]
 fn an_isolated_node_disconnects_its_subscribers() {
     assert_kills(Mutant::SilenceUnreported, 3, async |cluster| {
-        let mut socket = Socket::connect(&cluster).await;
+        let mut socket = AnonymousSocket::connect(&cluster).await;
         socket.send(json!({ "id": 2, "subscribe": { "channel": "public:all" } })).await;
         socket.expect_reply("subscribe").await;
         cluster.isolate(cluster.replicas[1]);
@@ -164,7 +166,7 @@ fn an_isolated_node_disconnects_its_subscribers() {
 #[test]
 fn an_isolated_node_disconnects_a_client_without_subscriptions_at_its_next_command() {
     assert_kills(Mutant::IsolationUnnoticed, 3, async |cluster| {
-        let mut socket = Socket::connect(&cluster).await;
+        let mut socket = AnonymousSocket::connect(&cluster).await;
         cluster.isolate(cluster.replicas[1]);
         sleep(5 * SECOND).await;
         socket.send(json!({ "id": 2, "ping": {} })).await;
@@ -173,7 +175,7 @@ fn an_isolated_node_disconnects_a_client_without_subscriptions_at_its_next_comma
 }
 
 /// Moves shards to the second replica alone, and returns that node.
-async fn gather(cluster: &Cluster, shards: &[ShardId]) -> NodeId {
+async fn gather(cluster: &ScriptedCluster, shards: &[ShardId]) -> NodeId {
     let node = cluster.replicas[1];
     for shard in shards {
         cluster.assign_shard(*shard, &[node]).await;
@@ -189,7 +191,7 @@ fn an_isolated_node_keeps_its_clients_only_if_it_holds_every_group_alone() {
     for shards in [&[SHARD, META][..], &[SHARD], &[META]] {
         assert_passes(3, async |cluster| {
             let node = gather(&cluster, shards).await;
-            let mut socket = Socket::connect(&cluster).await;
+            let mut socket = AnonymousSocket::connect(&cluster).await;
             cluster.isolate(node);
             sleep(5 * SECOND).await;
             socket.send(json!({ "id": 2, "subscribe": { "channel": "public:all" } })).await;
@@ -207,7 +209,7 @@ fn an_isolated_node_keeps_its_clients_only_if_it_holds_every_group_alone() {
 fn an_isolated_node_disconnects_its_clients_while_its_last_move_is_under_way() {
     assert_passes(3, async |cluster| {
         let node = gather(&cluster, &[META]).await;
-        let mut socket = Socket::connect(&cluster).await;
+        let mut socket = AnonymousSocket::connect(&cluster).await;
         for other in [cluster.replicas[0], cluster.replicas[2]] {
             cluster.block(node, other, SHARD);
         }
@@ -221,9 +223,9 @@ fn an_isolated_node_disconnects_its_clients_while_its_last_move_is_under_way() {
 }
 
 /// Orders a user's clients to disconnect, and returns the code of the error, if there is one.
-async fn disconnect(cluster: &Cluster, through: NodeId) -> Option<u64> {
+async fn disconnect(cluster: &ScriptedCluster, through: NodeId) -> Option<u64> {
     let key = SimulatedGateway::operator_token().text().to_owned();
-    let (_door, pipe) = connect(cluster, through, Centrifugo::read(&Config::default()).unwrap());
+    let (_gateway, pipe) = connect(cluster, through, Centrifugo::read(&Config::default()).unwrap());
     let order = ("POST", format!("/api/disconnect?api_key={key}"), Some(json!({ "user": "ann" })));
     let ActionOutcome::Done(reply) = http::request(pipe, order, "", "order").await else {
         panic!("the server API answers with 200");

@@ -7,18 +7,18 @@ use entity::Time;
 use probe::Mutant;
 use tokio::time::{Instant, sleep};
 
-use super::rig::{Cluster, SECOND, SHARD, assert_kills, assert_passes, until};
+use super::rig::{SECOND, SHARD, ScriptedCluster, assert_kills, assert_passes, until};
 
 const HOUR_MICROS: i64 = 3_600_000_000;
 
 /// The true time, from a node whose clock is still right.
-fn true_time(cluster: &Cluster) -> impl Fn() -> Time + use<> {
+fn true_time(cluster: &ScriptedCluster) -> impl Fn() -> Time + use<> {
     let (time, at) = (cluster.node(NodeId(1)).client.now(), Instant::now());
     move || time + at.elapsed()
 }
 
 /// Writes through a node, and returns the time of the shard.
-async fn write(cluster: &Cluster, through: NodeId) -> Time {
+async fn write(cluster: &ScriptedCluster, through: NodeId) -> Time {
     cluster.write(through).await;
     cluster.router(through).time(SHARD)
 }

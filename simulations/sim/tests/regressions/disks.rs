@@ -3,16 +3,16 @@
 use probe::Mutant;
 use tokio::time::sleep;
 
-use super::rig::{Cluster, SECOND, assert_kills, assert_passes, throughout, until};
+use super::rig::{SECOND, ScriptedCluster, assert_kills, assert_passes, throughout, until};
 
 /// Writes until each log has a second segment.
-async fn write_a_segment(cluster: &Cluster) {
+async fn write_a_segment(cluster: &ScriptedCluster) {
     while segments(cluster).contains(&1) {
         cluster.write(cluster.replicas[0]).await;
     }
 }
 
-fn segments(cluster: &Cluster) -> Vec<usize> {
+fn segments(cluster: &ScriptedCluster) -> Vec<usize> {
     cluster.nodes().into_iter().map(|it| cluster.node(it).log.segments()).collect()
 }
 

@@ -5,13 +5,13 @@ use std::time::Duration;
 use cluster::transport::NodeId;
 use tokio::time::{Instant, sleep};
 
-use super::rig::{Cluster, SECOND, SHARD, assert_passes, throughout, until};
+use super::rig::{SECOND, SHARD, ScriptedCluster, assert_passes, throughout, until};
 
 /// Of the promised 200 ms, a real network may need 50 more: the answer to a probe is read with the next one.
 const FAILOVER_MAX: Duration = Duration::from_millis(150);
 
 /// Kills the leader, and asserts that a write through one other node succeeds in time.
-async fn assert_fails_over(cluster: &mut Cluster, through: NodeId, case: &str) {
+async fn assert_fails_over(cluster: &mut ScriptedCluster, through: NodeId, case: &str) {
     cluster.kill_process(cluster.replicas[0]);
     let killed_at = Instant::now();
     cluster.write(through).await;

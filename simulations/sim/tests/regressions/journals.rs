@@ -6,7 +6,7 @@ use entity::builtin::prelude::*;
 use futures::FutureExt;
 use workload::Call;
 
-use super::rig::{Cluster, SHARD, assert_passes, reply, request, until};
+use super::rig::{SHARD, ScriptedCluster, assert_passes, reply, request, until};
 
 const DURABLE: u64 = 0;
 const VOLATILE: u64 = 1;
@@ -56,7 +56,7 @@ fn page(edition: u64, number: u64) -> String {
     format!("{edition:5}{number:5}").repeat(PAGE_BYTES / 10)
 }
 
-impl Cluster {
+impl ScriptedCluster {
     async fn rewrite(&self, node: NodeId, book: u64) -> u64 {
         let command = request(Call::command(&book, &Rewrite));
         reply(&self.node(node).client.command(Caller::Operator, None, command).boxed_local().await)

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct List {
+struct RegressionList {
     regression: Vec<Regression>,
 }
 
@@ -24,7 +24,8 @@ struct Regression {
 fn every_past_bug_has_its_test() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let read = |path: &str| fs::read_to_string(root.join(path)).expect(path);
-    let list: List = toml::from_str(&read("simulations/scenarios/regressions.toml")).unwrap();
+    let list: RegressionList =
+        toml::from_str(&read("simulations/scenarios/regressions.toml")).unwrap();
     for Regression { what, file, test, mutant } in list.regression {
         let (source, head) = (read(&file), format!("fn {test}()"));
         let body = source.split("#[test]").find(|it| it.trim_start().starts_with(&head));

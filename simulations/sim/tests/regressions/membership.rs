@@ -8,7 +8,7 @@ use futures::FutureExt;
 use probe::Mutant;
 use tokio::time::sleep;
 
-use super::rig::{Cluster, SECOND, SHARD, assert_kills, assert_passes, throughout, until};
+use super::rig::{SECOND, SHARD, ScriptedCluster, assert_kills, assert_passes, throughout, until};
 
 #[test]
 fn an_idle_activation_ends_with_its_term() {
@@ -37,7 +37,7 @@ fn a_learner_that_has_never_answered_is_not_promoted() {
 }
 
 /// Two of three future voters fail after they have caught up. The old voters must keep serving.
-async fn fail_new_voters(mut cluster: Cluster, fail: fn(&mut Cluster, NodeId)) {
+async fn fail_new_voters(mut cluster: ScriptedCluster, fail: fn(&mut ScriptedCluster, NodeId)) {
     let (leader, new) = (cluster.replicas[0], [cluster.spares[0], cluster.spares[1]]);
     let group = cluster.group(leader, SHARD).unwrap();
     cluster.assign([leader, new[0], new[1]]).await;
@@ -52,7 +52,9 @@ async fn fail_new_voters(mut cluster: Cluster, fail: fn(&mut Cluster, NodeId)) {
 
 #[test]
 fn no_change_begins_while_most_new_voters_are_down() {
-    assert_kills(Mutant::NewVotersUnprobed, 5, async |it| fail_new_voters(it, Cluster::kill).await);
+    assert_kills(Mutant::NewVotersUnprobed, 5, async |it| {
+        fail_new_voters(it, ScriptedCluster::kill).await
+    });
 }
 
 #[test]

@@ -14,11 +14,11 @@ use simulations::workloads::counter::Totals;
 use tokio::time::{sleep, timeout};
 
 use super::rig::{
-    Cluster, SECOND, SHARD, assert_kills, assert_passes, inject, reply, throughout, total_query,
-    until,
+    SECOND, SHARD, ScriptedCluster, assert_kills, assert_passes, inject, reply, throughout,
+    total_query, until,
 };
 
-impl Cluster {
+impl ScriptedCluster {
     fn home(&self, node: NodeId) -> ShardGroupPlacement {
         self.router(node).roster().home(SHARD)
     }

@@ -5,21 +5,21 @@ use cluster::transport::NodeId;
 use runtime::readiness::{NotReady, Unready};
 use tokio::time::sleep;
 
-use super::rig::{Cluster, SECOND, SHARD, assert_passes, throughout, until};
+use super::rig::{SECOND, SHARD, ScriptedCluster, assert_passes, throughout, until};
 
 /// Runs `script` on a cluster whose nodes are all ready.
-fn run_ready(nodes: u32, script: impl AsyncFn(Cluster)) {
+fn run_ready(nodes: u32, script: impl AsyncFn(ScriptedCluster)) {
     assert_passes(nodes, async |cluster| {
         until("all are ready", &|| are_all_ready(&cluster)).await;
         script(cluster).await;
     });
 }
 
-fn readiness(cluster: &Cluster, node: NodeId) -> Result<(), NotReady> {
+fn readiness(cluster: &ScriptedCluster, node: NodeId) -> Result<(), NotReady> {
     cluster.node(node).node.readiness()
 }
 
-fn are_all_ready(cluster: &Cluster) -> bool {
+fn are_all_ready(cluster: &ScriptedCluster) -> bool {
     cluster.nodes().into_iter().all(|it| readiness(cluster, it).is_ok())
 }
 

@@ -14,7 +14,7 @@ use wal::folder::Folder;
 use wal::memory::MemoryFolder;
 use wal::{Options, Write};
 
-use super::rig::{Cluster, SECOND, SHARD, assert_kills, assert_passes, throughout, until};
+use super::rig::{SECOND, SHARD, ScriptedCluster, assert_kills, assert_passes, throughout, until};
 
 #[test]
 fn a_segment_stays_until_its_purge_is_durable() {
@@ -55,7 +55,7 @@ fn each_loss_of_data_gets_another_member_id() {
 }
 
 /// Kills the last replica with damaged rows, and moves the shard from there to the spare node.
-async fn replace_damaged_replica(cluster: &mut Cluster) {
+async fn replace_damaged_replica(cluster: &mut ScriptedCluster) {
     let [leader, follower, node] = cluster.replicas;
     cluster.node(node).rows.flush().unwrap();
     assert!(cluster.machine(node).decay(SHARD.0));
@@ -89,7 +89,7 @@ fn a_damaged_replica_is_rebuilt_if_its_shard_has_moved_away_and_back() {
 
 /// Assigns the last replica to the spare node, which is down. Then the outgoing voter crashes: it keeps the new cluster
 /// metadata and its log, but no rows of the shard.
-async fn crash_outgoing_voter(cluster: &mut Cluster) {
+async fn crash_outgoing_voter(cluster: &mut ScriptedCluster) {
     let ([leader, follower, node], spare) = (cluster.replicas, cluster.spares[0]);
     cluster.kill(spare);
     cluster.assign([leader, follower, spare]).await;
@@ -164,7 +164,7 @@ fn a_snapshot_is_not_acknowledged_before_the_log_is_synced() {
 }
 
 /// Commits a write without the last replica. Then the second one crashes, and its disk loses that write.
-pub(super) async fn lose_acknowledged_write(cluster: &mut Cluster) {
+pub(super) async fn lose_acknowledged_write(cluster: &mut ScriptedCluster) {
     let [leader, node, lagging] = cluster.replicas;
     cluster.block(leader, lagging, SHARD);
     cluster.machine(node).lie();
@@ -221,7 +221,7 @@ fn a_learner_calls_no_election() {
 }
 
 /// Moves the meta group off its leader. Returns that node, while it still leads as a learner, and the new voters.
-async fn demote_meta_leader(cluster: &Cluster) -> (NodeId, Vec<NodeId>) {
+async fn demote_meta_leader(cluster: &ScriptedCluster) -> (NodeId, Vec<NodeId>) {
     let leader = cluster.assigned(META)[0];
     let voters: Vec<_> = cluster.nodes().into_iter().filter(|it| *it != leader).collect();
     let group = cluster.group(leader, META).unwrap();
@@ -235,7 +235,7 @@ async fn demote_meta_leader(cluster: &Cluster) -> (NodeId, Vec<NodeId>) {
 }
 
 /// Whether a write to the meta group commits within half a second.
-async fn commits_meta_write(cluster: &Cluster, through: NodeId) -> bool {
+async fn commits_meta_write(cluster: &ScriptedCluster, through: NodeId) -> bool {
     let take = TakeIncarnations { count: 1 };
     let taken = timeout(SECOND / 2, meta::once(cluster.router(through), "take", &take));
     taken.boxed_local().await.is_ok_and(|it| it.is_ok())

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use super::recovery::lose_acknowledged_write;
 use super::rig::{
-    Cluster, SECOND, SHARD, assert_kills, inject, reply, throughout, total_query, until,
+    SECOND, SHARD, ScriptedCluster, assert_kills, inject, reply, throughout, total_query, until,
 };
 
 #[test]
@@ -103,7 +103,11 @@ fn a_session_advances_past_the_write_that_a_replica_has_shown_it() {
 }
 
 /// Reads the counter 0 through a node whose replica may answer.
-async fn read(cluster: &Cluster, node: NodeId, consistency: Consistency) -> (u64, SessionStamp) {
+async fn read(
+    cluster: &ScriptedCluster,
+    node: NodeId,
+    consistency: Consistency,
+) -> (u64, SessionStamp) {
     let running = cluster.node(node);
     let reads = Reads::new(&running.node, consistency);
     let asking = reads.scope(Box::pin(async {

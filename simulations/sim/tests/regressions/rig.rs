@@ -51,7 +51,7 @@ const POLL: Duration = Duration::from_millis(5);
 /// Longest wait for a condition, in virtual time.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-pub(super) struct Cluster {
+pub(super) struct ScriptedCluster {
     /// The replicas that [`SHARD`] begins with, its leader first.
     pub(super) replicas: [NodeId; 3],
     /// The other nodes.
@@ -70,17 +70,21 @@ struct Links {
 }
 
 /// Runs `script` on two new clusters of `nodes`: it must pass without `mutant`, and panic with it.
-pub(super) fn assert_kills(mutant: Mutant, nodes: u32, script: impl AsyncFn(Cluster)) {
+pub(super) fn assert_kills(mutant: Mutant, nodes: u32, script: impl AsyncFn(ScriptedCluster)) {
     probe::assert_kills(mutant, || run(Release::NEWEST, nodes, &|it| script(it).boxed_local()));
 }
 
 /// Runs `script` on a new cluster of `nodes`.
-pub(super) fn assert_passes(nodes: u32, script: impl AsyncFn(Cluster)) {
+pub(super) fn assert_passes(nodes: u32, script: impl AsyncFn(ScriptedCluster)) {
     assert_passes_at(Release::NEWEST, nodes, script);
 }
 
 /// Runs `script` on a cluster whose nodes have announced `release`. Below the floor it begins right after the founding.
-pub(super) fn assert_passes_at(release: Release, nodes: u32, script: impl AsyncFn(Cluster)) {
+pub(super) fn assert_passes_at(
+    release: Release,
+    nodes: u32,
+    script: impl AsyncFn(ScriptedCluster),
+) {
     run(release, nodes, &|cluster| script(cluster).boxed_local());
 }
 
@@ -92,13 +96,17 @@ pub(super) fn inject<const N: usize>(points: [Point; N]) -> impl Sized {
     guard
 }
 
-fn run<'a>(release: Release, nodes: u32, script: &dyn Fn(Cluster) -> LocalBoxFuture<'a, ()>) {
+fn run<'a>(
+    release: Release,
+    nodes: u32,
+    script: &dyn Fn(ScriptedCluster) -> LocalBoxFuture<'a, ()>,
+) {
     let _in_force = inject([Point::PlacementSkipped]);
     let mut builder = Builder::new_current_thread();
     builder.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&SEED.to_le_bytes()));
     let runtime = builder.build().unwrap();
     LocalSet::new().block_on(&runtime, async {
-        let mut cluster = Cluster::new(nodes);
+        let mut cluster = ScriptedCluster::new(nodes);
         cluster.found(release).await;
         if release >= Release::OLDEST {
             cluster.settle().await;
@@ -109,7 +117,7 @@ fn run<'a>(release: Release, nodes: u32, script: &dyn Fn(Cluster) -> LocalBoxFut
     });
 }
 
-impl Cluster {
+impl ScriptedCluster {
     fn new(nodes: u32) -> Self {
         let none = Some(BTreeSet::new());
         let scenario = Scenario { workloads: none.clone(), faults: none, ..Scenario::default() };

@@ -13,14 +13,14 @@ use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
 
-use super::rig::{Cluster, SECOND, assert_kills, inject};
+use super::rig::{SECOND, ScriptedCluster, assert_kills, inject};
 
 #[test]
 fn a_connection_is_closed_soon_after_its_session_has_ended() {
     assert_kills(Mutant::RevocationLate, 3, async |cluster| {
-        let mut user = User::connect(&cluster).await;
+        let mut user = ConnectedUser::connect(&cluster).await;
         let token: Token = user.token.parse().unwrap();
-        perform(&user.door, &user.token, "out", ClientAction::LogOut { session: token.session })
+        perform(&user.gateway, &user.token, "out", ClientAction::LogOut { session: token.session })
             .await;
         let next = timeout(10 * SECOND, user.socket.next()).await;
         assert!(matches!(next, Ok(Some(Ok(Message::Close(_))))), "{next:?}");
@@ -32,7 +32,7 @@ fn items_from_before_and_during_a_recovery_arrive_once() {
     for mutant in [Mutant::RecoveryDoubled, Mutant::RecoverySkipped] {
         assert_kills(mutant, 3, async |cluster| {
             let _in_force = inject([Point::PlacementSkipped, Point::PastLate]);
-            let mut user = User::connect(&cluster).await;
+            let mut user = ConnectedUser::connect(&cluster).await;
             user.publish("first").await;
             user.receive().await;
 
@@ -52,36 +52,36 @@ fn items_from_before_and_during_a_recovery_arrive_once() {
 }
 
 /// An account with a connection to the leader's gateway.
-struct User {
-    door: SimulatedGateway,
+struct ConnectedUser {
+    gateway: SimulatedGateway,
     id: String,
     token: String,
     socket: WebSocketStream<SimulatedPipe>,
 }
 
-impl User {
-    async fn connect(cluster: &Cluster) -> Self {
+impl ConnectedUser {
+    async fn connect(cluster: &ScriptedCluster) -> Self {
         let node = cluster.node(cluster.replicas[0]);
-        let door = SimulatedGateway::open(
+        let gateway = SimulatedGateway::open(
             &node.context,
             &node.client,
             &node.clock,
             centrifugo::Centrifugo::default(),
         );
         let account =
-            perform(&door, "", "register", ClientAction::Register { handle: "ann".to_owned() })
+            perform(&gateway, "", "register", ClientAction::Register { handle: "ann".to_owned() })
                 .await;
         let [id, token] = ["user", "token"].map(|it| account[it].as_str().unwrap().to_owned());
         let (socket, _) =
-            client_async("ws://roost/connection/websocket", pipe(&door)).await.unwrap();
-        let mut user = Self { door, id, token, socket };
+            client_async("ws://roost/connection/websocket", pipe(&gateway)).await.unwrap();
+        let mut user = Self { gateway, id, token, socket };
         user.send(json!({ "id": 1, "connect": { "token": user.token } })).await;
         assert!(user.receive().await[0].contains("\"connect\""));
         user
     }
 
     async fn publish(&self, body: &str) {
-        perform(&self.door, &self.token, body, ClientAction::Publish { body: body.to_owned() })
+        perform(&self.gateway, &self.token, body, ClientAction::Publish { body: body.to_owned() })
             .await;
     }
 
@@ -99,12 +99,17 @@ impl User {
     }
 }
 
-async fn perform(door: &SimulatedGateway, token: &str, key: &str, action: ClientAction) -> Value {
-    let outcome = request(pipe(door), action.http(), token, key).await;
+async fn perform(
+    gateway: &SimulatedGateway,
+    token: &str,
+    key: &str,
+    action: ClientAction,
+) -> Value {
+    let outcome = request(pipe(gateway), action.http(), token, key).await;
     let ActionOutcome::Done(reply) = outcome else { panic!("{action:?}: {outcome:?}") };
     reply
 }
 
-fn pipe(door: &SimulatedGateway) -> SimulatedPipe {
-    door.connect(&PipeBehavior::calm(), &mut Rng::of(0, "pipe")).unwrap()
+fn pipe(gateway: &SimulatedGateway) -> SimulatedPipe {
+    gateway.connect(&PipeBehavior::calm(), &mut Rng::of(0, "pipe")).unwrap()
 }

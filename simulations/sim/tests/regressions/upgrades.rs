@@ -27,7 +27,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, from_value, json};
 use tokio::time::sleep;
 
-use super::rig::{Cluster, SECOND, SHARD, assert_passes_at, throughout, until};
+use super::rig::{SECOND, SHARD, ScriptedCluster, assert_passes_at, throughout, until};
 
 const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
@@ -39,27 +39,27 @@ const BEN: UserId = UserId(Id(2));
 type Rows = BTreeSet<(Bytes, Bytes)>;
 
 /// Records that a node has started with this program.
-async fn announce(cluster: &Cluster, node: NodeId) {
+async fn announce(cluster: &ScriptedCluster, node: NodeId) {
     let router = cluster.router(node);
     until("it has its record", &|| router.roster().nodes.contains_key(&node)).await;
     let node = NodeRecord { release: Release::NEWEST.0, ..router.roster().nodes[&node].clone() };
     meta::once(router, "join", &Join { node }).boxed_local().await.unwrap();
 }
 
-async fn finalize(cluster: &Cluster) {
+async fn finalize(cluster: &ScriptedCluster) {
     let finalize = Finalize { release: Release::NEWEST.0 };
     meta::once(cluster.router(NODES[0]), "finalize", &finalize).boxed_local().await.unwrap();
     until("it is finalized", &|| serves_at(cluster, Release::NEWEST)).await;
 }
 
-fn migrate(cluster: &Cluster, nodes: &[NodeId]) {
+fn migrate(cluster: &ScriptedCluster, nodes: &[NodeId]) {
     for node in nodes {
         migrations::start(&cluster.node(*node).client);
     }
 }
 
 /// Whether all nodes are ready and have stored `release`, and the shard writes it.
-fn serves_at(cluster: &Cluster, release: Release) -> bool {
+fn serves_at(cluster: &ScriptedCluster, release: Release) -> bool {
     let is_ready = |it| {
         cluster.node(it).node.readiness().is_ok()
             && cluster.router(it).roster().cluster.release == release.0
@@ -156,7 +156,8 @@ fn migrated(fails_after: Option<u64>) -> (u64, Rows) {
     let result = RefCell::default();
     assert_passes_at(Release::OLDEST, 3, async |mut cluster| {
         let lacking = store_old_rows(&cluster).boxed_local().await;
-        let applied = |it: &Cluster| it.group(it.replicas[0], SHARD).unwrap().status().applied;
+        let applied =
+            |it: &ScriptedCluster| it.group(it.replicas[0], SHARD).unwrap().status().applied;
         let before = applied(&cluster);
 
         migrate(&cluster, &NODES);
@@ -183,7 +184,7 @@ fn migrated(fails_after: Option<u64>) -> (u64, Rows) {
 
 /// Stores a locked account, and another one with a private post and a message that show files. It then finalizes,
 /// takes back what older releases did not record of these, and returns those rows.
-async fn store_old_rows(cluster: &Cluster) -> Rows {
+async fn store_old_rows(cluster: &ScriptedCluster) -> Rows {
     for (user, handle) in [(ANN, "ann"), (BEN, "ben")] {
         send::<Open>(cluster, &user, json!({ "handle": handle, "password_hash": "" })).await;
     }
@@ -232,7 +233,7 @@ async fn store_old_rows(cluster: &Cluster) -> Rows {
 
 /// Sends a command as [`ANN`].
 async fn send<C: Command + DeserializeOwned>(
-    cluster: &Cluster,
+    cluster: &ScriptedCluster,
     to: &<C::Kind as Kind>::Key,
     json: Value,
 ) -> C::Reply {
@@ -241,7 +242,7 @@ async fn send<C: Command + DeserializeOwned>(
 }
 
 /// These parts of all entities.
-fn rows(cluster: &Cluster, parts: &[Part]) -> Rows {
+fn rows(cluster: &ScriptedCluster, parts: &[Part]) -> Rows {
     let all = Range { from: vec![0], to: SLOTS.to_bytes(), order: Order::Up, limit: 1_000 };
     let rows = cluster.group(NODES[0], SHARD).unwrap().rows(SHARD).range(&all).unwrap();
     let is_wanted = |rest: &[u8]| parts.iter().any(|it| rest[0] == *it as u8);

@@ -72,18 +72,18 @@ impl QueryBackend for Amnesia {
     }
 }
 
-fn run(mut crew: WorkloadDriver, world: &mut Amnesia) -> Result<(), Wrong> {
+fn run(mut driver: WorkloadDriver, world: &mut Amnesia) -> Result<(), Wrong> {
     // These calls count as acknowledged.
-    crew.ground();
-    for client in (0..crew.clients).cycle().take(CALLS) {
-        let Some(call) = crew.next(client) else { continue };
+    driver.ground();
+    for client in (0..driver.clients).cycle().take(CALLS) {
+        let Some(call) = driver.next(client) else { continue };
         let done = match world.answer(call)? {
             Outcome::Reply(bytes) => Done::Reply(bytes),
             Outcome::Refusal(bytes) => Done::Refusal(bytes),
         };
-        crew.workload.learn(client, &done)?;
+        driver.workload.learn(client, &done)?;
     }
-    crew.workload.check(&mut View::of(world))
+    driver.workload.check(&mut View::of(world))
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn every_workload_fails_if_nothing_is_stored() {
     for name in actors::workloads().into_iter().map(|it| it.name).filter(|it| *it != "limits") {
         let crews = (0..SEEDS)
             .flat_map(|seed| catalogue::crews(seed, &[name], &SHAPE, &Scenario::default()));
-        let passed: u64 = crews.map(|crew| u64::from(run(crew, &mut world).is_ok())).sum();
+        let passed: u64 = crews.map(|driver| u64::from(run(driver, &mut world).is_ok())).sum();
         // A seed may do too little for any promise to apply.
         if 2 * passed >= SEEDS {
             blind.push((name, passed));

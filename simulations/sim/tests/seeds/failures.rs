@@ -26,15 +26,15 @@ fn sim(command: &str, arguments: &[String], others: &[&str]) -> Output {
 
 /// The output of a run that must have found a failure, and had no other error.
 fn found(output: Output) -> String {
-    let said = String::from_utf8(output.stdout).unwrap();
+    let printed = String::from_utf8(output.stdout).unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(1), "{said}{errors}");
-    said
+    assert_eq!(output.status.code(), Some(1), "{printed}{errors}");
+    printed
 }
 
 /// The oracle that detected the failure.
-fn oracle(said: &str) -> &str {
-    let line = said.lines().find(|it| it.contains("violations 1: ")).expect(said);
+fn oracle(printed: &str) -> &str {
+    let line = printed.lines().find(|it| it.contains("violations 1: ")).expect(printed);
     line.split_once("violations 1: ").and_then(|(_, it)| it.split(':').next()).unwrap()
 }
 
@@ -90,10 +90,10 @@ fn the_line_that_is_printed_repeats_it() {
 fn a_failure_is_drawn() {
     let page = file("failure.html");
     let drawn = page.display().to_string();
-    let said = found(sim("replay", &failing(), &["--visual", &drawn]));
+    let printed = found(sim("replay", &failing(), &["--visual", &drawn]));
     let page = fs::read_to_string(page).unwrap();
     assert!(page.starts_with("<!doctype html>") && page.contains("<svg"), "{page:.200}");
-    for drawn in ["shard 0", "executor 1", oracle(&said)] {
+    for drawn in ["shard 0", "executor 1", oracle(&printed)] {
         assert!(page.contains(drawn), "{drawn} is not on the page");
     }
 }
@@ -105,8 +105,8 @@ fn nodes_leaders_and_faults_are_drawn() {
     let power = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/power.toml");
     let seed = ["--seed", "0", "--scenario", power].map(str::to_owned);
     let output = sim("replay", &seed, &["--visual", &drawn]);
-    let said = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.success(), "{said}");
+    let printed = String::from_utf8(output.stdout).unwrap();
+    assert!(output.status.success(), "{printed}");
     let page = fs::read_to_string(page).unwrap();
     for drawn in
         ["n1", "class=alive", "class=leads", "meta term", "group 10002 term", "class=fault"]
@@ -123,8 +123,8 @@ fn a_failure_gets_smaller_and_stays_the_same() {
     let [day, night] = SHRINK_RUNS;
     let runs = by_day_or_night(day, night);
     let output = sim("shrink", &failing, &["--runs", runs, "--seconds", "86400", "--to", &to]);
-    let said = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.success() && said.contains(&format!("--scenario {to}")), "{said}");
+    let printed = String::from_utf8(output.stdout).unwrap();
+    assert!(output.status.success() && printed.contains(&format!("--scenario {to}")), "{printed}");
     let after = found(sim("replay", &[], &["--scenario", &to, "--trace"]));
     assert_eq!(oracle(&after), oracle(&before));
     let (small, large) = (after.lines().count(), before.lines().count());
@@ -136,7 +136,7 @@ fn nothing_is_drawn_smaller_that_does_not_fail() {
     let to = file("unused.toml");
     let arguments = ["--world", "executors", "--seed", "0"].map(str::to_owned);
     let output = sim("shrink", &arguments, &["--to", &to.display().to_string()]);
-    let said = String::from_utf8(output.stdout).unwrap();
-    assert!(said.contains("nothing is wrong"), "{said}");
+    let printed = String::from_utf8(output.stdout).unwrap();
+    assert!(printed.contains("nothing is wrong"), "{printed}");
     assert!(!to.exists());
 }

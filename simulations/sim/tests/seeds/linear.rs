@@ -10,7 +10,7 @@ use workload::oracles::register::{Register, RegisterReply, RegisterRequest};
 
 /// An invocation or a response. A thread that gets no response invokes nothing more.
 #[derive(Clone, Copy, Debug)]
-enum Event {
+enum HistoryEvent {
     Begin(usize, RegisterRequest),
     End(usize, Return),
 }
@@ -60,7 +60,7 @@ fn asked(chance: &mut Rng) -> RegisterRequest {
 }
 
 /// Generates a linearizable history of `count` operations by `threads` threads, some of which are never answered.
-fn valid(count: usize, threads: u64, doubts: Odds, chance: &mut Rng) -> Vec<Event> {
+fn valid(count: usize, threads: u64, doubts: Odds, chance: &mut Rng) -> Vec<HistoryEvent> {
     let (mut register, mut events) = (StaterightRegister::default(), Vec::new());
     let mut threads: Vec<ThreadState> = (0..threads).map(|_| ThreadState::Nothing).collect();
     let mut begun = 0;
@@ -70,7 +70,7 @@ fn valid(count: usize, threads: u64, doubts: Odds, chance: &mut Rng) -> Vec<Even
             ThreadState::Nothing if begun < count => {
                 begun += 1;
                 let asked = asked(chance);
-                events.push(Event::Begin(thread, asked));
+                events.push(HistoryEvent::Begin(thread, asked));
                 ThreadState::Asked(asked)
             }
             ThreadState::Asked(asked) if chance.hits(doubts) => {
@@ -83,7 +83,7 @@ fn valid(count: usize, threads: u64, doubts: Odds, chance: &mut Rng) -> Vec<Even
                 ThreadState::Left(None)
             }
             ThreadState::Did(told) => {
-                events.push(Event::End(thread, told));
+                events.push(HistoryEvent::End(thread, told));
                 ThreadState::Nothing
             }
             ThreadState::Nothing | ThreadState::Left(None) => continue,
@@ -94,16 +94,16 @@ fn valid(count: usize, threads: u64, doubts: Odds, chance: &mut Rng) -> Vec<Even
 }
 
 /// Changes a response, or moves it earlier or later.
-fn mutate(events: &mut [Event], chance: &mut Rng) {
+fn mutate(events: &mut [HistoryEvent], chance: &mut Rng) {
     let at = chance.index(events.len());
     match &mut events[at] {
-        Event::End(_, Return::Value(value)) => *value = chance.below(3),
-        Event::End(_, told @ Return::Refused) => *told = Return::Done,
-        Event::End(_, told @ Return::Done) if chance.flips() => *told = Return::Refused,
-        Event::End(..) | Event::Begin(..) => {
+        HistoryEvent::End(_, Return::Value(value)) => *value = chance.below(3),
+        HistoryEvent::End(_, told @ Return::Refused) => *told = Return::Done,
+        HistoryEvent::End(_, told @ Return::Done) if chance.flips() => *told = Return::Refused,
+        HistoryEvent::End(..) | HistoryEvent::Begin(..) => {
             let next = (at + 1).min(events.len() - 1);
-            let thread = |event: &Event| match event {
-                Event::Begin(thread, _) | Event::End(thread, _) => *thread,
+            let thread = |event: &HistoryEvent| match event {
+                HistoryEvent::Begin(thread, _) | HistoryEvent::End(thread, _) => *thread,
             };
             if thread(&events[at]) != thread(&events[next]) {
                 events.swap(at, next);
@@ -112,15 +112,15 @@ fn mutate(events: &mut [Event], chance: &mut Rng) {
     }
 }
 
-fn history(events: &[Event]) -> History<Register> {
+fn history(events: &[HistoryEvent]) -> History<Register> {
     let (mut history, mut places) = (History::default(), Vec::new());
     for event in events {
         match *event {
-            Event::Begin(thread, asked) => {
+            HistoryEvent::Begin(thread, asked) => {
                 places.resize(places.len().max(thread + 1), None);
                 places[thread] = Some(history.begin(thread, asked));
             }
-            Event::End(thread, told) => {
+            HistoryEvent::End(thread, told) => {
                 let told = match told {
                     Return::Value(value) => Observed::Reply(RegisterReply::Value(value)),
                     Return::Done => Observed::Reply(RegisterReply::Done),
@@ -133,12 +133,12 @@ fn history(events: &[Event]) -> History<Register> {
     history
 }
 
-fn theirs(events: &[Event]) -> bool {
+fn theirs(events: &[HistoryEvent]) -> bool {
     let mut tester = LinearizabilityTester::new(StaterightRegister::default());
     for event in events {
         match *event {
-            Event::Begin(thread, asked) => tester.on_invoke(thread, asked).unwrap(),
-            Event::End(thread, told) => tester.on_return(thread, told).unwrap(),
+            HistoryEvent::Begin(thread, asked) => tester.on_invoke(thread, asked).unwrap(),
+            HistoryEvent::End(thread, told) => tester.on_return(thread, told).unwrap(),
         };
     }
     tester.is_consistent()

@@ -12,22 +12,22 @@ use simulations::mutants::spec::MutantTrial;
 use simulations::mutants::spec::{self, FOLDER};
 use simulations::world::sabotage::Sabotage;
 
-use crate::parts::{Part, test_in_parts};
+use crate::parts::{CasePart, test_in_parts};
 
 const TEMPORARY: &str = env!("CARGO_TARGET_TMPDIR");
 
 test_in_parts!(most_seeds_of_executors_kill);
 test_in_parts!(most_seeds_of_nodes_kill);
 
-fn most_seeds_of_executors_kill(part: Part) {
+fn most_seeds_of_executors_kill(part: CasePart) {
     most_seeds_kill(WorldKind::Executors, part);
 }
 
-fn most_seeds_of_nodes_kill(part: Part) {
+fn most_seeds_of_nodes_kill(part: CasePart) {
     most_seeds_kill(WorldKind::Nodes, part);
 }
 
-fn most_seeds_kill(world_kind: WorldKind, part: Part) {
+fn most_seeds_kill(world_kind: WorldKind, part: CasePart) {
     let specs = spec::read(FOLDER, &[]).unwrap().into_iter().filter(|it| it.script.is_none());
     let simulations = specs.map(|it| (it.name, it.simulation.unwrap()));
     for (name, simulation) in part.of(simulations.filter(|it| it.1.case.world_kind == world_kind)) {

@@ -7,7 +7,7 @@ use simulations::nodes::plan::PRIVACY;
 use simulations::scenario::Scenario;
 
 use crate::nodes::calm;
-use crate::parts::{Part, test_in_parts};
+use crate::parts::{CasePart, test_in_parts};
 
 const MUTANTS: [Mutant; 15] = [
     Mutant::BlockedReadsPost,
@@ -29,7 +29,7 @@ const MUTANTS: [Mutant; 15] = [
 
 test_in_parts!(the_script_fails_only_with_mutants);
 
-fn the_script_fails_only_with_mutants(part: Part) {
+fn the_script_fails_only_with_mutants(part: CasePart) {
     let mut scenario = Scenario {
         nodes: Some(1),
         shards: Some(1),

@@ -10,7 +10,7 @@ use simulations::nodes::plan::PRIVACY;
 use simulations::scenario::Scenario;
 use testkit::{by_day_or_night, is_night};
 
-use crate::parts::{Part, test_in_parts};
+use crate::parts::{CasePart, test_in_parts};
 
 /// Seeds of each scenario by day.
 const SEEDS: u64 = 1;
@@ -34,7 +34,7 @@ fn scenarios() -> Vec<(String, Scenario)> {
 
 test_in_parts!(every_scenario_holds);
 
-fn every_scenario_holds(part: Part) {
+fn every_scenario_holds(part: CasePart) {
     let scenarios = scenarios();
     assert!(scenarios.len() >= 5);
     for (name, mut scenario) in part.of(scenarios) {

@@ -63,13 +63,13 @@ fn a_former_member_gets_nothing_of_a_conversation() {
         Mutant::ChatSubscriberUnchecked,
     ] {
         assert_kills(mutant, || {
-            let mut stage = conversation();
-            assert_eq!(access_of_ben(&mut View::of(&mut stage)), [true; 5]);
+            let mut runner = conversation();
+            assert_eq!(access_of_ben(&mut View::of(&mut runner)), [true; 5]);
             play(
-                &mut stage,
+                &mut runner,
                 r#"as $ben call chat.conversation $tea RemoveFromConversation {"user": "$ben"}"#,
             );
-            assert_eq!(access_of_ben(&mut View::of(&mut stage)), [false; 5]);
+            assert_eq!(access_of_ben(&mut View::of(&mut runner)), [false; 5]);
         });
     }
 }
@@ -93,9 +93,9 @@ fn access_of_ben(view: &mut View<'_>) -> [bool; 5] {
 #[test]
 fn a_live_message_is_not_shared_with_a_member_who_blocks_its_author() {
     assert_kills(Mutant::ChatBlockUnchecked, || {
-        let mut stage = conversation();
-        play(&mut stage, r#"call blocks.user $ben Block {"user": "$ann"}"#);
-        let differing = View::of(&mut stage).run(&Caller::Anyone, async |cx| {
+        let mut runner = conversation();
+        play(&mut runner, r#"call blocks.user $ben Block {"user": "$ann"}"#);
+        let differing = View::of(&mut runner).run(&Caller::Anyone, async |cx| {
             ConversationChannel::differing(&[first_message()], &[ANN, BEN], &cx).await
         });
         assert_eq!(differing, Ok(vec![BEN]));
@@ -105,15 +105,15 @@ fn a_live_message_is_not_shared_with_a_member_who_blocks_its_author() {
 #[test]
 fn presence_is_shown_only_to_followed_users() {
     assert_kills(Mutant::PresenceUnchecked, || {
-        let is_shown = |stage: &mut ScriptRunner| {
-            View::of(stage).run(&AS_BEN, async |cx| {
+        let is_shown = |runner: &mut ScriptRunner| {
+            View::of(runner).run(&AS_BEN, async |cx| {
                 PresenceChannel::authorizes(&PresenceId(UserId(ANN)), &cx).await
             })
         };
-        let mut stage = accounts();
-        assert_eq!(is_shown(&mut stage), Ok(false));
-        play(&mut stage, r#"call follows.follower $ann Follow {"user": "$ben"}"#);
-        assert_eq!(is_shown(&mut stage), Ok(true));
+        let mut runner = accounts();
+        assert_eq!(is_shown(&mut runner), Ok(false));
+        play(&mut runner, r#"call follows.follower $ann Follow {"user": "$ben"}"#);
+        assert_eq!(is_shown(&mut runner), Ok(true));
     });
 }
 
@@ -125,19 +125,19 @@ fn a_notification_quotes_the_current_text() {
         Mutant::NotificationListUnchecked,
     ] {
         assert_kills(mutant, || {
-            let mut stage = accounts();
+            let mut runner = accounts();
             let hear = HearAuthor { user: UserId(ANN) };
-            stage.answer(Call::command(&SubscriberId(UserId(BEN)), &hear)).unwrap();
-            play(&mut stage, r#"call posts.author $ann Publish {"body": "old"} -> $post .post"#);
-            play(&mut stage, "pass 60s");
+            runner.answer(Call::command(&SubscriberId(UserId(BEN)), &hear)).unwrap();
+            play(&mut runner, r#"call posts.author $ann Publish {"body": "old"} -> $post .post"#);
+            play(&mut runner, "pass 60s");
             let list: MyNotifications = from_value(json!({})).unwrap();
             let stored = ListNotifications { cursor: None, limit: list.limit };
             let copy =
-                View::of(&mut stage).ask(&InboxId(UserId(BEN)), &stored).unwrap().items.remove(0);
+                View::of(&mut runner).ask(&InboxId(UserId(BEN)), &stored).unwrap().items.remove(0);
             let edit = r#"call posts.author $ann EditPost {"post": "$post", "body": "new", "mentions": []}"#;
-            play(&mut stage, edit);
+            play(&mut runner, edit);
 
-            let mut view = View::of(&mut stage);
+            let mut view = View::of(&mut runner);
             assert_eq!(view.perform(&AS_BEN, &list).unwrap().items[0].excerpt, "new");
             let delivery = Delivery::example(copy.line.clone(), Language::default());
             let sent = view.run(&AS_BEN, async |cx| sendable(&delivery, &cx).await).unwrap();
@@ -180,9 +180,9 @@ fn a_job_is_not_finished_under_an_expired_lease() {
 #[test]
 fn a_prepared_key_is_locked_until_its_transaction_ends() {
     assert_kills(Mutant::PreparedKeyUnlocked, || {
-        let mut stage = accounts();
+        let mut runner = accounts();
         let mut call = |command, body: &Value| {
-            answer(&mut stage, &format!("call stores.partition {} {command} {body}", Id(7)))
+            answer(&mut runner, &format!("call stores.partition {} {command} {body}", Id(7)))
                 .unwrap()
         };
         let calls = json!({ "inline": "~02~00~00~00~03~00~00~00GET~01~00~00~00k" });
@@ -207,14 +207,14 @@ fn a_loader_replaces_only_the_file_that_it_has_read() {
 
 /// A shard with the accounts of Ann and Ben.
 fn accounts() -> ScriptRunner {
-    let mut stage = ScriptRunner::new(registry(&actors::services()));
+    let mut runner = ScriptRunner::new(registry(&actors::services()));
     for (id, name) in [(ANN, "ann"), (BEN, "ben")] {
-        play(&mut stage, &format!("user {name}"));
+        play(&mut runner, &format!("user {name}"));
         let open =
             Open { handle: name.parse().unwrap(), password_hash: PasswordHash(String::new()) };
-        stage.answer(Call::command(&UserId(id), &open)).unwrap();
+        runner.answer(Call::command(&UserId(id), &open)).unwrap();
     }
-    stage
+    runner
 }
 
 /// A shard with a conversation of Ann and Ben, in which Ann has written.
@@ -223,9 +223,9 @@ fn conversation() -> ScriptRunner {
         as $ann call chat.conversation $tea CreateConversation {"name": "Tea", "kind": "channel"}
         as $ben call chat.conversation $tea Join {}
         as $ann call chat.conversation $tea Append {"client_id": "a", "body": "Hello", "mentions": [], "files": []}"#;
-    let mut stage = accounts();
-    play(&mut stage, script);
-    stage
+    let mut runner = accounts();
+    play(&mut runner, script);
+    runner
 }
 
 fn first_message() -> DeliverChange {
@@ -234,18 +234,18 @@ fn first_message() -> DeliverChange {
 }
 
 /// Performs lines in the language of transcripts, none of which may be refused. Returns the last answer.
-fn play(stage: &mut ScriptRunner, lines: &str) -> String {
+fn play(runner: &mut ScriptRunner, lines: &str) -> String {
     let mut last = String::new();
     for line in lines.lines() {
-        if let Some(answer) = answer(stage, line.trim()) {
+        if let Some(answer) = answer(runner, line.trim()) {
             assert!(answer.starts_with("ok "), "{line}: {answer}");
-            last = stage.names.restore(&answer);
+            last = runner.names.restore(&answer);
         }
     }
     last
 }
 
-fn answer(stage: &mut ScriptRunner, line: &str) -> Option<String> {
+fn answer(runner: &mut ScriptRunner, line: &str) -> Option<String> {
     let Ok(Some(ScriptLine::Act(act))) = script::line(line) else { panic!("invalid: {line}") };
-    stage.perform(&act).unwrap()
+    runner.perform(&act).unwrap()
 }

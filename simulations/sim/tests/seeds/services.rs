@@ -6,7 +6,7 @@ use simulations::scenario::Scenario;
 use simulations::workloads::catalogue::{FIRST, names};
 use testkit::is_night;
 
-use crate::parts::{Part, test_in_parts};
+use crate::parts::{CasePart, test_in_parts};
 
 /// The seeds of each service.
 const SEEDS: [(WorldKind, u64); 3] =
@@ -25,7 +25,7 @@ pub(crate) fn sweep_case(world_kind: WorldKind, seed: u64) -> SeedCase {
 
 test_in_parts!(every_service_holds_in_a_few_seeds);
 
-fn every_service_holds_in_a_few_seeds(part: Part) {
+fn every_service_holds_in_a_few_seeds(part: CasePart) {
     for workload in part.of(names().into_iter().filter(|it| !FIRST.contains(it))) {
         for (world_kind, seed) in SEEDS {
             let mut case = SeedCase::new(world_kind, seed);

@@ -4,13 +4,13 @@ use base::accounts::Account;
 use base::accounts::api::{PasswordHash, UserId};
 use entity::{Id, Time};
 
-use crate::units::lone::Lone;
+use crate::units::lone::SingleEntity;
 
-fn active_account() -> Lone<Account> {
+fn active_account() -> SingleEntity<Account> {
     let handle = "ann".parse().expect("a handle");
     let password_hash = PasswordHash("password".into());
     let active = Account::Active { handle, password_hash, created_at: Time(0) };
-    Lone::new(base::accounts::service(), &UserId(Id(1)), active)
+    SingleEntity::new(base::accounts::service(), &UserId(Id(1)), active)
 }
 
 mod handle {
@@ -18,7 +18,7 @@ mod handle {
     use base::accounts::api::{Reserve, TakenError, UserId};
     use entity::{Handle, Id, Time};
 
-    use crate::units::lone::Lone;
+    use crate::units::lone::SingleEntity;
 
     #[test]
     fn a_held_handle_is_its_holders() {
@@ -37,7 +37,8 @@ mod handle {
             (owned, bob, 60, taken),
         ];
         for (holder, account, now, expected) in cases {
-            let mut handle = Lone::new(base::accounts::service(), &"ann".to_owned(), holder);
+            let mut handle =
+                SingleEntity::new(base::accounts::service(), &"ann".to_owned(), holder);
             handle.now = Time(now);
             let reserved = handle.turn(|it, cx| it.handle(Reserve { account }, cx));
             assert_eq!(reserved, expected, "{holder:?} {account} {now}");

@@ -8,19 +8,19 @@ use entity::{
     Time,
 };
 
-use crate::world::Stored;
+use crate::world::StoredEntity;
 
-pub(super) struct Lone<E> {
+pub(super) struct SingleEntity<E> {
     registry: Registry,
     key: Vec<u8>,
-    stored: Stored,
+    stored: StoredEntity,
     pub(super) head: E,
     pub(super) now: Time,
     /// Effects of the last turn. Only its rows are applied.
     pub(super) effects: Effects,
 }
 
-impl<E: Entity> Lone<E> {
+impl<E: Entity> SingleEntity<E> {
     pub(super) fn new(service: Service, key: &impl Key, head: E) -> Self {
         let (stored, now, effects) = Default::default();
         let registry = entity::service::registry(&[service]);

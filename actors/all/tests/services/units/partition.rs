@@ -13,7 +13,7 @@ use stores::stores::partition::tx::{ROW_BYTES, Tx};
 use stores::stores::{Element, Elements, Partition};
 
 /// A partition in memory, which is swept only on demand.
-struct World {
+struct PartitionFixture {
     registry: entity::registry::Registry,
     head: Partition,
     rows: BTreeMap<Vec<u8>, Bytes>,
@@ -23,7 +23,7 @@ struct World {
     draws: u64,
 }
 
-impl RowSource for World {
+impl RowSource for PartitionFixture {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         self.read.update(|it| it + 1);
         Read::Ready(self.rows.get(key).cloned())
@@ -41,7 +41,7 @@ impl RowSource for World {
     }
 }
 
-impl World {
+impl PartitionFixture {
     fn new() -> Self {
         let registry = entity::service::registry(&[stores::stores::service()]);
         let (head, rows, read) = Default::default();
@@ -140,7 +140,7 @@ fn names(numbers: impl IntoIterator<Item = usize>) -> Reply {
 }
 
 /// Checks reads far from both ends of 12,000 numbers, and returns the most rows that one has read.
-fn read_the_middle(world: &mut World) -> usize {
+fn read_the_middle(world: &mut PartitionFixture) -> usize {
     let cases = [
         ("ZREVRANK z 5000", Reply::Integer(6_999)),
         ("ZRANK z 7000 WITHSCORE", Reply::array([Reply::Integer(7_000), 7_000.0.into()])),
@@ -158,7 +158,7 @@ fn read_the_middle(world: &mut World) -> usize {
 
 #[test]
 fn ranks_and_removals_touch_few_rows() {
-    let mut world = World::new();
+    let mut world = PartitionFixture::new();
     world.call(&format!("ZADD small {}", words(0..256)));
     assert!(!world.has(Part::Rank));
     world.fill(12);
@@ -179,7 +179,7 @@ fn ranks_and_removals_touch_few_rows() {
 
 #[test]
 fn collections_without_a_tree_are_counted_once() {
-    let mut world = World::new();
+    let mut world = PartitionFixture::new();
     world.fill(12);
     world.remove_trees();
     assert!(!world.has(Part::Rank) && !world.has(Part::Hole));
@@ -192,7 +192,7 @@ fn collections_without_a_tree_are_counted_once() {
 
 #[test]
 fn sorted_sets_follow_a_model() {
-    let (mut world, mut scores) = (World::new(), BTreeMap::new());
+    let (mut world, mut scores) = (PartitionFixture::new(), BTreeMap::new());
     for round in 0..40 {
         if round == 4 {
             assert!((0..1_000).any(|_| !world.sweep()));
@@ -242,7 +242,7 @@ fn long_members_with_one_beginning_are_in_the_order_of_their_bytes() {
         _ => format!("{}{it:04}", "c".repeat(512)),
     };
     let all = |numbers: &[usize]| Reply::array(numbers.iter().map(|it| Reply::bulk(name(*it))));
-    let mut world = World::new();
+    let mut world = PartitionFixture::new();
     let pairs: Vec<_> = (0..1_180).map(|it| format!("0 {}", name(it))).collect();
     world.call(&format!("ZADD z {}", pairs.join(" ")));
     world.check("ZRANGE z 0 -1", all(&(0..1_180).collect::<Vec<_>>()));
@@ -259,7 +259,7 @@ fn long_members_with_one_beginning_are_in_the_order_of_their_bytes() {
 
 #[test]
 fn floats_are_added_in_all_their_digits() {
-    let mut world = World::new();
+    let mut world = PartitionFixture::new();
     let cases = [
         ("9007199254740993", "1", "9007199254740994"),
         ("0.1", "0.2", "0.3"),
@@ -274,7 +274,7 @@ fn floats_are_added_in_all_their_digits() {
 
 #[test]
 fn lists_follow_a_model() {
-    let (mut world, mut model) = (World::new(), Vec::new());
+    let (mut world, mut model) = (PartitionFixture::new(), Vec::new());
     for round in 0..30 {
         let (own, added) = (round * 1_000, round * 1_000 + 1..round * 1_000 + 900);
         if world.below(2) == 0 {
@@ -311,7 +311,7 @@ fn lists_follow_a_model() {
 
 #[test]
 fn fields_are_hidden_when_more_expire_than_a_turn_removes() {
-    let mut world = World::new();
+    let mut world = PartitionFixture::new();
     for name in 5_000..9_000 {
         world.call(&format!("HSET h {name} 7"));
         world.call(&format!("HPEXPIRE h 1 FIELDS 1 {name}"));

@@ -10,7 +10,7 @@ mod progress {
     use base::sagas::{Coordinator, Positions, Progress};
     use entity::{Address, Answer, Data, Handle, Id};
 
-    use crate::units::lone::Lone;
+    use crate::units::lone::SingleEntity;
 
     fn command(name: &str) -> StepCommand {
         let to = Address { kind: 1, key: Vec::new() };
@@ -35,7 +35,7 @@ mod progress {
 
     /// What a coordinator does next for its saga.
     #[derive(Debug, PartialEq)]
-    enum Next {
+    enum NextAction {
         /// Sends the command, and a request for its receipt.
         Send,
         /// Asks for the receipt only.
@@ -44,8 +44,8 @@ mod progress {
         End,
     }
 
-    impl Lone<Coordinator> {
-        fn begin(letters: &str) -> (Self, Next) {
+    impl SingleEntity<Coordinator> {
+        fn begin(letters: &str) -> (Self, NextAction) {
             let (key, head) = (SAGA.coordinator(), Coordinator::default());
             let mut coordinator = Self::new(base::sagas::service(), &key, head);
             let begin = Begin { saga: SAGA, name: letters.to_owned(), steps: steps(letters) };
@@ -54,22 +54,22 @@ mod progress {
             (coordinator, next)
         }
 
-        fn advance(&mut self, attempt: u32, sign: Sign) -> Option<Next> {
+        fn advance(&mut self, attempt: u32, sign: Sign) -> Option<NextAction> {
             let advance = Advance { saga: SAGA, attempt, sign };
             self.turn(|it, cx| it.handle(advance, cx)).expect("it never refuses");
             self.next()
         }
 
         /// `None` if the last turn had no effect.
-        fn next(&self) -> Option<Next> {
+        fn next(&self) -> Option<NextAction> {
             match (self.effects.messages.len(), &self.effects.wake_ups[..]) {
-                (2, []) => Some(Next::Send),
-                (1, []) => Some(Next::Confirm),
+                (2, []) => Some(NextAction::Send),
+                (1, []) => Some(NextAction::Confirm),
                 (0, [wake_up]) => {
                     let sign = Advance::decode(&wake_up.body).expect("its own command").sign;
-                    Some(Next::Wait(wake_up.at.since(self.now), sign))
+                    Some(NextAction::Wait(wake_up.at.since(self.now), sign))
                 }
-                (0, []) => (!self.effects.rows.is_empty()).then_some(Next::End),
+                (0, []) => (!self.effects.rows.is_empty()).then_some(NextAction::End),
                 other => panic!("{other:?}"),
             }
         }
@@ -85,18 +85,18 @@ mod progress {
 
     /// What is sent when the attempts numbered `refused` are refused, and the step that turns the saga back.
     fn run(letters: &str, refused: &[u32]) -> (String, Option<String>) {
-        let (mut coordinator, mut next) = Lone::begin(letters);
+        let (mut coordinator, mut next) = SingleEntity::begin(letters);
         let mut sent = String::new();
         for _ in 0..100 {
             let attempt = coordinator.progress().map_or(0, |it| it.attempt);
             let sign = match next {
-                Next::Send => {
+                NextAction::Send => {
                     sent += &coordinator.view().step.expect("it runs");
                     if refused.contains(&attempt) { Sign::Refused } else { Sign::Handled }
                 }
-                Next::Wait(_, sign) => sign,
-                Next::Confirm => Sign::Handled,
-                Next::End => return (sent, coordinator.view().step),
+                NextAction::Wait(_, sign) => sign,
+                NextAction::Confirm => Sign::Handled,
+                NextAction::End => return (sent, coordinator.view().step),
             };
             next = coordinator.advance(attempt, sign).expect("the last attempt");
             assert_eq!(coordinator.advance(attempt + 7, Sign::Refused), None);
@@ -132,26 +132,26 @@ mod progress {
     fn pauses_grow_up_to_a_limit() {
         let seconds = [(1, 1), (2, 2), (3, 4), (9, 256), (10, 300), (u32::MAX, 300)];
         for (refusals, expected) in seconds {
-            let (mut coordinator, _) = Lone::begin("e");
+            let (mut coordinator, _) = SingleEntity::begin("e");
             let before = Progress { refusals: refusals - 1, ..coordinator.progress().unwrap() };
             coordinator.turn(|_, cx| cx.put::<Positions>(&SAGA, &before));
-            let pause = Next::Wait(Duration::from_secs(expected), Sign::RetryDue);
+            let pause = NextAction::Wait(Duration::from_secs(expected), Sign::RetryDue);
             assert_eq!(coordinator.advance(1, Sign::Refused), Some(pause), "{refusals}");
         }
     }
 
     #[test]
     fn a_receipt_without_answer_is_asked_again_and_the_command_is_not_repeated() {
-        let (mut coordinator, _) = Lone::begin("xy");
+        let (mut coordinator, _) = SingleEntity::begin("xy");
         let next = coordinator.advance(1, Sign::Unconfirmed);
-        assert_eq!(next, Some(Next::Wait(CONFIRM_AGAIN, Sign::ConfirmationDue)));
-        assert_eq!(coordinator.advance(1, Sign::ConfirmationDue), Some(Next::Confirm));
-        assert_eq!(coordinator.advance(1, Sign::Handled), Some(Next::Send));
+        assert_eq!(next, Some(NextAction::Wait(CONFIRM_AGAIN, Sign::ConfirmationDue)));
+        assert_eq!(coordinator.advance(1, Sign::ConfirmationDue), Some(NextAction::Confirm));
+        assert_eq!(coordinator.advance(1, Sign::Handled), Some(NextAction::Send));
     }
 
     #[test]
     fn a_saga_is_decided_once_no_step_can_be_refused() {
-        let (mut coordinator, _) = Lone::begin("ae");
+        let (mut coordinator, _) = SingleEntity::begin("ae");
         assert_eq!(coordinator.view().state, SagaState::Running);
         coordinator.advance(1, Sign::Handled).expect("the last attempt");
         assert_eq!(coordinator.view().state, SagaState::Decided);

@@ -21,7 +21,7 @@ use super::kinds::{Name, Sheet, Tally, listener};
 
 /// Some shards, and their recorded outputs.
 pub(crate) struct World {
-    pub(crate) shards: Vec<Shard>,
+    pub(crate) shards: Vec<ShardFixture>,
     /// The clock of all nodes.
     pub(crate) now: Time,
     /// Answers that no test has asked for yet.
@@ -49,7 +49,7 @@ pub(crate) struct World {
 }
 
 /// One shard: its history and its executor.
-pub(crate) struct Shard {
+pub(crate) struct ShardFixture {
     pub(crate) memory: MemoryShard,
     pub(crate) executor: Executor,
     /// The number of its ledger on `memory`.
@@ -120,7 +120,7 @@ impl World {
             memory.keep_history();
         }
         let executor = self.executor(ShardId(self.shards.len().try_into().unwrap()));
-        self.shards.push(Shard { memory, executor, seat: 0, ended: 0 });
+        self.shards.push(ShardFixture { memory, executor, seat: 0, ended: 0 });
     }
 
     fn executor(&self, shard: ShardId) -> Executor {
@@ -219,7 +219,7 @@ impl World {
     /// Steps a shard while the completions of its ledger are still on their way.
     pub(crate) fn step_without_completions(&mut self, number: usize) {
         let shard = &mut self.shards[number];
-        shard.executor.step(&mut Unpolled(shard.memory.seat(shard.seat)), self.now);
+        shard.executor.step(&mut UnpolledLedger(shard.memory.seat(shard.seat)), self.now);
         self.collect(number);
     }
 
@@ -263,7 +263,7 @@ impl World {
     pub(crate) fn settle(&mut self) {
         for _ in 0..10_000 {
             self.step_and_deliver();
-            let quiet = |shard: &mut Shard| {
+            let quiet = |shard: &mut ShardFixture| {
                 let delayed = shard.memory.advance();
                 !delayed && shard.executor.status().queued == 0 && shard.executor.is_serving()
             };
@@ -351,9 +351,9 @@ impl World {
 }
 
 /// A ledger that keeps its completions for later.
-struct Unpolled<L>(L);
+struct UnpolledLedger<L>(L);
 
-impl<L: Ledger> Ledger for Unpolled<L> {
+impl<L: Ledger> Ledger for UnpolledLedger<L> {
     fn claim(&mut self) {
         self.0.claim();
     }
