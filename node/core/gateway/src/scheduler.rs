@@ -570,7 +570,7 @@ mod tests {
         let bulk = Flow::Bulk(Network::of_client([127, 0, 0, 1].into()));
         for flow in [bulk, Flow::Operator].repeat(100) {
             scheduler.state.with(|it| {
-                it.queue.push(flow, (now, OperationWeight::Write, oneshot::channel().0))
+                it.queue.push(flow, (now, OperationWeight::Write, oneshot::channel().0));
             });
         }
         // Without a window, only this test takes from the queue.

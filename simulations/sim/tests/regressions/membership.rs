@@ -53,7 +53,7 @@ async fn fail_new_voters(mut cluster: ScriptedCluster, fail: fn(&mut ScriptedClu
 #[test]
 fn no_change_begins_while_most_new_voters_are_down() {
     assert_kills(Mutant::NewVotersUnprobed, 5, async |it| {
-        fail_new_voters(it, ScriptedCluster::kill).await
+        fail_new_voters(it, ScriptedCluster::kill).await;
     });
 }
 
