@@ -1,7 +1,7 @@
 //! Channels: streams that clients subscribe to, and the form in which they get the items.
 //!
 //! Services declare channels, and the gateway serves them. An item is rendered like an operation, and may query
-//! entities: see [`crate::operation`].
+//! entities: see [`mod@crate::operation`].
 
 use std::fmt;
 use std::future::ready;

@@ -26,7 +26,7 @@ use tokio::task::AbortHandle;
 pub type ChildWork =
     Arc<dyn Fn() -> Pin<Box<dyn Future<Output = Result<(), String>> + Send>> + Send + Sync>;
 
-/// Most failures of one permanent child within [`WINDOW`](super::WINDOW). One more, and its supervisor fails. A transient
+/// Most failures of one permanent child within [`WINDOW`]. One more, and its supervisor fails. A transient
 /// child is restarted for ever.
 pub const FAILURES_MAX: usize = 8;
 
@@ -189,7 +189,7 @@ impl Supervisor {
         self.record.restarts()
     }
 
-    /// Names of its children and groups with a task that keeps failing: see [`FAILING_MIN`](super::FAILING_MIN).
+    /// Names of its children and groups with a task that keeps failing: see [`FAILING_MIN`].
     pub fn failing(&self) -> Vec<String> {
         self.record.failing(self.context.now())
     }
@@ -513,7 +513,7 @@ impl Drop for TaskGroupGuard {
 // Failures of supervised tasks: the backoff of each, and the record that metrics and readiness read.
 
 /// How long a failure counts. A branch that fails as quickly as it can fails more than
-/// [`FAILURES_MAX`](super::FAILURES_MAX) times within it.
+/// [`FAILURES_MAX`] times within it.
 pub const WINDOW: Duration = Duration::from_mins(1);
 
 /// Pause before the first restart. Each further one within [`WINDOW`] doubles it.

@@ -108,18 +108,18 @@ tables! {
     5: pub Abouts "abouts": () => AboutRow;
 }
 
-/// [`AccountProfile`] as far as users choose it, and the banner.
+/// `AccountProfile` as far as users choose it, and the banner.
 #[data(json, version = 2, previous = NameRowV1)]
 #[derive(Default)]
 pub struct NameRow {
-    /// [`AccountProfile::display_name`]
+    /// `AccountProfile::display_name`
     pub display_name: Option<String>,
-    /// [`AccountProfile::avatar`]
+    /// `AccountProfile::avatar`
     pub avatar: Option<Id>,
     /// [`UserProfile::banner`]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub banner: Option<Id>,
-    /// [`AccountProfile::is_locked`]
+    /// `AccountProfile::is_locked`
     pub is_locked: bool,
     /// The application's own fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -224,7 +224,7 @@ pub enum AccountStatus {
     Refused,
 }
 
-/// The public profile of an account, as lists show it. [`UserProfile`] has more.
+/// The public profile of an account, as lists show it. `UserProfile` has more.
 #[data(json, version = 3)]
 pub struct AccountProfile {
     /// The account.

@@ -146,7 +146,7 @@ pub struct Content {
     pub validators: Validators,
     /// How it stands to its canonical address.
     pub canonicity: Canonicity,
-    /// Whether a [`StoreTexts`] of this batch has its text.
+    /// Whether a `StoreTexts` of this batch has its text.
     pub has_text: bool,
 }
 

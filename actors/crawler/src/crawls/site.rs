@@ -176,7 +176,7 @@ impl Site {
         cx: &mut Context,
         /// Scheme, host and port; at most 300 characters.
         origin: String,
-        /// At most [`ROBOTS_BYTES_MAX`] bytes.
+        /// At most `ROBOTS_BYTES_MAX` bytes.
         rules: String,
     ) {
         cx.put::<RobotsFiles>(&origin, &StoredRobots { rules, at: cx.now() });

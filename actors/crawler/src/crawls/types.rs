@@ -13,7 +13,7 @@ event! { PageFetched "crawls.fetched" }
 /// Most crawls, also those that have ended.
 pub const CRAWLS_MAX: usize = 100;
 
-/// The queue of batches. The payload of a job is a [`CrawlJob`].
+/// The queue of batches. The payload of a job is a `CrawlJob`.
 pub fn batches_queue() -> QueueId {
     QueueId::system("crawls.batches")
 }

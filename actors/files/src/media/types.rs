@@ -129,7 +129,7 @@ pub struct MediaJob {
 #[data(json)]
 #[derive(Copy)]
 pub enum Task {
-    /// Scan it, make its sizes, and report with [`NoteProcessed`].
+    /// Scan it, make its sizes, and report with `NoteProcessed`.
     Process,
     /// Delete it with all sizes.
     Delete,

@@ -204,7 +204,7 @@ impl Storage {
         changes: u32,
         /// The parts, as ranges of their numbers in order: at most 5,000. None: all of them.
         parts: Vec<PartNumbers>,
-        /// [`Object::etag`], at most 40 characters.
+        /// `Object::etag`, at most 40 characters.
         etag: String,
         /// The checksum of the object.
         checksum: Option<Checksum>,

@@ -28,7 +28,7 @@ pub fn plugin() -> Plugin {
     Plugin::new("drive").with(media::uploads::plugin()).services(drive::services()).part::<Drives>()
 }
 
-/// Bytes and changes of drives. It needs the [`ObjectClient`] and the edge cache, and uses the [`Clamd`] if there is one.
+/// Bytes and changes of drives. It needs the `ObjectClient` and the edge cache, and uses the `Clamd` if there is one.
 #[derive(Debug)]
 pub struct Drives;
 

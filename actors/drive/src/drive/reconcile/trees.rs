@@ -10,7 +10,7 @@ use crate::drive::content::BlockHash;
 use crate::drive::path::{DrivePath, fold};
 use crate::drive::types::{FileMode, RevisionId};
 
-/// Files and folders by their [`key`].
+/// Files and folders by their [`key()`].
 pub type Tree = BTreeMap<String, Item>;
 
 /// A file or folder on one side.

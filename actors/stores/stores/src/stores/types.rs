@@ -59,10 +59,10 @@ pub const TOPIC_BYTES_MAX: usize = 1_000;
 /// Most keys that a connection watches, and that a call waits for: a reply has 8 bytes for each.
 pub const WATCHED_MAX: usize = 1_000;
 
-/// Most signals of a batch. More become [`Signal::ALL`].
+/// Most signals of a batch. More become `Signal::ALL`.
 pub const SIGNALS_MAX: usize = 100;
 
-/// How long the subscriptions of a node count after its last [`Listen`].
+/// How long the subscriptions of a node count after its last `Listen`.
 pub const LISTENER_TTL: Duration = Duration::from_secs(20);
 
 /// Longest key or prefix over HTTP, in bytes.
