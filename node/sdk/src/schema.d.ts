@@ -294,7 +294,7 @@ export interface Routes {
       /** At most 900. */ hashes: string[];
     };
     reply: {
-      /** In the order of the question. */ missing: string[];
+      /** In the order of the question, at most 900. */ missing: string[];
     };
   };
   /** Returns what has changed below a folder, and waits for changes if wanted. */ 'GET /v2/drive/changes': {
@@ -313,7 +313,7 @@ export interface Routes {
     };
     reply: {
       /** Behind this commit in the changes of the drive. Older stored replies lack it. */ changes?: string | null;
-      /** In the order of the request. */ files: Schemas['CommittedFile'][];
+      /** In the order of the request, at most 100. */ files: Schemas['CommittedFile'][];
     };
   };
   /** Downloads a file of a drive. */ 'GET /v2/drive/content': {
@@ -863,7 +863,7 @@ export interface Routes {
   /** Adds a user to a list. A repeat changes nothing. They need not be followed, and do not learn of it. */ 'PUT /v2/me/lists/{list}/members/{user}': { path: { list: string; user: string }; reply: undefined };
   /** Returns the mail address of the account. */ 'GET /v2/me/mail-address': {
     reply: {
-      /** Where reset links are sent, if the account has an address. */ address?: string | null;
+      /** Where reset links are sent, if the account has an address: at most 254 bytes. */ address?: string | null;
       /** Whether the site sends reset links. */ is_mail_configured: boolean;
     };
   };
@@ -1903,9 +1903,9 @@ export interface Routes {
     path: { category: string; language: string };
     body: {
       /** What follows the title: at most 500 characters, mostly `{excerpt}`. */ body: string;
-      /** The title with more: 1 to 500 characters. */ many: string;
-      /** The title with one actor, or none: 1 to 500 characters. */ one: string;
-      /** The title with two actors: 1 to 500 characters. */ two: string;
+      /** The title with more: at least 1 and at most 500 characters. */ many: string;
+      /** The title with one actor, or none: at least 1 and at most 500 characters. */ one: string;
+      /** The title with two actors: at least 1 and at most 500 characters. */ two: string;
     };
     reply: undefined;
   };
@@ -2567,9 +2567,9 @@ export interface Routes {
   };
   /** Opens a poll, which closes by itself. */ 'POST /v2/polls': {
     body: {
-      /** What can be answered: 2 to 8 texts of 1 to 200 characters. */ choices: string[];
+      /** What can be answered: at least 2 and at most 8 texts of 1 to 200 characters. */ choices: string[];
       /** How long it takes votes, in seconds: at most a week. */ lasting_seconds: number;
-      /** What is asked: 1 to 200 characters. */ question: string;
+      /** What is asked: at least 1 and at most 200 characters. */ question: string;
     };
     reply: {
       /** What can be answered, at most 8 choices. */ choices: Schemas['Choice'][];
@@ -2852,7 +2852,7 @@ export interface Routes {
       /** Of different keys. */ writes?: Schemas['KeyWrite'][];
     };
     reply: {
-      /** Each key that was written, in the order of the keys. */ written: Schemas['WrittenKey'][];
+      /** Each key that was written, in the order of the keys: at most 128. */ written: Schemas['WrittenKey'][];
     };
   };
   /** Waits until a key, or one of the keys with a prefix, is other than a tag says. Without a tag it answers at once. */ 'GET /v2/stores/{store}/watch': {
@@ -3162,7 +3162,7 @@ export interface Schemas {
   /** Where a user is reached. */ Address: Schemas['AddressWebPush'] | Schemas['AddressApns'] | Schemas['AddressFcm'] | Schemas['AddressMail'] | Schemas['AddressPhone'];
   /** An app on a device of Apple. */ AddressApns: {
     apns: {
-      /** The device token: up to 200 hexadecimal digits. */ token: string;
+      /** The device token: at most 200 hexadecimal digits. */ token: string;
       /** The bundle id of the app: at most 155 bytes. */ topic: string;
     };
   };
@@ -3178,7 +3178,7 @@ export interface Schemas {
   };
   /** A phone that gets text messages. */ AddressPhone: {
     phone: {
-      /** Its number as E.164 has it: `+` and 7 to 15 digits. */ number: string;
+      /** Its number as E.164 has it: `+` and at least 7 and at most 15 digits. */ number: string;
     };
   };
   /** A browser, with the fields of its `PushSubscription`. */ AddressWebPush: {
@@ -3287,7 +3287,7 @@ export interface Schemas {
     /** Width of the original, in pixels. */ width: number;
   };
   /** What is attached to a post. */ Attachment: Schemas['AttachmentPoll'] | Schemas['AttachmentFiles'];
-  /** Pictures and videos of the author, 1 to 4. */ AttachmentFiles: {
+  /** Pictures and videos of the author, at least 1 and at most 4. */ AttachmentFiles: {
     files: Schemas['AttachedPicture'][];
   };
   /** A poll. */ AttachmentPoll: {
@@ -3365,7 +3365,7 @@ export interface Schemas {
     function: string;
   };
   /** A producer for this job queue. */ BindingTargetQueue: {
-    /** Names a queue. One of the system is `service.queue`, of a-z, 0-9 and `_`; one of an account is the account's id, a colon and a name of 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`. */ queue: string;
+    /** Names a queue. One of the system is `service.queue`, of a-z, 0-9 and `_`; one of an account is the account's id, a colon and a name of 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`. It has at most 107 characters in all. */ queue: string;
   };
   /** The key-value store of this name, at most 63 characters, as a namespace of Workers KV. */ BindingTargetStore: {
     store: string;
@@ -3374,7 +3374,7 @@ export interface Schemas {
     text: string;
   };
   /** The copies of blobs on the disk of a node, as its repair has found them. */ BlobCopies: {
-    /** Their bytes. */ bytes: number;
+    bytes: number;
     /** How many there are. */ count: number;
     /** Copies here that are damaged, and were not repaired. */ damaged: number;
     /** The names of some of these. */ examples: string[];
@@ -3484,14 +3484,14 @@ export interface Schemas {
   };
   /** A message as it is stored. */ ChatMessage: {
     /** Who wrote it; none once it is deleted. */ author?: string | null;
-    /** The text. */ body: string;
-    /** What the author's client calls it. */ client_id: string;
+    /** The text, at most 4,096 characters. */ body: string;
+    /** What the author's client calls it, at most 64 characters. */ client_id: string;
     /** When the conversation took it. */ created_at: string;
     /** The application's own fields. */ custom?: Schemas['Custom'] | null;
     /** When its text was last changed. */ edited_at?: string | null;
-    /** Files of the author. */ files: Schemas['ChatFile'][];
-    /** Members whom the text names. */ mentions: Schemas['Mention'][];
-    /** In the order in which they were first given. */ reactions: Schemas['EmojiCount'][];
+    /** Files of the author, at most 4. */ files: Schemas['ChatFile'][];
+    /** Members whom the text names: at most 50, and all of a small conversation for `@everyone`. */ mentions: Schemas['Mention'][];
+    /** In the order in which they were first given, at most 20. */ reactions: Schemas['EmojiCount'][];
     /** Messages in the thread that it begins. */ replies: number;
     /** The message that it quotes. */ reply_to?: number | null;
     /** Its place. */ seq: number;
@@ -3549,7 +3549,7 @@ export interface Schemas {
   };
   /** Which comments come first. */ CommentOrder: 'oldest' | 'newest';
   /** A file that was written. */ CommittedFile: {
-    /** The name of the conflicted copy, if the content has become one. */ conflicted_name?: string | null;
+    /** The name of the conflicted copy, if the content has become one: at most 255 characters. */ conflicted_name?: string | null;
     /** Which one. */ entry: string;
     /** Its revision with the content. */ revision: string;
   };
@@ -3564,7 +3564,7 @@ export interface Schemas {
   /** A consumer of an event log. */ ConsumerView: {
     /** Whether events that it has not handled are no longer kept: it has to rebuild. */ is_behind: boolean;
     /** How many events are behind that one. */ lag: number;
-    /** Its name. */ name: string;
+    name: string;
     /** The last event that it has handled. */ position: Schemas['Offset'];
   };
   /** A block of a file. */ ContentBlock: {
@@ -3704,7 +3704,7 @@ export interface Schemas {
     /** When it was given up. */ created_at: string;
     /** The problem in a sentence. */ detail: string;
     /** Kind and name of the sender. */ from: string;
-    /** Its id. */ id: string;
+    id: string;
     /** Kind and name of the receiver. */ to: string;
   };
   /** How far a delivery is. */ DeliveryState: Schemas['DeliveryStateName'] | Schemas['DeliveryStateFailed'];
@@ -3723,7 +3723,7 @@ export interface Schemas {
   /** A path that has changed. */ DriveChange: {
     /** What is there now; none if it is gone with all that was below it. */ entry?: Schemas['DriveEntry'] | null;
     /** Whether it is a folder whose contents are not among the changes: list them. */ is_tree: boolean;
-    /** The path. */ path: string;
+    /** A path such as `/Photos/cat.jpg`: at most 4,096 bytes and 64 names of 255 characters. `/` is the root. */ path: string;
   };
   /** Some changes. */ DriveChanges: {
     /** Whether more have happened already. */ has_more: boolean;
@@ -3764,7 +3764,7 @@ export interface Schemas {
   };
   /** A reaction to a message. */ EmojiCount: {
     /** How many users have given it. */ count: number;
-    /** Which one. */ emoji: string;
+    /** Which one, at most 16 characters. */ emoji: string;
   };
   /** What is shown below a post. */ Engagement: {
     /** Public comments on it that are not deleted. For a single post and in a list of comments also others that the reader may read, up to 10. */ comments: number;
@@ -4154,7 +4154,7 @@ export interface Schemas {
     /** The latest findings of the firewall, oldest first. */ findings: Schemas['WafFinding'][];
     upstreams: Schemas['UpstreamLine'][];
   };
-  /** Names an account for people: 3 to 30 characters of a-z, 0-9 and `_`. Capital letters are accepted and become small ones. */ HandleName: string;
+  /** Names an account for people: at least 3 and at most 30 characters of a-z, 0-9 and `_`. Capital letters are accepted and become small ones. */ HandleName: string;
   /** A header with a value. */ HeaderMatch: {
     /** Its name in lower case, at most 63 characters. */ name: string;
     /** Its whole value, at most 1,024 bytes. */ value: string;
@@ -4216,7 +4216,7 @@ export interface Schemas {
     /** The shard. */ shard: Schemas['ShardId'];
     /** Whether it answers. */ state: Schemas['IndexState'];
   };
-  /** The access rule of `roost entities inspect` and `call` for a kind. Set it with `#[actor(.., inspection = Hidden)]`, or as `Entity::INSPECTION`. */ Inspection: 'scoped' | 'restricted' | 'hidden';
+  /** The access rule of `roost entities inspect` and `call` for a kind. Set it with `#[actor(.., inspection = Hidden)]`. */ Inspection: 'scoped' | 'restricted' | 'hidden';
   /** The state of a job. */ JobStage: Schemas['JobStageName'] | Schemas['JobStageDelayed'] | Schemas['JobStageRunning'] | Schemas['JobStageDead'];
   /** It is a dead letter since then. */ JobStageDead: {
     dead: string;
@@ -4253,9 +4253,9 @@ export interface Schemas {
   };
   /** A key with its value. */ KeyEntry: {
     /** When it expires. */ expires_at?: string | null;
-    /** Its name. */ key: string;
+    /** Its name, at most 24,000 bytes. */ key: string;
     /** Its value, if that is UTF-8. A list has neither this nor `value_base64` for a value above 24,000 bytes, and for a key that holds no string. */ value?: string | null;
-    /** Its value, if that is not UTF-8. */ value_base64?: string | null;
+    /** Its value, if that is not UTF-8: at most 700,000 bytes before they are encoded. */ value_base64?: string | null;
     /** Rises with each change, also across deletions. */ version: number;
   };
   /** How a key was created. New keys have the kind `keyring`. */ KeyKind: 'keyring' | 'api_key' | 'store_key' | 'capture_key';
@@ -4314,7 +4314,7 @@ export interface Schemas {
     /** Requests above it, which were refused. */ refused: number;
     /** Requests above it that passed, since the rule only tries out. */ would_refuse: number;
   };
-  /** Names a rule: 1 to 63 characters of a-z, 0-9, `_` and `-`. */ LimitName: string;
+  /** Names a rule: at least 1 and at most 63 characters of a-z, 0-9, `_` and `-`. */ LimitName: string;
   /** A link as its owner sees it. */ LinkView: {
     /** Its code, the last part of its path. */ code: string;
     /** When it was made. */ created_at: string;
@@ -4605,7 +4605,7 @@ export interface Schemas {
   /** A timer or a waiting message. */ PendingView: {
     /** Name of the command. */ command: string;
     /** When the timer is due, or the message has arrived. */ due_at: string;
-    /** Its id. */ id: string;
+    id: string;
     /** The kind that has sent the message. A timer has none. */ sender_kind?: string | null;
   };
   /** A user in a list. */ Person: {
@@ -4748,7 +4748,7 @@ export interface Schemas {
     /** urn:roost:problem:<code> */ type: string;
   };
   /** A link of a profile. */ ProfileLink: {
-    /** The text of the link, 1 to 40 characters. */ label: string;
+    /** The text of the link, at least 1 and at most 40 characters. */ label: string;
     /** Where it leads: an `http` or `https` address of at most 2048 characters. */ url: string;
   };
   /** How far a job has come, for people. */ Progress: {
@@ -4793,7 +4793,7 @@ export interface Schemas {
   };
   /** A quarantined entity, for people. */ QuarantinedView: {
     /** Its name. */ key: string;
-    /** Its kind. */ kind: string;
+    kind: string;
     /** Why, in at most 1,000 bytes: the command, and its panic or crash. */ panic: string;
     /** Since when. */ since: string;
   };
@@ -4815,7 +4815,7 @@ export interface Schemas {
   };
   /** A kind of reaction. A user has each of them once per post at most. */ Reaction: 'like' | 'share' | 'bookmark';
   /** A reaction that was given or taken back. */ ReactionChange: {
-    /** Which one. */ emoji: string;
+    /** Which one, at most 16 characters. */ emoji: string;
     /** Whether it was given. */ is_given: boolean;
     /** To which message. */ seq: number;
     /** By whom. */ user: string;
@@ -4953,7 +4953,7 @@ export interface Schemas {
     requests: number;
     /** Time to the heads of all responses. */ seconds: number;
   };
-  /** Routes: perhaps a method, then a path as `/openapi.json` has it. A `*` at its end stands for any rest. */ RoutePattern: string;
+  /** Routes: perhaps a method, then a path as `/openapi.json` has it. A `*` at its end stands for any rest. It has at most 128 characters. */ RoutePattern: string;
   /** How far a saga is. */ SagaState: 'running' | 'decided' | 'compensating' | 'done' | 'compensated';
   /** A saga as operators see it. */ SagaView: {
     /** When it began. */ created_at: string;
@@ -5084,9 +5084,9 @@ export interface Schemas {
     /** What follows the title: at most 500 characters, mostly `{excerpt}`. */ body: string;
     /** The category. */ category: string;
     /** The language. */ language: string;
-    /** The title with more: 1 to 500 characters. */ many: string;
-    /** The title with one actor, or none: 1 to 500 characters. */ one: string;
-    /** The title with two actors: 1 to 500 characters. */ two: string;
+    /** The title with more: at least 1 and at most 500 characters. */ many: string;
+    /** The title with one actor, or none: at least 1 and at most 500 characters. */ one: string;
+    /** The title with two actors: at least 1 and at most 500 characters. */ two: string;
   };
   /** Creates or replaces an upstream: it holds on all nodes within two seconds. It has at most 9,000 bytes. */ SetUpstream: {
     /** How one of those is chosen: `round_robin` when not given. */ balancing: Schemas['Balancing'];
@@ -5094,7 +5094,7 @@ export interface Schemas {
     /** Requests by which each node watches the servers. */ health_check?: Schemas['HealthCheck'] | null;
     /** Longest silence within a response or on a WebSocket: 600 when not given. */ idle_seconds: number;
     /** Whether each request is a line in the log of its node. */ is_logged: boolean;
-    /** 1 to 63 characters of a-z, 0-9, `_` and `-`. */ name: string;
+    /** At least 1 and at most 63 characters of a-z, 0-9, `_` and `-`. */ name: string;
     /** What the servers speak: `http1` when not given. */ protocol: Schemas['UpstreamProtocol'];
     /** Which of the servers get requests. */ release: Schemas['UpstreamRelease'];
     /** Most requests of a node to one server at once: 10,000 when not given. */ requests_max: number;
@@ -5277,11 +5277,11 @@ export interface Schemas {
   };
   /** The content of a post, message, file, profile or conversation. */ SubjectContent: {
     /** The application's own fields. */ custom?: Schemas['Custom'] | null;
-    /** Its attachments, the file itself, or the pictures of a profile or conversation. The address is `/media/OWNER/FILE/SIZE`. */ files: Schemas['SubjectFile'][];
+    /** Its attachments, the file itself, or the pictures of a profile or conversation. The address is `/media/OWNER/FILE/SIZE`. At most 4 files. */ files: Schemas['SubjectFile'][];
     /** Whether it is taken down. */ is_taken_down: boolean;
-    /** The question and choices of a poll, the names and descriptions of a message's files, or the handle of a profile. */ other_texts?: string[];
+    /** The question and choices of a poll, the names and descriptions of a message's files, or the handle of a profile. At most 36. */ other_texts?: string[];
     /** The account that it is or belongs to. */ owner: string;
-    /** Its texts: the warning and body of a post, the body of a message, the name and description of a file, or those of a profile or conversation. */ texts: string[];
+    /** Its texts: the warning and body of a post, the body of a message, the name and description of a file, or those of a profile or conversation. At most 6. */ texts: string[];
   };
   /** A file of a subject. */ SubjectFile: {
     /** The file. */ file: string;
@@ -5300,7 +5300,7 @@ export interface Schemas {
   /** Where a suggestion comes from. */ SuggestionKind: 'history' | 'popular' | 'person' | 'tag';
   /** A bulk action on all jobs of a partition. */ Sweep: Schemas['SweepName'] | Schemas['SweepMove'];
   /** Those that wait go to another queue: the one that gave them up when not given. */ SweepMove: {
-    /** Names a queue. One of the system is `service.queue`, of a-z, 0-9 and `_`; one of an account is the account's id, a colon and a name of 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`. */ move: string | null;
+    /** Names a queue. One of the system is `service.queue`, of a-z, 0-9 and `_`; one of an account is the account's id, a colon and a name of 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`. It has at most 107 characters in all. */ move: string | null;
   };
   SweepName: 'purge' | 'retry_dead' | 'discard_dead';
   /** A sweep that is under way. */ SweepView: {
@@ -5552,7 +5552,7 @@ export interface Schemas {
   };
   /** A key that was written. */ WrittenKey: {
     /** When it expires. */ expires_at?: string | null;
-    /** Which key. */ key: string;
+    /** Which key, at most 512 bytes. */ key: string;
     /** Its version now; 0 if it was deleted. */ version: number;
   };
   /** A time zone, by its name in the IANA database: `Europe/Berlin`, `UTC`. */ Zone: string;
