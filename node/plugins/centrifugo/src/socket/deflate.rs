@@ -12,7 +12,7 @@ use futures::{SinkExt, StreamExt};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::task::coop::consume_budget;
+use tokio::task::coop::poll_proceed;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
@@ -22,10 +22,10 @@ use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig
 use zlib_rs::{Deflate, DeflateFlush, Inflate, InflateFlush, Status};
 
 use crate::socket::disconnect::{
-    BAD_REQUEST, Disconnect, NO_DEFLATE, NO_FRAME, NO_TEXT, SLOW, TOO_LARGE,
+    BAD_REQUEST, Disconnect, NO_DEFLATE, NO_FRAME, NO_TEXT, TOO_LARGE,
 };
 use crate::socket::encoding::{ProtocolEncoding, ReplyFrame};
-use crate::socket::transport::{FrameSendResult, READ_BYTES, WRITE_MAX};
+use crate::socket::transport::{FrameSendResult, READ_BYTES, WRITE_MAX, write};
 
 /// A WebSocket on which each message may be compressed.
 pub(super) struct DeflateSocket {
@@ -47,28 +47,27 @@ impl DeflateSocket {
         Self { socket, window_bits: offer.window_bits(), bytes_max }
     }
 
-    pub(crate) async fn receive(
+    pub(crate) fn poll_receive(
         &mut self,
         encoding: ProtocolEncoding,
-    ) -> Result<Option<Bytes>, Disconnect> {
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<Option<Bytes>, Disconnect>> {
         // One read may hold dozens of messages of the largest size: other tasks get their turn.
-        consume_budget().await;
-        loop {
-            match self.socket.next().await {
+        ready!(poll_proceed(cx)).made_progress();
+        Poll::Ready(loop {
+            match ready!(self.socket.poll_next_unpin(cx)) {
                 Some(Ok(message @ (Message::Text(_) | Message::Binary(_)))) => {
-                    return self.decode(message.into_data(), encoding).map(Some);
+                    break self.decode(message.into_data(), encoding).map(Some);
                 }
                 Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => {}
-                Some(Ok(Message::Close(_))) | None => return Ok(None),
-                Some(Err(error)) => return Disconnect::of_broken(&error).map_or(Ok(None), Err),
+                Some(Ok(Message::Close(_))) | None => break Ok(None),
+                Some(Err(error)) => break Disconnect::of_broken(&error).map_or(Ok(None), Err),
             }
-        }
+        })
     }
 
     pub(crate) async fn send(&mut self, frame: ReplyFrame) -> Result<FrameSendResult, Disconnect> {
-        let sending = self.socket.send(encode(frame, self.window_bits));
-        let sent = timeout(WRITE_MAX, sending).await.map_err(|_late| SLOW)?;
-        Ok(if sent.is_ok() { FrameSendResult::Done } else { FrameSendResult::ClientGone })
+        write(self.socket.send(encode(frame, self.window_bits))).await
     }
 
     pub(crate) async fn end(mut self: Box<Self>, why: Disconnect, until: Instant) {

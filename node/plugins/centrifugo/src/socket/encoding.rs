@@ -1,11 +1,13 @@
 //! Encodings of the protocol: frames with commands of a client, and with replies to it.
 
+use std::io::BufRead;
+
 use entity::Problem;
 
 use super::command::ClientCommand;
 use super::protobuf;
 use super::reply::Reply;
-use crate::channels::EncodedPush;
+use crate::channels::{ChannelPush, EncodedPush};
 
 /// Wire format of a connection.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -70,10 +72,10 @@ impl Iterator for FrameCommands<'_> {
 fn line<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let begin = rest.iter().position(|it| *it != b'\n')?;
     let text = &rest[begin..];
-    let end = text.iter().position(|it| *it == b'\n').unwrap_or(text.len());
-    let (line, behind) = text.split_at(end);
-    *rest = behind;
-    Some(line)
+    *rest = text;
+    // Unlike `position`, it searches a word at a time.
+    let line = &text[..rest.skip_until(b'\n').expect("it is in memory")];
+    Some(line.strip_suffix(b"\n").unwrap_or(line))
 }
 
 impl ReplyFrame {
@@ -84,6 +86,15 @@ impl ReplyFrame {
                 reply.write_json(text);
             }
             Self::Binary(bytes) => protobuf::write(reply, bytes),
+        }
+    }
+
+    /// Makes room for pushes in one allocation. A text that fills it goes to the socket without another.
+    pub(super) fn reserve(&mut self, pushes: &[ChannelPush]) {
+        let bytes = pushes.iter().map(|it| it.bytes() + 1).sum::<usize>().saturating_sub(1);
+        match self {
+            Self::Text(text) => text.reserve(bytes),
+            Self::Binary(binary) => binary.reserve(bytes),
         }
     }
 
@@ -110,5 +121,19 @@ impl ReplyFrame {
 fn next_line(text: &mut String) {
     if !text.is_empty() {
         text.push('\n');
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn empty_lines_are_skipped() {
+        for frame in ["a\nbc", "\na\n\nbc\n", "a\nbc\n\n"] {
+            let mut rest = frame.as_bytes();
+            let lines: Vec<_> = std::iter::from_fn(|| line(&mut rest)).collect();
+            assert_eq!(lines, [&b"a"[..], b"bc"], "{frame:?}");
+        }
     }
 }

@@ -13,6 +13,7 @@ mod disconnect;
 mod encoding;
 mod identity;
 mod messages;
+mod poller;
 mod protobuf;
 mod reply;
 mod revocation;

@@ -91,6 +91,9 @@ pub(super) struct Error {
 /// The release of the server, as clients learn it.
 pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
+/// Most bytes of JSON around the data in the reply to an RPC.
+const SERVED_OVERHEAD_BYTES: usize = 43;
+
 /// The reply to an RPC.
 pub(super) fn replied(id: u64, answer: Result<Box<RawValue>, Problem>) -> Reply {
     match answer {
@@ -118,6 +121,7 @@ impl Reply {
             Self::Ping => return text.push_str("{}"),
             // Written out: there may be many thousands in a second.
             Self::Served { id, data } => {
+                text.reserve(SERVED_OVERHEAD_BYTES + data.get().len());
                 return write!(text, r#"{{"id":{id},"rpc":{{"data":{data}}}}}"#)
                     .expect("there is memory");
             }

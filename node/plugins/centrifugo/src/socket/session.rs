@@ -1,6 +1,8 @@
 //! Session: one connection, from its first frame to its last. What its commands do is in `requests`.
 
 use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,13 +25,14 @@ use runtime::traffic::OpenSocket;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use tokio::task::yield_now;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::client::{SocketAuthError, SocketClient, check_can_serve};
 use super::command::{ClientCommand, KEY_FIELD, RpcData};
 use super::disconnect::{BAD_REQUEST, Disconnect, NO_PONG, SHUTDOWN, SILENT, STALE};
 use super::encoding::{FrameCommands, ReplyFrame};
 use super::identity::ConnectionIdentity;
+use super::poller::{EventPoller, EventSource};
 use super::reply::{Reply, refused, replied};
 use super::revocation::RevocationGuard;
 use super::subscription::{ClientSubscription, DeferredCommand, PushAction};
@@ -106,6 +109,13 @@ enum SessionEvent {
     Ending,
 }
 
+/// The futures that outlive a session's events, so that a push registers neither of them again.
+struct SessionWaits<'a, F> {
+    poller: EventPoller,
+    timer: Pin<&'a mut Sleep>,
+    shutdown: Pin<&'a mut F>,
+}
+
 impl RealtimeSession {
     /// A connection that begins. The token in the cookie of a browser counts if the client says none.
     pub(super) fn new(
@@ -141,14 +151,15 @@ impl RealtimeSession {
     }
 
     /// Starts its task. A panic closes the connection without a word: the client reconnects, and recovers its channels.
-    pub(super) fn start(self, wire: SessionTransport) {
+    pub(super) fn start(mut self, wire: SessionTransport) {
         let client = self.realtime.gateway.client.clone();
-        client.supervisor().spawn(TASKS, self.serve(wire));
+        // An async function that took the session by value would have room for it twice.
+        client.supervisor().spawn(TASKS, async move { self.serve(wire).await });
     }
 
     /// Serves until one side has had enough. Requests that are not answered then may or may not have
     /// happened, as when any connection breaks.
-    async fn serve(mut self, mut wire: SessionTransport) {
+    async fn serve(&mut self, mut wire: SessionTransport) {
         self.name = wire.name().map(Box::from);
         let Err(disconnect) = self.talk(&mut wire).await else { return wire.leave().await };
         let (Disconnect { code, reason }, client) = (&disconnect, self.peer.address);
@@ -161,6 +172,9 @@ impl RealtimeSession {
     }
 
     async fn talk(&mut self, wire: &mut SessionTransport) -> Result<(), Disconnect> {
+        let connection = Arc::clone(&self.connection);
+        let (timer, shutdown) = (pin!(sleep_until(self.due_at())), pin!(connection.ended()));
+        let mut waits = SessionWaits { poller: EventPoller::new(), timer, shutdown };
         loop {
             // Requests in progress are answered before the session ends.
             let is_ending = self.ends_at.is_some_and(|it| it <= Instant::now());
@@ -175,13 +189,11 @@ impl RealtimeSession {
             }
             let waited = self.ends_at.filter(|_| !is_ending);
             let due_at = waited.into_iter().fold(self.due_at(), Instant::min);
-            let event = tokio::select! {
-                Some(answered) = self.running.next() => SessionEvent::Replied(answered),
-                input = wire.receive(), if is_listening => SessionEvent::Received(input),
-                pushed = self.outbox.take() => SessionEvent::Pushed(pushed),
-                () = sleep_until(due_at) => SessionEvent::Due,
-                () = self.connection.ended(), if self.ends_at.is_none() => SessionEvent::Ending,
-            };
+            if waits.timer.deadline() != due_at {
+                waits.timer.as_mut().reset(due_at);
+                waits.poller.unpark();
+            }
+            let event = self.next_event(wire, &mut waits, is_listening).await;
             let mut replies = wire.encoding().frame();
             match event {
                 SessionEvent::Received(Ok(Some(frame))) => {
@@ -192,7 +204,9 @@ impl RealtimeSession {
                 SessionEvent::Received(Err(broken)) => return Err(broken),
                 SessionEvent::Replied(answered) => {
                     // Lets the replies of one record leave in one frame.
-                    yield_now().await;
+                    if !self.running.is_empty() {
+                        yield_now().await;
+                    }
                     self.gather(answered, &mut replies)?;
                 }
                 SessionEvent::Pushed(Ok(pushes)) => self.pushed(pushes, &mut replies)?,
@@ -215,6 +229,33 @@ impl RealtimeSession {
                 return Ok(());
             }
         }
+    }
+
+    async fn next_event(
+        &mut self,
+        wire: &mut SessionTransport,
+        waits: &mut SessionWaits<'_, impl Future<Output = ()>>,
+        is_listening: bool,
+    ) -> SessionEvent {
+        let mut pushes = pin!(self.outbox.take());
+        poll_fn(|cx| {
+            waits.poller.poll(cx, |source, cx| match source {
+                EventSource::Requests => (!self.running.is_empty()).then(|| {
+                    let answered = self.running.poll_next_unpin(cx);
+                    answered.map(|it| SessionEvent::Replied(it.expect("a request is in flight")))
+                }),
+                EventSource::Outbox => Some(pushes.poll_unpin(cx).map(SessionEvent::Pushed)),
+                EventSource::Input => {
+                    is_listening.then(|| wire.poll_receive(cx).map(SessionEvent::Received))
+                }
+                EventSource::Timer => Some(waits.timer.poll_unpin(cx).map(|()| SessionEvent::Due)),
+                EventSource::Shutdown if self.ends_at.is_some() => None,
+                EventSource::Shutdown => {
+                    Some(waits.shutdown.poll_unpin(cx).map(|()| SessionEvent::Ending))
+                }
+            })
+        })
+        .await
     }
 
     /// Delay before the session closes on a node that stops, so that the other nodes do not get all clients at once.
@@ -293,22 +334,24 @@ impl RealtimeSession {
         replies: &mut ReplyFrame,
     ) -> Result<(), Disconnect> {
         let mut items = 0;
+        replies.reserve(&pushes);
         for push in pushes {
-            let channel = Arc::clone(push.channel());
             let is_item = matches!(push, ChannelPush::Item(_));
-            let Some(subscription) = self.subscriptions.get_mut(&*channel) else { continue };
+            let Some(subscription) = self.subscriptions.get_mut(&**push.channel()) else {
+                continue;
+            };
             match subscription.pushed(push, &mut self.room) {
                 PushAction::Nothing => {}
                 PushAction::Line(line) => {
                     items += u64::from(is_item);
                     replies.publish(&line);
                 }
-                PushAction::End(INSUFFICIENT_STATE)
+                PushAction::End { why: INSUFFICIENT_STATE, .. }
                     if subscription.extras().is_some_and(|it| it.is_server_side) =>
                 {
                     return Err(SILENT);
                 }
-                PushAction::End(why) => {
+                PushAction::End { channel, why } => {
                     self.subscriptions.remove(&*channel);
                     replies.add(Reply::Removed { channel: channel.to_string(), why });
                 }
@@ -399,7 +442,8 @@ impl RealtimeSession {
             let reply = match command {
                 ClientCommand::Pong | ClientCommand::Send => None,
                 ClientCommand::Connect { id, token, positions } => {
-                    replies.add(self.connect(id, token, positions).await?);
+                    // Boxed, as is `refresh`: a frame of requests needs no room for them.
+                    replies.add(Box::pin(self.connect(id, token, positions)).await?);
                     if self.client.is_none() {
                         // Later commands assume that the client is connected.
                         return Ok(());
@@ -407,7 +451,9 @@ impl RealtimeSession {
                     None
                 }
                 _ if self.client.is_none() => return Err(BAD_REQUEST),
-                ClientCommand::Refresh { id, token } => Some(self.refresh(id, token).await?),
+                ClientCommand::Refresh { id, token } => {
+                    Some(Box::pin(self.refresh(id, token)).await?)
+                }
                 ClientCommand::Rpc { id, method, data } => self.rpc(id, &method, data, bytes)?,
                 ClientCommand::Ping { id } => Some(Reply::Pong { id }),
                 ClientCommand::Refused { id, why } => Some(refused(id, why)),
@@ -454,35 +500,34 @@ impl RealtimeSession {
             return Ok(Some(replied(id, Err(OVERLOADED.because(detail)))));
         }
         let (arrival, visitor) = (Arrival::new(&realtime.gateway, None), self.visitor.clone());
-        let running = async move {
-            let served = async {
+        self.running.push(Box::pin(async move {
+            let served = caught(async {
                 match verified.await {
                     Ok(caller) => {
-                        Ok(serve(&realtime, &endpoint, arrival, &visitor, caller, data).await)
+                        Ok(serve(&realtime, &endpoint, &arrival, &visitor, caller, data).await)
                     }
                     Err(SocketAuthError::Later(problem)) => Ok(Err(problem)),
                     Err(why) => Err(why.into()),
                 }
-            };
-            let answer = match caught(served).await {
-                Ok(Ok(answer)) => Ok(answer),
+            });
+            let answer = match served.await {
+                Ok(Ok(answer)) => answer,
                 Ok(Err(disconnect)) => {
                     return CompletedRequest { bytes, reply: Err(disconnect), joined: None };
                 }
-                Err(panicked) => Err(panicked),
+                Err(Panicked) => {
+                    tracing::error!(trace = %arrival.trace, "request handler panicked");
+                    let detail = "Internal error: the request handler panicked. Report it.";
+                    Err(INTERNAL.because(detail))
+                }
             };
-            let answer = answer.unwrap_or_else(|Panicked| {
-                tracing::error!(trace = %arrival.trace, "request handler panicked");
-                Err(INTERNAL.because("Internal error: the request handler panicked. Report it."))
-            });
             let status = answer.as_ref().map_or_else(|it| it.class.status, |_| 200);
             realtime.gateway.metrics.answered(endpoint.route.name, status, arrival.at.elapsed());
             let (route, problem) = (endpoint.route.name, answer.as_ref().err());
             let outcome = gateway::middleware::Outcome { method: "rpc", route, status, problem };
             arrival.end(&realtime.gateway, format_args!("rpc {route}"), outcome);
             CompletedRequest { bytes, reply: Ok(replied(id, answer)), joined: None }
-        };
-        self.running.push(running.boxed());
+        }));
         self.running_bytes += bytes;
         Ok(None)
     }
@@ -491,20 +536,23 @@ impl RealtimeSession {
 async fn serve(
     realtime: &RealtimeState,
     endpoint: &Endpoint,
-    arrival: Arrival,
+    arrival: &Arrival,
     visitor: &Visitor,
     caller: Caller,
     RpcData { fields: mut data, custom }: RpcData,
 ) -> Result<Box<RawValue>, Problem> {
+    let access = endpoint.route.access;
+    // Built for each call, so that the future does not keep it.
+    let entry = |target| Entry { arrival: *arrival, visitor, target, access, scope: Scope::All };
+    let gateway = &realtime.gateway;
     // Before the input is read: its errors would reveal routes that the caller must not know.
-    let (target, access) = (endpoint.bare_target(), endpoint.route.access);
-    let entry = Entry { arrival, visitor, target, access, scope: Scope::All };
-    let (caller, _) = realtime.gateway.authorize(entry, Credentials::Authenticated(caller)).await?;
+    let credentials = Credentials::Authenticated(caller);
+    let (caller, _) = gateway.authorize(entry(endpoint.bare_target()), credentials).await?;
     let key = key(endpoint, &caller, &mut data)?;
     endpoint.keep_custom(&mut data, || custom.as_deref());
     let input = endpoint.input_of(data)?;
-    let entry = Entry { target: endpoint.target(&input), ..entry };
-    let mut pass = realtime.gateway.enter(entry, Credentials::Authenticated(caller)).await?;
+    let credentials = Credentials::Authenticated(caller);
+    let mut pass = gateway.enter(entry(endpoint.target(&input)), credentials).await?;
     pass.set_key(key);
     let reply = pass.serve(endpoint, &input).await?;
     reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are sent over HTTP only."))
@@ -525,7 +573,7 @@ pub(super) fn key(
     if endpoint.route.method == entity::Method::Get {
         return Ok(None);
     }
-    let input = Bytes::from(Value::Object(data.clone()).to_string());
+    let input = serde_json::to_vec(data).expect("it was JSON");
     let uri = Uri::try_from(format!("/{}", endpoint.route.name)).expect("names are plain ASCII");
     let fingerprint = fingerprint(&Method::CONNECT, &uri, &input);
     Ok(Some(IdempotencyKey::new(caller, text, fingerprint)))

@@ -2,7 +2,9 @@
 //! lines, messages or server-sent events. What the client says comes to a mailbox (see `emulation`).
 
 use std::convert::Infallible;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Version, header};
@@ -14,7 +16,7 @@ use entity::Problem;
 use entity::digest::hex;
 use futures::StreamExt;
 use futures::future::ready;
-use futures::stream::{once, poll_fn};
+use futures::stream::{BoxStream, once, poll_fn, unfold};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::connections::Connection;
 use gateway::problem::{
@@ -22,17 +24,17 @@ use gateway::problem::{
 };
 use gateway::{body, cookie, json, query};
 use prost::Message;
-use runtime::mailboxes::{Delivery, Mailbox};
+use runtime::mailboxes::Delivery;
 use serde_json::Value;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
-use super::disconnect::{Disconnect, SLOW};
+use super::disconnect::Disconnect;
 use super::encoding::{ProtocolEncoding, ReplyFrame};
 use super::messages;
 use super::reply::Reply;
 use super::session::RealtimeSession;
-use super::transport::{FrameSendResult, SessionTransport, WRITE_MAX, check_origin};
+use super::transport::{FrameSendResult, SessionTransport, check_origin, write};
 use crate::plugin::RealtimeState;
 
 /// HTTP stream: the request has the command `connect`, as JSON or Protobuf.
@@ -62,9 +64,8 @@ const HELLO: Bytes = Bytes::from_static(b"\r\n");
 pub(super) struct HttpStreamTransport {
     /// Names the mailbox, in the whole cluster. Only the client knows it.
     name: String,
-    /// The commands that came with the request.
-    first: Option<Bytes>,
-    mailbox: Mailbox,
+    /// The commands that came with the request, then those from the mailbox. Ends when the client is gone.
+    input: BoxStream<'static, Bytes>,
     sender: mpsc::Sender<Bytes>,
     form: StreamFormat,
     connection: Arc<Connection>,
@@ -138,23 +139,21 @@ fn open(
 ) -> Result<Response, Problem> {
     let AdapterRequest { gateway, arrival, connection, peer, head, .. } = request;
     check_origin(&realtime, &head.headers, &peer)?;
-    let first = Some(first?);
+    let first = first?;
     let node = gateway.client.node().clone();
     let peers = node.router().peers();
     let name = format!("{}.{}", peers.me().0, hex(&gateway.driver.ports.secret()));
     let mailbox = node.mailboxes().open(name.clone());
     let (sender, mut receiver) = mpsc::channel(1);
-    let stream = HttpStreamTransport {
-        name,
-        first,
-        mailbox,
-        sender,
-        form,
-        connection: Arc::clone(&connection),
-    };
+    let mail = unfold(mailbox, |mut mailbox| async move { Some((mailbox.next().await, mailbox)) });
+    let watched = sender.clone();
+    let mail = mail.take_until(async move { watched.closed().await });
+    let input = once(ready(first)).chain(mail).boxed();
+    let stream =
+        HttpStreamTransport { name, input, sender, form, connection: Arc::clone(&connection) };
     let cookie = cookie::token(&head.headers).map(str::to_owned);
     let session = RealtimeSession::new(realtime, connection, arrival.trace, peer, cookie);
-    session.start(SessionTransport::Stream(stream));
+    session.start(SessionTransport::Stream(Box::new(stream)));
     let hello = once(ready(HELLO)).take(usize::from(form == StreamFormat::Events));
     let all = hello.chain(poll_fn(move |cx| receiver.poll_recv(cx)));
     let mut response = Response::new(Body::from_stream(all.map(Ok::<_, Infallible>)));
@@ -202,26 +201,18 @@ impl HttpStreamTransport {
         }
     }
 
-    /// As [`SessionTransport::receive`].
-    pub(super) async fn receive(&mut self) -> Option<Bytes> {
-        if let Some(first) = self.first.take() {
-            return Some(first);
-        }
-        tokio::select! {
-            () = self.sender.closed() => None,
-            frame = self.mailbox.next() => Some(frame),
-        }
+    /// As [`SessionTransport::poll_receive`].
+    pub(super) fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
+        self.input.poll_next_unpin(cx)
     }
 
     /// As [`SessionTransport::send`].
     pub(super) async fn send(&mut self, frame: ReplyFrame) -> Result<FrameSendResult, Disconnect> {
-        let bytes = self.form.write(frame);
-        let sent = timeout(WRITE_MAX, self.sender.send(bytes)).await.map_err(|_late| SLOW)?;
-        Ok(if sent.is_ok() { FrameSendResult::Done } else { FrameSendResult::ClientGone })
+        write(pin!(self.sender.send(self.form.write(frame)))).await
     }
 
     /// As [`SessionTransport::end`].
-    pub(super) async fn end(mut self, why: Disconnect, until: Instant) {
+    pub(super) async fn end(mut self: Box<Self>, why: Disconnect, until: Instant) {
         let mut farewell = self.encoding().frame();
         farewell.add(Reply::Ended(why));
         timeout_at(until, self.send(farewell)).await.map(drop).ok();

@@ -90,7 +90,7 @@ pub(super) enum PushAction {
     /// Send this line.
     Line(Arc<EncodedPush>),
     /// The subscription ends. The code says whether the client should resubscribe.
-    End(Code),
+    End { channel: Arc<str>, why: Code },
 }
 
 impl BufferedPushes {
@@ -129,27 +129,27 @@ impl ClientSubscription {
 
     /// Handles a push. One that has to be held back is deducted from the budget `room`.
     pub(super) fn pushed(&mut self, push: ChannelPush, room: &mut usize) -> PushAction {
+        let end =
+            |push: &ChannelPush, why| PushAction::End { channel: Arc::clone(push.channel()), why };
         match self {
             Self::Joining { held, .. } => {
                 held.push(push, room);
                 PushAction::Nothing
             }
             Self::Live { position, membership, extras } => match push {
-                ChannelPush::Unsubscribed { .. } => PushAction::End(UNSUBSCRIBED),
+                ChannelPush::Unsubscribed { .. } => end(&push, UNSUBSCRIBED),
                 ChannelPush::Presence(line)
                     if extras.as_ref().is_some_and(|it| it.joins_and_leaves.is_some()) =>
                 {
                     PushAction::Line(line)
                 }
-                ChannelPush::Denied { .. } if membership.is_removed() => {
-                    PushAction::End(UNSUBSCRIBED)
-                }
+                ChannelPush::Denied { .. } if membership.is_removed() => end(&push, UNSUBSCRIBED),
                 // It was meant for an earlier subscription to the channel.
                 ChannelPush::Denied { .. } | ChannelPush::Presence(_) => PushAction::Nothing,
-                ChannelPush::Lost { .. } => PushAction::End(INSUFFICIENT_STATE),
+                ChannelPush::Lost { .. } => end(&push, INSUFFICIENT_STATE),
                 ChannelPush::Item(line) if line.offset <= *position => PushAction::Nothing,
-                ChannelPush::Item(line) if line.offset.0 > position.0 + 1 => {
-                    PushAction::End(INSUFFICIENT_STATE)
+                ChannelPush::Item(ref line) if line.offset.0 > position.0 + 1 => {
+                    end(&push, INSUFFICIENT_STATE)
                 }
                 ChannelPush::Item(line) => {
                     *position = line.offset;

@@ -1,6 +1,7 @@
 //! Transport of a session: the WebSocket upgrade, and frames in both directions.
 
 use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use axum::body::Body;
@@ -11,7 +12,8 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
 use axum::response::Response;
 use bytes::Bytes;
 use entity::Problem;
-use futures::SinkExt;
+use futures::future::poll_immediate;
+use futures::{SinkExt, StreamExt};
 use gateway::connections::Connection;
 use gateway::cookie;
 use gateway::middleware::Arrival;
@@ -31,10 +33,10 @@ use crate::plugin::RealtimeState;
 /// The connection of a session to its client.
 pub(super) enum SessionTransport {
     Socket(Box<WebSocket>, ProtocolEncoding),
-    /// A WebSocket with compression. Its futures are boxed, so that other sessions need no room for them.
+    /// A WebSocket with compression.
     Deflate(Box<DeflateSocket>, ProtocolEncoding),
     /// A response that does not end, and requests.
-    Stream(HttpStreamTransport),
+    Stream(Box<HttpStreamTransport>),
 }
 
 /// Outcome of sending a frame.
@@ -61,12 +63,16 @@ impl SessionTransport {
         }
     }
 
-    /// Waits for a frame; none if the client is gone. Cancel-safe. Fails if the client violates the protocol.
-    pub(super) async fn receive(&mut self) -> Result<Option<Bytes>, Disconnect> {
+    /// Polls for a frame; none if the client is gone. Fails if the client violates the protocol. Sending does not
+    /// displace the waker.
+    pub(super) fn poll_receive(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<Option<Bytes>, Disconnect>> {
         match self {
-            Self::Socket(socket, encoding) => receive(socket, *encoding).await,
-            Self::Deflate(socket, encoding) => Box::pin(socket.receive(*encoding)).await,
-            Self::Stream(stream) => Ok(stream.receive().await),
+            Self::Socket(socket, encoding) => poll_receive(socket, *encoding, cx),
+            Self::Deflate(socket, encoding) => socket.poll_receive(*encoding, cx),
+            Self::Stream(stream) => stream.poll_receive(cx).map(Ok),
         }
     }
 
@@ -74,15 +80,14 @@ impl SessionTransport {
     pub(super) async fn send(&mut self, frame: ReplyFrame) -> Result<FrameSendResult, Disconnect> {
         let socket = match self {
             Self::Socket(socket, _) => socket,
-            Self::Deflate(socket, _) => return Box::pin(socket.send(frame)).await,
+            Self::Deflate(socket, _) => return socket.send(frame).await,
             Self::Stream(stream) => return stream.send(frame).await,
         };
         let message = match frame {
             ReplyFrame::Text(text) => Message::Text(text.into()),
             ReplyFrame::Binary(bytes) => Message::Binary(bytes.into()),
         };
-        let sent = timeout(WRITE_MAX, socket.send(message)).await.map_err(|_late| SLOW)?;
-        Ok(if sent.is_ok() { FrameSendResult::Done } else { FrameSendResult::ClientGone })
+        write(socket.send(message)).await
     }
 
     /// Ends the connection, and says why. A client that does not read it does not need it. The time for that counts from
@@ -92,7 +97,7 @@ impl SessionTransport {
         let mut socket = match self {
             Self::Socket(socket, _) => socket,
             Self::Deflate(socket, _) => return Box::pin(socket.end(why, until)).await,
-            Self::Stream(stream) => return stream.end(why, until).await,
+            Self::Stream(stream) => return Box::pin(stream.end(why, until)).await,
         };
         let Disconnect { code, reason } = why;
         let close = Message::Close(Some(CloseFrame { code, reason: (&*reason).into() }));
@@ -111,25 +116,36 @@ impl SessionTransport {
     }
 }
 
-async fn receive(
+/// Awaits a write, for at most [`WRITE_MAX`]. Only one that blocks gets a timer.
+pub(super) async fn write<E>(
+    mut writing: impl Future<Output = Result<(), E>> + Unpin,
+) -> Result<FrameSendResult, Disconnect> {
+    let is_sent = match poll_immediate(&mut writing).await.map(|it| it.is_ok()) {
+        Some(is_sent) => is_sent,
+        // Boxed: an idle connection needs no room for the timer.
+        None => Box::pin(timeout(WRITE_MAX, &mut writing)).await.map_err(|_late| SLOW)?.is_ok(),
+    };
+    Ok(if is_sent { FrameSendResult::Done } else { FrameSendResult::ClientGone })
+}
+
+fn poll_receive(
     socket: &mut WebSocket,
     encoding: ProtocolEncoding,
-) -> Result<Option<Bytes>, Disconnect> {
-    loop {
-        match (socket.recv().await, encoding) {
-            (Some(Ok(Message::Text(text))), ProtocolEncoding::Json) => {
-                return Ok(Some(text.into()));
-            }
+    cx: &mut Context<'_>,
+) -> Poll<Result<Option<Bytes>, Disconnect>> {
+    Poll::Ready(loop {
+        match (ready!(socket.poll_next_unpin(cx)), encoding) {
+            (Some(Ok(Message::Text(text))), ProtocolEncoding::Json) => break Ok(Some(text.into())),
             (Some(Ok(Message::Binary(bytes))), ProtocolEncoding::Protobuf) => {
-                return Ok(Some(bytes));
+                break Ok(Some(bytes));
             }
-            (Some(Ok(Message::Text(_) | Message::Binary(_))), _) => return Err(BAD_REQUEST),
+            (Some(Ok(Message::Text(_) | Message::Binary(_))), _) => break Err(BAD_REQUEST),
             // The WebSocket library answers these itself.
             (Some(Ok(Message::Ping(_) | Message::Pong(_))), _) => {}
-            (Some(Ok(Message::Close(_))) | None, _) => return Ok(None),
-            (Some(Err(error)), _) => return Disconnect::of(&error).map_or(Ok(None), Err),
+            (Some(Ok(Message::Close(_))) | None, _) => break Ok(None),
+            (Some(Err(error)), _) => break Disconnect::of(&error).map_or(Ok(None), Err),
         }
-    }
+    })
 }
 
 pub(crate) const PATH: &str = "/connection/websocket";
@@ -253,4 +269,31 @@ pub(super) fn check_origin(
         "This site was asked for as {host:?}, and the page is of another one. The setting `origins` names \
          sites whose pages may connect. Behind a proxy, see `trusted_proxies`."
     )))
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::sleep;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_write_may_block_until_its_timeout() {
+        let cases = [
+            (Duration::ZERO, Ok(()), Ok(FrameSendResult::Done)),
+            (Duration::ZERO, Err(()), Ok(FrameSendResult::ClientGone)),
+            (WRITE_MAX / 2, Ok(()), Ok(FrameSendResult::Done)),
+            (WRITE_MAX / 2, Err(()), Ok(FrameSendResult::ClientGone)),
+            (WRITE_MAX * 2, Ok(()), Err(SLOW)),
+        ];
+        for (blocked, outcome, expected) in cases {
+            let writing = Box::pin(async move {
+                if !blocked.is_zero() {
+                    sleep(blocked).await;
+                }
+                outcome
+            });
+            assert_eq!(write(writing).await, expected, "{blocked:?}");
+        }
+    }
 }
