@@ -25,8 +25,8 @@ use crate::ledger::{CompletionQueue, RaftLedger};
 /// Longest time from one entry until the next is due. Between distant nodes several are on their way.
 const GATHER_MAX: Duration = Duration::from_millis(10);
 
-/// After an entry with this many commands the log keeps batching for as long as its commit took, so that their clients'
-/// next commands share an entry.
+/// After an entry with this many commands the log waits for their clients, so that their next commands share an entry. It
+/// waits for as long as the commit took at most.
 const COMMANDS_BUSY: usize = 8;
 
 /// Longest wait of a due entry for the shards that have kept a record for it.
@@ -72,7 +72,7 @@ impl SharedLog {
     /// Operations in flight then get no completion.
     pub fn open(ledger: RaftLedger) -> (Self, impl Future<Output = ()>) {
         let (group, (orders, queue)) = (ledger.group().clone(), mpsc::unbounded_channel());
-        let gate = Arc::default();
+        let gate = Arc::new(Shared::new(BatchGate::new(ledger.news())));
         (Self { group, gate: Arc::clone(&gate), orders }, async move {
             SharedLogWriter::run(ledger, gate, queue).await;
         })
@@ -88,8 +88,8 @@ impl SharedLog {
 
 /// The state of the next entry.
 enum NextEntryPhase {
-    /// Shards keep their small records open.
-    Gathering { until: Moment, is_busy: bool },
+    /// Shards keep their small records open. The last entry had so many commands.
+    Gathering { until: Moment, commands: usize },
     /// The entry is due, and the records of these shards are on their way.
     Collecting { until: Moment, shards: BTreeSet<ShardId> },
     /// The entry is proposed with its first record.
@@ -205,7 +205,8 @@ impl SharedLogWriter {
     /// Ends the phases that are over. Returns whether an entry is to be proposed.
     fn advance(&mut self, now: Moment) -> bool {
         let is_large = self.waiting_bytes >= probe::knob!(EagerBytes, BATCH_BYTES_EAGER);
-        if matches!(self.phase, NextEntryPhase::Gathering { until, .. } if is_large || until <= now)
+        if let NextEntryPhase::Gathering { until, .. } = self.phase
+            && (is_large || until <= now || self.gate.with(|it| it.are_clients_back()))
         {
             self.phase = NextEntryPhase::Collecting {
                 until: now + COLLECT_MAX,
@@ -243,8 +244,8 @@ impl SharedLogWriter {
         probe::sometimes!(EntryShared, completions.len() > 1);
         self.waiting_bytes -= bytes;
         self.last = (fence, joined.time, now);
-        let is_busy = self.gate.with(BatchGate::close) >= COMMANDS_BUSY;
-        self.phase = NextEntryPhase::Gathering { until: now + GATHER_MAX, is_busy };
+        let commands = self.gate.with(BatchGate::close);
+        self.phase = NextEntryPhase::Gathering { until: now + GATHER_MAX, commands };
         self.in_flight.insert(fence.sequence, completions);
         self.ledger.commit(joined);
     }
@@ -252,13 +253,19 @@ impl SharedLogWriter {
     /// None if the group may be lost.
     fn complete(&mut self, completion: &Completion, now: Moment) -> Option<()> {
         if let Completion::Committed { fence } = completion {
+            // Before the completions, so that no client is back before it is awaited.
+            if let NextEntryPhase::Gathering { until, commands } = &mut self.phase
+                && *fence == self.last.0
+            {
+                if *commands >= COMMANDS_BUSY {
+                    *until = (now + (now - self.last.2)).min(*until);
+                    self.gate.with(|it| it.await_clients(*commands));
+                } else {
+                    *until = now;
+                }
+            }
             let committed = self.in_flight.extract_if(..=fence.sequence, |_, _| true);
             committed.flat_map(|it| it.1).for_each(|(seat, it)| seat.completed.push(it));
-            if let NextEntryPhase::Gathering { until, is_busy } = &mut self.phase
-                && self.in_flight.is_empty()
-            {
-                *until = if *is_busy { (now + (now - self.last.2)).min(*until) } else { now };
-            }
             return Some(());
         }
         let Completion::Barrier { ticket, holds: true } = completion else { return None };
@@ -326,7 +333,9 @@ impl Ledger for SharedLedger {
     }
 
     fn poll(&mut self) -> Option<Completion> {
-        self.seat.completed.pop(&mut self.activation)
+        let completion = self.seat.completed.pop(&mut self.activation);
+        self.waiter.note_poll(completion.as_ref());
+        completion
     }
 }
 
@@ -341,6 +350,10 @@ pub(crate) struct BatchGate {
     waiting: Vec<(ShardId, Arc<Notify>)>,
     /// The commands that have passed since it closed last.
     commands: usize,
+    /// How many new commands are still awaited after a commit.
+    missing: Option<usize>,
+    /// Wakes the writer when none is.
+    writer: Arc<Notify>,
 }
 
 /// One executor at a [`BatchGate`].
@@ -349,9 +362,37 @@ pub(crate) struct BatchGateWaiter {
     news: Arc<Notify>,
     /// The round in which it began to wait.
     since: Option<u64>,
+    /// The commands of its open record that the gate has seen.
+    seen_commands: usize,
+    /// Whether the polls under way have found a commit.
+    has_committed: bool,
+    /// Whether the last polls have. The commands of that step came before its answers, so they are from other clients.
+    is_backlog: bool,
 }
 
 impl BatchGate {
+    fn new(writer: Arc<Notify>) -> Self {
+        Self { writer, ..Self::default() }
+    }
+
+    /// Begins to wait for three quarters as many new commands as have been answered. The slowest clients would hold up all.
+    fn await_clients(&mut self, answered: usize) {
+        self.missing = Some(answered * 3 / 4);
+    }
+
+    fn are_clients_back(&self) -> bool {
+        self.missing == Some(0)
+    }
+
+    fn note_new_commands(&mut self, count: usize) {
+        if let Some(missing @ 1..) = self.missing {
+            self.missing = Some(missing.saturating_sub(count));
+            if self.are_clients_back() {
+                self.writer.notify_one();
+            }
+        }
+    }
+
     /// Holds records back from now on. Returns the number of commands that have passed since the last call.
     pub(crate) fn close(&mut self) -> usize {
         self.is_closed = true;
@@ -360,19 +401,32 @@ impl BatchGate {
 
     /// Wakes the shards that wait, and returns them.
     pub(crate) fn open(&mut self) -> BTreeSet<ShardId> {
-        (self.is_closed, self.round) = (false, self.round + 1);
+        (self.is_closed, self.round, self.missing) = (false, self.round + 1, None);
         self.waiting.drain(..).inspect(|it| it.1.notify_one()).map(|it| it.0).collect()
     }
 }
 
 impl BatchGateWaiter {
     pub(crate) fn new(shard: ShardId, news: Arc<Notify>) -> Self {
-        Self { shard, news, since: None }
+        Self { shard, news, since: None, seen_commands: 0, has_committed: false, is_backlog: false }
+    }
+
+    /// Notes the result of a poll. An executor polls until nothing is left, both before and after it offers its record.
+    fn note_poll(&mut self, completion: Option<&Completion>) {
+        if let Some(completion) = completion {
+            self.has_committed |= matches!(completion, Completion::Committed { .. });
+        } else {
+            self.is_backlog = std::mem::take(&mut self.has_committed);
+        }
     }
 
     /// Whether a record with so many commands has to wait. A shard that has missed an opening passes, so none starves.
     pub(crate) fn waits(&mut self, gate: &mut BatchGate, commands: usize) -> bool {
         let waits = gate.is_closed && self.since.is_none_or(|it| it == gate.round);
+        let seen = std::mem::replace(&mut self.seen_commands, commands);
+        if waits && !self.is_backlog {
+            gate.note_new_commands(commands.saturating_sub(seen));
+        }
         if !waits {
             gate.commands += commands;
         } else if self.since.replace(gate.round).is_none() {
@@ -383,6 +437,7 @@ impl BatchGateWaiter {
 
     /// Records that the shard's record was submitted. A large one bypasses the gate.
     pub(crate) fn leave(&mut self, gate: &mut BatchGate) {
+        self.seen_commands = 0;
         if self.since.take() == Some(gate.round) {
             gate.waiting.retain(|it| !Arc::ptr_eq(&it.1, &self.news));
         }
@@ -412,5 +467,27 @@ mod tests {
         assert!(!slow.waits(&mut gate, 2));
         slow.leave(&mut gate);
         assert!(slow.waits(&mut gate, 1));
+    }
+
+    #[test]
+    fn the_writer_is_woken_when_most_clients_are_back() {
+        let mut gate = BatchGate::default();
+        let [mut idle, mut answered] =
+            [1, 2].map(|it| BatchGateWaiter::new(ShardId(it), Arc::default()));
+        gate.close();
+        assert!(idle.waits(&mut gate, 10));
+        gate.await_clients(8);
+        answered.note_poll(Some(&Completion::Committed { fence: Fence::default() }));
+        answered.note_poll(None);
+        assert!(answered.waits(&mut gate, 10));
+        answered.note_poll(None);
+
+        assert!(idle.waits(&mut gate, 12) && answered.waits(&mut gate, 13));
+        assert!(!gate.are_clients_back(), "commands from before the commit do not count");
+        assert!(gate.writer.notified().now_or_never().is_none());
+        assert!(idle.waits(&mut gate, 13) && gate.are_clients_back());
+        assert!(gate.writer.notified().now_or_never().is_some());
+        gate.open();
+        assert!(!gate.are_clients_back());
     }
 }
