@@ -4,6 +4,7 @@ use std::io::{self, Write};
 use std::mem::take;
 use std::pin::Pin;
 use std::process::ExitCode;
+use std::thread::available_parallelism;
 
 use authentication::Authentication;
 use clap::builder::StyledStr;
@@ -24,7 +25,7 @@ use server::commands::dev::Dev;
 use server::commands::node::NodeArgs;
 use server::commands::recover::Recover;
 use server::launch::Program;
-use tokio::runtime::Runtime;
+use tokio::runtime::{Builder, Runtime};
 
 use crate::grammar::tree::{CommandTree, VerbAction, missing_verb};
 use crate::plugins;
@@ -281,8 +282,20 @@ pub(crate) fn run(mut app: App) -> Result<ExitCode, BoxError> {
         Ok(line) => Box::pin(dispatch(app, plugins, line)),
         Err(refusal) => Box::pin(dispatch_verb(app, plugins, commands, refusal)),
     };
-    Runtime::new()?.block_on(running).map_err(|error| name.in_text(&error.to_string()))?;
+    let runtime = if first == "node" { gateway_runtime() } else { Runtime::new() }?;
+    runtime.block_on(running).map_err(|error| name.in_text(&error.to_string()))?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// The threads that serve the clients of a node. They leave a processor to replication and shards: further threads
+/// would wake each other for work that no processor is free to do.
+fn gateway_runtime() -> io::Result<Runtime> {
+    let mut builder = Builder::new_multi_thread();
+    // Tokio reads this variable itself, unless it is given a number.
+    if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
+        builder.worker_threads(available_parallelism().map_or(1, |it| (it.get() - 1).max(1)));
+    }
+    builder.enable_all().build()
 }
 
 /// The command line as help and completions show it.

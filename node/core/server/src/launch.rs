@@ -440,7 +440,7 @@ fn plan(
             ..engine_fjall::Options::default()
         },
         fdb: None,
-        threads: if config.threads == 0 { cores } else { config.threads },
+        threads: if config.threads == 0 { cores.div_ceil(2) } else { config.threads },
         connect,
         registry,
         knobs: ExecutorLimits { live_max: knobs.live_max.min(shares.entities_max), ..knobs },

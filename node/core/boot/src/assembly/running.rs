@@ -38,7 +38,7 @@ use crate::world::{self, SystemClock};
 const DISK_THREADS_MAX: usize = 4;
 
 /// Most threads for slow handlers, for each worker thread.
-const HANDLER_THREADS: usize = 8;
+const HANDLER_THREADS: usize = 16;
 
 /// Most damaged ranges of a log that are reported when it is opened.
 const DAMAGE_REPORTED_MAX: usize = 8;
