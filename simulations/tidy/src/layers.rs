@@ -70,7 +70,8 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("rig", &[RUNTIME, "boot gateway node roost server testkit"]),
-    // Only the program and the simulations are built with all services.
+    // Only the programs and the simulations are built with all services.
+    ("lean", &["actors roost search-plugin"]),
     (
         "node",
         &[
