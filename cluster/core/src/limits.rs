@@ -125,6 +125,16 @@ pub const FINALIZE_GRACE: Duration = Duration::from_secs(5);
 /// Most entities kept in memory by one shard. Others are read from the ledger when needed.
 pub const LIVE_MAX: usize = 100_000;
 
+/// Bytes of rows that a shard may cache for each entity that it may keep in memory, so that the cache shrinks with the
+/// node's memory.
+pub const ROW_CACHE_ENTITY_BYTES: usize = 256;
+
+/// Most bytes of one table in that cache: a few hundred short rows, such as the followers that an author delivers to.
+pub const CACHED_TABLE_BYTES_MAX: usize = 64 * 1024;
+
+/// Most keys without a row that are cached for one entity. Each read and write of the entity compares all of them.
+pub const CACHED_ABSENT_KEYS_MAX: usize = 8;
+
 /// Most rows read at once while a shard is being taken over.
 pub const LOAD_ROWS: usize = 1_000;
 

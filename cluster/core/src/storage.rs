@@ -83,12 +83,18 @@ const ENTITY_PREFIX_BYTES: usize = 5;
 
 /// The prefix of all keys of an entity.
 pub fn entity_prefix(address: &Address) -> Vec<u8> {
-    let mut prefix = Vec::with_capacity(ENTITY_PREFIX_BYTES + address.key.len() + 1);
-    prefix.extend_from_slice(&Slot::of(&address.key).0.to_be_bytes());
-    prefix.extend_from_slice(&address.kind.to_be_bytes());
-    prefix.push(u8::try_from(address.key.len()).expect("checked when the command arrived"));
-    prefix.extend_from_slice(&address.key);
-    prefix
+    entity_key(address, &[])
+}
+
+/// Converts a key of an entity to one of the shard.
+pub(crate) fn entity_key(address: &Address, rest: &[u8]) -> Vec<u8> {
+    let mut key = Vec::with_capacity(ENTITY_PREFIX_BYTES + address.key.len() + rest.len());
+    key.extend_from_slice(&Slot::of(&address.key).0.to_be_bytes());
+    key.extend_from_slice(&address.kind.to_be_bytes());
+    key.push(u8::try_from(address.key.len()).expect("checked when the command arrived"));
+    key.extend_from_slice(&address.key);
+    key.extend_from_slice(rest);
+    key
 }
 
 /// Splits a key into slot, kind, the entity's key, and the rest. None for a row of the executor.
@@ -101,14 +107,12 @@ pub fn entity_of(key: &[u8]) -> Option<(Slot, u16, &[u8], &[u8])> {
 
 /// Key of an entity's head.
 pub fn head(address: &Address) -> Bytes {
-    let mut key = entity_prefix(address);
-    key.push(Part::Head as u8);
-    key.into()
+    entity_key(address, &[Part::Head as u8]).into()
 }
 
 /// Key of the row that holds the length of a stream.
 pub fn stream_length(of: &StreamId) -> Bytes {
-    join(&entity_prefix(&of.entity), &[Part::Stream as u8, of.stream])
+    entity_key(&of.entity, &[Part::Stream as u8, of.stream]).into()
 }
 
 /// The items of a stream, starting at `from`.
@@ -138,7 +142,7 @@ pub fn join(prefix: &[u8], rest: &[u8]) -> Bytes {
 /// Converts a range from an entity's keys to the shard's.
 pub fn join_range(prefix: &[u8], range: &Range) -> Range {
     let Range { from, to, order, limit } = range;
-    let (from, to) = (join(prefix, from).to_vec(), join(prefix, to).to_vec());
+    let (from, to) = ([prefix, from].concat(), [prefix, to].concat());
     Range { from, to, order: *order, limit: *limit }
 }
 

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use entity::kind::Offset;
-use entity::{Address, Key, Never, Query, data};
+use entity::{Address, Never, Query, data};
 
 use crate::slots::Shards;
 
@@ -36,7 +36,7 @@ pub struct ChangeMark(pub u32);
 impl ChangeMark {
     /// The mark of an entity. It never changes.
     pub fn of(address: &Address) -> Self {
-        let mark = crc32c::crc32c(&address.kind.to_bytes());
+        let mark = crc32c::crc32c(&address.kind.to_be_bytes());
         Self(crc32c::crc32c_append(mark, &address.key))
     }
 }

@@ -339,6 +339,8 @@ named! {
         OpenJournalApplied,
         /// An entity is served although its journal is applied only in part.
         JournalOvertaken,
+        /// Rows stay in the row cache although something other than their handler has written them.
+        OverwrittenRowsCached,
         /// A volatile entity is saved without the replies for repeats.
         VolatileRepliesUnsaved,
         /// A request is handled although its caller has stopped waiting.

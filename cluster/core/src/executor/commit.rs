@@ -53,9 +53,9 @@ impl Executor {
         self.accept_rows(run, durability, &mut effects);
         let appended = if self.followed.is_empty() { Vec::new() } else { effects.appended };
         for (stream, offset, item) in appended {
-            let of = StreamId { entity: address.clone(), stream };
-            if self.followed.contains(&of) {
-                self.batch.publications.push(Publication { of, offset, item });
+            let key = (run.place, StreamId { entity: address.clone(), stream });
+            if self.followed.contains(&key) {
+                self.batch.publications.push(Publication { of: key.1, offset, item });
             }
         }
         for (event, body) in effects.events {
@@ -84,19 +84,26 @@ impl Executor {
         if effects.rows.is_empty() {
             return;
         }
-        let rows = std::mem::take(&mut effects.rows).into_iter();
+        let rows = std::mem::take(&mut effects.rows);
         if durability == Durability::Durable {
+            self.row_cache.write(run.place, run.to, &rows);
             let prefix = storage::entity_prefix(run.to);
-            rows.for_each(|(key, row)| self.write_row(storage::join(&prefix, &key), row));
+            for (key, row) in rows {
+                let key = storage::join(&prefix, &key);
+                self.overlay.write(self.flight.proposed + 1, key.clone(), row.clone());
+                self.batch.push(key, row);
+            }
         } else if self.is_large(effects) {
-            let rows: Rows = Box::new(rows);
+            let rows: Rows = Box::new(rows.into_iter());
             self.journals.open.insert(
                 run.to.clone(),
                 OpenJournal::new(JournalStage::Merging(rows.peekable()), 0),
             );
         } else {
             let cached = self.entities.get(run.place, run.to).expect("its handler ran");
-            rows.for_each(|(key, row)| cached.rows.write(&key, row));
+            for (key, row) in rows {
+                cached.rows.write(&key, row);
+            }
         }
     }
 
@@ -113,7 +120,7 @@ impl Executor {
             return;
         }
         let key = storage::head(run.to);
-        let index = self.batch.write(key, Some(changed.head));
+        let index = self.batch.push(key, Some(changed.head));
         cached.written_at = u32::try_from(index).expect("far fewer rows than that");
         cached.written_by = sequence;
     }
@@ -163,6 +170,7 @@ impl Executor {
         }
         let time = self.time;
         self.sealed = time;
+        self.drop_overwritten_rows();
         let mut batch = std::mem::take(&mut self.batch);
         let replies = batch.take_replies();
         let mut writes = batch.writes;
@@ -233,6 +241,7 @@ impl Executor {
 
     /// Handles the commit of a record, which implies that of all earlier ones.
     pub(super) fn committed(&mut self, sequence: u64) {
+        self.row_cache.check_committed(sequence);
         let records: Vec<_> = self.flight.committed(sequence).collect();
         for record in records {
             self.outputs.extend(record.publications.into_iter().map(ExecutorOutput::Published));
@@ -291,6 +300,8 @@ impl Executor {
 pub(super) struct OpenRecord {
     /// Rows in the order of writing.
     pub(super) writes: Vec<Write>,
+    /// The entities whose rows were written without their handlers, until the row cache has dropped them.
+    pub(super) overwritten: Vec<Address>,
     /// Time of the first reply to an internal command, and the row that stores all such replies.
     replies: Option<(Time, Vec<u8>)>,
     /// Messages by receiving shard, in the order of sending.
@@ -312,8 +323,18 @@ impl OpenRecord {
         self.commands == 0
     }
 
-    /// Adds a write, and returns its index.
-    pub(super) fn write(&mut self, key: Bytes, value: Option<Bytes>) -> usize {
+    /// Adds a write. If it is to a row of an entity, that entity leaves the row cache.
+    pub(super) fn write(&mut self, key: Bytes, value: Option<Bytes>) {
+        if let Some((_, kind, entity, _)) = storage::entity_of(&key)
+            && self.overwritten.last().is_none_or(|it| it.kind != kind || it.key != entity)
+        {
+            self.overwritten.push(Address { kind, key: entity.to_vec() });
+        }
+        self.push(key, value);
+    }
+
+    /// Adds a write that the entity in memory and the row cache already have, and returns its index.
+    fn push(&mut self, key: Bytes, value: Option<Bytes>) -> usize {
         let write = Write { key, value };
         self.bytes += write.bytes();
         self.writes.push(write);

@@ -24,7 +24,7 @@ pub(super) struct EntityCache {
 }
 
 /// The hash of an entity's kind and key.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct EntityHash(u64);
 
 /// One entity in memory. Only its newest version is kept, committed or not.

@@ -231,7 +231,7 @@ impl Executor {
         let offset = self.events.append(at, row.len() as u64);
         self.write_row(storage::event(offset), Some(row.clone()));
         let of = event_log(self.setup.shard);
-        if self.followed.contains(&of) {
+        if self.is_followed(&of) {
             self.batch.publications.push(Publication { of, offset, item: row });
         }
     }

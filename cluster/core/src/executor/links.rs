@@ -1,17 +1,21 @@
 //! Links: durable, ordered, exactly-once delivery of envelopes from one shard to another. The sending end comes first.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::iter::{once, repeat};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use entity::Time;
+use entity::{Address, Caller, Time};
 
 use crate::envelope::{Envelope, Parcel};
+use crate::executor::messages::InboundMessage;
 use crate::executor::stored::LinkIn;
 use crate::limits::RESEND_AFTER;
 use crate::record::Write;
 use crate::slots::ShardId;
 use crate::storage;
+use crate::trace::Trace;
 
 /// Minimum delay of an early resend that a simulation injects. Each duplicate is acknowledged again, so resending a
 /// whole window without delay would multiply the traffic with every step.
@@ -210,13 +214,80 @@ struct InboundLink {
     position: LinkIn,
     /// Number of the last envelope whose handling has committed.
     committed: u64,
-    pending: VecDeque<Envelope>,
+    /// Shared, so that a handler can borrow its message while the executor changes.
+    pending: VecDeque<Arc<InboundEnvelope>>,
     /// Envelopes within the window that arrived out of order, by number.
     early: BTreeMap<u64, Envelope>,
     /// Whether the link is in the work queue.
     queued: bool,
     /// Whether an envelope has arrived since the acknowledgement was last repeated.
     is_heard: bool,
+}
+
+/// An envelope that is unpacked once, so that its messages are found without a search and handled without a copy.
+#[derive(Debug)]
+pub(super) struct InboundEnvelope {
+    number: u64,
+    /// Time of the record that sent it.
+    pub(super) time: Time,
+    /// Each without its targets, and with its sender as a caller.
+    parcels: Vec<(Parcel, Caller)>,
+    /// The index of each message's parcel, and its receiver.
+    messages: Vec<(usize, Address)>,
+    /// By the index of the message.
+    traces: BTreeMap<usize, Trace>,
+}
+
+impl InboundEnvelope {
+    fn unpack(envelope: Envelope) -> Arc<Self> {
+        let count = envelope.messages();
+        let traces = (0..count).filter_map(|n| Some((n, envelope.trace(n)?))).collect();
+        let mut messages = Vec::with_capacity(count);
+        let parcels = envelope.parcels.into_iter().enumerate().map(|(index, mut parcel)| {
+            let (kind, targets) = (parcel.kind, std::mem::take(&mut parcel.targets));
+            messages.extend(targets.into_iter().map(|key| (index, Address { kind, key })));
+            let caller = Caller::Entity(parcel.from.clone());
+            (parcel, caller)
+        });
+        let parcels = parcels.collect();
+        Arc::new(Self { number: envelope.number, time: envelope.time, parcels, messages, traces })
+    }
+
+    /// The `n`th message, from 0.
+    pub(super) fn message(&self, n: usize) -> InboundMessage<'_> {
+        let (index, to) = &self.messages[n];
+        let (Parcel { from, command, body, refused, .. }, _) = &self.parcels[*index];
+        InboundMessage {
+            from,
+            to,
+            command: *command,
+            body,
+            refused: refused.as_ref(),
+            sent: self.time,
+        }
+    }
+
+    /// The sender of the `n`th message.
+    pub(super) fn caller(&self, n: usize) -> &Caller {
+        &self.parcels[self.messages[n].0].1
+    }
+
+    /// The trace of the `n`th message, if it is sampled.
+    pub(super) fn trace(&self, n: usize) -> Option<Trace> {
+        self.traces.get(&n).copied()
+    }
+
+    pub(super) fn receivers(&self) -> impl Iterator<Item = &Address> {
+        self.messages.iter().map(|it| &it.1)
+    }
+
+    /// Packs the messages from the `first` on into parcels again.
+    fn parcels_from(&self, first: usize) -> impl Iterator<Item = Parcel> {
+        self.messages[first..].chunk_by(|one, next| one.0 == next.0).map(|messages| {
+            let targets = messages.iter().map(|it| it.1.key.clone()).collect();
+            Parcel { targets, ..self.parcels[messages[0].0].0.clone() }
+        })
+    }
 }
 
 /// The result of receiving an envelope.
@@ -278,8 +349,8 @@ impl LinkInbox {
             link.early.insert(envelope.number, envelope);
             return EnvelopeArrival::Early;
         }
-        link.pending.push_back(envelope);
-        link.pending.extend((next + 1..).map_while(|number| link.early.remove(&number)));
+        let later = (next + 1..).map_while(|number| link.early.remove(&number));
+        link.pending.extend(once(envelope).chain(later).map(InboundEnvelope::unpack));
         probe::bound!("envelopes of a link", link.pending.len(), window);
         if std::mem::replace(&mut link.queued, true) {
             EnvelopeArrival::Kept
@@ -289,23 +360,23 @@ impl LinkInbox {
     }
 
     /// The next message to handle: its envelope, and its index in that.
-    pub(super) fn head(&self, from: ShardId) -> Option<(&Envelope, usize)> {
+    pub(super) fn head(&self, from: ShardId) -> Option<(&Arc<InboundEnvelope>, usize)> {
         let link = self.links.get(&from)?;
         let messages = usize::try_from(link.position.messages).expect("of an envelope in memory");
         link.pending.front().map(|envelope| (envelope, messages))
     }
 
+    /// The receiver of the next message of a link that is in the work queue.
+    pub(super) fn next_receiver(&self, from: ShardId) -> &Address {
+        let (envelope, n) = self.head(from).expect("a link in line has a head");
+        envelope.message(n).to
+    }
+
     /// The messages of a link that have arrived and are not handled, in order.
     pub(super) fn unhandled(&self, from: ShardId) -> Vec<Parcel> {
-        let Some((_, mut handled)) = self.head(from) else { return Vec::new() };
-        let parcels = self.links[&from].pending.iter().flat_map(|it| &it.parcels);
-        let rest = |parcel: &Parcel| {
-            let done = handled.min(parcel.targets.len());
-            handled -= done;
-            let targets = parcel.targets[done..].to_vec();
-            (!targets.is_empty()).then(|| Parcel { targets, ..parcel.clone() })
-        };
-        parcels.filter_map(rest).collect()
+        let Some((_, handled)) = self.head(from) else { return Vec::new() };
+        let envelopes = self.links[&from].pending.iter().zip(once(handled).chain(repeat(0)));
+        envelopes.flat_map(|(envelope, first)| envelope.parcels_from(first)).collect()
     }
 
     /// Moves the link past its next message, which has been handled.
@@ -313,7 +384,7 @@ impl LinkInbox {
         let link = self.links.get_mut(&from).expect("it has a head");
         let envelope = link.pending.front().expect("it has a head");
         link.position.messages += 1;
-        if link.position.messages >= envelope.messages() as u64 {
+        if link.position.messages >= envelope.messages.len() as u64 {
             link.position = LinkIn { handled: envelope.number, messages: 0 };
             link.pending.pop_front();
         }

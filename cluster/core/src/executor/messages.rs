@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use entity::application::ApplicationError;
@@ -11,7 +12,7 @@ use entity::registry::Entry;
 use entity::{Address, Caller, Id, Problem, Refusal, Time};
 
 use super::interface::ExecutorOutput;
-use super::links::resend_after;
+use super::links::{InboundEnvelope, resend_after};
 use super::operator::is_for_shard;
 use super::run::{CommandResult, CommandRun};
 use super::scheduler::{AttemptResult, WorkItem};
@@ -27,26 +28,26 @@ use crate::request::Failure;
 use crate::slots::{META, ShardId, Slot};
 use crate::storage;
 
-/// A single message, unpacked from its envelope or its stored row.
-pub(super) struct InboundMessage {
-    pub(super) from: Address,
-    pub(super) to: Address,
+/// A single message, borrowed from its envelope or its stored row.
+pub(super) struct InboundMessage<'a> {
+    pub(super) from: &'a Address,
+    pub(super) to: &'a Address,
     pub(super) command: u16,
-    pub(super) body: Bytes,
-    pub(super) refused: Option<Refused>,
+    pub(super) body: &'a [u8],
+    pub(super) refused: Option<&'a Refused>,
     /// Time of the record that sent it.
     pub(super) sent: Time,
 }
 
-impl InboundMessage {
+impl<'a> InboundMessage<'a> {
     /// The message of a stored row. A timer is one from the entity to itself.
-    pub(super) fn of(key: &Bytes, row: WakeUp) -> Self {
+    pub(super) fn of(key: &Bytes, row: &'a WakeUp) -> Self {
         Self {
-            from: row.from.unwrap_or_else(|| row.to.clone()),
-            to: row.to,
+            from: row.from.as_ref().unwrap_or(&row.to),
+            to: &row.to,
             command: row.command,
-            body: row.body.into(),
-            refused: row.refused,
+            body: &row.body,
+            refused: row.refused.as_ref(),
             // The handler's time is never before the due time, even if the clock has been set back since.
             sent: storage::wake_up_at(key).expect("written by `accept`"),
         }
@@ -62,22 +63,22 @@ impl Executor {
         from: ShardId,
         fetched: &FetchedRows,
     ) -> AttemptResult {
-        let message = self.head_message(from);
-        let caller = Caller::Entity(message.from.clone());
-        let is_held = self.quarantines.holds(&message.to, Some(&message.from));
-        let attempt = if is_for_shard(&message.from) && is_for_shard(&message.to) {
+        let (envelope, n) = self.link_head(from);
+        let (message, caller) = (&envelope.message(n), envelope.caller(n));
+        let is_held = self.quarantines.holds(message.to, Some(message.from));
+        let attempt = if is_for_shard(message.from) && is_for_shard(message.to) {
             self.next_time(message.sent);
-            if let Err(awaited) = self.control(from, decode(&message.body)) {
+            if let Err(awaited) = self.control(from, decode(message.body)) {
                 self.splits.waiting.insert(from, awaited);
                 return AttemptResult::Done;
             }
             AttemptResult::Done
         } else if is_held && !self.has_parking_room(&message.to.key) {
             // The link must not block until an operator releases the entity.
-            self.give_up(&message, &Failure::Quarantined.problem());
+            self.give_up(message, &Failure::Quarantined.problem());
             AttemptResult::Done
-        } else if self.needs_mailbox(from, &message) {
-            self.load.count(&message.to, self.now);
+        } else if self.needs_mailbox(from, message.to) {
+            self.load.count(message.to, self.now);
             self.divert(from, message);
             return AttemptResult::Done;
         } else if is_held {
@@ -85,14 +86,14 @@ impl Executor {
             self.quarantines.park(key, row);
             return AttemptResult::Done;
         } else if self.has_key(&message.to.key) {
-            self.load.count(&message.to, self.now);
+            self.load.count(message.to, self.now);
             let may_wait = self.has_parking_room(&message.to.key);
-            let Some(attempt) = self.handle(ledger, &message, &caller, fetched, may_wait) else {
+            let Some(attempt) = self.handle(ledger, message, caller, fetched, may_wait) else {
                 return self.message(ledger, from, fetched);
             };
             attempt
         } else {
-            self.forward(from, message, &caller)
+            self.forward(from, message, caller)
         };
         let AttemptResult::Done = attempt else { return attempt };
         self.advance_link(from);
@@ -120,10 +121,10 @@ impl Executor {
     fn forward(
         &mut self,
         link: ShardId,
-        message: InboundMessage,
+        message: &InboundMessage<'_>,
         caller: &Caller,
     ) -> AttemptResult {
-        let InboundMessage { from, to, command, body, refused, sent } = message;
+        let InboundMessage { from, to, command, body, refused, sent } = *message;
         // The shard's messages to itself were already sent to the child with the handover.
         let is_due = link != self.setup.shard;
         if is_due && !self.may_send(caller) {
@@ -133,24 +134,18 @@ impl Executor {
         if is_due {
             probe::sometimes!(MessageForwarded);
             let heir = self.setup.directory.heir(self.setup.shard, Slot::of(&to.key));
-            let (kind, body, targets) = (to.kind, body.to_vec(), vec![to.key]);
+            let (kind, body, targets) = (to.kind, body.to_vec(), vec![to.key.clone()]);
+            let (from, refused) = (from.clone(), refused.cloned());
             let parcel = Parcel { from, kind, command, body, targets, refused };
             self.batch.send_traced(heir, parcel, self.spans.context());
         }
         AttemptResult::Done
     }
 
-    pub(super) fn head_message(&self, from: ShardId) -> InboundMessage {
+    /// The next message of a link: its envelope, and its index in that.
+    fn link_head(&self, from: ShardId) -> (Arc<InboundEnvelope>, usize) {
         let (envelope, n) = self.inbox.head(from).expect("a link in line has a head");
-        let (parcel, key) = envelope.message(n).expect("envelopes are never empty");
-        InboundMessage {
-            from: parcel.from.clone(),
-            to: Address { kind: parcel.kind, key: key.to_vec() },
-            command: parcel.command,
-            body: Bytes::copy_from_slice(&parcel.body),
-            refused: parcel.refused.clone(),
-            sent: envelope.time,
-        }
+        (Arc::clone(envelope), n)
     }
 
     /// Handles a wake-up that is due, or the first message of a mailbox, exactly once: the record that holds the effects
@@ -168,7 +163,7 @@ impl Executor {
         let row = self.due[key].clone();
         let caller = row.from.clone().map_or(Caller::Itself, Caller::Entity);
         let Some(attempt) =
-            self.handle(ledger, &InboundMessage::of(key, row), &caller, fetched, true)
+            self.handle(ledger, &InboundMessage::of(key, &row), &caller, fetched, true)
         else {
             return self.wake_up(ledger, key, fetched);
         };
@@ -209,7 +204,7 @@ impl Executor {
     fn handle(
         &mut self,
         ledger: &dyn Ledger,
-        message: &InboundMessage,
+        message: &InboundMessage<'_>,
         caller: &Caller,
         fetched: &FetchedRows,
         may_wait: bool,
@@ -219,11 +214,11 @@ impl Executor {
             return Some(AttemptResult::Done);
         }
         let run = CommandRun {
-            to: &message.to,
-            place: self.entities.place(&message.to),
+            to: message.to,
+            place: self.entities.place(message.to),
             caller,
             command: message.command,
-            body: &message.body,
+            body: message.body,
             after: message.sent,
         };
         match self.execute(ledger, &run, fetched) {
@@ -267,14 +262,14 @@ impl Executor {
     }
 
     /// The problem of a message that this program has no handler for.
-    fn why_undeliverable(&self, message: &InboundMessage) -> Option<Problem> {
+    fn why_undeliverable(&self, message: &InboundMessage<'_>) -> Option<Problem> {
         let kind = message.to.kind;
         let is_missing = self.setup.registry.kind(kind).is_none();
         // This leaves no dead letter, because a redrive would run a step that its saga has abandoned. So it is logged.
         if is_missing && message.refused.is_some() {
             tracing::warn!(
                 code = "service_missing",
-                from = self.show(&message.from),
+                from = self.show(message.from),
                 kind,
                 "a message or saga step counts as refused, because the program lacks its kind; add that service"
             );
@@ -289,7 +284,7 @@ impl Executor {
     /// Keeps failed work that a corrected program could run, and treats any other as undeliverable.
     fn failed(
         &mut self,
-        message: &InboundMessage,
+        message: &InboundMessage<'_>,
         run: &CommandRun<'_>,
         failure: &Failure,
         panic: &str,
@@ -354,7 +349,7 @@ impl Executor {
         is_let_through
     }
 
-    fn is_understood(&self, message: &InboundMessage) -> bool {
+    fn is_understood(&self, message: &InboundMessage<'_>) -> bool {
         let key = &message.to.key;
         self.setup.registry.kind(message.to.kind).is_some_and(|descriptor| {
             let is_key = key.len() <= ENTITY_KEY_BYTES_MAX && (descriptor.is_key)(key);
@@ -362,16 +357,16 @@ impl Executor {
         })
     }
 
-    fn command_entry(&self, message: &InboundMessage) -> &Entry {
+    fn command_entry(&self, message: &InboundMessage<'_>) -> &Entry {
         let command = self.descriptor(message.to.kind).command(message.command);
         command.expect("looked up before it ran")
     }
 
     /// Handles an undeliverable message: notifies its sender, if that asked for it; otherwise stores
     /// a dead letter.
-    pub(super) fn give_up(&mut self, message: &InboundMessage, problem: &Problem) {
+    pub(super) fn give_up(&mut self, message: &InboundMessage<'_>, problem: &Problem) {
         self.spans.give_up(problem.class.code, message.refused.is_some());
-        if let Some(refused) = &message.refused {
+        if let Some(refused) = message.refused {
             probe::sometimes!(RefusalReturned);
             let parcel = Parcel {
                 from: message.to.clone(),
@@ -463,13 +458,13 @@ impl EntityMailboxes {
 }
 
 impl Executor {
-    /// Whether a message of a link has to go through a mailbox.
-    pub(super) fn needs_mailbox(&self, link: ShardId, message: &InboundMessage) -> bool {
-        let has_one = self.mailboxes.lines.contains_key(&message.to.key)
-            && !is_for_shard(&message.to)
+    /// Whether a message of a link to this receiver has to go through a mailbox.
+    pub(super) fn needs_mailbox(&self, link: ShardId, to: &Address) -> bool {
+        let has_one = self.mailboxes.lines.contains_key(&to.key)
+            && !is_for_shard(to)
             && !probe::mutant!(MailboxOvertaken);
         // A message that has run from its link is older than any in the mailbox.
-        (has_one || self.queue.is_slow(&message.to) && !probe::mutant!(SlowEntityHoldsLink))
+        (has_one || self.queue.is_slow(to) && !probe::mutant!(SlowEntityHoldsLink))
             && !self.mailboxes.running.contains(&link)
     }
 
@@ -480,7 +475,7 @@ impl Executor {
     }
 
     /// Moves the next message of a link to its mailbox. Without room the link waits, which slows its senders.
-    fn divert(&mut self, link: ShardId, message: InboundMessage) {
+    fn divert(&mut self, link: ShardId, message: &InboundMessage<'_>) {
         if !self.mailboxes.waited.remove(&link) && !self.has_mailbox_room() {
             self.mailboxes.waited.insert(link);
             self.splits.waiting.insert(link, LinkWaitReason::Mailbox);
@@ -492,7 +487,8 @@ impl Executor {
     /// The next message of a link has begun a detached run. Returns the work that will take its result.
     pub(super) fn release_link(&mut self, link: ShardId) -> WorkItem {
         if self.has_mailbox_room() && !self.mailboxes.running.contains(&link) {
-            let first = self.move_to_mailbox(link, self.head_message(link));
+            let (envelope, n) = self.link_head(link);
+            let first = self.move_to_mailbox(link, &envelope.message(n));
             return first.expect("or it would not have run");
         }
         self.mailboxes.running.insert(link);
@@ -500,17 +496,18 @@ impl Executor {
     }
 
     /// Returns the work for the message, if it is the first one in its mailbox.
-    fn move_to_mailbox(&mut self, link: ShardId, message: InboundMessage) -> Option<WorkItem> {
+    fn move_to_mailbox(&mut self, link: ShardId, message: &InboundMessage<'_>) -> Option<WorkItem> {
         let (key, row) = self.store_message(link, message);
         self.add_to_mailbox(key, row)
     }
 
     /// Stores the next message of a link among the wake-ups, and advances the link.
-    fn store_message(&mut self, link: ShardId, message: InboundMessage) -> (Bytes, WakeUp) {
-        let InboundMessage { from, to, command, body, refused, sent } = message;
+    fn store_message(&mut self, link: ShardId, message: &InboundMessage<'_>) -> (Bytes, WakeUp) {
+        let InboundMessage { from, to, command, body, refused, sent } = *message;
         let at = self.next_time(sent);
         let key = storage::wake_up(Slot::of(&to.key), at, Id::of_record(at, self.setup.shard.0, 0));
-        let row = WakeUp { to, command, body: body.into(), from: Some(from), refused };
+        let (to, from, refused) = (to.clone(), Some(from.clone()), refused.cloned());
+        let row = WakeUp { to, command, body: body.into(), from, refused };
         self.batch.write(key.clone(), Some(encode(&row, self.setup.release)));
         self.spans.put_off(&key, self.inbox.head(link).and_then(|(it, n)| it.trace(n)));
         self.advance_link(link);

@@ -21,6 +21,7 @@ mod operator;
 mod quarantine;
 mod replica;
 mod resealing;
+mod row_cache;
 mod run;
 mod scheduler;
 mod shard;

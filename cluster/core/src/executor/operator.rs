@@ -679,7 +679,7 @@ impl Executor {
         let Some((key, row)) = found.map(|(key, row)| (key.clone(), row.clone())) else {
             return false;
         };
-        let (is_message, message) = (row.from.is_some(), InboundMessage::of(&key, row));
+        let (is_message, message) = (row.from.is_some(), InboundMessage::of(&key, &row));
         if is_message {
             let problem = DISCARDED.because("An operator has discarded the message.");
             self.give_up(&message, &problem);

@@ -1,6 +1,6 @@
 //! Runs one handler, either on the shard's thread or detached from it.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +14,7 @@ use entity::{Address, Caller, Durability, Release, Time};
 use super::entities::{CachedEntity, EntityHash};
 use super::monitor::{FaultCause, HandlerFault, HandlerRun, Monitor};
 use super::operator::ShardRequestError;
+use super::row_cache::ReadThroughRows;
 use super::shard::Executor;
 use super::view::{CommittedSource, DurableRows, FetchedRows, Overlay, ShardReader};
 use crate::ledger::Ledger;
@@ -124,11 +125,21 @@ impl Executor {
         work: impl FnOnce(&dyn EntityActivation, &TransactionScope<'_>) -> T,
     ) -> T {
         let durability = self.durability(run.to);
-        let Self { entities, overlay, setup, .. } = self;
+        self.drop_overwritten_rows();
+        let Self { entities, row_cache, overlay, flight, setup, .. } = self;
         let rows = &ShardReader { overlay, fetched, committed: CommittedSource::Ledger(ledger) };
         let durable = DurableRows { rows, entity: run.to };
+        let through_cache = ReadThroughRows {
+            cache: RefCell::new(row_cache),
+            rows: &durable,
+            place: run.place,
+            entity: run.to,
+            sequence: flight.proposed + 1,
+        };
         let cached = entities.get(run.place, run.to).expect("it was brought in");
         let state: &dyn RowSource = match durability {
+            Durability::Durable if fetched.is_empty() => &through_cache,
+            // Fetched rows are as old as their fetch, so they stay out of the cache.
             Durability::Durable => &durable,
             Durability::Ephemeral => &cached.rows,
         };
@@ -203,10 +214,11 @@ impl Executor {
 
 /// Converts a request for rows from the entity's keys to the shard's.
 pub(super) fn absolute(address: &Address, want: RowRequest) -> RowRequest {
-    let prefix = storage::entity_prefix(address);
     match want {
-        RowRequest::Row(key) => RowRequest::Row(storage::join(&prefix, &key).to_vec()),
-        RowRequest::Rows(range) => RowRequest::Rows(storage::join_range(&prefix, &range)),
+        RowRequest::Row(key) => RowRequest::Row(storage::entity_key(address, &key)),
+        RowRequest::Rows(range) => {
+            RowRequest::Rows(storage::join_range(&storage::entity_prefix(address), &range))
+        }
     }
 }
 

@@ -85,7 +85,7 @@ impl Executor {
         }
         let mut turn = WorkTurn { work, fetched: BTreeMap::new() };
         if self.queue.has_blocked()
-            && !matches!(turn.work, WorkItem::Link(it) if self.needs_mailbox(it, &self.head_message(it)))
+            && !matches!(turn.work, WorkItem::Link(it) if self.needs_mailbox(it, self.inbox.next_receiver(it)))
         {
             let address = self.concerns(&turn.work);
             match self.queue.wait_behind(&address, turn.work) {
@@ -174,21 +174,15 @@ impl Executor {
     /// otherwise cost a round trip.
     fn prefetch_receivers(&self, ledger: &dyn Ledger, from: ShardId) {
         let Some((envelope, first)) = self.inbox.head(from) else { return };
-        let messages = (first + 1..=first + PREFETCHED_MAX).map_while(|n| envelope.message(n));
-        let receivers =
-            messages.map(|(parcel, key)| Address { kind: parcel.kind, key: key.to_vec() });
-        ledger.prefetch(&mut receivers.map(|it| storage::head(&it)));
+        let receivers = envelope.receivers().skip(first + 1).take(PREFETCHED_MAX);
+        ledger.prefetch(&mut receivers.map(storage::head));
     }
 
     /// The entity that a work item addresses. The shard itself has an address too.
     fn concerns(&self, work: &WorkItem) -> Address {
         match work {
             WorkItem::Request { request, .. } => request.to.clone(),
-            WorkItem::Link(from) => {
-                let (envelope, n) = self.inbox.head(*from).expect("a link in line has a head");
-                let (parcel, key) = envelope.message(n).expect("envelopes are never empty");
-                Address { kind: parcel.kind, key: key.to_vec() }
-            }
+            WorkItem::Link(from) => self.inbox.next_receiver(*from).clone(),
             WorkItem::WakeUp(key) => self.due[key].to.clone(),
         }
     }

@@ -10,7 +10,7 @@ use entity::{Address, Key, Time};
 
 use super::commands::PendingAnswers;
 use super::commit::{CommitPipeline, OpenRecord};
-use super::entities::EntityCache;
+use super::entities::{EntityCache, EntityHash};
 use super::events::EventLog;
 use super::idempotency::{KeyExpiryCache, ReplyCache};
 use super::interface::{Admission, ExecutorInput, ExecutorOutput, ExecutorSetup, ExecutorStatus};
@@ -21,6 +21,7 @@ use super::messages::EntityMailboxes;
 use super::monitor::Monitor;
 use super::quarantine::Quarantines;
 use super::resealing::Resealing;
+use super::row_cache::RowCache;
 use super::run::DetachedRuns;
 use super::scheduler::{WorkItem, WorkQueue};
 use super::spans::ShardSpans;
@@ -30,6 +31,7 @@ use super::view::Overlay;
 use super::volatile::VolatileEntities;
 use crate::envelope::Envelope;
 use crate::ledger::{Completion, FetchResult, Ledger};
+use crate::limits::ROW_CACHE_ENTITY_BYTES;
 use crate::request::{Answer, Request};
 use crate::sharing::{Residence, ResidenceStage};
 use crate::slots::ShardId;
@@ -52,6 +54,7 @@ pub struct Executor {
     pub(super) activation: u64,
     pub(super) queue: WorkQueue,
     pub(super) entities: EntityCache,
+    pub(super) row_cache: RowCache,
     pub(super) detaching: DetachedRuns,
     pub(super) monitor: Option<Arc<dyn Monitor>>,
     pub(super) journals: Journals,
@@ -86,8 +89,8 @@ pub struct Executor {
     pub(super) resealing: Resealing,
     pub(super) load: LoadMeter,
     pub(super) spans: ShardSpans,
-    /// Bounded by the node's subscriptions.
-    pub(super) followed: BTreeSet<StreamId>,
+    /// Bounded by the node's subscriptions. Each has the hash of its entity first, so that a search compares numbers.
+    pub(super) followed: BTreeSet<(EntityHash, StreamId)>,
     pub(super) reports_changes: bool,
     pub(super) admission: Admission,
     pub(super) outputs: VecDeque<ExecutorOutput>,
@@ -125,6 +128,7 @@ impl Executor {
             activation: 0,
             queue: WorkQueue::default(),
             entities: EntityCache::new(setup.chance),
+            row_cache: RowCache::new(setup.knobs.live_max.saturating_mul(ROW_CACHE_ENTITY_BYTES)),
             detaching: DetachedRuns::default(),
             monitor: None,
             journals: Journals::default(),
@@ -185,10 +189,10 @@ impl Executor {
                 }
             }
             ExecutorInput::Follow(stream) => {
-                self.followed.insert(stream);
+                self.followed.insert((self.entities.place(&stream.entity), stream));
             }
             ExecutorInput::Unfollow(stream) => {
-                self.followed.remove(&stream);
+                self.followed.remove(&(self.entities.place(&stream.entity), stream));
             }
             ExecutorInput::ReportChanges(is_on) => self.reports_changes = is_on,
             ExecutorInput::Splits { directory, splitting } => {
@@ -349,6 +353,10 @@ impl Executor {
         }
     }
 
+    pub(super) fn is_followed(&self, stream: &StreamId) -> bool {
+        self.followed.contains(&(self.entities.place(&stream.entity), stream.clone()))
+    }
+
     pub(super) fn ticket(&mut self) -> u64 {
         self.last_ticket += 1;
         self.last_ticket
@@ -459,7 +467,11 @@ impl Executor {
     }
 
     fn evict(&mut self) {
-        let max = if probe::buggify!(MemoryShort) { 0 } else { self.setup.knobs.live_max };
+        let mut max = self.setup.knobs.live_max;
+        if probe::buggify!(MemoryShort) {
+            max = 0;
+            self.row_cache.evict(0);
+        }
         if self.entities.count() > max {
             let (queue, registry) = (&self.queue, &self.setup.registry);
             let descriptor = |it: &Address| registry.kind(it.kind).expect("it is in memory");

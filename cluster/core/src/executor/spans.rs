@@ -92,8 +92,8 @@ impl Executor {
             }
             WorkItem::Link(from) => {
                 let (envelope, n) = self.inbox.head(*from).expect("a link in line has a head");
-                let (parcel, _) = envelope.message(n).expect("envelopes are never empty");
-                let name = self.setup.registry.operation(parcel.kind, parcel.command, false);
+                let message = envelope.message(n);
+                let name = self.setup.registry.operation(message.to.kind, message.command, false);
                 (name, SpanKind::Consumer)
             }
             WorkItem::WakeUp(key) => {
@@ -151,7 +151,7 @@ impl Executor {
         let appended = effects.appended.iter().map(|(stream, offset, _)| {
             (StreamId { entity: entity.clone(), stream: *stream }, *offset)
         });
-        let appended = appended.filter(|(it, _)| self.followed.contains(it)).collect();
+        let appended = appended.filter(|(it, _)| self.is_followed(it)).collect();
         let item = Cause { trace, time, appended }.encoded(Release::NEWEST);
         let of = causes(self.setup.shard);
         self.batch.publications.push(Publication { of, offset: Offset(0), item });

@@ -1,13 +1,13 @@
 //! Read view of a handler: an overlay of uncommitted rows on top of the committed ones.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use entity::Address;
 use entity::transaction::{Range, Read, RowRequest, RowSource, overlay};
 
 use crate::ledger::{FetchResult, Ledger};
-use crate::storage::{entity_prefix, join, join_range};
+use crate::storage::{entity_key, entity_prefix, join_range};
 
 /// Rows fetched for a handler that runs again, by request. The keys are the shard's.
 pub(super) type FetchedRows = BTreeMap<RowRequest, FetchResult>;
@@ -45,7 +45,8 @@ impl ShardReader<'_> {
     }
 
     pub(super) fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        let base = match self.fetched.get(&RowRequest::Rows(range.clone())) {
+        let want = (!self.fetched.is_empty()).then(|| RowRequest::Rows(range.clone()));
+        let base = match want.and_then(|it| self.fetched.get(&it)) {
             Some(FetchResult::Rows(rows)) => Read::Ready(rows.clone()),
             Some(FetchResult::Row(_)) | None => match self.committed {
                 CommittedSource::Ledger(it) => it.scan(&self.widened(range)),
@@ -94,7 +95,7 @@ pub(super) struct DurableRows<'a> {
 
 impl RowSource for DurableRows<'_> {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        self.rows.get(&join(&entity_prefix(self.entity), key))
+        self.rows.get(&entity_key(self.entity, key))
     }
 
     fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
@@ -106,7 +107,7 @@ impl RowSource for DurableRows<'_> {
     }
 
     fn prefetch(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
-        self.rows.prefetch(&mut keys.map(|key| [entity_prefix(self.entity), key].concat()));
+        self.rows.prefetch(&mut keys.map(|key| entity_key(self.entity, &key)));
     }
 }
 
@@ -118,8 +119,8 @@ fn without_prefix(rows: Vec<(Bytes, Bytes)>, length: usize) -> Vec<(Bytes, Bytes
 #[derive(Debug, Default)]
 pub(super) struct Overlay {
     rows: BTreeMap<Bytes, OverlayRow>,
-    /// Which keys each record wrote, oldest record first.
-    written: VecDeque<(u64, Vec<Bytes>)>,
+    /// The last record whose rows were dropped.
+    retired: u64,
 }
 
 /// The uncommitted value of a row.
@@ -138,10 +139,6 @@ struct OverlayRow {
 impl Overlay {
     /// Adds a write of the record `sequence`.
     pub(super) fn write(&mut self, sequence: u64, key: Bytes, value: Option<Bytes>) {
-        match self.written.back_mut() {
-            Some((last, keys)) if *last == sequence => keys.push(key.clone()),
-            _ => self.written.push_back((sequence, vec![key.clone()])),
-        }
         self.rows.insert(key, OverlayRow { sequence, value });
     }
 
@@ -174,13 +171,10 @@ impl Overlay {
 
     /// Forgets the rows of all records up to `sequence`.
     pub(super) fn retire(&mut self, sequence: u64) {
-        while self.written.front().is_some_and(|(first, _)| *first <= sequence) {
-            let (_, keys) = self.written.pop_front().expect("just seen");
-            for key in keys {
-                if self.rows.get(&key).is_some_and(|row| row.sequence <= sequence) {
-                    self.rows.remove(&key);
-                }
-            }
+        // It holds the rows of few records, so one pass costs less than a search for each key.
+        if sequence > self.retired {
+            self.rows.retain(|_, row| row.sequence > sequence);
+            self.retired = sequence;
         }
     }
 

@@ -58,6 +58,17 @@ fn a_crash_at_any_step_leaves_all_or_nothing() {
 }
 
 #[test]
+fn a_journal_leaves_no_old_rows_in_the_cache() {
+    assert_kills(Mutant::OverwrittenRowsCached, || {
+        let (mut world, shelf) = (small_world(), name("a"));
+        for (expected, count) in (1..).zip([3, 2, 40, 3]) {
+            assert_eq!(world.call(&shelf, &Refill(count)), Ok(Ok(expected)));
+            assert_eq!(version(&mut world, &shelf), expected);
+        }
+    });
+}
+
+#[test]
 fn a_command_that_expires_while_it_is_staged_has_no_effect() {
     let (mut world, shelf) = (small_world(), name("a"));
     let ticket = world.start(&shelf, &Refill(40));

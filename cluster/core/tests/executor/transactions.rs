@@ -61,6 +61,32 @@ fn a_row_that_is_not_in_memory_is_fetched_and_the_handler_runs_again() {
 }
 
 #[test]
+fn a_scanned_table_and_the_length_of_a_stream_are_not_read_again() {
+    let mut world = World::new(1);
+    world.call(&name("a"), &Add { n: 4 }).unwrap().unwrap();
+    assert_eq!(look(&mut world, "a").rows, 1);
+    world.shards[0].memory.reads = ReadBehavior::Cold;
+    world.shards[0].memory.delay_fetches(100);
+    let ticket = world.start(&name("a"), &Add { n: 6 });
+    world.step();
+    assert!(world.answers.contains_key(&ticket));
+    assert_eq!(look(&mut world, "a").rows, 2);
+}
+
+#[test]
+fn a_cached_read_that_differs_from_the_rows_fails_a_simulation() {
+    let (_probes, mut world) = (ProbeConfig::default().enforce(), World::new(1));
+    world.call(&name("a"), &Add { n: 4 }).unwrap().unwrap();
+    look(&mut world, "a");
+    world.call(&name("a"), &Add { n: 4 }).unwrap().unwrap();
+    assert_eq!(probe::setting::seen().overfull, None);
+    let is_row = |key: &[u8]| cluster::storage::entity_of(key).is_some_and(|it| it.3[0] == 1);
+    world.shards[0].memory.damage(is_row);
+    world.call(&name("a"), &Add { n: 4 }).unwrap().unwrap();
+    assert!(probe::setting::seen().overfull.is_some());
+}
+
+#[test]
 fn entities_leave_memory_and_come_back() {
     let mut world = World::with(1, ExecutorLimits { live_max: 10, ..ExecutorLimits::default() });
     for round in 1..=3 {
