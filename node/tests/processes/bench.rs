@@ -171,6 +171,30 @@ fn no_request_fails_during_a_drain() {
 }
 
 #[test]
+fn reads_are_measured() {
+    let line = "durable --spawn 1 --shards 1 --json --reads --wire http,socket --routing random --seconds 1";
+    let figures = figures_of(&line.split(' ').collect::<Vec<_>>());
+    for wire in ["http", "socket"] {
+        let figure = |metric: &str| figures[&format!("{metric} {wire} random 64 reads")];
+        assert!(figure("rate") > 0.0 && figure("errors") < 1.0, "{figures:?}");
+    }
+}
+
+#[test]
+fn a_window_advances_with_deliveries() {
+    for bench in ["chat --conversations 2 --members 3", "broadcast --namespace --subscribers 3"] {
+        let line =
+            format!("{bench} --spawn 1 --shards 1 --json --window 2 --warm-up 1 --seconds 2");
+        let figures = figures_of(&line.split(' ').collect::<Vec<_>>());
+        assert!(
+            ["lost", "duplicates", "errors"].iter().all(|it| figures[*it] < 1.0),
+            "{figures:?}"
+        );
+        assert!(figures["posts"] > 1.0 && figures["rate"] > 0.0, "{figures:?}");
+    }
+}
+
+#[test]
 fn webhooks_are_measured() {
     let figures = measure("webhooks", "--count 50");
     assert!(

@@ -301,6 +301,40 @@ mod phases {
     }
 }
 
+mod http1 {
+    use bench::served::http1::{Http1Client, request_head};
+    use tokio::io::{AsyncWriteExt, duplex, join, sink};
+
+    #[test]
+    fn empty_headers_are_left_out() {
+        let head = request_head("GET", "/a", &[("host", "b"), ("authorization", "")]);
+        assert_eq!(head, "GET /a HTTP/1.1\r\nhost: b\r\n\r\n");
+    }
+
+    #[tokio::test]
+    async fn responses_are_read_from_single_bytes() {
+        let responses = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nab\
+            HTTP/1.1 204 No Content\r\n\r\n\
+            HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n1\r\na\r\n2\r\nbc\r\n0\r\n\r\n\
+            HTTP/1.1 503 Busy\r\nconnection: close\r\ncontent-length: 0\r\n\r\n\
+            HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\na";
+        let (mut server, stream) = duplex(1);
+        let serve = async move { server.write_all(responses.as_bytes()).await.unwrap() };
+        let read = async {
+            let mut client = Http1Client::new(join(stream, sink()));
+            for expected in
+                [(200, "ab", true), (204, "", true), (200, "abc", true), (503, "", false)]
+            {
+                let response = client.exchange("", &[]).await.unwrap();
+                let body = str::from_utf8(&response.body).unwrap();
+                assert_eq!((response.status.as_u16(), body, response.is_reusable), expected);
+            }
+            client.exchange("", &[]).await.expect_err("the body is cut off");
+        };
+        tokio::join!(serve, read);
+    }
+}
+
 mod program {
     use std::path::Path;
 

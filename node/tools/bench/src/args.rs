@@ -10,6 +10,7 @@ use clap::{Args, Parser, Subcommand};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use raft::timing::Timing;
+use tokio::runtime::{Builder, Runtime};
 
 use super::executor::{self, ExecutorBenchConfig};
 use super::figure::{Figure, heading};
@@ -140,7 +141,8 @@ enum Benchmark {
         after_help = "Examples:\n  roost-bench drive --spawn 3\n  roost-bench drive --spawn 3 --rclone rclone\n  roost-bench drive --spawn 1 --watch --syncthing syncthing"
     )]
     Drive(DriveBench),
-    /// Throughput and latency of small durable writes over HTTP or WebSocket, optionally compared with etcd or Restate.
+    /// Throughput and latency of small durable writes or linearizable reads over HTTP or WebSocket, optionally compared
+    /// with etcd or Restate.
     #[command(after_help = OF_DURABLE)]
     Durable(DurableBench),
     /// Failover time: kills nodes of a cluster that it starts, while clients write.
@@ -225,11 +227,13 @@ Examples:
 const OF_BROADCAST: &str = "\
 Examples:
   roost-bench broadcast --spawn 3 --subscribers 1000 --rate 20
+  roost-bench broadcast --spawn 3 --namespace --window 16
   roost-bench broadcast --spawn 3 --subscribers 200 --by followers --json";
 
 const OF_CHAT: &str = "\
 Examples:
   roost-bench chat --spawn 3
+  roost-bench chat --spawn 3 --window 128 --program old --program new --rounds 3
   roost-bench chat --spawn 3 --conversations 1 --members 10000 --rate 10";
 
 const OF_EXECUTOR: &str = "\
@@ -252,6 +256,7 @@ const OF_DURABLE: &str = "\
 Examples:
   roost-bench durable --spawn 3
   roost-bench durable --spawn 3 --wire restate,http --routing random --restate target/restate
+  roost-bench durable --spawn 3 --wire etcd,http,socket --routing random --reads
   roost-bench durable --spawn 3 --wire etcd,http --rounds 3
   roost-bench durable --to http://a:8080,http://b:8080 --secret-file secret --rate 1000";
 
@@ -263,6 +268,7 @@ Examples:
 const OF_FEED: &str = "\
 Examples:
   roost-bench feed --spawn 3 --follows follows.txt
+  roost-bench feed --spawn 3 --follows follows.txt --window 128
   roost-bench feed --spawn 3 --follows follows.txt --in-flight 128 --half
   roost-bench feed --spawn 3 --follows follows.txt --people-max 200 --rate 50";
 
@@ -392,6 +398,18 @@ struct ClusterBench {
 }
 
 impl Bench {
+    /// The runtime for [`Bench::run`]. Clients that send small requests get one thread: hand-overs between threads
+    /// would cost more than the requests, and take that time from the cores of the nodes.
+    pub fn runtime(&self) -> io::Result<Runtime> {
+        use Benchmark::{Broadcast, Chat, Durable, Feed};
+        if let BenchTask::Measure(what) = &self.task
+            && matches!(**what, Broadcast(_) | Chat(_) | Durable(_) | Feed(_))
+        {
+            return Builder::new_current_thread().enable_all().build();
+        }
+        Runtime::new()
+    }
+
     /// Runs the benchmark or the import.
     pub async fn run(self) -> Result<(), Box<dyn Error>> {
         match self.task {

@@ -8,7 +8,6 @@ use clap::Parser;
 use mimalloc::MiMalloc;
 use rustix::fs::Mode;
 use rustix::process::umask;
-use tokio::runtime::Runtime;
 
 /// The allocator of `roost`: some benchmarks run nodes within this process.
 #[global_allocator]
@@ -28,5 +27,5 @@ fn main() -> ExitCode {
 
 fn run() -> Result<(), Box<dyn Error>> {
     let bench = Bench::parse();
-    Runtime::new()?.block_on(bench.run())
+    bench.runtime()?.block_on(bench.run())
 }

@@ -2,24 +2,20 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::error::Error;
+use std::future::poll_fn;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io, iter};
 
-use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, TE};
-use axum::http::{Method, Request, StatusCode, Uri};
-use boot::world::{self, TimeUsage};
+use axum::http::header::{CONTENT_TYPE, TE};
+use axum::http::{HeaderValue, Method, Request, StatusCode, Uri};
+use boot::world::TimeUsage;
 use bytes::Bytes;
 use clap::ValueEnum;
 use futures::{SinkExt, StreamExt};
-use http_body_util::{BodyExt, Full};
-use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use h2::client::SendRequest;
 use prost::Message as _;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -33,8 +29,9 @@ use tokio_rustls::TlsConnector;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
+use super::http1::{Http1Client, Http1Response, request_head};
 use super::operator::ServedError;
-use super::wire::{connect, connect_securely};
+use super::wire::{connect, connect_securely, dial, place};
 use crate::scratch::BenchFolder;
 
 /// Longest wait for an answer: above what a node allows itself.
@@ -47,7 +44,7 @@ pub(super) enum WireProtocol {
     Http,
     /// WebSocket and JSON, many requests on a connection.
     Socket,
-    /// The `Put` of etcd over gRPC, many requests on a connection: to compare with.
+    /// The `Put` or `Range` of etcd over gRPC, many requests on a connection: to compare with.
     Etcd,
     /// HTTP/1.1 and JSON to a virtual object of Restate: to compare with.
     Restate,
@@ -76,11 +73,21 @@ pub enum ProbeOutcome {
     Refused(String),
 }
 
+impl ProbeOutcome {
+    /// The code of any failure.
+    pub(super) fn into_result(self) -> Result<(), String> {
+        match self {
+            Self::Done(_) => Ok(()),
+            Self::Again(code) | Self::Refused(code) => Err(code),
+        }
+    }
+}
+
 /// Error codes after which a client retries under the same key.
 const PASSING: [&str; 6] =
     ["shard_moved", "outcome_unknown", "timeout", "overloaded", "not_ready", "too_many_requests"];
 
-/// A connection to one node, or to all members of etcd.
+/// A connection to one node, or to one member of etcd.
 pub(super) enum WriteConnection {
     Etcd(Box<Etcd>),
     Http(HttpLoadConnection),
@@ -94,6 +101,15 @@ impl WriteConnection {
             Self::Etcd(etcd) => etcd.write(write).await,
             Self::Http(http) => http.write(write).await,
             Self::Socket(socket) => socket.write(write).await,
+        }
+    }
+
+    /// Sends a linearizable read, and waits for the answer.
+    pub(super) async fn read(&mut self, probe: u64) -> ProbeOutcome {
+        match self {
+            Self::Etcd(etcd) => etcd.read(probe).await,
+            Self::Http(http) => http.read(probe).await,
+            Self::Socket(socket) => socket.read(probe).await,
         }
     }
 }
@@ -123,17 +139,17 @@ pub(super) struct HttpLoadConnection {
     token: String,
     /// The method and the path of a write to a probe.
     route: fn(u64) -> (Method, String),
-    open: Option<SendRequest<Full<Bytes>>>,
-    /// The task that drives the connection.
-    connection: JoinSet<()>,
+    /// Taken during a request, so one that fails or is cancelled closes the connection.
+    open: Option<Http1Client<TcpStream>>,
 }
+
+const JSON: &str = "application/json";
 
 impl HttpLoadConnection {
     /// The connection is opened on first use.
     pub(super) fn new(url: &str, token: &str) -> Self {
-        let place = url.trim_start_matches("http://").trim_end_matches('/').to_owned();
-        let route = |probe: u64| (Method::PUT, format!("/v2/operator/probes/{probe}"));
-        Self { place, token: token.to_owned(), route, open: None, connection: JoinSet::new() }
+        let route = |probe| (Method::PUT, probe_path(probe));
+        Self { place: place(url).to_owned(), token: token.to_owned(), route, open: None }
     }
 
     /// A connection to a node of Restate.
@@ -145,14 +161,15 @@ impl HttpLoadConnection {
     }
 
     pub(super) async fn write(&mut self, write: &ProbeWrite) -> ProbeOutcome {
-        let outcome = match timeout(ANSWER_MAX, self.attempt(write)).await {
-            Ok(outcome) => outcome,
-            Err(_late) => Err(NO_ANSWER.to_owned()),
-        };
-        outcome.unwrap_or_else(|code| {
-            self.open = None;
-            ProbeOutcome::Again(code)
-        })
+        let (method, path) = (self.route)(write.probe);
+        let body = serde_json::to_vec(&ProbeBody { value: &write.value }).expect("a text");
+        let head = self.head((&method, &path), &self.token, (JSON, body.len()), &write.key);
+        self.ask(&head, &body).await
+    }
+
+    async fn read(&mut self, probe: u64) -> ProbeOutcome {
+        let head = self.head((&Method::GET, &probe_path(probe)), &self.token, ("", 0), "");
+        self.ask(&head, &[]).await
     }
 
     /// Sends any request, with a token unless that is empty, and waits for the answer without a limit.
@@ -163,7 +180,9 @@ impl HttpLoadConnection {
         token: &str,
         body: String,
     ) -> Result<(StatusCode, Bytes), String> {
-        self.send(self.request(method, path, token, body)).await
+        let content_type = if body.is_empty() { "" } else { JSON };
+        let head = self.head((&method, path), token, (content_type, body.len()), "");
+        self.send(&head, body.as_bytes()).await
     }
 
     /// Uploads a file, and waits for the answer without a limit.
@@ -172,71 +191,68 @@ impl HttpLoadConnection {
         token: &str,
         content: Bytes,
     ) -> Result<(StatusCode, Bytes), String> {
-        let request = self.request(Method::POST, "/files/upload?name=bench", token, String::new());
-        self.send(request.map(|_empty| Full::new(content))).await
+        let route = (&Method::POST, "/files/upload?name=bench");
+        let head = self.head(route, token, ("", content.len()), "");
+        self.send(&head, &content).await
     }
 
-    async fn attempt(&mut self, write: &ProbeWrite) -> Result<ProbeOutcome, String> {
-        let ((method, path), body) = ((self.route)(write.probe), json!({ "value": &*write.value }));
-        let mut request = self.request(method, &path, &self.token, body.to_string());
-        if !write.key.is_empty() {
-            request
-                .headers_mut()
-                .insert("idempotency-key", write.key.parse().expect("it is plain ASCII"));
-        }
-        let (status, body) = self.send(request).await?;
-        let Ok(body) = serde_json::from_slice::<Value>(&body) else {
-            return Ok(ProbeOutcome::Refused(format!("not_json_{status}")));
+    /// Sends a request to a probe.
+    async fn ask(&mut self, head: &str, body: &[u8]) -> ProbeOutcome {
+        let (status, body) = match timeout(ANSWER_MAX, self.send(head, body)).await {
+            Ok(Ok(response)) => response,
+            Ok(Err(code)) => return ProbeOutcome::Again(code),
+            Err(_late) => return ProbeOutcome::Again(NO_ANSWER.to_owned()),
         };
-        Ok(if status == StatusCode::OK {
+        let Ok(body) = serde_json::from_slice::<Value>(&body) else {
+            return ProbeOutcome::Refused(format!("not_json_{status}"));
+        };
+        if status == StatusCode::OK {
             done(&body)
         } else {
             judge(body["code"].as_str().unwrap_or(status.as_str()))
-        })
+        }
     }
 
-    async fn send(&mut self, request: Request<Full<Bytes>>) -> Result<(StatusCode, Bytes), String> {
-        let mut open = match self.open.take() {
-            Some(open) => open,
-            None => self.connect().await.map_err(|_refused| "no_connection".to_owned())?,
+    async fn send(&mut self, head: &str, body: &[u8]) -> Result<(StatusCode, Bytes), String> {
+        let mut open = if let Some(open) = self.open.take() {
+            open
+        } else {
+            Http1Client::new(dial(&self.place).await.map_err(|_refused| "no_connection")?)
         };
-        let broken = |_: hyper::Error| "connection_broken".to_owned();
-        open.ready().await.map_err(broken)?;
-        let answer = open.send_request(request).await.map_err(broken)?;
-        let status = answer.status();
-        let body = answer.into_body().collect().await.map_err(broken)?.to_bytes();
-        self.open = Some(open);
+        let Http1Response { status, body, is_reusable } =
+            open.exchange(head, body).await.map_err(|_broken| "connection_broken")?;
+        self.open = is_reusable.then_some(open);
         Ok((status, body))
     }
 
-    fn request(
+    /// The head of a request. An empty token, content type or idempotency key is left out.
+    fn head(
         &self,
-        method: Method,
-        path: &str,
+        (method, path): (&Method, &str),
         token: &str,
-        body: String,
-    ) -> Request<Full<Bytes>> {
-        let mut request = Request::builder().method(method).uri(path).header(HOST, &self.place);
-        if !token.is_empty() {
-            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
-        }
-        if !body.is_empty() {
-            request = request.header(CONTENT_TYPE, "application/json");
-        }
-        request.body(Full::new(body.into())).expect("paths and headers are plain ASCII")
+        (content_type, body_bytes): (&str, usize),
+        key: &str,
+    ) -> String {
+        let bearer = if token.is_empty() { String::new() } else { ["Bearer ", token].concat() };
+        let length = if method == Method::GET { String::new() } else { body_bytes.to_string() };
+        let headers = [
+            ("host", &*self.place),
+            ("authorization", &bearer),
+            ("content-type", content_type),
+            ("content-length", &length),
+            ("idempotency-key", key),
+        ];
+        request_head(method.as_str(), path, &headers)
     }
+}
 
-    async fn connect(&mut self) -> Result<SendRequest<Full<Bytes>>, Box<dyn Error + Send + Sync>> {
-        let stream = TcpStream::connect(&self.place).await?;
-        stream.set_nodelay(true)?;
-        let (open, connection) = handshake(TokioIo::new(stream)).await?;
-        self.connection.abort_all();
-        self.connection.spawn(async move {
-            // The next send reports that it has broken.
-            connection.await.ok();
-        });
-        Ok(open)
-    }
+#[derive(Serialize)]
+struct ProbeBody<'a> {
+    value: &'a str,
+}
+
+fn probe_path(probe: u64) -> String {
+    format!("/v2/operator/probes/{probe}")
 }
 
 /// A node's ping, and the client's answer to it.
@@ -493,11 +509,7 @@ impl BaselineProcesses {
     ) -> Result<(), ServedError> {
         for probe in 0..count {
             let write = ProbeWrite { probe, value: "".into(), key: String::new() };
-            let attempt = async || match way.write(&write).await {
-                ProbeOutcome::Done(_) => Ok(()),
-                ProbeOutcome::Again(code) | ProbeOutcome::Refused(code) => Err(code),
-            };
-            self.retry(attempt).await?;
+            self.retry(async || way.write(&write).await.into_result()).await?;
         }
         Ok(())
     }
@@ -525,69 +537,103 @@ impl BaselineProcesses {
     }
 }
 
-/// A gRPC client of etcd, with one connection to each member. Clones share the connections.
+/// Bytes that etcd may send ahead on a connection, so that flow control never delays a response.
+const ETCD_WINDOW_BYTES: u32 = 64 << 20;
+
+/// A gRPC connection to one member of etcd, shared by many concurrent requests. Clones share it.
 ///
 /// A unary call is a POST over HTTP/2. Source: `doc/PROTOCOL-HTTP2.md` of gRPC.
 #[derive(Clone)]
 pub(super) struct Etcd {
-    client: Client<HttpConnector, Full<Bytes>>,
-    /// Address of `Put` at each member.
-    puts: Arc<[Uri]>,
+    requests: SendRequest<Bytes>,
+    put: Uri,
+    range: Uri,
+    /// The task that drives the connection. It ends with the last clone.
+    _connection: Arc<JoinSet<()>>,
 }
 
-/// The used fields of etcd's `Put` request.
+/// The used fields of etcd's `Put` request. Without a value it is a `Range` request for one key, which is linearizable.
 #[derive(Clone, PartialEq, prost::Message)]
-struct Put {
-    #[prost(bytes = "vec", tag = "1")]
-    key: Vec<u8>,
-    #[prost(bytes = "vec", tag = "2")]
-    value: Vec<u8>,
+struct EtcdRequest {
+    #[prost(string, tag = "1")]
+    key: String,
+    #[prost(string, tag = "2")]
+    value: String,
 }
 
 impl Etcd {
-    /// A client that connects to a member at its first write there. `urls` is not empty.
-    pub(super) fn new(urls: &[String]) -> Result<Self, ServedError> {
-        let put = |url: &String| format!("{}/etcdserverpb.KV/Put", url.trim_end_matches('/'));
-        let puts: Result<Arc<[Uri]>, _> = urls.iter().map(|it| put(it).parse()).collect();
-        let puts = puts.map_err(|_malformed| ServedError::Other("invalid URI".to_owned()))?;
-        let mut connector = HttpConnector::new();
-        connector.set_nodelay(true);
-        let client = Client::builder(TokioExecutor::new()).http2_only(true).build(connector);
-        Ok(Self { client, puts })
+    /// Connects. A broken connection is not reopened.
+    pub(super) async fn open(url: &str) -> Result<Self, String> {
+        let method = |name| {
+            let uri = format!("http://{}/etcdserverpb.KV/{name}", place(url));
+            uri.parse::<Uri>().map_err(|error| error.to_string())
+        };
+        let (put, range) = (method("Put")?, method("Range")?);
+        let mut builder = h2::client::Builder::new();
+        builder.initial_connection_window_size(ETCD_WINDOW_BYTES);
+        let handshake = builder.handshake(dial(url).await?);
+        let (requests, driver) = handshake.await.map_err(|error| error.to_string())?;
+        let mut connection = JoinSet::new();
+        connection.spawn(async move {
+            // The next request reports that it has broken.
+            driver.await.ok();
+        });
+        Ok(Self { requests, put, range, _connection: Arc::new(connection) })
     }
 
-    /// Sends a write to a random member, and waits for the answer. etcd reports no count of writes.
-    pub(super) async fn write(&self, write: &ProbeWrite) -> ProbeOutcome {
-        match timeout(ANSWER_MAX, self.call(write)).await {
-            Ok(Some(status)) if status == "0" => ProbeOutcome::Done(0),
-            Ok(Some(status)) => ProbeOutcome::Again(format!("grpc_status_{status}")),
-            Ok(None) => ProbeOutcome::Again("connection_broken".to_owned()),
+    async fn write(&mut self, write: &ProbeWrite) -> ProbeOutcome {
+        self.ask(self.put.clone(), write.probe, &write.value).await
+    }
+
+    async fn read(&mut self, probe: u64) -> ProbeOutcome {
+        self.ask(self.range.clone(), probe, "").await
+    }
+
+    /// Sends a request, and waits for the answer. etcd reports no count of writes.
+    async fn ask(&mut self, method: Uri, probe: u64, value: &str) -> ProbeOutcome {
+        let request = EtcdRequest { key: format!("probe/{probe}"), value: value.to_owned() };
+        match timeout(ANSWER_MAX, self.call(method, &request)).await {
+            Ok(Ok(Some(status))) if status == "0" => ProbeOutcome::Done(0),
+            Ok(Ok(Some(status))) => {
+                ProbeOutcome::Again(format!("grpc_status_{}", status.as_bytes().escape_ascii()))
+            }
+            Ok(Ok(None) | Err(_)) => {
+                // A broken connection fails without waiting, so a client in a loop would hold the thread.
+                yield_now().await;
+                ProbeOutcome::Again("connection_broken".to_owned())
+            }
             Err(_late) => ProbeOutcome::Again(NO_ANSWER.to_owned()),
         }
     }
 
-    /// Calls `Put`, and returns its gRPC status, if one arrives.
-    async fn call(&self, write: &ProbeWrite) -> Option<String> {
-        let key = format!("probe/{}", write.probe).into_bytes();
-        let put = Put { key, value: write.value.as_bytes().to_vec() }.encode_to_vec();
-        let length = u32::try_from(put.len()).expect("values are small");
+    /// Calls a method, and returns its gRPC status, if one arrives.
+    async fn call(
+        &mut self,
+        method: Uri,
+        request: &EtcdRequest,
+    ) -> Result<Option<HeaderValue>, h2::Error> {
+        let encoded = request.encode_to_vec();
+        let length = u32::try_from(encoded.len()).expect("values are small");
         // The first byte says that the message is not compressed.
-        let message = [&[0][..], &length.to_be_bytes(), &put].concat();
-        let member = usize::try_from(world::chance() % self.puts.len() as u64).ok()?;
-        let request = Request::post(&self.puts[member])
-            .header(CONTENT_TYPE, "application/grpc")
-            .header(TE, "trailers")
-            .body(Full::from(message))
+        let message = [&[0][..], &length.to_be_bytes(), &encoded].concat();
+        let head = Request::post(method)
+            .header(CONTENT_TYPE, HeaderValue::from_static("application/grpc"))
+            .header(TE, HeaderValue::from_static("trailers"))
+            .body(())
             .expect("the address is parsed, and the headers are constants");
-        let (head, body) = self.client.request(request).await.ok()?.into_parts();
-        let body = body.collect().await.ok()?;
+        poll_fn(|cx| self.requests.poll_ready(cx)).await?;
+        let (response, mut stream) = self.requests.send_request(head, false)?;
+        stream.send_data(message.into(), true)?;
+        let (head, mut body) = response.await?.into_parts();
+        while let Some(data) = body.data().await {
+            body.flow_control().release_capacity(data?.len())?;
+        }
         // An error may come without a body, and then has its status among the headers.
-        let status = body.trailers().unwrap_or(&head.headers).get("grpc-status")?;
-        status.to_str().ok().map(str::to_owned)
+        Ok(body.trailers().await?.unwrap_or(head.headers).remove("grpc-status"))
     }
 }
 
-/// Starts `count` members, and waits until they take a write.
+/// Starts `count` members, and waits until each takes a write.
 pub(super) async fn start_etcd(count: u16) -> Result<BaselineProcesses, ServedError> {
     let (mut members, mut nodes) = (BaselineProcesses::new()?, Vec::new());
     for number in 1..=count {
@@ -604,8 +650,10 @@ pub(super) async fn start_etcd(count: u16) -> Result<BaselineProcesses, ServedEr
         members.spawn(&mut etcd).map_err(not_started)?;
         members.urls.push(client);
     }
-    let way = WriteConnection::Etcd(Box::new(Etcd::new(&members.urls)?));
-    members.wait_for_writes(way, 1).await?;
+    let write = ProbeWrite { probe: 0, value: "".into(), key: String::new() };
+    for url in members.urls.clone() {
+        members.retry(async || Etcd::open(&url).await?.write(&write).await.into_result()).await?;
+    }
     Ok(members)
 }
 

@@ -1,4 +1,4 @@
-//! Small commands through the gateway, each committed by a quorum before it is answered.
+//! Small commands through the gateway, each committed by a quorum before it is answered, and linearizable reads.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use boot::world::{self, MachineCpuTime, TimeUsage};
 use clap::{Args, ValueEnum};
+use futures::future::try_join_all;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -16,6 +17,7 @@ use super::connection::{
 };
 use super::load::{Latencies, SendSchedule};
 use super::operator::{ReportedShardMap, ServedError};
+use super::perf::PerfControl;
 use super::spawned::SpawnedCluster;
 use super::target::{TargetCluster, TargetOptions};
 use crate::figure::{Figure, as_float};
@@ -26,9 +28,6 @@ const WARM_UP: Duration = Duration::from_secs(3);
 
 /// Connections to each node that sockets use.
 const SOCKETS: usize = 2;
-
-/// Clients of etcd, each with a connection to every member.
-const ETCD_CLIENTS: usize = 4;
 
 /// Probes that are written.
 const PROBES: u64 = 10_000;
@@ -42,6 +41,9 @@ pub(crate) struct DurableBench {
     /// started.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "http")]
     wire: Vec<WireProtocol>,
+    /// Measures linearizable reads instead of writes. Each probe is written once before.
+    #[arg(long)]
+    reads: bool,
     /// Routing: to any node, or to the leader of the shard.
     #[arg(long, value_enum, value_delimiter = ',',
           default_values_t = [WriteRouting::Random, WriteRouting::Leader])]
@@ -71,6 +73,8 @@ pub(crate) struct DurableBench {
     /// The folder in which npm has installed the server and the SDK of Restate, for `--wire restate`.
     #[arg(long, value_name = "FOLDER", default_value = ".")]
     restate: PathBuf,
+    #[command(flatten)]
+    perf: PerfControl,
 }
 
 /// To which node a command goes.
@@ -98,6 +102,7 @@ struct WriteTarget<'a> {
 struct DurableClientState {
     map: Option<ReportedShardMap>,
     routing: WriteRouting,
+    is_reading: bool,
     value: Arc<str>,
     pace: SendSchedule,
 }
@@ -120,6 +125,7 @@ impl DurableBench {
         Self {
             target,
             wire,
+            reads: false,
             routing,
             rounds: 1,
             in_flight: 64,
@@ -127,18 +133,24 @@ impl DurableBench {
             value_bytes: 64,
             seconds: 10,
             restate: PathBuf::new(),
+            perf: PerfControl::default(),
         }
     }
 
-    /// Measures each wire, with each routing.
+    /// Measures each wire, with each program and routing.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+        if self.reads && self.wire.contains(&WireProtocol::Restate) {
+            return Err(ServedError::Other("--reads does not work with Restate".to_owned()));
+        }
         let mut figures = Vec::new();
         for round in 1..=self.rounds {
             progress.within(format!("round {round} of {}: ", self.rounds));
             for wire in &self.wire {
                 figures.extend(match wire {
                     WireProtocol::Http | WireProtocol::Socket => {
-                        self.of_roost(*wire, progress).await?
+                        let measure =
+                            async |it: &TargetOptions| self.of_roost(it, *wire, progress).await;
+                        self.target.each_program(measure).await?
                     }
                     WireProtocol::Etcd => self.of_etcd(progress).await?,
                     WireProtocol::Restate => self.of_restate(progress).await?,
@@ -150,17 +162,18 @@ impl DurableBench {
 
     async fn of_roost(
         &self,
+        target: &TargetOptions,
         wire: WireProtocol,
         progress: &BenchProgress,
     ) -> Result<Vec<Figure>, ServedError> {
-        let cluster = self.target.open(progress).await?;
+        let cluster = target.open(progress).await?;
         let used = || cluster.spawned.as_ref().map(SpawnedCluster::used);
         let mut figures = Vec::new();
         for routing in &self.routing {
             let ways = self.ways(wire, *routing, &cluster).await?;
             let map = Some(&cluster.map);
             let subject = WriteTarget { wire, routing: *routing, map, ways, used: &used, progress };
-            figures.extend(self.measure(subject).await);
+            figures.extend(self.measure(subject).await?);
         }
         Ok(figures)
     }
@@ -168,12 +181,14 @@ impl DurableBench {
     async fn of_etcd(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (members, urls) = self.target.open_etcd(progress).await?;
         let used = || members.as_ref().map(BaselineProcesses::used);
-        let clients: Result<Vec<_>, _> = (0..ETCD_CLIENTS).map(|_| Etcd::new(&urls)).collect();
-        let clients = clients?.into_iter().cycle().take(self.clients());
+        // One connection to each member, as etcd's own client has.
+        let connections = try_join_all(urls.iter().map(|it| Etcd::open(it))).await;
+        let clients =
+            connections.map_err(ServedError::Other)?.into_iter().cycle().take(self.clients());
         let ways = clients.map(|etcd| (0, WriteConnection::Etcd(Box::new(etcd)))).collect();
         let (wire, routing) = (WireProtocol::Etcd, WriteRouting::Random);
         let subject = WriteTarget { wire, routing, map: None, ways, used: &used, progress };
-        Ok(self.measure(subject).await)
+        self.measure(subject).await
     }
 
     async fn of_restate(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
@@ -183,22 +198,26 @@ impl DurableBench {
             urls.map(|url| (0, WriteConnection::Http(HttpLoadConnection::restate(url)))).collect();
         let (wire, routing, used) =
             (WireProtocol::Restate, WriteRouting::Random, || Some(members.used()));
-        Ok(self
-            .measure(WriteTarget { wire, routing, map: None, ways, used: &used, progress })
-            .await)
+        self.measure(WriteTarget { wire, routing, map: None, ways, used: &used, progress }).await
     }
 
     fn clients(&self) -> usize {
         usize::try_from(self.in_flight).unwrap_or(usize::MAX)
     }
 
-    async fn measure(&self, subject: WriteTarget<'_>) -> Vec<Figure> {
-        let WriteTarget { wire, routing, map, ways, used, progress } = subject;
+    async fn measure(&self, subject: WriteTarget<'_>) -> Result<Vec<Figure>, ServedError> {
+        let WriteTarget { wire, routing, map, mut ways, used, progress } = subject;
         let (case, duration) = (self.case(wire, routing), Duration::from_secs(self.seconds));
+        let value: Arc<str> = "v".repeat(self.value_bytes.into()).into();
+        if self.reads {
+            progress.begin(format!("{case}: writing the probes"));
+            write_all_probes(&mut ways, &value).await?;
+        }
         let crew = Arc::new(DurableClientState {
             map: map.cloned(),
             routing,
-            value: "v".repeat(self.value_bytes.into()).into(),
+            is_reading: self.reads,
+            value,
             pace: SendSchedule::new(self.rate, WARM_UP, duration),
         });
         let mut clients = JoinSet::new();
@@ -207,7 +226,7 @@ impl DurableBench {
         }
         progress.sleep(format!("{case}: warming up"), WARM_UP).await;
         let (before, cores) = (used(), MachineCpuTime::now());
-        progress.sleep(format!("{case}: measuring"), duration).await;
+        self.perf.record(progress.sleep(format!("{case}: measuring"), duration)).await?;
         let stolen = MachineCpuTime::now().stolen_since(cores);
         let spent = before.zip(used()).map(|(before, after)| after.since(before).cpu);
         progress.begin(format!("{case}: waiting for the last answers"));
@@ -220,7 +239,7 @@ impl DurableBench {
         for (code, count) in &all.errors {
             tracing::warn!(case, code, count, "commands failed");
         }
-        self.figures(&case, all, spent, stolen)
+        Ok(self.figures(&case, all, spent, stolen))
     }
 
     /// Name of the case in figures.
@@ -229,7 +248,8 @@ impl DurableBench {
             it.map_or_default(|it| it.get_name().to_owned())
         };
         let (wire, to) = (wire.to_possible_value(), routing.to_possible_value());
-        format!("{} {} {}", name(wire), name(to), self.in_flight)
+        let reads = if self.reads { " reads" } else { "" };
+        format!("{} {} {}{reads}", name(wire), name(to), self.in_flight)
     }
 
     async fn ways(
@@ -288,17 +308,35 @@ impl DurableBench {
     }
 }
 
+/// Writes each probe once, so that reads find a value.
+async fn write_all_probes(
+    ways: &mut [(u32, WriteConnection)],
+    value: &Arc<str>,
+) -> Result<(), ServedError> {
+    let step = ways.len();
+    let clients = (0..).zip(ways).map(|(first, (_, way))| async move {
+        for probe in (first..PROBES).step_by(step) {
+            let write = ProbeWrite { probe, value: Arc::clone(value), key: String::new() };
+            way.write(&write).await.into_result()?;
+        }
+        Ok::<_, String>(())
+    });
+    let written = try_join_all(clients).await.map(drop);
+    written.map_err(|code| ServedError::Other(format!("a probe cannot be written: {code}")))
+}
+
 impl DurableClientState {
-    /// Writes until the schedule ends.
+    /// Writes or reads until the schedule ends.
     async fn work(self: Arc<Self>, node: u32, mut way: WriteConnection) -> DurableClientStats {
         let (mut seen, measured) = (DurableClientStats::default(), self.pace.measured());
         while let Some(due) = self.pace.due().await {
-            let write = ProbeWrite {
-                probe: self.probe(node),
-                value: self.value.clone(),
-                key: String::new(),
+            let probe = self.probe(node);
+            let outcome = if self.is_reading {
+                way.read(probe).await
+            } else {
+                way.write(&ProbeWrite { probe, value: self.value.clone(), key: String::new() })
+                    .await
             };
-            let outcome = way.write(&write).await;
             let ended = Instant::now();
             let is_done = matches!(outcome, ProbeOutcome::Done(_));
             seen.done += u64::from(is_done && measured.contains(&ended));

@@ -22,8 +22,10 @@ mod watching;
 pub mod webhooks;
 
 pub mod connection;
+pub mod http1;
 pub mod load;
 mod operator;
+mod perf;
 pub mod phases;
 pub mod program;
 pub mod realtime;

@@ -4,23 +4,25 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use axum::http::Method;
 use boot::world;
 use clap::{Args, ValueEnum};
 use client::api::{Api, ApiError, Call};
 use futures::future::join_all;
 use futures::{StreamExt, TryStreamExt, stream};
-use hyper::Method;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::load::{Latencies, SendSchedule};
 use super::operator::ServedError;
+use super::perf::PerfControl;
 use super::spawned::SpawnedCluster;
-use super::subscriber::{ChannelSubscriber, NodeUrls, PublishHandle, ReceivedPosts};
+use super::subscriber::{
+    ChannelSubscriber, DeliveryCounter, NodeUrls, PublishDestination, PublishHandle, ReceivedPosts,
+};
 use super::target::{TargetCluster, TargetOptions};
 use crate::figure::{Figure, as_count, as_float};
 use crate::import::{Graph, ImportPlan, ImportedAccount, Importer};
@@ -30,8 +32,8 @@ use crate::scratch::BenchFolder;
 /// Concurrent requests while accounts and follows are created.
 const AT_ONCE: usize = 64;
 
-/// Unmeasured time at the start: within 7 s after the nodes have met, shards move to their preferred leaders.
-const WARM_UP: Duration = Duration::from_secs(8);
+/// Unmeasured seconds at the start: within 7 s after the nodes have met, shards move to their preferred leaders.
+const WARM_UP_SECONDS: u64 = 8;
 
 /// Posts per second: how many were due while it was measured.
 pub(super) const POSTS: &str = "posts";
@@ -44,17 +46,41 @@ pub(super) struct BenchPublisher {
     pub(super) reach: u64,
 }
 
-/// The rate of publishing, and the duration of its measurement.
+// The arguments that all benchmarks of deliveries share.
+#[derive(Args, Clone, Debug)]
+struct DeliveryArgs {
+    /// Closed loop on deliveries: this many publishers, each of which publishes again when its last message has
+    /// reached all its sockets. It measures the highest rate of deliveries without a backlog.
+    #[arg(long, value_name = "NUMBER", conflicts_with = "rate",
+          value_parser = clap::value_parser!(u64).range(1..=8192))]
+    window: Option<u64>,
+    /// Time under load before the measurement.
+    #[arg(long, value_name = "SECONDS", default_value_t = WARM_UP_SECONDS,
+          value_parser = clap::value_parser!(u64).range(0..=86_400))]
+    warm_up: u64,
+    /// Duration of the measurement.
+    #[arg(long, value_name = "SECONDS", default_value_t = 15,
+          value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    seconds: u64,
+    /// Number of repetitions, each on a cluster of its own if one is started.
+    #[arg(long, value_name = "NUMBER", default_value_t = 1,
+          value_parser = clap::value_parser!(u8).range(1..=100))]
+    rounds: u8,
+    #[command(flatten)]
+    perf: PerfControl,
+}
+
+/// The load of one measurement.
 #[derive(Clone, Debug)]
-pub(super) struct PublishingOptions {
-    pub(super) bench: &'static str,
+struct PublishingOptions<'a> {
+    bench: &'static str,
     /// Name of the case; empty if there is only one.
-    pub(super) case: &'static str,
+    case: &'static str,
     /// Posts per second at fixed times; without it each publisher sends its next post after the reply.
-    pub(super) rate: Option<u64>,
+    rate: Option<u64>,
     /// Concurrent publishers, each sending one post after the other.
-    pub(super) in_flight: u64,
-    pub(super) duration: Duration,
+    in_flight: u64,
+    args: &'a DeliveryArgs,
 }
 
 /// State that all publishers share.
@@ -62,7 +88,9 @@ struct PublisherState {
     /// Distinguishes these posts from those of another run.
     nonce: u64,
     authors: Vec<BenchPublisher>,
-    numbers: AtomicU64,
+    /// Number of publishers.
+    count: u64,
+    received: Arc<DeliveryCounter>,
     pace: SendSchedule,
 }
 
@@ -105,29 +133,66 @@ pub(super) async fn people(
     Ok(phases.accounts().values().cloned().collect())
 }
 
-impl PublishingOptions {
+impl DeliveryArgs {
+    /// The load of a benchmark. A window replaces its rate and its number of publishers.
+    fn options(
+        &self,
+        bench: &'static str,
+        rate: Option<u64>,
+        in_flight: u64,
+    ) -> PublishingOptions<'_> {
+        let (rate, in_flight) = self.window.map_or((rate, in_flight), |window| (None, window));
+        PublishingOptions { bench, case: "", rate, in_flight, args: self }
+    }
+
+    /// Measures each program once in each round.
+    async fn each_round(
+        &self,
+        target: &TargetOptions,
+        progress: &BenchProgress,
+        measure: impl AsyncFn(&TargetCluster) -> Result<Vec<Figure>, ServedError>,
+    ) -> Result<Vec<Figure>, ServedError> {
+        world::raise_files();
+        let mut figures = Vec::new();
+        for round in 1..=self.rounds {
+            if self.rounds > 1 {
+                progress.within(format!("round {round} of {}: ", self.rounds));
+            }
+            let measure = async |it: &TargetOptions| measure(&it.open(progress).await?).await;
+            figures.extend(target.each_program(measure).await?);
+        }
+        Ok(figures)
+    }
+}
+
+impl PublishingOptions<'_> {
     /// Publishes posts of random authors, and waits until all have been delivered.
-    pub(super) async fn measure(
+    async fn measure(
         &self,
         cluster: &TargetCluster,
         authors: Vec<BenchPublisher>,
         audience: SubscriberPool,
         progress: &BenchProgress,
     ) -> Result<Vec<Figure>, ServedError> {
+        let [warm_up, duration] = [self.args.warm_up, self.args.seconds].map(Duration::from_secs);
+        if let Some(window) = self.args.window {
+            audience.received.open_window(window);
+        }
         let crew = Arc::new(PublisherState {
             nonce: world::chance(),
             authors,
-            numbers: AtomicU64::new(0),
-            pace: SendSchedule::new(self.rate, WARM_UP, self.duration),
+            count: self.in_flight,
+            received: Arc::clone(&audience.received),
+            pace: SendSchedule::new(self.rate, warm_up, duration),
         });
         let mut publishing = JoinSet::new();
-        for _ in 0..self.in_flight {
-            publishing.spawn(Arc::clone(&crew).publish());
+        for publisher in 0..self.in_flight {
+            publishing.spawn(Arc::clone(&crew).publish(publisher));
         }
         let used = || cluster.spawned.as_ref().map(SpawnedCluster::used);
-        progress.sleep("warming up", WARM_UP).await;
+        progress.sleep("warming up", warm_up).await;
         let (before, count) = (used(), audience.received());
-        progress.sleep("measuring", self.duration).await;
+        self.args.perf.record(progress.sleep("measuring", duration)).await?;
         let count = audience.received() - count;
         let cpu = before.zip(used()).map(|(before, after)| after.since(before).cpu);
         progress.begin("waiting until everything has arrived");
@@ -161,7 +226,7 @@ impl PublishingOptions {
             }
         }
         let (took, took_since) = (took.sorted(), took_since.sorted());
-        let lasted = self.duration.as_secs_f64();
+        let lasted = as_float(self.args.seconds);
         let sum = |of: fn(&ReceivedPosts) -> u64| all.iter().map(of).sum::<u64>();
         let expected: u64 = posts.iter().map(|it| it.reach).sum();
         let lost = expected.saturating_sub(sum(|it| it.posts.len() as u64));
@@ -193,17 +258,22 @@ impl PublishingOptions {
 }
 
 impl PublisherState {
-    /// Publishes until the schedule ends, and retries each post until it is acknowledged.
-    async fn publish(self: Arc<Self>) -> Result<Vec<AckedPost>, ServedError> {
+    /// Publishes until the schedule ends, and retries each post until it is acknowledged. The numbers of its posts
+    /// are `publisher` modulo the number of publishers, so each has its own slot of a window.
+    async fn publish(self: Arc<Self>, publisher: u64) -> Result<Vec<AckedPost>, ServedError> {
         let mut posts = Vec::new();
         while let Some(due) = self.pace.due().await {
-            let number = self.numbers.fetch_add(1, Ordering::Relaxed);
+            let number = publisher + self.count * posts.len() as u64;
             let author = world::chance() % self.authors.len() as u64;
             let BenchPublisher { voice, reach } =
                 &self.authors[usize::try_from(author).expect("it was a length")];
             let key = format!("bench-{}-{number}", self.nonce);
             voice.publish(&number.to_string(), &key).await.map_err(ServedError::Other)?;
             posts.push(AckedPost { number, reach: *reach, due, acknowledged: Instant::now() });
+            // A delivery that never comes is counted as lost in the end.
+            timeout_at(self.pace.measured().end, self.received.delivered(number, *reach))
+                .await
+                .ok();
         }
         Ok(posts)
     }
@@ -221,7 +291,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Sockets that subscribe to channels, spread over all nodes.
 pub(super) struct SubscriberPool {
     readers: JoinSet<ReceivedPosts>,
-    received: Arc<AtomicU64>,
+    received: Arc<DeliveryCounter>,
     publish_handles: Vec<PublishHandle>,
 }
 
@@ -269,7 +339,7 @@ impl SubscriberPool {
 
     /// The number of deliveries so far.
     pub(super) fn received(&self) -> u64 {
-        self.received.load(Ordering::Relaxed)
+        self.received.total()
     }
 
     /// Waits for `count` deliveries, for a minute at most.
@@ -296,6 +366,10 @@ impl SubscriberPool {
 /// are due.
 const BROADCAST_IN_FLIGHT: u64 = 16;
 
+/// The namespace for `--namespace`. Its history makes publications durable and gives them offsets.
+const NAMESPACES: &str = "[{name = \"bench\", history_size = 1000, history_ttl = \"1h\", force_recovery = true, \
+    allow_accounts = true, allow_subscribe_for_client = true, allow_publish_for_client = true}]";
+
 /// Opens sockets on all nodes that get whatever one author publishes, and publishes at fixed times.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct BroadcastBench {
@@ -308,14 +382,15 @@ pub(crate) struct BroadcastBench {
     /// Channels that they subscribe to.
     #[arg(long, value_enum, default_value = "channel")]
     by: BroadcastAudience,
+    /// Publishes to one channel of a namespace with history, instead of posts.
+    #[arg(long, conflicts_with_all = ["by", "to"], requires = "spawn")]
+    namespace: bool,
     /// Posts per second.
     #[arg(long, value_name = "NUMBER", default_value_t = 20,
           value_parser = clap::value_parser!(u64).range(1..=10_000))]
     rate: u64,
-    /// Duration of the measurement.
-    #[arg(long, value_name = "SECONDS", default_value_t = 15,
-          value_parser = clap::value_parser!(u64).range(1..=86_400))]
-    seconds: u64,
+    #[command(flatten)]
+    delivery: DeliveryArgs,
 }
 
 /// Where sockets listen.
@@ -356,24 +431,33 @@ impl BroadcastAudience {
 
 impl BroadcastBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
-        world::raise_files();
-        let cluster = self.target.open(progress).await?;
-        let (author, people) = self.by.people(self.subscribers, &cluster, progress).await?;
-        let feed = |of: &ImportedAccount| BroadcastAudience::Followers.channel(&author, of);
-        let channel = |of: &ImportedAccount| self.by.channel(&author, of);
-        let alone =
-            SubscriberPool::open(&cluster, std::slice::from_ref(&author), feed, progress).await?;
-        let voice = alone.publish_handles()[0].clone();
-        let audience = SubscriberPool::open(&cluster, &people, channel, progress).await?;
-        let publishing = PublishingOptions {
-            bench: "broadcast",
-            case: "",
-            rate: Some(self.rate),
-            in_flight: BROADCAST_IN_FLIGHT,
-            duration: Duration::from_secs(self.seconds),
+        let target = if self.namespace {
+            self.target.with_variable("ROOST_NAMESPACES", NAMESPACES)
+        } else {
+            self.target.clone()
         };
+        let measure = async |it: &TargetCluster| self.measure(it, progress).await;
+        self.delivery.each_round(&target, progress, measure).await
+    }
+
+    async fn measure(
+        &self,
+        cluster: &TargetCluster,
+        progress: &BenchProgress,
+    ) -> Result<Vec<Figure>, ServedError> {
+        let (author, people) = self.by.people(self.subscribers, cluster, progress).await?;
+        let shared = self.namespace.then(|| format!("bench:{}", author.user));
+        let feed = |of: &ImportedAccount| BroadcastAudience::Followers.channel(&author, of);
+        let channel =
+            |of: &ImportedAccount| shared.clone().unwrap_or_else(|| self.by.channel(&author, of));
+        let alone =
+            SubscriberPool::open(cluster, std::slice::from_ref(&author), feed, progress).await?;
+        let audience = SubscriberPool::open(cluster, &people, channel, progress).await?;
+        let destination = shared.map_or(PublishDestination::Posts, PublishDestination::Channel);
+        let voice = alone.publish_handles()[0].with_destination(destination);
         let authors = vec![BenchPublisher { voice, reach: self.subscribers.into() }];
-        publishing.measure(&cluster, authors, audience, progress).await
+        let publishing = self.delivery.options("broadcast", Some(self.rate), BROADCAST_IN_FLIGHT);
+        publishing.measure(cluster, authors, audience, progress).await
     }
 }
 
@@ -397,10 +481,8 @@ pub(crate) struct ChatBench {
     #[arg(long, value_name = "NUMBER", default_value_t = 500,
           value_parser = clap::value_parser!(u64).range(1..=100_000))]
     rate: u64,
-    /// Duration of the measurement.
-    #[arg(long, value_name = "SECONDS", default_value_t = 15,
-          value_parser = clap::value_parser!(u64).range(1..=86_400))]
-    seconds: u64,
+    #[command(flatten)]
+    delivery: DeliveryArgs,
 }
 
 /// A conversation with all its members.
@@ -412,12 +494,19 @@ pub(super) struct BenchConversation {
 
 impl ChatBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
-        world::raise_files();
-        let cluster = self.target.open(progress).await?;
+        let measure = async |it: &TargetCluster| self.measure(it, progress).await;
+        self.delivery.each_round(&self.target, progress, measure).await
+    }
+
+    async fn measure(
+        &self,
+        cluster: &TargetCluster,
+        progress: &BenchProgress,
+    ) -> Result<Vec<Figure>, ServedError> {
         let reach = u64::from(self.members);
         let numbers = (0..reach * u64::from(self.conversations)).collect();
         let people =
-            people(&Graph { people: numbers, follows: Vec::new() }, &cluster, progress).await?;
+            people(&Graph { people: numbers, follows: Vec::new() }, cluster, progress).await?;
         progress.begin("joining conversations");
         let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
         let mut rooms = BTreeMap::new();
@@ -432,19 +521,14 @@ impl ChatBench {
             }
             BenchConversation { is_large: false, .. } => format!("chat:{}", of.user),
         };
-        let audience = SubscriberPool::open(&cluster, &people, channel, progress).await?;
-        let publish_handles = audience.publish_handles().iter().zip(&people);
-        let publish_handles =
-            publish_handles.map(|(voice, of)| voice.in_conversation(&rooms[&of.user].conversation));
-        let authors = publish_handles.map(|voice| BenchPublisher { voice, reach }).collect();
-        let publishing = PublishingOptions {
-            bench: "chat",
-            case: "",
-            rate: Some(self.rate),
-            in_flight: CHAT_IN_FLIGHT.into(),
-            duration: Duration::from_secs(self.seconds),
+        let audience = SubscriberPool::open(cluster, &people, channel, progress).await?;
+        let author = |(voice, of): (&PublishHandle, &ImportedAccount)| {
+            let room = PublishDestination::Conversation(rooms[&of.user].conversation.clone());
+            BenchPublisher { voice: voice.with_destination(room), reach }
         };
-        publishing.measure(&cluster, authors, audience, progress).await
+        let authors = audience.publish_handles().iter().zip(&people).map(author).collect();
+        let publishing = self.delivery.options("chat", Some(self.rate), CHAT_IN_FLIGHT.into());
+        publishing.measure(cluster, authors, audience, progress).await
     }
 }
 
@@ -488,24 +572,30 @@ pub(crate) struct FeedBench {
     rate: Option<u64>,
     /// Measures once more afterwards, at half the rate that was reached: how quickly posts arrive when there is
     /// something left to do it with.
-    #[arg(long, conflicts_with = "rate")]
+    #[arg(long, conflicts_with_all = ["rate", "window"])]
     half: bool,
     /// Concurrent publishers. With `--rate` choose so many that one of them is always free.
-    #[arg(long, value_name = "NUMBER", default_value_t = 16,
+    #[arg(long, value_name = "NUMBER", default_value_t = 16, conflicts_with = "window",
           value_parser = clap::value_parser!(u64).range(1..=1024))]
     in_flight: u64,
-    /// Duration of the measurement.
-    #[arg(long, value_name = "SECONDS", default_value_t = 15,
-          value_parser = clap::value_parser!(u64).range(1..=86_400))]
-    seconds: u64,
+    #[command(flatten)]
+    delivery: DeliveryArgs,
 }
 
 impl FeedBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
-        world::raise_files();
         let graph = Graph::read(&self.follows, self.people_max)?;
-        let cluster = self.target.open(progress).await?;
-        let people = people(&graph, &cluster, progress).await?;
+        let measure = async |it: &TargetCluster| self.measure(&graph, it, progress).await;
+        self.delivery.each_round(&self.target, progress, measure).await
+    }
+
+    async fn measure(
+        &self,
+        graph: &Graph,
+        cluster: &TargetCluster,
+        progress: &BenchProgress,
+    ) -> Result<Vec<Figure>, ServedError> {
+        let people = people(graph, cluster, progress).await?;
         let mut followers: BTreeMap<usize, u64> = BTreeMap::new();
         for (_, author) in &graph.follows {
             *followers.entry(*author).or_default() += 1;
@@ -514,18 +604,15 @@ impl FeedBench {
         let reach = |place| 1 + followers.get(&place).copied().unwrap_or_default();
         let people: Vec<_> = (0..).map(reach).zip(people).collect();
         let publishing = PublishingOptions {
-            bench: "feed",
             case: if self.half { "reached" } else { "" },
-            rate: self.rate,
-            in_flight: self.in_flight,
-            duration: Duration::from_secs(self.seconds),
+            ..self.delivery.options("feed", self.rate, self.in_flight)
         };
-        let mut figures = publish(&publishing, &cluster, &people, progress).await?;
+        let mut figures = publish(&publishing, cluster, &people, progress).await?;
         if self.half {
             let reached = figures.iter().find(|it| it.metric == POSTS).map_or(0.0, |it| it.value);
             let rate = Some(as_count(reached / 2.0).max(1));
             let publishing = PublishingOptions { case: "half", rate, ..publishing };
-            figures.extend(publish(&publishing, &cluster, &people, progress).await?);
+            figures.extend(publish(&publishing, cluster, &people, progress).await?);
         }
         Ok(figures)
     }
@@ -533,7 +620,7 @@ impl FeedBench {
 
 /// Opens a socket for each of these people, whose audience sizes are known, and publishes.
 async fn publish(
-    publishing: &PublishingOptions,
+    publishing: &PublishingOptions<'_>,
     cluster: &TargetCluster,
     people: &[(u64, ImportedAccount)],
     progress: &BenchProgress,

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use boot::world;
@@ -11,7 +11,7 @@ use futures::{SinkExt, StreamExt};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
@@ -52,13 +52,31 @@ pub(super) struct ChannelSubscriber {
 #[derive(Clone, Debug)]
 pub(super) struct PublishHandle {
     says: mpsc::Sender<PendingPublication>,
-    /// The conversation to send messages to; without one it publishes posts.
-    conversation: Option<String>,
+    destination: PublishDestination,
+}
+
+/// Where a handle publishes.
+#[derive(Clone, Debug)]
+pub(super) enum PublishDestination {
+    /// The posts of the socket's account.
+    Posts,
+    Conversation(String),
+    /// A channel of a namespace. A retry may publish twice.
+    Channel(String),
+}
+
+/// Counts the deliveries to all sockets of a pool.
+#[derive(Debug, Default)]
+pub(super) struct DeliveryCounter {
+    total: AtomicU64,
+    /// The slots of the window of undelivered posts. Each delivery of post `n` adds a permit to slot `n % len`.
+    window: OnceLock<Vec<Semaphore>>,
 }
 
 /// A post, and the channel for its outcome.
 pub(super) struct PendingPublication {
-    rpc: Value,
+    /// The command without its id.
+    command: Value,
     asks: oneshot::Sender<ProbeOutcome>,
 }
 
@@ -82,6 +100,7 @@ struct SubscribeReplyBody {
 
 #[derive(Deserialize)]
 struct SubscriptionPosition {
+    #[serde(default)]
     offset: u64,
     #[serde(default)]
     epoch: String,
@@ -123,16 +142,42 @@ struct PostFrame {
     body: String,
 }
 
+impl DeliveryCounter {
+    pub(super) fn total(&self) -> u64 {
+        self.total.load(Ordering::Relaxed)
+    }
+
+    /// Begins to count deliveries for each of `slots` posts in flight. A pool has one window.
+    pub(super) fn open_window(&self, slots: u64) {
+        let slots = (0..slots).map(|_| Semaphore::new(0)).collect();
+        self.window.set(slots).expect("a pool is measured once");
+    }
+
+    /// Waits until a post has reached `reach` sockets, or returns at once without a window. The post must be the only
+    /// one of its slot that is in flight.
+    pub(super) async fn delivered(&self, number: u64, reach: u64) {
+        if let Some(slot) = self.slot(number) {
+            let reach = u32::try_from(reach).expect("each is a socket of this process");
+            slot.acquire_many(reach).await.expect("a slot is never closed").forget();
+        }
+    }
+
+    fn slot(&self, number: u64) -> Option<&Semaphore> {
+        let slots = self.window.get()?;
+        slots.get(usize::try_from(number).ok()? % slots.len())
+    }
+}
+
 impl PublishHandle {
     /// Creates a handle, and the receiver of its publications.
     pub(super) fn new() -> (Self, mpsc::Receiver<PendingPublication>) {
         let (says, said) = mpsc::channel(WAITING_MAX);
-        (Self { says, conversation: None }, said)
+        (Self { says, destination: PublishDestination::Posts }, said)
     }
 
-    /// A handle that sends chat messages instead of posts.
-    pub(super) fn in_conversation(&self, conversation: &str) -> Self {
-        Self { says: self.says.clone(), conversation: Some(conversation.to_owned()) }
+    /// A handle that publishes elsewhere, over the same socket.
+    pub(super) fn with_destination(&self, destination: PublishDestination) -> Self {
+        Self { says: self.says.clone(), destination }
     }
 
     /// Publishes a post, and retries transient failures under the idempotency key.
@@ -150,16 +195,21 @@ impl PublishHandle {
     }
 
     async fn attempt(&self, body: &str, key: &str) -> ProbeOutcome {
-        let (method, data) = match &self.conversation {
-            None => ("CreatePost", json!({ "body": body, "idempotency_key": key })),
-            Some(it) => {
-                ("SendMessage", json!({ "conversation": it, "body": body, "client_id": key }))
+        let rpc = |method: &str, data: Value| json!({ "rpc": { "method": method, "data": data } });
+        let command = match &self.destination {
+            PublishDestination::Posts => {
+                rpc("CreatePost", json!({ "body": body, "idempotency_key": key }))
+            }
+            PublishDestination::Conversation(it) => {
+                rpc("SendMessage", json!({ "conversation": it, "body": body, "client_id": key }))
+            }
+            PublishDestination::Channel(it) => {
+                json!({ "publish": { "channel": it, "data": { "post": { "body": body } } } })
             }
         };
-        let rpc = json!({ "method": method, "data": data });
         let (asks, outcome) = oneshot::channel();
         // If the reader has ended, the reply channel closes.
-        self.says.send(PendingPublication { rpc, asks }).await.ok();
+        self.says.send(PendingPublication { command, asks }).await.ok();
         match timeout(ANSWER_MAX, outcome).await {
             Ok(Ok(outcome)) => outcome,
             Ok(Err(_gone)) => ProbeOutcome::Refused("connection_broken".to_owned()),
@@ -185,7 +235,7 @@ impl ChannelSubscriber {
     /// Reads frames and sends queued publications, until every [`PublishHandle`] is dropped.
     pub(super) async fn read(
         mut self,
-        received: Arc<AtomicU64>,
+        received: Arc<DeliveryCounter>,
         mut said: mpsc::Receiver<PendingPublication>,
     ) -> ReceivedPosts {
         let mut all = ReceivedPosts::default();
@@ -239,15 +289,15 @@ impl ChannelSubscriber {
     }
 
     /// Returns whether it was sent.
-    async fn say(&mut self, PendingPublication { rpc, asks }: PendingPublication) -> bool {
+    async fn say(&mut self, PendingPublication { mut command, asks }: PendingPublication) -> bool {
         self.last += 1;
         self.waiting.insert(self.last, asks);
-        let command = json!({ "id": self.last, "rpc": rpc });
+        command["id"] = self.last.into();
         self.wire.send(Message::text(command.to_string())).await.is_ok()
     }
 
     /// Handles a frame, and counts its posts and messages. Returns whether the subscription continues.
-    fn heard(&mut self, frame: &str, received: &AtomicU64, all: &mut ReceivedPosts) -> bool {
+    fn heard(&mut self, frame: &str, received: &DeliveryCounter, all: &mut ReceivedPosts) -> bool {
         let now = Instant::now();
         for line in frame.lines() {
             let Ok(SubscriberFrame { push, subscribe, id, error }) = serde_json::from_str(line)
@@ -264,8 +314,8 @@ impl ChannelSubscriber {
             }
             let missed = subscribe.into_iter().flat_map(|it| it.publications);
             let publications = missed.chain(push.and_then(|it| it.r#pub));
-            let count = publications.map(|it| u64::from(self.take(it, now, all))).sum();
-            received.fetch_add(count, Ordering::Relaxed);
+            let count = publications.map(|it| u64::from(self.take(it, now, received, all))).sum();
+            received.total.fetch_add(count, Ordering::Relaxed);
         }
         true
     }
@@ -275,6 +325,7 @@ impl ChannelSubscriber {
         &mut self,
         publication: PublicationFrame,
         now: Instant,
+        received: &DeliveryCounter,
         all: &mut ReceivedPosts,
     ) -> bool {
         let PublicationFrame { offset, data } = publication;
@@ -287,6 +338,9 @@ impl ChannelSubscriber {
         let Some(post) = data.post else { return false };
         if let Ok(number) = post.body.parse() {
             all.posts.push((number, now));
+            if let Some(slot) = received.slot(number) {
+                slot.add_permits(1);
+            }
         }
         true
     }

@@ -14,6 +14,7 @@ use super::operator::{ReportedShardMap, ServedError, SettleCondition};
 use super::program::roost;
 use super::restate::start_restate;
 use super::spawned::SpawnedCluster;
+use crate::figure::Figure;
 use crate::progress::BenchProgress;
 
 /// Which cluster is measured.
@@ -38,9 +39,10 @@ pub(super) struct TargetOptions {
     #[arg(long, value_name = "NUMBER", default_value_t = 8, requires = "spawn",
           value_parser = clap::value_parser!(u32).range(1..=256))]
     shards: u32,
-    /// The roost program that the temporary cluster runs, to compare builds [default: the one beside this program]
+    /// The roost program that the temporary cluster runs, to compare builds. `durable`, `feed`, `chat` and `broadcast`
+    /// take several, and measure them in turn [default: the one beside this program]
     #[arg(long, value_name = "FILE", requires = "spawn")]
-    program: Option<PathBuf>,
+    program: Vec<PathBuf>,
     /// Environment variables of the temporary cluster.
     #[arg(skip)]
     variables: Vec<(&'static str, &'static str)>,
@@ -62,6 +64,25 @@ impl TargetOptions {
         let mut target = self.clone();
         target.variables.push((name, value));
         target
+    }
+
+    /// Measures each program in turn. If there are several, the name of each case ends with its program.
+    pub(super) async fn each_program(
+        &self,
+        measure: impl AsyncFn(&Self) -> Result<Vec<Figure>, ServedError>,
+    ) -> Result<Vec<Figure>, ServedError> {
+        if self.program.len() <= 1 {
+            return measure(self).await;
+        }
+        let mut figures = Vec::new();
+        for program in &self.program {
+            let target = Self { program: vec![program.clone()], ..self.clone() };
+            for figure in measure(&target).await? {
+                let case = format!("{} {}", figure.case, program.display());
+                figures.push(Figure { case: case.trim_start().to_owned(), ..figure });
+            }
+        }
+        Ok(figures)
     }
 
     /// Starts an etcd cluster instead, if one is to be started, and returns where it serves.
@@ -110,7 +131,11 @@ impl TargetOptions {
         let spawned = match self.spawn {
             Some(count) => {
                 progress.begin(format!("starting {}", nodes(count)));
-                let program = self.program.clone().map_or_else(roost, Ok)?;
+                let program = match &self.program[..] {
+                    [] => roost()?,
+                    [program] => program.clone(),
+                    _ => return Err(ServedError::Other("name only one --program".to_owned())),
+                };
                 Some(SpawnedCluster::start(&program, count, self.shards, &self.variables).await?)
             }
             None => None,

@@ -63,7 +63,8 @@ pub(super) fn trust(certificates: &Path) -> Result<TlsConnector, ServedError> {
     Ok(TlsConnector::from(Arc::new(config)))
 }
 
-async fn dial(url: &str) -> Result<TcpStream, String> {
+/// Opens a TCP connection that sends without delay.
+pub(super) async fn dial(url: &str) -> Result<TcpStream, String> {
     let stream = TcpStream::connect(place(url)).await.map_err(|error| error.to_string())?;
     stream.set_nodelay(true).map_err(|error| error.to_string())?;
     Ok(stream)
@@ -80,6 +81,6 @@ where
 }
 
 /// The `host:port` of a URL.
-fn place(url: &str) -> &str {
+pub(super) fn place(url: &str) -> &str {
     url.trim_start_matches("http://").trim_end_matches('/')
 }
