@@ -62,12 +62,13 @@ impl ChangeFeed {
         self.replica.position()
     }
 
-    /// The time that a reader has to reach to be up to date. With `FoundationDB` it is the time of day.
-    pub fn end(&self) -> Time {
+    /// The position whose time a reader has to reach to be up to date. With `FoundationDB` it only has the time of day.
+    pub fn end(&self) -> Position {
+        let at = |time| Position { time, ..Position::default() };
         if self.node.fdb().is_some() {
-            self.node.now()
+            at(self.node.now())
         } else {
-            self.replica.position().map_or(Time::MAX, |it| it.time)
+            self.replica.position().unwrap_or(at(Time::MAX))
         }
     }
 

@@ -7,6 +7,7 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::backup::Position;
 use cluster::record::{Record, Write};
 use cluster::slots::SLOTS;
 use cluster::storage::{entity_of, join};
@@ -31,6 +32,21 @@ pub(crate) struct ShardIndexer {
     pub caught_up_at: Moment,
     /// Whether an operator has ordered a rebuild whose beginning is not written yet.
     pub is_rebuild_ordered: bool,
+    /// Valid while the log is read without a gap, so it is cleared whenever the checkpoint is replaced.
+    pub empty_tables: EmptyTables,
+}
+
+/// Cache of the related tables that have no row, by their first keys. A write in the log removes its table.
+///
+/// Most are empty, such as the suspension of an author, and each post would scan them again.
+pub(crate) type EmptyTables = BTreeSet<Vec<u8>>;
+
+/// The result of reading one batch of a log.
+pub(crate) enum LogRead {
+    More,
+    End,
+    /// The log does not reach back to the checkpoint, and a rebuild has begun.
+    Gap,
 }
 
 /// The progress of a [`ShardIndexer`], as queries and operators see it.
@@ -48,42 +64,58 @@ pub(crate) const LAG_MAX: Duration = Duration::from_secs(3);
 
 impl ShardIndexer {
     pub(crate) fn new(stored: Option<Checkpoint>, now: Moment) -> Self {
-        let checkpoint = stored.clone();
-        Self { stored, checkpoint, target: None, caught_up_at: now, is_rebuild_ordered: false }
+        Self {
+            checkpoint: stored.clone(),
+            stored,
+            target: None,
+            caught_up_at: now,
+            is_rebuild_ordered: false,
+            empty_tables: EmptyTables::new(),
+        }
     }
 
-    /// Reads the log, until its end or that of the budget. Returns whether it has reached the end.
-    pub(crate) async fn read_log(
-        &mut self,
-        (feed, searchables): (&ChangeFeed, &[Searchable]),
-        budget: &mut IndexingBudget,
-        batch: &mut IndexBatch,
-    ) -> io::Result<bool> {
+    /// Drops its progress, and continues from a checkpoint of the index.
+    pub(crate) fn reset(&mut self, stored: Option<Checkpoint>) {
+        (self.checkpoint, self.stored) = (stored.clone(), stored);
+        self.empty_tables.clear();
+    }
+
+    /// Begins a rebuild if one is due. Returns the position up to which this round reads the log.
+    pub(crate) async fn begin_round(&mut self, feed: &ChangeFeed) -> io::Result<Position> {
         let has_gap = self.checkpoint.as_ref().is_none_or(|it| it.analysis < Some(ANALYSIS));
         if has_gap || self.is_rebuild_ordered {
             self.rebuild(feed, has_gap).await?;
         }
-        let end = feed.end();
-        while !budget.is_spent() {
-            let checkpoint = self.checkpoint.as_mut().expect("a rebuild has made one");
-            let Some((records, position)) = feed.records(checkpoint.position).await? else {
-                tracing::info!(
-                    shard = feed.shard().0,
-                    "log does not reach the search index; rebuilding it"
-                );
-                self.rebuild(feed, true).await?;
-                return Ok(false);
-            };
-            let is_end = position == checkpoint.position || position.time >= end;
-            let mut documents = DocumentBuilder { feed, searchables, budget, edits: Vec::new() };
-            checkpoint.scans.extend(documents.apply(records).await?);
-            checkpoint.position = position;
-            add(documents, position.time, batch);
-            if is_end {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        Ok(feed.end())
+    }
+
+    /// Reads the next batch of the log, in a round that reads up to `end`.
+    pub(crate) async fn read_log(
+        &mut self,
+        (feed, searchables): (&ChangeFeed, &[Searchable]),
+        end: Position,
+        budget: &mut IndexingBudget,
+        batch: &mut IndexBatch,
+    ) -> io::Result<LogRead> {
+        let checkpoint = self.checkpoint.as_mut().expect("the round has begun with one");
+        let Some((records, position)) = feed.records(checkpoint.position).await? else {
+            tracing::info!(
+                shard = feed.shard().0,
+                "log does not reach the search index; rebuilding it"
+            );
+            self.rebuild(feed, true).await?;
+            return Ok(LogRead::Gap);
+        };
+        let is_end = position == checkpoint.position || position.time >= end.time;
+        let empty_tables = &mut self.empty_tables;
+        let mut documents =
+            DocumentBuilder { feed, searchables, budget, empty_tables, edits: Vec::new() };
+        checkpoint.scans.extend(documents.apply(&records).await?);
+        // The entries behind its last record are of other shards. Passing them keeps it in step with those.
+        let skips = position.time == end.time && position.index < end.index;
+        checkpoint.position = if skips { end } else { position };
+        add(documents, position.time, batch);
+        Ok(if is_end { LogRead::End } else { LogRead::More })
     }
 
     /// Reads rows that wait for it, as far as the budget goes.
@@ -94,7 +126,10 @@ impl ShardIndexer {
         batch: &mut IndexBatch,
     ) -> io::Result<()> {
         let Some(checkpoint) = &mut self.checkpoint else { return Ok(()) };
-        let mut documents = DocumentBuilder { feed, searchables, budget, edits: Vec::new() };
+        // After a crash the rows may be behind the checkpoint, so what a scan finds is not cached for the log.
+        let empty_tables = &mut EmptyTables::new();
+        let mut documents =
+            DocumentBuilder { feed, searchables, budget, empty_tables, edits: Vec::new() };
         while let Some(range) = checkpoint.scans.last_mut().filter(|_| !documents.budget.is_spent())
         {
             match documents.scan(range).await? {
@@ -125,6 +160,7 @@ impl ShardIndexer {
             analysis: Some(ANALYSIS),
         });
         self.target = self.target.filter(|_| !has_gap);
+        self.empty_tables.clear();
         Ok(())
     }
 
@@ -185,27 +221,31 @@ pub(crate) struct DocumentBuilder<'a> {
     pub feed: &'a ChangeFeed,
     pub searchables: &'a [Searchable],
     pub budget: &'a mut IndexingBudget,
+    pub empty_tables: &'a mut EmptyTables,
     pub edits: Vec<IndexEdit>,
 }
 
 impl DocumentBuilder<'_> {
     /// Makes the edits for some records. Returns the rows that have to be read again, because a related table has changed.
-    async fn apply(&mut self, records: Vec<Record>) -> io::Result<BTreeSet<KeyRange>> {
+    async fn apply(&mut self, records: &[Record]) -> io::Result<BTreeSet<KeyRange>> {
         // By the entity's prefix and the number of a searchable.
         let mut rows = BTreeMap::<(Bytes, usize), BTreeMap<Bytes, Option<Bytes>>>::new();
         let mut entities = BTreeSet::new();
-        for Write { key, value } in records.into_iter().flat_map(|it| it.writes) {
+        for Write { key, value } in records.iter().flat_map(|it| &it.writes) {
             // Keeps a round short on a shard that is busy with other things.
             self.budget.0 += key.len();
-            let Some((_, kind, _, rest)) = entity_of(&key) else { continue };
+            let Some((_, kind, _, rest)) = entity_of(key) else { continue };
             let table = rest.get(1).copied().filter(|_| rest[0] == Part::Row as u8);
+            let prefix_bytes = key.len() - rest.len();
             for (number, it) in self.searchables.iter().enumerate().filter(|it| it.1.kind == kind) {
-                let of = (key.slice(..key.len() - rest.len()), number);
-                let is_head = it.table.is_none() && rest == [Part::Head as u8];
-                if is_head || table.is_some_and(|table| it.related.contains(&table)) {
-                    entities.insert(of);
+                let of = || (key.slice(..prefix_bytes), number);
+                if table.is_some_and(|table| it.related.contains(&table)) {
+                    self.empty_tables.remove(&key[..prefix_bytes + 2]);
+                    entities.insert(of());
+                } else if it.table.is_none() && rest == [Part::Head as u8] {
+                    entities.insert(of());
                 } else if table.is_some() && table == it.table {
-                    rows.entry(of).or_default().insert(key.clone(), value.clone());
+                    rows.entry(of()).or_default().insert(key.clone(), value.clone());
                 }
             }
         }
@@ -277,8 +317,8 @@ impl DocumentBuilder<'_> {
         let own_key = |key: &Bytes| key.slice(key.len().min(prefix.len() + 2)..);
         let mut related = Related::default();
         for table in &searchable.related {
-            let last = self.read(table_range(prefix, *table), Order::Down, 1).await?;
-            related.0.extend(last.into_iter().map(|(key, row)| (*table, own_key(&key), row)));
+            let last = self.last_row(prefix, *table).await?;
+            related.0.extend(last.map(|(key, row)| (*table, own_key(&key), row)));
         }
         let (_, _, entity, _) = entity_of(prefix).expect("it was cut from the key of an entity");
         for (key, value) in rows {
@@ -290,7 +330,7 @@ impl DocumentBuilder<'_> {
             match searchable.document(source) {
                 Ok(Some(mut document)) => {
                     if let Some(table) = searchable.continuation {
-                        let start = join(&table_range(prefix, table).0, source.key);
+                        let start = join(&table_start(prefix, table), source.key);
                         self.append_rows(&start, &mut document.text).await?;
                     }
                     self.edits.push(IndexEdit::Put(key, Box::new(document)));
@@ -301,6 +341,19 @@ impl DocumentBuilder<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The last row of a related table.
+    async fn last_row(&mut self, prefix: &[u8], table: u8) -> io::Result<Option<(Bytes, Bytes)>> {
+        let start = table_start(prefix, table);
+        if self.empty_tables.contains(&start) {
+            return Ok(None);
+        }
+        let last = self.read(table_range(prefix, table), Order::Down, 1).await?.pop();
+        if last.is_none() {
+            self.empty_tables.insert(start);
+        }
+        Ok(last)
     }
 
     /// Appends the texts of all rows whose keys begin with `start`.
@@ -334,8 +387,14 @@ impl DocumentBuilder<'_> {
     }
 }
 
+fn table_start(prefix: &[u8], table: u8) -> Vec<u8> {
+    [prefix, &[Part::Row as u8, table]].concat()
+}
+
 fn table_range(prefix: &[u8], table: u8) -> KeyRange {
-    let start = |part, table| join(prefix, &[part, table]).to_vec();
-    let row = Part::Row as u8;
-    (start(row, table), table.checked_add(1).map_or(start(row + 1, 0), |next| start(row, next)))
+    let end = match table.checked_add(1) {
+        Some(next) => table_start(prefix, next),
+        None => [prefix, &[Part::Row as u8 + 1, 0]].concat(),
+    };
+    (table_start(prefix, table), end)
 }

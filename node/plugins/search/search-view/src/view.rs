@@ -1,6 +1,6 @@
 //! The search view of a node: what its indexer, its aggregator and operators share.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::ready;
 use std::io;
 use std::ops::Range;
@@ -21,7 +21,7 @@ use search::search::index::{Hits, HitsOrSynonyms, IndexQueries, IndexQuery, THES
 use tasks::{Moment, NodeContext, Shared};
 use tokio::sync::Notify;
 
-use crate::follower::{IndexingBudget, IndexingProgress, LAG_MAX, ShardIndexer};
+use crate::follower::{IndexingBudget, IndexingProgress, LAG_MAX, LogRead, ShardIndexer};
 use crate::port::{IndexBatch, IndexChange, IndexEdit, SearchEngineIndex, ShardFilter};
 
 /// RPC services that return the [`IndexStatus`] of a node. The second one starts a rebuild first.
@@ -266,6 +266,9 @@ const UPKEEP_PERIOD: Duration = Duration::from_secs(5);
 /// Pause after a failure, and shortest time until an index that was opened is opened again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
+/// Most empty tables that the followers of a node cache between two rounds, at about 80 bytes each.
+const EMPTY_TABLES_MAX: usize = 65_536;
+
 struct Indexer {
     view: Arc<SearchView>,
     followers: BTreeMap<ShardId, ShardIndexer>,
@@ -274,6 +277,8 @@ struct Indexer {
     is_idle: bool,
     /// The shards of which the index had a checkpoint when it was opened, and that have no follower.
     strays: Vec<ShardId>,
+    /// The shard whose turn it was when a budget last ran out.
+    next_shard: ShardId,
     upkeep_at: Moment,
     reopen_at: Moment,
     /// When leaders may be asked for targets again.
@@ -290,6 +295,7 @@ async fn run(view: Arc<SearchView>) {
         is_open: false,
         is_idle: false,
         strays,
+        next_shard: ShardId(0),
         upkeep_at: now,
         reopen_at: now,
         targets_at: now,
@@ -401,7 +407,7 @@ impl Indexer {
                 .entry(*shard)
                 .or_insert_with(|| ShardIndexer::new(checkpoint.clone(), now));
             if !self.is_open || follower.stored != checkpoint {
-                (follower.checkpoint, follower.stored) = (checkpoint.clone(), checkpoint);
+                follower.reset(checkpoint);
             }
         }
         (self.is_open, self.strays) = (true, stored.into_keys().collect());
@@ -425,7 +431,10 @@ impl Indexer {
         batch
     }
 
-    /// Reads the logs, the one that has waited longest first, and then rows. Returns the shards whose logs have no more.
+    /// Reads the logs, and then rows. Returns the shards whose logs have no more.
+    ///
+    /// The shards take turns, a batch each. So those of one group need the same entries at the same time, and the group
+    /// decodes them once.
     async fn read(
         &mut self,
         feeds: &BTreeMap<ShardId, ChangeFeed>,
@@ -433,15 +442,28 @@ impl Indexer {
         batch: &mut IndexBatch,
     ) -> io::Result<Vec<ShardId>> {
         let searchables = &self.view.node().registry().searchables[..];
-        let mut all: Vec<_> = self.followers.values_mut().zip(feeds.values()).collect();
-        all.sort_by_key(|it| it.0.caught_up_at);
-        let mut caught_up = Vec::new();
-        for (follower, feed) in &mut all {
-            if follower.read_log((feed, searchables), budget, batch).await? {
-                caught_up.push(feed.shard());
+        if self.followers.values().map(|it| it.empty_tables.len()).sum::<usize>() > EMPTY_TABLES_MAX
+        {
+            self.followers.values_mut().for_each(|it| it.empty_tables.clear());
+        }
+        let (mut turns, mut caught_up) = (VecDeque::new(), Vec::new());
+        for (follower, feed) in self.followers.values_mut().zip(feeds.values()) {
+            let end = follower.begin_round(feed).await?;
+            turns.push_back((follower, feed, end));
+        }
+        turns.rotate_left(feeds.range(..self.next_shard).count());
+        while let Some((follower, feed, end)) = turns.pop_front() {
+            if budget.is_spent() {
+                self.next_shard = feed.shard();
+                break;
+            }
+            match follower.read_log((feed, searchables), end, budget, batch).await? {
+                LogRead::More => turns.push_back((follower, feed, end)),
+                LogRead::End => caught_up.push(feed.shard()),
+                LogRead::Gap => {}
             }
         }
-        for (follower, feed) in all {
+        for (follower, feed) in self.followers.values_mut().zip(feeds.values()) {
             follower.scan((feed, searchables), budget, batch).await?;
         }
         Ok(caught_up)
