@@ -7,6 +7,7 @@ use base::closing::go_on;
 use base::page::PageLimit;
 use entity::Command;
 use entity::builtin::prelude::*;
+use entity::limits::SCAN_ROWS_MAX;
 use entity::operation::ASKED_MAX;
 
 use crate::follows::api::{ListedUser, PeoplePage, people};
@@ -77,6 +78,9 @@ pub const FOUND_MAX: usize = ASKED_MAX;
 /// Most blocks of each kind removed by one command: each removal sends several messages.
 const PAGE: usize = 50;
 
+/// From so many users on, one scan of a short table costs less than a read for each.
+const SCAN_USERS_MIN: usize = 16;
+
 /// Users whom a user is not to see.
 #[data]
 pub struct HiddenUsers {
@@ -95,6 +99,12 @@ pub struct HiddenUser {
     pub is_blocking: bool,
     /// Whether the reader mutes them.
     pub is_muted: bool,
+}
+
+impl HiddenUser {
+    fn has_reason(&self) -> bool {
+        self.is_blocked || self.is_blocking || self.is_muted
+    }
 }
 
 /// Some of the users that a user blocks or mutes.
@@ -251,8 +261,16 @@ impl Blocker {
         /// At most [`FOUND_MAX`].
         users: Vec<UserId>,
     ) -> HiddenUsers {
-        let users = users.into_iter().take(FOUND_MAX);
-        HiddenUsers { users: users.filter_map(|it| hidden_user(it, cx)).collect() }
+        let is_blocked = lookup::<Blocked>(Some(self.blocked_count), users.len(), cx);
+        let is_blocking = lookup::<BlockedBy>(None, users.len(), cx);
+        let is_muted = lookup::<Muted>(Some(self.muted_count), users.len(), cx);
+        let all = users.into_iter().take(FOUND_MAX).map(|user| HiddenUser {
+            user,
+            is_blocked: is_blocked(user),
+            is_blocking: is_blocking(user),
+            is_muted: is_muted(user),
+        });
+        HiddenUsers { users: all.filter(HiddenUser::has_reason).collect() }
     }
 
     /// Asks for the ids of all whom the user blocks or mutes, and of the first [`BARRED_MAX`] who block the user.
@@ -350,8 +368,25 @@ fn hidden_user(user: UserId, cx: &Context<'_, Blocker>) -> Option<HiddenUser> {
     let is_blocked = cx.get::<Blocked>(&user).is_some();
     let is_blocking = cx.get::<BlockedBy>(&user).is_some();
     let is_muted = cx.get::<Muted>(&user).is_some();
-    let found = HiddenUser { user, is_blocked, is_blocking, is_muted };
-    (is_blocked || is_blocking || is_muted).then_some(found)
+    Some(HiddenUser { user, is_blocked, is_blocking, is_muted }).filter(HiddenUser::has_reason)
+}
+
+/// Tests whether a table has a user, for `asked_count` users. A table with fewer rows than that is read once.
+fn lookup<T: Table<Key = UserId>>(
+    row_count: Option<u32>,
+    asked_count: usize,
+    cx: &Context<'_, Blocker>,
+) -> impl Fn(UserId) -> bool {
+    let limit = asked_count.min(SCAN_ROWS_MAX);
+    let all: Option<BTreeSet<UserId>> = if row_count == Some(0) {
+        Some(BTreeSet::new())
+    } else if asked_count < SCAN_USERS_MIN || row_count.is_some_and(|it| it as usize >= limit) {
+        None
+    } else {
+        let rows = cx.scan_all::<T>(limit);
+        (rows.len() < limit).then(|| rows.into_iter().map(|it| it.0).collect())
+    };
+    move |user| all.as_ref().map_or_else(|| cx.get::<T>(&user).is_some(), |it| it.contains(&user))
 }
 
 fn barred<T: Table<Key = UserId, Row = Time>>(

@@ -1,6 +1,7 @@
 //! Unit tests of the services, a module for each. Within its crate, a test would have that crate compiled twice.
 
 mod accounts;
+mod blocks;
 mod chat;
 mod drive;
 mod exports;
