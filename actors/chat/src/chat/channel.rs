@@ -146,7 +146,7 @@ impl Channel for ActivityChannel {
         items: &[ChatActivity],
         cx: &RequestContext,
     ) -> Result<Vec<ActivityEvent>, Problem> {
-        let reader = cx.account().ok().map(UserId);
+        let reader = calling_user(cx);
         let users = ChatProfiles::find(&items.iter().map(member).collect(), cx).await?;
         let pairs = items.iter().filter_map(|it| Some((reader?, member(it))));
         let hidden = hidden_pairs(pairs.collect(), cx).await?;
@@ -192,7 +192,7 @@ async fn show_changes(
     items: &[DeliverChange],
     cx: &RequestContext,
 ) -> Result<Vec<ChatEvent>, Problem> {
-    let account = cx.account().ok().map(UserId);
+    let account = calling_user(cx);
     let messages = messages_of(items, cx).await?;
     let named = items.iter().zip(&messages).flat_map(|(it, message)| {
         actors(it, message.as_deref()).map(move |user| (it.reader.or(account), user))
@@ -222,7 +222,7 @@ async fn messages_of<'a>(
     items: &'a [DeliverChange],
     cx: &RequestContext,
 ) -> Result<Vec<Option<Cow<'a, ChatMessage>>>, Problem> {
-    let has_account = cx.account().is_ok();
+    let has_account = calling_user(cx).is_some();
     let key = |it: &DeliverChange| Some((it.conversation, it.change.seq()?));
     let is_read = |it: &DeliverChange| has_account || it.message.is_none() && it.reader.is_none();
     let found =
@@ -246,6 +246,11 @@ fn actors(
     message.and_then(|it| it.author).into_iter().chain(reactor)
 }
 
+/// None for the shared rendering. [`RequestContext::account`] would make a problem for each item.
+fn calling_user(cx: &RequestContext) -> Option<UserId> {
+    if let Caller::Account(account) = *cx.caller() { Some(UserId(account)) } else { None }
+}
+
 fn member(activity: &ChatActivity) -> UserId {
     let (ChatActivity::Typing(user) | ChatActivity::Read(ReadReceipt { user, .. })) = *activity;
     user
@@ -255,9 +260,11 @@ fn member(activity: &ChatActivity) -> UserId {
 
 /// Those pairs of reader and user in which the reader is not to see the user.
 async fn hidden_pairs(
-    pairs: BTreeSet<(UserId, UserId)>,
+    mut pairs: BTreeSet<(UserId, UserId)>,
     cx: &RequestContext,
 ) -> Result<BTreeSet<(UserId, UserId)>, Problem> {
+    // Users cannot block or mute themselves.
+    pairs.retain(|(reader, user)| reader != user);
     let question = |&(reader, user): &_| (BlockerId(reader), FindHidden { users: vec![user] });
     let answers = cx.ask_many_recent(pairs.iter().map(question)).await?;
     let answered = pairs.into_iter().zip(answers);

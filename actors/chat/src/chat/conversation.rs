@@ -1,7 +1,7 @@
 //! Conversation entity: its state and tables, the access rule, and the fan-out of its changes.
 //!
-//! Every command and query asks [`Conversation::access`]. Operations and channels have no rule of their own: they ask the
-//! conversation as their caller. Blocks and mutes hide more; the blocks service has them, so operations apply them.
+//! Every command and query asks [`Conversation::access`] or its parts. Operations and channels have no rule of their own:
+//! they ask the conversation as their caller. Blocks and mutes hide more; the blocks service has them, so operations apply them.
 
 use base::accounts::api::UserId;
 use base::custom::Custom;
@@ -240,7 +240,8 @@ impl Conversation {
 impl Conversation {
     /// The summary for a user who may see the conversation.
     pub(super) fn summary(&self, user: UserId, cx: &Cx<'_>) -> Summary {
-        let (role, member) = (role_of(user, cx), self.reader(user, cx));
+        let member = self.reader(user, cx);
+        let role = member.as_ref().map(|it| it.role).or_else(|| role_of(user, cx));
         let unchecked = || Member::new(ChatRole::Member, self.last, self.last_at);
         let member = member.or_else(|| probe::mutant!(ChatPreviewUnchecked).then(unchecked));
         let active_at = match &member {
@@ -280,11 +281,8 @@ impl Conversation {
         if !self.exists() {
             return ConversationAccess::None;
         }
-        match cx.get::<Members>(&user).map(|it| it.role) {
-            Some(ChatRole::Owner) => ConversationAccess::Own,
-            Some(ChatRole::Admin) => ConversationAccess::Moderate,
-            Some(_) if self.is_read_only => ConversationAccess::Read,
-            Some(_) => ConversationAccess::Write,
+        match cx.get::<Members>(&user) {
+            Some(member) => self.member_access(&member),
             None if self.is_open() || cx.get::<Invitations>(&user).is_some() => {
                 ConversationAccess::Preview
             }
@@ -292,9 +290,19 @@ impl Conversation {
         }
     }
 
-    /// The membership of a user who may read.
+    /// The access of a [`Self::reader`].
+    pub(super) fn member_access(&self, member: &Member) -> ConversationAccess {
+        match member.role {
+            ChatRole::Owner => ConversationAccess::Own,
+            ChatRole::Admin => ConversationAccess::Moderate,
+            _ if self.is_read_only => ConversationAccess::Read,
+            ChatRole::Banned | ChatRole::Invited | ChatRole::Member => ConversationAccess::Write,
+        }
+    }
+
+    /// The membership of a user who may read: each member may, while the conversation exists.
     pub(super) fn reader(&self, user: UserId, cx: &Cx<'_>) -> Option<Member> {
-        (self.access(user, cx) >= ConversationAccess::Read).then(|| cx.get::<Members>(&user))?
+        self.exists().then(|| cx.get::<Members>(&user))?
     }
 
     /// The caller, who may read. Other users do not learn whether the conversation exists.
@@ -309,11 +317,11 @@ impl Conversation {
         access: ConversationAccess,
         cx: &Cx<'_>,
     ) -> Result<ChatRole, ConversationError> {
-        let (user, member) = self.calling_reader(cx)?;
+        let (_, member) = self.calling_reader(cx)?;
         if self.kind == ConversationKind::Direct {
             return Err(ConversationError::Direct);
         }
-        if self.access(user, cx) < access {
+        if self.member_access(&member) < access {
             return Err(ConversationError::Forbidden);
         }
         Ok(member.role)

@@ -12,8 +12,8 @@ use files::media::api::{FileId, FileUse, attach_files, detach_files};
 use social::posts::api::Mention;
 
 use crate::chat::conversation::{
-    ClientIds, Conversation, ConversationAccess, Cx, Emojis, Messages, Pins, Reactions, TakenDown,
-    Threads, Uncounted, caller, is_suspended, stored,
+    ClientIds, Conversation, ConversationAccess, Cx, Emojis, Member, Messages, Pins, Reactions,
+    TakenDown, Threads, Uncounted, caller, is_suspended, stored,
 };
 use crate::chat::old_layouts::ChangeMessageV1;
 use crate::chat::reminders::{follow_edit, withdraw_notifications};
@@ -120,7 +120,7 @@ impl Conversation {
         cx: &mut Context,
     ) -> Result<(), MessageError> {
         let ChangeMessage { seq, body, mentions, custom, if_match } = change;
-        let author = self.writer(cx)?;
+        let (author, _) = self.writer(cx)?;
         let before = undeleted(seq, cx)?;
         if before.author != Some(author) {
             return Err(MessageError::NotOwn);
@@ -386,13 +386,16 @@ impl Conversation {
         if let Some(seq) = cx.get::<ClientIds>(&name) {
             return Ok(SentMessage { seq, sent_at: stored(seq, cx)?.created_at });
         }
-        let author = self.writer(cx)?;
+        let (author, mut member) = self.writer(cx)?;
         reply_to.map(|it| stored(it, cx)).transpose()?;
         let thread =
             thread.map(|it| stored(it, cx)).transpose()?.map(|it| it.thread.unwrap_or(it.seq));
 
-        self.address_pair(author, cx);
-        let (_, mut member) = self.calling_reader(cx)?;
+        if !self.pair.is_empty() {
+            self.address_pair(author, cx);
+            // Accepting a request has changed the author's row.
+            (_, member) = self.calling_reader(cx)?;
+        }
         let (conversation, seq, sent_at) = (cx.key(), Seq(self.last.0 + 1), cx.now());
         // An answer in a thread says nothing of the messages outside of it.
         let stays_behind =
@@ -430,12 +433,12 @@ impl Conversation {
         Ok(SentMessage { seq, sent_at })
     }
 
-    fn writer(&self, cx: &Cx<'_>) -> Result<UserId, MessageError> {
-        let (user, _) = self.calling_reader(cx)?;
-        if self.access(user, cx) < ConversationAccess::Write {
+    fn writer(&self, cx: &Cx<'_>) -> Result<(UserId, Member), MessageError> {
+        let (user, member) = self.calling_reader(cx)?;
+        if self.member_access(&member) < ConversationAccess::Write {
             return Err(MessageError::ReadOnly);
         }
-        Ok(user)
+        Ok((user, member))
     }
 
     fn add_to_thread(&mut self, mut first: ChatMessage, seq: Seq, cx: &mut Cx<'_>) {

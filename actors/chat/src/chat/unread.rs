@@ -52,7 +52,7 @@ impl Conversation {
         let is_due = cx.now().since(member.typed_at) >= TYPING_PAUSE;
         if is_due
             && self.shares_activity(&member)
-            && self.access(user, cx) >= ConversationAccess::Write
+            && self.member_access(&member) >= ConversationAccess::Write
         {
             cx.put::<Members>(&user, &Member { typed_at: cx.now(), ..member });
             cx.append::<Activities>(&ChatActivity::Typing(user));

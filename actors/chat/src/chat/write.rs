@@ -182,6 +182,9 @@ async fn mentioned_in(
     body: &str,
     cx: &RequestContext,
 ) -> Result<Vec<Mention>, Problem> {
+    if !body.contains('@') {
+        return Ok(Vec::new());
+    }
     let mut named = mentioned(body, cx).await?;
     if !mentions(body).iter().any(|it| it.to_string() == "everyone") {
         return Ok(named);
@@ -426,8 +429,10 @@ impl Conversation {
                 written(self.append_with_custom(cx, it.append, it.custom))
             }
         }?;
-        // A caller who is no member stays a stranger.
-        let (Ok(()) | Err(NoMemberError::Unknown)) = self.admit_followers(cx, admit.users);
+        if !admit.users.is_empty() {
+            // A caller who is no member stays a stranger.
+            let (Ok(()) | Err(NoMemberError::Unknown)) = self.admit_followers(cx, admit.users);
+        }
         let find = |it: SentMessage| self.find_message(cx, it.seq);
         sent.map(find).transpose().map_err(OutreachError::Message)
     }
