@@ -19,7 +19,9 @@ use cluster::transport::NodeId;
 use entity::{Durability, Time};
 use raft::export::ShardReplica;
 use raft::group::Group;
-use tasks::{Moment, Shared, Stopwatch};
+use tasks::{Moment, NodeContext, Shared, Stopwatch};
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use crate::host::HostParts;
@@ -148,7 +150,11 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves the reads of this node from replicas where it can.
 #[derive(Default)]
-pub(crate) struct ReplicaReader(FreshnessPoller, LaggingMembers, SlowQueries);
+pub(crate) struct ReplicaReader {
+    freshness: FreshnessPoller,
+    strong: StrongReads,
+    slow: SlowQueries,
+}
 
 /// The answer of a replica.
 struct ReplicaReadResult {
@@ -176,14 +182,14 @@ impl ReplicaReader {
             Consistency::Session(_) => (Some(seen.until), FRESH_AGE_MAX),
             Consistency::Eventual(bound) => (None, bound.unwrap_or(Duration::MAX)),
         };
-        let complete = |time| self.0.of(router, shard, |it| it.complete_until(time));
+        let complete = |time| self.freshness.of(router, shard, |it| it.complete_until(time));
         let is_fresh = |time| {
             let is_recent = |it: &Moment| began - *it <= age_max.min(FRESH_AGE_MAX);
             complete(time).filter(is_recent) > after
         };
         let take = |ReplicaReadResult { answers, time }, age| {
             probe::sometimes!(ReplicaAnswered);
-            let committed = self.0.of(router, shard, |it| it.committed_by(time));
+            let committed = self.freshness.of(router, shard, |it| it.committed_by(time));
             let committed = committed.unwrap_or(context.now());
             reads.saw(if probe::mutant!(SessionNotAdvanced) { seen.until } else { committed }, age);
             answers
@@ -193,7 +199,7 @@ impl ReplicaReader {
 
         let is_session = matches!(reads.consistency(), Consistency::Session(_));
         if (is_session || is_fresh(Time::MAX))
-            && !self.2.has_any(&requests, began)
+            && !self.slow.has_any(&requests, began)
             && let Some(found) = ask_nearest(parts, shard, &requests).await
         {
             if is_fresh(found.time) {
@@ -201,7 +207,7 @@ impl ReplicaReader {
                 return take(found, age);
             }
             // The session could not date an answer of the leader, and would need the leader again for the next read.
-            if is_session && self.0.is_last_record(router, shard, found.time).await {
+            if is_session && self.freshness.is_last_record(router, shard, found.time).await {
                 return take(found, Duration::ZERO);
             }
         }
@@ -209,7 +215,7 @@ impl ReplicaReader {
             return router.ask(shard, requests, deadline).await;
         }
         let mut answers = vec![Answer::Failure(Failure::Moved); requests.len()];
-        if !self.0.of(router, shard, |it| it.is_leaderless) {
+        if !self.freshness.of(router, shard, |it| it.is_leaderless) {
             answers =
                 router.ask(shard, requests.clone(), deadline.min(began + LEADER_TIMEOUT)).await;
         }
@@ -306,7 +312,8 @@ async fn read_group(
         };
         let answers = requests.iter().map(|request| {
             let (began, outcome) = (context.now(), replica.ask(request));
-            parts.replica_reader.2.note(request, began, stopwatch.own_time(context.now() - began));
+            let took = stopwatch.own_time(context.now() - began);
+            parts.replica_reader.slow.note(request, began, took, outcome.is_some());
             outcome.map(Answer::Outcome)
         });
         Some(ReplicaReadResult { answers: answers.collect::<Option<_>>()?, time })
@@ -325,16 +332,131 @@ const LAGGING_FOR: Duration = Duration::from_secs(1);
 /// Most queries of one shard. No entry is applied while they run.
 const QUERIES_MAX: usize = 128;
 
-/// Until when the member of each group is not read, because it was late.
+/// A node is busy while it has so many strong reads in [`LOAD_PERIOD`].
+const READS_BUSY: u32 = 20;
+
+const LOAD_PERIOD: Duration = Duration::from_millis(10);
+
+/// A member that lacks nothing, and the time of day that its leader had.
+type CaughtUpMember = (Group, Time);
+
+/// Brings the members of this node up to date for strong reads.
 #[derive(Default)]
-pub(crate) struct LaggingMembers(Shared<BTreeMap<GroupId, Moment>>);
+struct StrongReads {
+    load: Shared<ReadLoad>,
+    batches: ReadBatches<Option<CaughtUpMember>>,
+    /// Until when the member of each group is not read, because it was late.
+    lagging: Arc<Shared<BTreeMap<GroupId, Moment>>>,
+}
+
+/// The rate of strong reads.
+#[derive(Default)]
+struct ReadLoad {
+    period_end: Option<Moment>,
+    count: u32,
+    was_busy: bool,
+}
+
+/// The batches of reads that have not begun their quorum read, and whose result is a `T`.
+///
+/// Each runtime has its own, so that a job which blocks its thread delays no request.
+#[derive(Default)]
+struct ReadBatches<T>(Shared<Vec<OpenReadBatch<T>>>);
+
+struct OpenReadBatch<T> {
+    key: (GroupId, tokio::runtime::Id),
+    /// Bounded by the requests that the node has admitted.
+    readers: mpsc::UnboundedSender<oneshot::Sender<T>>,
+}
+
+impl StrongReads {
+    fn is_lagging(&self, id: GroupId, now: Moment) -> bool {
+        self.lagging.with(|it| it.get(&id).is_some_and(|until| now < *until))
+    }
+
+    /// Waits until the member of a group has all that had committed before the call. None if it is late.
+    async fn catch_up(
+        &self,
+        parts: &HostParts,
+        id: GroupId,
+        is_busy: bool,
+    ) -> Option<CaughtUpMember> {
+        let round = || {
+            let (router, reads) = (parts.router.clone(), parts.quorum_reads.clone());
+            let (clock, lagging) = (Arc::clone(&parts.clock), Arc::clone(&self.lagging));
+            Box::pin(async move {
+                let (context, group) = (router.peers().context(), router.group(id)?);
+                let limit = context.true_time(TIMEOUT + 3 * router.round_trip_max(id));
+                let Ok(now) = timeout(limit, reads.catch_up(&group, clock.now())).await else {
+                    lagging.with(|it| it.insert(id, context.now() + LAGGING_FOR));
+                    return None;
+                };
+                Some((group, now?))
+            })
+        };
+        if !is_busy {
+            return round().await;
+        }
+        self.batches.join(parts.router.peers().context(), id, round).await.ok()?
+    }
+}
+
+impl ReadLoad {
+    /// Counts a read. Returns whether the node is busy in this period, or was in the one before.
+    fn note(&mut self, now: Moment) -> bool {
+        if self.period_end.is_none_or(|end| end <= now) {
+            let is_next = self.period_end.is_some_and(|end| now < end + LOAD_PERIOD);
+            let was_busy = is_next && self.count >= READS_BUSY;
+            *self = Self { period_end: Some(now + LOAD_PERIOD), count: 0, was_busy };
+        }
+        self.count = self.count.saturating_add(1);
+        self.was_busy || self.count >= READS_BUSY
+    }
+}
+
+impl<T: Clone + Send + 'static> ReadBatches<T> {
+    /// The result of a `round` that is first polled after this call. Those who call in one turn of their runtime share it.
+    fn join<F: Future<Output = T> + Send + 'static>(
+        &self,
+        context: &NodeContext,
+        group: GroupId,
+        round: impl FnOnce() -> F,
+    ) -> oneshot::Receiver<T> {
+        let (key, (reader, result)) = ((group, Handle::current().id()), oneshot::channel());
+        let opened = self.0.with(|open| {
+            let reader = match open.iter().find(|it| it.key == key) {
+                Some(batch) => batch.readers.send(reader).err()?.0,
+                None => reader,
+            };
+            open.retain(|it| !it.readers.is_closed());
+            let (readers, joined) = mpsc::unbounded_channel();
+            readers.send(reader).ok()?;
+            open.push(OpenReadBatch { key, readers });
+            Some(joined)
+        });
+        if let Some(mut joined) = opened {
+            let round = round();
+            // A task, because any of the readers may be cancelled or not polled.
+            context.spawn(async move {
+                tokio::task::yield_now().await;
+                // A later reader may know of a commit that this round does not see.
+                joined.close();
+                let found = round.await;
+                while let Some(reader) = joined.recv().await {
+                    reader.send(found.clone()).ok();
+                }
+            });
+        }
+        result
+    }
+}
 
 /// A member that has caught up with its group during an operation.
 ///
 /// Its log orders all that its shards do, so further steps can read them without another round. That ends when the operation
 /// learns anything from elsewhere: it might see an effect there, and miss the cause here.
 #[derive(Default)]
-pub struct CaughtUp(Shared<Option<(Group, Time)>>);
+pub struct CaughtUp(Shared<Option<CaughtUpMember>>);
 
 impl CaughtUp {
     /// The next read has to catch up again.
@@ -351,8 +473,12 @@ impl CaughtUp {
         let (known, roster) = (self.0.with(Option::take), parts.router.roster());
         let id = roster.group_of(asked.first()?.0);
         let known = known.filter(|it| it.0.id() == id);
-        // The executor of one shard is as quick, because it has its entities in memory.
-        let pays = known.is_some() || asked.len() > 1 || probe::buggify!(SingleShardReadLocally);
+        let ReplicaReader { strong, slow, .. } = &parts.replica_reader;
+        let now = parts.router.peers().context().now();
+        let is_busy = known.is_none()
+            && (strong.load.with(|it| it.note(now)) || probe::buggify!(SingleShardReadLocally));
+        // The executor of one shard has its entities in memory. It is as quick, unless many reads share a quorum read.
+        let is_single = known.is_none() && asked.len() == 1;
         let is_open = parts.fdb.is_none() && roster.restore != RestoreStage::Rows;
         let is_stored = |Request { to, .. }: &Request| {
             let descriptor = parts.registry.kind(to.kind).filter(|it| (it.is_key)(&to.key));
@@ -362,19 +488,25 @@ impl CaughtUp {
             roster.group_of(*shard) == id
                 && requests.len() <= QUERIES_MAX
                 && requests.iter().all(is_stored)
-                && !parts.replica_reader.2.has_any(requests, parts.router.peers().context().now())
+                && !slow.has_any(requests, now)
+                && (!is_single || slow.are_cheap(requests, now))
         };
-        if !pays || !is_open || id == META.0 || !asked.iter().all(is_here) {
+        if (is_single && !is_busy) || !is_open || id == META.0 || !asked.iter().all(is_here) {
             return None;
         }
-        let (context, LaggingMembers(lagging)) =
-            (parts.router.peers().context(), &parts.replica_reader.1);
-        if lagging.with(|it| it.get(&id).is_some_and(|until| context.now() < *until)) {
+        if strong.is_lagging(id, now) {
             return None;
         }
-        let limit = context.true_time(TIMEOUT + 3 * parts.router.round_trip_max(id));
-        timeout(limit, Box::pin(self.read(parts, id, known, asked))).await.unwrap_or_else(|_late| {
-            lagging.with(|it| it.insert(id, context.now() + LAGGING_FOR));
+        let member = match known {
+            Some(known) => known,
+            None => strong.catch_up(parts, id, is_busy).await?,
+        };
+        // Its timer starts only if the read has to wait for an apply.
+        let context = parts.router.peers().context();
+        let reading =
+            Box::pin(timeout(context.true_time(TIMEOUT), self.read(parts, member, asked)));
+        reading.await.unwrap_or_else(|_late| {
+            strong.lagging.with(|it| it.insert(id, context.now() + LAGGING_FOR));
             None
         })
     }
@@ -382,17 +514,9 @@ impl CaughtUp {
     async fn read(
         &self,
         parts: &HostParts,
-        id: GroupId,
-        known: Option<(Group, Time)>,
+        (group, now): CaughtUpMember,
         asked: &[(ShardId, &[Request])],
     ) -> Option<Vec<Vec<Answer>>> {
-        let (group, now) = if let Some(known) = known {
-            known
-        } else {
-            let group = parts.router.group(id)?;
-            let now = parts.quorum_reads.catch_up(&group, parts.clock.now()).await?;
-            (group, now)
-        };
         let mut answers = Vec::with_capacity(asked.len());
         for (shard, requests) in asked {
             answers.push(read_group(parts, &group, (*shard, requests), Some(now)).await?.answers);
@@ -417,21 +541,56 @@ const PAUSE_FACTOR: u32 = 200;
 /// Longest time for which it goes to the leader.
 const PAUSE_MAX: Duration = Duration::from_mins(1);
 
+/// About what a replica saves by answering a single query itself. One that takes longer is cheaper for the leader,
+/// which need not decode its entity.
+const SAVING: Duration = Duration::from_micros(50);
+
+/// What it costs to pass a query to the leader after all.
+const FALLBACK_COST: Duration = Duration::from_micros(250);
+
 /// Until when leaders answer each query, by kind and tag.
 #[derive(Default)]
-pub(crate) struct SlowQueries(Shared<BTreeMap<(u16, u16), Moment>>);
+pub(crate) struct SlowQueries(Shared<BTreeMap<(u16, u16), QueryHistory>>);
+
+#[derive(Default)]
+struct QueryHistory {
+    slow_until: Option<Moment>,
+    /// What its recent runs have cost beyond their [`SAVING`]. A sum, because any one run may have been preempted.
+    loss: Duration,
+    /// Until when it goes to the leader if it is asked of one shard only.
+    costly_until: Option<Moment>,
+}
 
 impl SlowQueries {
     /// Notes a run on a replica of this node.
-    fn note(&self, query: &Request, began: Moment, took: Duration) {
-        if took >= SLOW {
-            let until = began + PAUSE_MAX.min(PAUSE_FACTOR * took);
-            self.0.with(|it| it.insert((query.to.kind, query.tag), until));
-        }
+    fn note(&self, query: &Request, began: Moment, took: Duration, is_answered: bool) {
+        let pause = |time: Duration| Some(began + PAUSE_MAX.min(PAUSE_FACTOR * time));
+        let cost = if is_answered { took } else { took + FALLBACK_COST };
+        self.0.with(|all| {
+            let history = all.entry((query.to.kind, query.tag)).or_default();
+            if took >= SLOW {
+                history.slow_until = pause(took);
+                return;
+            }
+            history.loss = (history.loss + cost).saturating_sub(SAVING);
+            if history.loss >= SLOW {
+                history.costly_until = pause(std::mem::take(&mut history.loss));
+            }
+        });
     }
 
     fn has_any(&self, queries: &[Request], now: Moment) -> bool {
-        self.0.with(|slow| queries.iter().any(|it| slow.get(&(it.to.kind, it.tag)) > Some(&now)))
+        self.any(queries, |it| it.slow_until > Some(now))
+    }
+
+    fn are_cheap(&self, queries: &[Request], now: Moment) -> bool {
+        !self.any(queries, |it| it.costly_until > Some(now))
+    }
+
+    fn any(&self, queries: &[Request], is_true: impl Fn(&QueryHistory) -> bool) -> bool {
+        self.0.with(|all| {
+            queries.iter().any(|it| all.get(&(it.to.kind, it.tag)).is_some_and(&is_true))
+        })
     }
 }
 
@@ -542,22 +701,67 @@ impl ShardFreshness {
 mod tests {
     use cluster::request::Verb;
     use entity::{Address, Caller};
-    use tasks::{ClockDrift, NodeContext};
+    use tasks::ClockDrift;
 
     use super::*;
 
+    fn query(tag: u16) -> Request {
+        let (key, body, trace) = Default::default();
+        let to = Address { kind: 7, key };
+        Request { to, caller: Caller::Anyone, verb: Verb::Query, tag, body, trace }
+    }
+
+    fn context() -> NodeContext {
+        NodeContext::new(1, ClockDrift::default())
+    }
+
     #[tokio::test]
     async fn only_the_slow_query_goes_to_the_leader_and_only_for_a_while() {
-        let (slow, now) =
-            (SlowQueries::default(), NodeContext::new(1, ClockDrift::default()).now());
-        let queries = [1, 2].map(|tag| {
-            let (key, body, trace) = Default::default();
-            let to = Address { kind: 7, key };
-            Request { to, caller: Caller::Anyone, verb: Verb::Query, tag, body, trace }
-        });
-        slow.note(&queries[0], now, SLOW / 2);
-        slow.note(&queries[1], now, SLOW);
+        let (slow, now, queries) = (SlowQueries::default(), context().now(), [1, 2].map(query));
+        slow.note(&queries[0], now, SLOW / 2, true);
+        slow.note(&queries[1], now, SLOW, true);
         assert!(slow.has_any(&queries, now + SLOW) && !slow.has_any(&queries[..1], now));
         assert!(!slow.has_any(&queries, now + PAUSE_FACTOR * SLOW));
+    }
+
+    #[tokio::test]
+    async fn a_single_query_goes_to_the_leader_if_that_is_cheaper() {
+        let (now, queries) = (context().now(), [query(1)]);
+        for (took, is_answered, is_cheap) in
+            [(SAVING, true, true), (2 * SAVING, true, false), (SAVING, false, false)]
+        {
+            let slow = SlowQueries::default();
+            slow.note(&queries[0], now, SLOW / 2, true);
+            (0..200).for_each(|_| slow.note(&queries[0], now, took, is_answered));
+            assert_eq!(slow.are_cheap(&queries, now), is_cheap, "{took:?} {is_answered}");
+            assert!(slow.are_cheap(&queries, now + PAUSE_MAX) && !slow.has_any(&queries, now));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_node_is_busy_until_a_period_has_few_reads() {
+        let (mut load, now) = (ReadLoad::default(), context().now());
+        assert!((1..READS_BUSY).all(|_| !load.note(now)));
+        assert!(load.note(now) && load.note(now + LOAD_PERIOD));
+        assert!(!load.note(now + 2 * LOAD_PERIOD));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_read_shares_no_round_that_has_begun() {
+        let (batches, context) = (ReadBatches::<u32>::default(), context());
+        let join = |group, number: u32| {
+            batches.join(&context, group, || async move {
+                tokio::time::sleep(TIMEOUT).await;
+                number
+            })
+        };
+        drop(join(1, 1));
+        let (second, other_group) = (join(1, 2), join(2, 3));
+        context.sleep(TIMEOUT / 2).await;
+        let late = join(1, 4);
+        assert_eq!([second.await, other_group.await, late.await], [Ok(1), Ok(3), Ok(4)]);
+
+        context.end();
+        assert!(join(1, 5).await.is_err());
     }
 }
