@@ -6,7 +6,7 @@
 //! load that saves half of all requests between members. Only a follower with a [read](crate::quorum_reads) is told at once.
 
 use std::collections::BTreeMap;
-use std::pin::pin;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use futures::Stream;
 use futures::stream::{self, Fuse, StreamExt};
 use openraft::raft::AppendEntriesRequest;
 use tokio::sync::watch;
+use tokio::time::Sleep;
 
 use crate::type_config::{LogId, OpenraftTypes};
 use tasks::{NodeContext, Shared};
@@ -49,8 +50,15 @@ pub(crate) fn gathered<S>(
 where
     S: Stream<Item = Append> + Unpin,
 {
-    let gathering =
-        CommitBatching { appends: appends.fuse(), awaited, context, sent: None, notified: 0 };
+    let timer = Box::pin(context.sleep(DELAY));
+    let gathering = CommitBatching {
+        appends: appends.fuse(),
+        awaited,
+        context,
+        timer,
+        sent: None,
+        notified: 0,
+    };
     Box::pin(stream::unfold(gathering, |mut it| async {
         let next = it.next().await?;
         Some((next, it))
@@ -61,6 +69,8 @@ struct CommitBatching<S> {
     appends: Fuse<S>,
     awaited: watch::Receiver<u64>,
     context: NodeContext,
+    /// One timer for all commits: to postpone it costs nothing, while a new one wakes the runtime's driver.
+    timer: Pin<Box<Sleep>>,
     /// The last commit that the follower has been notified of.
     notified: u64,
     /// The last entry that the follower has been sent.
@@ -70,7 +80,9 @@ struct CommitBatching<S> {
 impl<S: Stream<Item = Append> + Unpin> CommitBatching<S> {
     async fn next(&mut self) -> Option<Append> {
         let mut append = self.appends.next().await?;
-        let mut over = pin!(self.context.sleep(DELAY));
+        if self.is_news_only(&append) {
+            self.timer.as_mut().reset(self.context.instant(self.context.now() + DELAY));
+        }
         while self.is_news_only(&append) {
             tokio::select! {
                 biased;
@@ -79,7 +91,7 @@ impl<S: Stream<Item = Append> + Unpin> CommitBatching<S> {
                     None => break,
                 },
                 true = async { self.awaited.wait_for(|it| *it > self.notified).await.is_ok() } => break,
-                () = &mut over => break,
+                () = &mut self.timer => break,
             }
         }
         self.sent = append.entries.last().map(|it| it.log_id).or(append.prev_log_id);

@@ -4,6 +4,7 @@
 //! and the fences of the shards are checked here.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +16,6 @@ use cluster::sharing::{self, Prefix};
 use cluster::slots::ShardId;
 use entity::Time;
 use entity::transaction::{Range, Read, RowRequest, RowSource};
-use futures::future::OptionFuture;
 use tasks::{Moment, Shared};
 use tokio::sync::{Notify, mpsc};
 
@@ -137,17 +137,24 @@ impl SharedLogWriter {
             barriers,
             ticket: 0,
         };
+        // One timer for all entries: to postpone it costs nothing, while a new one wakes the runtime's driver.
+        let mut timer = pin!(context.sleep(GATHER_MAX));
         loop {
             let until = match writer.phase {
                 NextEntryPhase::Gathering { until, .. }
                 | NextEntryPhase::Collecting { until, .. } => Some(until),
                 NextEntryPhase::Ready => None,
             };
+            if let Some(until) = until.map(|it| context.instant(it))
+                && until != timer.deadline()
+            {
+                timer.as_mut().reset(until);
+            }
             tokio::select! {
                 biased;
                 () = news.notified() => {}
                 order = orders.recv() => writer.take(order?)?,
-                Some(()) = OptionFuture::from(until.map(|it| context.sleep_until(it))) => {}
+                () = &mut timer, if until.is_some() => {}
             }
             while let Some(completion) = writer.ledger.poll() {
                 writer.complete(&completion, context.now())?;

@@ -38,6 +38,8 @@ struct AppendQueue {
     durable_count: u64,
     failure: Option<String>,
     is_closed: bool,
+    /// Whether the writer sleeps, and nobody has woken it yet. To wake it takes a system call.
+    is_writer_asleep: bool,
 }
 
 /// Writes submissions in batches (group commit). Each batch is durable before the next is written.
@@ -103,7 +105,7 @@ impl Appender {
     /// has failed, nothing is written any more.
     pub fn submit(&self, writes: Vec<(GroupId, Write)>, done: DurableCallback) -> io::Result<()> {
         let logs: Vec<_> = writes.iter().map(|(group, _)| self.group(*group)).collect();
-        self.0.queue.with(|queue| {
+        let is_writer_asleep = self.0.queue.with(|queue| {
             if let Some(failure) = &queue.failure {
                 return Err(io::Error::other(failure.clone()));
             }
@@ -114,9 +116,11 @@ impl Appender {
             });
             queue.waiting.push_back((submitted.collect(), done));
             queue.submitted_count += 1;
-            Ok(())
+            Ok(std::mem::take(&mut queue.is_writer_asleep))
         })?;
-        self.0.queue.notify();
+        if is_writer_asleep {
+            self.0.queue.notify();
+        }
         (self.0.on_submit)();
         Ok(())
     }
@@ -181,6 +185,7 @@ impl Writer {
     pub(crate) fn wait(&self) -> bool {
         self.inner.queue.wait_for(|queue| {
             let is_over = queue.is_closed && queue.waiting.is_empty();
+            queue.is_writer_asleep = queue.waiting.is_empty();
             (is_over || !queue.waiting.is_empty()).then_some(!is_over)
         })
     }

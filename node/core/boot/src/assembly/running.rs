@@ -78,7 +78,7 @@ pub struct AssembledNode {
     runtime: Runtime,
     node: Node,
     /// The node as the transport sees it, for incoming messages.
-    receiver: Arc<Shared<Option<Node>>>,
+    receiver: Arc<Shared<Option<Arc<Node>>>>,
     context: NodeContext,
     appender: Appender,
     log: WriterThread,
@@ -108,7 +108,7 @@ impl AssembledNode {
             .enable_all()
             .build()?;
         let (handle, handlers_max) = (runtime.handle().clone(), HANDLER_THREADS * plan.threads);
-        let receiver: Arc<Shared<Option<Node>>> = Arc::default();
+        let receiver: Arc<Shared<Option<Arc<Node>>>> = Arc::default();
         let arrivals = Arc::clone(&receiver);
         let deliver = Arc::new(move |from, message| {
             // Messages that arrive before the node has started are dropped.
@@ -149,7 +149,7 @@ impl AssembledNode {
             let node = context.scope(Node::start(setup, failed)).await;
             Ok::<_, StartError>((context, node.map_err(StartError::Node)?))
         })?;
-        receiver.with(|it| *it = Some(node.clone()));
+        receiver.with(|it| *it = Some(Arc::new(node.clone())));
         runtime.spawn(probe_waits(context.clone(), Arc::clone(node.costs())));
         runtime.spawn(context.scope(watchdog.report(Client::new(&node, node.clock()))));
         node.follower().limit_cache(cache_bytes);
