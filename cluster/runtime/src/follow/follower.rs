@@ -15,7 +15,7 @@ use tasks::Shared;
 use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::cache::{CacheFillTicket, CachedQueryKey, EntityAnswerCache, QueryCacheLookup};
-use super::source::{Event, FollowedShard, ReaderUrgency};
+use super::source::{Event, FollowedShard, ReaderUrgency, StreamReader};
 use super::subscribers::{Frame, Watch};
 use crate::pause;
 use crate::router::Router;
@@ -114,6 +114,11 @@ impl Follower {
         self.follow(stream, ReaderUrgency::Always)
     }
 
+    /// Like [`Follower::read`], into a queue of the caller: one task can then serve many streams.
+    pub fn read_into(&self, stream: &StreamId, reader: impl StreamReader) -> Result<(), Failure> {
+        self.add_reader(stream, reader, ReaderUrgency::Always)
+    }
+
     /// Like [`Follower::read`], for background work: an item that the network has lost may take some seconds.
     pub fn read_in_background(&self, stream: &StreamId) -> Result<mpsc::Receiver<Event>, Failure> {
         self.follow(stream, ReaderUrgency::Never)
@@ -129,10 +134,20 @@ impl Follower {
         stream: &StreamId,
         urgency: ReaderUrgency,
     ) -> Result<mpsc::Receiver<Event>, Failure> {
-        let shard = self.0.router.roster().shard_for(&stream.entity)?;
         let (sender, receiver) = mpsc::channel(probe::knob!(ReaderItems, READER_ITEMS_MAX));
-        self.with(shard, |source| source.read(stream, sender, urgency));
+        self.add_reader(stream, sender, urgency)?;
         Ok(receiver)
+    }
+
+    fn add_reader(
+        &self,
+        stream: &StreamId,
+        reader: impl StreamReader,
+        urgency: ReaderUrgency,
+    ) -> Result<(), Failure> {
+        let shard = self.0.router.roster().shard_for(&stream.entity)?;
+        self.with(shard, |source| source.read(stream, reader, urgency));
+        Ok(())
     }
 
     /// Reads a page of a stream, from one item on, at most [`PAGE_ITEMS_MAX`].

@@ -12,4 +12,4 @@ pub mod follower;
 pub(crate) mod source;
 pub mod subscribers;
 
-pub use source::Event;
+pub use source::{Event, StreamReader};

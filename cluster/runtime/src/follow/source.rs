@@ -2,6 +2,7 @@
 //! valid.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::repeat_n;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -72,21 +73,20 @@ impl FollowedShard {
     pub(crate) fn read(
         &mut self,
         stream: &StreamId,
-        reader: mpsc::Sender<Event>,
+        reader: impl StreamReader,
         urgency: ReaderUrgency,
     ) {
         self.unfollow.remove(stream);
         let followed = self.streams.entry(stream.clone()).or_default();
-        followed.readers.push(reader);
         followed.urgency = followed.urgency.max(urgency);
         self.has_new |= !followed.is_confirmed;
         if let Some(position) = followed.position {
-            let last = followed.readers.len() - 1;
-            followed.readers[last].try_send(Event::Begin(position)).ok();
+            reader.offer(Event::Begin(position));
             if self.is_silent {
-                followed.readers[last].try_send(Event::Silence).ok();
+                reader.offer(Event::Silence);
             }
         }
+        followed.readers.push(Box::new(reader));
     }
 
     /// Takes out the streams that have moved. None of them is confirmed: a split ends all sessions.
@@ -184,7 +184,7 @@ impl FollowedShard {
         probe::sometimes!(SilenceReported, !self.streams.is_empty());
         for followed in self.streams.values_mut() {
             // A reader that does not keep up is disconnected.
-            followed.readers.retain(|it| it.try_send(Event::Silence).is_ok());
+            followed.readers.retain(|it| it.offer(Event::Silence));
         }
     }
 
@@ -281,6 +281,27 @@ pub enum Event {
     Silence,
 }
 
+/// The queue of a reader of a stream. It is dropped when the reader is disconnected.
+///
+/// Its methods run under the lock of all subscriptions, so they must not wait or call the follower.
+pub trait StreamReader: Send + 'static {
+    /// Queues an event. Returns false if the queue is full or closed, which disconnects the reader.
+    fn offer(&self, event: Event) -> bool;
+
+    /// Whether the reader has gone.
+    fn is_closed(&self) -> bool;
+}
+
+impl StreamReader for mpsc::Sender<Event> {
+    fn offer(&self, event: Event) -> bool {
+        self.try_send(event).is_ok()
+    }
+
+    fn is_closed(&self) -> bool {
+        Self::is_closed(self)
+    }
+}
+
 /// When a reader has to learn of a lost item within a second.
 #[derive(Clone, Copy, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum ReaderUrgency {
@@ -299,7 +320,7 @@ pub(crate) struct FollowedStream {
     pub(super) position: Option<Offset>,
     /// The last offset known to exist.
     pub(super) last: Offset,
-    pub(super) readers: Vec<mpsc::Sender<Event>>,
+    pub(super) readers: Vec<Box<dyn StreamReader>>,
 }
 
 impl FollowedStream {
@@ -316,7 +337,7 @@ impl FollowedStream {
         }
         if self.position.is_none() {
             self.position = Some(last);
-            self.broadcast(&Event::Begin(last));
+            self.broadcast(Event::Begin(last));
         }
     }
 
@@ -324,7 +345,7 @@ impl FollowedStream {
         self.last = self.last.max(offset);
         if self.position.is_some_and(|it| it.0 + 1 == offset.0) {
             self.position = Some(offset);
-            self.broadcast(&Event::Item(offset, item));
+            self.broadcast(Event::Item(offset, item));
         }
     }
 
@@ -335,11 +356,11 @@ impl FollowedStream {
                 continue;
             }
             if offset.0 > position.0 + 1 {
-                self.broadcast(&Event::Gap(offset));
+                self.broadcast(Event::Gap(offset));
             }
             position = offset;
             probe::sometimes!(ReaderResumed);
-            self.broadcast(&Event::Item(offset, item.into()));
+            self.broadcast(Event::Item(offset, item.into()));
         }
         self.position = Some(position);
         // A newer item may have been pushed since the page was read.
@@ -347,9 +368,10 @@ impl FollowedStream {
     }
 
     /// Disconnects a reader that does not keep up: its channel closes, and it resumes from its own offset.
-    fn broadcast(&mut self, event: &Event) {
+    fn broadcast(&mut self, event: Event) {
+        let mut events = repeat_n(event, self.readers.len());
         self.readers.retain(|it| {
-            let is_sent = it.try_send(event.clone()).is_ok();
+            let is_sent = events.next().is_some_and(|event| it.offer(event));
             probe::sometimes!(ReaderLeftBehind, !is_sent && !it.is_closed());
             is_sent
         });

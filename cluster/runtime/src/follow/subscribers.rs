@@ -1,6 +1,7 @@
 //! Subscribers of a shard, as its leader tracks them. In memory only: a new leader begins without any.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::repeat_n;
 use std::time::Duration;
 
 use cluster::executor::ExecutorInput;
@@ -124,9 +125,10 @@ impl Subscribers {
             }
             return;
         }
-        for node in self.streams.get(&of).into_iter().flatten() {
+        let Some(nodes) = self.streams.get(&of) else { return };
+        for (node, of) in nodes.iter().zip(repeat_n(of, nodes.len())) {
             if let Some(seat) = self.seats.get_mut(node) {
-                seat.publish(Item { of: of.clone(), offset, item: item.to_vec() }, now);
+                seat.publish(Item { of, offset, item: item.to_vec() }, now);
             }
         }
     }

@@ -5,28 +5,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::realtime::api::{
-    ChannelLog, ChannelName, FindHistory, JoinOrLeave, PresenceChanges, PresenceSet, Publications,
+    ChannelLog, ChannelName, FindHistory, PresenceChanges, PresenceSet, Publications,
 };
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
-use cluster::trace::{Span, SpanKind};
 use entity::channel::{Audience, SHOWN_MAX, View};
-use entity::{Address, Caller, ChannelType, Data, Id, Key, Kind, Offset, Stream};
+use entity::{Address, Caller, ChannelType, Id, Key, Kind, Offset, Stream};
 use futures::{StreamExt, stream};
 use gateway::admission::Pass;
 use gateway::driver::Driver;
 use gateway::status::StatusChannel;
 use runtime::client::Client;
 use runtime::client::address;
-use runtime::follow::Event;
 use serde::Serialize;
-use tasks::Shared;
-use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
-use super::outbox::{ChannelPush, SendQueue};
-use super::publication::{EncodedPush, Publication, PushContent};
+use super::dispatcher::{ItemDispatcher, ItemSource, TASKS};
+use super::outbox::SendQueue;
+use super::publication::Publication;
 use super::topic::{
-    ChannelTopic, Item, PublicationRenderer, TopicJoin, TopicMembership, background_scope,
+    ChannelTopic, Item, PublicationRenderer, TopicJoin, TopicMembership, Topics, background_scope,
 };
 use crate::plugin::SessionLimits;
 
@@ -38,9 +35,6 @@ pub(crate) const REPLY_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 /// Timeout for learning where a stream begins: shorter than clients wait for a reply.
 const JOIN_MAX: Duration = Duration::from_secs(4);
-
-/// The supervisor's name for the tasks of topics.
-const TASKS: &str = "channels";
 
 /// Why a channel is not followed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -86,14 +80,13 @@ struct ChannelHubInner {
     driver: Driver,
     status: Option<StatusChannel>,
     showing: PublicationRenderer,
+    dispatcher: Arc<ItemDispatcher>,
     knobs: SessionLimits,
     channels: BTreeMap<&'static str, Arc<ChannelType>>,
-    topics: Topics,
+    topics: Arc<Topics>,
     /// Joins and leaves, by the name of their channel.
-    presence_topics: Topics,
+    presence_topics: Arc<Topics>,
 }
-
-type Topics = Shared<BTreeMap<String, Arc<ChannelTopic>>>;
 
 impl ChannelHub {
     /// The channels that services declare.
@@ -105,12 +98,14 @@ impl ChannelHub {
     ) -> Self {
         let channels = channels.into_iter().map(|it| (it.name, Arc::new(it))).collect();
         let (client, showing) = (driver.client.clone(), PublicationRenderer::new(driver.clone()));
+        let dispatcher = Arc::new(ItemDispatcher::new(client.clone(), showing.clone()));
         let (topics, presence_topics) = Default::default();
         Self(Arc::new(ChannelHubInner {
             client,
             driver,
             status,
             showing,
+            dispatcher,
             knobs,
             channels,
             topics,
@@ -204,9 +199,9 @@ impl ChannelHub {
             if let Some(joined) = topics.get(name).and_then(|it| it.join(outbox, None)) {
                 return Some((joined, None));
             }
-            let topic = Arc::new(ChannelTopic::new(name));
+            let topic = Arc::new(ChannelTopic::new(name, &self.0.topics));
             topic.begin(Offset(0));
-            topics.insert(name.to_owned(), Arc::clone(&topic));
+            topics.insert(Arc::clone(&topic.name), Arc::clone(&topic));
             Some((topic.join(outbox, None)?, Some(topic)))
         })?;
         if let Some(topic) = first {
@@ -220,7 +215,7 @@ impl ChannelHub {
 
     /// Publishes how the cluster is doing, as long as there are followers.
     async fn publish_status(self, topic: Arc<ChannelTopic>, status: StatusChannel) {
-        let _ending = TopicGuard(&self.0.topics, &topic);
+        let _ending = TopicGuard(&topic);
         let publishing = (status.observe)().for_each(async |it| topic.show(&it));
         tokio::select! {
             biased;
@@ -239,116 +234,22 @@ impl ChannelHub {
         // The source of an owned channel has its reader, which saves memory for every idle socket.
         let reader = reader.filter(|_| matches!(source, ItemSource::Service(_)));
         let join = |topic: &Arc<ChannelTopic>| topic.join(outbox, reader);
-        let known = self.topics(source).with(|topics| topics.get(name).and_then(join));
-        if let Some(joined) = known {
-            return Ok(joined);
-        }
-        let client = &self.0.client;
-        let events =
-            client.follower().read(stream).map_err(|_moved| SubscribeError::Unavailable)?;
-        let topic = Arc::new(ChannelTopic::new(name));
-        let joined = join(&topic).ok_or(SubscribeError::Unavailable)?;
-        // Another connection may have been quicker: then both are followed until one is left.
-        self.topics(source).with(|topics| topics.insert(name.to_owned(), Arc::clone(&topic)));
-        client
-            .supervisor()
-            .spawn(TASKS, self.clone().keep(topic, (stream.clone(), source.clone()), events));
-        Ok(joined)
-    }
-
-    /// Forwards the events of a stream to its topic, as long as that has subscribers.
-    async fn keep(
-        self,
-        topic: Arc<ChannelTopic>,
-        (stream, source): (StreamId, ItemSource),
-        mut events: mpsc::Receiver<Event>,
-    ) {
-        let _ending = TopicGuard(self.topics(&source), &topic);
-        loop {
-            let event = tokio::select! {
-                biased;
-                () = topic.left.notified() => {
-                    if topic.end() { break }
-                    continue;
-                }
-                event = events.recv() => event,
-            };
-            let is_kept = match event {
-                Some(Event::Begin(position)) => {
-                    topic.begin(position);
-                    true
-                }
-                Some(Event::Item(offset, item)) => {
-                    self.forward(&topic, (&stream, &source), (offset, item), &mut events).await
-                }
-                Some(Event::Silence) => {
-                    topic.silence();
-                    !topic.is_over()
-                }
-                // Clients find out what is missing when they return.
-                Some(Event::Gap(_)) | None => false,
-            };
-            if !is_kept {
-                break;
-            }
-        }
-    }
-
-    fn topics(&self, source: &ItemSource) -> &Topics {
-        match source {
+        let topics = match source {
             ItemSource::Service(_) | ItemSource::Owned(..) | ItemSource::Namespace(_) => {
                 &self.0.topics
             }
             ItemSource::Presence => &self.0.presence_topics,
-        }
-    }
-
-    /// Forwards an item, and those that arrived with it. Returns whether the topic can continue.
-    async fn forward(
-        &self,
-        topic: &ChannelTopic,
-        (stream, source): (&StreamId, &ItemSource),
-        first: Item,
-        events: &mut mpsc::Receiver<Event>,
-    ) -> bool {
-        let (mut items, mut is_whole) = (vec![first], true);
-        while items.len() < SHOWN_MAX && is_whole {
-            match events.try_recv() {
-                Ok(Event::Item(offset, item)) => items.push((offset, item)),
-                Ok(Event::Silence) => {
-                    topic.silence();
-                    is_whole = !topic.is_over();
-                }
-                Ok(Event::Begin(_) | Event::Gap(_)) => is_whole = false,
-                Err(_none) => break,
-            }
-        }
-        let push = |it: Publication| ChannelPush::Item(it.line(&topic.name).into());
-        let pushes: Option<Vec<_>> = match source {
-            ItemSource::Service(channel) | ItemSource::Owned(channel, _) => {
-                let owner =
-                    if let ItemSource::Owned(_, owner) = source { Some(**owner) } else { None };
-                // Boxed, so that idle topics do not carry its state.
-                let handed = Box::pin(self.0.showing.publish(topic, channel, owner, &items));
-                let is_handed = handed.await.is_some();
-                self.record_spans(stream, &items);
-                return is_handed && is_whole;
-            }
-            ItemSource::Namespace(_) => Some(items.iter().map(stored).map(push).collect()),
-            ItemSource::Presence => items.iter().map(|it| join_or_leave(topic, it)).collect(),
         };
-        let Some((pushes, (last, _))) = pushes.zip(items.last()) else { return false };
-        topic.publish(&pushes, *last);
-        is_whole
-    }
-
-    /// Records a span for each item of a sampled command: from its handling until the sockets have it in their queues.
-    fn record_spans(&self, stream: &StreamId, items: &[Item]) {
-        let (client, tracer) = (&self.0.client, self.0.client.tracer());
-        for (trace, at) in items.iter().filter_map(|(offset, _)| tracer.cause_of(stream, *offset)) {
-            let span = tracer.begin(trace, "send to sockets".to_owned(), SpanKind::Producer, at);
-            tracer.record([Span { end: client.now().max(at), ..span }]);
+        if let Some(joined) = topics.with(|topics| topics.get(name).and_then(join)) {
+            return Ok(joined);
         }
+        let topic = Arc::new(ChannelTopic::new(name, topics));
+        let joined = join(&topic).ok_or(SubscribeError::Unavailable)?;
+        let followed = self.0.dispatcher.follow(Arc::clone(&topic), stream, source.clone());
+        followed.map_err(|_moved| SubscribeError::Unavailable)?;
+        // Another connection may have been quicker: then both are followed until one is left.
+        topics.with(|topics| topics.insert(Arc::clone(&topic.name), topic));
+        Ok(joined)
     }
 
     /// The first offset of the history of a channel in a namespace. Its stream may still have older
@@ -393,7 +294,7 @@ impl ChannelHub {
                 if bytes > REPLY_BYTES_MAX {
                     return Err(SubscribeError::TooLarge);
                 }
-                past.publications.extend(items.iter().map(stored));
+                past.publications.extend(items.iter().map(|(at, it)| Publication::stored(*at, it)));
             }
             match items.last() {
                 Some((offset, _)) if past.publications.len() < limit && *offset < past.last => {
@@ -406,27 +307,12 @@ impl ChannelHub {
 }
 
 /// Ends a topic with its task, also by a panic: no connection joins it any more, and those that are left subscribe again.
-struct TopicGuard<'a>(&'a Topics, &'a Arc<ChannelTopic>);
+struct TopicGuard<'a>(&'a ChannelTopic);
 
 impl Drop for TopicGuard<'_> {
     fn drop(&mut self) {
-        let Self(topics, topic) = self;
-        topic.lose();
-        topics.with(|topics| {
-            if topics.get(&*topic.name).is_some_and(|it| Arc::ptr_eq(it, topic)) {
-                topics.remove(&*topic.name);
-            }
-        });
+        self.0.lose();
     }
-}
-
-fn stored((offset, item): &Item) -> Publication {
-    Publication::stored(*offset, item)
-}
-
-fn join_or_leave(topic: &ChannelTopic, (offset, item): &Item) -> Option<ChannelPush> {
-    let content = PushContent::Presence(JoinOrLeave::decode(item).ok()?.into());
-    Some(ChannelPush::Presence(EncodedPush::new(&topic.name, *offset, content).into()))
 }
 
 /// A channel that a client may read.
@@ -438,19 +324,6 @@ pub(crate) struct ResolvedChannel {
     pub(super) authorized: Option<(Arc<Authorizer>, Caller)>,
     /// The account for which items are shown, if they depend on the reader.
     pub(super) reader: Option<Id>,
-}
-
-/// The source of a stream's items.
-#[derive(Clone, Debug)]
-pub(super) enum ItemSource {
-    /// Items of a service, which renders them.
-    Service(Arc<ChannelType>),
-    /// Items of a service, which renders them for the one account that may follow the channel.
-    Owned(Arc<ChannelType>, Box<Id>),
-    /// Publications of a channel in a namespace.
-    Namespace(ChannelName),
-    /// Joins and leaves of such a channel.
-    Presence,
 }
 
 impl ResolvedChannel {

@@ -5,6 +5,7 @@
 //! whatever node, and what came since is read from the stream.
 
 mod description;
+mod dispatcher;
 pub(crate) mod hub;
 mod outbox;
 mod publication;

@@ -1,9 +1,10 @@
 //! Bounded send queue of one client connection.
 
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::{Poll, Waker};
 
 use tasks::Shared;
-use tokio::sync::Notify;
 
 use super::publication::EncodedPush;
 
@@ -39,12 +40,11 @@ pub(crate) enum OutboxClosed {
     Ordered,
 }
 
-/// Queue of pushes, bounded in bytes.
+/// Queue of pushes, bounded in bytes. One task takes from it.
 #[derive(Debug)]
 pub(crate) struct SendQueue {
     bytes_max: usize,
     waiting: Shared<QueuedPushes>,
-    news: Notify,
 }
 
 #[derive(Default)]
@@ -52,6 +52,8 @@ struct QueuedPushes {
     pushes: Vec<ChannelPush>,
     bytes: usize,
     end: Option<OutboxClosed>,
+    /// The task that waits in [`SendQueue::take`].
+    waker: Option<Waker>,
 }
 
 impl ChannelPush {
@@ -76,6 +78,28 @@ impl ChannelPush {
 }
 
 impl QueuedPushes {
+    fn push(&mut self, mut push: ChannelPush, bytes_max: usize) {
+        if matches!(push, ChannelPush::Item(_)) && probe::buggify!(FollowedAgain) {
+            push = ChannelPush::Lost { channel: Arc::clone(push.channel()) };
+        }
+        let is_cut = probe::buggify!(SocketCut);
+        if self.end.is_some() {
+            return;
+        }
+        self.make_way(&push);
+        self.bytes += push.bytes();
+        if self.bytes > bytes_max || is_cut {
+            (self.pushes, self.bytes, self.end) = (Vec::new(), 0, Some(OutboxClosed::Slow));
+        } else {
+            self.pushes.push(push);
+        }
+        probe::bound!(
+            "bytes that wait for a connection",
+            self.pushes.iter().map(ChannelPush::bytes).sum::<usize>(),
+            bytes_max
+        );
+    }
+
     /// Drops what a push stands in for.
     fn make_way(&mut self, push: &ChannelPush) {
         let ChannelPush::State(line) = push else { return };
@@ -90,56 +114,55 @@ impl QueuedPushes {
 impl SendQueue {
     /// An empty outbox. A connection whose backlog exceeds `bytes_max` gets no more pushes.
     pub(crate) fn new(bytes_max: usize) -> Self {
-        Self { bytes_max, waiting: Shared::default(), news: Notify::new() }
+        Self { bytes_max, waiting: Shared::default() }
     }
 
     /// Adds something, unless the connection has had its end.
-    pub(crate) fn push(&self, mut push: ChannelPush) {
-        if matches!(push, ChannelPush::Item(_)) && probe::buggify!(FollowedAgain) {
-            push = ChannelPush::Lost { channel: Arc::clone(push.channel()) };
-        }
-        let is_cut = probe::buggify!(SocketCut);
-        self.waiting.with(|waiting| {
-            if waiting.end.is_some() {
-                return;
+    pub(crate) fn push(&self, push: ChannelPush) {
+        self.change(|waiting| waiting.push(push, self.bytes_max));
+    }
+
+    /// Adds several pushes with one wake-up, so that they leave in one write.
+    pub(super) fn push_all(&self, pushes: &[ChannelPush]) {
+        self.change(|waiting| {
+            for push in pushes {
+                waiting.push(push.clone(), self.bytes_max);
             }
-            waiting.make_way(&push);
-            waiting.bytes += push.bytes();
-            if waiting.bytes > self.bytes_max || is_cut {
-                *waiting =
-                    QueuedPushes { end: Some(OutboxClosed::Slow), ..QueuedPushes::default() };
-            } else {
-                waiting.pushes.push(push);
-            }
-            probe::bound!(
-                "bytes that wait for a connection",
-                waiting.pushes.iter().map(ChannelPush::bytes).sum::<usize>(),
-                self.bytes_max
-            );
         });
-        self.news.notify_one();
     }
 
     /// Closes the queue.
     pub(crate) fn end(&self, end: OutboxClosed) {
-        self.waiting.with(|it| it.end = it.end.or(Some(end)));
-        self.news.notify_one();
+        self.change(|waiting| waiting.end = waiting.end.or(Some(end)));
     }
 
-    /// Waits for pushes, and takes all that are queued. Fails when the queue is closed.
-    pub(crate) async fn take(&self) -> Result<Vec<ChannelPush>, OutboxClosed> {
-        loop {
-            let taken = self.waiting.with(|waiting| {
+    /// Waits for pushes, and takes all that are queued. Fails when the queue is closed. Cancel safe.
+    pub(crate) fn take(&self) -> impl Future<Output = Result<Vec<ChannelPush>, OutboxClosed>> {
+        poll_fn(move |context| {
+            self.waiting.with(|waiting| {
                 if let Some(end) = waiting.end {
-                    return Err(end);
+                    return Poll::Ready(Err(end));
+                }
+                if waiting.pushes.is_empty() {
+                    if !waiting.waker.as_ref().is_some_and(|it| it.will_wake(context.waker())) {
+                        waiting.waker = Some(context.waker().clone());
+                    }
+                    return Poll::Pending;
                 }
                 waiting.bytes = 0;
-                Ok(std::mem::take(&mut waiting.pushes))
-            })?;
-            if !taken.is_empty() {
-                return Ok(taken);
-            }
-            self.news.notified().await;
+                Poll::Ready(Ok(std::mem::take(&mut waiting.pushes)))
+            })
+        })
+    }
+
+    /// Changes the queue, and wakes its task outside the lock.
+    fn change(&self, change: impl FnOnce(&mut QueuedPushes)) {
+        let waker = self.waiting.with(|waiting| {
+            change(waiting);
+            waiting.waker.take()
+        });
+        if let Some(waker) = waker {
+            waker.wake();
         }
     }
 }

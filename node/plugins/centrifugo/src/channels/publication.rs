@@ -13,6 +13,9 @@ use serde_json::value::{RawValue, to_raw_value};
 /// Overhead of a [`ClientInfo`] besides its strings, in bytes, stored or as JSON.
 const INFO_FRAME_BYTES: usize = 100;
 
+/// Overhead of a line besides its channel and its data, in bytes, if it has no tags and no publisher.
+const LINE_FRAME_BYTES: usize = 72;
+
 /// An item as clients get it.
 #[derive(Clone, Debug)]
 pub(crate) struct Publication {
@@ -24,10 +27,10 @@ pub(crate) struct Publication {
 }
 
 /// The content of a publication.
-#[derive(Clone, Debug, Serialize)]
-#[serde(untagged)]
+#[derive(Clone, Debug)]
 pub(crate) enum PublicationPayload {
-    Json(Box<RawValue>),
+    /// Shared by all channels that get the same rendering.
+    Json(Arc<RawValue>),
     /// JSON as a text, for subscribers that will apply a patch to it.
     Text(Box<str>),
     /// A patch against the publication before.
@@ -77,10 +80,10 @@ struct ClientJson<'a> {
 
 impl Publication {
     /// A publication with nothing but data.
-    pub(crate) fn new(offset: Offset, data: Box<RawValue>) -> Self {
+    pub(crate) fn new(offset: Offset, data: impl Into<Arc<RawValue>>) -> Self {
         Self {
             offset,
-            data: PublicationPayload::Json(data),
+            data: PublicationPayload::Json(data.into()),
             tags: BTreeMap::new(),
             publisher: None,
         }
@@ -89,9 +92,9 @@ impl Publication {
     /// An item of a channel in a namespace. What cannot be read is shown as `null`, as services do.
     pub(super) fn stored(offset: Offset, item: &[u8]) -> Self {
         let Ok(ChannelPublication { data, tags, publisher }) = Data::decode(item) else {
-            return Self::new(offset, Box::default());
+            return Self::new(offset, Box::<RawValue>::default());
         };
-        let data = PublicationPayload::Json(RawValue::from_string(data).unwrap_or_default());
+        let data = PublicationPayload::Json(RawValue::from_string(data).unwrap_or_default().into());
         let tags = tags.into_iter().map(|it| (it.name, it.value)).collect();
         Self { offset, data, tags, publisher: publisher.map(Box::new) }
     }
@@ -134,7 +137,13 @@ impl PublicationPayload {
 impl EncodedPush {
     pub(super) fn new(channel: &Arc<str>, offset: Offset, content: PushContent) -> Self {
         let written = PublicationJson { push: PushJson { channel, content: &content } };
-        let json = serde_json::to_string(&written).expect("it is plain data").into();
+        let data_bytes = match &content {
+            PushContent::Publication(publication) => publication.data.text().len(),
+            PushContent::Presence(_) => INFO_FRAME_BYTES,
+        };
+        let mut json = Vec::with_capacity(LINE_FRAME_BYTES + channel.len() + data_bytes);
+        serde_json::to_writer(&mut json, &written).expect("it is plain data");
+        let json = String::from_utf8(json).expect("JSON is text").into();
         let (protobuf, as_text, as_patch) = Default::default();
         Self { channel: Arc::clone(channel), offset, content, json, protobuf, as_text, as_patch }
     }
@@ -208,6 +217,15 @@ impl Serialize for Publication {
             fields.serialize_entry("info", &ClientJson::of(publisher))?;
         }
         fields.end()
+    }
+}
+
+impl Serialize for PublicationPayload {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self::Json(json) => RawValue::serialize(json, serializer),
+            Self::Text(text) | Self::Patch(text) => serializer.serialize_str(text),
+        }
     }
 }
 

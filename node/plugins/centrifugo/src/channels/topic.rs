@@ -1,7 +1,8 @@
 //! Topic: a channel with at least one subscriber on this node.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,11 +15,13 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use tasks::Shared;
 use tokio::sync::{Notify, oneshot};
-use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
 use super::outbox::{ChannelPush, OutboxClosed, SendQueue};
 use super::publication::{EncodedPush, Publication};
+
+/// The topics that connections can join, by name.
+pub(super) type Topics = Shared<BTreeMap<Arc<str>, Arc<ChannelTopic>>>;
 
 /// A channel with followers on this node.
 #[derive(Debug)]
@@ -26,8 +29,12 @@ pub(super) struct ChannelTopic {
     /// The channel's name, as clients use it.
     pub(super) name: Arc<str>,
     state: Shared<TopicState>,
-    /// Notified when a subscriber leaves.
-    pub(super) left: Notify,
+    /// Set under the lock of `state`, and read without it: a push to many members holds that for long.
+    is_over: AtomicBool,
+    /// Where it is listed until it ends.
+    topics: Weak<Topics>,
+    /// Notified when the last subscriber leaves.
+    left: Notify,
 }
 
 #[derive(Default)]
@@ -43,7 +50,15 @@ struct TopicState {
     is_reviewed: bool,
     waiting: Vec<oneshot::Sender<Offset>>,
     numbers: u64,
-    is_over: bool,
+}
+
+/// The members for whom some items are reserved. Later members begin after those items.
+#[derive(Default)]
+pub(super) struct ItemReservation {
+    last_member: u64,
+    pub(super) member_count: usize,
+    /// The accounts among them, each once, where items depend on the reader.
+    pub(super) readers: Vec<Id>,
 }
 
 /// A connection follows a channel until this is dropped.
@@ -60,8 +75,14 @@ pub(super) struct TopicJoin {
 }
 
 impl ChannelTopic {
-    pub(super) fn new(name: &str) -> Self {
-        Self { name: name.into(), state: Shared::default(), left: Notify::new() }
+    pub(super) fn new(name: &str, topics: &Arc<Topics>) -> Self {
+        Self {
+            name: name.into(),
+            state: Shared::default(),
+            is_over: AtomicBool::new(false),
+            topics: Arc::downgrade(topics),
+            left: Notify::new(),
+        }
     }
 
     /// A connection joins; none if the topic is over.
@@ -72,7 +93,7 @@ impl ChannelTopic {
     ) -> Option<TopicJoin> {
         let (sender, begins) = oneshot::channel();
         let number = self.state.with(|state| {
-            if state.is_over {
+            if self.is_over() {
                 return None;
             }
             state.numbers += 1;
@@ -99,41 +120,32 @@ impl ChannelTopic {
         });
     }
 
-    /// Pushes the items up to a position to all members.
-    pub(super) fn publish(&self, pushes: &[ChannelPush], last: Offset) {
-        self.state.with(|state| {
-            for outbox in state.members.values() {
-                for push in pushes {
-                    outbox.push(push.clone());
-                }
+    /// Reserves the items up to a position for the current members.
+    pub(super) fn reserve(&self, last: Offset) -> ItemReservation {
+        let mut reservation = self.state.with(|state| {
+            state.position = Some(last);
+            ItemReservation {
+                last_member: state.numbers,
+                member_count: state.members.len(),
+                readers: state.readers.values().copied().collect(),
             }
-            state.position = Some(last);
         });
+        reservation.readers.sort_unstable();
+        reservation.readers.dedup();
+        reservation
     }
 
-    /// Reserves the items up to a position for the current members: later members begin after it. Returns the number of
-    /// the last member, and the accounts among them.
-    fn reserve(&self, last: Offset) -> (u64, Vec<Id>) {
-        self.state.with(|state| {
-            state.position = Some(last);
-            let readers: BTreeSet<Id> = state.readers.values().copied().collect();
-            (state.numbers, readers.into_iter().collect())
-        })
-    }
-
-    /// Pushes reserved items to the members up to a number: each gets those of its account, or else the common ones.
-    fn publish_reserved(
+    /// Pushes reserved items: each member gets those of its account, or else the common ones.
+    pub(super) fn publish(
         &self,
-        last_member: u64,
+        reservation: &ItemReservation,
         common: &[ChannelPush],
         own: &BTreeMap<Id, Vec<ChannelPush>>,
     ) {
         self.state.with(|state| {
-            for (number, outbox) in state.members.range(..=last_member) {
-                let own = state.readers.get(number).and_then(|it| own.get(it));
-                for push in own.map_or(common, Vec::as_slice) {
-                    outbox.push(push.clone());
-                }
+            for (number, outbox) in state.members.range(..=reservation.last_member) {
+                let reader = if own.is_empty() { None } else { state.readers.get(number) };
+                outbox.push_all(reader.and_then(|it| own.get(it)).map_or(common, Vec::as_slice));
             }
         });
     }
@@ -158,10 +170,21 @@ impl ChannelTopic {
     /// Marks the topic as lost after a gap: members are notified, and no connection can join.
     pub(super) fn lose(&self) {
         self.state.with(|state| {
-            state.is_over = true;
+            self.is_over.store(true, Ordering::Relaxed);
             state.waiting.clear();
             for outbox in state.members.values() {
                 outbox.push(ChannelPush::Lost { channel: Arc::clone(&self.name) });
+            }
+        });
+        self.unlist();
+    }
+
+    /// Leaves the list of topics, unless another topic has taken its place.
+    fn unlist(&self) {
+        let Some(topics) = self.topics.upgrade() else { return };
+        topics.with(|topics| {
+            if topics.get(&self.name).is_some_and(|it| std::ptr::eq(Arc::as_ptr(it), self)) {
+                topics.remove(&self.name);
             }
         });
     }
@@ -174,7 +197,7 @@ impl ChannelTopic {
             if state.position.is_none() {
                 return;
             }
-            state.is_over = true;
+            self.is_over.store(true, Ordering::Relaxed);
             for outbox in state.members.values() {
                 outbox.end(OutboxClosed::Silent);
             }
@@ -219,15 +242,13 @@ impl ChannelTopic {
     }
 
     pub(super) fn is_over(&self) -> bool {
-        self.state.with(|state| state.is_over)
+        self.is_over.load(Ordering::Relaxed)
     }
 
     /// Ends, if there are no followers.
-    pub(super) fn end(&self) -> bool {
-        self.state.with(|state| {
-            state.is_over |= state.members.is_empty();
-            state.is_over
-        })
+    fn end(&self) -> bool {
+        self.state.with(|state| self.is_over.fetch_or(state.members.is_empty(), Ordering::Relaxed));
+        self.is_over()
     }
 }
 
@@ -266,7 +287,8 @@ impl Drop for TopicMembership {
             state.readers.remove(&self.number);
             state.members.is_empty()
         });
-        if is_empty {
+        if is_empty && self.topic.end() {
+            self.topic.unlist();
             self.topic.left.notify_one();
         }
     }
@@ -281,7 +303,7 @@ impl Drop for TopicMembership {
 const SHOW_MAX: Duration = Duration::from_secs(5);
 
 /// Timeout for rendering the items of several channels together: one unavailable item would delay the others.
-const TOGETHER_MAX: Duration = Duration::from_secs(1);
+pub(super) const TOGETHER_MAX: Duration = Duration::from_secs(1);
 
 /// Pause before items that could not be shown are tried again.
 const SHOW_PAUSE: Duration = Duration::from_millis(100);
@@ -290,47 +312,53 @@ const SHOW_PAUSE: Duration = Duration::from_millis(100);
 pub(super) type Item = (Offset, Bytes);
 
 /// Renders stream items into publications.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct PublicationRenderer {
     driver: Driver,
-    /// By the kind of their channel.
-    waiting: Shared<BTreeMap<&'static str, Vec<PendingRender>>>,
 }
 
-/// Items of one channel that are to be shown together with those of others.
-struct PendingRender {
-    items: Vec<Item>,
-    sender: oneshot::Sender<Vec<Publication>>,
+/// What is known of a topic's items from rendering them together with those of other topics.
+#[derive(Default)]
+pub(super) struct SharedRendering<'a> {
+    /// The common JSON of each item.
+    pub(super) shown: Option<&'a [Arc<RawValue>]>,
+    /// The topic's readers who do not get that.
+    pub(super) differing: Option<Vec<Id>>,
 }
+
+/// The pushes for the members of a topic: the common ones, and those of the readers who differ.
+pub(super) type TopicPushes = (Vec<ChannelPush>, BTreeMap<Id, Vec<ChannelPush>>);
 
 impl PublicationRenderer {
     pub(super) fn new(driver: Driver) -> Self {
-        Self { driver, waiting: Shared::default() }
+        Self { driver }
     }
 
-    /// Renders live items, and pushes them to the members of a topic. `owner` is the reader of an owned channel. None
-    /// if the topic ends first.
-    pub(super) async fn publish(
+    /// Renders live items for the readers of a topic, as far as `shared` lacks them. None if the topic ends first.
+    pub(super) async fn pushes(
         &self,
         topic: &ChannelTopic,
         channel: &ChannelType,
-        owner: Option<Id>,
-        items: &[Item],
-    ) -> Option<()> {
-        let common = match self.show_together(channel, items).await {
-            Some(shown) => shown,
-            None => retry(topic, || self.show(channel, items, None)).await?,
+        (items, readers): (&[Item], &[Id]),
+        shared: SharedRendering<'_>,
+    ) -> Option<TopicPushes> {
+        let SharedRendering { shown, mut differing } = shared;
+        let push = |it: Publication| ChannelPush::Item(it.line(&topic.name).into());
+        let common = if let Some(shown) = shown {
+            let shown = items.iter().zip(shown);
+            shown.map(|(item, data)| push(Publication::new(item.0, Arc::clone(data)))).collect()
+        } else {
+            let shown = Box::pin(retry(topic, || self.show(channel, items, None))).await?;
+            shown.into_iter().map(push).collect()
         };
-        let (last_member, mut readers) = topic.reserve(items.last()?.0);
-        readers.extend(owner);
-        let mut own = retry(topic, || self.show_differing(channel, items, &readers)).await?;
-        let pushes = |shown: Vec<Publication>| -> Vec<ChannelPush> {
-            shown.into_iter().map(|it| ChannelPush::Item(it.line(&topic.name).into())).collect()
-        };
-        let common = pushes(owner.and_then(|it| own.remove(&it)).unwrap_or(common));
-        let own = own.into_iter().map(|(reader, shown)| (reader, pushes(shown))).collect();
-        topic.publish_reserved(last_member, &common, &own);
-        Some(())
+        if differing.as_deref().unwrap_or(readers).is_empty() {
+            return Some((common, BTreeMap::new()));
+        }
+        // Only the first attempt relies on what is known: access may change before the next.
+        let attempt = || self.show_differing(channel, items, readers, differing.take());
+        let own = Box::pin(retry(topic, attempt)).await?.into_iter();
+        let own = own.map(|(reader, shown)| (reader, shown.into_iter().map(push).collect()));
+        Some((common, own.collect()))
     }
 
     /// Shows items of one channel, for an account or for everybody.
@@ -346,69 +374,60 @@ impl PublicationRenderer {
         Ok(offsets.zip(shown).map(|(offset, data)| Publication::new(offset, data)).collect())
     }
 
-    /// Shows items of one channel, and with them what has come to others of its kind. None if something of it all
-    /// cannot be shown now.
-    async fn show_together(
+    /// The common JSON of each of some items, of any channels of one kind. Equal items are shown once. None if one of
+    /// them cannot be shown now.
+    pub(super) async fn show_together(
+        &self,
+        channel: &ChannelType,
+        items: &[&[u8]],
+    ) -> Option<Vec<Arc<RawValue>>> {
+        let mut distinct = items.to_vec();
+        distinct.sort_unstable();
+        distinct.dedup();
+        let parts = distinct.chunks(SHOWN_MAX).map(|it| self.run(channel, it, None, TOGETHER_MAX));
+        let shown = try_join_all(parts).await.ok()?;
+        let shown: Vec<Arc<RawValue>> = shown.into_iter().flatten().map(Arc::from).collect();
+        items.iter().map(|it| shown.get(distinct.binary_search(it).ok()?).cloned()).collect()
+    }
+
+    /// The readers who do not get what everybody gets. The items are consecutive ones of one stream, which a channel
+    /// may rely on.
+    pub(super) async fn differing(
         &self,
         channel: &ChannelType,
         items: &[Item],
-    ) -> Option<Vec<Publication>> {
-        let (sender, shown) = oneshot::channel();
-        let waiting = PendingRender { items: items.to_vec(), sender };
-        let is_first = self.waiting.with(|all| {
-            let all = all.entry(channel.name).or_default();
-            all.push(waiting);
-            all.len() == 1
-        });
-        if is_first {
-            // The other topics wait for the first one, which is never dropped alone: the tasks of all topics end
-            // with the node. Those that have something from the same frame get their turn before this continues.
-            yield_now().await;
-            let all = self.waiting.with(|all| all.remove(channel.name)).unwrap_or_default();
-            self.show_all(channel, all).await;
+        readers: &[Id],
+        timeout: Duration,
+    ) -> Result<Vec<Id>, Problem> {
+        let encoded: Vec<&[u8]> = items.iter().map(|(_, item)| &**item).collect();
+        let (scope, mut differing) = (background_scope(Caller::Anyone, timeout), Vec::new());
+        for readers in readers.chunks(READERS_MAX).filter(|_| !probe::mutant!(LiveItemsUnchecked)) {
+            let asked =
+                self.driver.run(&scope, async |cx| channel.differing(&encoded, readers, &cx).await);
+            differing.extend(asked.await?);
         }
-        shown.await.ok()
+        Ok(differing)
     }
 
-    /// Shows live items for each of the readers who do not get what everybody gets.
+    /// Shows live items for each of the readers who differ. The channel is asked for them unless they are `known`.
     async fn show_differing(
         &self,
         channel: &ChannelType,
         items: &[Item],
         readers: &[Id],
+        known: Option<Vec<Id>>,
     ) -> Result<BTreeMap<Id, Vec<Publication>>, Problem> {
-        let encoded: Vec<&[u8]> = items.iter().map(|(_, item)| &**item).collect();
-        let (scope, mut shown) = (background_scope(Caller::Anyone, SHOW_MAX), BTreeMap::new());
-        for readers in readers.chunks(READERS_MAX).filter(|_| !probe::mutant!(LiveItemsUnchecked)) {
-            let differing = self
-                .driver
-                .run(&scope, async |cx| channel.differing(&encoded, readers, &cx).await)
-                .await?;
-            let each = differing.iter().map(|it| self.show(channel, items, Some(*it)));
+        let differing = match known {
+            Some(known) => known,
+            None => self.differing(channel, items, readers, SHOW_MAX).await?,
+        };
+        let mut shown = BTreeMap::new();
+        for readers in differing.chunks(READERS_MAX) {
+            let each = readers.iter().map(|it| self.show(channel, items, Some(*it)));
             let each = try_join_all(each).await?;
-            shown.extend(differing.into_iter().zip(each));
+            shown.extend(readers.iter().copied().zip(each));
         }
         Ok(shown)
-    }
-
-    async fn show_all(&self, channel: &ChannelType, all: Vec<PendingRender>) {
-        let items: BTreeSet<&[u8]> =
-            all.iter().flat_map(|it| &it.items).map(|(_, item)| &**item).collect();
-        let items: Vec<&[u8]> = items.into_iter().collect();
-        let parts = items.chunks(SHOWN_MAX).map(|it| self.run(channel, it, None, TOGETHER_MAX));
-        let Ok(shown) = try_join_all(parts).await else { return };
-        let shown: BTreeMap<_, _> =
-            items.iter().copied().zip(shown.into_iter().flatten()).collect();
-        let publication = |(offset, item): &Item| {
-            let data = shown[&**item].clone();
-            Publication::new(*offset, data)
-        };
-        let results: Vec<Vec<_>> =
-            all.iter().map(|it| it.items.iter().map(publication).collect()).collect();
-        for (waiting, publications) in all.into_iter().zip(results) {
-            // The receiver may have gone.
-            waiting.sender.send(publications).ok();
-        }
     }
 
     async fn run(
@@ -431,7 +450,7 @@ impl PublicationRenderer {
 }
 
 /// Tries until it succeeds. None if the topic ends first, which it does when items cannot be shown for long.
-async fn retry<T, F>(topic: &ChannelTopic, attempt: impl Fn() -> F) -> Option<T>
+async fn retry<T, F>(topic: &ChannelTopic, mut attempt: impl FnMut() -> F) -> Option<T>
 where
     F: Future<Output = Result<T, Problem>>,
 {
@@ -463,7 +482,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn members_that_are_denied_or_unverified_get_nothing_more() {
-        let (topic, ttl) = (Arc::new(ChannelTopic::new("c")), Duration::from_secs(5));
+        let topic = Arc::new(ChannelTopic::new("c", &Arc::default()));
+        let ttl = Duration::from_secs(5);
         let [kept, denied, unverified] = [1, 2, 3].map(|account| {
             let outbox = Arc::new(SendQueue::new(1_000));
             let membership = topic.join(&outbox, None).unwrap().membership;
@@ -478,5 +498,21 @@ mod tests {
         assert!(matches!(kept.1.take().await.unwrap()[..], [ChannelPush::State(_)]));
         assert!(matches!(denied.1.take().await.unwrap()[..], [ChannelPush::Denied { .. }]));
         assert!(matches!(unverified.1.take().await.unwrap()[..], [ChannelPush::Lost { .. }]));
+    }
+
+    #[test]
+    fn a_topic_ends_with_its_last_member_and_leaves_its_successor_listed() {
+        let (topics, outbox) = (Arc::<Topics>::default(), Arc::new(SendQueue::new(1_000)));
+        let [(old, first), (_, second)] = [(); 2].map(|()| {
+            let topic = Arc::new(ChannelTopic::new("c", &topics));
+            topics.with(|it| it.insert(Arc::clone(&topic.name), Arc::clone(&topic)));
+            let joined = topic.join(&outbox, None).unwrap();
+            (topic, joined)
+        });
+        drop(first);
+        assert!(old.join(&outbox, None).is_none());
+        assert_eq!(topics.with(|it| it.len()), 1);
+        drop(second);
+        assert_eq!(topics.with(|it| it.len()), 0);
     }
 }
