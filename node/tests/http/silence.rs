@@ -13,13 +13,12 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use std::iter::{once, repeat};
 use std::time::Duration;
 
-use axum::Router;
 use boot::secret::Secret;
 use centrifugo::Centrifugo;
 use config::Config;
 use futures::{SinkExt, StreamExt};
 use gateway::part::Configured;
-use gateway::{ConnectionTracker, Gateway, Ports, Remote, Setup};
+use gateway::{ConnectionTracker, Gateway, Ports, Remote, Responder, Setup};
 use rig::{Answer, Rig, Wire, frame, quick, rig};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
@@ -47,7 +46,7 @@ const TEXT: [u8; 8] = [0x81, 0xFE, 0xEA, 0x60, 0, 0, 0, 0];
 /// A gateway in front of a node.
 struct Door {
     tracker: ConnectionTracker,
-    router: Router,
+    router: Responder,
     connections: JoinSet<()>,
 }
 

@@ -17,11 +17,11 @@ const OURS: &str = "authentication backup base blob-store boot centrifugo client
 /// The crates of others that these name.
 const OTHERS: &str = "age argon2 async-trait axum base64 blake3 bytes clap clap_complete console crc32c data-encoding encoding_rs fjall \
     form_urlencoded futures getrandom h2 hashbrown heck hmac http http-body-util http-range-header httpdate humantime \
-    hyper hyper-rustls hyper-util indicatif ipnet itertools jiff libc lsm-tree lz4_flex mimalloc object_store openraft \
+    hyper hyper-rustls hyper-util indicatif ipnet itertools jiff libc lsm-tree lz4_flex matchit mimalloc object_store openraft \
     openraft-rt openraft-rt-tokio percent-encoding proc-macro2 prometheus prost qrcodegen quinn quinn-proto quote ractor \
     rand rcgen reqwest ring rkyv rustix rustls rustls-webpki schemars serde serde_json \
     serde_path_to_error sha1 sha2 socket2 strsim syn thiserror time tokio tokio-rustls tokio-tungstenite toml \
-    tower-layer tower-service tracing tracing-subscriber unicode-normalization webpki-root-certs \
+    tower-service tracing tracing-subscriber unicode-normalization webpki-root-certs \
     webpki-roots xxhash-rust zlib-rs";
 
 /// Behind a feature that few applications turn on.

@@ -104,6 +104,7 @@ impl fmt::Debug for Secret {
 #[derive(Clone)]
 pub struct OperatorToken {
     text: String,
+    digest: [u8; DIGEST_BYTES],
     /// The token of the second secret.
     second: Option<Box<OperatorToken>>,
 }
@@ -112,7 +113,8 @@ impl OperatorToken {
     /// The operator token of a cluster, derived from its secret.
     pub fn of(secret: &Secret) -> Self {
         let text = format!("{OPERATOR_PREFIX}{}", hex(&secret.derive("operator")));
-        Self { text, second: secret.second().map(|it| Box::new(Self::of(it))) }
+        let digest = sha256(text.as_bytes());
+        Self { text, digest, second: secret.second().map(|it| Box::new(Self::of(it))) }
     }
 
     /// The token as the operator sends it.
@@ -122,7 +124,7 @@ impl OperatorToken {
 
     /// Whether a text is this token, or that of the second secret. Compares digests, so that timing reveals nothing of the token.
     pub fn is(&self, text: &str) -> bool {
-        same(&sha256(self.text.as_bytes()), &sha256(text.as_bytes()))
+        same(&self.digest, &sha256(text.as_bytes()))
             || self.second.as_ref().is_some_and(|it| it.is(text))
     }
 }

@@ -29,6 +29,7 @@ use crate::keys::{ApiKey, check_key, is_key, scope_missing};
 use crate::limiter::{Permit, Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{TOKEN_EXPIRED, late};
+use crate::responder::pin_in_place;
 use crate::safety::{has_password, tls_required};
 use crate::scheduler::{Flow, OperationWeight};
 
@@ -223,15 +224,15 @@ impl<'a> Entry<'a> {
     ) -> Self {
         const PUT: &str = "the middleware has put it there";
         let (arrival, visitor) = (*extensions.get().expect(PUT), extensions.get().expect(PUT));
-        let target = Target::of(method, uri, extensions);
+        let route = extensions.get::<MatchedPath>().map(MatchedPath::as_str);
+        let target = Target::of(method, uri, route);
         Self { arrival, visitor, target, access, scope: Scope::Input }
     }
 }
 
 impl<'a> Target<'a> {
-    /// The target of an HTTP request. `GET` routes also serve `HEAD`.
-    pub(crate) fn of(method: &'a Method, uri: &'a Uri, extensions: &'a Extensions) -> Self {
-        let route = extensions.get::<MatchedPath>().map(MatchedPath::as_str);
+    /// The target of an HTTP request, with the pattern that its path has matched. `GET` routes also serve `HEAD`.
+    pub(crate) fn of(method: &'a Method, uri: &'a Uri, route: Option<&'a str>) -> Self {
         let route = route.map(|it| it.strip_suffix('/').filter(|it| !it.is_empty()).unwrap_or(it));
         let method = if method == Method::HEAD { "GET" } else { method.as_str() };
         Self { method, path: route.unwrap_or_else(|| uri.path()), handle: None }
@@ -348,7 +349,7 @@ impl Pass {
             return Err(tls_required());
         }
         if self.request_scope.caller == Caller::Operator || self.acts_for.is_some() {
-            return Box::pin(self.serve_operator(endpoint, input)).await;
+            return pin_in_place(|| self.serve_operator(endpoint, input)).await;
         }
         let takes_session = matches!(
             (endpoint.route.service, endpoint.route.method),
@@ -388,7 +389,7 @@ impl Pass {
             // A long poll ends when its key becomes invalid.
             Some((key, secret)) => tokio::select! {
                 biased;
-                problem = gateway.keys().ended(key, secret) => Err(problem),
+                problem = Box::pin(gateway.keys().ended(key, secret)) => Err(problem),
                 result = running => result,
             },
             None => running.await,
@@ -396,7 +397,7 @@ impl Pass {
         if let Some(recording) = recording {
             let json =
                 result.as_ref().map(|it| if let Reply::Json(it) = it { it.get() } else { "null" });
-            recording.end(json).await;
+            Box::pin(recording.end(json)).await;
         }
         result
     }
@@ -414,7 +415,7 @@ impl Pass {
         weight: OperationWeight,
         start: Box<StartOperation<'a>>,
     ) -> Running<'a> {
-        Box::pin(async move {
+        pin_in_place(move || async move {
             let begin = || self.gateway.driver.run_erased(&self.request_scope, &*start);
             self.gateway.scheduler.run(self.flow(), weight, Some(self.deadline()), begin).await
         })
@@ -455,7 +456,7 @@ impl Pass {
             let request_scope = RequestScope { deadline, ..self.request_scope.clone() };
             self.gateway.driver.run_erased(&request_scope, &*start).await
         };
-        Box::pin(self.gateway.scheduler.run(self.flow(), weight, turn_until, begin))
+        pin_in_place(move || self.gateway.scheduler.run(self.flow(), weight, turn_until, begin))
     }
 
     /// Like [`Pass::run_anew`], for slow handlers. Retries for a leader until `retry_until`, and waits until `deadline`

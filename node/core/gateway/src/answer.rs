@@ -16,6 +16,11 @@ use crate::problem::{self, INTERNAL, RANGE_NOT_SATISFIABLE};
 /// Bytes of the content digest in an `ETag`: enough to rule out accidental collisions.
 const TAG_BYTES: usize = 16;
 
+/// Headers of a usual response, with those of the middleware. Room for them saves growing the map.
+const USUAL_HEADER_COUNT: usize = 12;
+
+const JSON: HeaderValue = HeaderValue::from_static("application/json");
+
 /// Builds the response from a reply.
 pub fn respond(
     endpoint: &Endpoint,
@@ -43,9 +48,10 @@ pub fn respond(
             let tag = endpoint.versioned.as_ref().and_then(|it| it.tag(&reply));
             let mut response =
                 with_status(status, Body::from(String::from(Box::<str>::from(reply))));
-            let json = HeaderValue::from_static("application/json");
-            response.headers_mut().insert(header::CONTENT_TYPE, json);
-            response.headers_mut().extend(tag.map(|it| (header::ETAG, it)));
+            response.headers_mut().insert(header::CONTENT_TYPE, JSON);
+            if let Some(tag) = tag {
+                response.headers_mut().insert(header::ETAG, tag);
+            }
             Ok(response)
         }
         (Reply::Content(_), ReplyForm::Json | ReplyForm::Redirect) => {
@@ -74,6 +80,7 @@ fn outside(problem: &Problem, trace: Trace, length: usize) -> Response {
 fn with_status(status: StatusCode, body: Body) -> Response {
     let mut response = Response::new(body);
     *response.status_mut() = status;
+    *response.headers_mut() = HeaderMap::with_capacity(USUAL_HEADER_COUNT);
     response
 }
 

@@ -208,8 +208,9 @@ impl AuditRecorder {
                 .with(|it| it.entry((until, key, operation)).or_insert_with(new).count += 1);
             self.waiting.notify_one();
         }
-        let is_replicated =
-            sample <= SAMPLES_MAX && self.store_beginning(entry.clone(), permission).await?;
+        // Boxed to keep the future small for requests that are not recorded.
+        let is_replicated = sample <= SAMPLES_MAX
+            && Box::pin(self.store_beginning(entry.clone(), permission)).await?;
         Ok(Some(PendingAuditEntry {
             recorder: self,
             entry,

@@ -20,6 +20,7 @@ use crate::cookie;
 use crate::keys::{KeyCache, is_key};
 use crate::middleware::HEADER_BYTES_MAX;
 use crate::problem::{NOT_FOUND, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
+use crate::responder::pin_in_place;
 
 /// The error message for an unknown path, and for a hidden one.
 pub const NOTHING: &str = "There is nothing at this path. See /openapi.json.";
@@ -188,7 +189,9 @@ impl Authenticator {
         let body = question.encoded(Release::NEWEST);
         let to = Address { kind: Account::TAG, key: user.to_bytes() };
         let request = Request { to, tag: Q::TAG, body };
-        let mut answers = self.client.traced(trace).ask_recent(Caller::Anyone, vec![request]).await;
+        let client = self.client.traced(trace);
+        // Boxed to keep the future small for other credentials.
+        let mut answers = pin_in_place(|| client.ask_recent(Caller::Anyone, vec![request])).await;
         match answers.pop().expect("one answer for each question") {
             Answer::Outcome(Outcome::Reply(_)) => Ok(()),
             Answer::Outcome(Outcome::Refusal(_)) => Err(token_invalid()),

@@ -10,7 +10,6 @@ use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Waker, ready};
 use std::time::{Duration, Instant as StdInstant, UNIX_EPOCH};
 
-use axum::Router;
 use axum::body::{Body, HttpBody};
 use axum::http::header::{
     CONNECTION, CONTENT_LENGTH, CONTENT_SECURITY_POLICY, COOKIE, DATE, EXPECT, HOST, LINK,
@@ -37,9 +36,9 @@ use tokio::sync::mpsc::{self, UnboundedSender};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, Sleep, sleep, timeout, timeout_at};
-use tower_service::Service;
 
 use crate::peer::Remote;
+use crate::responder::Responder;
 use crate::stream::{ClientStream, StreamState};
 
 /// How long requests in flight may take to finish at shutdown.
@@ -114,7 +113,7 @@ impl ConnectionTracker {
     }
 
     /// Serves HTTP/2, or HTTP/1.1 with upgrades, until either side closes or the server stops.
-    pub async fn serve<S>(self, stream: S, remote: Remote, router: Router, held: Arc<Connection>)
+    pub async fn serve<S>(self, stream: S, remote: Remote, router: Responder, held: Arc<Connection>)
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
@@ -154,7 +153,7 @@ const DISCARDED_BYTES_MAX: u64 = 1 << 20;
 struct Http1Connection {
     connection: Arc<Connection>,
     remote: Remote,
-    router: Shared<Router>,
+    router: Responder,
     state: Arc<Shared<StreamState>>,
     drains: UnboundedSender<BoxFuture<'static, ()>>,
 }
@@ -163,14 +162,14 @@ struct Http1Connection {
 pub(crate) async fn serve<S>(
     stream: ClientStream<S>,
     remote: Remote,
-    router: Router,
+    router: Responder,
     connection: Arc<Connection>,
     keep_alive: KeepAlive,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let (drains, mut draining) = mpsc::unbounded_channel();
-    let (router, state) = (Shared::new(router), Arc::clone(&stream.state));
+    let state = Arc::clone(&stream.state);
     let requests = Arc::new(Http1Connection { connection, remote, router, state, drains });
     let service = service_fn(|request| respond(Arc::clone(&requests), request));
     let mut builder = Builder::new();
@@ -206,25 +205,23 @@ fn respond(
 
     let expects_continue = request.headers().contains_key(EXPECT);
     let takes_hints = request.version() == Version::HTTP_11;
-    let mut request = request.map(|body| match body_bytes {
+    let request = request.map(|body| match body_bytes {
         Some(0) => Body::empty(),
         Some(1..=DISCARDED_BYTES_MAX) if !expects_continue => {
             Body::new(LingeringBody::new(Body::new(body), requests.drains.clone()).starting_now())
         }
         _ => Body::new(body),
     });
-    request.extensions_mut().insert(Arc::clone(&requests.connection));
-    request.extensions_mut().insert(requests.remote);
     async move {
-        let Http1Connection { connection, router, state, .. } = &*requests;
+        let Http1Connection { connection, remote, router, state, .. } = &*requests;
         let hint = |headers: HeaderMap| {
             if takes_hints {
                 state.with(|it| it.queue_hint(&headers));
             }
         };
-        let mut handler = pin!(router.with(|it| it.call(request)));
+        let mut handler = router.respond(request, *remote, connection);
         let mut response =
-            poll_fn(|cx| connection.poll_handler(handler.as_mut(), cx, hint)).await?;
+            poll_fn(|cx| connection.poll_handler(Pin::new(&mut handler), cx, hint)).await;
         poll_fn(|cx| state.with(|it| it.poll_hinted(cx))).await;
         // After a refusal such a client may send its body or its next request, and they cannot be told apart.
         if expects_continue && response.status().as_u16() >= 300 {
@@ -432,7 +429,7 @@ const CONNECTION_WINDOW_BYTES: u32 = 2 * STREAM_WINDOW_BYTES;
 struct Http2Connection {
     connection: Arc<Connection>,
     remote: Remote,
-    router: Router,
+    router: Responder,
     /// Work that begins in the task of the connection. [`STREAMS_MAX`] bounds it.
     tasks: UnboundedSender<BoxFuture<'static, ()>>,
     /// A response has asked for the end of the connection.
@@ -443,7 +440,7 @@ struct Http2Connection {
 pub(crate) async fn serve_http2<S>(
     stream: S,
     remote: Remote,
-    router: Router,
+    router: Responder,
     connection: Arc<Connection>,
     keep_alive: KeepAlive,
 ) where
@@ -501,12 +498,12 @@ async fn respond_http2(
     mut reply: SendResponse<Bytes>,
 ) {
     let handle = streams.connection.for_stream();
-    let request = prepare(request, &streams, Arc::clone(&handle));
+    let request = prepare(request, &streams);
     let has_length = request.body().size_hint().lower() > 0;
     let ends_upload = move |status: StatusCode| has_length && status.as_u16() >= 300;
-    let mut router = streams.router.clone();
+    let responding = streams.router.respond(request, streams.remote, &handle);
     let mut handler = pin!(async move {
-        let Ok(response) = router.call(request).await;
+        let response = responding.await;
         if ends_upload(response.status()) { buffered(response).await } else { Ok(response) }
     });
     let outcome = poll_fn(|cx| {
@@ -546,14 +543,8 @@ async fn respond_http2(
     }
 }
 
-/// Gives a request the extensions, headers and body that the router expects.
-fn prepare(
-    mut request: Request<RecvStream>,
-    streams: &Http2Connection,
-    handle: Arc<Connection>,
-) -> Request<Body> {
-    request.extensions_mut().insert(handle);
-    request.extensions_mut().insert(streams.remote);
+/// Gives a request the headers and body that the router expects.
+fn prepare(mut request: Request<RecvStream>, streams: &Http2Connection) -> Request<Body> {
     as_http1(&mut request);
     let length = request.headers().get(CONTENT_LENGTH);
     let left_bytes = length.and_then(|it| it.to_str().ok()?.parse::<u64>().ok());
@@ -756,7 +747,9 @@ impl Connection {
                 let next = HintQueue { request: it.request + 1, ..HintQueue::default() };
                 return replace(it, next).queued;
             }
-            it.waker = Some(cx.waker().clone());
+            if !it.waker.as_ref().is_some_and(|it| it.will_wake(cx.waker())) {
+                it.waker = Some(cx.waker().clone());
+            }
             take(&mut it.queued)
         });
         hints.into_iter().for_each(send);

@@ -57,6 +57,15 @@ pub struct Origins {
     hosts: Vec<WebOrigin>,
 }
 
+/// What CORS does to the response to one request.
+#[derive(Default)]
+pub(crate) struct CorsVerdict {
+    /// Whether any other origin is allowed.
+    varies: bool,
+    allowed: Option<HeaderValue>,
+    is_preflight: bool,
+}
+
 impl WebOrigin {
     fn read(text: &str) -> Option<Self> {
         let (scheme, place) = text.split_once("://")?;
@@ -108,6 +117,15 @@ impl Origins {
         (has_host || self.listed.contains(&page)).then(|| origin.clone())
     }
 
+    pub(crate) fn decide(&self, request: &Request) -> CorsVerdict {
+        if self.is_empty() {
+            return CorsVerdict::default();
+        }
+        let allowed = request.headers().get(header::ORIGIN).and_then(|it| self.allowed(it));
+        let is_preflight = allowed.is_some() && is_preflight(request);
+        CorsVerdict { varies: true, allowed, is_preflight }
+    }
+
     /// Whether a request may open a WebSocket.
     pub fn admit(&self, headers: &HeaderMap, peer: &Peer) -> bool {
         let origin = headers.get(header::ORIGIN);
@@ -130,27 +148,24 @@ pub fn is_cookie_valid(headers: &HeaderMap, peer: &Peer) -> bool {
     headers.get(FETCH_SITE).is_none_or(|it| it == "same-origin") && is_own(headers, peer)
 }
 
-/// Middleware that answers preflights, and lets allowed origins read responses. It never allows credentials (cookies):
-/// tokens come in headers.
-pub(crate) async fn cors<F: Future<Output = Response>>(
-    origins: &Origins,
-    request: Request,
-    next: impl FnOnce(Request) -> F,
-) -> Response {
-    if origins.is_empty() {
-        return next(request).await;
+impl CorsVerdict {
+    /// The response to an allowed preflight, which no handler sees.
+    pub(crate) fn preflight(&self) -> Option<Response> {
+        self.is_preflight.then(preflight)
     }
-    let headers = request.headers();
-    let allowed = headers.get(header::ORIGIN).and_then(|it| origins.allowed(it));
-    let mut response =
-        if allowed.is_some() && is_preflight(&request) { preflight() } else { next(request).await };
-    let headers = response.headers_mut();
-    headers.append(header::VARY, HeaderValue::from_static("Origin"));
-    if let Some(allowed) = allowed {
-        headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, allowed);
-        headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, EXPOSED);
+
+    /// Lets an allowed origin read a response. It never allows credentials (cookies): tokens come in headers.
+    pub(crate) fn complete(self, mut response: Response) -> Response {
+        let headers = response.headers_mut();
+        if self.varies {
+            headers.append(header::VARY, HeaderValue::from_static("Origin"));
+        }
+        if let Some(allowed) = self.allowed {
+            headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, allowed);
+            headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, EXPOSED);
+        }
+        response
     }
-    response
 }
 
 fn is_preflight(request: &Request) -> bool {

@@ -6,6 +6,7 @@
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -167,8 +168,11 @@ impl Driver {
                 Progress::Finished(result) => break result,
             };
             let may_have_happened = taken.calls > 0 || matches!(step, Step::Call(_));
-            let performing = self.perform(scope, step, &caught_up, &mut taken);
-            let performed = timeout_at(scope.deadline, performing).await;
+            let performed = {
+                // Pinned here, so that the timeout holds a pointer and not a copy.
+                let performing = pin!(self.perform(scope, step, &caught_up, &mut taken));
+                timeout_at(scope.deadline, performing).await
+            };
             let performed = performed.unwrap_or_else(|_late| Err(too_late(may_have_happened)));
             let done = self.or_unsupported(performed).map_err(|it| after(it, taken.calls))?;
             taken.may_differ |=
@@ -187,12 +191,14 @@ impl Driver {
     /// Whether the cluster is finalized. A node that has just started waits until it knows; none if that takes too long.
     pub(crate) async fn is_upgraded(&self, deadline: Instant) -> Option<bool> {
         let router = self.client.router();
-        if router.roster().directory().is_none() {
+        let mut metadata = router.roster();
+        if metadata.directory().is_none() {
             let mut rosters = router.rosters();
             let waiting = rosters.wait_for(|it| it.directory().is_some());
             drop(Box::pin(timeout_at(deadline, waiting)).await.ok()?.ok()?);
+            metadata = router.roster();
         }
-        Some(router.roster().release().is_finalized())
+        Some(metadata.release().is_finalized())
     }
 
     /// Takes one step of a request without a key.

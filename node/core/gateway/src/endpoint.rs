@@ -17,6 +17,7 @@ use crate::fields::{ParameterType, RouteFields, shape};
 use crate::idempotency::{SentKey, fingerprint, fingerprint_at, sent_key};
 use crate::keys::{API_KEY_HEADER, is_key};
 use crate::limiter::Visitor;
+use crate::metrics::RouteSeries;
 use crate::openapi::open;
 use crate::paging::Paging;
 use crate::problem::{BODY_UNEXPECTED, INVALID_INPUT, NOT_FOUND, UNKNOWN_FIELD};
@@ -42,6 +43,7 @@ pub struct Endpoint {
     pub(crate) versioned: Option<VersionFields>,
     /// Whether an application has declared it under `/v2`. The same path under `/v1` may then be another route.
     pub(crate) has_own_prefix: bool,
+    pub(crate) series: RouteSeries,
     shapes: BTreeMap<String, ParameterType>,
     paging: Option<Paging>,
     /// Whether its field [`CUSTOM`] is a [`Custom`]. An application may give the name to another type.
@@ -71,6 +73,7 @@ impl Endpoint {
             reply,
             versioned: None,
             has_own_prefix: false,
+            series: RouteSeries::default(),
             shapes,
             paging,
             takes_custom,
@@ -122,12 +125,11 @@ impl Endpoint {
     }
 
     /// Makes a key in `X-Api-Key` the token of the request. Any other value is left to the operation.
-    pub(crate) fn take_key(&self, head: &mut Parts) {
-        let secret = self.api_key(&head.headers).and_then(|it| it.to_str().ok());
+    pub(crate) fn take_key(&self, headers: &mut HeaderMap, visitor: &mut Visitor) {
+        let secret = self.api_key(headers).and_then(|it| it.to_str().ok());
         if let Some(secret) = secret.filter(|it| is_key(it)) {
-            let visitor = Visitor::of(head).with_token(secret);
-            head.extensions.insert(visitor);
-            head.headers.remove(API_KEY_HEADER);
+            visitor.identify(secret);
+            headers.remove(API_KEY_HEADER);
         }
     }
 

@@ -1,42 +1,42 @@
 //! Front of the gateway, before routing and middleware. It diverts requests to other sites, whose cookies and headers
 //! are not ours to change, rewrites the prefix `/v1`, and sheds load, which has to cost little.
+//!
+//! It passes a request for a route of a service straight to [`EndpointRoute::respond`]. All others go to axum: those for
+//! parts, `HEAD`, and those that have no route.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::future::ready;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 
 use axum::Router;
+use axum::body::{Body, HttpBody};
 use axum::extract::Request;
-use axum::http::HeaderValue;
-use axum::http::header::CACHE_CONTROL;
+use axum::http::header::{CACHE_CONTROL, CONTENT_LENGTH, TRANSFER_ENCODING};
 use axum::http::request::Parts;
+use axum::http::{HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::Response;
 use entity::Problem;
 use entity::route::Access;
-use futures::future::BoxFuture;
-use tower_service::Service;
 
 use crate::Gateway;
 use crate::adapter::{AdapterHandler, AdapterRequest, adapt};
-use crate::cors::cors;
+use crate::connections::Connection;
 use crate::endpoint::Endpoint;
 use crate::limiter::{Scope, Visitor};
-use crate::middleware::{Arrival, ClaimLabel, Panicked, REQUEST_ID, caught};
-use crate::peer::Peer;
+use crate::middleware::{Arrival, ClaimLabel, Panicked, REQUEST_ID, caught, request_id};
+use crate::peer::{Peer, Remote};
 use crate::prefix::Prefixes;
 use crate::problem::{INTERNAL, respond};
+use crate::responder::{PendingResponse, Responder, attach_connection, call_router, pin_in_place};
+use crate::route_table::RouteTable;
+use crate::serve::EndpointRoute;
 
 /// The route label in metrics of a request that was shed here.
 const SHED: &str = "shed";
 
-/// The outermost service of a node.
-#[derive(Clone)]
-struct FrontService(Arc<FrontState>);
-
-struct FrontState {
+/// The outermost responder of a node.
+struct Front {
     gateway: Arc<Gateway>,
     claims: Vec<HostClaim>,
     /// The sections of the API without a route of the operator. Requests to the others are shed after routing.
@@ -44,17 +44,18 @@ struct FrontState {
     /// The claims behind routing. Their protocols sign or name things by the path, so it stays as it was sent.
     path_claims: Arc<[ProtocolClaim]>,
     prefixes: Prefixes,
+    table: RouteTable<EndpointRoute>,
     routes: Router,
 }
 
 pub(crate) fn before(
-    routes: Router,
+    (table, routes): (RouteTable<EndpointRoute>, Router),
     gateway: &Arc<Gateway>,
     claims: Vec<HostClaim>,
     path_claims: Arc<[ProtocolClaim]>,
     endpoints: &[Arc<Endpoint>],
     prefixes: Prefixes,
-) -> Router {
+) -> Responder {
     let sections = |of_operator| -> BTreeSet<_> {
         let chosen =
             endpoints.iter().filter(|it| (it.route.access == Access::Operator) == of_operator);
@@ -62,8 +63,9 @@ pub(crate) fn before(
     };
     let sheddable = &sections(false) - &sections(true);
     let gateway = Arc::clone(gateway);
-    let state = FrontState { gateway, claims, sheddable, path_claims, prefixes, routes };
-    Router::new().fallback_service(FrontService(Arc::new(state)))
+    let front =
+        Arc::new(Front { gateway, claims, sheddable, path_claims, prefixes, table, routes });
+    Responder::new(move |request, remote, connection| front.respond(request, remote, connection))
 }
 
 /// The first segment of an API path.
@@ -71,45 +73,46 @@ fn section(path: &str) -> Option<&str> {
     path.strip_prefix("/v2/")?.split('/').next()
 }
 
-impl Service<Request> for FrontService {
-    type Response = Response;
-    type Error = Infallible;
-    type Future = BoxFuture<'static, Result<Response, Infallible>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, mut request: Request) -> Self::Future {
-        let state = Arc::clone(&self.0);
-        let remote = request.extensions().get();
-        if let Some(peer) = remote.map(|it| Peer::of(*it, &state.gateway.trusted_proxies, &request))
-            && let Some(host) = &peer.host
-            && let Some(at) = state.claims.iter().rposition(|it| (it.is_claimed)(host, &request))
+impl Front {
+    fn respond(
+        self: &Arc<Self>,
+        mut request: Request,
+        remote: Remote,
+        connection: &Arc<Connection>,
+    ) -> PendingResponse {
+        let peer = Peer::of(remote, &self.gateway.trusted_proxies, &request);
+        if let Some(host) = &peer.host
+            && let Some(at) = self.claims.iter().rposition(|it| (it.is_claimed)(host, &request))
         {
+            attach_connection(&mut request, remote, connection);
+            let front = Arc::clone(self);
             return Box::pin(async move {
-                Ok(serve_host(&state.gateway, &state.claims[at], peer, request).await)
+                serve_host(&front.gateway, &front.claims[at], peer, request).await
             });
         }
         if let Some(redirect) = crate::plain_port::divert(&request) {
-            return Box::pin(ready(Ok(redirect)));
+            return Box::pin(ready(redirect));
         }
-        if let Some(uri) = state.prefixes.rewrite_uri(request.uri()) {
-            let (mut head, body) = request.into_parts();
-            if !state.path_claims.iter().any(|it| (it.recognises)(&head)) {
-                head.uri = uri;
-            }
-            request = Request::from_parts(head, body);
+        let (mut head, body) = request.into_parts();
+        let is_claimed = |head: &Parts| self.path_claims.iter().any(|it| (it.recognises)(head));
+        if let Some(uri) = self.prefixes.rewrite_uri(&head.uri).filter(|_| !is_claimed(&head)) {
+            head.uri = uri;
         }
-        if section(request.uri().path()).is_some_and(|it| state.sheddable.contains(it))
-            && let Err(problem) = state.gateway.scheduler.check_room()
+        if section(head.uri.path()).is_some_and(|it| self.sheddable.contains(it))
+            && let Err(problem) = self.gateway.scheduler.check_room()
         {
-            return Box::pin(async move {
-                let respond = |_| ready(shed(&state.gateway, &problem));
-                Ok(cors(&state.gateway.origins, request, respond).await)
-            });
+            let cors = self.gateway.origins.decide(&Request::from_parts(head, body));
+            let response = cors.preflight().unwrap_or_else(|| shed(&self.gateway, &problem));
+            return Box::pin(ready(cors.complete(response)));
         }
-        Box::pin(state.routes.clone().call(request))
+        let found = self.table.find(&head.method, head.uri.path()).filter(|_| !is_claimed(&head));
+        let mut request = Request::from_parts(head, body);
+        if let Some((route, parts)) = found {
+            return pin_in_place(|| Arc::clone(route).respond(peer, parts, request));
+        }
+        attach_connection(&mut request, remote, connection);
+        request.extensions_mut().insert(peer);
+        call_router(&self.routes, request)
     }
 }
 
@@ -175,7 +178,7 @@ async fn serve_host(
     let response = response.await.unwrap_or_else(|Panicked| {
         Err(INTERNAL.because("Internal error: the request handler panicked. Report its id."))
     });
-    let response = response.unwrap_or_else(|problem| {
+    let mut response = response.unwrap_or_else(|problem| {
         let mut response = refuse(&problem, arrival);
         gateway.limiter.write_headers(&visitor, response.headers_mut());
         response
@@ -184,14 +187,22 @@ async fn serve_host(
     let what = format_args!("{method} {host}{}", uri.path());
     arrival.end_with(gateway, (method.as_str(), claim.name), what, &response);
     gateway.metrics.answered(claim.name, status, arrival.at.elapsed());
+    // What follows a successful CONNECT is a tunnel, and no body. Source: RFC 9110, 9.3.6.
+    if method == Method::CONNECT && response.status().is_success() && has_body(&response) {
+        *response.body_mut() = Body::empty();
+    }
     response
+}
+
+fn has_body(response: &Response) -> bool {
+    [CONTENT_LENGTH, TRANSFER_ENCODING].iter().any(|it| response.headers().contains_key(it))
+        || response.body().size_hint().lower() > 0
 }
 
 /// An error response from the node itself, in the same form as for API routes.
 pub(crate) fn refuse(problem: &Problem, arrival: Arrival) -> Response {
     let mut response = respond(problem, arrival.trace);
-    let trace = HeaderValue::from_str(&arrival.trace.to_string()).expect("digits are ASCII");
-    response.headers_mut().insert(REQUEST_ID, trace);
+    response.headers_mut().insert(REQUEST_ID, request_id(arrival.trace));
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response
 }

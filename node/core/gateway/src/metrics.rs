@@ -1,12 +1,15 @@
 //! Prometheus metrics of the gateway and its parts.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::http::StatusCode;
 use prometheus::core::Collector;
 use prometheus::proto::MetricFamily;
-use prometheus::{Gauge, GaugeVec, HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
+use prometheus::{
+    Gauge, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Opts,
+    Registry,
+};
 use runtime::traffic::Counters;
 use tasks::Shared;
 
@@ -27,6 +30,14 @@ pub struct Metrics {
     seconds: HistogramVec,
     /// The counters that are reported to other nodes.
     counters: Arc<Counters>,
+}
+
+/// The series of one route, looked up at their first use: a series exists only once it has a sample.
+#[derive(Debug, Default)]
+pub(crate) struct RouteSeries {
+    seconds: OnceLock<Histogram>,
+    /// The status of its first success, and the counter of that.
+    usual: OnceLock<(u16, IntCounter)>,
 }
 
 impl Metrics {
@@ -59,9 +70,28 @@ impl Metrics {
 
     /// Records a response of a route.
     pub fn answered(&self, route: &str, status: u16, took: Duration) {
-        let code = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        self.requests.with_label_values(&[route, code.as_str()]).inc();
-        self.seconds.with_label_values(&[route]).observe(took.as_secs_f64());
+        self.answered_at(&RouteSeries::default(), route, status, took);
+    }
+
+    /// As [`Metrics::answered`], for a caller that keeps the series of the route.
+    pub(crate) fn answered_at(
+        &self,
+        series: &RouteSeries,
+        route: &str,
+        status: u16,
+        took: Duration,
+    ) {
+        let counter = || {
+            let code = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+            self.requests.with_label_values(&[route, code.as_str()])
+        };
+        let usual = (status < 400).then(|| series.usual.get_or_init(|| (status, counter())));
+        match usual.filter(|it| it.0 == status) {
+            Some((_, usual)) => usual.inc(),
+            None => counter().inc(),
+        }
+        let seconds = series.seconds.get_or_init(|| self.seconds.with_label_values(&[route]));
+        seconds.observe(took.as_secs_f64());
         self.counters.answered(status);
     }
 
@@ -99,4 +129,20 @@ pub fn add_gauges(registry: &Registry, name: &str, help: &str, labels: &[&str]) 
 #[expect(clippy::cast_precision_loss, reason = "a figure needs no more than 15 digits")]
 pub fn as_float(number: u64) -> f64 {
     number as f64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_status_of_a_route_has_its_own_count() {
+        let (metrics, series) = (Metrics::new(Arc::default()), RouteSeries::default());
+        for status in [404, 200, 304, 200, 404, 200] {
+            metrics.answered_at(&series, "Read", status, Duration::ZERO);
+        }
+        let count = |status| metrics.requests.with_label_values(&["Read", status]).get();
+        assert_eq!(["200", "304", "404"].map(count), [3, 1, 2]);
+        assert_eq!(metrics.seconds.with_label_values(&["Read"]).get_sample_count(), 6);
+    }
 }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,11 +17,12 @@ use runtime::tracer::Origin;
 use tokio::time::Instant;
 
 use crate::Gateway;
+use crate::admission::Target;
 use crate::consistency::RequestedConsistency;
-use crate::cors::{cors, is_cookie_valid};
+use crate::cors::is_cookie_valid;
 use crate::front::{ProtocolClaim, divert};
 use crate::limiter::{Visitor, is_of_console};
-use crate::peer::{Peer, Remote};
+use crate::peer::Peer;
 use crate::problem::{HEADER_TOO_LARGE, INTERNAL, respond};
 use crate::safety::{asks_for_password, leads_to_password, tls_required};
 
@@ -34,80 +36,90 @@ const EPOCH: HeaderName = HeaderName::from_static("roost-epoch");
 pub const SANDBOX: HeaderValue =
     HeaderValue::from_static("default-src 'none'; style-src 'unsafe-inline'; sandbox");
 
+const NO_STORE: HeaderValue = HeaderValue::from_static("no-store");
+const NO_SNIFF: HeaderValue = HeaderValue::from_static("nosniff");
+
 /// Longest value of one header, in bytes. A token has 122.
 pub(crate) const HEADER_BYTES_MAX: usize = 8 * 1024;
 
 type LayerState = (Arc<Gateway>, Arc<[ProtocolClaim]>);
 
-/// Runs all middleware as one layer: for each request, an axum layer clones all its inner layers.
+/// The middleware as an axum layer. It gives handlers the [`Arrival`] and the [`Visitor`] as extensions.
 pub(crate) async fn layer(
     State(state): State<Arc<LayerState>>,
-    Extension(remote): Extension<Remote>,
+    Extension(peer): Extension<Peer>,
     request: Request,
     next: Next,
 ) -> Response {
     let (gateway, claims) = &*state;
     let (head, body) = request.into_parts();
-    // No rule may keep an operator from the page that corrects it. Other protocols and routes may have the same paths.
-    let is_console = is_of_console(head.uri.path())
-        && head.extensions.get::<MatchedPath>().is_none_or(|it| it.as_str() == "/console")
-        && !claims.iter().any(|it| (it.recognises)(&head));
-    let request = Request::from_parts(head, body);
-    let routes = |request| divert(gateway, claims, request, next);
-    cors(&gateway.origins, request, |request| admit(gateway, remote, request, is_console, routes))
-        .await
+    let route = head.extensions.get::<MatchedPath>().cloned();
+    let route = route.as_ref().map(MatchedPath::as_str);
+    let is_free =
+        is_console(head.uri.path(), route) && !claims.iter().any(|it| (it.recognises)(&head));
+    let routes = |mut request: Request, arrival: Arrival, visitor: Visitor| {
+        request.extensions_mut().insert(arrival);
+        request.extensions_mut().insert(visitor);
+        divert(gateway, claims, request, next)
+    };
+    run(gateway, &peer, route, is_free, Request::from_parts(head, body), routes).await
 }
 
-/// Applies the rate limits to a request, and completes its response.
-async fn admit<F: Future<Output = Response>>(
+/// No rule may keep an operator from the page that corrects it. Other protocols and routes may have the same paths.
+pub(crate) fn is_console(path: &str, route: Option<&str>) -> bool {
+    route.is_none_or(|it| it == "/console") && is_of_console(path)
+}
+
+/// Applies CORS and the rate limits to a request, passes it to `next`, and completes its response. `route` is the pattern
+/// that its path has matched.
+pub(crate) async fn run<F: Future<Output = Response>>(
     gateway: &Gateway,
-    remote: Remote,
-    mut request: Request,
+    peer: &Peer,
+    route: Option<&str>,
     is_free: bool,
-    next: impl FnOnce(Request) -> F,
+    mut request: Request,
+    next: impl FnOnce(Request, Arrival, Visitor) -> F,
 ) -> Response {
+    let cors = gateway.origins.decide(&request);
+    if let Some(response) = cors.preflight() {
+        return cors.complete(response);
+    }
     let arrival = Arrival::of_request(gateway, &request);
-    let (method, path) = (request.method().clone(), request.uri().clone());
-    let route = request.extensions().get::<MatchedPath>().cloned();
-    let peer = Peer::of(remote, &gateway.trusted_proxies, &request);
-    request.extensions_mut().insert(arrival);
-    if !is_cookie_valid(request.headers(), &peer) {
+    let (method, uri) = (request.method().clone(), request.uri().clone());
+    if !is_cookie_valid(request.headers(), peer) {
         crate::cookie::keep_cross_site(request.headers_mut());
     }
-    let visitor = Visitor::new(&peer, request.headers());
-    request.extensions_mut().insert(peer);
-    request.extensions_mut().insert(visitor.clone());
+    let visitor = Visitor::new(peer, request.headers());
     let chosen = check(request.headers())
         .and_then(|()| RequestedConsistency::of(gateway, request.headers()));
     let lacks_tls = !gateway.plain_networks.admits(&visitor);
+    let target = Target::of(&method, &uri, route);
     let (chosen, admitted) = match chosen {
         Ok(_) if lacks_tls && leads_to_password(request.headers()) => (None, Err(tls_required())),
-        Ok(chosen) => (chosen, gateway.limiter.arrive(&visitor, &request, is_free).await),
+        Ok(chosen) => (chosen, gateway.limiter.arrive(&visitor, target, is_free).await),
         Err(problem) => (None, Err(problem)),
-    };
-    let handle = || match &chosen {
-        Some(chosen) => chosen.reads.scope(next(request)).left_future(),
-        None => next(request).right_future(),
     };
     let mut response = match admitted {
         Err(problem) => respond(&problem, arrival.trace),
-        Ok(_permit) => caught(handle()).await.unwrap_or_else(|Panicked| {
-            tracing::error!(trace = %arrival.trace, "request handler panicked");
-            let problem =
-                INTERNAL.because("Internal error: the request handler panicked. Report its id.");
-            respond(&problem, arrival.trace)
-        }),
+        Ok(_permit) => {
+            // Pinned here, so that the wrappers hold a pointer and not a copy.
+            let handler = pin!(next(request, arrival, visitor.clone()));
+            let handler = match &chosen {
+                Some(chosen) => chosen.reads.scope(handler).left_future(),
+                None => handler.right_future(),
+            };
+            caught(handler).await.unwrap_or_else(|Panicked| panicked(arrival.trace))
+        }
     };
     if lacks_tls && asks_for_password(response.headers()) {
         response = respond(&tls_required(), arrival.trace);
     }
     // Without the query string: it may hold secrets.
     let status = response.status().as_u16();
-    let named = (method.as_str(), route.as_ref().map_or("", MatchedPath::as_str));
-    arrival.end_with(gateway, named, format_args!("{method} {}", path.path()), &response);
-    let trace = HeaderValue::from_str(&arrival.trace.to_string()).expect("digits are ASCII");
+    let named = (method.as_str(), route.unwrap_or_default());
+    arrival.end_with(gateway, named, format_args!("{method} {}", uri.path()), &response);
     let headers = response.headers_mut();
-    headers.insert(REQUEST_ID, trace);
+    headers.insert(REQUEST_ID, request_id(arrival.trace));
     // A cluster that was never restored has incarnation 1.
     let incarnation = gateway.client.router().roster().incarnation();
     if incarnation > 1 {
@@ -115,9 +127,26 @@ async fn admit<F: Future<Output = Response>>(
     }
     gateway.limiter.write_headers(&visitor, headers);
     chosen.inspect(|it| it.write_headers(gateway, status, headers));
-    headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
-    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    response
+    headers.entry(header::CACHE_CONTROL).or_insert(NO_STORE);
+    headers.insert(header::X_CONTENT_TYPE_OPTIONS, NO_SNIFF);
+    cors.complete(response)
+}
+
+fn panicked(trace: Trace) -> Response {
+    tracing::error!(%trace, "request handler panicked");
+    respond(
+        &INTERNAL.because("Internal error: the request handler panicked. Report its id."),
+        trace,
+    )
+}
+
+/// The value of [`REQUEST_ID`]: the text of a trace, without the cost of formatting.
+pub(crate) fn request_id(trace: Trace) -> HeaderValue {
+    let digits = trace
+        .id
+        .to_be_bytes()
+        .map(|byte| [byte >> 4, byte & 0xf].map(|it| b"0123456789abcdef"[usize::from(it)]));
+    HeaderValue::from_bytes(digits.as_flattened()).expect("digits are ASCII")
 }
 
 fn check(headers: &HeaderMap) -> Result<(), Problem> {
@@ -238,7 +267,7 @@ impl Arrival {
             (self.waited(response), Outcome { method, route, status, problem });
         // Without a route it is a file of the web app, or a wrong address.
         if response.extensions().get::<Untraced>().is_some() || route.is_empty() && status < 500 {
-            arrival.log(what, outcome);
+            arrival.log(what, outcome, arrival.at.elapsed());
         } else {
             arrival.end(gateway, what, outcome);
         }
@@ -246,9 +275,10 @@ impl Arrival {
 
     /// Logs the outcome, and records the span if the request is sampled, has failed or was slow.
     pub fn end(&self, gateway: &Gateway, what: fmt::Arguments<'_>, outcome: Outcome<'_>) {
-        self.log(what, outcome);
+        let took = self.at.elapsed();
+        self.log(what, outcome, took);
         let Outcome { method, route, status, problem } = outcome;
-        let (client, took, is_error) = (&gateway.client, self.at.elapsed(), status >= 500);
+        let (client, is_error) = (&gateway.client, status >= 500);
         if !self.trace.is_sampled() && !client.tracer().keeps(is_error, took, || client.now()) {
             return;
         }
@@ -271,8 +301,13 @@ impl Arrival {
         client.tracer().record([span]);
     }
 
-    fn log(&self, what: fmt::Arguments<'_>, Outcome { route, status, .. }: Outcome<'_>) {
-        let (trace, took) = (self.trace, self.at.elapsed());
+    fn log(
+        &self,
+        what: fmt::Arguments<'_>,
+        Outcome { route, status, .. }: Outcome<'_>,
+        took: Duration,
+    ) {
+        let trace = self.trace;
         if status == 500 {
             tracing::warn!(target: TARGET, %trace, status, ?took, route, "{what}");
         } else if took >= SLOW {
@@ -349,6 +384,13 @@ mod tests {
                 assert_eq!(&bytes[3..35], trace.to_string().as_bytes());
             }
         });
+    }
+
+    #[test]
+    fn the_request_id_is_the_text_of_the_trace() {
+        for trace in [1, 0x0123_4567_89ab_cdef << 64, u128::MAX].map(Trace::unsampled) {
+            assert_eq!(request_id(trace), trace.to_string());
+        }
     }
 
     #[test]

@@ -24,6 +24,9 @@ use crate::front::{HostClaim, ProtocolClaim};
 use crate::job_runner::Worker;
 use crate::keys::ScopeDeclarations;
 use crate::openapi::Description;
+use crate::responder::Responder;
+use crate::route_table::RouteTable;
+use crate::serve::EndpointRoute;
 use crate::site::Site;
 use crate::status::Figures;
 
@@ -78,14 +81,16 @@ pub struct Mount<'a> {
     pub fallback: fn(&Request, &Site) -> Option<Response>,
     pub(crate) declarations: ScopeDeclarations,
     pub(crate) routes: Router,
+    /// The paths of `routes`, with the endpoints of the services.
+    pub(crate) table: RouteTable<EndpointRoute>,
     /// The first error from adding a route.
     pub(crate) route_error: Option<OpenError>,
     pub(crate) claims: Vec<ProtocolClaim>,
     pub(crate) host_claims: Vec<HostClaim>,
     pub(crate) provided: Extensions,
     pub(crate) connections: ConnectionTracker,
-    /// Receives the router once all parts are open.
-    pub(crate) opened: watch::Sender<Option<Router>>,
+    /// Receives the responder once all parts are open.
+    pub(crate) opened: watch::Sender<Option<Responder>>,
 }
 
 impl Configured {
@@ -163,7 +168,10 @@ impl Mount<'_> {
         }
         let routes = std::mem::take(&mut self.routes);
         match catch_unwind(AssertUnwindSafe(|| routes.route(path, served))) {
-            Ok(routes) => self.routes = routes,
+            Ok(routes) => {
+                self.routes = routes;
+                self.table.add_path(path);
+            }
             Err(panic) => {
                 self.route_error = Some(OpenError::Route(path.to_owned(), panic_text(&*panic)));
             }

@@ -8,13 +8,12 @@ use axum::extract::Request;
 use axum::http::uri::{Authority, PathAndQuery};
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::{Extension, Router};
-use tower_layer::Layer;
 
 use crate::adapter::AdapterRequest;
 use crate::own_port::{Accepted, Port};
 use crate::part::{Mount, OpenError};
 use crate::peer::Remote;
+use crate::responder::Responder;
 
 pub const HTTP_PORT: u16 = 80;
 
@@ -29,7 +28,7 @@ struct PlainPort {
 impl Mount<'_> {
     /// Listens for plain HTTP. Requests that no part claims by their host are redirected to HTTPS.
     pub fn listen_plain(&mut self, address: SocketAddr) -> Result<(), OpenError> {
-        let mark = Extension(PlainPort { https_port: self.config.listen.port() });
+        let mark = PlainPort { https_port: self.config.listen.port() };
         let (opened, connections) = (self.opened.subscribe(), self.connections.clone());
         let port = Port { name: "plain_port", address, plain_refusal: None };
         self.listen(port, move |Accepted { stream, from, connection, .. }| {
@@ -37,7 +36,10 @@ impl Mount<'_> {
             async move {
                 let router = opened.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
                 let Some(router) = router else { return };
-                let router = Router::new().fallback_service(mark.layer(router));
+                let router = Responder::new(move |mut request, remote, connection| {
+                    request.extensions_mut().insert(mark);
+                    router.respond(request, remote, connection)
+                });
                 let remote = Remote { address: from.ip(), is_secure: false };
                 connections.serve(stream, remote, router, connection).await;
             }

@@ -5,9 +5,9 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
-use axum::Router;
 use axum::body::Body;
-use axum::extract::{Extension, Request};
+use axum::extract::rejection::RawPathParamsRejection;
+use axum::extract::{Extension, RawPathParams, Request};
 use axum::middleware::from_fn_with_state;
 use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter, on, put};
@@ -29,7 +29,7 @@ use crate::driver::Driver;
 use crate::endpoint::Endpoint;
 use crate::job_runner::Worker;
 use crate::keys::{KeyCache, ScopeDeclarations};
-use crate::limiter::{KnownRoutes, Limiter, is_default};
+use crate::limiter::{KnownRoutes, Limiter, Visitor, is_default};
 use crate::metrics::Metrics;
 use crate::middleware::{self, Arrival};
 use crate::openapi::{self, Description};
@@ -38,9 +38,11 @@ use crate::part::{Configured, Mount, OpenError};
 use crate::ports::Ports;
 use crate::prefix::{Prefixes, is_application, move_routes, stable};
 use crate::problem::{METHOD_NOT_ALLOWED, NOT_FOUND, respond};
+use crate::responder::Responder;
+use crate::route_table::RouteTable;
 use crate::safety::{PlainNetworks, Safety, is_local};
 use crate::scheduler::Scheduler;
-use crate::serve::{PathParts, serve};
+use crate::serve::{EndpointRoute, serve};
 use crate::site::{self, Registration, Site};
 use crate::{cookie, front};
 
@@ -92,7 +94,7 @@ pub struct Setup {
 /// The result of [`Gateway::open`].
 pub struct Opened {
     pub gateway: Arc<Gateway>,
-    pub router: Router,
+    pub router: Responder,
     /// Holds pending counting commands; flush it at shutdown.
     pub batcher: CommandBatcher,
     /// The workers of the parts, for the pool.
@@ -127,6 +129,7 @@ impl Gateway {
             fallback: |_, _| None,
             declarations: ScopeDeclarations::default(),
             routes,
+            table: RouteTable::new(),
             route_error: None,
             claims,
             host_claims,
@@ -135,7 +138,7 @@ impl Gateway {
             opened: watch::Sender::new(None),
         };
         for endpoint in &endpoints {
-            node.route(endpoint.route.path, serving(&gateway, endpoint));
+            add_endpoint(&mut node, endpoint.route.path, endpoint);
         }
         let cookie = put(cookie::keep).delete(cookie::forget).with_state(Arc::clone(&gateway));
         node.route(cookie::PATH, cookie);
@@ -167,7 +170,8 @@ impl Gateway {
             .method_not_allowed_fallback(method_not_allowed)
             .layer(from_fn_with_state(state, middleware::layer))
             .with_state(());
-        let app = front::before(app, &gateway, host_claims, claims, &endpoints, prefixes);
+        let app =
+            front::before((node.table, app), &gateway, host_claims, claims, &endpoints, prefixes);
         let release = gateway.client.node().registry().catalog().map(|it| it.release);
         let document =
             move || Bytes::from(openapi::document(&endpoints, description, release).to_string());
@@ -280,8 +284,7 @@ fn share_paths_of_protocols(node: &mut Mount<'_>, endpoints: &[Arc<Endpoint>]) {
     for endpoint in endpoints.iter().filter(|it| !it.has_own_prefix) {
         let path = stable(endpoint.route.path);
         if path != endpoint.route.path && node.description.mounted.contains(&*path) {
-            let served = serving(&node.gateway, endpoint);
-            node.route(&path, served);
+            add_endpoint(node, &path, endpoint);
         }
     }
 }
@@ -304,12 +307,31 @@ pub(crate) fn filter(method: Method) -> MethodFilter {
     }
 }
 
+/// Serves an endpoint at a path, with and without a trailing slash.
+fn add_endpoint(node: &mut Mount<'_>, path: &str, endpoint: &Arc<Endpoint>) {
+    let served = serving(&node.gateway, endpoint);
+    node.route(path, served);
+    for path in [path.to_owned()].into_iter().chain((path != "/").then(|| format!("{path}/"))) {
+        let (gateway, method) = (Arc::clone(&node.gateway), endpoint.route.method.name());
+        let route = EndpointRoute { gateway, endpoint: Arc::clone(endpoint), path: path.clone() };
+        node.table.add_method(&path, method, route);
+    }
+}
+
+/// An endpoint as an axum handler, for `HEAD`, the header `Allow`, and conflicts with the routes of parts.
 fn serving(gateway: &Arc<Gateway>, endpoint: &Arc<Endpoint>) -> MethodRouter {
     let method = filter(endpoint.route.method);
     let (gateway, endpoint) = (Arc::clone(gateway), Arc::clone(endpoint));
-    on(method, move |Extension(arrival): Extension<Arrival>, parts: PathParts, request: Request| {
-        serve(gateway, endpoint, arrival, parts, request)
-    })
+    let handler = move |Extension(arrival): Extension<Arrival>,
+                        Extension(visitor): Extension<Visitor>,
+                        parts: Result<RawPathParams, RawPathParamsRejection>,
+                        request: Request| async move {
+        let parts = parts.ok().map(|parts| {
+            parts.iter().map(|(name, text)| (name.to_owned(), text.to_owned())).collect()
+        });
+        serve(&gateway, &endpoint, arrival, visitor, parts, request).await
+    };
+    on(method, handler)
 }
 
 async fn method_not_allowed(Extension(arrival): Extension<Arrival>, request: Request) -> Response {

@@ -5,6 +5,7 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fmt;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -140,8 +141,12 @@ impl Drop for QueuedRequest<'_> {
 }
 
 fn count_down(counts: &mut BTreeMap<Flow, usize>, flow: Flow, by: usize) {
-    if let Some(count) = counts.remove(&flow).filter(|it| *it > by) {
-        counts.insert(flow, count - by);
+    match counts.entry(flow) {
+        Entry::Occupied(mut count) if *count.get() > by => *count.get_mut() -= by,
+        Entry::Occupied(count) => {
+            count.remove();
+        }
+        Entry::Vacant(_) => {}
     }
 }
 

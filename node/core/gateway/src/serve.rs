@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::Body;
-use axum::extract::rejection::RawPathParamsRejection;
-use axum::extract::{RawPathParams, Request};
+use axum::body::{Body, HttpBody};
+use axum::extract::Request;
+use axum::http::header::CONTENT_LENGTH;
 use axum::http::request::Parts;
 use axum::response::Response;
 use base::accounts::api::Token;
@@ -13,7 +13,7 @@ use bytes::Bytes;
 use entity::route::Access;
 use entity::{Caller, Method, Problem};
 use runtime::reads::Reads;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 
 use crate::admission::{Credentials, Entry};
 use crate::authentication::{NOTHING, token_invalid};
@@ -22,7 +22,8 @@ use crate::compression::Compression;
 use crate::endpoint::Endpoint;
 use crate::idempotency::{HEADER, IdempotencyKey, UNIQUE_KEY_CHARS_MIN};
 use crate::limiter::{Scope, Visitor};
-use crate::middleware::Arrival;
+use crate::middleware::{self, Arrival, is_console};
+use crate::peer::Peer;
 use crate::problem::{NOT_FOUND, TOKEN_INVALID, late, respond};
 use crate::{Gateway, answer, body, versions};
 
@@ -32,23 +33,55 @@ const BODY_PROMPT: Duration = Duration::from_millis(100);
 /// Its reply is a token, and its request has no secret but the old token and the key.
 const REFRESH_PATH: &str = "/v2/me/session/refresh";
 
-/// The path parameters, or why they are invalid.
-pub(crate) type PathParts = Result<RawPathParams, RawPathParamsRejection>;
+/// The names and decoded values of the path parameters; none if one is not UTF-8.
+pub(crate) type PathParts = Option<Vec<(String, String)>>;
 
+/// An endpoint at one of its paths.
+pub(crate) struct EndpointRoute {
+    pub(crate) gateway: Arc<Gateway>,
+    pub(crate) endpoint: Arc<Endpoint>,
+    pub(crate) path: String,
+}
+
+impl EndpointRoute {
+    /// Serves a request that no claim recognises. The middleware and [`serve`] are one future.
+    pub(crate) async fn respond(
+        self: Arc<Self>,
+        peer: Peer,
+        parts: PathParts,
+        request: Request,
+    ) -> Response {
+        let (Self { gateway, endpoint, .. }, route) = (&*self, Some(self.path.as_str()));
+        let is_free = is_console(request.uri().path(), route);
+        let next = |request: Request, arrival: Arrival, visitor: Visitor| {
+            serve(gateway, endpoint, arrival, visitor, parts, request)
+        };
+        let mut response = middleware::run(gateway, &peer, route, is_free, request, next).await;
+        if let Some(length) = response.body().size_hint().exact() {
+            response.headers_mut().entry(CONTENT_LENGTH).or_insert_with(|| length.into());
+        }
+        response
+    }
+}
+
+/// Serves a request that has passed the middleware.
 pub(crate) async fn serve(
-    gateway: Arc<Gateway>,
-    endpoint: Arc<Endpoint>,
+    gateway: &Arc<Gateway>,
+    endpoint: &Arc<Endpoint>,
     arrival: Arrival,
+    mut visitor: Visitor,
     parts: PathParts,
     request: Request,
 ) -> Response {
-    if request.method().is_safe() {
+    let (mut head, body) = request.into_parts();
+    if head.method.is_safe() {
         Reads::allow_replicas();
     }
-    let response = attempt(&gateway, &endpoint, arrival, parts, request).await;
+    endpoint.take_key(&mut head.headers, &mut visitor);
+    let response = attempt(gateway, endpoint, arrival, &visitor, parts, (&head, body)).await;
     let response = response.unwrap_or_else(|problem| respond(&problem, arrival.trace));
-    let status = response.status().as_u16();
-    gateway.metrics.answered(endpoint.route.name, status, arrival.at.elapsed());
+    let (status, took) = (response.status().as_u16(), arrival.at.elapsed());
+    gateway.metrics.answered_at(&endpoint.series, endpoint.route.name, status, took);
     response
 }
 
@@ -56,23 +89,21 @@ async fn attempt(
     gateway: &Arc<Gateway>,
     endpoint: &Arc<Endpoint>,
     arrival: Arrival,
+    visitor: &Visitor,
     parts: PathParts,
-    request: Request,
+    (head, body): (&Parts, Body),
 ) -> Result<Response, Problem> {
-    let (mut head, body) = request.into_parts();
-    endpoint.take_key(&mut head);
     let access = endpoint.route.access;
     if access != Access::Operator {
         gateway.scheduler.check_room()?;
     }
-    let (visitor, target) = (Visitor::of(&head), endpoint.bare_target());
+    let target = endpoint.bare_target();
     let entry = Entry { arrival, visitor, target, access, scope: Scope::Input };
-    let (mut caller, mut has_token_ended) = authorize(gateway, entry, &head).await?;
+    let (mut caller, mut has_token_ended) = authorize(gateway, entry, head).await?;
     // A caller with an invalid token learns nothing about its input.
     let conceal = move |problem| if has_token_ended { token_invalid() } else { problem };
     // A path parameter that is not UTF-8 names no resource.
-    let parts = parts.ok().ok_or_else(|| conceal(NOT_FOUND.because(NOTHING)))?;
-    let parts = parts.iter().map(|(name, text)| (name.to_owned(), text.to_owned()));
+    let parts = parts.ok_or_else(|| conceal(NOT_FOUND.because(NOTHING)))?;
     versions::check(endpoint, &head.headers).map_err(conceal)?;
     if endpoint.route.method.has_body() && bulk::is_bulk(&head.headers) {
         let bulk = BulkRequest {
@@ -80,23 +111,22 @@ async fn attempt(
             endpoint: Arc::clone(endpoint),
             arrival,
             caller,
-            visitor: Visitor::of(&head).without_headers(),
-            parts: parts.collect(),
+            visitor: visitor.without_headers(),
+            parts,
             key: endpoint.sent_key(&head.headers)?,
-            head,
+            head: head.clone(),
         };
         return Ok(bulk.respond(body));
     }
-    let body = read_body(gateway, endpoint, arrival, &head, body).await.map_err(conceal)?;
-    let input = endpoint.input(parts, head.uri.query().unwrap_or_default(), &body);
+    let body = read_body(gateway, endpoint, arrival, head, body).await.map_err(conceal)?;
+    let input = endpoint.input(parts.into_iter(), head.uri.query().unwrap_or_default(), &body);
     let mut input = input.map_err(conceal)?;
     input.fields.extend(endpoint.header_fields(&head.headers));
-    let naming = idempotency_key(gateway, endpoint, &caller, &head, &body);
-    let key = timeout_at(arrival.deadline, naming).await.unwrap_or_else(|_| Err(late()));
+    let key = idempotency_key(gateway, endpoint, arrival.deadline, &caller, head, &body).await;
     let key = key.map_err(|it| if it.class.status < 500 { conceal(it) } else { it })?;
     let entry = Entry { target: endpoint.target(&input), ..entry };
     if arrival.at.elapsed() >= BODY_PROMPT {
-        (caller, has_token_ended) = authorize(gateway, entry, &head).await?;
+        (caller, has_token_ended) = authorize(gateway, entry, head).await?;
     }
     let mut pass = if has_token_ended {
         // The token may be forged, so it must not count against the limits of the account that it names.
@@ -114,7 +144,7 @@ async fn attempt(
     }
     let reply = pass.serve(endpoint, &input).await?;
     let response = answer::respond(endpoint, arrival.trace, &head.headers, reply)?;
-    let mut response = Compression::of(&head).apply(response).await?;
+    let mut response = Compression::of(head).apply(response).await?;
     if let Some(seconds) = endpoint.route.max_age_seconds.filter(|_| pass.acts_for.is_none()) {
         answer::allow_caching(response.headers_mut(), pass.caller(), seconds);
     }
@@ -166,6 +196,7 @@ async fn read_body(
 async fn idempotency_key(
     gateway: &Gateway,
     endpoint: &Endpoint,
+    deadline: Instant,
     caller: &Caller,
     head: &Parts,
     body: &Bytes,
@@ -175,5 +206,22 @@ async fn idempotency_key(
     }
     let Some(key) = endpoint.sent_key(&head.headers)? else { return Ok(None) };
     let fingerprint = endpoint.fingerprint(head, body);
-    key.of(&gateway.driver, caller, fingerprint).await.map(Some)
+    // Boxed to keep the future small for requests without a key.
+    let naming = Box::pin(key.of(&gateway.driver, caller, fingerprint));
+    timeout_at(deadline, naming).await.unwrap_or_else(|_| Err(late())).map(Some)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each request allocates and touches this future. Box what only few requests await.
+    #[test]
+    fn the_future_of_a_request_is_small() {
+        fn bytes<A, B, C, D, F>(_: &impl Fn(A, B, C, D) -> F) -> usize {
+            size_of::<F>()
+        }
+        let bytes = bytes(&EndpointRoute::respond);
+        assert!(bytes <= 6 * 1024, "{bytes}");
+    }
 }

@@ -6,7 +6,6 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use config::Config;
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -17,6 +16,7 @@ use tokio::time::{interval, sleep, timeout};
 use crate::certificates::CertificateSource;
 use crate::connections::{Connection, ConnectionTracker};
 use crate::peer::Remote;
+use crate::responder::Responder;
 use crate::tls::{AcceptedTls, PLAIN_REFUSED, Tls};
 
 /// Pause after a failed accept, which is nearly always a lack of file descriptors.
@@ -55,7 +55,7 @@ impl ConnectionProtocol {
         self,
         stream: TcpStream,
         from: SocketAddr,
-        router: Router,
+        router: Responder,
         held: Arc<Connection>,
     ) {
         let greeting = self.tls.greet(stream, from.ip(), PLAIN_REFUSED);
@@ -106,7 +106,7 @@ impl Server {
 
     /// Serves each new connection with the current `router`, until `stop`. Then drains requests in flight, for at most
     /// [`DRAIN_MAX`](crate::connections::DRAIN_MAX).
-    pub async fn run(mut self, router: watch::Receiver<Router>, stop: impl Future<Output = ()>) {
+    pub async fn run(mut self, router: watch::Receiver<Responder>, stop: impl Future<Output = ()>) {
         let mut connections = JoinSet::new();
         let mut stop = pin!(stop);
         let (mut renewal, mut accepted) = (interval(RENEW_PERIOD), 0_u64);

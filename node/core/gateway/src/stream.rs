@@ -184,7 +184,8 @@ impl RequestScanState {
     /// Scans bytes that were read. Returns their replacement, if anything has to be encoded.
     pub(crate) fn advance(&mut self, bytes: &[u8]) -> Option<Vec<u8>> {
         let (mut encoded, mut copied) = (Vec::new(), 0);
-        for (at, byte) in bytes.iter().enumerate() {
+        let mut unread = bytes.iter().enumerate();
+        while let Some((at, byte)) = unread.next() {
             let rest = (bytes.len() - at) as u64;
             *self = match (*self, *byte) {
                 (Self::Unknown, _) => break,
@@ -200,7 +201,13 @@ impl RequestScanState {
                 (Self::Start, _) => Self::Path,
                 (Self::LineStart, b'\n') => Self::BehindHead(0),
                 (Self::Path | Self::Query | Self::Header, b'\n') => Self::LineStart,
-                (Self::LineStart | Self::Header, _) => Self::Header,
+                (Self::LineStart | Self::Header, _) => {
+                    if unread.any(|it| *it.1 == b'\n') {
+                        Self::LineStart
+                    } else {
+                        Self::Header
+                    }
+                }
                 (Self::Path, b'?') => Self::Query,
                 (Self::Query, b'"' | b'<' | b'>') => {
                     encoded.extend_from_slice(&bytes[copied..at]);

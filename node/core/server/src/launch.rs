@@ -49,7 +49,7 @@ use gateway::part::{Configured, OpenError};
 use gateway::plugin::{CompositionError, Contents, check_unique};
 use gateway::safety::{SAFETY, Safety, is_local};
 use gateway::site::{SITE, Site};
-use gateway::{CommandBatcher, ConnectionTracker, Gateway, Opened, Ports, Setup};
+use gateway::{CommandBatcher, ConnectionTracker, Gateway, Opened, Ports, Responder, Setup};
 use quic::identity::IdentityError;
 use raft::timing::Timing;
 use runtime::client::Client;
@@ -69,7 +69,7 @@ const REPLACE_AFTER: Duration = Duration::from_mins(10);
 pub struct ServingNode {
     running: AssembledNode,
     gateway: Arc<Gateway>,
-    router: axum::Router,
+    router: Responder,
     certificates: HostCertificates,
     blobs: operator::BlobReadiness,
     batcher: CommandBatcher,
@@ -205,7 +205,7 @@ impl ServingNode {
         self.running.client()
     }
 
-    pub fn router(&self) -> axum::Router {
+    pub fn router(&self) -> Responder {
         self.router.clone()
     }
 

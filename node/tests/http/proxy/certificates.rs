@@ -84,7 +84,7 @@ async fn with_stand_in(pebble: &Pebble, routes: impl FnOnce(&str) -> Router) -> 
     let server = Server::bind(&config).expect("a port is free");
     let url = format!("https://{}", server.address().expect("it is bound"));
     let mut tasks = JoinSet::new();
-    tasks.spawn(server.run(watch::channel(routes(&url)).1, std::future::pending()));
+    tasks.spawn(server.run(watch::channel(routes(&url).into()).1, std::future::pending()));
     let config = pebble.config().with("acme", "contact", "ops@example.com");
     (Rig::start(&config.with("acme", "directory", format!("{url}/dir"))).await, tasks)
 }

@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use base::limits::api::{CounterId, Part, SetLimit};
 use base::limits::meter::RateLimitVerdict;
@@ -77,11 +76,6 @@ impl Visitor {
     /// never exempt: otherwise a proxy that is missing in `trusted_proxies` would turn the limit off.
     pub(super) fn may_be_exempt(&self, target: Target<'_>) -> bool {
         !(self.is_relayed && self.address.is_loopback() && target.path == REGISTRATION)
-    }
-
-    /// The client of a request that has passed the middleware.
-    pub(crate) fn of(head: &Parts) -> &Self {
-        head.extensions.get().expect("the middleware has put it there")
     }
 
     /// The client of a line of a bulk request. It gets no rate limit headers.
@@ -211,14 +205,15 @@ fn write(all: &[QuotaStatus], tightest: &QuotaStatus, headers: &mut HeaderMap, n
     };
     let mut standing = String::with_capacity(48 * all.len());
     for QuotaStatus { rule, remaining, reset_seconds, .. } in all {
-        let comma = if standing.is_empty() { "" } else { ", " };
-        let name = &rule.rule.name;
-        write!(standing, "{comma}\"{name}\";r={remaining};t={reset_seconds}")
-            .expect("a string takes any text");
+        if !standing.is_empty() {
+            standing.push_str(", ");
+        }
+        standing.push_str(&rule.standing_prefix);
+        write!(standing, "{remaining};t={reset_seconds}").expect("a string takes any text");
     }
     headers.insert(POLICY, policy);
     headers.insert(RATE_LIMIT, HeaderValue::from_str(&standing).expect("names are ASCII"));
-    headers.insert(LIMIT, HeaderValue::from(tightest.rule.rule.limit));
+    headers.insert(LIMIT, tightest.rule.limit.clone());
     headers.insert(REMAINING, HeaderValue::from(tightest.remaining));
     // Unix time in seconds, rounded up.
     let reset = (now + Duration::from_secs(tightest.reset_seconds)).micros().div_ceil(1_000_000);

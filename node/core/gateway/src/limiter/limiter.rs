@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use axum::extract::Request;
 use axum::http::HeaderMap;
 use base::limits::api::{CounterId, Mode, Part, SetLimit};
 use base::limits::rule::MEMBER_RULES;
@@ -60,15 +59,16 @@ pub enum Scope {
 /// An admitted request. It counts as running until this is dropped.
 #[derive(Debug)]
 pub(crate) struct Permit {
-    limiter: Limiter,
+    /// None while there are no counters.
+    limiter: Option<Limiter>,
     counters: Vec<CounterId>,
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        if !self.counters.is_empty() {
-            let now = self.limiter.now();
-            self.limiter.0.table.with(|table| {
+        if let Some(limiter) = &self.limiter {
+            let now = limiter.now();
+            limiter.0.table.with(|table| {
                 self.counters.iter().for_each(|id| table.end(*id, now));
             });
         }
@@ -117,10 +117,9 @@ impl Limiter {
     pub(crate) fn arrive(
         &self,
         visitor: &Visitor,
-        request: &Request,
+        target: Target<'_>,
         is_free: bool,
     ) -> impl Future<Output = Result<Permit, Problem>> + use<> {
-        let target = Target::of(request.method(), request.uri(), request.extensions());
         // It is then treated as a health check, which also gets the headers.
         let target = if is_free { Target { path: FREE[0], ..target } } else { target };
         held_back(self.decide(visitor, &LimitedRequest { target, account: None }, Scope::Arrival))
@@ -163,12 +162,12 @@ impl Limiter {
         self.wake(now);
         let (method, path) = (asked.target.method, &*as_documented(asked.target.path));
         let is_free = FREE.contains(&path);
-        let mut permit = Permit { limiter: self.clone(), counters: Vec::new() };
+        let mut permit = Permit { limiter: None, counters: Vec::new() };
         let mut delay = Duration::ZERO;
         for rule in rules.iter().filter(|it| it.is_due(scope)) {
             let is_of_server =
                 visitor.acts_for.is_some() && MEMBER_RULES.contains(&rule.rule.name.as_str());
-            if is_of_server || !rule.wide.concerns(method, path) {
+            if is_of_server || !rule.concerns(method, path) {
                 continue;
             }
             if is_free || (rule.exempts(visitor.address) && visitor.may_be_exempt(asked.target)) {
@@ -182,6 +181,7 @@ impl Limiter {
             let verdict = self.0.table.with(|it| it.take(id, &rule.quota, now, units));
             rule.count(verdict.is_allowed);
             if verdict.is_allowed && rule.is_parallel() {
+                permit.limiter.get_or_insert_with(|| self.clone());
                 permit.counters.push(id);
             }
             // Dry-run rules are invisible to clients.

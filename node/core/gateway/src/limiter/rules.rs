@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
+use std::ops::BitOr;
 use std::sync::{Arc, OnceLock};
 
 use axum::http::HeaderValue;
@@ -42,6 +43,12 @@ pub(super) struct CompiledRule {
     needs_input: bool,
     /// Its entry in `RateLimit-Policy`.
     pub(super) policy: HeaderValue,
+    /// Its entry in `RateLimit`, up to the remaining units.
+    pub(super) standing_prefix: String,
+    /// Its `X-RateLimit-Limit`.
+    pub(super) limit: HeaderValue,
+    /// The [`length_bit`] of each path that it may count, which spares most requests the comparison with its routes.
+    path_lengths: u128,
     passed: IntCounter,
     refused: IntCounter,
     would_refuse: IntCounter,
@@ -99,7 +106,27 @@ impl CompiledRule {
         };
         let policy = HeaderValue::from_str(&policy).expect("names are ASCII");
         let (quota, wide) = (rule.quota(), widen(&rule, aliases));
-        Self { rule, wide, quota, source, needs_input, policy, passed, refused, would_refuse }
+        let (standing_prefix, limit) = (format!("\"{name}\";r="), HeaderValue::from(*limit));
+        let path_lengths = path_lengths(&wide.routes);
+        Self {
+            rule,
+            wide,
+            quota,
+            source,
+            needs_input,
+            policy,
+            standing_prefix,
+            limit,
+            path_lengths,
+            passed,
+            refused,
+            would_refuse,
+        }
+    }
+
+    /// Whether requests to a route are counted.
+    pub(super) fn concerns(&self, method: &str, path: &str) -> bool {
+        self.path_lengths & length_bit(path) != 0 && self.wide.concerns(method, path)
     }
 
     /// Whether the rule is applied in this scope.
@@ -137,6 +164,19 @@ impl CompiledRule {
             would_refuse: self.would_refuse.get(),
         }
     }
+}
+
+/// The bit for the length of a path. The longest paths share one.
+fn length_bit(path: &str) -> u128 {
+    1 << path.len().min(127)
+}
+
+fn path_lengths(routes: &[RoutePattern]) -> u128 {
+    let lengths = routes.iter().map(|pattern| {
+        let text = pattern.to_string();
+        if text.ends_with('*') { u128::MAX } else { length_bit(path_of(&text)) }
+    });
+    lengths.reduce(BitOr::bitor).unwrap_or(u128::MAX)
 }
 
 pub const LIMITS: Section = Section::list("limits");
@@ -490,6 +530,22 @@ mod tests {
         assert_eq!(found, expected);
         assert!(!rules.is_outdated(&of_operators));
         assert!(rules.is_outdated(&[]));
+    }
+
+    #[test]
+    fn the_lengths_of_paths_hide_no_route_of_a_rule() {
+        let long = format!("/{}", "a".repeat(127));
+        for routes in [vec![], vec!["PUT /a", "/bc"], vec!["/a", "GET /b*"], vec![long.as_str()]] {
+            let rule: SetLimit =
+                from_value(json!({ "name": "a", "limit": 1, "routes": routes })).expect("a rule");
+            let compiled = CompiledRule::new(rule.clone(), Source::Settings, &[], &counters());
+            for method in ["GET", "PUT"] {
+                for path in ["", "/a", "/b", "/bc", "/bcd", long.as_str()] {
+                    let expected = rule.concerns(method, path);
+                    assert_eq!(compiled.concerns(method, path), expected, "{routes:?} {path}");
+                }
+            }
+        }
     }
 
     #[test]

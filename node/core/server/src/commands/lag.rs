@@ -3,13 +3,12 @@
 //!
 //! The lag travels over the standard input of a node, which only its parent has: no setting or route changes a clock.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
-use axum::extract::Request;
 use axum::http::header::UPGRADE;
-use axum::middleware::{Next, from_fn};
 use boot::world::{self, SystemClock};
+use gateway::Responder;
 use runtime::clock::Clock;
 use tokio::sync::watch;
 
@@ -77,21 +76,21 @@ impl ClockLag {
 
 /// Delays the writes and sockets of clients other than the demo while the node has a lag: they would get a date in the
 /// past.
-pub(super) fn hold_writes(router: Router, lag: watch::Receiver<Duration>) -> Router {
+pub(super) fn hold_writes(router: Responder, lag: watch::Receiver<Duration>) -> Responder {
     if lag.borrow().is_zero() {
         return router;
     }
-    router.layer(from_fn(move |request: Request, next: Next| {
-        let mut lag = lag.clone();
+    Responder::new(move |request, remote, connection| {
+        let (mut lag, router, connection) = (lag.clone(), router.clone(), Arc::clone(connection));
         let key = request.headers().get("idempotency-key");
         let is_demo = key.is_some_and(|it| it.as_bytes().starts_with(DEMO_KEY_PREFIX.as_bytes()));
         let is_read = request.method().is_safe() && !request.headers().contains_key(UPGRADE);
-        async move {
+        Box::pin(async move {
             if !is_demo && !is_read {
                 // Without a sender the node is stopping.
                 lag.wait_for(Duration::is_zero).await.map(drop).ok();
             }
-            next.run(request).await
-        }
-    }))
+            router.respond(request, remote, &connection).await
+        })
+    })
 }

@@ -244,7 +244,7 @@ async fn serve(
     let server = Server::bind(&config)?;
     let (address, certificates) = (server.address()?, server.certificates());
     let (why, waits) = watch::channel("the node is starting".to_owned());
-    let (pages, shown) = watch::channel(waiting(waits));
+    let (pages, shown) = watch::channel(waiting(waits).into());
     let mut serve = pin!(server.run(shown, stop));
     let config = Arc::new(config);
     let launched = Arc::clone(&config);
