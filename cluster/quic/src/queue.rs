@@ -27,16 +27,17 @@ struct QueuedFrames {
 impl StreamSendQueue {
     /// Adds a message, or drops it when too much is waiting.
     pub(crate) fn push(&self, message: Bytes) {
-        let is_taken = self.waiting.with(|waiting| {
+        let is_first = self.waiting.with(|waiting| {
             if waiting.bytes + message.len() > QUEUE_BYTES_MAX {
                 waiting.dropped += 1;
                 return false;
             }
             waiting.bytes += message.len();
             waiting.messages.push_back(message);
-            true
+            waiting.messages.len() == 1
         });
-        if is_taken {
+        // The writer waits only while the queue is empty.
+        if is_first {
             self.news.notify_one();
         }
     }
@@ -55,7 +56,10 @@ impl StreamSendQueue {
         // Other tasks add their messages of the same moment to this write: a datagram costs as much as many messages.
         yield_now().await;
         self.waiting.with(|waiting| {
-            let (mut batch, mut piece) = (Vec::new(), BytesMut::new());
+            let short = waiting.messages.iter().take(BATCH_MESSAGES_MAX).map(Bytes::len);
+            let short = short.filter(|it| *it <= COPIED_BYTES_MAX);
+            let capacity = short.map(|it| LENGTH_BYTES + it).sum::<usize>().min(BATCH_BYTES);
+            let (mut batch, mut piece) = (Vec::new(), BytesMut::with_capacity(capacity));
             let (mut bytes, mut messages) = (0, 0);
             while bytes < BATCH_BYTES && messages < BATCH_MESSAGES_MAX {
                 let Some(message) = waiting.messages.pop_front() else { break };

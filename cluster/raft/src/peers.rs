@@ -78,6 +78,14 @@ pub struct PeerRequest {
     number: u64,
 }
 
+/// An encoded message that has not been [transmitted](Peers::transmit) yet.
+#[derive(Debug)]
+pub struct OutgoingMessage {
+    to: NodeId,
+    lane: Lane,
+    bytes: Bytes,
+}
+
 const NOTIFY: u8 = 0;
 const ASK: u8 = 1;
 const ANSWER: u8 = 2;
@@ -141,6 +149,19 @@ impl Peers {
 
     /// Sends a request, whose response can be awaited in several steps.
     pub fn begin(&self, to: NodeId, lane: Lane, topic: Topic, body: &[u8]) -> PeerCallGuard<'_> {
+        let (call, message) = self.prepare(to, lane, topic, body);
+        self.transmit(message);
+        call
+    }
+
+    /// Like [`Peers::begin`], but leaves it to the caller to transmit the request.
+    pub fn prepare(
+        &self,
+        to: NodeId,
+        lane: Lane,
+        topic: Topic,
+        body: &[u8],
+    ) -> (PeerCallGuard<'_>, OutgoingMessage) {
         let (answer, receiver) = oneshot::channel();
         let number = self.0.calls.with(|calls| {
             calls.last += 1;
@@ -149,8 +170,16 @@ impl Peers {
                 .insert(calls.last, PendingPeerCall { to, topic, answer, is_in_progress: false });
             calls.last
         });
-        self.send(to, lane, PeerMessageHeader { kind: ASK, topic: topic as u8, number }, body);
-        PeerCallGuard { peers: self, to, lane, number, receiver }
+        let head = PeerMessageHeader { kind: ASK, topic: topic as u8, number };
+        let call = PeerCallGuard { peers: self, to, lane, number, receiver };
+        (call, OutgoingMessage::new(to, lane, head, body))
+    }
+
+    /// Passes a message to the transport, unless this node has [fallen silent](Peers::fall_silent).
+    pub fn transmit(&self, OutgoingMessage { to, lane, bytes }: OutgoingMessage) {
+        if bytes.first() == Some(&CALL) || !self.0.is_alone.load(Ordering::Relaxed) {
+            self.0.transport.send(to, lane, bytes);
+        }
     }
 
     /// Sends a request that the other node answers at once: a quorum read of no groups.
@@ -254,10 +283,13 @@ impl Peers {
     }
 
     fn send(&self, to: NodeId, lane: Lane, head: PeerMessageHeader, body: &[u8]) {
+        self.transmit(OutgoingMessage::new(to, lane, head, body));
+    }
+}
+
+impl OutgoingMessage {
+    fn new(to: NodeId, lane: Lane, head: PeerMessageHeader, body: &[u8]) -> Self {
         let PeerMessageHeader { kind, topic, number } = head;
-        if kind != CALL && self.0.is_alone.load(Ordering::Relaxed) {
-            return;
-        }
         let mut message = Vec::with_capacity(HEAD_BYTES + body.len());
         message.put_u8(kind);
         message.put_u8(topic);
@@ -265,7 +297,7 @@ impl Peers {
         message.put_u8(lane.class as u8);
         message.put_u32_le(lane.number);
         message.put_slice(body);
-        self.0.transport.send(to, lane, message.into());
+        Self { to, lane, bytes: message.into() }
     }
 }
 
@@ -294,6 +326,11 @@ impl PeerCallGuard<'_> {
         Some(answer.ok()?.map_err(|_given_up| NoAnswer))
     }
 
+    /// The channel of the answer. It is closed if the request is [given up](Peers::give_up).
+    pub fn receiver(&mut self) -> &mut oneshot::Receiver<Bytes> {
+        &mut self.receiver
+    }
+
     /// Waits for the answer without a timeout.
     pub(crate) async fn answer(mut self) -> Result<Bytes, NoAnswer> {
         (&mut self.receiver).await.map_err(|_given_up| NoAnswer)
@@ -319,7 +356,10 @@ impl PeerCallGuard<'_> {
 
 impl Drop for PeerCallGuard<'_> {
     fn drop(&mut self) {
-        self.peers.0.calls.with(|calls| calls.waiting.remove(&self.number));
+        // A request that was answered or given up is unregistered already.
+        if !self.receiver.is_terminated() {
+            self.peers.0.calls.with(|calls| calls.waiting.remove(&self.number));
+        }
     }
 }
 

@@ -17,6 +17,7 @@
 pub mod asker;
 pub mod backup;
 pub mod balancer;
+mod batching;
 pub mod changes;
 pub mod client;
 pub mod clock;

@@ -20,12 +20,13 @@ use entity::registry::Outcome;
 use entity::{Address, Caller, Data, Key, Kind, Never, Query, Release, Time, data};
 use futures::{StreamExt, TryStreamExt, stream};
 use raft::group::{Group, Status};
-use raft::peers::{NoAnswer, PeerRequest, Peers, Topic};
+use raft::peers::{NoAnswer, OutgoingMessage, PeerRequest, Peers, Topic};
 use tasks::{Moment, NodeContext, Shared};
 use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 
 use crate::asker::{self, ReplyHandle};
+use crate::batching::Batcher;
 use crate::client::REQUEST_DEADLINE;
 use crate::detector::{NodeHealth, SILENCE_MAX};
 use crate::follow::subscribers::{Frame, Watch, Watched};
@@ -64,6 +65,7 @@ struct RouterInner {
     guesses: Shared<u32>,
     tracer: Arc<Tracer>,
     held: HeldAnswers,
+    batcher: Batcher<OutgoingAttempt>,
 }
 
 #[derive(Debug)]
@@ -75,6 +77,7 @@ pub(crate) enum RouteTarget {
 
 impl Router {
     /// `seeds` are asked for the meta group while the roster is empty. Nodes that `health` counts as down are skipped.
+    /// Call it inside the node's runtime.
     pub(crate) fn new(
         peers: Peers,
         roster: watch::Receiver<Arc<ClusterMetadata>>,
@@ -83,6 +86,9 @@ impl Router {
     ) -> Self {
         let (hosted, guesses, held) = Default::default();
         let (leaders, tracer) = (LeaderCache::default(), Arc::default());
+        let sender = peers.clone();
+        let deliver = move |attempt: OutgoingAttempt| attempt.deliver(&sender);
+        let batcher = Batcher::new(peers.context().clone(), deliver);
         Self(Arc::new(RouterInner {
             peers,
             roster,
@@ -93,6 +99,7 @@ impl Router {
             guesses,
             tracer,
             held,
+            batcher,
         }))
     }
 
@@ -221,20 +228,12 @@ impl Router {
         wanted_until: Moment,
     ) -> Vec<Answer> {
         let (context, mut attempt) = (self.0.peers.context(), 0);
-        let mut open = PendingRequests::new(requests);
+        let mut open = PendingRequests::new(shard, requests);
         loop {
-            // During a split the parent is asked first, then the child.
-            let roster = self.roster();
-            let homes = |it: &Request| {
-                let home = roster.shard_for(&it.to).unwrap_or(shard);
-                [home, roster.next_shard_for(&it.to).unwrap_or(home)]
-            };
+            open.locate(&self.0.roster.borrow(), shard);
             let mut asked = None;
-            while let Some(next) =
-                open.unsettled().flat_map(homes).filter(|it| Some(*it) > asked).min()
-            {
-                let is_asked = |it: &Request| homes(it).contains(&next);
-                let requests = open.unsettled().filter(|it| is_asked(it)).cloned().collect();
+            while let Some(next) = open.shard_after(asked) {
+                let requests = open.requests_for(next);
                 let asking = || self.attempt(next, requests, attempt, wanted_until);
                 let answers = if wanted_until > deadline {
                     // Boxed, to keep the future of other requests small.
@@ -242,7 +241,7 @@ impl Router {
                 } else {
                     asking().await
                 };
-                open.answered(is_asked, answers.ok());
+                open.answered(next, answers.ok());
                 asked = Some(next);
             }
             if open.is_settled() {
@@ -480,6 +479,21 @@ impl Router {
 /// Poll interval for the quorum, once the time for retries is over.
 const QUORUM_PERIOD: Duration = Duration::from_millis(200);
 
+/// An attempt on its way to the node's runtime.
+enum OutgoingAttempt {
+    Here(ShardInbox, ShardRequests, oneshot::Sender<(Vec<Answer>, Time)>),
+    There(OutgoingMessage),
+}
+
+/// Requests of one caller to a shard that this node leads.
+struct ShardRequests {
+    shard: ShardId,
+    requests: Vec<Request>,
+    began: Moment,
+    /// How long the caller waits, counted from `began`.
+    time_left: Duration,
+}
+
 impl Router {
     /// Asks the likely leader. `attempt` counts the earlier attempts.
     pub(crate) async fn attempt(
@@ -536,13 +550,13 @@ impl Router {
         deadline: Moment,
     ) -> Result<Vec<Answer>, NoAnswer> {
         let (context, (sender, mut reply)) = (self.peers().context(), oneshot::channel());
-        // The caller may have given up.
-        let respond = |answers, time| sender.send((answers, time)).unwrap_or_default();
-        self.ask_inbox(shard, inbox, requests, deadline - context.now(), respond);
+        let began = context.now();
+        let requests = ShardRequests { shard, requests, began, time_left: deadline - began };
+        let call = self.0.batcher.send(OutgoingAttempt::Here(inbox.clone(), requests, sender));
         loop {
             let limit = attempt_timeout().min(deadline - context.now());
-            if let Ok(reply) = timeout(context.true_time(limit), &mut reply).await {
-                let (answers, time) = reply.map_err(|_dropped| NoAnswer)?;
+            if let Some(reply) = call.within(limit, &mut reply).await {
+                let (answers, time) = reply?;
                 self.learn_time(shard, time);
                 return Ok(answers);
             }
@@ -561,7 +575,7 @@ impl Router {
     ) -> Result<Vec<Answer>, NoAnswer> {
         let (count, group) = (requests.len(), self.group_of(shard));
         let time_left = Some(deadline - self.peers().context().now());
-        let message = Message::Requests(shard, requests, time_left);
+        let message = Message::Requests(shard, requests, time_left).encode();
         let asked = self.exchange(group, node, message, deadline).await;
         let mut reply = self.reply_of_leader(group, node, asked)?;
         if let Reply::Held(answers, time, held) = reply {
@@ -587,17 +601,21 @@ impl Router {
         &self,
         group: GroupId,
         node: NodeId,
-        message: Message,
+        message: Bytes,
         deadline: Moment,
     ) -> Result<Bytes, NoAnswer> {
-        let mut asked = self.peers().begin(node, LANE, Topic::Node, &message.encode());
+        let (mut asked, outgoing) = self.peers().prepare(node, LANE, Topic::Node, &message);
+        drop(message);
+        let call = self.0.batcher.send(OutgoingAttempt::There(outgoing));
         let half = || (attempt_timeout() / 2).min(deadline - self.peers().context().now());
         loop {
-            if let Some(answer) = asked.within(half()).await {
+            if let Some(answer) = call.within(half(), asked.receiver()).await {
                 return answer;
             }
+            // An inquiry that overtook its request would not be confirmed.
+            self.0.batcher.flush();
             asked.inquire();
-            if let Some(answer) = asked.within(half()).await {
+            if let Some(answer) = call.within(half(), asked.receiver()).await {
                 return answer;
             }
             // A deposed leader that is cut off from its group may not know it yet.
@@ -631,20 +649,34 @@ impl Router {
         let router = self.clone();
         let respond =
             move |answers, time| in_progress.answer(&router.reply_with(answers, time).encode());
-        self.ask_inbox(shard, &inbox, requests, time_left.unwrap_or(REQUEST_DEADLINE), respond);
+        let (context, time_left) = (self.peers().context(), time_left.unwrap_or(REQUEST_DEADLINE));
+        let requests = ShardRequests { shard, requests, began: context.now(), time_left };
+        requests.enqueue(&inbox, context.clone(), respond);
     }
+}
 
-    /// Enqueues requests for a shard that this node leads.
-    fn ask_inbox(
-        &self,
-        shard: ShardId,
+impl OutgoingAttempt {
+    fn deliver(self, peers: &Peers) {
+        match self {
+            Self::Here(inbox, requests, sender) => {
+                // The caller may have given up.
+                let respond = |answers, time| sender.send((answers, time)).unwrap_or_default();
+                requests.enqueue(&inbox, peers.context().clone(), respond);
+            }
+            Self::There(message) => peers.transmit(message),
+        }
+    }
+}
+
+impl ShardRequests {
+    fn enqueue(
+        self,
         inbox: &ShardInbox,
-        requests: Vec<Request>,
-        time_left: Duration,
+        context: NodeContext,
         respond: impl FnOnce(Vec<Answer>, Time) + Send + 'static,
     ) {
-        let context = self.peers().context().clone();
-        let (began, trace) = (context.now(), requests.first().map_or_default(|it| it.trace));
+        let Self { shard, requests, began, time_left } = self;
+        let trace = requests.first().map_or_default(|it| it.trace);
         let reply_handles = ReplyHandle::all(requests.len(), move |answers, time| {
             let took = context.now() - began;
             for answer in &answers {
@@ -672,20 +704,44 @@ pub(crate) struct PendingRequests(Vec<PendingRequestEntry>);
 
 struct PendingRequestEntry {
     request: Request,
+    /// The shard of its entity, and the one to which a split is moving it. Without a split they are the same.
+    homes: [ShardId; 2],
     answer: Option<Answer>,
     /// Whether an attempt may still have an effect, or has had one without an answer.
     in_doubt: bool,
 }
 
 impl PendingRequests {
-    pub(crate) fn new(requests: Vec<Request>) -> Self {
-        let entry = |request| PendingRequestEntry { request, answer: None, in_doubt: false };
+    pub(crate) fn new(shard: ShardId, requests: Vec<Request>) -> Self {
+        let homes = [shard; 2];
+        let entry = |request| PendingRequestEntry { request, homes, answer: None, in_doubt: false };
         Self(requests.into_iter().map(entry).collect())
     }
 
+    /// Looks up the shards for the next round of attempts. `shard` stands in where the roster knows none.
+    fn locate(&mut self, roster: &ClusterMetadata, shard: ShardId) {
+        for entry in self.0.iter_mut().filter(|it| !it.is_settled()) {
+            let home = roster.shard_for(&entry.request.to).unwrap_or(shard);
+            entry.homes = [home, roster.next_shard_for(&entry.request.to).unwrap_or(home)];
+        }
+    }
+
     /// The requests that need another attempt.
-    fn unsettled(&self) -> impl Iterator<Item = &Request> {
-        self.0.iter().filter(|it| !it.is_settled()).map(|it| &it.request)
+    fn unsettled(&self) -> impl Iterator<Item = &PendingRequestEntry> {
+        self.0.iter().filter(|it| !it.is_settled())
+    }
+
+    /// The next shard to ask in this round. During a split the parent is asked first, then the child.
+    fn shard_after(&self, asked: Option<ShardId>) -> Option<ShardId> {
+        self.unsettled().flat_map(|it| it.homes).filter(|it| Some(*it) > asked).min()
+    }
+
+    fn requests_for(&self, shard: ShardId) -> Vec<Request> {
+        // A vector that grew would have room for at least four.
+        let mut requests = Vec::with_capacity(self.0.len());
+        let asked = self.unsettled().filter(|it| it.homes.contains(&shard));
+        requests.extend(asked.map(|it| it.request.clone()));
+        requests
     }
 
     /// Whether nothing is left to try.
@@ -693,14 +749,10 @@ impl PendingRequests {
         self.0.iter().all(PendingRequestEntry::is_settled)
     }
 
-    /// Records the answers to the unsettled requests that `is_asked` selects, in order. None if the outcome of the
+    /// Records the answers to the [requests for](Self::requests_for) a shard, in order. None if the outcome of the
     /// attempt is unknown.
-    pub(crate) fn answered(
-        &mut self,
-        is_asked: impl Fn(&Request) -> bool,
-        answers: Option<Vec<Answer>>,
-    ) {
-        let open = self.0.iter_mut().filter(|it| !it.is_settled() && is_asked(&it.request));
+    fn answered(&mut self, shard: ShardId, answers: Option<Vec<Answer>>) {
+        let open = self.0.iter_mut().filter(|it| !it.is_settled() && it.homes.contains(&shard));
         match answers {
             Some(answers) => open.zip(answers).for_each(|(entry, answer)| entry.answered(answer)),
             None => open.for_each(|entry| entry.in_doubt = true),
@@ -1011,6 +1063,8 @@ mod tests {
 
     use super::*;
 
+    const SHARD: ShardId = ShardId(0);
+
     fn command() -> Request {
         let id = RequestId::Inside { sender: 1, number: 1, birth: Time(1), acknowledged: 0 };
         Request {
@@ -1024,10 +1078,10 @@ mod tests {
     }
 
     fn end(attempts: Vec<Option<Failure>>) -> (bool, Answer) {
-        let mut open = PendingRequests::new(vec![command()]);
+        let mut open = PendingRequests::new(SHARD, vec![command()]);
         for attempt in attempts {
             assert!(!open.is_settled(), "another attempt makes no sense");
-            open.answered(|_| true, attempt.map(|it| vec![Answer::Failure(it)]));
+            open.answered(SHARD, attempt.map(|it| vec![Answer::Failure(it)]));
         }
         let is_settled = open.is_settled();
         (is_settled, open.end().remove(0))
@@ -1064,10 +1118,10 @@ mod tests {
 
     #[test]
     fn an_outcome_settles_it() {
-        let mut open = PendingRequests::new(vec![command(), command()]);
-        open.answered(|_| true, None);
+        let mut open = PendingRequests::new(SHARD, vec![command(), command()]);
+        open.answered(SHARD, None);
         let done = Answer::Outcome(Outcome::Reply(Bytes::new()));
-        open.answered(|_| true, Some(vec![done.clone(), Answer::Failure(Failure::Moved)]));
+        open.answered(SHARD, Some(vec![done.clone(), Answer::Failure(Failure::Moved)]));
         assert_eq!(open.unsettled().count(), 1);
         assert_eq!(open.end(), [done, Answer::Failure(Failure::Unknown)]);
     }

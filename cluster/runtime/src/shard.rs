@@ -2,6 +2,7 @@
 //! its outputs.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -213,6 +214,8 @@ impl ShardActivation {
         let (waiting, audience, slew) = Default::default();
         let mut running = ShardEventLoop { life: self, executor, waiting, audience, began, slew };
         let opened = began + probe::knob!(OpeningPatience, OPENING_MAX);
+        // One timer for all waits: postponing it takes no lock.
+        let mut timer = pin!(context.sleep_until(opened));
         loop {
             if rosters.has_changed().unwrap_or(false) {
                 running.learn(&rosters.borrow_and_update());
@@ -232,9 +235,11 @@ impl ShardActivation {
                 tokio::task::yield_now().await;
                 continue;
             }
-            let opening = opened - context.now();
+            let now = context.now();
+            let opening = opened - now;
             let takes = running.executor.is_serving() || opening.is_zero();
             let sleep = if takes { running.sleep() } else { opening };
+            timer.as_mut().reset(context.instant(now + sleep));
             probe::sometimes!(OpeningAwaited, !takes && !items.is_empty());
             tokio::select! {
                 biased;
@@ -248,7 +253,7 @@ impl ShardActivation {
                 }
                 Some((result, took)) = results.recv() => running.executor.finish(result, took),
                 Ok(()) = rosters.changed() => rosters.mark_changed(),
-                () = context.sleep(sleep) => {}
+                () = &mut timer => {}
             }
         }
     }
