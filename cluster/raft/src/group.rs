@@ -318,7 +318,7 @@ impl Group {
         self.0.machine.head()
     }
 
-    /// Runs `read` while no entry is applied. None if the member has stopped.
+    /// Runs `read` while no entry is applied. None if the member has stopped, or its applies leave no gap.
     pub async fn read_applied<R>(&self, read: impl FnOnce() -> R) -> Option<R> {
         self.0.machine.read(read).await
     }

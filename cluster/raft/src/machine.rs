@@ -13,7 +13,8 @@ use entity::Time;
 use futures::{FutureExt, Stream, StreamExt};
 use openraft::EntryPayload;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
-use tokio::sync::{RwLock, RwLockWriteGuard, watch};
+use tokio::sync::{Notify, RwLock, RwLockWriteGuard, watch};
+use tokio::task::coop::consume_budget;
 
 use crate::codec::{
     Malformed, finish, get_log_id, get_membership, get_option, number, put_log_id, put_membership,
@@ -30,6 +31,9 @@ const APPLY_ENTRIES_MAX: usize = 512;
 
 /// Most bytes of records that are applied as one, more or less.
 const APPLY_BYTES: usize = 4 << 20;
+
+/// How often a reader may find the rows changing before it gives up.
+const READ_TRIES_MAX: usize = 8;
 
 /// The applied state of a group, apart from its rows.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -79,8 +83,58 @@ struct StateMachineInner {
     offload: Offload,
     head: watch::Sender<AppliedState>,
     watch: ApplyCallback,
+    lock: RowsLock,
+}
+
+/// Keeps reads and changes of the rows apart.
+///
+/// Readers never queue for it. Tokio grants a lock to a waiter before that is polled, so the next apply would wait for
+/// the threads of the gateway or of jobs.
+struct RowsLock {
     /// Held while rows change; whether the member still may change them.
     is_open: RwLock<bool>,
+    released: Notify,
+}
+
+struct RowsWriteGuard<'a> {
+    is_open: RwLockWriteGuard<'a, bool>,
+    /// The last field, so that the lock is free when readers wake.
+    _signal: ReleaseSignal<'a>,
+}
+
+/// Wakes the waiting readers when it is dropped.
+struct ReleaseSignal<'a>(&'a Notify);
+
+impl Drop for ReleaseSignal<'_> {
+    fn drop(&mut self) {
+        self.0.notify_waiters();
+    }
+}
+
+impl RowsLock {
+    fn new() -> Self {
+        Self { is_open: RwLock::new(true), released: Notify::new() }
+    }
+
+    async fn read<R>(&self, read: impl FnOnce() -> R) -> Option<R> {
+        // A loop of reads would otherwise never yield.
+        consume_budget().await;
+        for _ in 0..READ_TRIES_MAX {
+            let released = self.released.notified();
+            if let Ok(is_open) = self.is_open.try_read() {
+                return is_open.then(read);
+            }
+            released.await;
+        }
+        None
+    }
+
+    async fn write(&self) -> RowsWriteGuard<'_> {
+        // A writer keeps readers out while it waits, and may be cancelled then.
+        let signal = ReleaseSignal(&self.released);
+        let is_open = self.is_open.write().await;
+        RowsWriteGuard { is_open, _signal: signal }
+    }
 }
 
 impl AppliedState {
@@ -169,8 +223,8 @@ impl GroupStateMachine {
     ) -> Result<Self, Malformed> {
         let head = mark.map(|it| AppliedState::decode(it.detail.clone())).transpose()?;
         let head = watch::Sender::new(head.unwrap_or_default());
-        let is_open = RwLock::new(true);
-        Ok(Self(Arc::new(StateMachineInner { group, engine, offload, head, watch, is_open })))
+        let lock = RowsLock::new();
+        Ok(Self(Arc::new(StateMachineInner { group, engine, offload, head, watch, lock })))
     }
 
     /// The applied state of the group on this node.
@@ -198,19 +252,19 @@ impl GroupStateMachine {
         self.0.head.send_modify(|head| head.applied = head.applied.max(applied));
     }
 
-    /// Runs `read` between two changes of the rows. None if the member has stopped.
+    /// Runs `read` between two changes of the rows. None if the member has stopped, or the changes leave no gap.
     pub(crate) async fn read<R>(&self, read: impl FnOnce() -> R) -> Option<R> {
-        self.0.is_open.read().await.then(read)
+        self.0.lock.read(read).await
     }
 
     /// The member changes no rows from now on. openraft does not wait for an apply under way when it ends.
     pub(crate) async fn close(&self) {
-        *self.0.is_open.write().await = false;
+        *self.0.lock.write().await.is_open = false;
     }
 
-    async fn open(&self) -> io::Result<RwLockWriteGuard<'_, bool>> {
-        let is_open = self.0.is_open.write().await;
-        if *is_open { Ok(is_open) } else { Err(io::Error::other("the Raft member has stopped")) }
+    async fn open(&self) -> io::Result<RowsWriteGuard<'_>> {
+        let held = self.0.lock.write().await;
+        if *held.is_open { Ok(held) } else { Err(io::Error::other("the Raft member has stopped")) }
     }
 
     async fn apply_batch(&self, batch: Vec<EntryResponder<OpenraftTypes>>) -> io::Result<()> {
@@ -386,6 +440,27 @@ impl RaftSnapshotBuilder<OpenraftTypes> for GroupStateMachine {
 mod tests {
     use super::*;
     use crate::type_config::LeaderId;
+
+    #[tokio::test]
+    async fn a_reader_that_is_not_polled_delays_no_apply() {
+        let lock = RowsLock::new();
+        let (applying, mut reading) = (lock.write().await, Box::pin(lock.read(|| 7)));
+        assert_eq!(reading.as_mut().now_or_never(), None);
+        drop(applying);
+        assert!(lock.write().now_or_never().is_some());
+        assert_eq!(reading.now_or_never(), Some(Some(7)));
+    }
+
+    #[tokio::test]
+    async fn a_reader_gives_up_if_applies_leave_no_gap() {
+        let lock = RowsLock::new();
+        let mut reading = Box::pin(lock.read(|| 7));
+        for _ in 0..READ_TRIES_MAX {
+            let _applying = lock.write().await;
+            assert_eq!(reading.as_mut().now_or_never(), None);
+        }
+        assert_eq!(reading.now_or_never(), Some(None));
+    }
 
     #[test]
     fn engines_know_what_shards_keep_in_memory() {

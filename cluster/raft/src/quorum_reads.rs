@@ -20,6 +20,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use openraft::async_runtime::WatchReceiver;
 use tasks::Shared;
+use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -47,6 +48,8 @@ pub struct QuorumReads(Arc<QuorumReadsInner>);
 struct QuorumReadsInner {
     peers: Peers,
     distance: Distance,
+    /// Runs the tasks that all readers share. That of a reader may be blocked by a job.
+    runtime: Handle,
     /// The next batched request to each node. A node has an entry while a task sends its requests.
     questions: Shared<BTreeMap<NodeId, LogEndRequest>>,
 }
@@ -62,9 +65,10 @@ struct LogEnd {
 }
 
 impl QuorumReads {
-    /// Asks other nodes through `peers`, the nearest first.
+    /// Asks other nodes through `peers`, the nearest first. Call it inside the runtime that runs the node's groups.
     pub fn new(peers: Peers, distance: Distance) -> Self {
-        Self(Arc::new(QuorumReadsInner { peers, distance, questions: Shared::default() }))
+        let (runtime, questions) = (Handle::current(), Shared::default());
+        Self(Arc::new(QuorumReadsInner { peers, distance, runtime, questions }))
     }
 
     /// Whether it is proven that no activation after `activation`, which began on this member, had begun when this was called.
@@ -149,6 +153,7 @@ impl QuorumReads {
             is_first
         });
         if is_first {
+            let _entered = self.0.runtime.enter();
             self.0.peers.context().spawn(self.clone().send_all(node));
         }
         answer

@@ -272,13 +272,22 @@ async fn read(
     read_group(parts, &parts.router.hosted(shard)?.group?, (shard, requests), None).await
 }
 
-/// Asks the rows that a member has of a shard, if the shard runs in its group. A strong read brings the time of the leader.
+/// What a strong read brings to a member that has caught up.
+#[derive(Clone, Copy)]
+struct StrongRead {
+    leader_time: Time,
+    /// Whether it asks one shard only.
+    is_single: bool,
+}
+
+/// Asks the rows that a member has of a shard, if the shard runs in its group.
 async fn read_group(
     parts: &HostParts,
     group: &Group,
     (shard, requests): (ShardId, &[Request]),
-    leader_time: Option<Time>,
+    strong: Option<StrongRead>,
 ) -> Option<ReplicaReadResult> {
+    let (slow, leader_time) = (&parts.replica_reader.slow, strong.map(|it| it.leader_time));
     let (roster, monitor) = (parts.router.roster(), parts.monitor.as_deref());
     // The rows may not have the quarantine yet.
     let faults = monitor.map_or_default(Monitor::faults);
@@ -295,6 +304,10 @@ async fn read_group(
         let time = stay.position().ok().filter(|it| !stay.ends_before(*it))?.time;
         let (context, stopwatch) = (group.context(), Stopwatch::start());
         let began = context.now();
+        // An earlier reader of the same batch may have found a query slow.
+        if strong.is_some_and(|it| !slow.allows(requests, began, it.is_single)) {
+            return None;
+        }
         let is_late = || {
             let took = context.now() - began;
             took > RUN_MAX && stopwatch.own_time(took) > RUN_MAX
@@ -313,7 +326,7 @@ async fn read_group(
         let answers = requests.iter().map(|request| {
             let (began, outcome) = (context.now(), replica.ask(request));
             let took = stopwatch.own_time(context.now() - began);
-            parts.replica_reader.slow.note(request, began, took, outcome.is_some());
+            slow.note(request, began, took, outcome.is_some());
             outcome.map(Answer::Outcome)
         });
         Some(ReplicaReadResult { answers: answers.collect::<Option<_>>()?, time })
@@ -488,8 +501,7 @@ impl CaughtUp {
             roster.group_of(*shard) == id
                 && requests.len() <= QUERIES_MAX
                 && requests.iter().all(is_stored)
-                && !slow.has_any(requests, now)
-                && (!is_single || slow.are_cheap(requests, now))
+                && slow.allows(requests, now, is_single)
         };
         if (is_single && !is_busy) || !is_open || id == META.0 || !asked.iter().all(is_here) {
             return None;
@@ -503,8 +515,10 @@ impl CaughtUp {
         };
         // Its timer starts only if the read has to wait for an apply.
         let context = parts.router.peers().context();
-        let reading =
-            Box::pin(timeout(context.true_time(TIMEOUT), self.read(parts, member, asked)));
+        let reading = Box::pin(timeout(
+            context.true_time(TIMEOUT),
+            self.read(parts, member, asked, is_single),
+        ));
         reading.await.unwrap_or_else(|_late| {
             strong.lagging.with(|it| it.insert(id, context.now() + LAGGING_FOR));
             None
@@ -516,10 +530,12 @@ impl CaughtUp {
         parts: &HostParts,
         (group, now): CaughtUpMember,
         asked: &[(ShardId, &[Request])],
+        is_single: bool,
     ) -> Option<Vec<Vec<Answer>>> {
+        let strong = Some(StrongRead { leader_time: now, is_single });
         let mut answers = Vec::with_capacity(asked.len());
         for (shard, requests) in asked {
-            answers.push(read_group(parts, &group, (*shard, requests), Some(now)).await?.answers);
+            answers.push(read_group(parts, &group, (*shard, requests), strong).await?.answers);
         }
         probe::sometimes!(ReadLocally);
         self.0.with(|it| *it = Some((group, now)));
@@ -577,6 +593,11 @@ impl SlowQueries {
                 history.costly_until = pause(std::mem::take(&mut history.loss));
             }
         });
+    }
+
+    /// Whether a replica may run the queries of a strong read.
+    fn allows(&self, queries: &[Request], now: Moment, is_single: bool) -> bool {
+        !self.has_any(queries, now) && (!is_single || self.are_cheap(queries, now))
     }
 
     fn has_any(&self, queries: &[Request], now: Moment) -> bool {
@@ -722,6 +743,7 @@ mod tests {
         slow.note(&queries[1], now, SLOW, true);
         assert!(slow.has_any(&queries, now + SLOW) && !slow.has_any(&queries[..1], now));
         assert!(!slow.has_any(&queries, now + PAUSE_FACTOR * SLOW));
+        assert!(!slow.allows(&queries, now, false));
     }
 
     #[tokio::test]
@@ -733,7 +755,8 @@ mod tests {
             let slow = SlowQueries::default();
             slow.note(&queries[0], now, SLOW / 2, true);
             (0..200).for_each(|_| slow.note(&queries[0], now, took, is_answered));
-            assert_eq!(slow.are_cheap(&queries, now), is_cheap, "{took:?} {is_answered}");
+            assert_eq!(slow.allows(&queries, now, true), is_cheap, "{took:?} {is_answered}");
+            assert!(slow.allows(&queries, now, false));
             assert!(slow.are_cheap(&queries, now + PAUSE_MAX) && !slow.has_any(&queries, now));
         }
     }
