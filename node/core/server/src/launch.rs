@@ -4,11 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::net::UdpSocket;
-use std::num::NonZero;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::thread::available_parallelism;
 use std::time::Duration;
 
 use backup::{RestoreRequest, Restorer};
@@ -425,7 +423,6 @@ fn plan(
 ) -> AssemblyConfig {
     let free_bytes_min = config.disk_free_min_mib << 20;
     let (shares, knobs) = (config.memory_shares(), ExecutorLimits::default());
-    let cores = available_parallelism().map_or(1, NonZero::get);
     AssemblyConfig {
         node,
         name,
@@ -440,7 +437,7 @@ fn plan(
             ..engine_fjall::Options::default()
         },
         fdb: None,
-        threads: if config.threads == 0 { cores.div_ceil(2) } else { config.threads },
+        threads: config.threads,
         connect,
         registry,
         knobs: ExecutorLimits { live_max: knobs.live_max.min(shares.entities_max), ..knobs },

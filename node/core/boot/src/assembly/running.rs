@@ -37,8 +37,11 @@ use crate::world::{self, SystemClock};
 /// holds back.
 const DISK_THREADS_MAX: usize = 4;
 
-/// Most threads for slow handlers, for each worker thread.
-const HANDLER_THREADS: usize = 16;
+/// Most threads for slow handlers, for each processor, or for each worker thread if their number is set.
+const HANDLER_THREADS: usize = 8;
+
+/// Fewest worker threads by default: a handler without a yield point holds one, and must delay only its shard.
+const WORKER_THREADS_MIN: usize = 2;
 
 /// Most damaged ranges of a log that are reported when it is opened.
 const DAMAGE_REPORTED_MAX: usize = 8;
@@ -101,15 +104,15 @@ impl AssembledNode {
         report_damage(&recovered);
         let disk = Arc::new(Disk::default());
         let log = start_writer(writer, Arc::clone(&disk), Arc::clone(&plan.on_failure))?;
+        let (workers, handlers_max) = thread_counts(plan.threads);
         let runtime = Builder::new_multi_thread()
-            .worker_threads(plan.threads)
+            .worker_threads(workers)
             .max_blocking_threads(DISK_THREADS_MAX)
             .thread_name(format!("node-{}", plan.node.0))
             .enable_all()
             .build()?;
-        let (handle, handlers_max) = (runtime.handle().clone(), HANDLER_THREADS * plan.threads);
         let receiver: Arc<Shared<Option<Arc<Node>>>> = Arc::default();
-        let arrivals = Arc::clone(&receiver);
+        let (handle, arrivals) = (runtime.handle().clone(), Arc::clone(&receiver));
         let deliver = Arc::new(move |from, message| {
             // Messages that arrive before the node has started are dropped.
             if let Some(node) = arrivals.with(|it| it.clone()) {
@@ -196,6 +199,15 @@ fn report_damage(recovered: &wal::Recovered) {
     }
 }
 
+/// The number of worker threads, and the most threads for slow handlers.
+fn thread_counts(setting: usize) -> (usize, usize) {
+    if setting > 0 {
+        return (setting, HANDLER_THREADS * setting);
+    }
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    (cores.div_ceil(2).max(WORKER_THREADS_MIN), HANDLER_THREADS * cores)
+}
+
 /// Measures how late timers fire on the threads that run Raft, and charges running handlers. It ends with their
 /// runtime.
 async fn probe_waits(context: NodeContext, costs: Arc<Costs>) {
@@ -257,7 +269,7 @@ pub struct AssemblyConfig {
     pub engine: engine_fjall::Options,
     /// `FoundationDB`, if it is the ledger.
     pub fdb: Option<Fdb>,
-    /// Threads that run groups and shards, 1 at least.
+    /// Threads that run groups and shards. 0: chosen by the number of processors.
     pub threads: usize,
     /// Opens the transport to the other nodes.
     pub connect: ConnectTransport,
