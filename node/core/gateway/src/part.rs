@@ -120,7 +120,8 @@ impl Mount<'_> {
         self.insert_route(at.path, on(at.method, serve));
     }
 
-    /// Adds an adapter for the requests that `recognises` picks, whatever their path.
+    /// Adds an adapter for the requests that `recognises` picks, whatever their path. It sees each request before the
+    /// rate limits, so it must be cheap and must not panic.
     pub fn claim<S, F>(
         &mut self,
         name: &'static str,

@@ -46,6 +46,9 @@ const PAUSE_PER_MEMBER: Duration = Duration::from_micros(10);
 /// Longest pause, since it delays the next item.
 const PAUSE_MAX: Duration = Duration::from_millis(20);
 
+/// How often a pause checks for a burst of items, which would overflow the queue.
+const PAUSE_STEP: Duration = Duration::from_millis(4);
+
 /// Events for which an idle topic keeps room.
 const IDLE_CAPACITY: usize = 4;
 
@@ -359,14 +362,18 @@ impl TopicTurn {
         self.items.iter().map(|(_, item)| &**item)
     }
 
-    /// Finishes after a push. A large topic pauses first, so that the next items share a write to each socket, unless
-    /// enough of them wait already.
+    /// Finishes after a push. A large topic pauses first, so that the next items share a write to each socket, until
+    /// enough of them wait.
     async fn pause_and_finish(self, ready: &ReadyTopics) {
         let count = self.reservation.member_count;
-        if count >= PAUSE_MEMBERS_MIN && self.queue.state.with(|it| it.events.len() < SHOWN_MAX) {
+        if count >= PAUSE_MEMBERS_MIN {
             let pause = PAUSE_PER_MEMBER.saturating_mul(count.try_into().unwrap_or(u32::MAX));
-            // Boxed, so that the turns of small topics do not carry a timer.
-            Box::pin(sleep(pause.min(PAUSE_MAX))).await;
+            let mut left = pause.min(PAUSE_MAX);
+            while !left.is_zero() && self.queue.state.with(|it| it.events.len() < SHOWN_MAX) {
+                // Boxed, so that the turns of small topics do not carry a timer.
+                Box::pin(sleep(left.min(PAUSE_STEP))).await;
+                left = left.saturating_sub(PAUSE_STEP);
+            }
         }
         self.finish(ready);
     }
