@@ -82,3 +82,29 @@ pub(super) async fn only_what_may_be_seen_is_counted(rig: &Rig) {
 async fn audiences_blocks_and_moderation_hold_in_counts() {
     only_what_may_be_seen_is_counted(&rig().await).await;
 }
+
+/// The indexer caches that an account has no profile, and that a hashtag has no public post.
+#[tokio::test]
+async fn results_follow_a_first_profile_and_every_lock() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    let finds = async |user: &Person<'_>, search: &str, total: u64| {
+        user.finds(&path(search), "/total", json!(total)).await;
+    };
+    ben.does(&format!("PUT /v2/me/following/{}", ann.id), json!({})).await;
+    finds(&cho, "ann &kind=person", 1).await;
+    ann.does("PATCH /v2/me/profile", json!({ "about": "Drinks sencha" })).await;
+    finds(&cho, "sencha &kind=person", 1).await;
+
+    ann.publishes(json!("#oolong for all")).await;
+    for total in [2, 3] {
+        finds(&cho, "oolong &kind=post", 1).await;
+        finds(&cho, "oolong &kind=tag", 1).await;
+        ann.does("PATCH /v2/me/profile", json!({ "is_locked": true })).await;
+        finds(&cho, "oolong &kind=post,tag", 0).await;
+        ann.publishes(json!("#oolong for few")).await;
+        finds(&ben, "oolong &kind=post", total).await;
+        finds(&cho, "oolong &kind=post,tag", 0).await;
+        ann.does("PATCH /v2/me/profile", json!({ "is_locked": false })).await;
+    }
+}
