@@ -11,6 +11,7 @@ use tokio::sync::{Barrier, Semaphore};
 use tokio::task::unconstrained;
 use tokio_tungstenite::tungstenite::Message;
 
+use crate::posts::done;
 use crate::socket::Socket;
 
 /// A user who follows another, and a connection of hers that follows her feed.
@@ -115,6 +116,47 @@ async fn what_comes_to_many_feeds_at_once_is_the_same_in_each() {
         let expected = expected.get_or_insert_with(|| shown.clone());
         assert_eq!(&shown, expected, "{}", reader.channel);
         assert!(bodies.iter().all(|it| shown.iter().any(|data| data.contains(it))), "{shown:?}");
+    }
+}
+
+#[tokio::test]
+async fn feeds_that_are_rendered_together_get_their_own_items_in_order() {
+    let rig = rig().await;
+    let (alice, dan) = (rig.register("alice").await, rig.register("dan").await);
+    let share = async || {
+        let post = publish(&rig, &dan, "shared").await;
+        let line = format!("PUT /v2/users/{}/posts/{post}/reactions/share", dan.id);
+        done(&rig, &alice, &line, &json!({})).await;
+    };
+    let mut muting = Reader::new(&rig, "muting").await;
+    done(&rig, &muting.user, &format!("PUT /v2/me/mutes/{}", dan.id), &json!({})).await;
+    follow(&rig, &muting.user, &alice).await;
+    muting.subscribe(None).await;
+    // Her feed learns of the mute in a moment.
+    share().await;
+    while muting.pushed().await.1["withdrawn"].is_null() {
+        share().await;
+    }
+    let mut readers = vec![(muting, None)];
+    for place in 0..5 {
+        let mut reader = Reader::new(&rig, &format!("reader{place}")).await;
+        follow(&rig, &reader.user, &alice).await;
+        reader.subscribe(None).await;
+        readers.push((reader, Some("shared")));
+    }
+
+    // The common rendering of a post for followers is a withdrawal, so each reader needs another.
+    for (body, visibility) in [("one", "public"), ("two", "followers"), ("three", "public")] {
+        let post = json!({ "body": body, "visibility": visibility });
+        crate::posts::publish(&rig, &alice, &post).await;
+    }
+    share().await;
+    for (mut reader, last) in readers {
+        for body in [Some("one"), Some("two"), Some("three"), last] {
+            let (_, shown) = reader.pushed().await;
+            let found = (shown["post"]["body"].as_str(), shown["withdrawn"].is_object());
+            assert_eq!(found, (body, body.is_none()), "{}: {shown}", reader.channel);
+        }
     }
 }
 
