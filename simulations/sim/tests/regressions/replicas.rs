@@ -1,8 +1,13 @@
 //! Scripts for mutants of replicas and of reads from them, which random faults seldom reveal.
 
+use std::cell::Cell;
+
+use cluster::request::Answer;
 use cluster::transport::NodeId;
 use entity::Caller;
-use probe::{Mutant, Point};
+use futures::FutureExt;
+use futures::future::{join, join_all};
+use probe::{Mutant, Point, Rare};
 use runtime::reads::{Consistency, Reads, SessionStamp};
 use simulations::workloads::counter::Totals;
 use tokio::time::sleep;
@@ -100,6 +105,58 @@ fn a_session_advances_past_the_write_that_a_replica_has_shown_it() {
         assert_eq!(sum, 2);
         assert!(second.micros >= first.micros + 1_000_000, "{first:?}, then {second:?}");
     });
+}
+
+#[test]
+fn a_busy_follower_answers_strong_reads_itself_and_none_is_stale() {
+    assert_kills(Mutant::LogEndUnawaited, 3, async |cluster| {
+        let [leader, node, _] = cluster.replicas;
+        let local_count = || probe::setting::seen().rare.remove(&Rare::ReadLocally).unwrap_or(0);
+        let before = local_count();
+        assert_eq!(read_beside_writer(&cluster).await, WAVES * WAVE_READS);
+        let count = local_count() - before;
+        assert!(count > u64::from(WAVES * WAVE_READS / 2), "only {count} reads were local");
+
+        cluster.block(leader, node, SHARD);
+        assert_eq!(read_beside_writer(&cluster).await, WAVES * WAVE_READS);
+
+        // The node avoids a replica that was late for a second.
+        sleep(3 * SECOND).await;
+        cluster.isolate(node);
+        read_beside_writer(&cluster).await;
+    });
+}
+
+const WAVES: u32 = 20;
+
+/// So many reads at once make a node busy.
+const WAVE_READS: u32 = 20;
+
+/// Reads through a follower in waves while the leader writes, and then heals the network. No answer may lack a write that
+/// was acknowledged before its read began. Returns the number of answers.
+async fn read_beside_writer(cluster: &ScriptedCluster) -> u32 {
+    let ([leader, node, _], pause) = (cluster.replicas, SECOND / 200);
+    let acknowledged = &Cell::new(cluster.write(leader).await);
+    let answered = &Cell::new(0);
+    let writing = async {
+        for _ in 0..WAVES {
+            sleep(pause).await;
+            acknowledged.set(cluster.write(leader).await);
+        }
+        cluster.heal();
+    };
+    let reads = (0..WAVES * WAVE_READS).map(|number| async move {
+        sleep(pause * (number / WAVE_READS)).await;
+        let (least, client) = (acknowledged.get(), &cluster.node(node).client);
+        let answers = client.ask(Caller::Operator, total_query()).boxed_local().await;
+        if matches!(answers[0], Answer::Outcome(_)) {
+            let sum = reply::<Totals>(&answers[0]).sum;
+            assert!(sum >= least, "read {sum} after {least} was acknowledged");
+            answered.set(answered.get() + 1);
+        }
+    });
+    join(writing, join_all(reads)).await;
+    answered.get()
 }
 
 /// Reads the counter 0 through a node whose replica may answer.
