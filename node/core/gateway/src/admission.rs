@@ -21,6 +21,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::Gateway;
 use crate::audit::AuditActor;
+use crate::connections::pin_in_place;
 use crate::delegation::{audited, unsupported};
 use crate::driver::{AnyReply, RequestScope, StartOperation, erase, typed};
 use crate::endpoint::Endpoint;
@@ -29,7 +30,6 @@ use crate::keys::{ApiKey, check_key, is_key, scope_missing};
 use crate::limiter::{Permit, Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{TOKEN_EXPIRED, late};
-use crate::responder::pin_in_place;
 use crate::safety::{has_password, tls_required};
 use crate::scheduler::{Flow, OperationWeight};
 

@@ -16,11 +16,11 @@ use entity::{Address, Caller, Id, Key, Kind, Problem, Query, Release, Time};
 use futures::future::BoxFuture;
 use runtime::client::Client;
 
+use crate::connections::pin_in_place;
 use crate::cookie;
 use crate::keys::{KeyCache, is_key};
 use crate::middleware::HEADER_BYTES_MAX;
 use crate::problem::{NOT_FOUND, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
-use crate::responder::pin_in_place;
 
 /// The error message for an unknown path, and for a hidden one.
 pub const NOTHING: &str = "There is nothing at this path. See /openapi.json.";

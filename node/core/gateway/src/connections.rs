@@ -10,6 +10,7 @@ use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Waker, ready};
 use std::time::{Duration, Instant as StdInstant, UNIX_EPOCH};
 
+use axum::Router;
 use axum::body::{Body, HttpBody};
 use axum::http::header::{
     CONNECTION, CONTENT_LENGTH, CONTENT_SECURITY_POLICY, COOKIE, DATE, EXPECT, HOST, LINK,
@@ -38,7 +39,6 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, Sleep, sleep, timeout, timeout_at};
 
 use crate::peer::Remote;
-use crate::responder::Responder;
 use crate::stream::{ClientStream, StreamState};
 
 /// How long requests in flight may take to finish at shutdown.
@@ -755,6 +755,67 @@ impl Connection {
         hints.into_iter().for_each(send);
         polled
     }
+}
+
+/// Answers HTTP requests: the front of a gateway, or an axum router. Clones share state.
+#[derive(Clone)]
+pub struct Responder(Arc<RespondFn>);
+
+type RespondFn = dyn Fn(Request<Body>, Remote, &Arc<Connection>) -> PendingResponse + Send + Sync;
+
+/// Boxed, so that an idle connection holds no room for a request.
+pub type PendingResponse = BoxFuture<'static, Response<Body>>;
+
+impl Responder {
+    pub fn new(
+        respond: impl Fn(Request<Body>, Remote, &Arc<Connection>) -> PendingResponse
+        + Send
+        + Sync
+        + 'static,
+    ) -> Self {
+        Self(Arc::new(respond))
+    }
+
+    pub fn respond(
+        &self,
+        request: Request<Body>,
+        remote: Remote,
+        connection: &Arc<Connection>,
+    ) -> PendingResponse {
+        (self.0)(request, remote, connection)
+    }
+}
+
+impl From<Router> for Responder {
+    fn from(router: Router) -> Self {
+        Self::new(move |mut request, remote, connection| {
+            attach_connection(&mut request, remote, connection);
+            call_router(&router, request)
+        })
+    }
+}
+
+/// Puts the connection into the extensions of a request, where adapters and axum handlers find it.
+pub(crate) fn attach_connection(
+    request: &mut Request<Body>,
+    remote: Remote,
+    connection: &Arc<Connection>,
+) {
+    request.extensions_mut().insert(Arc::clone(connection));
+    request.extensions_mut().insert(remote);
+}
+
+pub(crate) fn call_router(router: &Router, request: Request<Body>) -> PendingResponse {
+    let responding = tower_service::Service::call(&mut router.clone(), request);
+    Box::pin(async move {
+        let Ok(response) = responding.await;
+        response
+    })
+}
+
+/// As `Box::pin`, for a large future. It allocates first, so that the compiler need not copy the future from the stack.
+pub(crate) fn pin_in_place<F>(future: impl FnOnce() -> F) -> Pin<Box<F>> {
+    Box::into_pin(Box::write(Box::new_uninit(), future()))
 }
 
 #[cfg(test)]

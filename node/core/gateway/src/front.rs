@@ -21,14 +21,15 @@ use entity::route::Access;
 
 use crate::Gateway;
 use crate::adapter::{AdapterHandler, AdapterRequest, adapt};
-use crate::connections::Connection;
+use crate::connections::{
+    Connection, PendingResponse, Responder, attach_connection, call_router, pin_in_place,
+};
 use crate::endpoint::Endpoint;
 use crate::limiter::{Scope, Visitor};
 use crate::middleware::{Arrival, ClaimLabel, Panicked, REQUEST_ID, caught, request_id};
 use crate::peer::{Peer, Remote};
 use crate::prefix::Prefixes;
 use crate::problem::{INTERNAL, respond};
-use crate::responder::{PendingResponse, Responder, attach_connection, call_router, pin_in_place};
 use crate::route_table::RouteTable;
 use crate::serve::EndpointRoute;
 

@@ -19,12 +19,11 @@ use tokio::sync::watch;
 
 use crate::Gateway;
 use crate::adapter::{Adapter, AdapterHandler, AdapterRequest, adapt};
-use crate::connections::ConnectionTracker;
+use crate::connections::{ConnectionTracker, Responder};
 use crate::front::{HostClaim, ProtocolClaim};
 use crate::job_runner::Worker;
 use crate::keys::ScopeDeclarations;
 use crate::openapi::Description;
-use crate::responder::Responder;
 use crate::route_table::RouteTable;
 use crate::serve::EndpointRoute;
 use crate::site::Site;

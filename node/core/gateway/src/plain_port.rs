@@ -10,10 +10,10 @@ use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
 
 use crate::adapter::AdapterRequest;
+use crate::connections::Responder;
 use crate::own_port::{Accepted, Port};
 use crate::part::{Mount, OpenError};
 use crate::peer::Remote;
-use crate::responder::Responder;
 
 pub const HTTP_PORT: u16 = 80;
 

@@ -14,9 +14,8 @@ use tokio::task::{JoinSet, yield_now};
 use tokio::time::{interval, sleep, timeout};
 
 use crate::certificates::CertificateSource;
-use crate::connections::{Connection, ConnectionTracker};
+use crate::connections::{Connection, ConnectionTracker, Responder};
 use crate::peer::Remote;
-use crate::responder::Responder;
 use crate::tls::{AcceptedTls, PLAIN_REFUSED, Tls};
 
 /// Pause after a failed accept, which is nearly always a lack of file descriptors.
