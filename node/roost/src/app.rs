@@ -288,12 +288,13 @@ pub(crate) fn run(mut app: App) -> Result<ExitCode, BoxError> {
 }
 
 /// The threads that serve the clients of a node. They leave a processor to replication and shards: further threads
-/// would wake each other for work that no processor is free to do.
+/// would wake each other for work that no processor is free to do. There are at least two, because with one a busy
+/// client delays the others more.
 fn gateway_runtime() -> io::Result<Runtime> {
     let mut builder = Builder::new_multi_thread();
     // Tokio reads this variable itself, unless it is given a number.
     if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
-        builder.worker_threads(available_parallelism().map_or(1, |it| (it.get() - 1).max(1)));
+        builder.worker_threads(available_parallelism().map_or(2, |it| (it.get() - 1).max(2)));
     }
     builder.enable_all().build()
 }
