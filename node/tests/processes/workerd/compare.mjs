@@ -39,8 +39,10 @@ const CASES = [
   ['GET /mutate', { differs: 'The headers of a request can be changed, as deployed functions may rely on.' }],
   ['GET /packed', { differs: 'A body that begins as gzip is not compressed again, as deployed functions rely on.' }],
   ['GET /brotli'],
-  ['GET /follow/br', { differs: 'There is no Brotli decoder.' }],
-  ['GET /relay/echo', { headers: { 'accept-encoding': 'gzip, br' }, differs: 'So Brotli is not offered.' }],
+  ['GET /follow/br'],
+  ['GET /copy/br'],
+  ['GET /relay/echo', { headers: { 'accept-encoding': 'gzip, br' } }],
+  ['GET /relay/echo', { headers: { 'accept-encoding': 'br, zstd' }, differs: 'Only what can be decoded is offered.' }],
 ];
 
 /** The latest response of the origin that has not ended. */

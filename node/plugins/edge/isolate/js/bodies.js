@@ -3,7 +3,7 @@
 
 import { concat, encode, view } from './encoding.js';
 import { load } from './lazy.js';
-import { ignore, limits, STATE, unsupported } from './native.js';
+import { ignore, limits, STATE } from './native.js';
 import { channel, endOfTurn } from './pending.js';
 import { ReadableStream, streamOf } from './streams.js';
 
@@ -12,9 +12,6 @@ export const REQUEST_ID = 0;
 
 /** Most chunks of a script that are joined into one. */
 const JOINED_CHUNKS_MAX = 256;
-
-/** The first bytes of gzip: its magic number and its only method. Source: RFC 1952, 2.3.1. */
-const GZIP_START = [0x1f, 0x8b, 8];
 
 export const bytesOf = (content) => (typeof content === 'string' ? encode(content) : content);
 
@@ -70,8 +67,8 @@ export function decoded(content, headers) {
   const encoding = encodingOf(headers);
   if (!encoding || content.length === 0) return content;
   const open = () => {
-    if (encoding !== 'gzip') throw unsupported(`The content encoding "${encoding}"`);
-    return asStream(content).pipeThrough(new DecompressionStream(encoding)).getReader();
+    const { DecompressionStream, ENCODINGS } = load('compression');
+    return asStream(content).pipeThrough(new DecompressionStream(ENCODINGS[encoding].format)).getReader();
   };
   const stream = deferred(open, (reason) => asStream(content).cancel(reason));
   stream[STATE].origin = { encoding, content };
@@ -95,33 +92,27 @@ export function encoded(content, headers) {
   if (origin?.encoding === encoding) return takeOrigin(content).content;
   if (origin?.bytes?.length > 0) return encoded(takeOrigin(content).bytes, headers);
   if (fetchedEncodings.get(content) === encoding) return content;
-  const format = encoding === 'gzip' ? GZIP : load('brotli');
+  const { CompressionStream, ENCODINGS } = load('compression');
+  const { format, isEncoded } = ENCODINGS[encoding];
+  const compress = (stream) => stream.pipeThrough(new CompressionStream(format));
   // What is decoded from another encoding is plain. Only bytes of unknown origin are judged by their start.
-  if (origin?.encoding) return content.pipeThrough(format.encoder());
-  if (content instanceof ReadableStream) return encodedOnce(content.getReader(), format);
-  const isEncoded = typeof content !== 'string' && format.isEncoded(content, true);
-  return isEncoded ? content : asStream(content).pipeThrough(format.encoder());
+  if (origin?.encoding) return compress(content);
+  if (content instanceof ReadableStream) return encodedOnce(content.getReader(), isEncoded, compress);
+  return typeof content !== 'string' && isEncoded(content, true) ? content : compress(asStream(content));
 }
 
-/** The counterpart of `brotli.js`. */
-const GZIP = {
-  encoder: () => new CompressionStream('gzip'),
-  isEncoded: (start, isWhole) =>
-    isWhole || start.length >= GZIP_START.length ? GZIP_START.every((byte, index) => start[index] === byte) : undefined,
-};
-
 /** Encodes a stream unless it begins in that format, which deployed functions send without `encodeBody: "manual"`. */
-function encodedOnce(source, format) {
+function encodedOnce(source, isEncoded, compress) {
   const cancel = (reason) => source.cancel(reason);
   const open = async () => {
-    let [start, isEncoded] = [new Uint8Array(), undefined];
-    while (isEncoded === undefined) {
+    let [start, verdict] = [new Uint8Array(), undefined];
+    while (verdict === undefined) {
       const { value, done } = await source.read();
       if (!done) start = concat([start, view(value)]);
-      isEncoded = format.isEncoded(start, done);
+      verdict = isEncoded(start, done);
     }
     const all = deferred(() => source, cancel, [start]);
-    return (isEncoded ? all : all.pipeThrough(format.encoder())).getReader();
+    return (verdict ? all : compress(all)).getReader();
   };
   return deferred(open, cancel);
 }

@@ -1,6 +1,6 @@
-// Compression streams.
+// Compression streams, and the content encodings of bodies.
 
-import { view } from './encoding.js';
+import { TextDecoder, view } from './encoding.js';
 import { native, STATE, tag, text } from './native.js';
 import { ReadableStream } from './streams.js';
 
@@ -9,13 +9,25 @@ const QUEUED_BYTES_MAX = 1 << 20;
 /** Most input that a native coder holds. The rest waits on the heap. */
 const PIECE_BYTES = 16 << 10;
 /** About the size of a native coder. A buffer of this size charges it to the heap. */
-const CODER_BYTES = { compress: 320 << 10, decompress: 48 << 10 };
+const CODER_BYTES = { compress: 320 << 10, decompress: 48 << 10, 'compress brotli': 1536 << 10 };
+/** The first bytes of gzip: its magic number and its only method. Source: RFC 1952, 2.3.1. */
+const GZIP_START = [0x1f, 0x8b, 8];
+/** A stream that begins with this many bytes of text is plain. */
+const TEXT_BYTES_MIN = 32;
 
 /** Output is made as it is read, so that a small input cannot fill the heap. */
 class Coder {
   constructor(direction, format) {
-    const step = native.coder(`${direction} ${text(format)}`);
-    step[STATE] = new ArrayBuffer(CODER_BYTES[direction]);
+    const kind = `${direction} ${text(format)}`;
+    const step = native.coder(kind);
+    const charge = () => {
+      const bytes = (CODER_BYTES[kind] ?? CODER_BYTES[direction]) + (step.windowBytes?.() ?? 0);
+      if (step[STATE]?.byteLength === bytes) return;
+      // The smaller buffer is freed first.
+      step[STATE] = undefined;
+      step[STATE] = new ArrayBuffer(bytes);
+    };
+    charge();
     const transform = (chunk, queue) => {
       const bytes = view(chunk);
       for (let at = 0; at < bytes.length; at += PIECE_BYTES) queue.enqueue(bytes.slice(at, at + PIECE_BYTES));
@@ -30,6 +42,7 @@ class Coder {
           output = step(value);
           if (done && !output) return controller.close();
         }
+        charge();
         controller.enqueue(output);
       } catch (error) {
         controller.error(error);
@@ -54,3 +67,36 @@ export class DecompressionStream extends Coder {
 }
 
 tag({ CompressionStream, DecompressionStream });
+
+/**
+ * The content encodings. `isEncoded` returns whether a body that begins with these bytes is in the format, or undefined
+ * if that takes more of them.
+ */
+export const ENCODINGS = {
+  br: { format: 'brotli', isEncoded: isBrotli },
+  gzip: { format: 'gzip', isEncoded: isGzip },
+};
+
+function isGzip(start, isWhole) {
+  if (!isWhole && start.length < GZIP_START.length) return undefined;
+  return GZIP_START.every((byte, index) => start[index] === byte);
+}
+
+function isBrotli(start, isWhole) {
+  const verdict = native.isBrotli(start, isWhole);
+  if (verdict === false || !isText(start, isWhole)) return verdict;
+  // A line of text, such as a server-sent event, must not wait for the next.
+  const isLine = start.at(-1) === 10 && start.length >= 6;
+  return isWhole || isLine || start.length >= TEXT_BYTES_MIN ? false : undefined;
+}
+
+/** Text in an uncompressed meta-block can be valid UTF-8 too, but its header has control codes that begin no text. */
+function isText(start, isWhole) {
+  if (start.subarray(0, 4).some((byte) => byte <= 0x08 || byte === 0x10)) return false;
+  try {
+    new TextDecoder('utf-8', { fatal: true }).decode(start, { stream: !isWhole });
+    return true;
+  } catch {
+    return false;
+  }
+}

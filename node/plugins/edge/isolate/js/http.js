@@ -342,11 +342,11 @@ function follow(request, status, location) {
   }
 }
 
-/** Sets the headers that follow from the options. The server is offered only an encoding that can be decoded here. */
+/** Sets the headers that follow from the options. The server is offered only encodings that can be decoded here. */
 function negotiate({ headers, [STATE]: { cache, encodeResponseBody } }) {
   const accepted = headers.get('accept-encoding');
   if (accepted !== null && encodeResponseBody !== 'manual') {
-    headers.set('accept-encoding', /\bgzip\b[^,]*/i.exec(accepted)?.[0] ?? 'identity');
+    headers.set('accept-encoding', accepted.match(/\b(gzip|br)\b[^,]*/gi)?.join(', ') ?? 'identity');
   }
   if (cache !== 'no-store' && cache !== 'no-cache' && cache !== 'reload') return;
   for (const name of ['cache-control', 'pragma']) if (!headers.has(name)) headers.set(name, 'no-cache');

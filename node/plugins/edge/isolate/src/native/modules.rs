@@ -34,7 +34,6 @@ pub(crate) fn functions<'js>(ctx: &Ctx<'js>) -> Result<Object<'js>> {
 /// Adds the native functions of an API, evaluates its modules, and returns the exports of the last.
 fn load<'js>(native: &Object<'js>, api: &str) -> Result<Object<'js>> {
     let (installers, sources): (&[Install], Sources) = match api {
-        "brotli" => (&[], sources!("brotli")),
         "compression" => (&[compression::install], sources!("compression")),
         "html" => (&[html::install], sources!("html")),
         "intl" => (

@@ -43,6 +43,26 @@ async fn one_chunk_may_decompress_to_more_than_the_heap() {
 }
 
 #[tokio::test]
+async fn brotli_may_decompress_to_more_than_the_heap_but_its_window_counts() {
+    let pool = pool(evaluator());
+    let count = async |hex: &str| {
+        let code = format!(
+            "const {{ body }} = new Response(Uint8Array.fromHex('{hex}'));
+            let bytes = 0;
+            for await (const it of body.pipeThrough(new DecompressionStream('brotli'))) bytes += it.length;
+            return bytes / 2 ** 20"
+        );
+        run(&pool, &code).await
+    };
+    // The reference encoder makes these of 32 MiB of zeros, with windows of 4 and 16 MiB.
+    assert_eq!(count("cbffff3f002400e2b14072effff8ffff078004401c1680eefd1fffffff00900088c302d0bdffcbffff3f001200715800baf77f").await.unwrap(), "32");
+    assert_eq!(
+        count("cfffff7f002400e2b14072effff3ffff1f8004401c1680eefd3f").await,
+        Err(ScriptFailure::Memory)
+    );
+}
+
+#[tokio::test]
 async fn compressors_count_against_the_heap_until_they_end() {
     let pool = pool(evaluator());
     let ended = "for (let i = 0; i < 100; i++)

@@ -92,6 +92,15 @@ async fn gzip_is_encoded_once_and_decoded_when_it_is_read() {
     assert!(body(&format!("new Response((await {echo}).body)")).await == b"ab".repeat(100_000));
 }
 
+/// The reference encoder makes this of 100,000 times "ab".
+const BROTLI: [u8; 15] = [91, 63, 13, 131, 95, 42, 76, 44, 46, 11, 3, 240, 9, 6, 4];
+
+fn unbrotli(mut packed: &[u8]) -> Vec<u8> {
+    let mut plain = Vec::new();
+    brotli::BrotliDecompress(&mut packed, &mut plain).expect("it is Brotli");
+    plain
+}
+
 #[tokio::test]
 async fn brotli_is_encoded_once() {
     let pool = pool(evaluator());
@@ -102,25 +111,62 @@ async fn brotli_is_encoded_once() {
         collect(fetch(&pool, code(&source), host().0).await.unwrap().body).await.unwrap()
     };
     for plain in ["'hello'", "new TextEncoder().encode('hello')", "new Response('hello').body"] {
-        assert_eq!(body(plain).await, b"\x0c\x20\x00\x08hello\x03");
+        assert_eq!(unbrotli(&body(plain).await), b"hello");
     }
-    // The reference encoder makes this of 100,000 times "ab".
-    let packed: [u8; 15] = [91, 63, 13, 131, 95, 42, 76, 44, 46, 11, 3, 240, 9, 6, 4];
+    assert!(unbrotli(&body("''").await).is_empty());
     let bytewise = format!(
-        "new ReadableStream({{ start(it) {{ for (const byte of {packed:?}) it.enqueue(Uint8Array.of(byte)); it.close() }} }})"
+        "new ReadableStream({{ start(it) {{ for (const byte of {BROTLI:?}) it.enqueue(Uint8Array.of(byte)); it.close() }} }})"
     );
-    assert_eq!(body(&format!("new Uint8Array({packed:?})")).await, packed);
-    assert_eq!(body(&bytewise).await, packed);
+    assert_eq!(body(&format!("new Uint8Array({BROTLI:?})")).await, BROTLI);
+    assert_eq!(body(&bytewise).await, BROTLI);
 
     // Both texts begin with a valid header of Brotli.
-    assert_eq!(body("new TextEncoder().encode('7')").await, b"\x0c\x00\x00\x087\x03");
+    assert_eq!(unbrotli(&body("new TextEncoder().encode('7')").await), b"7");
     let long = body("new Response('ames '.padEnd(7e4, 'a')).body.tee()[0]").await;
-    assert_eq!(long[..9], *b"\x0c\xf8\xff\x0fames ");
+    assert!(long.len() < 1_000, "{} bytes", long.len());
+    assert!(unbrotli(&long) == [b"ames ".to_vec(), b"a".repeat(69_995)].concat());
     let stored = b"\x0c\x20\x00\x08hello\x03";
     assert_eq!(body(&format!("new Uint8Array({stored:?})")).await, stored);
+    for plain in [&stored[..9], &b"\x0c\x20\x00\x08hello\x03\xff"[..]] {
+        assert_eq!(unbrotli(&body(&format!("new Uint8Array({plain:?})")).await), plain);
+    }
     let fetched = "(await fetch('http://a.test/', { method: 'PUT', body: '7',
         headers: { 'content-encoding': 'br' }, encodeResponseBody: 'manual' })).body";
     assert_eq!(body(fetched).await, b"7");
+}
+
+#[tokio::test]
+async fn brotli_is_decoded_when_it_is_read() {
+    let pool = pool(evaluator());
+    let read = async |bytes: &[u8]| {
+        let source = format!(
+            "const echo = await fetch('http://a.test/', {{ method: 'PUT', body: new Uint8Array({bytes:?}),
+                headers: {{ 'content-encoding': 'br' }} }});
+            return new Response(await echo.text().catch((it) => it.name))"
+        );
+        run(&pool, &source).await.unwrap()
+    };
+    assert!(read(&BROTLI).await == "ab".repeat(100_000));
+    let (trailing, large_window) = ([&BROTLI[..], &[0]].concat(), [0x11, 0xde]);
+    for refused in [&BROTLI[..14], &trailing[..], &large_window[..]] {
+        assert_eq!(read(refused).await, "TypeError", "{refused:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_chunk_in_brotli_does_not_wait_for_the_next() {
+    let pool = pool(evaluator());
+    let event = r"new ReadableStream({ start: (it) => it.enqueue(new TextEncoder().encode('data: 1\n\n')),
+        pull: () => scheduler.wait(1e5) })";
+    for content in [event.into(), format!("{event}.pipeThrough(new CompressionStream('brotli'))")] {
+        let source = format!(
+            "return new Response({content}, {{ headers: {{ 'content-encoding': 'br' }} }})"
+        );
+        let first = |it| async { chunks(it).next().await };
+        let first = visit(&pool, code(&source), host().0, first).await.1.flatten();
+        // The last meta-block is empty.
+        assert_eq!(unbrotli(&[first.unwrap().unwrap(), vec![3]].concat()), b"data: 1\n\n");
+    }
 }
 
 #[tokio::test]
