@@ -501,9 +501,13 @@ async fn respond_http2(
     let request = prepare(request, &streams);
     let has_length = request.body().size_hint().lower() > 0;
     let ends_upload = move |status: StatusCode| has_length && status.as_u16() >= 300;
+    let is_head = request.method() == Method::HEAD;
     let responding = streams.router.respond(request, streams.remote, &handle);
     let mut handler = pin!(async move {
         let response = responding.await;
+        if is_head {
+            return Ok(without_body(response));
+        }
         if ends_upload(response.status()) { buffered(response).await } else { Ok(response) }
     });
     let outcome = poll_fn(|cx| {
@@ -559,6 +563,14 @@ fn prepare(mut request: Request<RecvStream>, streams: &Http2Connection) -> Reque
             streams.tasks.clone(),
         ))
     })
+}
+
+/// The response to `HEAD`, with the length of the body that `GET` would get. In HTTP/1.1 hyper does this.
+fn without_body(mut response: Response<Body>) -> Response<Body> {
+    if let Some(length @ 1..) = take(response.body_mut()).size_hint().exact() {
+        response.headers_mut().entry(CONTENT_LENGTH).or_insert_with(|| length.into());
+    }
+    response
 }
 
 /// Waits for all of a body that is known to be short.
@@ -821,6 +833,27 @@ pub(crate) fn pin_in_place<F>(future: impl FnOnce() -> F) -> Pin<Box<F>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// The front sheds load before axum, which drops the bodies of its own responses to `HEAD`.
+    #[tokio::test]
+    async fn a_response_to_head_over_http2_has_a_length_and_no_body() {
+        let shed =
+            Responder::new(|_, _, _| Box::pin(async { Response::new(Body::from("overloaded")) }));
+        let tracker = ConnectionTracker::new(&Config::default());
+        let (held, (here, there)) = (tracker.enter().await, tokio::io::duplex(SEND_BYTES_MAX));
+        let mut running = JoinSet::new();
+        running.spawn(tracker.clone().serve(there, Remote::LOCAL, shed, held));
+        let (client, connection) = h2::client::handshake(here).await.unwrap();
+        running.spawn(connection.map(drop));
+        for (method, expected) in [(Method::HEAD, ""), (Method::GET, "overloaded")] {
+            let request = Request::builder().method(method).uri("http://a.test/").body(()).unwrap();
+            let mut client = client.clone().ready().await.unwrap();
+            let response = client.send_request(request, true).unwrap().0.await.unwrap();
+            assert_eq!(response.headers()[CONTENT_LENGTH], "10");
+            let data = response.into_body().data().await.transpose().unwrap();
+            assert_eq!(data.unwrap_or_default(), expected);
+        }
+    }
 
     #[tokio::test]
     async fn a_long_response_comes_in_chunks_and_keeps_its_length() {
