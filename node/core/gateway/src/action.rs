@@ -24,9 +24,9 @@ use crate::adapter::AdapterRequest;
 use crate::admission::{Credentials, Pass, Target};
 use crate::body::check_type;
 use crate::idempotency::{IdempotencyKey, fingerprint, sent_key};
-use crate::openapi::{idempotency_key, of_adapter, security};
+use crate::outline::Outline;
 use crate::part::Mount;
-use crate::problem::{INVALID_INPUT, NOT_FOUND, NOT_READY, OUTCOME_UNKNOWN, late, respond};
+use crate::problem::{INVALID_INPUT, NOT_READY, OUTCOME_UNKNOWN, late, respond};
 use crate::replay::Replay;
 use crate::router::filter;
 
@@ -41,6 +41,22 @@ pub struct Action<'a> {
     pub summary: &'static str,
     /// The problems that are specific to it.
     pub problems: &'a [ProblemClass],
+}
+
+impl Action<'_> {
+    fn outline(&self, input: &Value, reply: &Value) -> Outline {
+        let mut outline = Outline::new(self.name, "operator", self.summary)
+            .secured("operator")
+            .problems(self.method, self.problems)
+            .reply_json(200, "Done.", reply);
+        if let Some((_, name)) = parameter(self.path) {
+            outline = outline.parameter("path", name, true, &json!({ "type": "string" }));
+        }
+        if input["properties"].is_object() {
+            outline = outline.required_body("application/json", input);
+        }
+        if self.method == Method::Get { outline } else { outline.idempotent() }
+    }
 }
 
 /// How the retries of an action are deduplicated.
@@ -155,25 +171,10 @@ impl Mount<'_> {
         O: Serialize + JsonSchema,
         F: Future<Output = Result<O, Problem>> + Send + 'static,
     {
-        let Action { name, method, path, summary, problems } = *action;
-        let key = (method != Method::Get).then(idempotency_key);
-        let described = |(_, name)| json!({ "name": name, "in": "path", "required": true, "schema": { "type": "string" } });
-        let content = |schema| json!({ "application/json": { "schema": schema } });
-        let mut operation = json!({
-            "operationId": name,
-            "summary": summary,
-            "tags": ["operator"],
-            "security": security(Access::Operator),
-            "parameters": parameter(path).map(described).into_iter().chain(key).collect::<Vec<_>>(),
-            "responses": of_adapter(method, &[problems, &[INVALID_INPUT, NOT_FOUND, NOT_READY]].concat()),
-        });
-        operation["responses"]["200"] =
-            json!({ "description": "Done.", "content": content(self.description.schema::<O>()) });
+        let Action { name, method, path, summary, .. } = *action;
+        let reply = self.description.schema::<O>();
         let input = I::json_schema(&mut self.description.generator).to_value();
-        if input["properties"].is_object() {
-            operation["requestBody"] = json!({ "required": true, "content": content(input) });
-        }
-        self.description.add(path, &method.name().to_lowercase(), operation);
+        action.outline(&input, &reply).add(&mut self.description, method.name(), path);
 
         let run: Arc<ActionFn> = Arc::new(move |invocation, fields| {
             let refused = |error| INVALID_INPUT.because(format!("The body is refused: {error}."));

@@ -12,7 +12,7 @@ use base::accounts::api::{
 use base::accounts::external::USERS_SCOPE;
 use entity::route::{Access, Input};
 use entity::{Caller, Permission, Problem, ProblemClass, Refusal, Route};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::Gateway;
 use crate::adapter::{Adapter, AdapterHandler, AdapterRequest};
@@ -21,7 +21,7 @@ use crate::audit::AuditActor;
 use crate::driver::RequestScope;
 use crate::keys::{ApiKey, key_id, scope_missing};
 use crate::middleware::Arrival;
-use crate::openapi::add_problems;
+use crate::outline::Outline;
 use crate::part::Mount;
 use crate::problem::{INVALID_INPUT, SCOPE_MISSING, UNAUTHENTICATED};
 
@@ -39,10 +39,9 @@ impl Mount<'_> {
     /// Lets servers use these adapters for their users. Describe the adapters first.
     pub fn allow_delegation(&mut self, adapters: &[Adapter]) {
         self.declarations.delegable.extend(adapters.iter().map(|it| it.name));
-        for (path, method, operation) in self.description.operations() {
-            if method != "OPTIONS" && adapters.iter().any(|it| it.path == path) {
-                describe(operation);
-            }
+        for (path, method, outline) in self.description.operations() {
+            outline.is_delegable |=
+                method != "OPTIONS" && adapters.iter().any(|it| it.path == path);
         }
     }
 }
@@ -153,20 +152,17 @@ pub(crate) async fn adapt(
     result
 }
 
-/// Adds the header and its problems to an operation of the `OpenAPI` document.
-pub(crate) fn describe(operation: &mut Value) {
-    if let Some(Value::Array(parameters)) = operation.get_mut("parameters") {
-        parameters.push(json!({
-            "name": "Roost-Act-As",
-            "in": "header",
-            "required": false,
-            "description": "The external id of the user for whom a server acts. The token is then a key with the scope `users`.",
-            "schema": { "type": "string" },
-        }));
-        let own = [INVALID_INPUT, SCOPE_MISSING];
-        let problems = [&own, ProfileError::PROBLEMS, AdmissionError::PROBLEMS].concat();
-        add_problems(&mut operation["responses"], &problems);
-    }
+/// Adds the header and its problems to an outline.
+pub(crate) fn describe(outline: &mut Outline) {
+    outline.parameters.push(json!({
+        "name": "Roost-Act-As",
+        "in": "header",
+        "required": false,
+        "description": "The external id of the user for whom a server acts. The token is then a key with the scope `users`.",
+        "schema": { "type": "string" },
+    }));
+    let own = [INVALID_INPUT, SCOPE_MISSING];
+    outline.problems.extend([&own, ProfileError::PROBLEMS, AdmissionError::PROBLEMS].concat());
 }
 
 /// The value of the header. A repeated or non-ASCII header becomes an empty string, which names no user.

@@ -3,8 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cluster::limits::{IDEMPOTENCY_KEY_TTL, OUTSIDE_KEYS_MAX};
-use cluster::request::Failure;
 use entity::kind::APPLICATION_TAGS;
 use entity::operation::NO_ACCOUNT;
 use entity::reply::ReplyForm;
@@ -15,19 +13,14 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
-use crate::consistency::{CONSISTENCY_INVALID, SESSION_TOKEN_INVALID};
 use crate::endpoint::Endpoint;
 use crate::generators::{simplify_operations, simplify_schemas};
-use crate::idempotency::KEY_CHARS_MAX;
-use crate::keys::ScopeDeclarations;
+use crate::outline::{Outline, idempotency_key, parameter, security, with_common_problems};
 use crate::paging::{CURSOR, ITEMS, NEXT};
 use crate::prefix::stable;
 use crate::problem::{
-    BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, BODY_UNEXPECTED, DUPLICATE_PARAMETER, Effect,
-    HEADER_TOO_LARGE, IDEMPOTENCY_KEY_INVALID, INTERNAL, INVALID_INPUT, JSON_TOO_DEEP,
-    MALFORMED_JSON, MALFORMED_QUERY, NOT_FOUND, NOT_READY, OUTCOME_UNKNOWN, OVERLOADED,
-    PROBLEM_JSON, RANGE_NOT_SATISFIABLE, TIMEOUT, TOKEN_EXPIRED, TOKEN_INVALID, TOO_MANY_REQUESTS,
-    UNAUTHENTICATED, UNKNOWN_FIELD, UNSUPPORTED_MEDIA_TYPE,
+    BODY_UNEXPECTED, JSON_TOO_DEEP, MALFORMED_JSON, RANGE_NOT_SATISFIABLE, UNAUTHENTICATED,
+    UNSUPPORTED_MEDIA_TYPE,
 };
 
 const DEFINITIONS: &str = "/components/schemas";
@@ -39,7 +32,8 @@ pub struct Description {
     pub generator: SchemaGenerator,
     /// Fields at the top of the document, whose names begin with `x-`.
     pub extensions: Map<String, Value>,
-    paths: BTreeMap<String, Map<String, Value>>,
+    /// The outlines by path, and by method in capitals.
+    paths: BTreeMap<String, BTreeMap<String, Outline>>,
     /// The paths that the router has, as they are declared.
     pub(crate) mounted: BTreeSet<String>,
 }
@@ -54,11 +48,6 @@ impl Description {
             paths: BTreeMap::new(),
             mounted: BTreeSet::new(),
         }
-    }
-
-    /// Describes an operation. `method` is lowercase.
-    pub fn add(&mut self, path: &str, method: &str, operation: Value) {
-        self.path(path).insert(method.to_owned(), operation);
     }
 
     /// Whether a service or an earlier part serves this path.
@@ -80,16 +69,16 @@ impl Description {
 
     /// The operations at a path, which is added to the document if missing. `OpenAPI` has no syntax for a catch-all
     /// parameter.
-    pub(crate) fn path(&mut self, path: &str) -> &mut Map<String, Value> {
+    pub(crate) fn path(&mut self, path: &str) -> &mut BTreeMap<String, Outline> {
         // A trailing slash is ignored.
         let path = path.strip_suffix('/').filter(|it| !it.is_empty()).unwrap_or(path);
         self.paths.entry(path.replace("{*", "{")).or_default()
     }
 
     /// All operations, each with its path and its method in capitals.
-    pub(crate) fn operations(&mut self) -> impl Iterator<Item = (&str, String, &mut Value)> {
+    pub(crate) fn operations(&mut self) -> impl Iterator<Item = (&str, &str, &mut Outline)> {
         self.paths.iter_mut().flat_map(|(path, methods)| {
-            methods.iter_mut().map(move |(method, it)| (path.as_str(), method.to_uppercase(), it))
+            methods.iter_mut().map(move |(method, it)| (path.as_str(), method.as_str(), it))
         })
     }
 
@@ -106,19 +95,24 @@ pub(crate) fn document(
     release: Option<u16>,
 ) -> Value {
     // A route of a service keeps its name, by which sockets call it.
-    for (path, method, operation) in description.operations() {
-        let name = operation["operationId"].as_str().unwrap_or_default();
-        if endpoints.iter().any(|it| it.route.name == name && operation_id(it, endpoints) == name) {
-            let id = qualified(name, &method, &stable(path));
-            operation["operationId"] = id.into();
+    for (path, method, Outline { name, .. }) in description.operations() {
+        if endpoints.iter().any(|it| it.route.name == *name && operation_id(it, endpoints) == *name)
+        {
+            *name = qualified(name, method, &stable(path));
         }
     }
     let version = release.map_or_else(|| env!("CARGO_PKG_VERSION").to_owned(), |it| it.to_string());
     for endpoint in endpoints {
-        let method = endpoint.route.method.name().to_lowercase();
-        description.add(endpoint.route.path, &method, operation(endpoint, endpoints));
+        let route = &endpoint.route;
+        outline(endpoint, endpoints).add(&mut description, route.method.name(), route.path);
     }
     let Description { mut generator, extensions, paths, .. } = description;
+    let operation =
+        |(method, it): (String, Outline)| (method.to_lowercase(), it.into_json(&method));
+    let paths: Map<String, Value> = paths
+        .into_iter()
+        .map(|(path, outlines)| (path, outlines.into_iter().map(operation).collect()))
+        .collect();
     let mut definitions = generator.take_definitions(true);
     let fields = endpoints.iter().flat_map(|it| it.fields.properties.values());
     open_definitions(&mut definitions, fields);
@@ -182,29 +176,24 @@ fn require_next(document: &mut Value) {
     }
 }
 
-fn operation(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> Value {
+/// The outline of a route of a service, which follows from its contract.
+fn outline(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> Outline {
     let route = &endpoint.route;
-    let mut operation = json!({
-        "operationId": operation_id(endpoint, all),
-        "description": endpoint.description,
-        "tags": [tag(route)],
-        "security": route_security(route),
-        "parameters": parameters(endpoint),
-        "responses": of_route(endpoint),
-    });
-    if route.method.has_body() && endpoint.fields.properties.keys().any(|it| !endpoint.is_part(it))
-    {
-        operation["requestBody"] = body(endpoint);
-    }
+    let has_fields = endpoint.fields.properties.keys().any(|it| !endpoint.is_part(it));
     let is_personal = route.access == Access::Account
         || (route.access == Access::Anyone && route.problems.contains(&NO_ACCOUNT));
-    if is_personal && all.iter().any(|it| it.route.service == "accounts") {
-        crate::delegation::describe(&mut operation);
+    Outline {
+        name: operation_id(endpoint, all),
+        tag: tag(route).to_owned(),
+        text: endpoint.description.clone(),
+        security: route_security(route),
+        permission: route.permission,
+        is_delegable: is_personal && all.iter().any(|it| it.route.service == "accounts"),
+        parameters: parameters(endpoint),
+        body: (route.method.has_body() && has_fields).then(|| body(endpoint)),
+        replies: successes(endpoint),
+        problems: problems(endpoint),
     }
-    if let Some(permission) = &route.permission {
-        ScopeDeclarations::describe(permission, route.method.name(), &mut operation);
-    }
-    operation
 }
 
 /// The route's name, or with its method and path where several have that name. A command or query of an application
@@ -244,56 +233,29 @@ fn route_security(route: &Route) -> Value {
     }
 }
 
-pub fn security(access: Access) -> Value {
-    match access {
-        Access::Anyone => json!([]),
-        Access::Account => json!([{ "account": [] }]),
-        Access::Operator => json!([{ "operator": [] }]),
-    }
-}
-
 fn parameters(endpoint: &Endpoint) -> Vec<Value> {
     let route = &endpoint.route;
     let properties = &endpoint.fields.properties;
     let mut parameters: Vec<Value> = Vec::new();
     for name in route.parts() {
         let schema = properties.get(name).cloned().unwrap_or_else(|| json!({ "type": "string" }));
-        parameters.push(json!({ "name": name, "in": "path", "required": true, "schema": schema }));
+        parameters.push(parameter("path", name, true, &schema));
     }
     if !route.method.has_body() {
         for (name, schema) in properties.iter().filter(|it| !endpoint.is_part(it.0)) {
             let required = endpoint.fields.required.contains(name);
             let schema = without_null(schema.clone());
-            parameters.push(
-                json!({ "name": name, "in": "query", "required": required, "schema": schema }),
-            );
+            parameters.push(parameter("query", name, required, &schema));
         }
     }
     for (name, field) in &route.headers {
         let schema = without_null(properties.get(*field).cloned().unwrap_or_else(|| json!({})));
-        parameters
-            .push(json!({ "name": name, "in": "header", "required": false, "schema": schema }));
+        parameters.push(parameter("header", name, false, &schema));
     }
     if route.method != Method::Get {
         parameters.push(idempotency_key());
     }
     parameters
-}
-
-pub fn idempotency_key() -> Value {
-    json!({
-        "name": "Idempotency-Key",
-        "in": "header",
-        "required": false,
-        "description": format!("Makes a repeat harmless: it gets the first answer. Kept for {} hours; \
-            an account has at most {OUTSIDE_KEYS_MAX} keys in that time. Quotes around it are no part of it.", IDEMPOTENCY_KEY_TTL.as_secs() / 3_600),
-        "schema": {
-            "type": "string",
-            "minLength": 1,
-            "maxLength": KEY_CHARS_MAX,
-            "pattern": "^[!-~]+$",
-        },
-    })
 }
 
 /// Removes `null` from a schema: a query parameter is either present or absent.
@@ -332,48 +294,6 @@ fn body(endpoint: &Endpoint) -> Value {
     json!({ "required": required, "content": { "application/json": { "schema": schema } } })
 }
 
-/// Problems that any request to an entity may get.
-const ALWAYS: [ProblemClass; 19] = [
-    CONSISTENCY_INVALID,
-    SESSION_TOKEN_INVALID,
-    BODY_INCOMPLETE,
-    BODY_TIMEOUT,
-    BODY_TOO_LARGE,
-    DUPLICATE_PARAMETER,
-    HEADER_TOO_LARGE,
-    INTERNAL,
-    INVALID_INPUT,
-    MALFORMED_QUERY,
-    NOT_FOUND,
-    NOT_READY,
-    OUTCOME_UNKNOWN,
-    OVERLOADED,
-    TIMEOUT,
-    TOKEN_EXPIRED,
-    TOKEN_INVALID,
-    TOO_MANY_REQUESTS,
-    UNKNOWN_FIELD,
-];
-
-/// Shard failures that any request may get.
-const FAILURES: [Failure; 6] = [
-    Failure::Moved,
-    Failure::Overloaded,
-    Failure::Unknown,
-    Failure::Malformed,
-    Failure::Panicked,
-    Failure::Quarantined,
-];
-
-/// Shard failures that only a write may get.
-const FAILURES_OF_CHANGES: [Failure; 5] = [
-    Failure::StorageFull,
-    Failure::Expired,
-    Failure::KeyReused,
-    Failure::TooManyKeys,
-    Failure::TooLong { what: "body", bytes_max: entity::limits::BODY_BYTES_MAX },
-];
-
 /// Limits that a change may reach.
 const LIMITS: [Limit; 10] = [
     Limit::HeadBytes,
@@ -388,60 +308,30 @@ const LIMITS: [Limit; 10] = [
     Limit::Ephemeral,
 ];
 
-/// All responses of a route: the success, and for each status its problems.
-fn of_route(endpoint: &Endpoint) -> Value {
-    let mut responses = of_problems(problems(endpoint));
-    responses.extend(successes(endpoint));
-    Value::Object(responses)
-}
-
-/// The problems of an adapter that asks entities: its own, and those of all routes with this method.
-pub fn of_adapter(method: Method, own: &[ProblemClass]) -> Value {
-    Value::Object(of_problems(with_common_problems(method, own)))
-}
-
-fn with_common_problems(method: Method, own: &[ProblemClass]) -> Vec<ProblemClass> {
-    let mut classes = [&ALWAYS[..], own].concat();
-    classes.extend(FAILURES.iter().map(Failure::class));
-    if method != Method::Get {
-        classes.push(IDEMPOTENCY_KEY_INVALID);
-        classes.extend(FAILURES_OF_CHANGES.iter().map(Failure::class));
-    }
-    classes
-}
-
-fn successes(endpoint: &Endpoint) -> Vec<(String, Value)> {
+fn successes(endpoint: &Endpoint) -> BTreeMap<u16, Value> {
     let (route, empty) = (&endpoint.route, |it: &str| json!({ "description": it }));
     match (route.form, &endpoint.reply) {
-        (ReplyForm::Json, None) => vec![("204".into(), empty("Done."))],
+        (ReplyForm::Json, None) => [(204, empty("Done."))].into(),
         (ReplyForm::Json, Some(schema)) => {
             let content = json!({ "application/json": { "schema": schema } });
             let success = json!({ "description": "Done.", "content": content });
-            vec![(route.success.to_string(), success)]
+            [(route.success, success)].into()
         }
         (ReplyForm::Redirect, _) => {
             let location =
                 json!({ "Location": { "schema": { "type": "string", "format": "uri" } } });
             let response = json!({ "description": "Look there.", "headers": location });
-            [301, 302, 307, 308].map(|it| (it.to_string(), response.clone())).to_vec()
+            [301, 302, 307, 308].map(|it| (it, response.clone())).into()
         }
         (ReplyForm::Content(of), _) => {
             let content = json!({ (of): { "schema": { "type": "string", "format": "binary" } } });
-            vec![
-                ("200".into(), json!({ "description": "All of it.", "content": content })),
-                ("206".into(), json!({ "description": "A range of it.", "content": content })),
-                ("304".into(), empty("It is as the client has it.")),
-            ]
+            BTreeMap::from([
+                (200, json!({ "description": "All of it.", "content": content })),
+                (206, json!({ "description": "A range of it.", "content": content })),
+                (304, empty("It is as the client has it.")),
+            ])
         }
     }
-}
-
-pub(crate) fn of_page(content_type: &str, schema: &Value, own: &[ProblemClass]) -> Value {
-    let always = [HEADER_TOO_LARGE, INTERNAL, NOT_READY, TOO_MANY_REQUESTS];
-    let mut responses = of_problems([&always, own].concat());
-    let content = json!({ (content_type): { "schema": schema } });
-    responses.insert("200".into(), json!({ "description": "Done.", "content": content }));
-    Value::Object(responses)
 }
 
 fn problems(endpoint: &Endpoint) -> Vec<ProblemClass> {
@@ -464,40 +354,6 @@ fn problems(endpoint: &Endpoint) -> Vec<ProblemClass> {
     }
     classes
 }
-
-/// Adds problems to the responses of an operation, unless already listed.
-pub(crate) fn add_problems(responses: &mut Value, classes: &[ProblemClass]) {
-    for class in classes {
-        let status = class.status.to_string();
-        let response = &mut responses[&status];
-        match response["description"].as_str() {
-            None => *response = of_problems(vec![*class])[&status].take(),
-            Some(codes) if response["x-effects"][class.code].is_null() => {
-                response["description"] = format!("{codes}, `{}`", class.code).into();
-                response["x-effects"][class.code] = json!(Effect::of(*class));
-            }
-            Some(_) => {}
-        }
-    }
-}
-
-/// One response for each status, whose description lists the codes.
-fn of_problems(classes: Vec<ProblemClass>) -> Map<String, Value> {
-    let mut by_status: BTreeMap<u16, BTreeSet<ProblemClass>> = BTreeMap::new();
-    for class in classes {
-        by_status.entry(class.status).or_default().insert(class);
-    }
-    let response = |classes: BTreeSet<ProblemClass>| {
-        let codes: Vec<String> = classes.iter().map(|it| format!("`{}`", it.code)).collect();
-        let content = json!({ (PROBLEM_JSON): { "schema": { "$ref": PROBLEM_SCHEMA } } });
-        let effect = |it: &ProblemClass| (it.code.to_owned(), json!(Effect::of(*it)));
-        let effects: Map<_, _> = classes.iter().map(effect).collect();
-        json!({ "description": codes.join(", "), "content": content, "x-effects": effects })
-    };
-    by_status.into_iter().map(|(status, it)| (status.to_string(), response(it))).collect()
-}
-
-const PROBLEM_SCHEMA: &str = "#/components/schemas/Problem";
 
 fn problem_schema() -> Value {
     json!({

@@ -16,11 +16,12 @@ use crate::adapter::AdapterRequest;
 use crate::admission::{Credentials, Pass};
 use crate::compression::Compression;
 use crate::middleware::Untraced;
-use crate::openapi::{of_page, security};
+use crate::outline::{Outline, security};
 use crate::paging::{PageSelection, Paging};
 use crate::part::Mount;
 use crate::problem::{
-    DUPLICATE_PARAMETER, INTERNAL, INVALID_INPUT, MALFORMED_QUERY, late, respond,
+    DUPLICATE_PARAMETER, HEADER_TOO_LARGE, INTERNAL, INVALID_INPUT, MALFORMED_QUERY, NOT_READY,
+    TOO_MANY_REQUESTS, late, respond,
 };
 
 /// A page, as the `OpenAPI` document describes it.
@@ -49,22 +50,23 @@ impl Page {
         Self { name, path, summary, access, content_type, schema, problems: &[], list: None }
     }
 
-    fn operation(&self) -> Value {
-        let (mut schema, mut problems) = (self.schema.clone(), self.problems.to_vec());
-        let mut parameters = Vec::new();
+    /// `query` has the optional parameters that the page reads itself, with their schemas.
+    pub(crate) fn outline(&self, mut query: Vec<(String, Value)>) -> Outline {
+        let always = [HEADER_TOO_LARGE, INTERNAL, NOT_READY, TOO_MANY_REQUESTS];
+        let (mut schema, mut problems) = (self.schema.clone(), [&always, self.problems].concat());
         if let Some(list) = self.list {
             problems.extend([DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY]);
-            let parameter = |(name, schema): (String, Value)| json!({ "name": name, "in": "query", "required": false, "schema": schema });
-            parameters.extend(Paging::whole(list).describe(&mut schema).into_iter().map(parameter));
+            query.extend(Paging::whole(list).describe(&mut schema));
         }
-        json!({
-            "operationId": self.name,
-            "summary": self.summary,
-            "tags": [if self.access == Access::Operator { "operator" } else { "gateway" }],
-            "security": security(self.access),
-            "parameters": parameters,
-            "responses": of_page(self.content_type, &schema, &problems),
-        })
+        let tag = if self.access == Access::Operator { "operator" } else { "gateway" };
+        let outline = Outline::new(self.name, tag, self.summary).reply_as(
+            200,
+            "Done.",
+            self.content_type,
+            &schema,
+        );
+        let outline = Outline { security: security(self.access), problems, ..outline };
+        query.iter().fold(outline, |it, (name, schema)| it.parameter("query", name, false, schema))
     }
 }
 
@@ -95,7 +97,7 @@ impl Mount<'_> {
         F: Future<Output = Result<Response, Problem>> + Send + 'static,
     {
         let Page { path, access, content_type, list, .. } = *page;
-        self.description.add(path, "get", page.operation());
+        page.outline(Vec::new()).add(&mut self.description, "get", path);
 
         let gateway = Arc::clone(&self.gateway);
         let serve = async move |request: Request| {

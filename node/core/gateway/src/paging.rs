@@ -170,16 +170,13 @@ impl Paging {
 }
 
 /// The parameters of a part's page that paginates its list itself, by ids.
-pub(crate) fn own_parameters() -> Value {
+pub(crate) fn own_parameters() -> Vec<(String, Value)> {
     let limit =
         format!("Most items wanted: 1 to {PAGE_ITEMS_MAX}, {PAGE_ITEMS_MAX} when not given.");
-    let all = [
-        (CURSOR, schema::<Id>("The `next` of the page before.")),
-        (LIMIT, schema::<PageLimit>(&limit)),
-    ];
-    json!(all.map(
-        |(name, schema)| json!({ "name": name, "in": "query", "required": false, "schema": schema })
-    ))
+    vec![
+        (CURSOR.to_owned(), schema::<Id>("The `next` of the page before.")),
+        (LIMIT.to_owned(), schema::<PageLimit>(&limit)),
+    ]
 }
 
 fn raw<T: Serialize + ?Sized>(value: &T) -> Box<RawValue> {

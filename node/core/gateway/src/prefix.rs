@@ -33,10 +33,11 @@ impl Prefixes {
     /// Finds the paths under `/v1`, once all parts are open.
     pub(crate) fn new(description: &mut Description) -> Self {
         let mut of_parts = Vec::new();
-        for (path, method, operation) in description.operations() {
+        for (path, method, outline) in description.operations() {
             // A write without a key is another product's protocol, and `/v1` is its version.
-            let mut parameters = operation["parameters"].as_array().into_iter().flatten();
-            if method == "GET" || parameters.any(|it| it["name"] == "Idempotency-Key") {
+            if method == "GET"
+                || outline.parameters.iter().any(|it| it["name"] == "Idempotency-Key")
+            {
                 of_parts.extend(to_v2(path).filter(|it| !section(it).contains('{')));
             }
         }
@@ -114,16 +115,15 @@ fn matches(route: &str, path: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
+    use crate::outline::Outline;
 
     #[test]
     fn only_paths_without_a_route_of_their_own_are_rewritten() {
         let mut description = Description::new();
         for (method, path) in [("post", "/v1/logs"), ("get", "/v1/whoami")] {
             description.mount(path);
-            description.add(path, method, json!({}));
+            Outline::new("", "", "").add(&mut description, method, path);
         }
         description.mount("/v1/carts/{cart}");
         description.mount("/v2/carts/{cart}");

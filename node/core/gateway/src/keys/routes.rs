@@ -92,11 +92,7 @@ fn add_lists(node: &mut Mount<'_>) {
         ..Page::json("ListKeyring", KEYS, "Lists the keys, but not those that users create.")
     };
     node.add_page(&key_list, |request, pass| list(request, pass.expect("it is for operators")));
-    for (.., operation) in node.description.operations() {
-        if operation["operationId"] == key_list.name {
-            operation["parameters"] = own_parameters();
-        }
-    }
+    key_list.outline(own_parameters()).add(&mut node.description, "get", KEYS);
 
     let items = node.description.schema::<Vec<ScopeView>>();
     let scope_list = Page {

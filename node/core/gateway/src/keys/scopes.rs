@@ -8,16 +8,16 @@ use axum::http::HeaderMap;
 use entity::permission::ALL;
 use entity::{Caller, Permission, Problem};
 use futures::future::BoxFuture;
-use serde_json::{Value, json};
 use tokio::time::timeout_at;
 
 use super::ApiKey;
 use crate::Gateway;
 use crate::admission::{Credentials, Entry, Target};
 use crate::endpoint::Endpoint;
-use crate::openapi::{Description, add_problems};
+use crate::openapi::Description;
+use crate::outline::scopes_of;
 use crate::part::Mount;
-use crate::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID, late};
+use crate::problem::{SCOPE_MISSING, late};
 
 /// Scopes with parameters, which a part interprets.
 #[derive(Clone, Copy, Debug)]
@@ -84,21 +84,13 @@ impl ScopeDeclarations {
                 self.add(permission, name, endpoint.route.method.name(), endpoint.route.path);
             }
         }
-        for (path, method, operation) in description.operations() {
-            let name = operation["operationId"].as_str().unwrap_or_default();
-            if let Some(permission) = self.of_parts.remove(name) {
-                self.add(permission, name, &method, path);
-                Self::describe(&permission, &method, operation);
+        for (path, method, outline) in description.operations() {
+            outline.permission = self.of_parts.remove(outline.name.as_str());
+            if let Some(permission) = outline.permission {
+                self.add(permission, &outline.name, method, path);
             }
         }
         assert!(self.of_parts.is_empty(), "no such operations: {:?}", self.of_parts.keys());
-    }
-
-    /// Adds a permission to an operation of the `OpenAPI` document.
-    pub(crate) fn describe(permission: &Permission, method: &str, operation: &mut Value) {
-        operation["x-scopes"] = json!(scopes_of(permission, method));
-        operation["x-audited"] = json!(permission.is_audited(method));
-        add_problems(&mut operation["responses"], &[SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID]);
     }
 
     /// The permission that is declared for a request.
@@ -117,12 +109,6 @@ impl ScopeDeclarations {
     fn insert(&mut self, permission: Permission, method: &str, path: &str) {
         self.permissions.entry(path.to_owned()).or_default().insert(method.to_owned(), permission);
     }
-}
-
-/// The scopes of which a key needs one.
-fn scopes_of(permission: &Permission, method: &str) -> BTreeSet<&'static str> {
-    let readers = permission.readers.iter().copied().filter(|_| method == "GET");
-    readers.chain(permission.scope).collect()
 }
 
 /// Checks a key's permission for a request, once the resource is known.
