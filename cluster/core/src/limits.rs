@@ -98,6 +98,20 @@ pub const OUTBOX_BYTES_HARD: usize = 4 * OUTBOX_BYTES_SOFT;
 /// outboxes are full of responses to each other would deadlock.
 pub const LET_THROUGH: usize = 64;
 
+/// The lag of a link above which the replies to commands that add to it are delayed. It is above a round trip between
+/// regions with both commits, so that a distant receiver is not taken for a slow one.
+pub const LINK_LAG_SOFT: Duration = Duration::from_secs(1);
+
+/// The lag of a link above which such commands are refused: their callers are too many, or do not wait for replies.
+pub const LINK_LAG_HARD: Duration = Duration::from_secs(3);
+
+/// Longest delay of a reply. An operation of several commands still ends before its deadline.
+pub const REPLY_DELAY_MAX: Duration = Duration::from_secs(1);
+
+/// A receiver that acknowledges nothing for this long counts as down. Its link has no lag then, and only the outbox's
+/// bytes are limited.
+pub const LINK_SILENCE: Duration = Duration::from_millis(500);
+
 /// Most envelopes to one shard that are sent and not yet acknowledged.
 pub const LINK_WINDOW: usize = 64;
 

@@ -104,6 +104,8 @@ named! {
         ResendHasty,
         /// A full outbox lets no message through, however long it stays full.
         FullForEver,
+        /// Commands are accepted at full speed, however far their messages lag behind.
+        LagIgnored,
         /// An idle activation goes on after its term has ended.
         ActivationOutlastsTerm,
         /// An activation serves although another one has begun while it was loading.

@@ -10,6 +10,7 @@ use entity::{Address, Durability, Key, Time};
 use super::idempotency::{IdempotencyKeyUsage, KeyedRequest, ReplyLocation, ReplyLookup};
 use super::interface::Admission;
 use super::journals::JournalStage;
+use super::lag::SenderHash;
 use super::operator::{ShardRequestError, is_for_shard, is_understood};
 use super::run::{CommandResult, CommandRun, absolute};
 use super::scheduler::AttemptResult;
@@ -105,12 +106,12 @@ impl Executor {
                 answer @ (Answer::Outcome(_) | Answer::Failure(Failure::Repeated(_))),
             )) => {
                 // The record of the first attempt may still be in flight.
-                return self.settle_effect(ticket, answer);
+                return self.settle_effect(ticket, answer, None);
             }
             Ok(RepeatLookup::Known(answer)) => return self.settle(ticket, answer),
             Err(want) => return AttemptResult::Miss(want),
         };
-        let (outcome, time) = match self.effect(ledger, request, fetched) {
+        let (outcome, time, sender) = match self.effect(ledger, request, fetched) {
             Ok(done) => done,
             Err(ShardRequestError::Row(want)) => return AttemptResult::Miss(want),
             Err(ShardRequestError::Detached) => return AttemptResult::Detached,
@@ -119,19 +120,19 @@ impl Executor {
             }
         };
         self.keep_reply(request, id, usage, time, &outcome);
-        self.settle_effect(ticket, Answer::Outcome(outcome))
+        self.settle_effect(ticket, Answer::Outcome(outcome), sender)
     }
 
-    /// Executes a new command, and adds its effects to the open record.
+    /// Executes a new command, and adds its effects to the open record. Also returns its entity, if it sends messages.
     fn effect(
         &mut self,
         ledger: &dyn Ledger,
         request: &Request,
         fetched: &FetchedRows,
-    ) -> Result<(Outcome, Time), ShardRequestError> {
+    ) -> Result<(Outcome, Time, Option<SenderHash>), ShardRequestError> {
         if is_for_shard(&request.to) {
             let outcome = self.obey(ledger, request, fetched)?;
-            return Ok((outcome, self.next_time(Time::default())));
+            return Ok((outcome, self.next_time(Time::default()), None));
         }
         let run = CommandRun {
             to: &request.to,
@@ -161,10 +162,14 @@ impl Executor {
             }
             CommandResult::Panicked(_) => Err(ShardRequestError::Failure(Failure::Panicked)),
             CommandResult::Failed(failure) => Err(ShardRequestError::Failure(failure)),
-            CommandResult::Refused { refusal, time } => Ok((Outcome::Refusal(refusal), time)),
+            CommandResult::Refused { refusal, time } => Ok((Outcome::Refusal(refusal), time, None)),
             CommandResult::Replied { reply, time, effects, changed } => {
+                let sender = (!effects.messages.is_empty()).then(|| SenderHash::of(&run.to.key));
+                if sender.is_some_and(|it| self.exceeds_lag(it, &effects.messages)) {
+                    return Err(ShardRequestError::Failure(Failure::Overloaded));
+                }
                 self.accept(&run, effects, changed, time);
-                Ok((Outcome::Reply(reply), time))
+                Ok((Outcome::Reply(reply), time, sender))
             }
         }
     }
@@ -340,19 +345,24 @@ impl Executor {
 
     /// Releases an answer that reports no effect, once all state that it read is durable.
     pub(super) fn settle(&mut self, ticket: u64, answer: Answer) -> AttemptResult {
-        let waiting = PendingAnswer { ticket, answer, effect: false };
+        let waiting = PendingAnswer { ticket, answer, effect: false, sender: None };
         self.hold(waiting);
         AttemptResult::Done
     }
 
     /// Releases an answer once its effect is durable.
-    fn settle_effect(&mut self, ticket: u64, answer: Answer) -> AttemptResult {
+    fn settle_effect(
+        &mut self,
+        ticket: u64,
+        answer: Answer,
+        sender: Option<SenderHash>,
+    ) -> AttemptResult {
         let is_refusal = matches!(answer, Answer::Outcome(Outcome::Refusal(_)));
         if is_refusal && probe::mutant!(RefusalEarly) {
             self.answer(ticket, answer);
             return AttemptResult::Done;
         }
-        let waiting = PendingAnswer { ticket, answer, effect: true };
+        let waiting = PendingAnswer { ticket, answer, effect: true, sender };
         self.hold(waiting);
         AttemptResult::Done
     }
@@ -397,6 +407,8 @@ pub(super) struct PendingAnswer {
     /// Whether the answer reports an effect of its own, whose outcome is unknown until it is
     /// released.
     pub(super) effect: bool,
+    /// The entity, if its command has sent messages.
+    pub(super) sender: Option<SenderHash>,
 }
 
 /// Answers that wait for a barrier, or for the commit of a record that was proposed after their request arrived.

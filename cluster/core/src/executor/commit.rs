@@ -229,6 +229,7 @@ impl Executor {
             let envelope = Envelope { incarnation, from: own.0, number, time, parcels, traces };
             let stored = self.outbox.push(to, number, envelope.seal());
             writes.extend(stored.into_iter().skip(usize::from(probe::mutant!(EnvelopesUnstored))));
+            self.outbox.meter(to, &envelope.parcels, self.now);
             sent.push((to, number));
             // The next record may already handle a shard's envelope to itself: that record commits only if this one
             // does.
@@ -262,7 +263,7 @@ impl Executor {
         self.end_record_spans(self.flight.committed, None);
         let waiting: Vec<_> = self.answers.committed(self.flight.committed).collect();
         for waiting in waiting {
-            self.answer(waiting.ticket, waiting.answer);
+            self.answer_or_delay(waiting);
         }
     }
 
@@ -275,6 +276,7 @@ impl Executor {
             matches!(self.phase, ExecutorPhase::Loading | ExecutorPhase::Confirming { .. });
         probe::sometimes!(LostWhileLoading, is_loading);
         probe::sometimes!(LifeEndedUnderLoad, self.flight.count() > 0);
+        self.release_all_delayed();
         for (sequence, waiting) in self.answers.drain() {
             let without_effect = !waiting.effect || sequence.is_some_and(|it| it >= lost);
             probe::sometimes!(UnknownReported, !without_effect);

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use entity::{Address, Caller, Time};
 
 use crate::envelope::{Envelope, Parcel};
+use crate::executor::lag::LagMeter;
 use crate::executor::messages::InboundMessage;
 use crate::executor::stored::LinkIn;
 use crate::limits::RESEND_AFTER;
@@ -46,6 +47,7 @@ struct OutboundLink {
     is_redirected: bool,
     /// The unacknowledged envelopes, in order.
     envelopes: VecDeque<(u64, Bytes)>,
+    meter: LagMeter,
 }
 
 impl LinkOutbox {
@@ -58,6 +60,16 @@ impl LinkOutbox {
     pub(super) fn backlog(&self, to: ShardId) -> (usize, usize) {
         let envelopes = self.links.get(&to).into_iter().flat_map(|it| &it.envelopes);
         envelopes.fold((0, 0), |(count, bytes), (_, it)| (count + 1, bytes + it.len()))
+    }
+
+    /// The links whose lag is above a limit, for at least one sender.
+    pub(super) fn lagging(
+        &self,
+        limit: Duration,
+        now: Time,
+    ) -> impl Iterator<Item = (ShardId, &LagMeter)> {
+        let meters = self.links.iter().map(|(to, link)| (*to, &link.meter));
+        meters.filter(move |(_, it)| it.lag(now) > limit && !probe::mutant!(LagIgnored))
     }
 
     /// Whether a shard has acknowledged an envelope.
@@ -116,6 +128,12 @@ impl LinkOutbox {
         ]
     }
 
+    /// Counts the messages of an envelope that was just pushed towards the lag of its link.
+    pub(super) fn meter(&mut self, to: ShardId, parcels: &[Parcel], now: Time) {
+        let link = self.links.get_mut(&to).expect("it was pushed");
+        link.meter.push(link.last, parcels, now);
+    }
+
     /// Allows an envelope to be sent, once its record has committed.
     pub(super) fn committed(&mut self, to: ShardId, number: u64) {
         let link = self.links.get_mut(&to).expect("it was pushed");
@@ -127,6 +145,7 @@ impl LinkOutbox {
         let Some(link) = self.links.get_mut(&to) else { return };
         // An uncommitted envelope was never sent, so it cannot have been handled.
         let number = number.min(link.committed);
+        link.meter.acknowledge(number.max(link.acknowledged), now);
         if number <= link.acknowledged {
             return;
         }

@@ -13,6 +13,7 @@ mod events;
 mod idempotency;
 mod interface;
 mod journals;
+mod lag;
 mod links;
 mod load;
 mod messages;

@@ -15,6 +15,7 @@ use super::events::EventLog;
 use super::idempotency::{KeyExpiryCache, ReplyCache};
 use super::interface::{Admission, ExecutorInput, ExecutorOutput, ExecutorSetup, ExecutorStatus};
 use super::journals::Journals;
+use super::lag::DelayedReplies;
 use super::links::{EnvelopeArrival, LinkInbox, LinkOutbox};
 use super::load::LoadMeter;
 use super::messages::EntityMailboxes;
@@ -63,6 +64,7 @@ pub struct Executor {
     pub(super) batch: OpenRecord,
     pub(super) flight: CommitPipeline,
     pub(super) answers: PendingAnswers,
+    pub(super) delayed: DelayedReplies,
     pub(super) events: EventLog,
     pub(super) replies: ReplyCache,
     pub(super) key_expiry: KeyExpiryCache,
@@ -137,6 +139,7 @@ impl Executor {
             batch: OpenRecord::default(),
             flight: CommitPipeline::default(),
             answers: PendingAnswers::default(),
+            delayed: DelayedReplies::default(),
             events: EventLog::default(),
             replies: ReplyCache::default(),
             key_expiry: KeyExpiryCache::default(),
@@ -252,6 +255,7 @@ impl Executor {
         }
         if self.is_serving() {
             self.send_envelopes();
+            self.release_delayed();
             if self.has_split() && self.batch.is_empty() && self.flight.count() == 0 {
                 self.end(None);
             }
@@ -305,15 +309,23 @@ impl Executor {
     }
 
     /// When to step again even without input: a wake-up is due, an envelope has to be resent, a message is let through
-    /// a full outbox, a split or a journal continues, or a suspension ends.
+    /// a full outbox, a reply is delayed, a split or a journal continues, or a suspension ends.
     pub fn next_step(&self) -> Option<Time> {
         let wake_up = self.wake_ups.keys().next().filter(|_| !self.holds_wake_ups).map(|it| it.0);
         let (resend, postponed) = (self.outbox.next_resend(), self.postponed_until());
-        let split = self.splits.paused_until(self.now);
-        [wake_up, resend, postponed, split, self.journals_paused_until(), self.suspended_until()]
-            .into_iter()
-            .flatten()
-            .min()
+        let (split, journal) = (self.splits.paused_until(self.now), self.journals_paused_until());
+        [
+            wake_up,
+            resend,
+            postponed,
+            self.delayed.next_check(),
+            split,
+            journal,
+            self.suspended_until(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// Whether a further step could do something at once.

@@ -7,6 +7,7 @@ mod answers;
 mod events;
 mod inspect;
 mod journals;
+mod lag;
 mod limits;
 mod messages;
 mod names;
