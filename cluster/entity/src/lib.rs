@@ -51,6 +51,7 @@ pub mod sealing;
 pub mod search;
 pub mod service;
 pub mod setting;
+pub mod sparse;
 mod step;
 pub mod storable;
 mod tables;

@@ -150,6 +150,10 @@ named! {
         WakeUpLost,
         /// A node keeps the cached answers of an entity although the entity has changed.
         ChangesMissed,
+        /// A node keeps its answer to a sparse query although the entity has changed.
+        SparseChangesMissed,
+        /// A node trusts its answers to sparse queries after the session with their shard has ended.
+        SparseSessionIgnored,
         /// A frame counts although one before it is missing.
         FrameSkipped,
         /// A reader whose session is broken resumes at the end, and not at its offset.

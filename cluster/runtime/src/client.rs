@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use cluster::limits::{COMMAND_AGE_MAX, SKEW_MAX};
 use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
 use cluster::sender::{CommandIdAllocator, PendingCommandId};
@@ -14,7 +15,8 @@ use cluster::trace::SpanKind;
 use entity::execution::INTERNAL;
 use entity::operation::{self, Done, Step, StepPort};
 use entity::registry::Outcome;
-use entity::{Address, Caller, Key, Kind, Problem, ProblemClass, RequestContext, Time};
+use entity::sparse::{SparseQuery, UnusualIds};
+use entity::{Address, Caller, Id, Key, Kind, Problem, ProblemClass, RequestContext, Time};
 use futures::future::BoxFuture;
 use tasks::{Moment, Shared};
 use tokio::sync::OnceCell;
@@ -315,6 +317,39 @@ impl Client {
             answers[index] = answer;
         }
         answers
+    }
+
+    /// Leaves out the entities that give the usual answer, as [`Client::ask_recent`] would have it. Those that fail to
+    /// answer stay.
+    pub async fn ask_sparse(&self, query: SparseQuery) -> UnusualIds {
+        let may_cache = Reads::current().is_none();
+        let Some(lookup) = may_cache.then(|| self.follower().look_up_sparse(&query)).flatten()
+        else {
+            return UnusualIds { ids: query.ids };
+        };
+        if lookup.missing.is_empty() {
+            return UnusualIds { ids: lookup.unusual };
+        }
+
+        let (kind, tag, usual) = (query.question.kind, query.question.tag, query.question.usual);
+        let body = Bytes::from(query.question.body);
+        let request = |id: &Id| {
+            let to = Address { kind, key: id.to_bytes() };
+            operation::Request { to, tag, body: body.clone() }
+        };
+        let requests = lookup.missing.iter().map(request).collect();
+        let answers = self.ask_recent(Caller::Anyone, requests).await;
+        let is_usual = |answer: &Answer| match answer {
+            Answer::Outcome(Outcome::Reply(reply)) => Some(*reply == usual),
+            Answer::Outcome(Outcome::Refusal(_)) => Some(false),
+            Answer::Failure(_) => None,
+        };
+        let are_usual: Vec<_> = answers.iter().map(is_usual).collect();
+        self.follower().fill_sparse(&lookup, &are_usual);
+
+        let asked = lookup.missing.into_iter().zip(are_usual);
+        let found = asked.filter(|it| it.1 != Some(true)).map(|it| it.0);
+        UnusualIds { ids: lookup.unusual.into_iter().chain(found).collect() }
     }
 
     /// Sends the queries whose answers are not `known`. Returns all answers in order.

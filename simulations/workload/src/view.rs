@@ -6,6 +6,7 @@ use entity::execution::INTERNAL;
 use entity::gather::Gathered;
 use entity::operation::{Done, Request, Step};
 use entity::registry::Outcome;
+use entity::sparse::SPARSE_VIEW;
 use entity::{
     Caller, Data, Execution, Kind, Operation, Problem, Query, Release, RequestContext, Time,
 };
@@ -151,6 +152,8 @@ impl<'a> View<'a> {
             Step::AskReachable(queries) => {
                 Done::Reached(self.answer_all(caller, queries)?.into_iter().map(Some).collect())
             }
+            // Without the cache, the operation asks all entities.
+            Step::AskView(SPARSE_VIEW, _) => Done::Viewed(None),
             Step::AskView(..)
             | Step::Call(_)
             | Step::HashPassword(_)

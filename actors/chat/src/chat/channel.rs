@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
+use entity::sparse::unusual_ids;
 use social::blocks::api::{BarredPage, BlockerId, FindHidden, ListMuted};
 
 use crate::chat::conversation::{Activities, Changes, Conversation, ListDepartures, Summarize};
@@ -273,20 +274,22 @@ async fn hidden_pairs(
 
 /// The readers from whom one of some users may be hidden.
 ///
-/// Both sides know a block, so each user is asked once about all readers. Only the reader knows a mute: that query is
-/// the same for every message, so the read cache answers it.
+/// Both sides know a block, so each user is asked once about all readers. Only the reader knows a mute, so the node
+/// remembers which readers mute nobody, and the read cache has the mutes of the others.
 async fn hiding_readers(
     users: &BTreeSet<UserId>,
     readers: &[Id],
     cx: &RequestContext,
 ) -> Result<BTreeSet<UserId>, Problem> {
-    if users.is_empty() {
+    if users.is_empty() || readers.is_empty() {
         return Ok(BTreeSet::new());
     }
-    let readers = readers.iter().copied().map(UserId);
-    let blocks = FindHidden { users: readers.clone().collect() };
+    let blocks = FindHidden { users: readers.iter().copied().map(UserId).collect() };
     let blocks = cx.ask_many(users.iter().map(|it| (BlockerId(*it), blocks.clone()))).await?;
     let mutes = ListMuted { cursor: None, limit: PageLimit::MAX };
+    let nobody = BarredPage { users: Vec::new(), next: None };
+    let readers = unusual_ids(readers, &mutes, &nobody, cx).await?;
+    let readers = readers.iter().copied().map(UserId);
     let mutes =
         cx.ask_many_recent(readers.clone().map(|it| (BlockerId(it), mutes.clone()))).await?;
 

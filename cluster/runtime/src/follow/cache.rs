@@ -11,6 +11,8 @@ use entity::registry::Outcome;
 use entity::{Address, Caller};
 use tokio::sync::oneshot;
 
+use super::sparse::SparseAnswerCache;
+
 /// Default limit on the bytes of queries and answers. Above half of it, entries that were not read again are evicted
 /// first.
 pub(crate) const CACHE_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -43,6 +45,7 @@ pub(crate) struct CacheFillTicket(u64);
 pub(crate) struct EntityAnswerCache {
     young: CacheGeneration,
     old: CacheGeneration,
+    pub(super) sparse: SparseAnswerCache,
     tickets: u64,
     /// Replaces [`CACHE_BYTES_MAX`].
     pub(super) bytes_max: Option<usize>,
@@ -154,12 +157,18 @@ impl EntityAnswerCache {
         for mark in changed {
             self.young.forget((shard, *mark));
             self.old.forget((shard, *mark));
+            self.sparse.forget(*mark);
         }
     }
 
     /// Bytes of all entries.
     pub(super) fn bytes(&self) -> usize {
-        self.young.bytes + self.old.bytes
+        self.young.bytes + self.old.bytes + self.sparse.bytes()
+    }
+
+    /// Most bytes of all entries.
+    pub(super) fn limit(&self) -> usize {
+        probe::knob!(CacheBytes, self.bytes_max.unwrap_or(CACHE_BYTES_MAX))
     }
 
     /// Begins a generation, and returns the entries that were not used during the last one.
@@ -173,7 +182,7 @@ impl EntityAnswerCache {
         question: CachedQueryKey,
         entry: QueryCacheEntry,
     ) {
-        let max = probe::knob!(CacheBytes, self.bytes_max.unwrap_or(CACHE_BYTES_MAX));
+        let max = self.limit().saturating_sub(self.sparse.bytes());
         if self.young.bytes + bytes(&question, &entry) > max / 2 {
             self.age();
         }

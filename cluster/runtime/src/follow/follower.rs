@@ -9,6 +9,7 @@ use cluster::slots::{ShardId, Shards};
 use cluster::stream::{ChangeMark, PAGE_ITEMS_MAX, ReadStream, StreamId, StreamPage};
 use cluster::trace::{Cause, is_causes};
 use entity::registry::Outcome;
+use entity::sparse::SparseQuery;
 use entity::{Address, Caller, Data, Key, Kind, Offset, Query, Release};
 use futures::future::join_all;
 use tasks::Shared;
@@ -16,6 +17,7 @@ use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::cache::{CacheFillTicket, CachedQueryKey, EntityAnswerCache, QueryCacheLookup};
 use super::source::{Event, FollowedShard, ReaderUrgency, StreamReader};
+use super::sparse::SparseLookup;
 use super::subscribers::{Frame, Watch};
 use crate::pause;
 use crate::router::Router;
@@ -34,6 +36,9 @@ const READS_MAX: usize = 16;
 
 /// Timeout for such a read; the next round retries it.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The answers to sparse queries may take one in so many bytes of the read cache.
+const SPARSE_SHARE: usize = 4;
 
 /// Most items queued for one reader. A slower reader is disconnected.
 pub const READER_ITEMS_MAX: usize = 1_024;
@@ -220,6 +225,26 @@ impl Follower {
         })
     }
 
+    /// Looks up the entities of a sparse query. None during a split, when their changes may come from another shard.
+    pub(crate) fn look_up_sparse(&self, query: &SparseQuery) -> Option<SparseLookup> {
+        let roster = self.0.router.roster();
+        let directory = roster.directory().filter(|_| roster.splitting().is_none())?;
+        let now = self.0.router.peers().context().now();
+        Some(self.0.sources.with(|sources| {
+            self.0.cache.with(|cache| {
+                let bytes_max = cache.limit() / SPARSE_SHARE;
+                cache.sparse.look_up(query, &directory, bytes_max, |shard| {
+                    sources.get_mut(&shard)?.source.trusted(now)
+                })
+            })
+        }))
+    }
+
+    /// Caches the answers of the entities that such a look-up has missed.
+    pub(crate) fn fill_sparse(&self, lookup: &SparseLookup, are_usual: &[Option<bool>]) {
+        self.0.cache.with(|cache| cache.sparse.fill(lookup, are_usual));
+    }
+
     /// Sets the size of the read cache.
     pub fn limit_cache(&self, bytes_max: usize) {
         self.0.cache.with(|cache| cache.bytes_max = Some(bytes_max));
@@ -227,8 +252,8 @@ impl Follower {
 
     /// Evicts the answers that were not used since the previous call. Freeing them can take milliseconds.
     pub fn age_cache(&self) {
-        // They are freed outside the lock.
-        drop(self.0.cache.with(EntityAnswerCache::age));
+        // They are freed outside the lock. Sparse entries in use are filled again from the answers that stay.
+        drop(self.0.cache.with(|cache| (cache.age(), cache.sparse.take_all())));
     }
 
     /// Bytes in the read cache.

@@ -10,6 +10,7 @@
 pub(crate) mod cache;
 pub mod follower;
 pub(crate) mod source;
+pub(crate) mod sparse;
 pub mod subscribers;
 
 pub use source::{Event, StreamReader};

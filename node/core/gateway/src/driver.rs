@@ -22,6 +22,7 @@ use cluster::slots::{META, ShardId};
 use config::Config;
 use entity::operation::{Done, Request, Step};
 use entity::registry::Outcome;
+use entity::sparse::{SPARSE_VIEW, SparseQuery};
 use entity::{Backoff, Caller, Data, Execution, Id, Problem, Progress, Release, RequestContext};
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -275,6 +276,9 @@ impl Driver {
                 let delivery = await_delivery(client(), &self.shard_count, &question);
                 Done::Viewed(Box::pin(delivery).await)
             }
+            Step::AskView(SPARSE_VIEW, question) => {
+                Done::Viewed(Box::pin(ask_sparse(client(), &question)).await)
+            }
             Step::AskView(view, question) => {
                 let (me, rpc) = (self.client.router().peers().me(), self.client.node().rpc());
                 let limit = scope.deadline.saturating_duration_since(Instant::now());
@@ -399,6 +403,12 @@ pub(crate) fn too_late(may_have_happened: bool) -> Problem {
 /// Converts the entities' answers into the result of a step.
 fn answered(answers: Vec<Answer>) -> Result<Done, Problem> {
     Ok(Done::Answers(answers.into_iter().map(outcome).collect::<Result<_, _>>()?))
+}
+
+/// Answers an encoded [`SparseQuery`].
+async fn ask_sparse(client: Client, question: &[u8]) -> Option<Bytes> {
+    let query = SparseQuery::decode(question).ok()?;
+    Some(client.ask_sparse(query).await.encoded(Release::NEWEST))
 }
 
 /// The outcome of an entity's answer, or the problem if there was none.

@@ -53,6 +53,29 @@ async fn a_large_conversation_hides_messages_live_and_later() {
 }
 
 #[tokio::test]
+async fn a_mute_and_its_end_reach_open_and_new_sockets() {
+    let settings = [("chat.large_above_members".to_owned(), 2)].into();
+    let rig = Rig::start(&Config { settings, ..quick() }).await;
+    let [ann, ben, cho] = three(&rig).await;
+    let chat = ann.gathers("group", &[&ben, &cho]).await;
+    let (published, mute) = (channel("conversation", &chat), format!("/v2/me/mutes/{}", ann.id));
+    let mut devices = Vec::new();
+    let rounds = [("DELETE", "visible"), ("PUT", "hidden"), ("DELETE", "visible")];
+    for (round, (method, state)) in rounds.into_iter().enumerate() {
+        cho.does(&format!("{method} {mute}"), NONE).await;
+        devices.push(cho.follows(&published).await.unwrap());
+        // The later messages find the answers in the cache.
+        for n in 0..3 {
+            let seq = ann.says(&chat, &format!("tea-{round}-{n}")).await;
+            for device in &mut devices {
+                let live = device.gets("/change/sent", seq.clone()).await;
+                assert_eq!(live["message"]["state"], state, "round {round}, message {n}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_reaction_does_not_name_a_hidden_user() {
     let settings = [("chat.large_above_members".to_owned(), 3)].into();
     let rig = Rig::start(&Config { settings, ..quick() }).await;
