@@ -187,7 +187,7 @@ impl ItemDispatcher {
         let mut differing = None;
         if shown.is_some() {
             let mut readers: Vec<Id> =
-                turns.iter().flat_map(|it| &it.reservation.readers).copied().collect();
+                turns.iter().flat_map(|it| &*it.reservation.readers).copied().collect();
             readers.sort_unstable();
             readers.dedup();
             let asked = self.renderer.differing(channel, &turns[0].items, &readers, TOGETHER_MAX);
@@ -211,7 +211,7 @@ impl ItemDispatcher {
     ) {
         let TopicTurn { queue, items, reservation, .. } = &turn;
         let pushes =
-            self.renderer.pushes(&queue.topic, channel, (items, &reservation.readers), shared);
+            self.renderer.pushes(&queue.topic, channel, (items, &*reservation.readers), shared);
         let Some((common, mut own)) = pushes.await else { return };
         let common = queue.owner().and_then(|it| own.remove(&it)).unwrap_or(common);
         queue.topic.publish(reservation, &common, &own);
@@ -354,7 +354,9 @@ impl TopicTurn {
         }
         if let Some((last, _)) = self.items.last() {
             self.reservation = topic.reserve(*last);
-            self.reservation.readers.extend(self.queue.owner());
+            if let Some(owner) = self.queue.owner() {
+                self.reservation.readers = Arc::from([owner]);
+            }
         }
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
+use axum::extract::ws::Utf8Bytes;
 use base::realtime::api::{ChannelPublication, ClientInfo, JoinOrLeave};
 use entity::{Data, Id, Offset};
 use serde::ser::SerializeMap;
@@ -45,7 +46,7 @@ pub(crate) struct EncodedPush {
     /// Position in the stream; 0 for a state, which has none.
     pub(crate) offset: Offset,
     pub(crate) content: PushContent,
-    json: Box<str>,
+    json: Utf8Bytes,
     protobuf: OnceLock<Vec<u8>>,
     as_text: OnceLock<Arc<EncodedPush>>,
     as_patch: OnceLock<Arc<EncodedPush>>,
@@ -143,6 +144,7 @@ impl EncodedPush {
         };
         let mut json = Vec::with_capacity(LINE_FRAME_BYTES + channel.len() + data_bytes);
         serde_json::to_writer(&mut json, &written).expect("it is plain data");
+        json.shrink_to_fit();
         let json = String::from_utf8(json).expect("JSON is text").into();
         let (protobuf, as_text, as_patch) = Default::default();
         Self { channel: Arc::clone(channel), offset, content, json, protobuf, as_text, as_patch }
@@ -155,7 +157,12 @@ impl EncodedPush {
 
     /// As a line of JSON.
     pub(crate) fn json(&self) -> &str {
-        &self.json
+        self.json.as_str()
+    }
+
+    /// That line, without a copy.
+    pub(crate) fn shared_json(&self) -> Utf8Bytes {
+        self.json.clone()
     }
 
     /// The Protobuf encoding, written on first use.

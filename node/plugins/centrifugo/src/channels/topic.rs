@@ -46,6 +46,8 @@ struct TopicState {
     authorized: BTreeMap<u64, (Instant, Caller)>,
     /// The accounts of the members, where items depend on the reader.
     readers: BTreeMap<u64, Id>,
+    /// Those accounts in order, each once. None after they have changed.
+    distinct_readers: Option<Arc<[Id]>>,
     /// Whether a task reviews them.
     is_reviewed: bool,
     waiting: Vec<oneshot::Sender<Offset>>,
@@ -58,7 +60,7 @@ pub(super) struct ItemReservation {
     last_member: u64,
     pub(super) member_count: usize,
     /// The accounts among them, each once, where items depend on the reader.
-    pub(super) readers: Vec<Id>,
+    pub(super) readers: Arc<[Id]>,
 }
 
 /// A connection follows a channel until this is dropped.
@@ -98,7 +100,10 @@ impl ChannelTopic {
             }
             state.numbers += 1;
             state.members.insert(state.numbers, Arc::clone(outbox));
-            state.readers.extend(reader.map(|it| (state.numbers, it)));
+            if let Some(reader) = reader {
+                state.readers.insert(state.numbers, reader);
+                state.distinct_readers = None;
+            }
             match state.position {
                 // The joining connection waits for it: the receiver is here.
                 Some(position) => sender.send(position).unwrap_or_default(),
@@ -122,17 +127,14 @@ impl ChannelTopic {
 
     /// Reserves the items up to a position for the current members.
     pub(super) fn reserve(&self, last: Offset) -> ItemReservation {
-        let mut reservation = self.state.with(|state| {
+        self.state.with(|state| {
             state.position = Some(last);
             ItemReservation {
                 last_member: state.numbers,
                 member_count: state.members.len(),
-                readers: state.readers.values().copied().collect(),
+                readers: state.distinct_readers(),
             }
-        });
-        reservation.readers.sort_unstable();
-        reservation.readers.dedup();
-        reservation
+        })
     }
 
     /// Pushes reserved items: each member gets those of its account, or else the common ones.
@@ -143,9 +145,11 @@ impl ChannelTopic {
         own: &BTreeMap<Id, Vec<ChannelPush>>,
     ) {
         self.state.with(|state| {
+            // Readers are members, and both are in the order of their numbers.
+            let mut readers = state.readers.iter().peekable();
             for (number, outbox) in state.members.range(..=reservation.last_member) {
-                let reader = if own.is_empty() { None } else { state.readers.get(number) };
-                outbox.push_all(reader.and_then(|it| own.get(it)).map_or(common, Vec::as_slice));
+                let reader = readers.next_if(|it| it.0 == number);
+                outbox.push_all(reader.and_then(|it| own.get(it.1)).map_or(common, Vec::as_slice));
             }
         });
     }
@@ -253,12 +257,30 @@ impl ChannelTopic {
 }
 
 impl TopicState {
+    fn distinct_readers(&mut self) -> Arc<[Id]> {
+        if self.readers.is_empty() {
+            return Arc::default();
+        }
+        Arc::clone(self.distinct_readers.get_or_insert_with(|| {
+            let mut readers: Vec<Id> = self.readers.values().copied().collect();
+            readers.sort_unstable();
+            readers.dedup();
+            readers.into()
+        }))
+    }
+
     fn remove(&mut self, number: u64, last: ChannelPush) {
-        self.authorized.remove(&number);
-        self.readers.remove(&number);
-        if let Some(outbox) = self.members.remove(&number) {
+        if let Some(outbox) = self.take_member(number) {
             outbox.push(last);
         }
+    }
+
+    fn take_member(&mut self, number: u64) -> Option<Arc<SendQueue>> {
+        self.authorized.remove(&number);
+        if self.readers.remove(&number).is_some() {
+            self.distinct_readers = None;
+        }
+        self.members.remove(&number)
     }
 }
 
@@ -282,9 +304,7 @@ impl TopicMembership {
 impl Drop for TopicMembership {
     fn drop(&mut self) {
         let is_empty = self.topic.state.with(|state| {
-            state.members.remove(&self.number);
-            state.authorized.remove(&self.number);
-            state.readers.remove(&self.number);
+            state.take_member(self.number);
             state.members.is_empty()
         });
         if is_empty && self.topic.end() {
@@ -498,6 +518,20 @@ mod tests {
         assert!(matches!(kept.1.take().await.unwrap()[..], [ChannelPush::State(_)]));
         assert!(matches!(denied.1.take().await.unwrap()[..], [ChannelPush::Denied { .. }]));
         assert!(matches!(unverified.1.take().await.unwrap()[..], [ChannelPush::Lost { .. }]));
+    }
+
+    #[test]
+    fn a_reservation_has_the_current_readers() {
+        let topic = Arc::new(ChannelTopic::new("c", &Arc::default()));
+        let outbox = Arc::new(SendQueue::new(1_000));
+        let join = |account| topic.join(&outbox, Some(Id(account))).unwrap();
+        let readers = || topic.reserve(Offset(1)).readers.to_vec();
+        let [first, _second, _third] = [3, 2, 2].map(join);
+        assert_eq!(readers(), [Id(2), Id(3)]);
+        let _fourth = join(1);
+        assert_eq!(readers(), [Id(1), Id(2), Id(3)]);
+        drop(first);
+        assert_eq!(readers(), [Id(1), Id(2)]);
     }
 
     #[test]

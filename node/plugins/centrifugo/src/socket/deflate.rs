@@ -99,6 +99,7 @@ impl DeflateSocket {
 fn encode(frame: ReplyFrame, window_bits: u8) -> Message {
     let (data, plain) = match frame {
         ReplyFrame::Text(text) => (Data::Text, text.into_bytes()),
+        ReplyFrame::Line(line) => (Data::Text, line.as_bytes().to_vec()),
         ReplyFrame::Binary(bytes) => (Data::Binary, bytes),
     };
     let compressed = deflate(&plain, window_bits);

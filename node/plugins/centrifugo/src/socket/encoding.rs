@@ -2,6 +2,7 @@
 
 use std::io::BufRead;
 
+use axum::extract::ws::Utf8Bytes;
 use entity::Problem;
 
 use super::command::ClientCommand;
@@ -30,6 +31,8 @@ pub(super) struct FrameCommands<'a> {
 pub(super) enum ReplyFrame {
     /// JSON.
     Text(String),
+    /// One line of JSON, which all clients of a channel share. It is copied only if more is added.
+    Line(Utf8Bytes),
     /// Protobuf.
     Binary(Vec<u8>),
 }
@@ -85,15 +88,23 @@ impl ReplyFrame {
                 next_line(text);
                 reply.write_json(text);
             }
+            Self::Line(first) => {
+                *self = Self::Text(first.as_str().to_owned());
+                self.add(reply);
+            }
             Self::Binary(bytes) => protobuf::write(reply, bytes),
         }
     }
 
-    /// Makes room for pushes in one allocation. A text that fills it goes to the socket without another.
+    /// Makes room for several pushes in one allocation. A text that fills it goes to the socket without another.
     pub(super) fn reserve(&mut self, pushes: &[ChannelPush]) {
+        if pushes.len() == 1 {
+            return;
+        }
         let bytes = pushes.iter().map(|it| it.bytes() + 1).sum::<usize>().saturating_sub(1);
         match self {
             Self::Text(text) => text.reserve(bytes),
+            Self::Line(_) => {}
             Self::Binary(binary) => binary.reserve(bytes),
         }
     }
@@ -101,10 +112,12 @@ impl ReplyFrame {
     /// Adds a publication. All clients of a channel share what is written for it.
     pub(super) fn publish(&mut self, line: &EncodedPush) {
         match self {
+            Self::Text(text) if text.capacity() == 0 => *self = Self::Line(line.shared_json()),
             Self::Text(text) => {
                 next_line(text);
                 text.push_str(line.json());
             }
+            Self::Line(first) => *self = Self::Text([first.as_str(), line.json()].join("\n")),
             Self::Binary(bytes) => bytes.extend_from_slice(line.protobuf(protobuf::push)),
         }
     }
@@ -113,6 +126,7 @@ impl ReplyFrame {
     pub(super) fn len(&self) -> usize {
         match self {
             Self::Text(text) => text.len(),
+            Self::Line(line) => line.len(),
             Self::Binary(bytes) => bytes.len(),
         }
     }
@@ -127,6 +141,19 @@ fn next_line(text: &mut String) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_single_line_is_shared_until_more_is_added() {
+        let line = EncodedPush::state(&"c".into(), &serde_json::Value::Null);
+        let [mut pushed, mut pinged] = [(); 2].map(|()| ProtocolEncoding::Json.frame());
+        pushed.publish(&line);
+        assert!(matches!(&pushed, ReplyFrame::Line(it) if it.as_ptr() == line.json().as_ptr()));
+        pushed.publish(&line);
+        assert_eq!(pushed, ReplyFrame::Text(format!("{0}\n{0}", line.json())));
+        pinged.publish(&line);
+        pinged.add(Reply::Ping);
+        assert_eq!(pinged, ReplyFrame::Text(format!("{}\n{{}}", line.json())));
+    }
 
     #[test]
     fn empty_lines_are_skipped() {

@@ -179,6 +179,7 @@ impl StreamFormat {
     fn write(self, frame: ReplyFrame) -> Bytes {
         match frame {
             ReplyFrame::Binary(bytes) => bytes.into(),
+            ReplyFrame::Line(line) => self.write(ReplyFrame::Text(line.as_str().to_owned())),
             ReplyFrame::Text(lines) if self == Self::Events => {
                 let events: Vec<_> = lines.lines().flat_map(|it| ["data: ", it, "\n\n"]).collect();
                 events.concat().into()

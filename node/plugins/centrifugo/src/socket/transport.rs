@@ -85,6 +85,7 @@ impl SessionTransport {
         };
         let message = match frame {
             ReplyFrame::Text(text) => Message::Text(text.into()),
+            ReplyFrame::Line(line) => Message::Text(line),
             ReplyFrame::Binary(bytes) => Message::Binary(bytes.into()),
         };
         write(socket.send(message)).await
