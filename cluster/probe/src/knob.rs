@@ -116,6 +116,8 @@ named! {
         FormerKept,
         /// Pause before the first restart after a failure, in microseconds.
         BackOff,
+        /// Strong reads in one period from which a node is busy.
+        BusyReads,
     }
 }
 
@@ -154,6 +156,7 @@ impl Knob {
             Self::GatheredFor => 1_000..=200_000,
             Self::FollowerSilence => 2_000_000..=10_000_000,
             Self::CacheBytes => 1_000..=64_000_000,
+            Self::BusyReads => 1..=4,
         }
     }
 }

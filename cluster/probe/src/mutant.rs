@@ -333,6 +333,8 @@ named! {
         LaterLeaderOverlooked,
         /// A replica answers a strong read before it has applied what a quorum holds.
         LogEndUnawaited,
+        /// A strong read joins a batch whose catch-up has already begun.
+        BegunCatchUpJoined,
         /// A shard serves all accounts in the order of their requests.
         CallersShareQueue,
         /// Callers share a shard by their number of requests.

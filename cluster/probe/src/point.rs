@@ -116,6 +116,8 @@ named! {
         SocketCut,
         /// A handler runs detached, and takes some time.
         HandlerSlow,
+        /// Strong reads learn late that their replica has caught up.
+        CatchUpLate,
     }
 }
 
@@ -141,6 +143,7 @@ impl Point {
             | Self::AppliedSingly
             | Self::BarrierLate
             | Self::BatchOfOne
+            | Self::CatchUpLate
             | Self::ClaimLate
             | Self::Distrusted
             | Self::EnvelopeDropped

@@ -191,5 +191,7 @@ named! {
         MigrationResumed,
         /// A replica has answered a strong read.
         ReadLocally,
+        /// Several strong reads have shared a catch-up.
+        CatchUpShared,
     }
 }

@@ -404,6 +404,9 @@ impl StrongReads {
                     lagging.with(|it| it.insert(id, context.now() + LAGGING_FOR));
                     return None;
                 };
+                if probe::buggify!(CatchUpLate) {
+                    context.sleep(TIMEOUT).await;
+                }
                 Some((group, now?))
             })
         };
@@ -417,13 +420,14 @@ impl StrongReads {
 impl ReadLoad {
     /// Counts a read. Returns whether the node is busy in this period, or was in the one before.
     fn note(&mut self, now: Moment) -> bool {
+        let busy_count = probe::knob!(BusyReads, READS_BUSY);
         if self.period_end.is_none_or(|end| end <= now) {
             let is_next = self.period_end.is_some_and(|end| now < end + LOAD_PERIOD);
-            let was_busy = is_next && self.count >= READS_BUSY;
+            let was_busy = is_next && self.count >= busy_count;
             *self = Self { period_end: Some(now + LOAD_PERIOD), count: 0, was_busy };
         }
         self.count = self.count.saturating_add(1);
-        self.was_busy || self.count >= READS_BUSY
+        self.was_busy || self.count >= busy_count
     }
 }
 
@@ -453,8 +457,14 @@ impl<T: Clone + Send + 'static> ReadBatches<T> {
             context.spawn(async move {
                 tokio::task::yield_now().await;
                 // A later reader may know of a commit that this round does not see.
-                joined.close();
+                if !probe::mutant!(BegunCatchUpJoined) {
+                    joined.close();
+                }
+                probe::sometimes!(CatchUpShared, joined.len() > 1);
                 let found = round.await;
+                if probe::mutant!(BegunCatchUpJoined) {
+                    joined.close();
+                }
                 while let Some(reader) = joined.recv().await {
                     reader.send(found.clone()).ok();
                 }

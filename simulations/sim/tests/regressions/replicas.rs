@@ -108,6 +108,30 @@ fn a_session_advances_past_the_write_that_a_replica_has_shown_it() {
 }
 
 #[test]
+fn a_strong_read_joins_no_catch_up_that_has_begun() {
+    assert_kills(Mutant::BegunCatchUpJoined, 3, async |cluster| {
+        let [leader, node, _] = cluster.replicas;
+        let _in_force =
+            inject([Point::PlacementSkipped, Point::SingleShardReadLocally, Point::CatchUpLate]);
+        let client = &cluster.node(node).client;
+        let sum = || async move {
+            let answers = client.ask(Caller::Operator, total_query()).boxed_local().await;
+            reply::<Totals>(&answers[0]).sum
+        };
+        assert_eq!(sum().await, 1);
+
+        cluster.block(leader, node, SHARD);
+        // `CatchUpLate` delays the first read by 100 ms, after the leader has told it where the log ends.
+        let second = async {
+            sleep(SECOND / 100).await;
+            assert_eq!(cluster.write(leader).await, 2);
+            sum().await
+        };
+        assert_eq!(join(sum(), second).await.1, 2);
+    });
+}
+
+#[test]
 fn a_busy_follower_answers_strong_reads_itself_and_none_is_stale() {
     assert_kills(Mutant::LogEndUnawaited, 3, async |cluster| {
         let [leader, node, _] = cluster.replicas;
