@@ -118,6 +118,8 @@ named! {
         BackOff,
         /// Strong reads in one period from which a node is busy.
         BusyReads,
+        /// Members from which a topic pauses after a push.
+        PauseMembers,
     }
 }
 
@@ -156,7 +158,7 @@ impl Knob {
             Self::GatheredFor => 1_000..=200_000,
             Self::FollowerSilence => 2_000_000..=10_000_000,
             Self::CacheBytes => 1_000..=64_000_000,
-            Self::BusyReads => 1..=4,
+            Self::BusyReads | Self::PauseMembers => 1..=4,
         }
     }
 }

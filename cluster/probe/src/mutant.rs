@@ -166,6 +166,10 @@ named! {
         RecoverySkipped,
         /// A client that resubscribes gets the items that it has missed, some of them twice.
         RecoveryDoubled,
+        /// A topic enters a batch while another batch still renders its earlier items.
+        TopicInTwoBatches,
+        /// Topics with as many items share a rendering, although the items differ.
+        UnequalItemsGrouped,
         /// An unconfirmed leader reports the members of its group.
         MembersUnconfirmed,
         /// A member that is newer than the cluster metadata leaves because that does not name it, and restarts under

@@ -118,6 +118,10 @@ named! {
         HandlerSlow,
         /// Strong reads learn late that their replica has caught up.
         CatchUpLate,
+        /// Topics that have items wait before they form batches.
+        DispatchLate,
+        /// A batch of topics is rendered late.
+        RenderingLate,
     }
 }
 
@@ -145,6 +149,7 @@ impl Point {
             | Self::BatchOfOne
             | Self::CatchUpLate
             | Self::ClaimLate
+            | Self::DispatchLate
             | Self::Distrusted
             | Self::EnvelopeDropped
             | Self::EnvelopeTwice
@@ -167,6 +172,7 @@ impl Point {
             | Self::RecordWaits
             | Self::RemovalsEager
             | Self::RemovalsLate
+            | Self::RenderingLate
             | Self::ResentSoon
             | Self::RosterLate
             | Self::RowNotHere

@@ -147,6 +147,10 @@ named! {
         SilentSocketEnded,
         /// A connection was closed because its token is no longer valid.
         RevokedSocketEnded,
+        /// Topics with the same items have shared a rendering.
+        TopicsGrouped,
+        /// A topic has paused after a push.
+        TopicPaused,
         /// A request was redirected to the current leader.
         Redirected,
         /// A request waited for a shard that was being opened.

@@ -51,6 +51,58 @@ fn items_from_before_and_during_a_recovery_arrive_once() {
     }
 }
 
+#[test]
+fn an_item_does_not_overtake_one_that_is_still_rendered() {
+    assert_kills(Mutant::TopicInTwoBatches, 3, async |cluster| {
+        let mut user = ConnectedUser::connect(&cluster).await;
+        user.send(subscribe_to_posts(2, &user.id)).await;
+        user.receive().await;
+
+        // `RenderingLate` delays the first item by 100 ms.
+        let _in_force = inject([Point::PlacementSkipped, Point::RenderingLate]);
+        user.publish("first").await;
+        sleep(SECOND / 50).await;
+        let _in_force = inject([Point::PlacementSkipped]);
+        user.publish("second").await;
+        let lines = user.receive().await;
+        assert_eq!(pushed_posts(&lines, &user.id), ["first", "second"], "{lines:?}");
+    });
+}
+
+#[test]
+fn topics_in_one_batch_get_their_own_items() {
+    assert_kills(Mutant::UnequalItemsGrouped, 3, async |cluster| {
+        let mut ann = ConnectedUser::connect(&cluster).await;
+        let register = ClientAction::Register { handle: "ben".to_owned() };
+        let account = perform(&ann.gateway, "", "register-ben", register).await;
+        let [ben, token] = ["user", "token"].map(|it| account[it].as_str().unwrap());
+        ann.send(subscribe_to_posts(2, &ann.id)).await;
+        ann.send(subscribe_to_posts(3, ben)).await;
+        ann.receive().await;
+
+        // `DispatchLate` gathers the items of 100 ms.
+        let _in_force = inject([Point::PlacementSkipped, Point::DispatchLate]);
+        ann.publish("first").await;
+        let publish = ClientAction::Publish { body: "second".to_owned() };
+        perform(&ann.gateway, token, "second", publish).await;
+        let lines = ann.receive().await;
+        assert_eq!(pushed_posts(&lines, &ann.id), ["first"], "{lines:?}");
+        assert_eq!(pushed_posts(&lines, ben), ["second"], "{lines:?}");
+    });
+}
+
+fn subscribe_to_posts(id: u32, author: &str) -> Value {
+    json!({ "id": id, "subscribe": { "channel": format!("posts:{author}") } })
+}
+
+/// The texts that some lines push on the channel of an author.
+fn pushed_posts(lines: &[String], author: &str) -> Vec<Value> {
+    let channel = format!("posts:{author}");
+    let messages = lines.iter().map(|it| serde_json::from_str::<Value>(it).unwrap());
+    let pushes = messages.filter(|it| it["push"]["channel"] == channel);
+    pushes.map(|it| it["push"]["pub"]["data"]["post"]["body"].clone()).collect()
+}
+
 /// An account with a connection to the leader's gateway.
 struct ConnectedUser {
     gateway: SimulatedGateway,

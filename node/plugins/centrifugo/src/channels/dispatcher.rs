@@ -146,6 +146,9 @@ impl ItemDispatcher {
             }
             drop(queues);
             self.ready.added.notified().await;
+            if probe::buggify!(DispatchLate) {
+                sleep(Duration::from_millis(100)).await;
+            }
         }
     }
 
@@ -154,6 +157,9 @@ impl ItemDispatcher {
         turns.iter_mut().for_each(TopicTurn::take_items);
         for turn in turns.extract_if(.., |it| it.items.is_empty()) {
             turn.finish(&self.ready);
+        }
+        if probe::buggify!(RenderingLate) {
+            sleep(Duration::from_millis(100)).await;
         }
         let Some(channel) = turns.first().and_then(|it| it.queue.channel()).cloned() else {
             return run_all(turns.into_iter().map(|it| self.publish_stored(it))).await;
@@ -184,6 +190,7 @@ impl ItemDispatcher {
             let shared = SharedRendering { shown, differing: None };
             return self.publish_rendered(channel, turns.remove(0), shared).await;
         }
+        probe::sometimes!(TopicsGrouped);
         let mut differing = None;
         if shown.is_some() {
             let mut readers: Vec<Id> =
@@ -257,9 +264,13 @@ fn group_by_items(mut turns: Vec<TopicTurn>) -> Vec<Vec<TopicTurn>> {
     turns.sort_by(|one, other| one.encoded().cmp(other.encoded()));
     let mut groups: Vec<Vec<TopicTurn>> = Vec::new();
     for turn in turns {
-        match groups.last_mut() {
-            Some(group) if group[0].encoded().eq(turn.encoded()) => group.push(turn),
-            Some(_) | None => groups.push(vec![turn]),
+        let is_same = |first: &TopicTurn| {
+            first.encoded().eq(turn.encoded())
+                || probe::mutant!(UnequalItemsGrouped) && first.items.len() == turn.items.len()
+        };
+        match groups.last_mut().filter(|it| is_same(&it[0])) {
+            Some(group) => group.push(turn),
+            None => groups.push(vec![turn]),
         }
     }
     groups
@@ -305,7 +316,7 @@ impl TopicReader {
             state.events.push_back(event);
             Some(replace(&mut state.is_scheduled, true))
         });
-        if was_scheduled == Some(false) {
+        if was_scheduled.is_some_and(|it| !it || probe::mutant!(TopicInTwoBatches)) {
             self.ready.add(&self.queue);
         }
         was_scheduled.is_some()
@@ -368,7 +379,8 @@ impl TopicTurn {
     /// enough of them wait.
     async fn pause_and_finish(self, ready: &ReadyTopics) {
         let count = self.reservation.member_count;
-        if count >= PAUSE_MEMBERS_MIN {
+        if count >= probe::knob!(PauseMembers, PAUSE_MEMBERS_MIN) {
+            probe::sometimes!(TopicPaused);
             let pause = PAUSE_PER_MEMBER.saturating_mul(count.try_into().unwrap_or(u32::MAX));
             let mut left = pause.min(PAUSE_MAX);
             while !left.is_zero() && self.queue.state.with(|it| it.events.len() < SHOWN_MAX) {
