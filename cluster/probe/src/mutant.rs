@@ -259,6 +259,10 @@ named! {
         LoadUnconditional,
         /// The search index keeps the document of a row that is removed.
         RemovalUnindexed,
+        /// The indexer still takes a related table for empty after the log has written to it.
+        WrittenTableCachedEmpty,
+        /// The indexer goes to the end of a log after one batch, although its shard has more records.
+        UnindexedRecordsSkipped,
         /// A share shows a post that its reader may not read.
         ShareUnchecked,
         /// The public channel shows posts across a block.

@@ -197,5 +197,9 @@ named! {
         ReadLocally,
         /// Several strong reads have shared a catch-up.
         CatchUpShared,
+        /// The indexer knew from its cache that a related table is empty.
+        EmptyTableCached,
+        /// The indexer has skipped entries that hold no record of its shard.
+        IndexerSkipped,
     }
 }

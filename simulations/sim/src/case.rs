@@ -197,9 +197,14 @@ impl fmt::Display for SeedCase {
     }
 }
 
-/// States that only a scenario with splits or reads from replicas reaches. Their mutants show that it does.
-const OF_SCENARIOS: [Rare; 3] =
-    [Rare::SlotsHandedOver, Rare::MessageForwarded, Rare::ReplicaAnswered];
+/// States that only a scenario with splits, reads from replicas or search reaches. Their mutants show that it does.
+const OF_SCENARIOS: [Rare; 5] = [
+    Rare::SlotsHandedOver,
+    Rare::MessageForwarded,
+    Rare::ReplicaAnswered,
+    Rare::EmptyTableCached,
+    Rare::IndexerSkipped,
+];
 
 /// Totals of many seeds: their counters, how often each rare state was reached, and how often each point fired.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

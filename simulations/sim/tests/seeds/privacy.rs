@@ -9,7 +9,7 @@ use simulations::scenario::Scenario;
 use crate::nodes::calm;
 use crate::parts::{CasePart, test_in_parts};
 
-const MUTANTS: [Mutant; 15] = [
+const MUTANTS: [Mutant; 16] = [
     Mutant::BlockedReadsPost,
     Mutant::FeedUnchecked,
     Mutant::FileUnchecked,
@@ -25,6 +25,7 @@ const MUTANTS: [Mutant; 15] = [
     Mutant::SubscriberUnchecked,
     Mutant::TakenDownPostShown,
     Mutant::ThreadUnchecked,
+    Mutant::WrittenTableCachedEmpty,
 ];
 
 test_in_parts!(the_script_fails_only_with_mutants);

@@ -112,7 +112,9 @@ impl ShardIndexer {
             DocumentBuilder { feed, searchables, budget, empty_tables, edits: Vec::new() };
         checkpoint.scans.extend(documents.apply(&records).await?);
         // The entries behind its last record are of other shards. Passing them keeps it in step with those.
-        let skips = position.time == end.time && position.index < end.index;
+        let has_last_record = position.time == end.time || probe::mutant!(UnindexedRecordsSkipped);
+        let skips = has_last_record && position.index < end.index;
+        probe::sometimes!(IndexerSkipped, skips);
         checkpoint.position = if skips { end } else { position };
         add(documents, position.time, batch);
         Ok(if is_end { LogRead::End } else { LogRead::More })
@@ -240,7 +242,9 @@ impl DocumentBuilder<'_> {
             for (number, it) in self.searchables.iter().enumerate().filter(|it| it.1.kind == kind) {
                 let of = || (key.slice(..prefix_bytes), number);
                 if table.is_some_and(|table| it.related.contains(&table)) {
-                    self.empty_tables.remove(&key[..prefix_bytes + 2]);
+                    if !probe::mutant!(WrittenTableCachedEmpty) {
+                        self.empty_tables.remove(&key[..prefix_bytes + 2]);
+                    }
                     entities.insert(of());
                 } else if it.table.is_none() && rest == [Part::Head as u8] {
                     entities.insert(of());
@@ -347,6 +351,7 @@ impl DocumentBuilder<'_> {
     async fn last_row(&mut self, prefix: &[u8], table: u8) -> io::Result<Option<(Bytes, Bytes)>> {
         let start = table_start(prefix, table);
         if self.empty_tables.contains(&start) {
+            probe::sometimes!(EmptyTableCached);
             return Ok(None);
         }
         let last = self.read(table_range(prefix, table), Order::Down, 1).await?.pop();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::model::{PrivacyModel, UserIndex, text};
@@ -31,7 +31,18 @@ impl PrivacyWriter<'_> {
                 self.search_until(reader, path, |it| found_texts(it).iter().eq([text])).await?;
             }
         }
-        Ok(())
+        self.check_first_profile().await
+    }
+
+    /// Checks that an account is found by its first profile, after the indexer has cached that it has none.
+    async fn check_first_profile(&mut self) -> Result<(), String> {
+        let user = self.add_account().await?;
+        let is_found = |it: &Value| it["items"][0]["person"].is_object();
+        let account = format!("/v2/search?author={}&sort=oldest&limit=1", self.id(user));
+        self.search_until(0, account, is_found).await?;
+        let profile = json!({ "about": "sencha" });
+        self.ask(user, ("PATCH", "/v2/me/profile".into(), Some(profile))).await?;
+        self.search_until(0, "/v2/search?q=sencha&kind=person".into(), is_found).await
     }
 
     async fn search_until(

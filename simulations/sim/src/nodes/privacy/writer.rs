@@ -42,13 +42,8 @@ impl<'a> PrivacyWriter<'a> {
 
     /// Makes the accounts, and a conversation of all of them.
     pub(super) async fn register(&mut self) -> Result<(), String> {
-        for user in 0..USERS {
-            let account = json!({ "handle": handle(user), "password": "correct horse" });
-            let made = self.ask(user, ("POST", "/v2/accounts".into(), Some(account))).await?;
-            self.site
-                .accounts
-                .borrow_mut()
-                .push((parsed(&field(&made, "user")), field(&made, "token")));
+        for _ in 0..USERS {
+            self.add_account().await?;
         }
         let channel = json!({ "kind": "channel", "name": "All" });
         let made = self.ask(0, ("POST", "/v2/conversations".into(), Some(channel))).await?;
@@ -59,6 +54,17 @@ impl<'a> PrivacyWriter<'a> {
         self.site.conversation.replace(path);
         self.begin();
         Ok(())
+    }
+
+    pub(super) async fn add_account(&mut self) -> Result<UserIndex, String> {
+        let user = self.site.accounts.borrow().len();
+        let account = json!({ "handle": handle(user), "password": "correct horse" });
+        let made = self.ask(user, ("POST", "/v2/accounts".into(), Some(account))).await?;
+        self.site
+            .accounts
+            .borrow_mut()
+            .push((parsed(&field(&made, "user")), field(&made, "token")));
+        Ok(user)
     }
 
     /// Makes most of the possible follows.
