@@ -120,6 +120,8 @@ named! {
         BusyReads,
         /// Members from which a topic pauses after a push.
         PauseMembers,
+        /// Users of a query from which a table of blocks or mutes is scanned.
+        ScanUsers,
     }
 }
 
@@ -158,7 +160,7 @@ impl Knob {
             Self::GatheredFor => 1_000..=200_000,
             Self::FollowerSilence => 2_000_000..=10_000_000,
             Self::CacheBytes => 1_000..=64_000_000,
-            Self::BusyReads | Self::PauseMembers => 1..=4,
+            Self::BusyReads | Self::PauseMembers | Self::ScanUsers => 1..=4,
         }
     }
 }

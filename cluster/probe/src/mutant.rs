@@ -213,6 +213,8 @@ named! {
         HiddenFollowLost,
         /// A follow that comes at the same moment as a block outlives it.
         BlockForgotten,
+        /// A scan of blocks that has reached its limit is taken for the whole table.
+        PartialBlockScanTrusted,
         /// A post for followers is shown to everyone.
         FollowersPostShown,
         /// The public posts of a locked account stay public.

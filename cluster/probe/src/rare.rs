@@ -201,5 +201,7 @@ named! {
         EmptyTableCached,
         /// The indexer has skipped entries that hold no record of its shard.
         IndexerSkipped,
+        /// One scan of a table of blocks or mutes has answered for all users of a query.
+        BlocksScanned,
     }
 }

@@ -380,11 +380,15 @@ fn lookup<T: Table<Key = UserId>>(
     let limit = asked_count.min(SCAN_ROWS_MAX);
     let all: Option<BTreeSet<UserId>> = if row_count == Some(0) {
         Some(BTreeSet::new())
-    } else if asked_count < SCAN_USERS_MIN || row_count.is_some_and(|it| it as usize >= limit) {
+    } else if asked_count < probe::knob!(ScanUsers, SCAN_USERS_MIN)
+        || row_count.is_some_and(|it| it as usize >= limit)
+    {
         None
     } else {
         let rows = cx.scan_all::<T>(limit);
-        (rows.len() < limit).then(|| rows.into_iter().map(|it| it.0).collect())
+        let is_complete = rows.len() < limit || probe::mutant!(PartialBlockScanTrusted);
+        probe::sometimes!(BlocksScanned, is_complete);
+        is_complete.then(|| rows.into_iter().map(|it| it.0).collect())
     };
     move |user| all.as_ref().map_or_else(|| cx.get::<T>(&user).is_some(), |it| it.contains(&user))
 }

@@ -2,6 +2,7 @@
 
 use base::accounts::api::UserId;
 use entity::{Answer, Handle, Id};
+use probe::{Mutant, assert_kills};
 use social::blocks::api::{Block, Blocker, BlockerId, FindHidden, Mute, NoteBlocked};
 
 use crate::units::lone::SingleEntity;
@@ -34,4 +35,12 @@ fn hidden_users_are_the_same_whether_tables_are_scanned_or_not() {
         let expected = asked().map(|it| (user(it), reasons(it))).filter(|it| it.1.contains(&true));
         assert_eq!(found.collect::<Vec<_>>(), expected.collect::<Vec<_>>(), "{last} {asked_count}");
     }
+}
+
+#[test]
+fn mutants_are_killed() {
+    assert_kills(
+        Mutant::PartialBlockScanTrusted,
+        hidden_users_are_the_same_whether_tables_are_scanned_or_not,
+    );
 }
