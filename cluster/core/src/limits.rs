@@ -98,8 +98,8 @@ pub const OUTBOX_BYTES_HARD: usize = 4 * OUTBOX_BYTES_SOFT;
 /// outboxes are full of responses to each other would deadlock.
 pub const LET_THROUGH: usize = 64;
 
-/// The lag of a link above which the replies to commands that add to it are delayed. It is above a round trip between
-/// regions with both commits, so that a distant receiver is not taken for a slow one.
+/// The lag of a link above which the replies to commands that add to it are delayed. Bursts of less work delay
+/// nobody.
 pub const LINK_LAG_SOFT: Duration = Duration::from_secs(1);
 
 /// The lag of a link above which such commands are refused: their callers are too many, or do not wait for replies.

@@ -123,6 +123,11 @@ impl Executor {
         self.settle_effect(ticket, Answer::Outcome(outcome), sender)
     }
 
+    /// Commands that free space pass a full disk and a lagging link.
+    fn is_refusable(&self, run: &CommandRun<'_>) -> bool {
+        self.descriptor(run.to.kind).command(run.command).is_some_and(|it| !it.frees_space)
+    }
+
     /// Executes a new command, and adds its effects to the open record. Also returns its entity, if it sends messages.
     fn effect(
         &mut self,
@@ -153,8 +158,7 @@ impl Executor {
         match self.execute(ledger, &run, fetched) {
             CommandResult::Miss(want) => Err(ShardRequestError::Row(want)),
             CommandResult::Detached => {
-                let known = self.descriptor(run.to.kind).command(run.command);
-                let is_refusable = known.is_some_and(|it| !it.frees_space);
+                let is_refusable = self.is_refusable(&run);
                 if let Some(journal) = self.journals.open.get_mut(run.to) {
                     journal.is_refusable = is_refusable;
                 }
@@ -165,7 +169,9 @@ impl Executor {
             CommandResult::Refused { refusal, time } => Ok((Outcome::Refusal(refusal), time, None)),
             CommandResult::Replied { reply, time, effects, changed } => {
                 let sender = (!effects.messages.is_empty()).then(|| SenderHash::of(&run.to.key));
-                if sender.is_some_and(|it| self.exceeds_lag(it, &effects.messages)) {
+                if sender.is_some_and(|it| self.exceeds_lag(it, &effects.messages))
+                    && self.is_refusable(&run)
+                {
                     return Err(ShardRequestError::Failure(Failure::Overloaded));
                 }
                 self.accept(&run, effects, changed, time);

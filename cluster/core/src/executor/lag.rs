@@ -45,12 +45,13 @@ impl SenderHash {
 }
 
 impl Executor {
-    /// Whether one of a command's messages would go to a link that is above [`LINK_LAG_HARD`] for its sender.
+    /// Whether one of a command's messages would go to a link that is above [`LINK_LAG_HARD`] for its sender. A
+    /// single message always passes, so that a user can block another during their own large fan-out.
     pub(super) fn exceeds_lag(&self, sender: SenderHash, messages: &[Message]) -> bool {
         self.outbox.lagging(LINK_LAG_HARD, self.now).any(|(to, link)| {
             let targets = messages.iter().flat_map(|it| &it.targets);
             let added = targets.filter(|it| self.setup.directory.shard_of(it) == to).count();
-            added > 0 && link.lag_for(sender, added) > LINK_LAG_HARD
+            added > 1 && link.lag_for(sender, added) > LINK_LAG_HARD
         })
     }
 
@@ -134,6 +135,8 @@ pub(super) struct LagMeter {
     heard_at: Time,
     /// Age of the oldest envelope at the last acknowledgement. It does not grow while the receiver is down.
     waited: Duration,
+    /// The shortest time until an envelope was acknowledged. It is distance, and no lag.
+    round_trip: Option<Duration>,
     /// The receiver's time for one message in the last sample; zero if unknown.
     pace: Duration,
     sample_time: Duration,
@@ -163,7 +166,7 @@ impl LagMeter {
 
     fn time_for(&self, messages: usize) -> Duration {
         let estimate = self.pace.saturating_mul(saturated(messages.saturating_sub(self.excused)));
-        estimate.min(self.waited * WAIT_FACTOR)
+        estimate.min(self.waited.saturating_sub(self.round_trip.unwrap_or_default()) * WAIT_FACTOR)
     }
 
     pub(super) fn push(&mut self, number: u64, parcels: &[Parcel], now: Time) {
@@ -182,6 +185,8 @@ impl LagMeter {
     pub(super) fn acknowledge(&mut self, number: u64, now: Time) {
         let mut handled = 0;
         while let Some(envelope) = self.envelopes.pop_front_if(|it| it.number <= number) {
+            let age = now.since(envelope.made_at);
+            self.round_trip = Some(self.round_trip.map_or(age, |it| it.min(age)));
             for (sender, count) in envelope.parcels {
                 self.backlog.change(sender, |it| it - count);
                 handled += count;
@@ -251,5 +256,31 @@ impl SenderBacklog {
         for (level, sum) in self.capped.iter_mut().enumerate() {
             *sum = *sum + after.min(1 << level) - before.min(1 << level);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::Address;
+
+    use super::*;
+
+    fn parcel(message_count: usize) -> [Parcel; 1] {
+        let (from, targets) =
+            (Address { kind: 1, key: Vec::new() }, vec![Vec::new(); message_count]);
+        [Parcel { from, kind: 1, command: 1, body: Vec::new(), targets, refused: None }]
+    }
+
+    #[test]
+    fn a_burst_to_a_distant_idle_receiver_has_no_lag() {
+        let (mut meter, mut now) = (LagMeter::default(), Time::default());
+        // A message every 50 ms, which is acknowledged 1.5 s later.
+        for number in 1..100_u64 {
+            now = now + Duration::from_millis(50);
+            meter.push(number, &parcel(1), now);
+            meter.acknowledge(number.saturating_sub(30), now);
+        }
+        meter.push(100, &parcel(200), now);
+        assert_eq!(meter.lag(now), Duration::ZERO);
     }
 }

@@ -129,9 +129,11 @@ fn a_large_fan_out_slows_only_its_sender() {
     link.run(1);
     let answer = link.world.answers.pop_first().unwrap().1;
     assert_eq!(decode::<u64, AddError>(answer), Ok(Ok(2)), "it sends nothing");
-    link.send(0, 1);
-    link.run(1);
-    assert_eq!(link.refused_count, 1);
+    for (message_count, refused_count) in [(1, 0), (2, 1)] {
+        link.send(0, message_count);
+        link.run(1);
+        assert_eq!(link.refused_count, refused_count);
+    }
 }
 
 #[test]
