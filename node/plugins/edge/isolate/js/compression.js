@@ -19,7 +19,7 @@ const TEXT_BYTES_MIN = 32;
 class Coder {
   constructor(direction, format) {
     const kind = `${direction} ${text(format)}`;
-    const step = native.coder(kind);
+    let step = native.coder(kind);
     const charge = () => {
       const bytes = (CODER_BYTES[kind] ?? CODER_BYTES[direction]) + (step.windowBytes?.() ?? 0);
       if (step[STATE]?.byteLength === bytes) return;
@@ -45,6 +45,8 @@ class Coder {
         charge();
         controller.enqueue(output);
       } catch (error) {
+        // An errored stream must not keep a window for which the heap was not charged.
+        step = undefined;
         controller.error(error);
         await reader.cancel(error);
       }
