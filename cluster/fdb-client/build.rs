@@ -1,4 +1,5 @@
-//! Gives the linker an empty `libfdb_c.a`. The crate `foundationdb` asks for that library, and `library.rs` has its functions.
+//! Gives the linker an empty `libfdb_c.a`. The crate `foundationdb` links that library, and `library.rs` defines its
+//! functions.
 
 use std::path::Path;
 use std::{env, fs, io};

@@ -16,7 +16,7 @@ impl Command for Reseal {
     type Error = Never;
 }
 
-/// Asks a shard for the locked credentials among its next rows.
+/// Lists the locked credentials among a shard's next rows.
 #[data]
 #[derive(Default)]
 pub struct FindLocked {

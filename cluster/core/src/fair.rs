@@ -45,7 +45,7 @@ impl<F: Copy + Ord, T> FairQueue<F, T> {
     pub fn push(&mut self, flow: F, item: T) {
         let (_, items) = self.flows.entry(flow).or_insert_with(|| {
             self.sequence += 1;
-            // It is later than now, so that a stream of new flows cannot stop the virtual time.
+            // The tag is later than now, or a stream of new flows could stall the virtual time.
             let tag = (self.now + ITEM_COST, self.sequence);
             self.turns.insert(tag, flow);
             (tag, VecDeque::new())

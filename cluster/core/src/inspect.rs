@@ -1,4 +1,4 @@
-//! Queries for the operator's view of one entity. The answers hold stored bytes, with credentials: the asking node
+//! Queries for the operator's view of one entity. The answers hold stored bytes, with credentials: the requesting node
 //! redacts them.
 
 use entity::{Address, Id, Never, Query, Time, data};

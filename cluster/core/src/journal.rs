@@ -20,11 +20,11 @@ pub struct JournalHeader {
 #[data]
 #[derive(Copy)]
 pub enum JournalState {
-    /// They are invalid, and the next leader removes them.
+    /// The parts are invalid, and the next leader removes them.
     Void,
-    /// They are writes of a command that has committed. The record that applies a part removes it.
+    /// The parts are writes of a command that has committed. The record that applies a part removes it.
     Committed,
-    /// They are the head and all rows of a volatile entity, which has not changed since.
+    /// The parts are the head and all rows of a volatile entity, which has not changed since.
     Saved,
 }
 

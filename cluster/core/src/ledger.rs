@@ -11,7 +11,7 @@ use crate::record::{Fence, Record};
 /// There are three implementations: replicated by Raft, in `FoundationDB`, and in memory. No method blocks: slow
 /// operations are started here and end as a [`Completion`]. [`crate::conformance`] specifies the behaviour.
 pub trait Ledger {
-    /// Asks to take the shard over. Ends as [`Completion::Claimed`] or [`Completion::NotClaimed`].
+    /// Starts a takeover of the shard. Ends as [`Completion::Claimed`] or [`Completion::NotClaimed`].
     fn claim(&mut self);
 
     /// Whether a small record with this many commands should stay open, because it could not be replicated yet anyway.

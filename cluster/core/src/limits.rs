@@ -69,10 +69,10 @@ pub const IDEMPOTENCY_KEY_TTL: Duration = Duration::from_hours(24);
 /// own entities share one.
 pub const OUTSIDE_KEYS_MAX: u32 = 10_000;
 
-/// Greatest age at which an internal command is still executed.
+/// Maximum age at which an internal command is still executed.
 pub const COMMAND_AGE_MAX: Duration = Duration::from_mins(2);
 
-/// How far the clock of a sender may be ahead of a shard. Commands from a later future are refused.
+/// How far the clock of a sender may be ahead of a shard. Commands dated further ahead are refused.
 pub const SKEW_MAX: Duration = Duration::from_mins(1);
 
 /// How long an unacknowledged reply to an internal command is kept: as long as a repeat could be executed.
@@ -132,8 +132,8 @@ pub const PANICS_MAX: u32 = 3;
 /// handler fails again.
 pub const FAULT_AGE_MAX: Duration = Duration::from_hours(24);
 
-/// How long a message waits for the release of the application that it needs, before it becomes a dead letter. Its sender
-/// may hear first that the release is finalized. Later messages of its link wait too.
+/// How long a message waits for the release of the application that it needs, before it becomes a dead letter. Its
+/// sender may learn first that the release is finalized. Later messages of its link wait too.
 pub const FINALIZE_GRACE: Duration = Duration::from_secs(5);
 
 /// Most entities kept in memory by one shard. Others are read from the ledger when needed.
@@ -161,7 +161,7 @@ pub const SPLIT_PAGE_ROWS: usize = 256;
 /// Bytes that a split reads in a second. At full speed the engine would fall behind, and refuse the commands of all shards.
 pub const SPLIT_BYTES_PER_SECOND: u64 = 8 * 1024 * 1024;
 
-/// Bytes of rows that a split puts into one record, more or less.
+/// Bytes of rows that a split puts into one record, approximately.
 pub const SPLIT_STEP_BYTES: usize = 128 * 1024;
 
 /// Most envelopes to the new shard of a split that are not acknowledged.

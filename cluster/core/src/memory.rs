@@ -16,13 +16,13 @@ use crate::record::{Fence, Record};
 /// The scripted outcome of a proposed record.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum CommitFate {
-    /// It commits at once.
+    /// Commits at once.
     Commit,
-    /// It commits after so many calls of [`MemoryShard::advance`]; so does whatever follows it.
+    /// Commits after this many calls of [`MemoryShard::advance`], and delays all later records too.
     Delay(u32),
-    /// It commits, but is reported as unknown.
+    /// Commits, but is reported as unknown.
     CommitUnknown,
-    /// It does not commit, and is reported as unknown.
+    /// Does not commit, and is reported as unknown.
     DropUnknown,
     /// Another activation claims the shard just before.
     Rival,
@@ -91,7 +91,7 @@ impl MemoryShard {
         Self::default()
     }
 
-    /// The fates of the next records; later ones commit.
+    /// Scripts the outcomes of the next records; later ones commit.
     pub fn script(&mut self, fates: impl IntoIterator<Item = CommitFate>) {
         self.script.extend(fates);
     }

@@ -167,7 +167,7 @@ impl Command for Tick {
     type Error = Never;
 }
 
-/// Asks for the progress of a shard.
+/// Reads the progress of a shard.
 #[data]
 pub struct ReadState {}
 
@@ -190,7 +190,7 @@ pub struct ShardState {
     pub copied_bytes: u64,
 }
 
-/// Asks which messages to a key may still be in a shard.
+/// Finds the messages to a key that may still be pending in a shard.
 #[data]
 pub struct TrackMessages {
     /// The encoded key of the receiver.
@@ -212,12 +212,12 @@ pub struct Tracked {
     /// Receiver and number of the last envelope of each link that is still awaited.
     pub(crate) envelopes: Vec<(ShardId, u64)>,
     pub(crate) has_mailbox: bool,
-    /// The shard to ask next. None if this one has the key.
+    /// The shard to query next. None if this one owns the key.
     pub next: Option<ShardId>,
 }
 
 impl Tracked {
-    /// Whether the shard has handled the messages, or passed them on.
+    /// Whether the shard has handled the messages, or forwarded them.
     pub fn is_done(&self) -> bool {
         self.envelopes.is_empty() && !self.has_mailbox
     }

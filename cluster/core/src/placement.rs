@@ -81,7 +81,7 @@ pub fn spread(
     let groups: BTreeSet<_> = groups.into_iter().collect();
     let mut left = shares(groups.iter().filter(|it| **it != META.0).count(), candidates);
     let mut spread = BTreeMap::new();
-    // The meta group comes last, and uses any remaining share.
+    // The meta group comes last, and takes any remaining share of leaderships.
     for group in groups {
         let mut nodes = place(ShardId(group), candidates, copies);
         let leads = nodes.iter().position(|it| left[it] > 0).unwrap_or(0);

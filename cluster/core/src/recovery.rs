@@ -55,11 +55,11 @@ pub struct Survivors(pub BTreeMap<ShardId, Survivor>);
 pub struct Recovery {
     /// Its shards.
     pub directory: Directory,
-    /// It is later than every id, version and fencing token of the old cluster.
+    /// A time later than every id, version and fencing token of the old cluster.
     pub at: Time,
     /// The links whose ends disagree beyond repair.
     pub mismatches: Vec<LinkMismatch>,
-    /// By shard; none if its rows are lost.
+    /// The source of each shard's rows; none if they are lost.
     origins: Vec<Option<RowOrigin>>,
     outboxes: BTreeMap<(ShardId, ShardId), Vec<Envelope>>,
 }
@@ -169,7 +169,7 @@ impl Survivors {
         if let Some(slots) = slots.filter(|it| !it.is_empty()) {
             return Some(RowOrigin { slots, shard: Some(shard), copied: Vec::new() });
         }
-        // It is the child of a split, and has not adopted its slots.
+        // The shard is the child of a split, and has not adopted its slots yet.
         let (split, parent) = recovery.birth(shard)?;
         let of_parent = recovery.origins[parent.0 as usize].as_ref()?;
         if of_parent.slots.contains(&directory.range(shard).start) {
@@ -310,12 +310,12 @@ impl Recovery {
         for ((link, _, time, _), parcels) in sorted {
             let outbox = self.outboxes.entry(link).or_default();
             let (from, number, traces) = (link.0.0, outbox.len() as u64 + 1, Vec::new());
-            // The restore gives envelopes their incarnation.
+            // The restore sets the incarnation later.
             outbox.push(Envelope { incarnation: 0, from, number, time, parcels, traces });
         }
     }
 
-    /// The index of the split that has made a shard, and its parent.
+    /// The index of the split that created a shard, and its parent.
     fn birth(&self, shard: ShardId) -> Option<(usize, ShardId)> {
         let split = shard.0.checked_sub(self.directory.founded())? as usize;
         Some((split, self.directory.parents()[split]))

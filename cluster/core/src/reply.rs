@@ -20,7 +20,7 @@ use entity::sealing::Sealer;
 
 const VERSION: u8 = 1;
 
-/// How a sealed reply begins: no layout has the version 0.
+/// The prefix of a sealed reply: no layout has the version 0.
 const SEALED: [u8; 2] = [0, 0];
 
 const PURPOSE: &[u8] = b"reply";

@@ -33,9 +33,9 @@ pub struct Request {
 /// Whether a request may change something.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Verb {
-    /// It may change state. A repeat with the same id has no second effect.
+    /// May change state. A repeat with the same id has no second effect.
     Command(RequestId),
-    /// It changes nothing, and needs no id.
+    /// Changes nothing, and needs no id.
     Query,
 }
 

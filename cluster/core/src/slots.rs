@@ -42,7 +42,7 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// Spreads the slots evenly over shards 0 to `count`.
+    /// Distributes the slots evenly over shards 0 to `count`.
     ///
     /// # Panics
     ///

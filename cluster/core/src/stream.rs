@@ -41,7 +41,7 @@ impl ChangeMark {
     }
 }
 
-/// Most streams whose positions are asked for at once.
+/// Most streams in one request for positions.
 pub const POSITIONS_MAX: usize = 200;
 
 /// Most bytes of items in a page, unless a single one has more.
@@ -50,8 +50,8 @@ pub const PAGE_BYTES_MAX: usize = 500_000;
 /// Most items in a page.
 pub const PAGE_ITEMS_MAX: usize = 1_000;
 
-/// Asks for the last offsets of streams. Like every answer, this one waits until all state that it read is durable, so
-/// all earlier items have been published by then.
+/// Reads the last offsets of streams. Like every answer, this one waits until all state that it read is durable, so all
+/// earlier items have been published by then.
 #[data]
 pub struct Positions {
     /// At most [`POSITIONS_MAX`]; may be none.
@@ -68,7 +68,7 @@ impl Query for Positions {
 /// The last offsets of streams.
 #[data]
 pub struct Lengths {
-    /// Position of the last item that was ever appended, of each stream asked for, in order.
+    /// Offset of the last item ever appended to each requested stream, in request order.
     pub lasts: Vec<Offset>,
 }
 
@@ -95,8 +95,7 @@ impl Query for ReadStream {
 pub struct StreamPage {
     /// Position of the last item that was ever appended.
     pub last: Offset,
-    /// In order, without gaps among them. The first is later than asked for if the stream no longer has
-    /// that one.
+    /// Consecutive items. The first is later than requested if that one is no longer retained.
     pub items: Vec<(Offset, Vec<u8>)>,
 }
 

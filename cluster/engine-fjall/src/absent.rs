@@ -49,7 +49,8 @@ impl FjallState {
         Ok(found.map(|value| Bytes::copy_from_slice(&value)))
     }
 
-    /// The tables may be newer than the view. While the view is unchanged, all their newer rows are still in memory.
+    /// Caches an interval without keys. The tables may be newer than the view, but while the view is unchanged, all
+    /// their newer rows are still in memory.
     fn note_absent(&self, group: GroupId, view: &Arc<Snapshot>, keys: Interval) {
         let mut visible = self.visible_mut();
         if Arc::ptr_eq(&visible.view, view)
@@ -61,7 +62,8 @@ impl FjallState {
     }
 }
 
-/// The keys from this one on that no table has. A tombstone ends them too: a seek that skips tombstones has no bound.
+/// The interval from this key on in which no table has a key. A tombstone ends it too, because a seek that skips
+/// tombstones is unbounded.
 fn unused_from(tables: &Keyspace, generation: u32, key: &[u8]) -> fjall::Result<Interval> {
     let (version, from) = (tables.tree.current_version(), UserKey::from(key_of(generation, key)));
     let mut to = vec![u8::MAX; KEY_BYTES_MAX + 1];
@@ -104,7 +106,7 @@ mod tests {
         engine.apply(vec![(group, Applied { changes, applied, detail: Bytes::new() })]).unwrap();
     }
 
-    /// As the partitions of a queue look for each new job before they store it.
+    /// The access pattern of a queue's partition, which looks up each new job before storing it.
     #[test]
     fn rising_ids_are_not_looked_for_in_tables() {
         with("rising", |engine| {

@@ -1,7 +1,7 @@
 //! Compaction thread: merges tables until there is nothing to merge, and removes replaced ones.
 //!
-//! fjall itself merges once per flush, however much there is to do. Where that is too little, runs gather in the first
-//! level until commands are refused; then nothing is flushed any more, nothing is merged, and it stays so.
+//! fjall itself merges once per flush, whatever the backlog. If that is too little, runs pile up in the first level
+//! until commands are refused. Then nothing is flushed, so nothing is merged: a permanent stall.
 //!
 //! It also removes the files of replaced tables while it holds the lock that all readers and writers need: up
 //! to 0.4 s for one compaction where the file system discards freed blocks at once. Held here as well, they
@@ -32,7 +32,8 @@ use crate::store::{TableWrite, try_write};
 /// Pause before replaced tables are removed, and between the steps that free space.
 const REST: Duration = Duration::from_millis(100);
 
-/// fjall raises its watermark when so many snapshots have been closed, and has no call for it. They take a millisecond.
+/// fjall raises its watermark after this many snapshots have been closed, and has no call for it. Closing them takes a
+/// millisecond.
 const SNAPSHOTS_PER_WATERMARK: u32 = 10_000;
 
 /// The tables that a keyspace had, by the number of their version, oldest first.
@@ -167,7 +168,7 @@ const GAIN_DIVISOR_FULL: u64 = 8;
 /// A smaller table is left to compaction.
 const TABLE_BYTES_MIN: u64 = 1 << 20;
 
-/// A table is skipped if those within its range are this many times its size. They are examined separately.
+/// A table is skipped if those within its range are this many times its size. Those are examined separately.
 const RANGE_FACTOR_MAX: u64 = 8;
 
 /// Most bytes of rows that are written again at once. They have to fit into one new table, which ends at 64 MiB.
@@ -256,7 +257,7 @@ impl Reclaimer {
             self.finished = Some(version.id());
             return Ok(ReclaimStep::Idle);
         };
-        // Damage is left to the reads that need the rows: they give up one group, and not the whole engine.
+        // Leave corruption to the reads that need the rows: they fail one group, and not the whole engine.
         let counts = count_tombstones(shared, tables[at], &tables[at + 1..]).unwrap_or_default();
         self.tombstones.insert(tables[at].id(), counts);
         Ok(ReclaimStep::Examined)
@@ -308,7 +309,7 @@ fn merge_first_level(shared: &FjallState, keyspace: &Keyspace) -> fjall::Result<
     if !has_room(shared, before.l0().size()) {
         return Ok(ReclaimStep::Examined);
     }
-    // The threshold also scales the sizes of levels. The first ratio makes up for that.
+    // The threshold also scales the sizes of levels; the first ratio compensates.
     let strategy = Leveled::default().with_table_target_size(TABLE_BYTES);
     let strategy = strategy.with_l0_threshold(1).with_level_ratio_policy(vec![40.0, 10.0]);
     keyspace.tree.compact(Arc::new(strategy), watermark(shared))?;
@@ -379,7 +380,8 @@ impl Overlap {
         };
         let mut rows = self.rows()?.filter_map_ok(needed).map(|it| Ok(it?)).peekable();
         if rows.peek().is_some() {
-            // With the next key, as it is now, the new table reaches beyond the range and is not dropped.
+            // Include the next key with its current value, so that the new table extends beyond the range and is not
+            // dropped.
             let next = UserKey::from([&self.range.max()[..], &[0]].concat());
             let beyond: TableWrite = (next.clone(), keyspace.get(&next)?);
             try_write(keyspace, rows.chain([Ok(beyond)]))?;
@@ -624,7 +626,7 @@ mod tests {
         let engine = FjallEngine::open(&folder, OPTIONS).unwrap();
         wait_for_megabytes(&engine, 4);
 
-        // A quarter is worth it only on a full disk.
+        // Freeing only a quarter is worthwhile only on a full disk.
         flush(&engine, 120..140, None);
         engine.set_disk_full(true);
         wait_for_megabytes(&engine, 3);
@@ -647,7 +649,7 @@ mod tests {
         let mut below = |max: usize| {
             usize::try_from(xxh3_64(&draws.next().unwrap().to_le_bytes()) % max as u64).unwrap()
         };
-        // Every other key is the next one after another.
+        // Each odd key is the immediate successor of the key before it.
         let key =
             |number: usize| UserKey::from(&[u8::try_from(number / 2).unwrap(), 0][..=number % 2]);
         for round in 0..60_u8 {

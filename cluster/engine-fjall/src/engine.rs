@@ -90,7 +90,7 @@ impl FjallEngine {
     /// Ends its threads. Returns whether they had not ended before.
     pub(crate) fn stop(&mut self) -> bool {
         let Some(BackgroundThreads { keeper, others }) = self.threads.take() else { return false };
-        // Before the threads are joined: the compactor begins nothing new.
+        // Signal all threads before joining any, so that the compactor starts no new work.
         let others = others.map(|PollingThread { thread, lasts }| {
             drop(lasts);
             thread
@@ -277,7 +277,7 @@ fn create(folder: &Path, options: Options) -> Result<(), EngineError> {
 }
 
 fn keyspace() -> KeyspaceCreateOptions {
-    // So large that fjall has no reason to merge: the compactor does.
+    // The thresholds are so high that fjall never merges: our compactor does.
     let tables = Leveled::default().with_l0_threshold(u8::MAX).with_table_target_size(1 << 40);
     // Nothing is written to memtables.
     KeyspaceCreateOptions::default()
@@ -367,7 +367,7 @@ fn live(found: &RecoveredGroup) -> Option<EngineGroup> {
 /// Most damaged folders that are kept next to the sound one.
 const SET_ASIDE_MAX: u32 = 1_000;
 
-/// Fjall's own, and the three of [`crate::store`].
+/// The keyspace of fjall itself, and the three of [`crate::store`].
 const KEYSPACES_MIN: usize = 4;
 
 /// Most attempts to take a lock.
@@ -713,7 +713,7 @@ mod tests {
         let mut left = engine.install(1).unwrap();
         left.put(vec![(Bytes::from_static(b"a"), vec![1; INSTALL_BATCH_BYTES].into())]).unwrap();
         engine.flush().unwrap();
-        // The install outlives the engine, as it would in a crash: no keeper sweeps.
+        // The install outlives the engine, as it would in a crash: no background job sweeps it.
         engine.abandon();
         drop(left);
         let engine = FjallEngine::open(&folder, OPTIONS).unwrap();

@@ -128,7 +128,7 @@ impl FjallState {
         let durable = self.show(|groups| let_go(groups, &unwritten));
         self.is_flushing.store(false, Relaxed);
         for buffer in unwritten.into_iter().flat_map(|it| it.buffers) {
-            // The last owner of the buffer frees all of its rows.
+            // The last owner of a buffer pays for freeing its rows.
             drop(buffer);
             self.store.pace.rest();
         }

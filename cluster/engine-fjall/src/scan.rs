@@ -59,7 +59,7 @@ impl FjallState {
     /// The rows of a range that is not empty.
     pub(crate) fn scan(&self, group: GroupId, range: &Range) -> Result<Vec<Row>, EngineError> {
         let limit = range.limit.min(SCAN_ROWS_MAX);
-        // Buffered removals behind the last row of the result are not read without end.
+        // Bounds the scan of buffered removals beyond the last row of the result.
         let mut steps = 2 * limit + 4 * REMOVALS_MIN;
         loop {
             let seen = self.view(group, |sound| sound.plan(range, steps))?;
@@ -178,7 +178,7 @@ impl ScanPlan {
             let Some(row) = row else { break };
             found.rows.push(row);
         }
-        // A step is also slow once if its block was not cached, or the thread had to wait.
+        // Time each step again: a cache miss or preemption also makes it slow once.
         for gap in slow.take() {
             let (mut rows, began) = (read(&gap), now());
             if rows.next().transpose()?.is_none() && now() - began >= STEP_MIN {

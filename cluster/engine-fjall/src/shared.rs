@@ -39,7 +39,7 @@ pub(crate) struct FjallState {
     /// The fatal error that has stopped the engine.
     pub(crate) failure: OnceLock<String>,
     pub(crate) keeper: Sender<EngineJob>,
-    /// Whether a flush has been requested from the keeper.
+    /// Whether a flush has been requested from the background thread.
     pub(crate) is_flushing: AtomicBool,
     /// The unflushed bytes at which the next flush begins.
     pub(crate) flushed_at: AtomicU64,
@@ -71,7 +71,7 @@ impl FjallState {
 
     /// The fatal error that has stopped the engine, if any.
     pub(crate) fn failure(&self) -> Option<String> {
-        // A worker of fjall gives up by itself.
+        // A worker of fjall may have failed in the background.
         if self.failure.get().is_none()
             && let Err(error) = self.store.check()
         {
@@ -376,7 +376,7 @@ impl FjallState {
             check::applied(*group, applied, mark);
         }
         drop(visible);
-        // Only a reader can have changed it: it may have found damage.
+        // Check again: a reader may have found damage meanwhile.
         let mut visible = self.visible_mut();
         for (group, _) in &batch {
             visible.sound(*group)?;
@@ -409,7 +409,7 @@ pub(crate) enum EngineJob {
     Flush,
     /// Removes all rows of a generation.
     Sweep(u32),
-    /// Ends the keeper.
+    /// Ends the background thread.
     Stop,
 }
 

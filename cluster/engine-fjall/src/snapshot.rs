@@ -101,8 +101,8 @@ impl Snapshot for EmptySnapshot {
 
 // Snapshot install: replaces the rows of a group.
 //
-// The rows are durable, and marked, before meta says that they are the group's. At each moment of a
-// crash meta names a generation that is whole: the old one, or the new one.
+// The rows are durable, and marked, before the keyspace `meta` points to them. After a crash at any moment it names a
+// complete generation: the old one, or the new one.
 
 /// A new generation that is being installed.
 pub(crate) struct FjallInstall {

@@ -182,7 +182,7 @@ fn row(guard: fjall::Guard) -> fjall::Result<RowOrTombstone> {
 /// The stored keys of a range of a generation.
 fn between(generation: u32, (from, to): KeyBounds<'_>) -> (Bound<Vec<u8>>, Bound<Vec<u8>>) {
     let key = |key: &[u8]| key_of(generation, key);
-    // The mark stands where an empty key would.
+    // Skip the mark, which is stored under the empty key.
     let from = match from.map(key) {
         Included(from) if from.len() > size_of::<u32>() => Included(from),
         Included(from) | Excluded(from) => Excluded(from),
@@ -284,8 +284,8 @@ impl WriteThrottle {
 // | rest | detail |
 // | 4 | crc32c of all before |
 //
-// Numbers are big-endian. It stands in meta under the group, in state and streams under the
-// generation alone: a row's key is never empty, so none can be in its place.
+// Numbers are big-endian. Its key is the group in `meta`, and the bare generation in `state` and `streams`: a row's key
+// is never empty, so none collides with it.
 
 const VERSION: u8 = 1;
 

@@ -56,7 +56,7 @@ fn expected(group: GroupId) -> Vec<Row> {
 fn written() -> Folder {
     let folder = Folder::new();
     let open = || FjallEngine::open(&folder.path, OPTIONS).expect("a sound folder opens");
-    // The second time the journal is not 64 MiB of zeros any more.
+    // Reopen, so that the journal is no longer 64 MiB of zeros.
     drop(open());
     let engine = open();
     for index in 1..=LAST {
@@ -198,7 +198,7 @@ fn entries(folder: &Path) -> Vec<PathBuf> {
     entries.map(|entry| entry.expect("an entry").path()).collect()
 }
 
-/// Positions in a file of so many bytes: its ends, and some between.
+/// Offsets to corrupt in a file of `bytes` bytes: both ends, and some between.
 fn positions(bytes: u64, between: u64) -> Vec<u64> {
     let ends = (0..6).flat_map(|at| [at * 5, bytes.saturating_sub(1 + at * 9)]);
     let steps = (1..=between).map(|step| bytes * step / (between + 1) + step % 7);
@@ -208,7 +208,7 @@ fn positions(bytes: u64, between: u64) -> Vec<u64> {
     all
 }
 
-/// One position of so many is tried, but at night all are.
+/// One in this many offsets is tried; the nightly run tries all.
 const SAMPLED: usize = 5;
 
 #[test]

@@ -46,7 +46,7 @@ fn memory_mib() -> u64 {
     kib / 1024
 }
 
-/// A number that looks random.
+/// A pseudo-random number.
 fn mixed(number: u64) -> u64 {
     let mixed = (number ^ (number >> 31)).wrapping_mul(0x7fb5_d329_728e_a185);
     (mixed ^ (mixed >> 27)).wrapping_mul(0x81da_def4_bc2d_d44d)

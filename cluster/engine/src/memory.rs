@@ -150,7 +150,7 @@ impl MemoryDiskState {
             for (id, before) in applied {
                 let Some(group) = self.groups.get_mut(&id) else { continue };
                 let SurvivingApplies { state, streams, marks } = kept[&id];
-                // An install or a removal came later, and was durable.
+                // A later install or removal was durable, so there is nothing to undo.
                 if group.mark.generation != before.generation {
                     continue;
                 }

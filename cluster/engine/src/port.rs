@@ -48,7 +48,7 @@ pub struct Applied {
 /// State of a group in the engine.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum State {
-    /// Its rows are those of its mark, but for changes above the mark that a replay repeats.
+    /// The rows match the mark, except for later changes that a replay repeats.
     Sound(Mark),
     /// Its rows cannot be trusted, for this reason. Install a snapshot of it, or remove it. A group that was removed
     /// before a crash can reappear in this state: remove it again.
@@ -144,7 +144,7 @@ pub trait Engine: Send + Sync {
     /// The fatal error that has stopped the engine, if any. The node has to open it again.
     fn failure(&self) -> Option<String>;
 
-    /// Whether applying is about to become slow. Costs a microsecond: ask before each batch.
+    /// Whether applying is about to become slow. Costs a microsecond: call it before each batch.
     fn pressure(&self) -> Pressure;
 
     /// Sets whether the disk is nearly full. The space of removed rows is freed in the background after they are

@@ -116,7 +116,7 @@ fn expand(
         let list = list(&state, quote!(&[#(::#root::registry::Handler::#roles::<#requests>(),)*]))?;
         let implementations = handlers.iter().map(|it| it.implementation(flavor, &state));
         Ok(quote! {
-            // The first error about a request without `#[data]` is then the one that says so.
+            // This bound makes the first compile error name the request that lacks `#[data]`.
             impl #state where #(#requests: ::#root::Data,)* {}
             #list
             #(#implementations)*

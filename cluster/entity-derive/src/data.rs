@@ -103,7 +103,7 @@ fn try_expand(
     })
 }
 
-/// The derives of the traits that do not concern storage. What cannot be derived is appended to `more`.
+/// The derives of the traits that do not concern storage. Implementations that cannot be derived are appended to `more`.
 fn derives(
     flavor: DataFlavor,
     item: &mut DeriveInput,

@@ -48,19 +48,19 @@ pub fn application_data(arguments: TokenStream, item: TokenStream) -> TokenStrea
     data::expand(DataFlavor::Application, true, arguments.into(), item.into()).into()
 }
 
-/// Is `#[data]` for the refusals of applications.
+/// `#[data]` for the refusals of applications.
 #[proc_macro_attribute]
 pub fn application_refusal(arguments: TokenStream, item: TokenStream) -> TokenStream {
     data::expand(DataFlavor::Refusal, true, arguments.into(), item.into()).into()
 }
 
-/// Is `#[data]` without a stored form, for the requests and replies of operations. It takes `secret`.
+/// `#[data]` without a stored form, for the requests and replies of operations. It takes `secret`.
 #[proc_macro_attribute]
 pub fn json(arguments: TokenStream, item: TokenStream) -> TokenStream {
     data::expand(DataFlavor::Builtin, false, arguments.into(), item.into()).into()
 }
 
-/// Is `#[json]` for the operations of applications.
+/// `#[json]` for the operations of applications.
 #[proc_macro_attribute]
 pub fn application_json(arguments: TokenStream, item: TokenStream) -> TokenStream {
     data::expand(DataFlavor::Application, false, arguments.into(), item.into()).into()
@@ -94,7 +94,7 @@ pub fn application_actor(arguments: TokenStream, item: TokenStream) -> TokenStre
     actor::actor(DataFlavor::Application, arguments.into(), item.into()).into()
 }
 
-/// Is the `#[actor]` of the prelude for roost's own services.
+/// The `#[actor]` of the prelude for roost's own services.
 #[proc_macro_attribute]
 pub fn actor(arguments: TokenStream, item: TokenStream) -> TokenStream {
     actor::actor(DataFlavor::Builtin, arguments.into(), item.into()).into()
@@ -107,7 +107,7 @@ pub fn application_handlers(arguments: TokenStream, item: TokenStream) -> TokenS
     actor::handlers(DataFlavor::Application, arguments.into(), item.into()).into()
 }
 
-/// Is the `#[handlers]` of the prelude for roost's own services.
+/// The `#[handlers]` of the prelude for roost's own services.
 #[proc_macro_attribute]
 pub fn handlers(arguments: TokenStream, item: TokenStream) -> TokenStream {
     actor::handlers(DataFlavor::Builtin, arguments.into(), item.into()).into()
@@ -123,7 +123,7 @@ pub fn application_operation(arguments: TokenStream, item: TokenStream) -> Token
     operation::expand(DataFlavor::Application, arguments.into(), item.into()).into()
 }
 
-/// Is the `#[operation]` of the prelude for roost's own services.
+/// The `#[operation]` of the prelude for roost's own services.
 #[proc_macro_attribute]
 pub fn operation(arguments: TokenStream, item: TokenStream) -> TokenStream {
     operation::expand(DataFlavor::Builtin, arguments.into(), item.into()).into()

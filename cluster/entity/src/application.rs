@@ -128,7 +128,7 @@ impl Registry {
 }
 
 impl Catalog {
-    /// Checks that a program can serve stored data. `None` stands for roost's own program.
+    /// Checks that a program can serve stored data. `None` means roost's own program.
     ///
     /// # Errors
     ///

@@ -24,7 +24,7 @@ pub trait Channel: 'static {
     const ABOUT: &'static str;
     /// The callers that may subscribe.
     const AUDIENCE: Audience;
-    /// Whether all subscribers get the same items.
+    /// Whether all subscribers get the same items, or each its own rendering.
     const VIEW: View;
     /// The name of its only channel, and the key of its entity; none if every entity has one.
     const ONLY: Option<(&'static str, &'static str)> = None;
@@ -99,14 +99,14 @@ pub enum Audience {
     Accounts,
     /// Everyone, without an account.
     Everyone,
-    /// Accounts for as long as [`Channel::authorizes`] says so, and operators.
+    /// Accounts for as long as [`Channel::authorizes`] allows them, and operators.
     Authorized,
 }
 
 /// Most items that are shown at once.
 pub const SHOWN_MAX: usize = 100;
 
-/// Most subscribers that [`Channel::differing`] is asked about at once.
+/// Most subscribers in one call of [`Channel::differing`].
 pub const READERS_MAX: usize = 1_000;
 
 type Running<'a, T> = BoxFuture<'a, Result<T, Problem>>;
@@ -172,7 +172,7 @@ impl ChannelType {
         (self.find)(key)
     }
 
-    /// Whether a client may subscribe to the stream of an entity without asking [`ChannelType::authorizes`].
+    /// Whether a client may subscribe to the stream of an entity without calling [`ChannelType::authorizes`].
     pub fn admits(&self, caller: &Caller, entity: &Address) -> bool {
         match (self.audience, caller) {
             (Audience::Everyone, _)

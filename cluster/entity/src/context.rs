@@ -52,7 +52,7 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.now()
     }
 
-    /// A new, unique id.
+    /// Allocates a unique id.
     pub fn id(&mut self) -> Id {
         self.transaction.id()
     }

@@ -12,7 +12,7 @@ use crate::operation::{RequestContext, STEPS_MAX, not_finalized};
 use crate::step::{Done, Step, StepPort};
 use crate::{Caller, Problem, ProblemClass, Release};
 
-/// A defect of the program.
+/// The problem of an internal error.
 pub const INTERNAL: ProblemClass = ProblemClass { status: 500, code: "internal" };
 
 /// A running operation. Dropping it ends the operation at the step that it awaits.
@@ -21,12 +21,12 @@ pub struct Execution<'a, T> {
     steps: StepQueue,
 }
 
-/// The state of an [`Execution`] that cannot go on by itself.
+/// The state in which an [`Execution`] returns to its driver.
 #[derive(Debug, Eq, PartialEq)]
 pub enum Progress<T> {
-    /// It awaits a step, whose result goes to [`Execution::complete`].
+    /// The operation awaits a step, whose result goes to [`Execution::complete`].
     Step(Step),
-    /// It has replied or refused.
+    /// The operation has replied or refused.
     Finished(Result<T, Problem>),
 }
 
@@ -61,7 +61,7 @@ impl<'a, T> Execution<'a, T> {
         }
     }
 
-    /// Ends the operation with a problem that is not its own refusal, so what it has gathered does not count.
+    /// Ends the operation with a problem other than its own refusal, and discards its gathered commands.
     fn abort(&mut self, problem: Problem) -> Progress<T> {
         drop(self.gathered());
         Progress::Finished(Err(problem))
@@ -72,12 +72,12 @@ impl<'a, T> Execution<'a, T> {
         self.steps.complete(done);
     }
 
-    /// Takes the mergeable commands that the operation has gathered. They count only if it has finished.
+    /// Takes the mergeable commands that the operation has gathered. Send them only if it has finished.
     pub fn gathered(&mut self) -> Vec<Gathered> {
         std::iter::from_fn(|| self.steps.gathered.try_recv().ok()).collect()
     }
 
-    /// Runs it to its end, where steps need no waiting. An error of `perform` ends it early.
+    /// Runs the operation to its end, for drivers whose steps complete synchronously. An error of `perform` ends it early.
     pub fn run<E>(
         &mut self,
         mut perform: impl FnMut(Step) -> Result<Done, E>,

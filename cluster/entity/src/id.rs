@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use crate::{Key, Time};
 
-/// A name for something new: 16 bytes that begin with a time, so that ids sort by age.
+/// A unique identifier: 16 bytes that begin with a time, so that ids sort by age.
 ///
 /// Ids made by a handler are (time of the record, shard, number within the record). A shard's record
 /// times never repeat, and what did not commit is never shown, so such ids are unique by

@@ -104,7 +104,7 @@ pub fn redacted(show: Show, bytes: &[u8]) -> Value {
     value
 }
 
-/// Whether one word of a name, or two in a row, say that it holds credentials.
+/// Whether one word of a name, or two in a row, mark it as holding credentials.
 pub fn names_credential(name: &str) -> bool {
     let (mut spaced, mut previous) = (String::new(), ' ');
     for it in name.chars() {
@@ -124,7 +124,7 @@ pub fn names_credential(name: &str) -> bool {
 fn hide_by_name(value: &mut Value) {
     match value {
         Value::Array(items) => {
-            // A list of pairs stands for a map, as with HTTP headers.
+            // Treat a list of pairs as a map, as with HTTP headers.
             for item in items {
                 if let Value::Array(pair) = item
                     && let [Value::String(name), Value::String(text)] = pair.as_mut_slice()

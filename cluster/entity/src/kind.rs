@@ -74,8 +74,7 @@ pub trait Command: Data + JsonOutput {
     const FREES_SPACE: bool = false;
 }
 
-/// A read-only request to one entity. It changes nothing, and sees everything that was committed before it
-/// was asked.
+/// A read-only request to one entity. It changes nothing, and sees everything that was committed before it was sent.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a query",
     note = "write a #[query(N)] method for it in an #[actor] block"
@@ -229,8 +228,8 @@ pub trait Entity: Kind + Data + JsonOutput + Default {
     /// [`crate::registry::Items`].
     type Tables: TableSet;
 
-    /// The access rule for inspection. roost's own kinds hold credentials and trust their callers, so each is hidden until it
-    /// says otherwise.
+    /// The access rule for inspection. roost's own kinds hold credentials and trust their callers, so they are hidden
+    /// by default.
     const INSPECTION: Inspection =
         if <Self as Data>::IS_APPLICATION { Inspection::Scoped } else { Inspection::Hidden };
 

@@ -63,7 +63,7 @@ pub type ReachableAnswers<Q> = Vec<Option<Result<<Q as Query>::Reply, <Q as Quer
 
 type KeyOf<K> = <K as Kind>::Key;
 
-/// The access of operations and workers to entities. Clones share state.
+/// The handle through which operations and workers reach entities. Clones share state.
 ///
 /// In an operation, a step that fails, as by a timeout, ends the request and never returns. A worker gets the problem.
 #[derive(Clone, Debug)]
@@ -177,7 +177,7 @@ impl RequestContext {
         self.step(Step::Call(request), |done| Ok(outcome(done)))
     }
 
-    /// Asks one entity, whose refusal becomes the error. To see what has changed since an earlier query,
+    /// Queries one entity, whose refusal becomes the error. To see what has changed since an earlier query,
     /// [pause](Self::pause) in between.
     pub fn ask<Q: Query>(&self, of: &KeyOf<Q::Kind>, query: &Q) -> PendingStep<'_, Q::Reply> {
         self.ask_with(of, query, reply::<Q::Reply, Q::Error>)
@@ -208,7 +208,7 @@ impl RequestContext {
         PendingStep { cx: self, done, decode: |done| Ok(outcome(done)) }
     }
 
-    /// Asks up to [`ASKED_MAX`] entities at once, with one message for each shard among them.
+    /// Queries up to [`ASKED_MAX`] entities at once, with one message for each shard among them.
     pub fn ask_many<Q: Query>(
         &self,
         questions: impl IntoIterator<Item = (KeyOf<Q::Kind>, Q)>,
@@ -230,7 +230,7 @@ impl RequestContext {
         PendingStep { cx: self, done, decode: answers }
     }
 
-    /// Asks through the read cache for an answer that depends on the caller. It is cached for each caller.
+    /// Queries through the read cache, for an answer that depends on the caller. It is cached per caller.
     pub fn ask_recent_as_caller<Q: Query>(
         &self,
         of: KeyOf<Q::Kind>,
@@ -247,7 +247,7 @@ impl RequestContext {
         questions: impl IntoIterator<Item = (KeyOf<Q::Kind>, Q)>,
     ) -> PendingStep<'_, ReachableAnswers<Q>> {
         let decode = |done| {
-            // An empty list has taken no step.
+            // An empty request took no step.
             let Done::Reached(all) = done else { return Ok(Vec::new()) };
             all.iter().map(|it| it.as_ref().map(decode).transpose()).collect()
         };
@@ -258,7 +258,7 @@ impl RequestContext {
         }
     }
 
-    /// Asks a view of the node, such as the search index. None if it is not there, is overloaded, or answers with no
+    /// Queries a view of the node, such as the search index. None if it is missing, is overloaded, or answers with no
     /// bytes.
     pub fn ask_view<Q: Data, A: Data>(
         &self,
@@ -272,9 +272,9 @@ impl RequestContext {
         })
     }
 
-    /// Has entities see an account as the caller of every later `ask` and `ask_many`. Commands and other queries keep
-    /// the real caller. The route must admit only those who may read all that the account can. A request
-    /// does so for one account only.
+    /// Impersonates an account in every later `ask` and `ask_many`. Commands and other queries keep the real caller.
+    /// The route must admit only those who may read all that the account can. A request can impersonate only one
+    /// account.
     pub fn ask_as(&self, account: Id) {
         assert_eq!(
             *self.0.asks_as.get_or_init(|| account),
@@ -309,7 +309,7 @@ impl RequestContext {
         })
     }
 
-    /// Whether `password` has `hash`. Takes as long and says no when there is no hash.
+    /// Whether `password` matches `hash`. Without a hash it returns false, and takes the same time.
     pub fn verify_password(&self, password: &str, hash: Option<&str>) -> PendingStep<'_, bool> {
         let (password, hash) = (password.to_owned(), hash.map(ToOwned::to_owned));
         self.step(Step::VerifyPassword { password, hash }, |done| {
@@ -326,8 +326,8 @@ impl RequestContext {
         })
     }
 
-    /// Signs a text, such as an address that is valid for some time. Every node of the cluster can check it; nobody else
-    /// can make it. Letters and digits, the same for the same text.
+    /// Signs a text, such as a URL that expires. Only the nodes of the cluster can make or verify the signature. It is
+    /// deterministic, and consists of letters and digits.
     pub fn sign(&self, text: &str) -> PendingStep<'_, String> {
         self.step(Step::Sign(text.to_owned()), |done| {
             let Done::Signature(signature) = done else { unreachable!("{WRONG_RESULT}") };
@@ -358,7 +358,7 @@ impl RequestContext {
         }
     }
 
-    /// Is unsupported where a call of `T` would be: for a command that is sent indirectly, as the step of a saga.
+    /// Fails as unsupported where a call of `T` would. Use it for a command that is sent indirectly, as the step of a saga.
     pub fn require<T: MaybeNew>(&self) -> Result<(), Problem> {
         self.check_supported(T::IS_NEW)
     }
@@ -480,7 +480,7 @@ fn decode<R: Data, E: Data>(outcome: &Outcome) -> Result<Result<R, E>, Problem> 
     decoded.map_err(|_layout| undecodable(outcome, E::IS_APPLICATION))
 }
 
-/// The refusals of an application gain cases without a version, so the leader may know one that this node does not.
+/// The refusals of an application can gain cases without a version, so the leader may know one that this node does not.
 fn undecodable(outcome: &Outcome, is_application: bool) -> Problem {
     if is_application && matches!(outcome, Outcome::Refusal(_)) {
         return NOT_FINALIZED.because(

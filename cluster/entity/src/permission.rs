@@ -93,7 +93,7 @@ impl Permission {
         Self { audit: Audit::Sampled, ..self }
     }
 
-    /// For routes of services that hand out the private data of an account.
+    /// For routes of services that return the private data of an account.
     pub const fn auditing_reads(self) -> Self {
         Self { audit: Audit::WithReads, ..self }
     }

@@ -90,7 +90,8 @@ impl Registry {
         format!("{}.{}", family.name, family.entry(tag, is_query).map_or("unknown", |it| it.name))
     }
 
-    /// Whether a command or query is [new](MaybeNew), and `release` is not finalized. Only then does it look anything up.
+    /// Whether a command or query is [new](MaybeNew), and `release` is not finalized. It costs no lookup once the
+    /// release is finalized.
     pub fn is_unsupported(&self, release: Release, kind: u16, tag: u16, is_query: bool) -> bool {
         let entry = || self.kind(kind)?.entry(tag, is_query);
         !release.supports(true) && entry().is_some_and(|it| it.is_new)
@@ -149,7 +150,7 @@ pub struct Entry {
     pub tag: u16,
     /// Name of its type.
     pub name: &'static str,
-    /// Whether it makes room, or takes none.
+    /// Whether it frees space or needs none, so that it is accepted on a full disk.
     pub frees_space: bool,
     is_new: bool,
     /// Its JSON forms, unless its kind is hidden.

@@ -99,7 +99,7 @@ pub(crate) fn downgraded<D: Data>(value: &D, release: Release) -> Option<D::Prev
     }
     let before = value.down()?;
     let again = D::up(before.clone());
-    // NaN differs from itself, but its bytes do not.
+    // Compare the encoded bytes, because NaN is not equal to itself.
     let bytes = |it: &D| {
         let mut bytes = Vec::new();
         it.write(&mut bytes);

@@ -27,11 +27,11 @@ impl Reply {
 /// The format of a route's response, for the API's description.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ReplyForm {
-    /// As its schema says.
+    /// JSON, as the route's schema describes it.
     Json,
-    /// As a redirect.
+    /// An HTTP redirect.
     Redirect,
-    /// As bytes of this type.
+    /// Bytes of this media type.
     Content(&'static str),
 }
 

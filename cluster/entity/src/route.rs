@@ -102,7 +102,7 @@ pub struct Route {
     pub service: &'static str,
     /// Its access rule.
     pub access: Access,
-    /// The keys that act as the operator on it. Without a permission, only those with all rights do.
+    /// The permission that lets a key act as the operator on this route. Without one, only keys with all rights do.
     pub permission: Option<Permission>,
     /// Whether the operation of an open route refuses every caller without a token.
     pub needs_token: bool,
@@ -124,7 +124,7 @@ pub struct Route {
     pub ignores_body: bool,
     /// For how many seconds the caller's browser may keep a reply.
     pub max_age_seconds: Option<u32>,
-    /// The tag and name of the kind that it leads to, and which entity. An operation has none.
+    /// The tag and name of the target kind, and how its entity is chosen. An operation has none.
     pub(crate) target: Option<(u16, &'static str, Of)>,
     is_new: bool,
     start: Start,
@@ -158,7 +158,7 @@ impl Route {
             .marked_as::<C>()
     }
 
-    /// A route that asks one query of one entity.
+    /// A route that sends one query to one entity.
     pub fn query<Q: Query<Reply: JsonSchema> + JsonType>(path: &'static str, of: Of) -> Self {
         let start: Start = |route, input, cx| {
             let (key, query) = parse::<<Q::Kind as Kind>::Key, Q>(route, input, cx)?;

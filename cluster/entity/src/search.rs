@@ -25,7 +25,7 @@ pub struct Document {
     pub names: Vec<String>,
     /// Its hashtags, in their normal form.
     pub tags: Vec<String>,
-    /// What is attached to it, for `has:` in a query: `file`, `image`, `poll`, `video`.
+    /// The types of its attachments, for `has:` in a query: `file`, `image`, `poll`, `video`.
     pub attached: Vec<&'static str>,
 }
 
@@ -89,7 +89,7 @@ pub type MapRow<K, T> =
 pub type MapEntity<E> = fn(<E as Kind>::Key, E, &Related) -> Option<Document>;
 
 impl Searchable {
-    /// The rows of a table. Those for which `document` yields nothing are not found.
+    /// Indexes the rows of a table. Rows for which `document` returns nothing are left out.
     pub fn rows<K: Kind, T: Table>(document: MapRow<K, T>) -> Self {
         let mapping = move |it: Source<'_>| {
             let Some(row) = it.value else { return Ok(None) };
@@ -104,7 +104,7 @@ impl Searchable {
         }
     }
 
-    /// The entities of a kind.
+    /// Indexes the entities of a kind.
     pub fn entities<E: Entity>(document: MapEntity<E>) -> Self {
         let mapping = move |it: Source<'_>| {
             let head = it.value.map(E::decode).transpose()?.unwrap_or_default();

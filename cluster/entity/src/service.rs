@@ -14,7 +14,7 @@ use crate::search::Searchable;
 use crate::setting::SettingType;
 use crate::{Channel, ChannelType, Command, Route, Setting};
 
-/// All that a service brings to a node, which needs nothing else of it.
+/// The entities, routes, channels and settings of a service: all that a node needs to run it.
 #[derive(Debug)]
 pub struct Service {
     /// Its name, which is unique within a program.

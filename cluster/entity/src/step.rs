@@ -1,4 +1,4 @@
-//! Steps: the encoded requests that a [`RequestContext`](crate::RequestContext) hands to its port, and their results.
+//! Steps: the encoded requests that a [`RequestContext`](crate::RequestContext) passes to its port, and their results.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use crate::registry::Outcome;
 use crate::{Address, Caller, Id, Problem};
 
-/// Most entities asked in one step.
+/// Most entities queried in one step.
 pub const ASKED_MAX: usize = 1_000;
 
 /// The port of a request context. An [`Execution`](crate::Execution) queues each step for its driver, and a node's
@@ -47,7 +47,7 @@ pub enum Step {
     AskRecentAsCaller(Vec<Request>),
     /// Answers to queries, without those that time out.
     AskReachable(Vec<Request>),
-    /// The answer of a view of the node, such as the search index: its name, and the encoded question.
+    /// The answer of a view of the node, such as the search index: its name, and the encoded query.
     AskView(&'static str, Bytes),
     /// The outcome of a command.
     Call(Request),
@@ -71,7 +71,7 @@ pub enum Step {
 }
 
 impl Step {
-    /// Appends the queries of `other` if one step can ask both, and returns whether it has.
+    /// Appends the queries of `other` if one step can run both, and returns whether it did.
     pub(crate) fn merge(&mut self, other: &mut Self) -> bool {
         let (asked, more) = match (self, other) {
             (Self::Ask(asked), Self::Ask(more))
@@ -110,26 +110,26 @@ impl Step {
 /// The result of a [`Step`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Done {
-    /// Of [`Step::Ask`], [`Step::AskAs`], [`Step::AskRecent`] and [`Step::AskRecentAsCaller`].
+    /// The result of [`Step::Ask`], [`Step::AskAs`], [`Step::AskRecent`] and [`Step::AskRecentAsCaller`].
     Answers(Vec<Outcome>),
-    /// Of [`Step::AskReachable`].
+    /// The result of [`Step::AskReachable`].
     Reached(Vec<Option<Outcome>>),
-    /// Of [`Step::AskView`]; none if the view has not answered.
+    /// The result of [`Step::AskView`]; none if the view has not answered.
     Viewed(Option<Bytes>),
-    /// Of [`Step::Call`].
+    /// The result of [`Step::Call`].
     Outcome(Outcome),
-    /// Of [`Step::HashPassword`].
+    /// The result of [`Step::HashPassword`].
     Hash(String),
-    /// Of [`Step::VerifyPassword`].
+    /// The result of [`Step::VerifyPassword`].
     Verified(bool),
-    /// Of [`Step::Secret`].
+    /// The result of [`Step::Secret`].
     Secret([u8; 32]),
-    /// Of [`Step::Request`].
+    /// The result of [`Step::Request`].
     Request(Id),
-    /// Of [`Step::Sign`].
+    /// The result of [`Step::Sign`].
     Signature(String),
-    /// Of [`Step::Pause`].
+    /// The result of [`Step::Pause`].
     Paused,
-    /// Of any step, during an upgrade: a node of the previous release does not know its query or command.
+    /// The result of any step, during an upgrade: a node of the previous release does not know its query or command.
     Unsupported,
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::Key;
 
-/// A moment: microseconds since 1970-01-01T00:00:00Z, as a hybrid logical clock gives them.
+/// A timestamp: microseconds since 1970-01-01T00:00:00Z, as a hybrid logical clock gives them.
 ///
 /// A record's time is above that of every record of its shard before it and of every message it
 /// applies, so "later" is never contradicted by a clock. In JSON it is RFC 3339.
@@ -37,7 +37,7 @@ impl Time {
         self.0
     }
 
-    /// How long ago `earlier` was; zero when it is later.
+    /// The time elapsed since `earlier`; zero if that is later.
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_micros(self.0.saturating_sub(earlier.0))
     }

@@ -9,7 +9,7 @@ use foundationdb::api::{FdbApiBuilder, NetworkAutoStop, get_max_api_version};
 use foundationdb_sys as sys;
 use tasks::Shared;
 
-/// Found where the dynamic linker looks, also in `LD_LIBRARY_PATH`.
+/// Resolved by the dynamic linker's search path, which includes `LD_LIBRARY_PATH`.
 const NAME: &CStr = c"libfdb_c.so";
 
 const ADVICE: &str = "Install the package foundationdb-clients, 6.3 or later, in the version of the servers; or name the \

@@ -48,7 +48,7 @@ impl FdbRowCache {
         if from >= to || *limit == 0 {
             return Read::Ready(rows);
         }
-        // Whether nothing can lie between the end that is read last, or first, and the nearest entry of the range.
+        // Whether the cache proves that no row lies between the start of the range and its first entry.
         let is_start_known = self.entries.contains_key(&from[..]) || self.is_in_empty_gap(from);
         let mut entries =
             self.entries.range_mut::<[u8], _>((Included(&from[..]), Excluded(&to[..])));

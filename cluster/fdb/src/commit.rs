@@ -32,7 +32,7 @@ impl Fdb {
     ///
     /// # Errors
     ///
-    /// The last one, after ten seconds of attempts.
+    /// The last error, after ten seconds of attempts.
     pub async fn claim(&self, shard: ShardId, token: u64) -> Result<Position, Error> {
         self.seed_jitter(token);
         let (keys, mut retry) = (self.keys(shard), self.retry());

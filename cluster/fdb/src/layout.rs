@@ -87,7 +87,7 @@ impl ShardKeys {
     /// Adds the mutations for a write.
     pub(crate) fn write(&self, Write { key, value }: &Write, to: &mut Vec<Mutation>) {
         let long = value.as_ref().filter(|it| it.len() > PART_BYTES);
-        // No other rows get so long, so none leaves parts behind.
+        // Only these classes can be long enough to have parts that must be cleared.
         let may_be_long = [Class::Outbox, Class::RepliesInside, Class::WakeUp]
             .iter()
             .any(|it| storage::class_of(key) == Some(*it as u8));

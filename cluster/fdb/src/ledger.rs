@@ -310,7 +310,7 @@ pub(crate) enum FdbReadJob {
 /// The receiver of fetched rows.
 pub(crate) enum FetchReceiver {
     Cache,
-    /// Under this ticket.
+    /// The executor, under this ticket.
     Executor(u64),
     Thread(oneshot::Sender<FetchResult>),
 }
@@ -372,7 +372,7 @@ impl PendingFetch {
     }
 }
 
-/// Serves jobs, each with the activation that has asked.
+/// Serves read jobs, each tagged with the activation that requested it.
 pub(crate) async fn run(
     shard: Arc<FdbShard>,
     mut jobs: mpsc::UnboundedReceiver<(u64, FdbReadJob)>,
@@ -472,7 +472,7 @@ async fn read(shard: &FdbShard, round: &[(u64, FdbReadJob)]) -> Result<(Fence, V
             shard = shard.id.0,
             "FoundationDB has lost commits: it was restored, or is another one"
         );
-        // No activation holds, so the cache goes with this one.
+        // The default fence matches no activation, so this one ends, and its cache is dropped.
         return Ok((Fence::default(), pages));
     }
     shard.fdb.note(|it| it.pages += pages.len() as u64);

@@ -23,7 +23,7 @@ impl Fdb {
     ///
     /// # Errors
     ///
-    /// The last one, after ten seconds of attempts.
+    /// The last error, after ten seconds of attempts.
     pub async fn hold(
         &self,
         shard: ShardId,

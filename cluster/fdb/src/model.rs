@@ -41,7 +41,7 @@ pub struct FdbFaults {
     pub failures: u32,
     /// Most rows of a page, if they are short.
     pub page_rows: Option<usize>,
-    /// The error of all calls: the database is locked, throttled or away.
+    /// The error of all calls: the database is locked, throttled or unreachable.
     pub outage: Option<Error>,
 }
 
@@ -124,7 +124,7 @@ impl Model {
             let due = state.under_way.partition_point(|it| it.0 <= Instant::now());
             for (at, commit) in state.under_way.drain(..due).collect::<Vec<_>>() {
                 let result = state.land(at, &commit);
-                // Its node may have gone.
+                // The committing node may be gone.
                 commit.result.send(result).ok();
             }
             work(state)

@@ -60,7 +60,7 @@ pub enum Isolation {
 /// The beginning of a range.
 #[derive(Clone, Debug, Default)]
 pub struct Page {
-    /// In the order that was asked for.
+    /// In the requested order.
     pub rows: Vec<Row>,
     /// Whether rows may follow.
     pub has_more: bool,

@@ -128,7 +128,7 @@ impl Fdb {
     ///
     /// # Errors
     ///
-    /// The last one, after ten seconds of attempts.
+    /// The last error, after ten seconds of attempts.
     pub async fn rows(&self, shard: ShardId, range: &Range) -> Result<Vec<Row>, Error> {
         let (keys, mut retry) = (self.keys(shard), self.retry());
         loop {

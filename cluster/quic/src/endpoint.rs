@@ -132,7 +132,7 @@ impl Quic {
         let (server, client) = configs(&identity)?;
         let reset = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, &identity.reset);
         let mut config = EndpointConfig::new(Arc::new(reset));
-        // The same key after a restart, or the endpoint would discard packets of earlier connections without a reset.
+        // Keep the key across restarts, or the endpoint would discard packets of earlier connections without a reset.
         let (key, _) = identity.reset.split_first_chunk().expect("32 bytes");
         let key = u64::from_le_bytes(*key);
         config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(key)));
@@ -403,7 +403,7 @@ const WELCOME_BYTES: usize = 10;
 /// First message of the dialing side.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Hello {
-    /// Oldest and newest version that it speaks.
+    /// Oldest and newest version that it supports.
     pub(crate) versions: (u16, u16),
     /// Random for each start of the node.
     pub(crate) life: u64,
@@ -413,7 +413,7 @@ pub(crate) struct Hello {
 /// The accepting side's handshake reply.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct Welcome {
-    /// The version that both speak from now on.
+    /// The version that both support from now on.
     version: u16,
     /// As in [`Hello`].
     life: u64,
@@ -434,7 +434,7 @@ pub(crate) enum ConnectionPurpose {
 pub(crate) enum CloseReason {
     /// The node shuts down.
     GoingDown = 1,
-    /// There is no version that both speak.
+    /// There is no version that both support.
     Version = 2,
     /// The certificate names no node of this cluster.
     Stranger = 3,
@@ -451,7 +451,7 @@ pub(crate) enum CloseReason {
 pub(crate) enum HelloError {
     /// The peer sent an unexpected message.
     Malformed,
-    /// There is no version that both speak.
+    /// There is no version that both support.
     Version {
         theirs: (u16, u16),
     },
@@ -501,7 +501,7 @@ impl Hello {
         Some(Self { versions, life, purpose })
     }
 
-    /// The newest version that both speak.
+    /// The newest version that both support.
     fn version(self) -> Option<u16> {
         let (oldest, newest) = (self.versions.0.max(VERSIONS.0), self.versions.1.min(VERSIONS.1));
         (oldest <= newest).then_some(newest)
@@ -878,7 +878,7 @@ async fn serve(
 }
 
 /// Waits until no keep-alive probe has been acknowledged for [`IDLE_MAX`]. If only the outbound direction is cut, the
-/// peer is still heard until it closes its side, so QUIC's idle timeout would fire much later.
+/// peer's packets still arrive until it closes its side, so QUIC's idle timeout would fire much later.
 async fn unheard(context: &NodeContext, connection: &Connection) {
     loop {
         context.sleep(KEEP_ALIVE).await;
@@ -949,7 +949,7 @@ async fn accept(inner: Arc<QuicInner>) {
         if strangers >= STRANGERS_MAX {
             incoming.refuse();
         } else if strangers >= STRANGERS_TRUSTED && !incoming.remote_address_validated() {
-            // A peer with a forged address never comes back.
+            // Address validation: a peer with a spoofed address never gets the retry packet.
             if let Err(error) = incoming.retry() {
                 error.into_incoming().refuse();
             }
@@ -1097,7 +1097,7 @@ pub(crate) async fn answer(
     if answered.await.ok().flatten().is_none() {
         tracing::debug!(from = node.0, "request of another node not answered");
     }
-    // The asking side closes the connection when it has the answer.
+    // The client closes the connection when it has the answer.
     timeout(QUESTION_MAX, connection.closed()).await.ok();
 }
 

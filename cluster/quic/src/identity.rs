@@ -1,7 +1,7 @@
 //! Node certificates and the cluster's certificate authority.
 //!
 //! The authority is derived from the cluster secret: every node that knows the secret issues its own certificate,
-//! without asking another one. A certificate names one node of one cluster, and binds a key that the node has made
+//! without contacting another one. A certificate names one node of one cluster, and binds a key that the node has made
 //! for itself.
 
 use std::any::Any;

@@ -44,8 +44,8 @@ pub const STREAM_WINDOW_BYTES: u32 = 16 << 20;
 /// Validity of a node's certificate.
 pub const CERTIFICATE_TTL: Duration = Duration::from_hours(30 * 24);
 
-/// How far the clocks of two nodes may be apart for a new certificate to be good at once. It is what an old one has left
-/// when it is renewed. A node with a wrong clock has to connect to learn the time.
+/// How far the clocks of two nodes may be apart for a new certificate to be valid at once. It is also the validity that
+/// an old one has left at its renewal. A node with a wrong clock has to connect to learn the time.
 pub const CLOCK_SKEW_MAX: Duration = Duration::from_hours(20 * 24);
 
 /// Longest one-off request, and longest response, in bytes.
@@ -54,8 +54,8 @@ pub const QUESTION_BYTES_MAX: usize = 64 << 10;
 /// Timeout for handling a one-off request.
 pub const QUESTION_MAX: Duration = Duration::from_secs(30);
 
-/// Timeout for a node's process to prove that it is alive when another process claims its id. The asking
-/// node waits for it.
+/// Timeout for a node's process to prove that it is alive when another process claims its id. The requesting node waits
+/// for it.
 pub const DOUBLE_MAX: Duration = Duration::from_secs(1);
 
 /// Upper bound for path MTU discovery, in bytes. quinn passes up to ten datagrams to the system in one call, and above

@@ -315,7 +315,7 @@ fn acknowledged_writes_survive_the_loss_of_all_unsynced_data() {
     });
 }
 
-/// A leader is suspended with answers on their way, and deposed. Its tasks then resume slowly, in many orders.
+/// A leader is suspended with responses in flight, and deposed. Its tasks then resume slowly, in many orders.
 #[test]
 fn answers_from_before_a_read_do_not_confirm_it() {
     let confirming = (0..24).filter(|it| runtime().block_on(deposed_leader_confirms(*it)));

@@ -1,6 +1,6 @@
 //! Acknowledgements of a leader's appends: up to where each member has the log, and when it last answered.
 //!
-//! They are recorded before openraft hears of them, which must not learn that a [log went back](crate::returning).
+//! They are recorded before they reach openraft, which must not learn that a [log went back](crate::returning).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,14 +19,14 @@ pub(crate) struct Acks(Arc<Shared<AcksState>>);
 struct AcksState {
     /// The vote under which this member leads, or has led last.
     vote: Option<Vote>,
-    /// What each member has accepted under that vote.
+    /// The acknowledgements of each member under that vote.
     members: BTreeMap<u64, MemberAck>,
     /// The index of the last snapshot for each member that has not caught up since.
     snapshots: BTreeMap<u64, u64>,
     /// Up to where the log is to be purged.
     purge_upto: u64,
-    /// The target of the purge before the last one. A member that is still being sent entries may delay their purge
-    /// only until the next purge is ordered.
+    /// The target of the second-to-last purge. A member that is still being sent entries may delay their purge only
+    /// until the next purge is ordered.
     purge_overdue: u64,
 }
 

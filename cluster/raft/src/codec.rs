@@ -11,7 +11,7 @@ use crate::type_config::{Entry, LeaderId, LogId, Members, Membership, Proposal, 
 /// Bytes that cannot be decoded.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Malformed(
-    /// What was expected.
+    /// A description of the expected input.
     pub &'static str,
 );
 

@@ -1,9 +1,9 @@
 //! Batching of commit notifications: followers learn of commits together with the next entries.
 //!
-//! openraft notifies every follower of every commit at once, with an append that holds nothing else. No
-//! request waits for that: a leader answers from its own replica, and a new leader learns what has committed
-//! by an entry of its own. So commit notifications are delayed a little and sent with the next entries. Under
-//! load that saves half of all requests between members. Only a follower with a [read](crate::quorum_reads) is told at once.
+//! openraft notifies every follower of every commit at once, with an append that holds nothing else. No request waits
+//! for that: a leader answers from its own replica, and a new leader learns what has committed by an entry of its own.
+//! So commit notifications are delayed a little and sent with the next entries. Under load that saves half of all
+//! requests between members. Only a follower with a [read](crate::quorum_reads) is notified at once.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -69,7 +69,7 @@ struct CommitBatching<S> {
     appends: Fuse<S>,
     awaited: watch::Receiver<u64>,
     context: NodeContext,
-    /// One timer for all commits: to postpone it costs nothing, while a new one wakes the runtime's driver.
+    /// One timer for all commits: postponing it is free, while a new one wakes the runtime's driver.
     timer: Pin<Box<Sleep>>,
     /// The last commit that the follower has been notified of.
     notified: u64,

@@ -159,7 +159,7 @@ impl Group {
         if entries.first().is_none_or(|it| it.log_id.index() != wanted.start) {
             return Ok(None);
         }
-        // The time of a position is that of one shard. The records of a shared group are judged by their fences alone.
+        // A position has the time of one shard, so the records of a shared group are checked by their fences alone.
         let mut is_kept = is_shared(self.id());
         let time = if is_kept { Time(0) } else { after.time };
         let mut head = AppliedState { fence: after.fence, time, ..AppliedState::default() };

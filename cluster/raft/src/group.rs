@@ -183,7 +183,7 @@ impl Group {
             return Ok(());
         }
         match raft.initialize(voters).await {
-            // Another founder was quicker.
+            // Another founder has initialized the group first.
             Err(_) if raft.is_initialized().await.map_err(|error| failed(&error))? => Ok(()),
             founded => founded.map_err(|error| failed(&error)),
         }
@@ -191,7 +191,7 @@ impl Group {
 
     /// Proposes a sealed record. `on_outcome` is called once, unless the member ends before.
     ///
-    /// Proposals of one task take their place in the log in its order.
+    /// Proposals of one task are appended to the log in the order of the calls.
     pub async fn propose(
         &self,
         record: Bytes,
@@ -199,16 +199,16 @@ impl Group {
     ) {
         self.activate().await;
         let callback = ProposalCallback(Box::new(move |result| on_outcome(outcome(&result))));
-        // The sender is dropped with the core that ended: the waiting side sees that.
+        // If openraft's core has ended, the callback is dropped, which the waiting caller sees.
         let handed = self.0.raft.client_write_ff(Proposal::Record(record), Some(callback)).await;
         if let Err(error) = handed {
             tracing::warn!(group = self.0.group, %error, "replication stopped");
         }
     }
 
-    /// Begins a new activation: its number, and the time of the last record. None when this member
-    /// does not lead, or it is unknown whether it has begun. Waits while the leader has no contact with
-    /// its quorum yet, as long as `is_wanted` says so.
+    /// Begins a new activation: its number, and the time of the last record. None when this member does not lead, or it
+    /// is unknown whether it has begun. Waits while the leader has no contact with its quorum yet, as long as
+    /// `is_wanted` returns true.
     pub async fn claim(&self, is_wanted: impl Fn() -> bool) -> Option<(u64, Time)> {
         self.activate().await;
         while is_wanted() {
@@ -470,7 +470,7 @@ const QUORUM_TIMEOUT: Duration = Duration::from_secs(4);
 /// Poll interval for contact with the quorum.
 const PERIOD: Duration = Duration::from_millis(500);
 
-/// Consecutive polls that must agree: a node that was suspended has heard from no member either.
+/// Consecutive polls that must agree: a node that was suspended has also had no response from any member.
 const POLLS: u32 = 4;
 
 impl Group {
@@ -492,7 +492,7 @@ impl Group {
         while self.leading_term() == Some(term) && changes.next().await {}
     }
 
-    /// Waits until this member leads and no quorum answers it. The members that still hear it elect no other
+    /// Waits until this member leads and no quorum answers it. The members that still get its heartbeats elect no other
     /// leader, so it has to step down.
     pub async fn quorum_lost(&self) {
         let mut polls = 0;
@@ -635,7 +635,7 @@ impl Group {
         let (prev_log_id, entries, leader_commit) = (None, Vec::new(), None);
         let nothing = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
         let (client, question) = (self.client(member), RaftRequest::Append(nothing));
-        // The time in the queue of a slow link counts too: the leader has more to do.
+        // This timeout includes the time in the queue of a slow link, because the leader has other work.
         let limit = self.context().true_time(ANSWER_TIMEOUT);
         let answer = timeout(limit, client.ask(&question, ANSWER_TIMEOUT)).await;
         matches!(answer, Ok(Ok(RaftResponse::Append(AppendOutcome::Success))))
@@ -655,9 +655,8 @@ type ReadIndex = Result<
 >;
 
 impl Group {
-    /// Whether no activation after `activation` had begun when this was called, as a quorum
-    /// confirms. Waits while the quorum cannot be reached and this member still leads, and as long
-    /// as `is_wanted` says so.
+    /// Whether no activation after `activation` had begun when this was called, as a quorum confirms. Waits while the
+    /// quorum cannot be reached and this member still leads, and as long as `is_wanted` returns true.
     pub async fn confirm(&self, activation: u64, is_wanted: impl Fn() -> bool) -> bool {
         while is_wanted() {
             match self.read_index().await {
@@ -675,7 +674,7 @@ impl Group {
         false
     }
 
-    /// Whether a quorum confirms that this member leads. What was committed before is applied then.
+    /// Whether a quorum confirms that this member leads. If so, all earlier commits have been applied.
     pub async fn is_confirmed(&self) -> bool {
         let Ok(read) = self.read_index().await else { return false };
         read.await_ready(self.raft()).await.is_ok()
@@ -687,7 +686,7 @@ impl Group {
     }
 }
 
-// Quiescence: an idle group has no heartbeats and no timers. The nodes vouch for it instead, in one message for all groups.
+// Quiescence: an idle group has no heartbeats and no timers. Nodes exchange one message for all idle groups instead.
 //
 // Only timers stop. A quiesced member handles appends, votes and reads as ever, so safety does not depend on any of this.
 
@@ -699,9 +698,9 @@ pub(crate) struct Quiescence(watch::Sender<QuiescenceState>);
 enum QuiescenceState {
     #[default]
     Active,
-    /// It leads, and sends no heartbeats.
+    /// A leader that sends no heartbeats.
     Leading,
-    /// It follows, and calls no election before this moment.
+    /// A follower that calls no election before this moment.
     Following(Moment),
 }
 
@@ -717,7 +716,8 @@ impl Group {
         self.enter(|_| QuiescenceState::Following(self.context().now() + duration));
     }
 
-    /// Starts the timers again, unless it is a follower whose time is not over. A leader sends a heartbeat at once.
+    /// Starts the timers again, unless it is a follower whose quiescence has not expired. A leader sends a heartbeat at
+    /// once.
     pub async fn end_quiescence(&self) {
         let now = self.context().now();
         let stays = |it| matches!(it, QuiescenceState::Following(until) if now < until);
@@ -731,14 +731,14 @@ impl Group {
     /// Starts the timers again. A leader renews its lease first, without which it takes no proposal.
     pub async fn activate(&self) {
         if self.enter(|_| QuiescenceState::Active) == QuiescenceState::Leading {
-            // Boxed: few proposals come here.
+            // Boxed, because few proposals take this path.
             Box::pin(self.is_confirmed()).await;
         }
     }
 
     /// Waits until the timers run.
     pub async fn active(&self) {
-        // The sender is a part of the member.
+        // Cannot fail: the member owns the sender.
         self.quiescence()
             .0
             .subscribe()

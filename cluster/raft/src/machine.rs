@@ -29,7 +29,7 @@ use tasks::{NodeContext, Offload};
 /// Most entries that are applied as one.
 const APPLY_ENTRIES_MAX: usize = 512;
 
-/// Most bytes of records that are applied as one, more or less.
+/// Most bytes of records that are applied as one, approximately.
 const APPLY_BYTES: usize = 4 << 20;
 
 /// How often a reader may find the rows changing before it gives up.
@@ -86,7 +86,7 @@ struct StateMachineInner {
     lock: RowsLock,
 }
 
-/// Keeps reads and changes of the rows apart.
+/// Lock that makes reads and changes of the rows mutually exclusive.
 ///
 /// Readers never queue for it. Tokio grants a lock to a waiter before that is polled, so the next apply would wait for
 /// the threads of the gateway or of jobs.
@@ -374,7 +374,7 @@ impl RaftStateMachine<OpenraftTypes> for GroupStateMachine {
         let _open = self.open().await?;
         let (install, detail) = match rows {
             SnapshotRows::Received { install, detail } => (install, detail),
-            // At its start openraft offers the state that the engine already holds.
+            // At startup openraft installs the state that the engine already holds.
             SnapshotRows::Here(view) if view.mark().applied <= self.head().index() => return Ok(()),
             SnapshotRows::Here(mut view) => (self.copy(&mut *view)?, view.mark().detail.clone()),
         };

@@ -177,8 +177,8 @@ impl MemberClient {
         if is_heartbeat { APPEND_TIMEOUT } else { probe::knob!(AppendPatience, APPEND_TIMEOUT) }
     }
 
-    /// Asks with an empty append whether the member has the entries that it has not answered. Until it answers that, they
-    /// may still be on their way or wait for its disk, and no others are sent.
+    /// Probes with an empty append whether the member has the unacknowledged entries. Until it responds, they may still
+    /// be in flight or wait for its disk, and no others are sent.
     async fn resolve_unanswered(&self) -> Result<(), RaftRpcFailure> {
         let unanswered =
             self.unanswered.with(|it| *it).filter(|_| !probe::mutant!(AppendTimeoutFixed));
@@ -308,7 +308,7 @@ impl RaftNetworkV2<OpenraftTypes> for MemberClient {
         S: Stream<Item = AppendEntriesRequest<OpenraftTypes>> + Send + Unpin + 'static,
     {
         let (client, node) = (self.clone(), NodeId(self.to.node));
-        // Requests wait for the roster during a split or a migration.
+        // Meta commits are never delayed: requests wait for the roster during a split or a migration.
         if self.group == cluster::slots::META.0 {
             self.awaited.note(node, u64::MAX);
         }
@@ -340,7 +340,7 @@ impl RaftNetworkV2<OpenraftTypes> for MemberClient {
         self.ballot(RaftRequest::Vote(ballot), option.soft_ttl()).await
     }
 
-    /// Not optional: openraft's default grants without asking.
+    /// Not optional: openraft's default grants without contacting the member.
     async fn pre_vote(
         &mut self,
         ballot: VoteRequest<OpenraftTypes>,
@@ -413,7 +413,7 @@ async fn send_snapshot(
     };
     let transfer = client.context().seed();
     let begin = RaftRequest::Begin { transfer, vote, detail: rows.mark().detail.clone() };
-    // A member that is down, or has just begun, is asked again soon: openraft waits between two attempts.
+    // A member that is down or just starting is retried soon: openraft backs off between attempts.
     vote_of(&client.ask(&begin, limit.min(BEGIN_TIMEOUT)).await?)?;
     let parts = send_parts(client, transfer, &mut *rows, limit).await?;
     Ok(SnapshotResponse::new(ask(client, &RaftRequest::End { transfer, parts }, limit).await?))

@@ -36,7 +36,7 @@ struct PeersInner {
     context: NodeContext,
     transport: Arc<dyn Transport>,
     calls: Shared<PendingPeerCalls>,
-    /// Whether it hears no other node.
+    /// Whether this node receives nothing from any other.
     is_alone: AtomicBool,
 }
 
@@ -230,7 +230,7 @@ impl Peers {
         );
     }
 
-    /// Notes that another node was heard. Returns whether the message is only a call.
+    /// Records a message from another node. Returns whether it is only a call.
     pub fn hear(&self, message: &Bytes) -> bool {
         self.0.is_alone.store(false, Ordering::Relaxed);
         message.first() == Some(&CALL)

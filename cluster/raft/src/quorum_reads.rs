@@ -1,4 +1,4 @@
-//! Quorum reads: a node asks other nodes where their logs end, in one message for all groups. openraft takes no part.
+//! Quorum reads: a node requests the log ends of other nodes, in one message for all groups. openraft takes no part.
 //!
 //! Every committed entry is in the log of some member of any quorum. So if a quorum answers after a read began,
 //!
@@ -34,8 +34,8 @@ use crate::type_config::{LogId, Member, Members};
 /// Timeout for an answer, beyond the round trips.
 const TIMEOUT: Duration = Duration::from_millis(250);
 
-/// How late the nearest members may be before all are asked. Also the longest that a request waits for the one before
-/// it.
+/// Hedge delay: wait for the nearest members before all are queried. Also the longest that a request waits for the one
+/// before it.
 const HEDGE: Duration = Duration::from_millis(20);
 
 /// The round trip to a node, unless it counts as down.
@@ -48,7 +48,7 @@ pub struct QuorumReads(Arc<QuorumReadsInner>);
 struct QuorumReadsInner {
     peers: Peers,
     distance: Distance,
-    /// Runs the tasks that all readers share. That of a reader may be blocked by a job.
+    /// Runs the tasks that all readers share. A reader's own runtime may be blocked by a job.
     runtime: Handle,
     /// The next batched request to each node. A node has an entry while a task sends its requests.
     questions: Shared<BTreeMap<NodeId, LogEndRequest>>,
@@ -65,7 +65,7 @@ struct LogEnd {
 }
 
 impl QuorumReads {
-    /// Asks other nodes through `peers`, the nearest first. Call it inside the runtime that runs the node's groups.
+    /// Queries other nodes through `peers`, the nearest first. Call it inside the runtime that runs the node's groups.
     pub fn new(peers: Peers, distance: Distance) -> Self {
         let (runtime, questions) = (Handle::current(), Shared::default());
         Self(Arc::new(QuorumReadsInner { peers, distance, runtime, questions }))
@@ -187,7 +187,7 @@ impl QuorumReads {
         for readers in question.into_values() {
             let Some(last) = get_option(&mut answer, get_log_id).ok()? else { continue };
             for reader in readers {
-                // It may have its quorum already.
+                // The reader may have its quorum already, and be gone.
                 reader.send(LogEnd { last, time }).ok();
             }
         }
@@ -219,7 +219,7 @@ impl Group {
     fn log_end_for_reads(&self) -> Option<LogId> {
         let was_open = self.gate().is_open();
         let last = self.storage().last_log_id().ok()??;
-        // The log of a member that has stopped may be another's.
+        // Check the gate again: the log of a stopped member may belong to its successor.
         Some(last).max(self.machine().applied()).filter(|_| was_open && self.gate().is_open())
     }
 }

@@ -1,9 +1,9 @@
 //! Check of a restarted member: whether its log has lost what it had acknowledged.
 //!
-//! A disk may say that something is durable and lose it in a power failure, or break the last batch of a log. Both look
+//! A disk may report a write as durable and lose it in a power failure, or break the last batch of a log. Both look
 //! like the end that any crash leaves. If only the leader has the rest, and fails before it has sent that again, this
-//! member and another one could elect a leader without it. So a member that begins again asks the voters and the
-//! leader, and until it knows enough it neither votes nor stands for election:
+//! member and another one could elect a leader without it. So a restarted member queries the voters and the leader, and
+//! until it knows enough it neither votes nor stands for election:
 //!
 //! | who answers                         | then                                                                     |
 //! |-------------------------------------|--------------------------------------------------------------------------|
@@ -25,8 +25,7 @@ use crate::network::REPORT_TIMEOUT;
 use crate::type_config::{LeaderId, LogId, Member, Members};
 use crate::wire::RejoinReport;
 
-/// How long a member waits for others before it votes without having heard enough of them. Longer than a node takes to
-/// start again.
+/// How long a restarted member waits for enough reports before it votes without them. Longer than a node takes to restart.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Poll interval for the reports of other members: before this member may vote, and after.
@@ -36,18 +35,18 @@ const PERIOD_OPEN: Duration = Duration::from_secs(1);
 /// Conclusion from all reports about a member.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum RejoinVerdict {
-    /// It has lost entries.
+    /// The member has lost entries.
     Lost,
-    /// It has lost no entries.
+    /// The member has lost no entries.
     Sound,
-    /// It may have had the log up to here.
+    /// The member may have had the log up to this entry.
     Behind(LogId),
-    /// Too few have answered.
+    /// Too few members have reported.
     Unknown,
 }
 
 impl Group {
-    /// Withholds votes, unless this member has no vote and no entry yet, and starts asking the others.
+    /// Withholds votes, unless this member has no vote and no entry yet, and starts polling the others.
     pub(crate) fn begin_check(&self) -> io::Result<()> {
         if probe::mutant!(LossForgiven) {
             self.set_votes(VoteRestriction::ForAll);
@@ -72,7 +71,7 @@ impl Group {
         self.update_timers();
     }
 
-    /// Asks until a leader has answered, or enough others.
+    /// Polls until a leader has reported, or enough other members.
     async fn check(&self) -> io::Result<()> {
         let deadline = self.context().now() + TIMEOUT;
         // The log of the first leader that answered.
@@ -132,7 +131,7 @@ impl Group {
         }
     }
 
-    /// Asks all voters, and the leader as far as this member knows it, what they know of this member.
+    /// Requests a report about this member from all voters and the known leader.
     async fn ask_others(&self, members: &Members) -> io::Result<Vec<(u64, RejoinReport)>> {
         let (me, last) = (self.member().id(), self.last_log_id()?);
         let mut others: Vec<u64> =

@@ -22,7 +22,7 @@ use tokio::sync::{Notify, mpsc};
 use crate::group::Group;
 use crate::ledger::{CompletionQueue, RaftLedger};
 
-/// Longest time from one entry until the next is due. Between distant nodes several are on their way.
+/// Longest time from one entry until the next is due. Between distant nodes several entries are in flight.
 const GATHER_MAX: Duration = Duration::from_millis(10);
 
 /// After an entry with this many commands the log waits for their clients, so that their next commands share an entry. It
@@ -88,9 +88,9 @@ impl SharedLog {
 
 /// The state of the next entry.
 enum NextEntryPhase {
-    /// Shards keep their small records open. The last entry had so many commands.
+    /// Shards keep their small records open. `commands` counts those of the last entry.
     Gathering { until: Moment, commands: usize },
-    /// The entry is due, and the records of these shards are on their way.
+    /// The entry is due, and the records of these shards are awaited.
     Collecting { until: Moment, shards: BTreeSet<ShardId> },
     /// The entry is proposed with its first record.
     Ready,
@@ -137,7 +137,7 @@ impl SharedLogWriter {
             barriers,
             ticket: 0,
         };
-        // One timer for all entries: to postpone it costs nothing, while a new one wakes the runtime's driver.
+        // One timer for all entries: postponing it is free, while a new one wakes the runtime's driver.
         let mut timer = pin!(context.sleep(GATHER_MAX));
         loop {
             let until = match writer.phase {
@@ -260,7 +260,7 @@ impl SharedLogWriter {
     /// None if the group may be lost.
     fn complete(&mut self, completion: &Completion, now: Moment) -> Option<()> {
         if let Completion::Committed { fence } = completion {
-            // Before the completions, so that no client is back before it is awaited.
+            // Start the wait before the completions are delivered, so that no client's next command arrives uncounted.
             if let NextEntryPhase::Gathering { until, commands } = &mut self.phase
                 && *fence == self.last.0
             {
@@ -285,7 +285,7 @@ impl SharedLogWriter {
 }
 
 impl Drop for SharedLogWriter {
-    /// The shards that wait learn of the end when they hand their records over.
+    /// Wakes the waiting shards, which learn of the end when they submit their records.
     fn drop(&mut self) {
         self.gate.with(BatchGate::open);
     }
@@ -359,7 +359,7 @@ pub(crate) struct BatchGate {
     commands: usize,
     /// How many new commands are still awaited after a commit.
     missing: Option<usize>,
-    /// Wakes the writer when none is.
+    /// Wakes the writer when no command is missing.
     writer: Arc<Notify>,
 }
 
@@ -371,9 +371,10 @@ pub(crate) struct BatchGateWaiter {
     since: Option<u64>,
     /// The commands of its open record that the gate has seen.
     seen_commands: usize,
-    /// Whether the polls under way have found a commit.
+    /// Whether the current round of polls has found a commit.
     has_committed: bool,
-    /// Whether the last polls have. The commands of that step came before its answers, so they are from other clients.
+    /// Whether the previous round of polls found a commit. The commands of that step arrived before its answers, so
+    /// they are from other clients.
     is_backlog: bool,
 }
 
@@ -382,7 +383,8 @@ impl BatchGate {
         Self { writer, ..Self::default() }
     }
 
-    /// Begins to wait for three quarters as many new commands as have been answered. The slowest clients would hold up all.
+    /// Begins to wait for three quarters as many new commands as have been answered. Waiting for all would let the
+    /// slowest clients delay the others.
     fn await_clients(&mut self, answered: usize) {
         self.missing = Some(answered * 3 / 4);
     }
@@ -427,7 +429,7 @@ impl BatchGateWaiter {
         }
     }
 
-    /// Whether a record with so many commands has to wait. A shard that has missed an opening passes, so none starves.
+    /// Whether a record with this many commands has to wait. A shard that has missed an opening passes, so none starves.
     pub(crate) fn waits(&mut self, gate: &mut BatchGate, commands: usize) -> bool {
         let waits = gate.is_closed && self.since.is_none_or(|it| it == gate.round);
         let seen = std::mem::replace(&mut self.seen_commands, commands);

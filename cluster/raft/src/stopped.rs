@@ -173,7 +173,7 @@ impl<'a> StoppedReplica<'a> {
     }
 }
 
-/// The cause alone: the advice of the engine is for a node that runs.
+/// Converts an engine error, without the engine's advice, which is meant for a running node.
 fn unread(error: EngineError) -> io::Error {
     let EngineError::Damaged { what, .. } = error else { return io::Error::other(error) };
     io::Error::new(io::ErrorKind::InvalidData, format!("its rows are damaged ({what})"))

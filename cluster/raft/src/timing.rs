@@ -56,7 +56,7 @@ impl Timing {
             backoff: Some("50ms 50ms 50ms".to_owned()),
             // The pre-vote alone protects the lease of a leader: see `MemberClient::vote`.
             enable_pre_vote: Some(true),
-            // Until `returning` allows elections.
+            // Disabled until `returning` allows elections.
             enable_elect: false,
             // A former leader must not stand for election before its log is checked.
             enable_leader_restore: Some(false),

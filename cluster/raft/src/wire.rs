@@ -30,7 +30,7 @@ pub(crate) enum RaftRequest {
         number: u64,
         rows: Vec<(Bytes, Bytes)>,
     },
-    /// It is complete after so many parts.
+    /// The snapshot is complete, with this many parts.
     End {
         transfer: u64,
         parts: u64,

@@ -1,5 +1,5 @@
-//! Load balancer of shards: moves leaders off the busiest node, splits shards that are too busy, and asks for more Raft groups.
-//! Runs on the leader of the meta group.
+//! Load balancer of shards: moves leaders off the busiest node, splits shards that are too busy, and requests more Raft
+//! groups. Runs on the leader of the meta group.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -38,7 +38,7 @@ struct LedShardLoads(Vec<(ShardId, Load)>);
 /// The leader and the load of each shard.
 pub type Loads = BTreeMap<ShardId, (NodeId, Load)>;
 
-/// Asks all nodes for the load of the shards that they lead. Those of a node that does not answer are missing.
+/// Collects the load of each shard from its leader. The shards of an unresponsive node are missing.
 pub async fn loads(rpc: &Rpc) -> Loads {
     let nodes = rpc.gather::<LedShardLoads>(SERVICE).await.into_iter();
     let of_node = |(node, led): (NodeId, Option<LedShardLoads>)| {
@@ -47,7 +47,7 @@ pub async fn loads(rpc: &Rpc) -> Loads {
     nodes.flat_map(of_node).collect()
 }
 
-/// Answers [`loads`].
+/// Serves the requests of [`loads`].
 pub(crate) async fn serve(parts: &HostParts) {
     let report = async |_| {
         let mut led = Vec::new();
@@ -126,7 +126,7 @@ fn of_groups(roster: &ClusterMetadata, loads: &Loads) -> BTreeMap<GroupId, (Shar
     groups
 }
 
-/// Asks for another group if one is too busy, while some node leads none.
+/// Requests another group if one is too busy, while some node leads none.
 fn crowded(roster: &ClusterMetadata, loads: &Loads) -> Option<BalancerStep> {
     let groups = of_groups(roster, loads);
     let may_grow = (roster.groups_wanted(0)..roster.nodes.len()).contains(&groups.len());

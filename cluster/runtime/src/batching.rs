@@ -24,7 +24,7 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 
 /// Most items of a batch. The thread that fills one delivers it, so the limits of the destinations hold even while the
-/// other runtime stands still.
+/// other runtime is stalled.
 const BATCH_ITEMS_MAX: usize = 256;
 
 /// Batches requests of type `T`, and the wake-ups of their callers.
@@ -227,7 +227,7 @@ mod tests {
         let (batcher, delivered) = batcher().await;
         let first = batcher.send(1);
         assert_eq!(delivered(), [1]);
-        // Their callers are cancelled.
+        // Dropping the requests cancels their callers.
         drop([batcher.send(2), batcher.send(3)]);
         assert_eq!(delivered(), [0_usize; 0]);
         batcher.context.sleep(SECOND).await;

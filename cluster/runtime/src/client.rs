@@ -248,12 +248,12 @@ impl Client {
         named.unwrap_or_else(|_late| Err("the meta group did not answer in time".to_owned()))
     }
 
-    /// Asks many entities at once, one message for each shard among them. Answers in order.
+    /// Queries many entities at once, one message for each shard among them. Answers in order.
     pub async fn ask(&self, caller: Caller, requests: Vec<operation::Request>) -> Vec<Answer> {
         self.ask_after(&CaughtUp::default(), caller, requests).await
     }
 
-    /// Like [`Client::ask`], as one of several steps. The answers have all that had committed before the first of them.
+    /// Like [`Client::ask`], as one of several steps. The answers reflect every commit from before the first step.
     pub async fn ask_after(
         &self,
         caught_up: &CaughtUp,

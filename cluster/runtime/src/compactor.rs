@@ -58,7 +58,7 @@ pub(crate) async fn keep_short(host: &Host) {
         } else {
             LogPurgeReason::Count
         };
-        // Up to the snapshots of an earlier poll.
+        // Purges up to the snapshots that an earlier poll has taken.
         let groups = host.router().groups();
         let purged = groups.iter().filter_map(|it| Some((it, purgeable(host, it, reason, &old)?)));
         let purged: Vec<_> = purged.collect();

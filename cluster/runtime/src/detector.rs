@@ -60,7 +60,7 @@ struct LastHeartbeat {
 }
 
 impl HeartbeatState {
-    /// The last heartbeat of a node. An unknown node counts as heard just now.
+    /// The last heartbeat of a node. An unknown node counts as having just sent one.
     fn of(&mut self, node: NodeId, now: Moment) -> &mut LastHeartbeat {
         self.nodes.entry(node).or_insert(LastHeartbeat { at: now, is_down: false, ended: None })
     }
@@ -238,7 +238,7 @@ fn fail_over(
         if let Some(heir) = heir {
             shards.learn_of_group(group.id(), Some(heir));
         }
-        // The new leader may not have been heard of here yet: an election would depose it.
+        // This node may not know the new leader yet, and an election would depose it.
         let grace = heir.map_or(Duration::ZERO, |_| STAGGER + shards.round_trip_max(group.id()));
         Election::new(shards, health, group, node).begin(grace);
     }
@@ -385,9 +385,9 @@ impl Election {
 /// Health of the cluster as one node sees it. Its tasks share one.
 #[derive(Default)]
 pub(crate) struct NodeHealth {
-    /// Which nodes are silent.
+    /// Detects silent nodes.
     pub(crate) detector: FailureDetector,
-    /// Which nodes answer, and whether the replicas of this node apply their logs.
+    /// Tracks which nodes respond, and whether the replicas of this node apply their logs.
     pub(crate) progress: ProgressMonitor,
     /// Whether its replicas count for their quorums.
     pub(crate) readiness: Readiness,

@@ -96,7 +96,7 @@ fn next_move(
     only: Option<GroupId>,
 ) -> Option<Assign> {
     let mut placement = roster.group_placement(gone);
-    // Only a drain takes a replica away that no other node can have.
+    // Only a drain may lower the number of replicas, when no other node can take one.
     let keeps_all = roster.drains.is_empty() || probe::mutant!(DrainKeepsCopies);
     let copies = if keeps_all { roster.cluster.copies.into() } else { roster.copies() };
     let mut shards = roster.assignments.iter().filter(|it| only.is_none_or(|only| *it.0 == only));

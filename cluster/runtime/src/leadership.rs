@@ -333,7 +333,7 @@ impl Tenant {
             shard,
             incarnation: roster.incarnation(),
             registry: Arc::clone(&parts.registry),
-            // Before the cluster is founded there is only the meta group, which asks no other shard.
+            // Before the cluster is founded there is only the meta group, which sends to no other shard.
             directory: roster.directory().unwrap_or_else(|| Arc::new(Directory::even(1))),
             release: roster.releases(),
             chance: self.group.context().seed(),

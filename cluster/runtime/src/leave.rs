@@ -22,8 +22,7 @@ use crate::wire::{Message, NodeHeartbeat, Reply};
 /// after a crash.
 pub const LEAVE_MAX: Duration = Duration::from_secs(2);
 
-/// Extra time for saving volatile entities. Service managers commonly kill a process 30 seconds after they have asked
-/// it to stop.
+/// Extra time for saving volatile entities. Service managers commonly kill a process 30 seconds after the stop signal.
 const SAVING_MAX: Duration = Duration::from_secs(15);
 
 /// Poll interval while handing over leadership.
@@ -35,8 +34,8 @@ const ALIVE: Duration = Duration::from_millis(100);
 /// Longest wait until the other nodes have the shutdown notice.
 const NOTICE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long a node keeps answering that it leads nothing after its shutdown notice has arrived: requests that were
-/// sent before are still on their way.
+/// How long a node keeps answering that it leads nothing after its shutdown notice has arrived: requests that were sent
+/// before are still in flight.
 const FAREWELL: Duration = Duration::from_millis(50);
 
 /// Signals the graceful shutdown of this node.
@@ -71,7 +70,7 @@ impl Leave {
             if let Some(it) = leaving {
                 it.deadline = now.min(it.began_at + SAVING_MAX) + LEAVE_MAX;
             }
-            // The deadline is polled.
+            // No notification is needed: the deadline is polled.
             false
         });
     }

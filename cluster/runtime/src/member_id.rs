@@ -113,7 +113,7 @@ pub(crate) fn owner(parts: &HostParts, group: GroupId) -> Result<Option<LogOwner
     label.map(owner).transpose()
 }
 
-/// Whether this node has remains of a group's replica. A replica that has left leaves none.
+/// Whether this node has leftover data of a group's replica. A replica that has left leaves none.
 pub(crate) fn is_left(parts: &HostParts, group: GroupId) -> bool {
     let is_damaged = parts.appender.group(group).damage().is_some();
     is_damaged || !matches!(owner(parts, group), Ok(None | Some(LogOwner::Former(_))))
@@ -128,7 +128,7 @@ fn damage(parts: &HostParts, group: GroupId, owner: Option<LogOwner>) -> Option<
     match owner {
         Some(LogOwner::Present(_)) => {}
         Some(LogOwner::Former(_)) => return None,
-        // The rest of the log is broken: it does not show whether this replica is new.
+        // If the log is damaged, a missing label does not prove that this replica is new.
         None => {
             let is_new = parts.new_groups.with(|it| it.iter().any(|it| it.contains(&group)));
             return (parts.is_log_broken && !is_new)
@@ -167,7 +167,7 @@ pub(crate) async fn find_new_groups(parts: &HostParts) {
     }
 }
 
-/// Asks the meta group for a member id that was never used: the replica may have lost the one that it had.
+/// Requests an unused member id from the meta group: the replica may have lost the one that it had.
 async fn begin(parts: &HostParts, group: GroupId) -> Result<Member, MetaError<LifeError>> {
     let node = parts.router.peers().me();
     let begin = BeginLife { group, node };

@@ -153,7 +153,7 @@ async fn step(shards: &Router, group: &Group, status: &Status) -> Result<bool, G
     };
     if begins && !next.contains(&group.member()) && are_there(shards, group, &next).await {
         crate::leadership::suspend(shards, group, || ()).await;
-        // That may have taken minutes.
+        // Check the roster again: that may have taken minutes.
         if shards.roster().group_members(group.id()) != wanted {
             return Ok(false);
         }

@@ -203,7 +203,7 @@ impl Node {
         self.host.0.clock.now()
     }
 
-    /// The cluster time, which all parts of the node go by.
+    /// The cluster time, which all parts of the node use.
     pub fn clock(&self) -> Arc<dyn Clock> {
         self.host.0.clock.clone()
     }
@@ -238,7 +238,7 @@ impl Node {
         &self.host.0.disk
     }
 
-    /// The nodes that have been silent for so long that their replicas are rebuilt on others.
+    /// The nodes that have been silent for longer than `replace_after`, so that their replicas are rebuilt on others.
     pub fn gone(&self) -> BTreeSet<NodeId> {
         self.host.health().detector.silent(self.host.0.replace_after, self.context.now())
     }
@@ -432,8 +432,9 @@ impl Node {
         }
     }
 
-    /// Transfers leadership of every shard that it leads, for at most [`LEAVE_MAX`](crate::leave::LEAVE_MAX) after saving
-    /// volatile entities, so that no request waits for an election when it ends. It leads nothing for long any more.
+    /// Transfers leadership of every shard that it leads, for at most [`LEAVE_MAX`](crate::leave::LEAVE_MAX) after
+    /// saving volatile entities, so that no request waits for an election when it ends. It also gives up any leadership
+    /// that it wins later.
     pub async fn leave(&self) {
         self.host.leave().await;
     }
@@ -582,7 +583,7 @@ fn host_all(host: &Host, branch: &Supervisor) {
                     changed = roster.changed() => if changed.is_err() {
                         return Err("the roster task stopped".to_owned());
                     },
-                    // A shard that came back while this node was still leaving it.
+                    // The timer covers a shard that was assigned again while this node was still leaving it.
                     () = context.sleep(PERIOD) => {}
                 }
             }

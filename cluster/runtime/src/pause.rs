@@ -18,7 +18,8 @@ const MAX: Duration = Duration::from_millis(200);
 /// Attempts after which the pause stops growing during a failover.
 const FAILOVER_ATTEMPTS_MAX: u32 = 2;
 
-/// Back-off of a request to a shard. A node without a replica hears of no election, so it has to keep asking during one.
+/// Back-off of a request to a shard. A node without a replica is not notified of elections, so it has to keep polling
+/// during one.
 pub(crate) fn for_shard(attempts: u32, router: &Router, shard: ShardId) -> Duration {
     let group = router.group_of(shard);
     let is_polling = router.group(group).is_none() && router.has_just_lost_member(group);
@@ -46,7 +47,7 @@ pub(crate) async fn or_news(pause: Duration, router: &Router, shard: ShardId) ->
     true
 }
 
-/// None if there is no member on this node, or it has ended.
+/// Returns none if there is no member on this node, or it has ended.
 async fn has_new_leader(group: Option<Group>) -> Option<()> {
     let group = group?;
     let mut changes = group.changes();

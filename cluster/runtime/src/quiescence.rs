@@ -112,7 +112,7 @@ async fn announce(parts: &HostParts, before: &BTreeSet<IdleGroup>) -> BTreeSet<I
     settled
 }
 
-/// The state of a group that this node leads, if its leader has nothing to do about it.
+/// The state of a group that this node leads, if the group has no pending work.
 fn settled_state(parts: &HostParts, roster: &ClusterMetadata, group: &Group) -> Option<IdleGroup> {
     if group.id() == META.0 || !group.believes_to_lead() || parts.row_damage(group.id()).is_some() {
         return None;

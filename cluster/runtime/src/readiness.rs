@@ -87,17 +87,17 @@ struct ReadinessState {
 /// Decides in which groups the node has to vote.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 enum ReadinessPhase {
-    /// It is new, or was drained: in all that placement is going to give it.
+    /// The node is new, or was drained: it must vote in all groups that placement will give it.
     Joining,
-    /// It has not been ready since its start: in all that are assigned to it.
+    /// The node has not been ready since its start: it must vote in all groups assigned to it.
     #[default]
     Starting,
-    /// In those in which it has voted.
+    /// The node must vote in the groups in which it has voted before.
     Serving,
 }
 
 impl Node {
-    /// Whether this node counts for the quorum of each of its groups. It waits for nothing, and asks no other node.
+    /// Whether this node counts for the quorum of each of its groups. It does not block, or contact another node.
     pub fn readiness(&self) -> Result<(), NotReady> {
         assess(self.parts())?;
         let is_migrating = self.parts().health.readiness.0.with(|it| it.is_migrating);
@@ -245,7 +245,7 @@ impl ReadinessState {
         let (me, assigned) = (parts.router.peers().me(), assigned.keys().copied());
         match self.phase {
             ReadinessPhase::Joining => {
-                // It may have come to take over from a node that is down.
+                // The node may have joined to replace one that is down.
                 let down =
                     roster.nodes.keys().copied().filter(|it| parts.router.is_down(*it)).collect();
                 let placement = roster.group_placement(&down).into_iter();

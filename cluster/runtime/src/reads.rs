@@ -1,8 +1,8 @@
 //! Reads from replicas.
 //!
-//! For less than strong consistency, a node asks the leader of a shard for the time of its last record, four times a second. A replica that
-//! has that record has all that had committed before the node asked. So freshness is measured by the monotonic clock of one
-//! node, and no two clocks are compared.
+//! For less than strong consistency, a node polls the leader of a shard for the time of its last record, four times a
+//! second. A replica that has that record has all that had committed before the poll. So freshness is measured by the
+//! monotonic clock of one node, and no two clocks are compared.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -74,7 +74,8 @@ struct ObservedReads {
 }
 
 impl Reads {
-    /// A request that has read nothing yet. It asks leaders, and no cache, until it [allows replicas](Self::allow_replicas).
+    /// A request that has read nothing yet. It reads from leaders, without a cache, until it [allows
+    /// replicas](Self::allow_replicas).
     pub fn new(node: &Node, consistency: Consistency) -> Self {
         let (life, begun) = node.life();
         let until = match consistency {
@@ -99,7 +100,7 @@ impl Reads {
         READS.scope(None, work)
     }
 
-    /// Lets replicas answer the current request, if it asks for less than strong consistency. Only for requests that
+    /// Lets replicas answer the current request, if it needs less than strong consistency. Only for requests that
     /// change nothing, and whose answer is not stored.
     pub fn allow_replicas() {
         Self::current().inspect(|it| it.0.seen.with(|seen| seen.uses_replicas = true));
@@ -164,7 +165,7 @@ struct ReplicaReadResult {
 }
 
 impl ReplicaReader {
-    /// Asks entities of one shard, as consistently as `reads` demands.
+    /// Queries entities of one shard, with the consistency that `reads` demands.
     pub(crate) async fn ask(
         &self,
         parts: &HostParts,
@@ -206,7 +207,7 @@ impl ReplicaReader {
                 let age = age(found.time);
                 return take(found, age);
             }
-            // The session could not date an answer of the leader, and would need the leader again for the next read.
+            // A session cannot bound the age of a leader's answer, so its next read would need the leader again.
             if is_session && self.freshness.is_last_record(router, shard, found.time).await {
                 return take(found, Duration::ZERO);
             }
@@ -272,15 +273,15 @@ async fn read(
     read_group(parts, &parts.router.hosted(shard)?.group?, (shard, requests), None).await
 }
 
-/// What a strong read brings to a member that has caught up.
+/// The parameters of a strong read on a member that has caught up.
 #[derive(Clone, Copy)]
 struct StrongRead {
     leader_time: Time,
-    /// Whether it asks one shard only.
+    /// Whether the read covers only one shard.
     is_single: bool,
 }
 
-/// Asks the rows that a member has of a shard, if the shard runs in its group.
+/// Queries a member's rows of a shard, if the shard runs in its group.
 async fn read_group(
     parts: &HostParts,
     group: &Group,
@@ -334,7 +335,7 @@ async fn read_group(
     group.read_applied(ask).await?
 }
 
-// Strong reads from the replicas of this node, once a [quorum read](raft::quorum_reads) has shown that they lack nothing.
+// Strong reads from the replicas of this node, once a [quorum read](raft::quorum_reads) has shown that they are up to date.
 
 /// Longest wait for the local replica, beyond the round trips.
 const TIMEOUT: Duration = Duration::from_millis(100);
@@ -345,12 +346,12 @@ const LAGGING_FOR: Duration = Duration::from_secs(1);
 /// Most queries of one shard. No entry is applied while they run.
 const QUERIES_MAX: usize = 128;
 
-/// A node is busy while it has so many strong reads in [`LOAD_PERIOD`].
+/// Strong reads within [`LOAD_PERIOD`] from which a node counts as busy.
 const READS_BUSY: u32 = 20;
 
 const LOAD_PERIOD: Duration = Duration::from_millis(10);
 
-/// A member that lacks nothing, and the time of day that its leader had.
+/// A member that has caught up, and its leader's time of day.
 type CaughtUpMember = (Group, Time);
 
 /// Brings the members of this node up to date for strong reads.
@@ -432,7 +433,8 @@ impl ReadLoad {
 }
 
 impl<T: Clone + Send + 'static> ReadBatches<T> {
-    /// The result of a `round` that is first polled after this call. Those who call in one turn of their runtime share it.
+    /// The result of a `round` that is first polled after this call. Callers in the same turn of their runtime share
+    /// the round.
     fn join<F: Future<Output = T> + Send + 'static>(
         &self,
         context: &NodeContext,
@@ -500,7 +502,8 @@ impl CaughtUp {
         let now = parts.router.peers().context().now();
         let is_busy = known.is_none()
             && (strong.load.with(|it| it.note(now)) || probe::buggify!(SingleShardReadLocally));
-        // The executor of one shard has its entities in memory. It is as quick, unless many reads share a quorum read.
+        // For a single shard the executor is as fast, because it has the entities in memory, unless many reads share a
+        // quorum read.
         let is_single = known.is_none() && asked.len() == 1;
         let is_open = parts.fdb.is_none() && roster.restore != RestoreStage::Rows;
         let is_stored = |Request { to, .. }: &Request| {
@@ -558,7 +561,7 @@ impl CaughtUp {
 /// The time from which a query is slow.
 const SLOW: Duration = Duration::from_millis(10);
 
-/// The time after which a replica breaks its queries off.
+/// The time after which a replica aborts its queries.
 const RUN_MAX: Duration = Duration::from_millis(100);
 
 /// A slow query gets at most `1 / PAUSE_FACTOR` of a replica's time.
@@ -571,7 +574,7 @@ const PAUSE_MAX: Duration = Duration::from_mins(1);
 /// which need not decode its entity.
 const SAVING: Duration = Duration::from_micros(50);
 
-/// What it costs to pass a query to the leader after all.
+/// The cost of falling back to the leader.
 const FALLBACK_COST: Duration = Duration::from_micros(250);
 
 /// Until when leaders answer each query, by kind and tag.
@@ -581,9 +584,9 @@ pub(crate) struct SlowQueries(Shared<BTreeMap<(u16, u16), QueryHistory>>);
 #[derive(Default)]
 struct QueryHistory {
     slow_until: Option<Moment>,
-    /// What its recent runs have cost beyond their [`SAVING`]. A sum, because any one run may have been preempted.
+    /// The cost of its recent runs beyond their [`SAVING`]. A sum, because any one run may have been preempted.
     loss: Duration,
-    /// Until when it goes to the leader if it is asked of one shard only.
+    /// Until when the query goes to the leader if it covers only one shard.
     costly_until: Option<Moment>,
 }
 
@@ -630,7 +633,7 @@ impl SlowQueries {
 /// Interval between polls of a leader.
 const PERIOD: Duration = Duration::from_millis(250);
 
-/// Time without reads after which a leader is asked no more.
+/// Time without reads after which a leader is no longer polled.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
 /// Answers that are kept of a shard. A replica that is behind all of them is dated by the time of day.
@@ -641,7 +644,7 @@ const ANSWERS_MAX: usize = 64;
 struct FreshnessPoller(Arc<Shared<BTreeMap<ShardId, ShardFreshness>>>);
 
 struct ShardFreshness {
-    /// Oldest first, each of another record.
+    /// Oldest first, each for a different record.
     answers: VecDeque<FreshnessSample>,
     /// Whether the last poll was unanswered.
     is_leaderless: bool,
@@ -676,7 +679,8 @@ impl FreshnessPoller {
         found
     }
 
-    /// Whether a shard has had no record since the one of this time. Asks its leader, unless its last answer says otherwise.
+    /// Whether a shard has had no record since the one of this time. Queries the leader, unless its last answer already
+    /// shows a later record.
     async fn is_last_record(&self, router: &Router, shard: ShardId, time: Time) -> bool {
         let is_quiet =
             |it: &ShardFreshness| it.answers.back().is_some_and(|last| last.time == time);

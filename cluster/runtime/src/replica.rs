@@ -95,7 +95,7 @@ async fn run_member(parts: &Arc<HostParts>, id: GroupId) -> Result<ReplicaExit, 
     Ok(exit)
 }
 
-/// The member id under which this node is in a group: from the roster, or from local remains.
+/// The member id under which this node is in a group: from the roster, or from leftover local data.
 fn wanted(parts: &HostParts, id: GroupId) -> Option<Member> {
     let (roster, me) = (parts.router.roster(), parts.router.peers().me());
     if id == META.0 {

@@ -367,7 +367,7 @@ impl Router {
         Reply::NotHere(hosted.group.and_then(|it| it.leader_node()))
     }
 
-    /// Asks a node that may lead a group.
+    /// Sends a request to a node that may lead a group.
     async fn ask_leader(
         &self,
         group: GroupId,
@@ -396,7 +396,7 @@ impl Router {
         reply
     }
 
-    /// Asks another node. None: it counts as down, or does not answer in time.
+    /// Sends a message to another node. None if it counts as down, or does not respond in time.
     pub(crate) async fn ask_node(&self, node: NodeId, message: Message) -> Option<Reply> {
         if self.0.health.detector.is_down(node) {
             return None;
@@ -495,7 +495,7 @@ struct ShardRequests {
 }
 
 impl Router {
-    /// Asks the likely leader. `attempt` counts the earlier attempts.
+    /// Sends requests to the likely leader. `attempt` counts the earlier attempts.
     pub(crate) async fn attempt(
         &self,
         shard: ShardId,
@@ -872,7 +872,7 @@ impl LeaderCache {
 /// Most bytes of the answers in one message.
 const INLINE_BYTES_MAX: usize = 2 * ANSWER_BYTES_MAX;
 
-/// A node that holds so many bytes takes no further long answers.
+/// A node that holds this many bytes takes no further long answers.
 const HELD_BYTES_MAX: usize = 1 << 30;
 
 /// Bytes of a part.
@@ -881,7 +881,7 @@ const PART_BYTES: usize = 256 << 10;
 /// Parts that are on their way at once.
 const PARTS_AT_ONCE: usize = 4;
 
-/// Timeout for a part, and how often it is asked for.
+/// Timeout for a part, and the number of attempts.
 const PART_TIMEOUT: Duration = Duration::from_secs(2);
 const PART_ATTEMPTS: u32 = 3;
 

@@ -1,4 +1,4 @@
-//! Remote procedure calls: a part of a node asks the same part of other nodes, on the lane of bulk data.
+//! Remote procedure calls: a part of a node calls the same part of other nodes, on the lane of bulk data.
 //!
 //! A request is the length of the name of a service, the name, and a body. A response is empty if the service is not
 //! there or is overloaded; otherwise it is a body and one more byte.
@@ -101,7 +101,7 @@ impl Rpc {
         join_all(asked).await.into_iter().collect()
     }
 
-    /// Asks a service of every node for its report. None is that of a node that has not answered within a second.
+    /// Collects the report of a service from every node. None for a node that has not answered within a second.
     pub async fn gather<T: Data>(&self, service: &str) -> BTreeMap<NodeId, Option<T>> {
         let members = self.nodes();
         let mut answers = self.ask_all(service, |_| Bytes::new(), ATTEMPT_TIMEOUT).await;

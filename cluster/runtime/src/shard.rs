@@ -412,7 +412,7 @@ impl ShardEventLoop {
             Answer::Outcome(Outcome::Reply(bytes)) => Lengths::decode(&bytes).ok(),
             Answer::Outcome(Outcome::Refusal(_)) | Answer::Failure(_) => None,
         };
-        // Without an answer nothing was confirmed, and the node asks again.
+        // Without an answer nothing was confirmed, and the subscriber polls again.
         if let Some(Lengths { lasts }) = lasts {
             let sent = self.audience.close(node, session);
             sender.send(sent.map(|sent| Watched { sent, lasts })).ok();

@@ -67,7 +67,7 @@ pub(crate) struct ClockReading {
 }
 
 impl ClockReading {
-    /// A node that was asked at `asked` answered at `now` with `time`.
+    /// A reading from a probe that was sent at `asked`, and answered at `now` with `time`.
     pub(crate) fn new(time: Time, asked: Moment, now: Moment) -> Self {
         let error = (now - asked) / 2;
         Self { time: time + error, error, at: now }
@@ -251,7 +251,7 @@ pub(crate) async fn confirmation(parts: &HostParts, group: Option<&Group>) {
     }
 }
 
-/// Hands a confirmed time on to nodes that start while no majority of the clocks agrees, and takes it from others.
+/// Serves a confirmed time to nodes that start while no majority of the clocks agrees, and fetches it from others.
 pub(crate) async fn share_time(parts: &HostParts) {
     let HostParts { clock, rpc, router, health, .. } = parts;
     let context = router.peers().context();

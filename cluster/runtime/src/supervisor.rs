@@ -317,7 +317,7 @@ impl SupervisorState {
     ) -> Result<(), ActorProcessingErr> {
         let is_it =
             |known: &SupervisedChild| known.running.as_ref().is_some_and(|it| it.get_id() == actor);
-        // One that was stopped on purpose is not known any more.
+        // A child that was stopped on purpose has been removed already.
         let Some((name, known)) = self.known.iter_mut().find(|(_, it)| is_it(it)) else {
             return Ok(());
         };
@@ -389,7 +389,7 @@ impl Actor for ChildActor {
 
 // Task group: one child of a supervisor that owns many tasks of one kind.
 //
-// An actor for each task would cost every idle socket four channels. So the actor of the group stands for all: it
+// An actor for each task would cost every idle socket four channels. So the actor of the group represents all tasks: it
 // receives their panics, restarts those that are to be restarted, and ends them when it ends.
 
 /// Creates the future of a restartable task.
@@ -522,7 +522,7 @@ pub const BACK_OFF_MIN: Duration = Duration::from_millis(20);
 /// Longest pause before a restart.
 pub const BACK_OFF_MAX: Duration = Duration::from_secs(1);
 
-/// A task with so many failures within [`WINDOW`] keeps failing, until [`RECOVERED_AFTER`] has passed since the last one.
+/// A task with this many failures within [`WINDOW`] keeps failing, until [`RECOVERED_AFTER`] has passed since the last one.
 pub const FAILING_MIN: usize = 5;
 
 /// See [`FAILING_MIN`]. Longer than the backoff and the period of a loop together.
@@ -612,7 +612,7 @@ mod tests {
 
     use super::*;
 
-    /// Work that fails so many times, then waits for ever.
+    /// Work that fails `times` times, then waits for ever.
     fn fails(times: usize, runs: &Arc<AtomicUsize>) -> Child {
         let runs = Arc::clone(runs);
         Child::permanent("it", move || {

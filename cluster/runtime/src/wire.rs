@@ -101,7 +101,7 @@ impl Members {
         self.voters == *voters && !self.is_changing
     }
 
-    /// Whether a member has left the group for good.
+    /// Whether a member has left the group permanently.
     pub fn lack(&self, member: Member) -> bool {
         !self.is_changing && !self.voters.contains(&member) && !self.learners.contains(&member)
     }

@@ -38,7 +38,7 @@ struct AppendQueue {
     durable_count: u64,
     failure: Option<String>,
     is_closed: bool,
-    /// Whether the writer sleeps, and nobody has woken it yet. To wake it takes a system call.
+    /// Whether the writer sleeps and has not been woken yet. Waking it takes a system call.
     is_writer_asleep: bool,
 }
 

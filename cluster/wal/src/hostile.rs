@@ -98,7 +98,7 @@ fn sealed(bytes: &[u8]) -> Vec<u8> {
     let (mut bytes, mut at) = (bytes.to_vec(), 0);
     while at + BATCH_HEADER_BYTES <= bytes.len() {
         put(&mut bytes, at, BATCH_MAGIC);
-        // The number of a batch and a table as they stand; few rows.
+        // Keeps the number of the batch and its table, but limits the rows.
         let rows = usize::from(bytes[at + 16] % 4);
         put(&mut bytes, at + 16, rows);
         let table_end = at + 20 + rows * TABLE_ROW_BYTES;
@@ -184,7 +184,7 @@ fn arbitrary_files_open_as_a_log_or_are_refused() {
         [&[8][..], &first, &second].concat(),
         [&[0][..], &second].concat(),
     ];
-    // A log that is opened has a few maps and files, twice.
+    // Each opened log allocates a few maps and files, and it is opened twice.
     fuzz::target("log").seeds(seeds).bytes_max(1_024).growth(512).run(|bytes| {
         let parts = parts(bytes);
         check(&parts).unwrap();
@@ -202,7 +202,7 @@ fn arbitrary_file_headers_are_a_segment_or_refused() {
         let file = folder.open(&segments::name(1)).unwrap();
         file.write_at(0, bytes).unwrap();
         let folder: Arc<dyn Folder> = Arc::new(folder);
-        // A log of nothing begins with its first segment.
+        // An empty log creates its first segment.
         let is_ours = bytes.starts_with(&segment_header(1, 0));
         let opened = open_small(&folder);
         assert!(opened.is_ok() || !is_ours, "{:?}", opened.err());

@@ -221,7 +221,7 @@ impl LogFiles {
     /// Ends a segment at its last batch, so that recovery can treat anything missing from it as data loss.
     fn close(&mut self) -> io::Result<()> {
         if self.is_marked {
-            // The mark stays where it is.
+            // Keep the durability marker, which the next batch would otherwise overwrite.
             self.at += BATCH_HEADER_BYTES as u64;
             self.batch = self.batch.wrapping_add(1);
             self.is_marked = false;

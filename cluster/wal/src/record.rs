@@ -24,9 +24,9 @@
 //! | 4     | CRC-32C of all that and of the payload                            |
 //! | ...   | payload                                                           |
 //!
-//! A batch is written when the one before it is durable. So whatever is broken before a sound batch was
-//! durable once. No client can write an entry that passes for a sound batch: the salt is drawn for each start of a
-//! node. Behind the last batch may be zeros.
+//! A batch is written when the one before it is durable. So corrupt data before a valid batch was once durable. No
+//! client can write an entry that passes for a sound batch: the salt is drawn for each start of a node. Behind the last
+//! batch may be zeros.
 
 use bytes::Bytes;
 

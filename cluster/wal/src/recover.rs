@@ -401,7 +401,7 @@ impl RecoveringGroup {
             return self.damaged(&found("the checkpoint is damaged"));
         };
         if begins {
-            // The places of its entries are lost: purges must follow that cover them all.
+            // The locations of its entries are lost, so later purges must cover all of them.
             self.state.small = small;
         } else if self.damage.is_none() && self.state.small != small {
             self.damaged(&found("the checkpoint contradicts the records before it"));

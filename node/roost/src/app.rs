@@ -267,7 +267,7 @@ enum NodeCommand {
     Recover(Recover),
 }
 
-/// Runs the worker process or the command that the arguments name.
+/// Runs the worker process or the command that the command line names.
 pub(crate) fn run(mut app: App) -> Result<ExitCode, BoxError> {
     let plugins = app.compose()?;
     let first = std::env::args_os().nth(1).unwrap_or_default();

@@ -230,7 +230,7 @@ impl Executor {
                     && self.durability(&request.to) == Durability::Ephemeral;
                 let mut reply =
                     InternalReply { sender, number, at: time, outcome: outcome.clone() };
-                // Such replies are not stored: an ephemeral entity loses its state too, and the child of a split gets
+                // Such replies stay in memory: an ephemeral entity loses its state too, and the child of a split gets
                 // its reply rows from the parent.
                 if is_ephemeral || self.is_being_filled() {
                     let storage = if self.is_volatile(&request.to) {
@@ -420,9 +420,9 @@ pub(super) struct PendingAnswer {
 /// Answers that wait for a barrier, or for the commit of a record that was proposed after their request arrived.
 #[derive(Debug, Default)]
 pub(super) struct PendingAnswers {
-    /// By the record that must commit first, in ascending order.
+    /// Keyed by the record that must commit first, in ascending order.
     by_record: VecDeque<(u64, PendingAnswer)>,
-    /// The barrier that is under way, and the answers it covers, each with the last record that it saw.
+    /// The barrier in flight, and the answers that it covers, each with the last record that it read.
     under_way: Option<(u64, Vec<(u64, PendingAnswer)>)>,
     /// Answers for the next barrier. A barrier proves nothing about requests that arrived after it began.
     next_barrier: Vec<(u64, PendingAnswer)>,
@@ -435,8 +435,8 @@ impl PendingAnswers {
         self.by_record.insert(place, (sequence, waiting));
     }
 
-    /// Holds an answer back until a barrier that begins later has held. It has seen the record `sequence`, which may
-    /// be in flight.
+    /// Holds an answer until a barrier that starts after this call succeeds. The answer has read the record `sequence`,
+    /// which may be in flight.
     fn after_barrier(&mut self, sequence: u64, waiting: PendingAnswer) {
         self.next_barrier.push((sequence, waiting));
     }
@@ -452,17 +452,17 @@ impl PendingAnswers {
         self.under_way.is_none() && !self.next_barrier.is_empty()
     }
 
-    /// A barrier begins: it covers all that wait for one.
+    /// Starts a barrier, which covers all answers that wait for one.
     pub(super) fn begin_barrier(&mut self, ticket: u64) {
         self.under_way = Some((ticket, std::mem::take(&mut self.next_barrier)));
     }
 
-    /// Whether a barrier is the one under way.
+    /// Whether this is the barrier in flight.
     pub(super) fn awaits(&self, ticket: u64) -> bool {
         self.under_way.as_ref().is_some_and(|(under_way, _)| *under_way == ticket)
     }
 
-    /// Takes the answers of the barrier that has just held. Each may be released once the record that it read has
+    /// Takes the answers of the barrier that has just succeeded. Each may be released once the record that it read has
     /// committed.
     pub(super) fn barrier_held(&mut self) -> Vec<(u64, PendingAnswer)> {
         self.under_way.take().map_or_default(|(_, covered)| covered)

@@ -40,7 +40,7 @@ pub(super) struct CachedEntity {
     used: bool,
     /// Index of the write of its head within the record `written_by`.
     pub(super) written_at: u32,
-    /// Sequence number of the last record that wrote its head.
+    /// Sequence number of the last record that wrote the entity's head.
     pub(super) written_by: u64,
 }
 
@@ -224,7 +224,7 @@ impl EphemeralRows {
         hasher.write_u64(self.seed);
         hasher.write(key);
         let hash = hasher.finish();
-        // A table uses the lowest and the highest bits itself.
+        // The hash table uses the lowest and highest bits, so the table is chosen by a middle byte.
         (usize::from(hash.to_le_bytes()[5]) % TABLES, hash)
     }
 }

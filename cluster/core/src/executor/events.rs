@@ -125,7 +125,7 @@ impl EventLog {
         self.segments.iter().filter(|(_, it)| !it.is_gap())
     }
 
-    /// How many events follow a position. After a restore, only those count that are still kept.
+    /// The number of events after a position. After a restore, only retained events count.
     fn lag(&self, position: Offset) -> u64 {
         if self.end() < RESTORED_MIN {
             return self.last.0.saturating_sub(position.0);

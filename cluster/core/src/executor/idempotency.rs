@@ -43,7 +43,7 @@ pub(super) struct ReplyCache {
 #[derive(Debug, Default)]
 struct SenderReplies {
     acknowledged: u64,
-    /// Time of its last command, by the clock of the shard.
+    /// Time of the sender's last command, by the shard's clock.
     heard: Time,
     /// Replies from number `acknowledged + 1` on.
     replies: VecDeque<Option<CachedReply>>,
@@ -79,7 +79,7 @@ pub(super) enum ReplyLookup {
 }
 
 impl ReplyCache {
-    /// Looks a command up.
+    /// Looks up a command by its sender and number.
     pub(super) fn look_up(&self, sender: u64, number: u64, birth: Time, now: Time) -> ReplyLookup {
         let acknowledged = self.senders.get(&sender).map_or(0, |sender| sender.acknowledged);
         if number <= acknowledged {
@@ -240,7 +240,7 @@ impl ReplyCache {
         let acknowledged = u64::from_bytes(row).expect("written by `take_removals`");
         let kept = self.senders.entry(sender).or_default();
         (kept.acknowledged, kept.heard) = (acknowledged, now);
-        // Expires like a reply.
+        // The acknowledged number expires like a reply.
         self.by_age.push_back((now, sender, acknowledged));
     }
 

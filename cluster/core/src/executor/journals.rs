@@ -37,7 +37,7 @@ const PRESSURE_PAUSE: Duration = Duration::from_millis(10);
 #[derive(Default)]
 pub(super) struct Journals {
     pub(super) open: BTreeMap<Address, OpenJournal>,
-    /// The entities whose next work waits for the end of a journal, or of a suspension.
+    /// Entities whose next work is blocked until a journal or a suspension ends.
     pub(super) held: BTreeSet<Address>,
     /// See [`Executor::wind_down`].
     pub(super) is_winding_down: bool,
@@ -141,7 +141,7 @@ impl Executor {
                 effects,
             ));
         }
-        // Streams are read without a turn of their entity, so they stay in the command's record.
+        // Streams are read without going through their entity's queue, so their writes stay in the command's record.
         let mut rows = take(&mut effects.rows);
         (effects.rows, effects.table_bytes) = (rows.split_off(&[Part::Stream as u8][..]), 0);
         self.detaching.results.insert(address.clone(), (ran, effects));
@@ -192,7 +192,7 @@ impl Executor {
     pub(super) fn due_journals(&self) -> impl Iterator<Item = &Address> {
         let may_write = self.admission != Admission::None;
         let may_save = may_write && !self.splits.is_copy_behind();
-        // The other half is left to the commands of durable entities.
+        // Journals use at most half of the records in flight; the rest is reserved for commands of durable entities.
         let may_pipeline = self.flight.count() < self.setup.knobs.records_in_flight_max / 2;
         let is_due = move |journal: &OpenJournal| match journal.stage {
             _ if self.journals.is_winding_down => false,
@@ -304,7 +304,7 @@ impl Executor {
                 return rows.peek().is_some();
             }
             (JournalStage::Ending, _) => {
-                // Older versions of the rows may be kept there for the fetches of other entities.
+                // The overlay may still hold older versions of these rows, for pending fetches of other entities.
                 self.overlay
                     .forget(&storage::join(&storage::entity_prefix(of), &[Part::Row as u8]));
                 return false;
@@ -339,7 +339,7 @@ impl Executor {
     }
 }
 
-/// The number after that of the last part.
+/// The part number that follows the last part.
 fn end_of(parts: &[(Bytes, Bytes)]) -> u64 {
     parts.last().and_then(|it| it.0.last_chunk()).map_or(0, |it| u64::from_be_bytes(*it) + 1)
 }

@@ -249,11 +249,11 @@ pub(super) struct InboundEnvelope {
     number: u64,
     /// Time of the record that sent it.
     pub(super) time: Time,
-    /// Each without its targets, and with its sender as a caller.
+    /// Each parcel without its targets, and with its sender as the caller.
     parcels: Vec<(Parcel, Caller)>,
     /// The index of each message's parcel, and its receiver.
     messages: Vec<(usize, Address)>,
-    /// By the index of the message.
+    /// Trace contexts, keyed by message index.
     traces: BTreeMap<usize, Trace>,
 }
 
@@ -312,13 +312,13 @@ impl InboundEnvelope {
 /// The result of receiving an envelope.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum EnvelopeArrival {
-    /// It is buffered, and the caller must enqueue the link.
+    /// The envelope is buffered, and the caller must enqueue the link.
     Queue,
-    /// It is buffered, and the link is already enqueued.
+    /// The envelope is buffered, and the link is already enqueued.
     Kept,
-    /// It was handled before: the sender has missed an acknowledgement.
+    /// The envelope was handled before: the sender has missed an acknowledgement.
     Repeated,
-    /// It cannot be handled yet: an earlier one is missing, it is already buffered, or it is beyond the window.
+    /// The envelope cannot be handled yet: an earlier one is missing, it is already buffered, or it is beyond the window.
     Early,
 }
 

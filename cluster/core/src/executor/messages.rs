@@ -174,7 +174,7 @@ impl Executor {
                 self.batch.write(key.clone(), None);
                 self.batch.commands += 1;
             }
-            // A timer may wait for long, and the messages in its mailbox must not.
+            // A postponed timer may wait long, and must not block the messages in its mailbox.
             AttemptResult::Postpone | AttemptResult::Hold if caller == Caller::Itself => {
                 self.leave_mailbox(key, &self.due[key].clone());
             }
@@ -291,7 +291,7 @@ impl Executor {
         may_wait: bool,
     ) -> Option<AttemptResult> {
         let may_wait = may_wait && self.setup.shard != META && !probe::mutant!(QuarantineDropsWork);
-        // A sender that has asked for refusals gets one, like the caller of a request.
+        // A sender that has requested refusals gets one, like the caller of a request.
         if may_wait && *failure == Failure::Panicked && message.refused.is_none() {
             self.note_panic(run, panic);
         } else if may_wait && *failure == Failure::Unreadable {
@@ -362,8 +362,7 @@ impl Executor {
         command.expect("looked up before it ran")
     }
 
-    /// Handles an undeliverable message: notifies its sender, if that asked for it; otherwise stores
-    /// a dead letter.
+    /// Handles an undeliverable message: notifies its sender, if that requested refusals; otherwise stores a dead letter.
     pub(super) fn give_up(&mut self, message: &InboundMessage<'_>, problem: &Problem) {
         self.spans.give_up(problem.class.code, message.refused.is_some());
         if let Some(refused) = message.refused {
@@ -418,13 +417,13 @@ const OVERHEAD_BYTES: usize = 256;
 /// The mailboxes of a shard.
 #[derive(Default)]
 pub(super) struct EntityMailboxes {
-    /// By the key of the receiver.
+    /// Keyed by the receiver's entity key.
     lines: BTreeMap<Vec<u8>, EntityMailbox>,
     bytes: usize,
     /// The links that have waited for mailbox space. Each may add one message, even if another link took the space
     /// first.
     waited: BTreeSet<ShardId>,
-    /// The links whose next message has had a detached run while there was no room.
+    /// Links whose next message ran detached while the mailboxes were full.
     pub(super) running: BTreeSet<ShardId>,
 }
 

@@ -29,7 +29,7 @@ pub trait Monitor: Send + Sync {
     /// The faults that have ended processes of this node or another, until their shards have stored them.
     fn faults(&self) -> Vec<HandlerFault>;
 
-    /// Whether the handler has ended this node for so many entities that it must run for no other.
+    /// Whether the handler is disabled: it has crashed this node for too many entities.
     fn is_disabled(&self, run: &HandlerRun<'_>) -> bool;
 }
 
@@ -43,7 +43,7 @@ pub struct HandlerRun<'a> {
     pub is_query: bool,
     /// The time that the handler sees.
     pub at: Time,
-    /// Whether it runs beside the shard, so that only its own entity waits for it.
+    /// Whether the run is detached from the shard's thread, so that it blocks only its own entity.
     pub is_detached: bool,
 }
 

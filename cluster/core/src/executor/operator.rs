@@ -561,7 +561,7 @@ impl Executor {
     }
 }
 
-/// Empties each value that the asking node would upgrade to show it.
+/// Empties each value that the requesting node would upgrade to show it.
 fn omit_old_layouts(contents: &mut EntityContents, descriptor: &KindDescriptor) {
     /// No type has this version. The error names the newest one that it has.
     const UNKNOWN: [u8; 2] = u16::MAX.to_le_bytes();

@@ -25,7 +25,7 @@ use crate::storage;
 /// Most bytes of a reason that are kept.
 const REASON_BYTES_MAX: usize = 1_000;
 
-/// Most entities whose panics are counted. A count is left over only if the next attempt ends in another way.
+/// Most entities with a panic counter. A counter leaks only if the next attempt ends without a panic.
 const COUNTED_MAX: usize = 10_000;
 
 /// Most expired releases that one release removes.
@@ -44,7 +44,7 @@ pub(super) struct Quarantines {
     releasing: BTreeMap<Address, u64>,
     /// Consecutive panics of the timer or message that has its entity's turn.
     pub(super) panics: BTreeMap<Address, u32>,
-    /// By the key of the receivers.
+    /// Parked work, keyed by the receiver's entity key.
     parked: BTreeMap<Vec<u8>, ParkedWork>,
     parked_bytes: usize,
     pub(super) parked_timers: usize,
@@ -54,7 +54,7 @@ struct PartialQuarantine {
     since: Time,
     /// The reason of the first work that was parked.
     reason: String,
-    /// The senders whose messages are parked. `None` stands for the timers.
+    /// Senders whose messages are parked. `None` means the entity's timers.
     senders: BTreeSet<Option<Address>>,
 }
 
@@ -74,13 +74,13 @@ impl Quarantines {
         }
     }
 
-    /// After loading: forgets the entities of other shards.
+    /// Drops the entities of other shards, after loading.
     pub(super) fn retain(&mut self, is_own: impl Fn(&Address) -> bool) {
         self.entities.retain(|it, _| is_own(it));
         self.released.retain(|it, _| is_own(it));
     }
 
-    /// Whether the entity has been released lately, so that work from its quarantine may be left.
+    /// Whether the entity was released recently, so that work from its quarantine may remain.
     pub(super) fn was_released(&self, entity: &Address) -> bool {
         self.released.contains_key(entity)
     }
@@ -137,7 +137,8 @@ impl Executor {
             && all.parked.get(key).is_none_or(|it| it.bytes < knobs.outbox_bytes_soft)
     }
 
-    /// A timer or message has panicked. The next attempt sees another time and other random numbers, so there are a few.
+    /// Counts a panic of a timer or message. It is retried a few times, because each attempt sees another time and
+    /// other random numbers.
     pub(super) fn note_panic(&mut self, run: &CommandRun<'_>, text: &str) {
         let panics = &mut self.quarantines.panics;
         if panics.len() > COUNTED_MAX {
@@ -149,7 +150,7 @@ impl Executor {
             return;
         }
         let cause = format!("panicked: {text}");
-        // A message may carry bad input from a client, which must not close the entity for all others.
+        // A message may carry a client's bad input, which must not quarantine the entity for all other callers.
         if *run.caller == Caller::Itself {
             self.quarantine_for(run, &cause);
         } else {
@@ -260,7 +261,7 @@ impl Executor {
         }
         released.insert(row.entity.clone(), since);
         let row = Quarantined { since, state: QuarantineState::Released, ..row };
-        // The previous release would take the row for a quarantine.
+        // The previous release would misread this row as an active quarantine.
         let stored = release.is_finalized().then(|| encode(&row, release));
         self.batch.write(storage::quarantine(&row.entity), stored);
     }

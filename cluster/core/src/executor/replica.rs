@@ -31,7 +31,7 @@ pub struct ReplicaSnapshot<'a> {
     /// An earlier time at which the answer has to be the same. For a strong read it is that of the last record: commands
     /// since then may not be in the log yet, and one of them may have renewed what seems to have expired.
     pub since: Option<Time>,
-    /// Whether the queries have taken so long that they are left to the leader.
+    /// Whether the queries have exceeded their time budget, and fall back to the leader.
     pub is_late: &'a dyn Fn() -> bool,
     pub monitor: Option<&'a dyn Monitor>,
 }

@@ -219,7 +219,7 @@ impl Executor {
         Ok(CredentialRowPage { rows, next: Some(from) })
     }
 
-    /// None if the row of a key is wanted; otherwise the next key whose row may be.
+    /// None if the row of this key must be read; otherwise the next key worth seeking to.
     fn skip_from(&self, key: &[u8], class: Option<Class>) -> Option<Vec<u8>> {
         let (slot, kind) = <(u16, u16)>::from_bytes(&key[..4]).expect("every key has both");
         let descriptor = self.setup.registry.kind(kind).filter(|it| it.has_credentials());

@@ -33,7 +33,7 @@ pub(super) struct RowCache {
     entities: BTreeMap<EntityHash, Box<EntityRows>>,
     bytes: usize,
     bytes_max: usize,
-    /// The hash that was evicted last.
+    /// The clock hand: the hash that was evicted last.
     hand: EntityHash,
     /// In simulations: the record that was open when a cached read first differed from the rows.
     differed_in: Option<u64>,
@@ -50,10 +50,10 @@ pub(super) struct ReadThroughRows<'a> {
     pub(super) sequence: u64,
 }
 
-/// What is cached of one entity. Keys begin with a [`Part`].
+/// The cached rows of one entity. Keys begin with a [`Part`].
 struct EntityRows {
     address: Address,
-    /// By the tag of the stream.
+    /// Stream lengths, keyed by stream tag.
     lengths: Vec<(u8, Option<Bytes>)>,
     /// Keys without a row, the oldest first.
     absent: VecDeque<Vec<u8>>,
@@ -280,7 +280,7 @@ impl TablePrefix {
         if start[0] != Part::Row as u8 || range.order != Order::Up {
             return None;
         }
-        // A scan that has reached its limit says nothing of the keys after its last row.
+        // A scan that has reached its limit proves nothing about the keys after its last row.
         let is_whole = rows.len() < range.limit;
         let end = if is_whole { range.to.clone() } else { [&rows.last()?.0[..], &[0]].concat() };
         let bytes =

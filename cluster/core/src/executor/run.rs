@@ -37,7 +37,7 @@ pub(super) struct CommandRun<'a> {
 /// The result of executing a command.
 #[expect(clippy::large_enum_variant, reason = "nearly every command replies")]
 pub(super) enum CommandResult {
-    /// The handler replied. The caller either accepts all of its effects or drops them all.
+    /// The handler replied. The caller commits or discards all of its effects together.
     Replied { reply: Bytes, time: Time, effects: Effects, changed: Option<ChangedState> },
     /// Its handler refused.
     Refused { refusal: Bytes, time: Time },
@@ -62,7 +62,8 @@ impl Executor {
         if self.quarantines.entities.contains_key(command.to) {
             return CommandResult::Failed(Failure::Quarantined);
         }
-        // Its caller knows that the cluster is finalized. Later commands must not drop what it stores in a new layout.
+        // The sender has seen the cluster finalized, so adopt that release: later commands must not drop what this one
+        // stores in a new layout.
         let release = self.setup.release;
         if self.setup.registry.is_unsupported(release, command.to.kind, command.command, false) {
             self.setup.release = release.finalized();
@@ -239,7 +240,7 @@ pub trait Workers: Send {
     /// Notes that a step begins to run handlers.
     fn begin_step(&mut self) {}
 
-    /// The part of `took` that a handler of this step has really used. The thread may have been preempted.
+    /// The part of `took` that a handler of this step spent on the CPU, without preemption.
     fn own_time(&self, took: Duration) -> Duration {
         took
     }
@@ -365,7 +366,7 @@ impl DetachedRun {
         });
         let fault = is_overdue.then(|| watched.fault(FaultCause::Timeout));
         if !matches!(ran, HandlerResult::Done { outcome: Outcome::Reply(_), .. }) {
-            // There may be millions, which would take the shard's thread long to free.
+            // Freed on this thread: there may be millions of rows, which would stall the shard's thread.
             self.effects.rows.clear();
         }
         FinishedRun(self, ran, fault)
@@ -417,7 +418,7 @@ impl Executor {
         self.detaching.workers = Some(workers);
     }
 
-    /// Takes back a detached run of this executor, which has taken so long.
+    /// Accepts the result of a detached run of this executor; `took` is its duration.
     pub fn finish(
         &mut self,
         FinishedRun(mut detached, mut ran, fault): FinishedRun,
@@ -427,7 +428,7 @@ impl Executor {
             return;
         }
         if let Some(fault) = fault {
-            // Roost's own handlers always end, but a client of a store can make one take minutes.
+            // Built-in handlers always terminate, but a client of a store can make one run for minutes.
             let is_request = !matches!(detached.caller, Caller::Entity(_) | Caller::Itself);
             if is_request && !APPLICATION_TAGS.contains(&detached.to.kind) {
                 ran = HandlerResult::Panicked(fault.cause.to_string());

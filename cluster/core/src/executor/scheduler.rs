@@ -127,7 +127,7 @@ impl Executor {
     }
 
     fn unblock(&mut self, address: &Address) {
-        // A command that has expired during its detached run has not taken the result.
+        // Discards the result that a command has left behind by expiring during its detached run.
         self.detaching.results.remove(address);
         self.decide_journal(address, JournalStage::Removing, JournalState::Void);
         self.queue.unblock(address, self.flight.committed);
@@ -292,7 +292,7 @@ pub(super) struct WorkQueue {
 
 #[derive(Debug, Default)]
 struct BlockedEntity {
-    /// The last record committed when the turn of its first waiter began.
+    /// The last committed record when the turn of the first waiter began.
     since: u64,
     /// The waiter whose turn has begun.
     first: Option<WorkItem>,
@@ -485,7 +485,7 @@ impl WorkQueue {
     /// Ends the turn of an entity's first waiter, so that the next one can run.
     fn unblock(&mut self, address: &Address, committed: u64) {
         let blocked = self.blocked.get_mut(address).expect("resumable entities are blocked");
-        // Otherwise the overlay would grow for as long as the entity has waiters.
+        // Advance `since`, or the overlay would grow for as long as the entity has waiters.
         blocked.since = committed;
         if blocked.waiters.is_empty() && blocked.links.is_empty() {
             self.blocked.remove(address);

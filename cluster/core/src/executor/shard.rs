@@ -71,12 +71,12 @@ pub struct Executor {
     pub(super) outbox: LinkOutbox,
     pub(super) inbox: LinkInbox,
     pub(super) mailboxes: EntityMailboxes,
-    /// How many more messages may send messages of their own although the outbox is full.
+    /// Remaining budget of messages that may send messages of their own although the outbox is full.
     pub(super) let_through: usize,
     /// Whether postponed work waits for fewer wake-ups, or for a release. It is retried after a pause, to avoid a busy
     /// loop.
     pub(super) is_backing_off: bool,
-    /// When a message first needed a later release. A new leader may meet old messages before it hears of that release.
+    /// When a message first needed a later release. A new leader may meet old messages before it learns of that release.
     pub(super) release_missed_at: Option<Time>,
     pub(super) wake_ups: BTreeMap<(Time, Bytes), WakeUp>,
     /// Whether wake-ups wait although they are due.
@@ -104,18 +104,18 @@ pub struct Executor {
 pub(super) enum ExecutorPhase {
     /// No step has run yet.
     New,
-    /// It has asked to take the shard over.
+    /// The claim of the shard is pending.
     Claiming,
-    /// It loads the state that has to be in memory.
+    /// Loading the state that has to be in memory.
     Loading,
-    /// It waits for a barrier to confirm that no other activation has begun during loading.
+    /// Waiting for a barrier to confirm that no other activation has begun during loading.
     Confirming {
         /// Ticket of the confirming barrier.
         ticket: u64,
     },
-    /// It handles commands.
+    /// Handling commands.
     Serving,
-    /// It has lost the shard.
+    /// The shard is lost.
     Ended,
 }
 
@@ -571,7 +571,7 @@ impl Executor {
             self.load_journal(decode(row));
         } else if is(Class::Quarantine) {
             let quarantined: super::stored::Quarantined = decode(row);
-            // An entity of a retired kind could never be released.
+            // Skip retired kinds: their entities could never be released.
             if self.setup.registry.kind(quarantined.entity.kind).is_some() {
                 self.quarantines.load(quarantined);
             }

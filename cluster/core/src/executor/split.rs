@@ -67,11 +67,11 @@ pub(super) struct SplitState {
     /// When the scan may read its next page.
     reads_at: Time,
     is_cleared: bool,
-    /// Whether the copy has come so close to its end that volatile entities are saved.
+    /// Whether the copy is in its closing phase, in which volatile entities are saved.
     pub(super) is_closing: bool,
     /// When closing has begun, or last saved something.
     pub(super) progressed_at: Time,
-    /// When closing has timed out, until it may begin again.
+    /// When the closing phase timed out; set until it may be retried.
     timed_out_at: Option<Time>,
     /// The bytes that the child lacked at the last check.
     lag_bytes: usize,
@@ -332,7 +332,7 @@ impl Executor {
         if envelopes == 0 || awaited != self.splits.awaited.0 {
             self.splits.awaited = (awaited, self.now);
         }
-        // Volatile entities do not wait for a child that is down.
+        // Do not keep volatile entities suspended while the child is down.
         let is_responsive = self.now.since(self.splits.awaited.1) < SUSPENSION_TTL;
         self.splits.is_closing &= is_responsive;
         self.splits.lag_bytes = bytes + walk.bytes();
@@ -340,7 +340,7 @@ impl Executor {
             return walk.bytes() > SPLIT_BACKLOG_BYTES_MAX;
         }
         let is_close = walk.is_read() && self.splits.lag_bytes <= HANDOVER_BYTES_MAX;
-        // Requests would wait for the first election of the child.
+        // Close only once the child serves, or requests would wait for its first election.
         let is_serving = self.outbox.is_acknowledged(child, self.splits.first_envelope);
         self.splits.is_closing |=
             is_close && is_serving && is_responsive && self.splits.timed_out_at.is_none();
@@ -421,7 +421,7 @@ pub(crate) enum Control {
     After { shard: ShardId, number: u64 },
     /// To a new shard: the link waits for a [`Control::Release`] of its sender.
     Hold,
-    /// To a parent: the sender sends it nothing more for this child.
+    /// To a parent: the sender now routes directly to this child.
     Switch { child: ShardId },
     /// To a child: all messages that `sender` had sent through the parent have been forwarded.
     Release { sender: ShardId },
@@ -517,7 +517,7 @@ pub(super) struct RangeScan {
     ranges: Vec<(Bytes, Bytes)>,
     /// All keys before this one have been read.
     cursor: Bytes,
-    /// The last record whose writes were not noted. Nothing is read before it has committed.
+    /// The last record whose writes were not tracked. Nothing is read before it has committed.
     begins_after: u64,
     /// Ticket and range of the read under way.
     fetch: Option<(u64, Range)>,
@@ -565,7 +565,7 @@ impl RangeScan {
         self.fetch.as_ref().is_some_and(|(it, _)| *it == ticket)
     }
 
-    /// Adds the rows of a fetch. A write that was noted meanwhile is at least as new, and wins.
+    /// Adds the rows of a fetch. A write that was tracked meanwhile is at least as new, and wins.
     pub(super) fn fetched(&mut self, rows: Vec<(Bytes, Bytes)>) {
         let Some((_, range)) = self.fetch.take() else { return };
         let last = rows.last().filter(|_| rows.len() == range.limit);

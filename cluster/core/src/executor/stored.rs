@@ -66,13 +66,13 @@ pub(super) struct Quarantined {
 #[data]
 #[derive(Copy, PartialOrd)]
 pub(super) enum QuarantineState {
-    /// A command has failed, so the entity runs no commands.
+    /// A command has failed: the entity answers queries, but runs no commands.
     AnswersQueries,
-    /// It runs no handler at all.
+    /// The entity runs no handler.
     Closed,
     /// Its code has crashed or hung. The cause may be its `Default` or an upgrade, so not even inspection runs those.
     Crashed,
-    /// It runs all handlers again.
+    /// The entity runs all handlers again.
     Released,
 }
 
@@ -84,7 +84,7 @@ pub(super) struct QuarantinedV1 {
 }
 
 impl Upgrade<QuarantinedV1> for Quarantined {
-    /// A crash may have been the cause, and would end the next leader too.
+    /// The old layout has no cause, so assume a crash, which would also end the next leader.
     fn up(QuarantinedV1 { entity, since, panic }: QuarantinedV1) -> Self {
         Self { entity, since, reason: panic, state: QuarantineState::Crashed }
     }

@@ -88,7 +88,7 @@ impl RowSource for ShardReader<'_> {
 
 /// The rows of a durable entity.
 pub(super) struct DurableRows<'a> {
-    /// Those of its shard.
+    /// The rows of the entity's shard.
     pub(super) rows: &'a dyn RowSource,
     pub(super) entity: &'a Address,
 }

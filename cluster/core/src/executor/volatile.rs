@@ -32,7 +32,7 @@ pub(super) struct VolatileEntities {
     pub(super) is_suspended: bool,
     /// See [`Executor::saving_steps`].
     pub(super) steps: u64,
-    /// When a suspension was last asked for.
+    /// When a suspension was last requested.
     asked_at: Option<Time>,
 }
 

@@ -98,8 +98,8 @@ pub struct Assignment {
     pub members: Vec<Member>,
 }
 
-/// Asks for the newest replica generation that was allocated. It shows whether a group or some cluster metadata is
-/// newer than the answer.
+/// Reads the newest replica generation that was allocated. It shows whether a group or some cluster metadata is newer
+/// than the answer.
 #[data]
 pub struct CountLives {}
 
@@ -239,9 +239,9 @@ pub struct PinShard {
 #[data]
 #[derive(Copy)]
 pub struct BlobStores {
-    /// The one that takes new blobs.
+    /// The store that takes new blobs.
     pub current: Id,
-    /// The one before it, until all its blobs have moved.
+    /// The previous store, until all its blobs have moved.
     pub previous: Option<Id>,
 }
 
@@ -253,7 +253,7 @@ pub struct SetBlobStores {
     pub after: BlobStores,
 }
 
-/// Asks for the cluster's state, nodes and assignments.
+/// Reads the cluster's state, nodes and assignments.
 #[data]
 pub struct Describe {}
 
@@ -418,7 +418,7 @@ impl Starts {
         self.marks.drain(..forgotten);
     }
 
-    /// Undoes the last start.
+    /// Reverts the last start.
     pub fn take_back(&mut self) {
         if self.marks.pop().is_some() {
             self.count = self.count.saturating_sub(1);

@@ -25,7 +25,7 @@ pub struct BackupState {
     pub cluster: Id,
     /// The node that holds the backup lease, and its expiry.
     pub lease: Option<(NodeId, Time)>,
-    /// The moment of the newest complete backup.
+    /// The time of the newest complete backup.
     pub newest: Option<Time>,
 }
 
@@ -40,7 +40,7 @@ pub struct LeaseBackup {
 #[data]
 pub struct EndBackup {
     pub node: NodeId,
-    /// The moment of the backup, if it is complete.
+    /// The time of the backup, if it is complete.
     pub reached: Option<Time>,
 }
 

@@ -47,9 +47,9 @@ tables! {
 #[data]
 pub struct ShardGroupPlacement {
     pub group: GroupId,
-    /// How often it has migrated.
+    /// How often the shard has migrated.
     pub epoch: u32,
-    /// The group that it has left, and when. That group keeps its log for readers that lag.
+    /// The group that the shard has left, and when. That group keeps its log for readers that lag.
     pub former: Option<(GroupId, Time)>,
     /// The migration under way.
     pub migration: Option<Migration>,

@@ -376,7 +376,7 @@ impl ClusterMetadata {
                 }
             }
         }
-        // A group that is being emptied moves only if it must.
+        // A group that is being emptied stays on its nodes while they are all candidates.
         for group in self.assignments.keys().filter(|it| !grouping.contains_key(it)) {
             let held: Vec<_> =
                 self.group_members(*group).iter().map(|it| NodeId(it.node)).collect();
@@ -437,7 +437,7 @@ impl ClusterMetadata {
         }
         let mut pool = Vec::from_iter(self.grouping());
         pool.retain(|(group, shards)| *group != META.0 && self.common_pin(shards).is_none());
-        // Dedicated groups come first: they can take no shard.
+        // Dedicated groups sort first: they cannot take another shard.
         pool.sort_by_key(|(group, shards)| (is_shared(*group), shards.len()));
         let shards: usize = pool.iter().map(|it| it.1.len()).sum();
         let wanted = self.groups_wanted(setting).min(shards);

@@ -95,7 +95,7 @@ fn an_activation_that_lost_the_shard_while_it_was_loading_never_serves() {
         world.shards[0].memory.delay_fetches(3);
         world.crash(0);
         for _ in 0..10 {
-            // Each loads a little, and another one claims the shard before it is done.
+            // Each executor loads a part, and is superseded before it is done.
             world.step();
             world.shards[0].memory.advance();
             let (mut memory, seat) = (std::mem::take(&mut world.shards[0].memory), 90);

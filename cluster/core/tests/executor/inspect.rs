@@ -89,7 +89,7 @@ impl Lamp {
 
 /// A world in which lamp 1 is quarantined.
 fn broken() -> World {
-    // One message fills the room for those that wait.
+    // A single message exceeds the limit for parked messages.
     let knobs = ExecutorLimits { outbox_bytes_soft: 100, ..ExecutorLimits::default() };
     let (mut world, mut registry) = (World::with(1, knobs), Registry::default());
     registry.add::<Lamp>();

@@ -173,7 +173,7 @@ fn saving_does_not_wait_for_each_record() {
     for _ in 0..10 {
         world.step_without_completions(0);
     }
-    // One record has the header.
+    // One of the records in flight holds the journal's header.
     let executor = &world.shards[0].executor;
     assert_eq!((executor.status().in_flight, executor.saving_steps()), (4, 3));
 }

@@ -26,7 +26,7 @@ fn a_wake_up_never_comes_before_its_time() {
 
 #[test]
 fn at_the_limit_of_wake_ups_they_replace_themselves_or_wait_without_keeping_the_shard_busy() {
-    // Eight may wait.
+    // The limit allows eight pending wake-ups.
     for (doublings, per_second) in [(3, 8), (9, 0)] {
         let mut world = World::with(
             1,
@@ -66,7 +66,7 @@ fn a_repeated_or_lost_envelope_changes_nothing() {
     }
     let sent: Vec<_> = world.wire.drain(..).collect();
     assert_eq!(sent.len(), 3);
-    // The last one first, the second one twice, the first one lost.
+    // Deliver the last envelope first and the second twice, and lose the first.
     for n in [2, 1, 1] {
         let (to, envelope) = sent[n].clone();
         world.shards[to.0 as usize].executor.input(envelope);

@@ -32,7 +32,7 @@ impl Default for Diary {
 #[data]
 struct Write(u64);
 
-/// Sets a timer that writes the number after so many seconds.
+/// Sets a timer that writes the number after this many seconds.
 #[data]
 struct WriteLater(u64, u64);
 

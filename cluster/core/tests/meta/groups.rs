@@ -1,4 +1,4 @@
-//! Which Raft groups the shards are in.
+//! Assignment of shards to Raft groups.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! What is marked as new in a release waits until the cluster is finalized.
+//! Commands, queries and events that are marked as new wait until the cluster is finalized.
 
 use entity::builtin::prelude::*;
 use entity::operation::{NOT_FINALIZED, Step, not_finalized};

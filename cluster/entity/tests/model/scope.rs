@@ -1,4 +1,4 @@
-//! The surroundings of a handler that runs without an executor.
+//! The environment of a handler that runs without an executor.
 
 use bytes::Bytes;
 use entity::registry::Registry;

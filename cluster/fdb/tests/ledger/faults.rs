@@ -1,4 +1,4 @@
-//! Commits in doubt, and a database that is locked, throttled or away.
+//! Commits in doubt, and a database that is locked, throttled or unreachable.
 
 use std::sync::Arc;
 use std::time::Duration;

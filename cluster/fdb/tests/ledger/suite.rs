@@ -103,7 +103,7 @@ pub(crate) async fn check_largest_record(fdb: &Fdb) {
     }
     assert!(read == sealed && position == at);
 
-    // One hold has run out by the time of the next record, and another is ended.
+    // One hold has expired by the time of the next record, and another is ended.
     fdb.hold(SHARD, "other", u64::MAX, Time::MAX).await.unwrap();
     fdb.commit(SHARD, &[next(at, Vec::new())]).await;
     assert_eq!(fdb.records(SHARD, first).await, Ok(None));

@@ -136,7 +136,7 @@ fn two_with_one_identity_take_turns() {
             assert!(world.trace.count(&logged) > 0, "nobody is told");
             let cut = ["not connected peer=1", "the same node has connected again"];
             assert!(world.trace.count(&cut) > 0, "the earlier is cut");
-            // Each turn is a pause of one of them, at least half of the longest in the end.
+            // Each turn takes one backoff pause, which grows to at least half of the maximum.
             let turns_max = 2 * duration.as_millis() / (PAUSE_MAX / 2).as_millis() + 12;
             assert!(turns > 4 && turns as u128 <= turns_max, "{turns} turns, {turns_max} at most");
             one.heard.check_each();

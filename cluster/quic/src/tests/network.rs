@@ -35,7 +35,7 @@ pub(super) struct DatagramFaults {
     pub(super) bytes_max: usize,
 }
 
-/// A datagram on its way.
+/// A datagram in flight.
 #[derive(Clone)]
 pub(super) struct Datagram {
     pub(super) from: SocketAddr,

@@ -51,7 +51,7 @@ impl Stranger {
         self.begin(number, at).await
     }
 
-    /// Dials a node, and says hello.
+    /// Connects to a node, and sends the hello.
     pub(super) async fn meet(
         &self,
         number: u32,
@@ -63,7 +63,7 @@ impl Stranger {
         let hello = Hello { versions, life: 7, purpose: ConnectionPurpose::Messages };
         send.write_all(&hello.encode()).await.expect("it listens");
         let mut version = [0; 2];
-        // Refused, if there is none.
+        // No version arrives if the node has refused the hello.
         receive.read_exact(&mut version).await.ok();
         connection
     }

@@ -57,7 +57,7 @@ struct FollowerState {
     source: FollowedShard,
     /// Signals a new subscription.
     woken: Arc<Notify>,
-    /// Whether it is polled seldom.
+    /// Whether the shard is polled at the slower interval.
     is_resting: bool,
 }
 
@@ -189,7 +189,7 @@ impl Follower {
 
     /// Looks up a query in the cache. An answer is at most [`super::source::TRUST`] old.
     pub(crate) fn kept(&self, shard: ShardId, request: &Request) -> CachedQueryLookup {
-        // Its changes may come from another shard by now.
+        // During a split, invalidations may already come from another shard.
         if self.0.router.roster().next_shard_for(&request.to).is_some() {
             return CachedQueryLookup::Nothing;
         }

@@ -250,7 +250,7 @@ impl FollowedShard {
         self.streams.is_empty() && now - self.wanted > IDLE_MAX
     }
 
-    /// Whether a frame is on its way.
+    /// Whether a frame is in flight.
     pub(crate) fn awaits_frame(&self) -> bool {
         self.promised.is_some()
     }
@@ -277,7 +277,7 @@ pub enum Event {
     Item(Offset, Bytes),
     /// Earlier items are no longer stored; the stream resumes at this offset.
     Gap(Offset),
-    /// The shard has been silent for seconds: items may be delayed. They arrive once it is heard again.
+    /// The shard has been silent for seconds: items may be delayed. They arrive once it responds again.
     Silence,
 }
 

@@ -24,7 +24,7 @@ const FORMER_KEPT: Duration = Duration::from_mins(2);
 /// Pause after a migration that had no room, or was aborted. Each abort in a row doubles it.
 const RETRY_PAUSE: Duration = Duration::from_secs(15);
 
-/// A node of the target needs free space for so many times the rows of the shard, beside its reserve.
+/// A node of the target needs free space for this many times the rows of the shard, beside its reserve.
 const ROOM_FACTOR: u64 = 2;
 
 /// A shard that did not fit is counted anew after this time, since it may have shrunk.
@@ -137,7 +137,7 @@ impl<'a> MigrationPlanner<'a> {
     async fn fits(&mut self, shard: ShardId, bytes_max: u64) -> Option<bool> {
         let (router, now) = (&self.parts.router, self.now());
         let (known, counted) = (router.roster(), self.counted.take());
-        // Mostly there is room for all that a node of the source stores.
+        // Fast path: usually the target has room for everything that a source node stores.
         let sources = self.spaces(&nodes(&known, known.group_of(shard))).await;
         if sources.iter().all(|it| it.as_ref().is_some_and(|it| it.used <= bytes_max)) {
             return Some(true);

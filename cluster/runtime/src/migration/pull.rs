@@ -1,7 +1,7 @@
 //! Pull of a shard from the replicas of its source group. Any of them can answer any request.
 //!
 //! A page of rows is read after the records that come with it, so it may be newer than they are, and never older. Later
-//! records even that out.
+//! records make the copy consistent.
 
 use std::io;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::host::HostParts;
 
 pub(crate) const SERVICE: &str = "shards.pull";
 
-/// Timeout of a call, after which the next replica is asked.
+/// Timeout of a call, after which the next replica is tried.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a replica keeps the entries that were not pulled.
@@ -28,7 +28,7 @@ const HOLD_TTL: Duration = Duration::from_mins(1);
 /// Most reads of the log for one answer, each of about a MiB.
 const READS_MAX: usize = 64;
 
-/// An answer ends above so many bytes of records.
+/// Size of records at which a response is closed, in bytes.
 const RECORDS_BYTES: usize = 1 << 20;
 
 /// Request for the records and rows of a shard in one group, from the progress of the copy on.
@@ -101,7 +101,7 @@ fn read(
     let is_behind = end.index < now.index;
     let mut fence = replica.group.head().fence;
     replica.read(end, |rows| {
-        // The log comes first, and an answer has to fit into a message.
+        // Records take priority over rows, and the response has to fit into one message.
         if !is_behind && bytes <= RECORDS_BYTES {
             let page = rows.page(&mut next, probe::knob!(PartBytes, 2 * SPLIT_STEP_BYTES))?;
             writes.extend(page.into_iter().map(|(key, row)| Write { key, value: Some(row) }));

@@ -21,7 +21,7 @@ use crate::leadership::Tenant;
 use crate::ledgers::OpenLedger;
 use crate::meta;
 
-/// Pause after a pull that has brought nothing. It grows by as much each time, up to [`PAUSE_MAX`].
+/// Pause after a pull that returned nothing. It grows by as much each time, up to [`PAUSE_MAX`].
 const PAUSE: Duration = Duration::from_millis(1);
 
 /// Longest pause between pulls, and that while the engine or the disk can take nothing.
@@ -115,7 +115,7 @@ impl Tenant {
         self.report(epoch - 1, MigrationStep::Arrive).await
     }
 
-    /// Copies until the source is sealed, and asks for that once little is left. Returns the last fence and time there.
+    /// Copies until the source is sealed, and requests the seal once little is left. Returns the last fence and time there.
     async fn copy(&self, claim: &mut MigrationClaim<'_>, mut pull: Pull) -> Option<(Fence, Time)> {
         let (epoch, mut futile, mut purged) = (pull.epoch + 1, 0, 0);
         let mut is_sealing = self.is_sealing(&self.parts.router.roster(), epoch);
@@ -168,7 +168,7 @@ impl Tenant {
         None
     }
 
-    /// Leaves most of the engine to the shards that serve.
+    /// Throttles the copy, so that most of the engine's capacity is left to the serving shards.
     async fn throttle(&self, bytes: usize) {
         let context = self.group.context();
         context

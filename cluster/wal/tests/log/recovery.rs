@@ -26,7 +26,7 @@ fn recorded(seed: u64) -> (Vec<FolderOperation>, Vec<BTreeMap<u32, usize>>, Hist
     let mut sync = |writer: &mut Writer, counts: BTreeMap<u32, usize>| {
         writer.sync().unwrap();
         let before = acknowledged.last().cloned().unwrap_or_default();
-        // A mark behind the fsync is the last step: all steps before it know nothing of these.
+        // The durability marker after the fsync is the last step; no earlier step has acknowledged these writes.
         acknowledged.resize(folder.steps().len() - 1, before);
         acknowledged.push(counts);
     };
@@ -164,7 +164,7 @@ fn check_broken(folder: &Arc<dyn Folder>, models: &Models, which: &str) -> bool 
                 let is_missing = found == Model::default() && !rig.recovered.damage.is_empty();
                 assert!(is_reported || is_missing, "{which}: group {group} is {found:?}");
             }
-            // Found when it is read, after the segment was opened: impossible, all is checked then.
+            // Unreported damage cannot first show at a read: opening checks every segment.
             Err(error) => assert!(is_reported, "{which}: {error}"),
         }
     }

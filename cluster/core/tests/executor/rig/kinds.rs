@@ -118,7 +118,7 @@ impl Tally {
         cx.wake_at(at, &Add { n });
     }
 
-    /// Sets itself again in a second, for ever; the first times twice.
+    /// Reschedules itself every second, for ever. The first `doublings` runs set two timers.
     #[command(10)]
     fn tick(&mut self, cx: &mut Context, doublings: u8) {
         let next = Tick { doublings: doublings.saturating_sub(1) };
@@ -244,11 +244,10 @@ pub fn listener(event: &Announced) -> Vec<(Name, Add)> {
     is_first.then(|| (Name("listener".into()), Add { n: 2 })).into_iter().collect()
 }
 
-/// Asks for the count, how many rows there are, and how often something came back.
+/// Reads the sum, the number of rows, and the number of refusals.
 #[data]
 pub struct Look;
 
-/// The reply to [`Look`].
 #[data]
 #[derive(Default)]
 pub struct Looks {
@@ -259,7 +258,7 @@ pub struct Looks {
     pub refusals: u64,
 }
 
-/// Asks for the log.
+/// Reads the log.
 #[data]
 pub struct LogOf;
 
@@ -276,7 +275,7 @@ pub struct Sheet {
 
 #[actor("test.note", key = Name, id = 2, ephemeral, tables(Added))]
 impl Sheet {
-    /// Remembers `n`; 13 asks for what an ephemeral entity cannot do.
+    /// Stores `n`. With 13 it attempts what an ephemeral entity cannot do.
     #[command(1)]
     fn remember(&mut self, cx: &mut Context, n: u64) {
         self.n = n;
@@ -292,11 +291,10 @@ impl Sheet {
     }
 }
 
-/// Asks for the number, and how many were remembered.
+/// Reads the last number, and how many were stored.
 #[data]
 pub struct Recall;
 
-/// The reply to [`Recall`].
 #[data]
 pub struct Recalled(pub u64, pub u64);
 

@@ -12,7 +12,7 @@ pub(crate) struct Shelf {
     count: u64,
 }
 
-/// Replaces all rows with so many, and replies the new version.
+/// Replaces all rows with this many, and replies with the new version.
 #[data]
 pub(crate) struct Refill(pub(crate) u64);
 
@@ -48,6 +48,6 @@ fn is_volatile(key: &[u8]) -> bool {
 #[data]
 pub(crate) struct Relay(pub(crate) Name, pub(crate) Refill);
 
-/// Asks for the version, and panics unless the first thousand rows are of it.
+/// Reads the version, and panics unless the first thousand rows have it.
 #[data]
 pub(crate) struct Audit;

@@ -24,7 +24,7 @@ pub(crate) struct World {
     pub(crate) shards: Vec<ShardFixture>,
     /// The clock of all nodes.
     pub(crate) now: Time,
-    /// Answers that no test has asked for yet.
+    /// Answers that the test has not consumed yet.
     pub(crate) answers: BTreeMap<u64, Answer>,
     /// Stream items that followers got.
     pub(crate) published: Vec<Publication>,
@@ -216,7 +216,7 @@ impl World {
         }
     }
 
-    /// Steps a shard while the completions of its ledger are still on their way.
+    /// Steps a shard while the completions of its ledger are still in flight.
     pub(crate) fn step_without_completions(&mut self, number: usize) {
         let shard = &mut self.shards[number];
         shard.executor.step(&mut UnpolledLedger(shard.memory.seat(shard.seat)), self.now);
