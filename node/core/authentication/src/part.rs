@@ -54,7 +54,8 @@ impl Authentication {
     }
 }
 
-/// The last part of the nodes of `dev`. If the application has no users, the token `dev-NAME` stands for the user `NAME`.
+/// The last part of the nodes of `dev`. If the application has no users, the token `dev-NAME` authenticates the user
+/// `NAME`.
 pub fn development_users() -> Configured {
     Configured::new(|node| {
         if node.gateway.authenticator.has_users() {

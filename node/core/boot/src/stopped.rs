@@ -191,7 +191,7 @@ fn read_log(
              writes, and copy the folder again. After a power failure such an end is normal."
         ));
     }
-    // Damage may leave no trace of the groups that it has hit.
+    // Damage may leave no trace of the groups that it has destroyed.
     damage
         .extend(recovered.damage.first().map(|it| format!("The log of {shown} is damaged: {it}.")));
     for (group, found) in recovered.damaged {

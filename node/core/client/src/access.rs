@@ -123,7 +123,7 @@ impl ClusterAccess {
             fs::rename(&part, &path)
         };
         if let Err(error) = write() {
-            // The failure may have come before the file.
+            // The file may not have been created yet.
             fs::remove_file(&part).ok();
             return Err(AccessError::Io(path, error));
         }

@@ -49,7 +49,7 @@ impl Transport {
             let why = causes(&error);
             permanent("tls_authorities_unusable", format!("{why}. Name a PEM file with --ca-file"))
         };
-        // An error says that the process has a provider already.
+        // An error only means that the process has a provider already.
         rustls::crypto::ring::default_provider().install_default().ok();
         let own = Certificate::from_pem_bundle(authorities.as_bytes()).map_err(unusable)?;
         let mut builder =
@@ -136,7 +136,7 @@ pub async fn exchange(request: RequestBuilder) -> Result<(String, Response), Api
 ///
 /// # Errors
 ///
-/// It is cut off, or too long.
+/// The body is truncated, or too long.
 pub async fn read(mut answer: Response) -> Result<Bytes, ApiError> {
     let mut body = Vec::new();
     while let Some(chunk) = chunk(&mut answer).await? {

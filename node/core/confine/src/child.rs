@@ -28,7 +28,7 @@ pub async fn output(
     time_max: Duration,
 ) -> io::Result<Output> {
     let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
-    // A child that stops reading has failed, and its status says so.
+    // A child that stops reading has failed, and its exit status reports that.
     let write = async move { stdin?.write_all(input).await.ok() };
     let ended = async {
         let write = async { Ok(write.await) };

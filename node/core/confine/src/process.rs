@@ -53,7 +53,7 @@ const CALLS: [libc::c_long; 25] = [
 /// System calls that are allowed unless their third argument has `PROT_EXEC`.
 const CALLS_FOR_DATA: [libc::c_long; 2] = [libc::SYS_mmap, libc::SYS_mprotect];
 
-/// Confines the process for good, and returns what the kernel lacks: `landlock`, `seccomp`.
+/// Confines the process irreversibly, and returns what the kernel lacks: `landlock`, `seccomp`.
 ///
 /// Call it before any thread is started: threads that exist already are not confined.
 ///

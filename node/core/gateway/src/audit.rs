@@ -448,7 +448,7 @@ impl AuditSpool {
 /// Longest value, in bytes: the scopes of a key fit.
 const VALUE_BYTES_MAX: usize = 600;
 
-/// Every key and token of roost ends with at least so many hexadecimal digits.
+/// Every key and token of roost ends with at least this many hexadecimal digits.
 const SECRET_DIGITS_MIN: usize = 40;
 
 /// The target of an audit entry: a prefix, then `name=value` for each parameter of the route's path and each named

@@ -432,7 +432,7 @@ struct Http2Connection {
     router: Responder,
     /// Work that begins in the task of the connection. [`STREAMS_MAX`] bounds it.
     tasks: UnboundedSender<BoxFuture<'static, ()>>,
-    /// A response has asked for the end of the connection.
+    /// Signals that a response has requested the end of the connection.
     closing: Notify,
 }
 

@@ -57,7 +57,7 @@ pub struct Origins {
     hosts: Vec<WebOrigin>,
 }
 
-/// What CORS does to the response to one request.
+/// The CORS headers for the response to one request.
 #[derive(Default)]
 pub(crate) struct CorsVerdict {
     /// Whether any other origin is allowed.

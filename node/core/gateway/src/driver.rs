@@ -227,7 +227,7 @@ impl Driver {
             Answer::Outcome(_) | Answer::Failure(Failure::KeyReused | Failure::Repeated(_)) => {
                 Ok(true)
             }
-            // These meet only what is new.
+            // Only new commands and queries can fail in this way.
             Answer::Failure(Failure::Malformed | Failure::StorageFull | Failure::TooManyKeys) => {
                 Ok(false)
             }

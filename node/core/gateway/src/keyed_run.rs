@@ -57,7 +57,7 @@ struct KeyedRun<'a> {
     replayed: VecDeque<StoredStep>,
     /// How many names have been used.
     names: usize,
-    /// Which attempt stored the checkpoint of the last name.
+    /// The attempt that stored the checkpoint of the last name.
     last: LastCheckpoint,
     /// Whether the caller's account has accepted a command. Only such a command can end a session.
     has_changed_account: bool,
@@ -352,7 +352,7 @@ impl<'a> KeyedRun<'a> {
         match self.send(Request { body: Bytes::new(), ..command }, None).await {
             Answer::Outcome(_) => Err(RunAbort::NoCheckpoint),
             Answer::Failure(Failure::Repeated(first)) => self.restore(*first).map(|()| true),
-            // These meet only what is new.
+            // Only new commands and queries can fail in this way.
             Answer::Failure(Failure::Malformed | Failure::StorageFull | Failure::TooManyKeys) => {
                 Ok(false)
             }
@@ -468,10 +468,10 @@ fn is_refusal(problem: &Problem) -> bool {
 
 // Checkpoints: the steps that an operation has taken since its last command, stored with the reply to its next one.
 
-/// What one attempt of a request stores under one of its names.
+/// The state that one attempt of a request stores under one of its names.
 #[data(secret)]
 pub(crate) struct Checkpoint {
-    /// Random, so that the shard tells the retries of one attempt from another attempt.
+    /// Random, so that the shard can distinguish retries of this attempt from other attempts.
     pub(crate) attempt: u64,
     /// In the first checkpoint of a request: the digest of its token.
     pub(crate) token: Option<[u8; DIGEST_BYTES]>,

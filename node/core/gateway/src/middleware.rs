@@ -198,7 +198,7 @@ pub struct Waited(pub Duration);
 #[derive(Clone, Copy, Debug)]
 pub struct Untraced;
 
-/// Extension of a response that a claim has made: its name stands for the route.
+/// Response extension set by a claim: its name replaces the route as the label.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClaimLabel(pub(crate) &'static str);
 

@@ -15,7 +15,7 @@ use crate::safety::Safety;
 use crate::server::{RENEW_PERIOD, accept, listen};
 use crate::tls::{AcceptedTls, Tls};
 
-/// A port that a part asks for.
+/// A port that a part requests.
 #[derive(Clone, Copy, Debug)]
 pub struct Port {
     /// The name of its supervised tasks.

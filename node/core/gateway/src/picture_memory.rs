@@ -35,7 +35,7 @@ pub struct PictureMemory {
 }
 
 impl PictureMemory {
-    /// Finds the share of a node. The first part that asks creates it.
+    /// Returns the node's shared instance, which the first caller creates.
     pub fn of(node: &mut Mount<'_>) -> Self {
         let memory = node.find::<Self>();
         let budget_mib = node.config.memory_mib.unwrap_or(u64::MAX);

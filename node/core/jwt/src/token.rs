@@ -91,7 +91,7 @@ impl Secret {
         ])
     }
 
-    /// Verifies the signature and the claims of a token. An empty expected issuer or audience stands for any.
+    /// Verifies the signature and the claims of a token. An empty expected issuer or audience accepts any.
     pub fn verify(&self, token: &str, expected: &ExpectedClaims<'_>) -> Result<Claims, TokenError> {
         let claims: Claims = self.open(token)?;
         let [issuer, audience] =
@@ -248,7 +248,7 @@ const FETCH_MAX: Duration = Duration::from_secs(4);
 /// Longest document, in bytes.
 const DOCUMENT_BYTES_MAX: usize = 1 << 20;
 
-/// Stands for the claim `tid` in the issuer that Microsoft's endpoints for several tenants name.
+/// Placeholder for the claim `tid` in the issuer that Microsoft's endpoints for several tenants name.
 const TENANT: &str = "{tenantid}";
 
 /// Verifies tokens by the published keys of their issuers, which it caches. While an issuer is unreachable, its

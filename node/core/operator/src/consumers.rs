@@ -15,7 +15,7 @@ use futures::future::join_all;
 use runtime::client::Client;
 use tokio::time::timeout;
 
-/// Timeout for querying a shard. Short, since operators look mostly when a shard is unresponsive.
+/// Timeout for querying a shard. Short, because operators mostly call it when a shard is unresponsive.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -26,13 +26,13 @@ pub(crate) struct ConsumerSurvey {
 }
 
 impl ConsumerSurvey {
-    /// Asks all shards, which takes two seconds at most.
+    /// Queries all shards, which takes two seconds at most.
     pub(crate) async fn of_cluster(client: &Client) -> Self {
         let roster = client.router().roster();
         Self::of(client, roster.shards().collect()).await
     }
 
-    /// Asks the shards that this node leads.
+    /// Queries the shards that this node leads.
     pub(crate) async fn led_here(client: &Client) -> Self {
         Self::of(client, runtime::led::shards(client)).await
     }

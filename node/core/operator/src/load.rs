@@ -66,7 +66,7 @@ async fn follow_cpu(load: &watch::Sender<u64>) {
     }
 }
 
-/// The autoscaling metrics. It asks all nodes, and takes a second at most.
+/// The autoscaling metrics. It queries all nodes, and takes a second at most.
 pub(crate) async fn metrics(client: &Client) -> Registry {
     let (registry, loads) =
         (Registry::new(), client.node().rpc().gather::<NodeUtilization>(SERVICE).await);

@@ -157,7 +157,7 @@ async fn complete_drains(client: Client) {
 async fn drain(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
     let (node, now) = (find(&client, &name)?, before_change(&client).await?);
     now.check(|it| it.drains.extend([(node, Drain::default())]))?;
-    // Asking the nodes has given this one the time to learn of an earlier request to another.
+    // Polling the nodes has given this node time to learn of an earlier request to another.
     if !client.router().roster().drains.contains_key(&node) {
         set_drain(&client, node, Some(Drain::default())).await?;
     }

@@ -21,7 +21,7 @@ pub(crate) struct ClusterSnapshot {
 }
 
 impl ClusterSnapshot {
-    /// Asks all nodes that do not count as down. It takes a second at most.
+    /// Queries all nodes that do not count as down. It takes a second at most.
     pub(crate) async fn take(client: &Client) -> Self {
         let reports = client.node().reports().await;
         let known = client.router().roster();

@@ -146,7 +146,7 @@ fn ready(client: &Client, blob_shortage: Option<String>) -> Result<(), Problem> 
 /// Says why this node is not ready. `full_disk` has the free bytes, if its disk is nearly full.
 fn explain(not_ready: &NotReady, full_disk: Option<u64>) -> String {
     let why = match not_ready {
-        // It may have been in a cluster before: a full disk keeps it from reading which.
+        // The node may be a member already: a full disk keeps it from reading its cluster metadata.
         NotReady::NoCluster if full_disk.is_some() => "No shard is ready.".to_owned(),
         NotReady::NoCluster => "This node is not part of a cluster yet.".to_owned(),
         NotReady::BelowFloor => {

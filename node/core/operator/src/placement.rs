@@ -118,7 +118,7 @@ impl PlacementSnapshot {
         }
     }
 
-    /// What blocks a shard's replicas from reaching their target placement.
+    /// The condition that blocks a shard's replicas from reaching their target placement.
     fn move_waits_for(&self, shard: ShardId) -> Option<String> {
         let Some(members) = &self.members[&self.roster.group_of(shard)] else {
             return Some("a leader with a quorum".to_owned());
@@ -277,7 +277,7 @@ impl PlacementSnapshot {
     pub(crate) fn of_node(&self, node: NodeId) -> NodePlacement {
         let moves = self.roster.shards().filter_map(|it| Some((it, self.move_waits_for(it)?)));
         let mut moves: Vec<_> = moves.collect();
-        // Those that only wait for their turn come last.
+        // Moves that only wait for their turn come last.
         moves.sort_by_key(|(_, what)| what.starts_with("its turn"));
         let is_draining = self.roster.drains.contains_key(&node);
         let blobs_wait_for = self.blobs_wait_for(node).filter(|_| is_draining);
@@ -287,7 +287,7 @@ impl PlacementSnapshot {
             is_draining,
             replicas: self.replicas(node),
             blobs: self.blobs.get(&node).and_then(|it| Some(it.as_ref()?.copies.count)),
-            // Only the record outlasts a stop of the node: with one copy, no other node knows of its blobs.
+            // Only the recorded completion survives a stop of the node: with one copy, no other node knows of its blobs.
             is_empty: self.roster.is_evacuated(node) && self.is_vacated(node),
             shards_to_move: moves.len(),
             waits_for: moves

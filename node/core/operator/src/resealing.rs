@@ -35,7 +35,7 @@ pub(crate) fn add(node: &Mount<'_>) {
 async fn keep_sealed(client: Client) {
     let sealer = &client.node().registry().settings.sealer;
     let open = |probe: Bytes| ready(sealer.open(PROBE.as_bytes(), &probe).unwrap_or_default());
-    // For each activation: the leader in between may have had another key.
+    // Runs for each activation: a leader in between may have had another key.
     let resealing = on_activation(&client, "resealing", |shard| reseal(&client, shard));
     join(client.node().rpc().serve(PROBE, open), resealing).await;
 }

@@ -92,7 +92,7 @@ pub enum FetchError {
     /// The guard refuses its host. Nothing was sent.
     #[error("the host has a private or otherwise special address")]
     Forbidden,
-    /// The response is not whole in time.
+    /// The response is not complete within the time limit.
     #[error("no response in time")]
     Late,
     /// Its body is longer than the limit.
@@ -198,7 +198,7 @@ impl WebClient {
         (!is_truncated).then_some(response).ok_or(FetchError::Size)
     }
 
-    /// As [`WebClient::fetch`], but a longer body is truncated. Says whether it was.
+    /// As [`WebClient::fetch`], but a longer body is truncated. Also returns whether it was.
     pub async fn fetch_start(
         &self,
         request: Request<Bytes>,

@@ -51,7 +51,7 @@ impl Guard {
     ///
     /// # Errors
     ///
-    /// What was expected, when one of them is invalid.
+    /// A description of the expected syntax, if a network is invalid.
     pub fn new(allowed: &str) -> Result<Self, &'static str> {
         let parts = allowed.split(',').map(str::trim).filter(|it| !it.is_empty());
         let expected = |()| "expected networks with commas between, such as 127.0.0.0/8,fd00::/8";
@@ -80,7 +80,7 @@ impl Guard {
         !is_special && (address.is_ipv4() || self.public.contains(address))
     }
 
-    /// Whether the host of a URL may be asked. A name is checked when it is resolved, before each connection.
+    /// Whether the host of a URL may be contacted. A name is checked when it is resolved, before each connection.
     pub fn permits_host(&self, host: &str) -> bool {
         host.trim_matches(['[', ']']).parse().ok().is_none_or(|it| self.permits(it))
     }

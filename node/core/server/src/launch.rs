@@ -374,7 +374,7 @@ fn presence(
 ) -> Result<PeerStatus, LaunchError> {
     let mut peers = config.peers.clone();
     if peers.is_empty() {
-        // It is the only one, and finds itself on this machine.
+        // A sole node finds itself on this machine.
         let place = socket.local_addr();
         let place = place.map_err(|error| LaunchError::Io("a socket".to_owned(), error))?;
         let is_anywhere = place.ip().is_unspecified();
@@ -656,7 +656,7 @@ mod tests {
 
     #[test]
     fn older_clusters_and_those_of_developers_keep_their_settings_unless_told() {
-        // Founded with safe defaults, started by an operator, the setting.
+        // Columns: founded with safe defaults, started by an operator, the setting.
         for (is_founded_safe, is_production, setting, expected) in [
             (true, true, "", true),
             (false, true, "", false),

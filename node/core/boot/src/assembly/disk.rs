@@ -87,7 +87,7 @@ fn measure(folder: &Path, disk: &Disk, is_thorough: bool) {
             }
         }
         Err(error) if is_thorough => tracing::error!(%error, "reading free disk space failed"),
-        // It is logged with the next thorough poll.
+        // The error is logged by the next thorough poll.
         Err(_) => {}
     }
     if is_thorough {

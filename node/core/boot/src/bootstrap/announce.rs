@@ -67,8 +67,8 @@ pub async fn announce(router: Router, mut registration: NodeRegistration) -> Str
     }
 }
 
-/// Asks the peers until the cluster has accepted this start. A copy may never get the cluster metadata, so the founders
-/// are asked too.
+/// Polls the peers until the cluster has accepted this start. A copy may never get the cluster metadata, so the
+/// founders are polled too.
 async fn check_start(
     router: &Router,
     quic: &Quic,
@@ -77,7 +77,7 @@ async fn check_start(
     number: NodeId,
 ) -> Option<RestartError> {
     let (context, start) = (router.peers().context(), stamp.starts.newest()?);
-    // Of two copies that start together, one has exited before the other asks.
+    // Jitter, so that of two copies that start together one has exited before the other polls.
     let period = PERIOD + PERIOD * u32::from(start.mark.to_le_bytes()[0]) / 256;
     let mut was_refused = false;
     context.sleep(period).await;
@@ -100,7 +100,7 @@ async fn check_start(
     }
 }
 
-/// Ends when the cluster has data that this program cannot serve. The node may have been away when that changed.
+/// Ends when the cluster has data that this program cannot serve. The node may have been down when that changed.
 async fn incompatible(router: &Router, catalog: Option<&Catalog>) -> String {
     let mut rosters = router.rosters();
     loop {
@@ -129,7 +129,7 @@ async fn register_program(router: &Router, node: NodeId, catalog: Option<&Catalo
 async fn keep_record(router: &Router, registration: &mut NodeRegistration) -> String {
     found(router, registration).await;
     loop {
-        // First of all: peers that do not know the address of the node do not answer it.
+        // This comes first: peers do not answer a node whose address they do not know.
         if let Err(refusal) = register(router, registration).await {
             return refusal;
         }
@@ -147,7 +147,7 @@ async fn register(router: &Router, registration: &mut NodeRegistration) -> Resul
     let me =
         Founder { weight: node.weight, address: node.address.clone(), ..registration.me.clone() };
     let peers = peer_addresses(router, &registration.join_handler, registration.number);
-    // Until its start is accepted this may be an outdated copy, which must not take the address from the node.
+    // Until its start is accepted this may be an outdated copy, which must not replace the real node's address.
     let is_accepted =
         router.roster().starts.get(&registration.number).copied() == stamp.starts.newest();
     if is_accepted || peers.is_empty() {
@@ -260,7 +260,7 @@ fn peer_addresses(router: &Router, join_handler: &JoinHandler, number: NodeId) -
 fn changed(router: &Router, registration: &NodeRegistration) -> Option<NodeRecord> {
     let (cluster, number, me) = (router.roster(), registration.number, &registration.me);
     let Some(known) = cluster.nodes.get(&number) else {
-        // Without such a node, this node's metadata does not show its own join yet.
+        // If no such node is listed, the local metadata does not show this node's join yet.
         if cluster.nodes.iter().any(|(other, it)| *other > number && it.name == me.name) {
             tracing::error!(
                 number = number.0,

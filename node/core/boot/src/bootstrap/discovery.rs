@@ -1,4 +1,4 @@
-//! Peer discovery: asks the peers until the node can found or join a cluster.
+//! Peer discovery: polls the peers until the node can found or join a cluster.
 
 use std::io;
 use std::net::UdpSocket;
@@ -37,7 +37,7 @@ const JOIN_MAX: Duration = Duration::from_secs(15);
 /// Poll interval of peer discovery.
 const PAUSE: Duration = Duration::from_millis(300);
 
-/// Timeout for telling the peers that this node leaves discovery.
+/// Timeout for notifying the peers that this node leaves discovery.
 const FAREWELL_MAX: Duration = Duration::from_millis(50);
 
 /// Interval at which an unchanged reason for waiting is reported again.
@@ -142,7 +142,7 @@ pub fn discover(config: DiscoveryConfig<'_>) -> Result<NodeId, DiscoveryError> {
             return Err(DiscoveryError::LedgerChanged);
         }
         if let Err(error) = stamp.start(folder, world::chance()) {
-            // On a full disk, only a running node can free space.
+            // Only a warning: on a full disk, only a running node can free space.
             tracing::warn!(%error, "writing the start count to the data folder failed");
         }
         if let Err(error) = endpoint.open(async |quic, _| check_restart(quic, stamp, &me).await)? {
@@ -204,7 +204,7 @@ impl DiscoveryEndpoint<'_> {
                 context: context.clone(),
                 identity,
                 disk,
-                // It drops all messages.
+                // Discovery accepts no peer as a member, and drops all messages.
                 is_member: Arc::new(|_, _| true),
                 socket: system_socket(socket)?,
                 addresses: Arc::new(|_| None),
@@ -328,8 +328,8 @@ async fn check_program(
     }
 }
 
-/// Asks a node of the cluster to let this one join. This node's address is the advertised one, or else the
-/// one at which it answered itself.
+/// Sends a join request to a node of the cluster. This node's address is the advertised one, or else the one at which
+/// it answered itself.
 async fn join(
     quic: &Quic,
     address: &str,
@@ -455,7 +455,7 @@ fn found(me: &PeerStatus, responses: &[PeerResponse]) -> BootstrapDecision {
         }
         founders.push(it.at(address));
     }
-    // The others join.
+    // The remaining peers join after the founding.
     founders.truncate(FOUNDERS_MAX);
     let founding =
         FoundingParameters { shards: me.shards, copies: me.copies, founders, restore: None };

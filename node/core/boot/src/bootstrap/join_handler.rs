@@ -104,7 +104,7 @@ impl JoinHandler {
         disk_id(&self.0.me.disk)
     }
 
-    /// Refuses nodes of other clusters that have this one's name and secret: a number stays with one disk forever.
+    /// Refuses nodes of other clusters that have this one's name and secret: a node number is bound to one disk for ever.
     ///
     /// An unknown number may have just joined. If it is of another cluster, it has dialed this node for a number and a
     /// disk that it knows, and refuses the connection itself.
@@ -179,7 +179,7 @@ impl JoinHandlerState {
         PeerStatus { stage, ..self.me.clone() }
     }
 
-    /// The local record may be stale, but it was true once: a folder that it rules out stays ruled out.
+    /// The local record may be stale, but a folder that it refuses would also be refused by a newer one.
     fn may_return(&self, requester: Requester, starts: &Starts) -> Result<(), RestartError> {
         let known = self.router().and_then(|it| it.roster().starts.get(&requester.node).copied());
         if known.is_some_and(|it| !starts.include(it)) {
@@ -213,7 +213,7 @@ impl JoinHandlerState {
 
     async fn join(&self, mut node: NodeRecord) -> Result<NodeId, String> {
         let router = self.router().ok_or("this node is still starting")?;
-        // A node that was away does not know the weight that an operator has given it meanwhile.
+        // A node that was down does not know the weight that an operator has given it meanwhile.
         let cluster = router.roster();
         let known = cluster.nodes.values().find(|it| it.name == node.name && it.disk == node.disk);
         node.weight = known.map_or(node.weight, |it| it.weight);
@@ -238,7 +238,7 @@ const OWN_SEARCHES_MAX: u32 = 10;
 /// Searches in which this node has to be missing at its recorded address before it takes another one.
 const OWN_MISSES_MIN: u32 = 2;
 
-/// Keeps looking for the nodes that do not answer. If `finds_itself`, it also looks for this node's entry in `peers`.
+/// Keeps searching for the nodes that do not answer. If `finds_itself`, it also searches for this node's entry in `peers`.
 pub(super) async fn locate(
     router: &Router,
     quic: &Quic,

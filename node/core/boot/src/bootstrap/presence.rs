@@ -22,13 +22,13 @@ use crate::assembly::{DataDirIdentity, Founder, FoundingParameters};
 /// A request to the node at an address.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) enum DiscoveryRequest {
-    /// Asks for the node's [`PeerStatus`].
+    /// Requests the node's [`PeerStatus`].
     Who,
-    /// Asks to join the cluster.
+    /// Requests to join the cluster.
     Join(Founder),
     /// Checks a data folder with these starts against the peer's local metadata.
     Return(Starts),
-    /// Asks as `Return` does, and has the cluster record the start.
+    /// Like `Return`, and also makes the cluster record the start.
     Resume(Starts),
     /// Checks that a program with this catalog can serve the data of the cluster.
     Program(Option<Catalog>),
@@ -37,11 +37,11 @@ pub(super) enum DiscoveryRequest {
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) enum DiscoveryResponse {
     Here(Box<PeerStatus>),
-    /// The asking node has joined under this number.
+    /// The requesting node has joined under this number.
     Joined(u32),
     /// Joining was refused, for this reason.
     Refused(String),
-    /// Whether the asking node may resume with its folder.
+    /// Whether the requesting node may resume with its folder.
     Resume(Result<(), RestartError>),
     /// Whether the program can serve the data of the cluster.
     Program(Result<(), String>),
@@ -114,10 +114,10 @@ pub(super) fn decode<'a, T: Deserialize<'a>>(said: &'a [u8]) -> Result<T, String
 /// Timeout for the answers of peers. Absent nodes are skipped: the meta group decides in the end.
 const ANSWER_MAX: Duration = Duration::from_millis(500);
 
-/// That timeout once no peer has answered. They may be busy, or wait for the last process of this node.
+/// The longer timeout, used after no peer has answered. They may be busy, or wait for the last process of this node.
 const SLOW_ANSWER_MAX: Duration = Duration::from_secs(2);
 
-/// That timeout for a node that runs already, whose start it does not delay.
+/// The timeout for a node that runs already, whose start it does not delay.
 const LATE_ANSWER_MAX: Duration = Duration::from_secs(5);
 
 /// Why a node cannot resume with its folder.
@@ -141,8 +141,8 @@ pub enum RestartError {
     OldPeer { name: String, release: u16 },
 }
 
-/// Asks all known nodes whether this folder is outdated, and then reports the start to the cluster. Without
-/// an answer, the start is reported later.
+/// Checks with all known nodes whether this folder is outdated, and then reports the start to the cluster. Without an
+/// answer, the start is reported later.
 pub(super) async fn check_restart(
     quic: &Quic,
     stamp: &DataDirIdentity,
@@ -152,7 +152,7 @@ pub(super) async fn check_restart(
     let places: BTreeSet<_> = me.peers.iter().chain(founders).collect();
     let mut places = Vec::from_iter(places);
     if places.len() < 2 {
-        // The cluster is this node alone.
+        // The cluster has no other node.
         return Ok(());
     }
     // With a full disk the last recorded start is another process's, which this one must not be mistaken for.
@@ -185,8 +185,8 @@ pub(super) async fn check_restart(
     Ok(())
 }
 
-/// Asks peers whether the folder of a running node is outdated or in use. If a copy of it is the node, the replies of
-/// the meta group go to the copy's address; these answers come back on the connection of the request.
+/// Checks with peers whether the folder of a running node is outdated or in use. If a copy of it is the node, the
+/// replies of the meta group go to the copy's address; these answers come back on the connection of the request.
 pub(super) async fn refusal_by_peers(
     quic: &Quic,
     stamp: &DataDirIdentity,
@@ -215,7 +215,7 @@ pub(super) async fn join_through(
         let (_, answer) = quic.ask(peer, encode(&question), LATE_ANSWER_MAX).await.ok()?;
         decode::<DiscoveryResponse>(&answer).ok()
     };
-    // The start comes first, so that an outdated copy does not take the address from the node.
+    // The start comes first, so that an outdated copy does not replace the real node's address.
     let resumed = ask(DiscoveryRequest::Resume(stamp.starts.clone())).await?;
     if resumed != DiscoveryResponse::Resume(Ok(())) {
         return Some(resumed);
@@ -225,8 +225,8 @@ pub(super) async fn join_through(
 
 // Check for running nodes of an older program, in a cluster that is too old for a rolling upgrade.
 //
-// The check only informs the operator. What keeps the data safe is that no shard runs before the release is raised,
-// which takes a start of every node with this program.
+// The check only informs the operator. The data is safe because no shard runs before the release is raised, which takes
+// a start of every node with this program.
 
 /// Timeout for the answer of a peer, and the pause between two checks.
 const OLD_PEERS_PERIOD: Duration = Duration::from_secs(1);

@@ -34,7 +34,7 @@ pub(super) fn install() -> io::Result<()> {
     action.sa_sigaction = on_signal as *const () as usize;
     action.sa_flags = SA_ONSTACK | SA_SIGINFO;
     for signal in SIGNALS {
-        // SAFETY: the handler has the type that `SA_SIGINFO` asks for, and neither allocates nor locks.
+        // SAFETY: the handler has the type that `SA_SIGINFO` requires, and neither allocates nor locks.
         if unsafe { libc::sigaction(signal, &raw const action, ptr::null_mut()) } != 0 {
             return Err(io::Error::last_os_error());
         }
@@ -55,7 +55,7 @@ extern "C" fn on_signal(signal: c_int, info: *mut siginfo_t, _context: *mut c_vo
     // SAFETY: the kernel passes a valid pointer.
     let code = unsafe { (*info).si_code };
     let is_from_instruction = code > 0;
-    // A signal from `kill` goes to any thread, and says nothing about its handler.
+    // A signal from `kill` goes to any thread, and does not implicate the handler that runs there.
     if (is_from_instruction || code == SI_TKILL)
         && let Some(handler) = &mut ThreadNote::running_here()
     {

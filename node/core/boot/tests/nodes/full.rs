@@ -25,7 +25,7 @@ const DISK: &str = "size=160m";
 /// Mount options that enlarge the disk.
 const LARGER_DISK: &str = "remount,size=800m";
 
-/// Bytes that come with one command.
+/// Bytes written by one command.
 const FILLER_BYTES: u64 = 32_000;
 
 /// More commands than fit.

@@ -1,5 +1,4 @@
-//! Three nodes in one process, on real files: what they keep when files are damaged, disks are full,
-//! and nodes come and go.
+//! Three nodes in one process, on real files: what they keep when files are damaged, disks are full, and nodes restart.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod clocks;

@@ -330,7 +330,7 @@ impl CredentialVerb {
         for it in
             all.credentials.iter_mut().filter(|it| !client.json && it.key.parse::<Id>().is_ok())
         {
-            // Most keys are accounts, whose users have to be told. Any other keeps its id.
+            // Most keys are accounts, whose users need to be notified. Any other key is shown as its id.
             let user = client.request(Method::GET, format!("/v2/users/{}", it.key), None).await;
             if matches!(user, Err(OperateError::Api(_))) {
                 break;

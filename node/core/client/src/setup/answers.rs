@@ -297,7 +297,7 @@ fn parse_address(text: &str) -> Result<Url, String> {
         .ok_or("expected a host for HTTPS, such as example.org".to_owned())
 }
 
-/// The text is not shown: it may be a private key.
+/// The text is left out of errors: it may be a private key.
 fn parse_key(text: &str) -> Result<Option<String>, String> {
     match text {
         "" => Ok(None),
@@ -356,7 +356,7 @@ pub(super) struct SetupQuestion {
 }
 
 impl SetupQuestion {
-    /// Parses the value of the flag, or asks for one.
+    /// Parses the value of the flag, or prompts for one.
     pub(super) fn ask<T>(
         self,
         given: Option<&str>,
@@ -381,7 +381,7 @@ impl SetupQuestion {
         }
     }
 
-    /// Reads a secret from the file that the flag names, or asks for it twice without echo.
+    /// Reads a secret from the file that the flag names, or prompts for it twice without echo.
     fn ask_secret(
         self,
         file: Option<&Path>,

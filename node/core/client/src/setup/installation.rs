@@ -54,7 +54,7 @@ pub struct Installation {
 }
 
 impl Installation {
-    /// Checks that the machine is not set up, and asks what the flags leave out. It changes nothing.
+    /// Checks that the machine is not set up, and prompts for what the flags leave out. It changes nothing.
     ///
     /// # Errors
     ///
@@ -220,7 +220,7 @@ impl Installation {
         operator.back_up().await.map_err(|why| format!("The first backup has failed. {why}").into())
     }
 
-    /// A secret alone counts too: the machine may be about to join the cluster of another.
+    /// A secret alone counts too: the machine may be about to join another machine's cluster.
     fn check_empty(&self) -> Result<(), SetupError> {
         let mut found = Vec::new();
         match fs::read_dir(&self.data) {

@@ -62,7 +62,7 @@ impl fmt::Debug for Worker {
 pub struct Job {
     /// Its id, the same for every attempt.
     pub id: JobId,
-    /// Which attempt this is, from 1.
+    /// The number of this attempt, from 1.
     pub attempt: u32,
     pub is_last: bool,
     pub payload: String,

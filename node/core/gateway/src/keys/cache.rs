@@ -252,7 +252,7 @@ impl KeyCache {
             let all = Vec::from_iter(self.uses.with(|it| it.clone()));
             for uses in all.chunks(USES_MAX) {
                 let note = NoteKeyUses { uses: uses.to_vec() };
-                // What was not stored stays for the next report.
+                // Uses that were not stored stay for the next report.
                 if self.client.context().try_call(&KeyringId::ONLY, &note).await.is_ok() {
                     self.uses.with(|all| {
                         for (id, at) in uses {

@@ -45,7 +45,7 @@ pub(super) struct LimiterState {
     pub(super) asked_at: AtomicU64,
 }
 
-/// Which rules are applied.
+/// The set of rules to apply.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Scope {
     /// Rules that need only address and route.

@@ -1,4 +1,4 @@
-//! Status poller: asks all nodes for their status while an operator is subscribed.
+//! Status poller: collects the status of all nodes while an operator is subscribed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -15,7 +15,7 @@ const STYLES: &str = concat!(
     include_str!("../../../../web/plain/entities.css"),
 );
 
-/// The file that a request without a route asks for, if it is one of the console.
+/// The console file for a request that matches no route, if there is one.
 pub(crate) fn console_file(request: &Request) -> Option<Response> {
     let (media_type, text) = match request.uri().path().strip_prefix("/console/")? {
         "entities" => ("text/html", include_str!("../../../../web/plain/index.html")),

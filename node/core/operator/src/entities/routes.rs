@@ -242,7 +242,7 @@ fn check_routes(invocation: &Invocation, kind: u16, command: &str) -> Result<(),
 
 const TABLE_UNKNOWN: ProblemClass = ProblemClass { status: 404, code: "table_unknown" };
 
-/// Most steps of the search for dead letters. Each asks all shards that have more.
+/// Most steps of the search for dead letters. Each queries all shards that have more.
 const SEARCH_STEPS_MAX: usize = 40;
 
 #[derive(Deserialize, JsonSchema)]
@@ -371,7 +371,7 @@ fn shown(value: &[u8], show: impl FnOnce(&[u8]) -> Value) -> Value {
     }
 }
 
-/// Asks every shard, since a dead letter stays where its receiver was. Also returns whether the result is complete.
+/// Queries every shard, since a dead letter stays where its receiver was. Also returns whether the result is complete.
 async fn search_dead_letters(
     cx: &RequestContext,
     entity: &Address,

@@ -125,7 +125,7 @@ impl Dev {
             ended = self.watch(&mut received, facts, on_ready) => ended,
             () = stopping => Ok(()),
         };
-        // Without a receiver all nodes have already exited.
+        // Fails only if all nodes have already exited.
         stop.send(true).ok();
         drop(received);
         while running.join_next().await.is_some() {}
@@ -321,7 +321,7 @@ pub(super) enum ChildEvent {
     Failed { name: String, said: String },
 }
 
-/// Keeps a node running until `stop` says so.
+/// Keeps a node running until `stop` is signalled.
 async fn keep(
     spec: ChildSpec,
     mut lag: NodeLag,
@@ -415,7 +415,7 @@ fn start(spec: &ChildSpec, lag: Duration) -> io::Result<(Child, Split<BufReader<
         .args(&spec.arguments)
         .args((!lag.is_zero()).then(|| format!("--lag-seconds={}", lag.as_secs())))
         .envs(spec.variables.iter().map(|[name, value]| (name, value)))
-        // Closing it tells the child that its parent is gone.
+        // Closing this pipe signals to the child that its parent is gone.
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(log)

@@ -89,7 +89,7 @@ impl Recover {
         Ok(())
     }
 
-    /// The node that `--start` asks for. Wrong flags end the process, as they do in `roost node`.
+    /// The arguments of the node that `--start` runs. Wrong flags end the process, as they do in `roost node`.
     fn node(&self) -> Option<NodeArgs> {
         let name = format!("{} node", config::program::name());
         let mut line = vec![name.as_str(), "--restore", self.to.as_deref()?];
