@@ -24,8 +24,8 @@ const NUMBER_MAX: f64 = 9_007_199_254_740_991.0;
 /// The JSON library gives keys with this prefix a meaning of their own when it parses an answer again.
 const RESERVED_PREFIX: &str = "$serde_json::";
 
-/// The only key of an object that stands for the JSON text in its value. A parsed request has lost the order of its keys and
-/// the spelling of its numbers, so the gateway passes `custom` on in this form.
+/// Marker key of an object whose value is verbatim JSON text. A parsed request has lost the order of its keys and the
+/// spelling of its numbers, so the gateway passes `custom` on in this form.
 pub const VERBATIM_KEY: &str = "$serde_json::verbatim";
 
 /// The application's own fields: a JSON object of at most 8 KiB and 16 levels, with numbers below 2^53 in magnitude.

@@ -11,7 +11,7 @@ use entity::{Backoff, Key};
 /// The request has changed something, and a later step was refused.
 pub const PARTLY_DONE: ProblemClass = ProblemClass { status: 409, code: "partly_done" };
 
-/// The request is accepted, and its messages are still on their way.
+/// The request is accepted, and its messages are still in flight.
 pub const UNFINISHED: ProblemClass = ProblemClass { status: 503, code: "outcome_unknown" };
 
 /// Turns a refusal that follows a change into [`PARTLY_DONE`], which names it.
@@ -49,7 +49,7 @@ pub const PAUSE_MAX: Duration = Duration::from_millis(100);
 /// Name of the gateway's view that answers a [`Delivery`].
 pub const DELIVERY_VIEW: &str = "delivery";
 
-/// Messages that a read depends on are still on their way.
+/// Messages that a read depends on are still in flight.
 pub const UNDELIVERED: ProblemClass = ProblemClass { status: 503, code: "messages_undelivered" };
 
 /// Asks the gateway to answer when the messages that a shard has sent to a key are handled.

@@ -4,7 +4,7 @@ use std::fmt;
 
 use entity::{Problem, data};
 
-/// Most items of one page. Bounds an answer; a reader who wants more asks again.
+/// Most items of one page. It bounds an answer; readers request further pages.
 pub const PAGE_ITEMS_MAX: u32 = 100;
 
 /// Items of a page when the reader does not say: about two screens.
@@ -68,7 +68,7 @@ pub const READS_MAX: usize = 5;
 /// Fills a page of a list that leaves out some of its items, such as those of hidden users: reads on until the page is
 /// full. It may still have fewer items than wanted after [`READS_MAX`] reads; `next` shows whether more follow.
 ///
-/// `read` gets the cursor and how many items are still wanted, and returns what is left of them with the next cursor.
+/// `read` gets the cursor and how many items are still wanted, and returns those that pass its filter with the next cursor.
 pub async fn fill<K, T, F: Future<Output = Result<(Vec<T>, Option<K>), Problem>>>(
     mut cursor: Option<K>,
     limit: PageLimit,

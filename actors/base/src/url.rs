@@ -3,11 +3,11 @@
 use percent_encoding::{percent_decode_str, percent_encode_byte};
 
 /// Longest address, in characters as people read it: an escape counts as the character that it is a part of. Browsers
-/// and proxies take so many for sure.
+/// and proxies reliably accept that many.
 pub const URL_CHARS_MAX: usize = 2_048;
 
-/// Characters besides letters and digits that stand for themselves in an address (RFC 3986, 2.2 and 2.3), and the one
-/// that begins an escape.
+/// Characters besides letters and digits that need no escaping in a URL (RFC 3986, 2.2 and 2.3), and the one that
+/// begins an escape.
 const PLAIN: &str = "-._~:/?#[]@!$&'()*+,;=%";
 
 /// Why a text is not a web address.
@@ -24,7 +24,7 @@ pub enum UrlError {
     },
 }
 
-/// Turns a pasted `http` or `https` address into ASCII. What is not ASCII behind the host is escaped.
+/// Turns a pasted `http` or `https` address into ASCII. Non-ASCII characters after the host are percent-encoded.
 pub fn normalize(text: &str) -> Result<String, UrlError> {
     let text = text.trim();
     let (scheme, rest) = text.split_once("://").ok_or(UrlError::Scheme)?;

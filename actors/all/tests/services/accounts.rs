@@ -33,7 +33,7 @@ fn of_two_accounts_that_race_for_a_handle_exactly_one_becomes_active() {
             world.deliver();
         }
         open(&mut world, 2, "ann");
-        // Longer than a reservation lasts: it may lapse in the middle of the saga.
+        // Longer than a reservation lasts: it may expire in the middle of the saga.
         for _ in 0..world.below(8) {
             world.deliver();
         }

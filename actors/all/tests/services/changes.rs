@@ -17,7 +17,7 @@ use crate::world::{HttpResult, World};
 
 const SEEDS: u64 = 50;
 
-/// Longer than requests under way, and what is removed after them, can take.
+/// Longer than requests in flight and their clean-up can take.
 const SETTLED: Duration = Duration::from_mins(10);
 
 fn rename(world: &mut World, id: u128, name: &str) -> HttpResult {
@@ -216,7 +216,7 @@ fn what_a_deleted_account_still_had_under_way_is_removed_later() {
     register(&mut world, 2, "bob");
     delete(&mut world, 1, "long enough").expect("right");
     world.pass(Duration::from_secs(10));
-    // A node that has not yet heard of it lets a request in.
+    // A node that has not learned of it yet admits a request.
     let ann = Caller::Account(Id(1));
     world
         .call_as(&ann, &AuthorId(UserId(Id(1))), &Publish { body: "late".into() })

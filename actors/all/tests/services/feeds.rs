@@ -170,7 +170,7 @@ fn a_page_of_deleted_posts_ends_but_goes_on() {
     let kept = publish(&mut world, 1);
     let deleted: Vec<_> = (0..30).map(|_| publish(&mut world, 1)).collect();
     world.settle();
-    // The feed has not heard of it yet.
+    // The feed has not been notified yet.
     for post in deleted {
         delete(&mut world, 1, post);
     }
@@ -327,7 +327,7 @@ fn a_post_to_a_million_followers_costs_no_more_than_one_to_ten_thousand() {
         follow(&mut world, 2, 1);
         add_followers(&mut world, 1, CROWD.start..CROWD.start + threshold);
         world.settle();
-        // Each follower is told once to pull: by the first such post, or on following later.
+        // Each follower is switched to pulling once: by the first such post, or on following later.
         let first = publish(&mut world, 1);
         world.pass(Duration::from_mins(1));
         for follower in CROWD.start + threshold..CROWD.start + crowd {

@@ -216,10 +216,10 @@ fn a_page_asks_few_authors() {
         follow(&mut world, 1, author);
         world.settle();
     }
-    // Nothing is known of the authors yet: all are asked, in two lists.
+    // The feed knows nothing of the authors yet, so all are queried, in two lists.
     assert_eq!(query_counts(&mut world)[0], (5, 1_543));
     world.settle();
-    // Then those who have a post for the page, even if no author has published since the follow.
+    // Then only the authors with a post for the page, even if no author has published since the follow.
     assert_eq!(query_counts(&mut world)[0], (3, 62));
     for author in authors.take(30) {
         publish(&mut world, author);

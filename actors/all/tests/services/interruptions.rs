@@ -117,7 +117,7 @@ fn a_ticket_is_spent_only_with_its_link() {
 
 #[test]
 fn an_identity_too_many_keeps_its_ticket() {
-    // The list is full before the request, or another request fills it while the message is on its way.
+    // The list is full before the request, or another request fills it while the message is in flight.
     for is_race in [false, true] {
         let mut world = World::new(0);
         register(&mut world, ANN, &with_password("ann"));

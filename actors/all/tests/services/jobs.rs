@@ -47,7 +47,7 @@ fn change_limit(world: &mut World, running_max: Option<u32>) {
     world.settle();
 }
 
-/// Takes all that the partitions hand out now.
+/// Leases all jobs that are ready now.
 fn take(world: &mut World) -> Vec<(PartitionId, Lease)> {
     let take = Take { limit: 100, lease_seconds: None, worker: None, is_group_whole: false };
     let mut leases = Vec::new();
@@ -125,7 +125,7 @@ fn running_max_holds_for_the_whole_queue_in_any_order_of_messages() {
 fn partitions_take_turns_and_a_lapsed_lease_returns_its_permit() {
     let (mut world, mut served) = (World::new(0), BTreeSet::new());
     backlog(&mut world, Some(1));
-    // The first partition to ask may get its second turn before the others have asked.
+    // The first partition to request permits may get its second turn before the others have requested any.
     for _ in 0..9 {
         let [(partition, _)] = settle_and_take(&mut world).try_into().unwrap();
         served.insert(partition);

@@ -65,7 +65,7 @@ fn versions(world: &mut World) -> Vec<String> {
 fn versions_expire_after_they_were_replaced_and_the_latest_stay() {
     let noncurrent = Some(NoncurrentExpiration { days: 2, kept: Some(1) });
     let mut world = bucket(LifecycleRule { noncurrent, ..LifecycleRule::default() });
-    // More than one command looks at.
+    // More objects than one command examines.
     for number in 0..600 {
         put(&mut world, "a", &number.to_string());
     }

@@ -34,7 +34,7 @@ fn count(page: &Value) -> usize {
     page["items"].as_array().expect("a list").len()
 }
 
-/// How many posts the tag lists, whoever may read them.
+/// How many posts the tag lists, regardless of their visibility.
 fn tagged(world: &mut World) -> usize {
     world.pass(Duration::from_secs(1));
     count(&ask(world, AUTHOR, "GET /v2/tags/tea/posts", &json!({ "limit": 100 })))

@@ -234,7 +234,7 @@ fn a_file_is_for_its_owner_until_it_is_attached() {
     };
     assert_eq!(may_fetch(&mut site), [true, false, false]);
 
-    // The receiver asks before the library has heard of the message.
+    // The receiver requests the file before the library has been notified of the message.
     let line = format!("POST {}", site.address.trim_end_matches("/1"));
     site.must(ANN, &line, &json!({ "client_id": "b", "body": "", "files": [file] }));
     assert_eq!(may_fetch(&mut site), [true, true, false]);

@@ -73,7 +73,7 @@ fn sent(world: &mut World, line: &Line) -> Option<String> {
     }
 }
 
-/// What a job holds of a notice of user 2 that is not listed.
+/// The line that a job holds for an unlisted notice of user 2.
 fn unlisted(category: Category, key: &str) -> Line {
     Line {
         notification: NotificationId::of(&category, key),
@@ -160,7 +160,7 @@ fn a_post_is_read_when_its_notification_is_shown() {
     tell(&mut world, READER, &format!("PUT {bell}"));
     let post = publish(&mut world, 2, &json!({ "body": "first" }));
     let job = stored(&world).remove(0);
-    // No message tells this inbox of what follows.
+    // This inbox gets no message about the following changes.
     tell(&mut world, READER, &format!("DELETE {bell}"));
     edit(&mut world, 2, &post, "edited");
     assert_eq!(listed(&mut world), ["post: edited"]);

@@ -1,4 +1,5 @@
-//! Whom notifications reach, and whom they count: devices of sessions, the topic `all`, strangers and large groups.
+//! Recipients of notifications, and the actors that they count: devices of sessions, the topic `all`, strangers and
+//! large groups.
 
 use std::time::Duration;
 

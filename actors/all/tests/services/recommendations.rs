@@ -158,7 +158,7 @@ fn a_new_account_gets_what_is_popular_trending_and_new() {
     assert_eq!(posts(world, 1), ["seen popular", "liked trending", "unread new"]);
     assert_eq!(people(world, 1), ["user_2 popular", "user_3 trending", "user_4 new"]);
 
-    // Neither what one has seen, liked or written, nor whom one follows.
+    // Excludes posts that the user has seen, liked or written, and accounts that the user follows.
     assert_eq!(posts(world, 5), ["unread new"]);
     assert_eq!(posts(world, 4), ["seen popular", "liked trending"]);
     follow(world, 4, 2);
@@ -445,7 +445,7 @@ fn users_who_turned_the_reader_away_are_not_recommended() {
     end(world, 2, "followers", 1);
     end(world, 3, "follow-requests", 1);
     end(world, 1, "following", 4);
-    // The posts of a locked account count for nobody, which would hide the effect of the rejection.
+    // The posts of a locked account never count, which would hide the effect of the rejection.
     assert_eq!(people(world, 4), ["user_2 new"]);
     lock(world, false);
     assert_eq!(people(world, 1), ["user_4 new"]);

@@ -22,7 +22,7 @@ fn claims(names: &[&str], account: u128) -> Saga {
     })
 }
 
-/// What [`Saga::begin`] sends.
+/// Sends the command that [`Saga::begin`] would.
 fn begin(world: &mut World, saga: u128, declared: Saga) {
     let begin = declared.command(SagaId(Id(saga)));
     world.call(&begin.saga.coordinator(), &begin).expect("it fits");

@@ -1,4 +1,4 @@
-//! Counts, threads, notifications and trends follow hidden content, and come back with it.
+//! Counts, threads, notifications and trends follow hidden content, and are restored with it.
 
 use std::time::Duration;
 

@@ -242,7 +242,7 @@ impl World {
         self.links.append(&mut self.held);
     }
 
-    /// Drops the messages that are on their way.
+    /// Drops the messages that are in flight.
     pub(crate) fn drop_messages(&mut self) {
         self.links.clear();
     }

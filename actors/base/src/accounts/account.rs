@@ -188,7 +188,7 @@ impl Account {
         }
     }
 
-    /// Asks for the password hash. Never leaves the cluster.
+    /// Reads the password hash. Never leaves the cluster.
     #[query(2)]
     fn credentials(&self) -> Result<PasswordHash, ProfileError> {
         match self {
@@ -503,7 +503,7 @@ impl Account {
         Ok(standing(cx))
     }
 
-    /// Asks for the profile whatever the standing is. For moderators.
+    /// Reads the profile regardless of the account's status. For moderators.
     #[query(8)]
     fn inspect_account(&self, cx: &Context) -> Result<InspectedAccount, ProfileError> {
         Ok(InspectedAccount { profile: self.whole_profile(cx)?, standing: standing(cx) })
@@ -870,7 +870,7 @@ pub const SHORT_TTL_MAX: Duration = Duration::from_hours(24);
 /// How long a replaced token still works: for requests under way, open sockets, and a repeat after a lost reply.
 const ROTATION_GRACE: Duration = Duration::from_mins(1);
 
-/// Removes a replaced token, which the read cache would go on accepting. The account sends this to itself.
+/// Removes a replaced token, which the read cache would keep accepting. The account sends this to itself.
 #[data]
 pub struct ExpireSession(pub SessionId);
 
@@ -1153,7 +1153,7 @@ impl Holder {
         self.check(account, cx.now())?;
 
         let until = cx.now() + RESERVATION_TTL;
-        // An owner who asks again keeps what it owns.
+        // A repeated claim by the owner keeps its ownership.
         if !matches!(self, Self::Owned { .. }) {
             *self = Self::Reserved { account, until };
             cx.wake_at(until, &Lapse {});
@@ -1218,7 +1218,7 @@ impl Holder {
         }
     }
 
-    /// Asks for the account that has the handle, or had it last. Links that were shared under a former handle need it.
+    /// Reads the account that has the handle, or had it last. Links that were shared under a former handle need it.
     #[query(10)]
     fn find_holder(&self, cx: &Context) -> Result<HandleOwner, FindOwnerError> {
         let (Self::Owned { account } | Self::Reserved { account, .. }) = *self else {

@@ -103,7 +103,7 @@ impl ExternalLink {
         self.user.take_if(|it| *it == release.0);
     }
 
-    /// Asks for the account of the id, which may not be open yet.
+    /// Reads the account of the id, which may not be open yet.
     #[query(1)]
     fn find_external_user(&self) -> Result<UserId, ProfileError> {
         self.user.ok_or(ProfileError::Unknown)

@@ -94,7 +94,7 @@ impl LogIn {
         {
             return Ok(());
         }
-        // A refusal says that another change has ended it.
+        // A refusal means that another change has ended the session.
         cx.try_call(&token.user, &EndSession { session: token.session }).await?.ok();
         // A code stays spent.
         let wrong = LogInError::CredentialsWrong;
@@ -168,7 +168,7 @@ pub(super) struct OwnSession {
 #[operation(errors(OwnSessionError::Missing.problem().class))]
 async fn log_out(request: &LogOut, cx: &RequestContext) -> Result<(), Problem> {
     let (user, session) = (UserId(cx.account()?), request.session.ok_or(OwnSessionError::Missing)?);
-    // A refusal says that it has ended meanwhile.
+    // A refusal means that the session has ended meanwhile.
     cx.try_call(&user, &EndSession { session }).await?.ok();
     Ok(())
 }
@@ -192,7 +192,7 @@ async fn list_own_sessions(
 ) -> Result<OwnSessions, Problem> {
     let user = UserId(cx.account()?);
     let mut all = cx.ask(&user, &ListSessions {}).await?.sessions;
-    // A replaced token expires early, and its successor stands for it.
+    // A replaced token expires early, and is represented by its successor.
     let is_replaced = |it: &SessionView| it.expires_at < it.session.expires_at();
     let replaced = all.iter().find(|it| Some(it.session) == request.session && is_replaced(it));
     let began = replaced.map(|it| it.created_at);

@@ -49,7 +49,7 @@ use crate::accounts::users::{Me, Users};
 pub use account::{Account, Holder, Sessions};
 pub use profile::{NameRow, Names};
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::account::*;
     pub use super::external::*;

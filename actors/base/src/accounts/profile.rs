@@ -13,7 +13,7 @@ use crate::custom::Custom;
 use crate::text::is_blank;
 use crate::url::normalize;
 
-/// Replaces the profile. What is not given is removed, except `banner` and `custom`. A repeat changes nothing.
+/// Replaces the profile. Omitted fields are cleared, except `banner` and `custom`. A repeat changes nothing.
 #[data]
 #[derive(Default)]
 pub struct PutProfile {

@@ -178,7 +178,7 @@ impl Register {
         await_active(user, cx).await?;
         match opened {
             Opened::Now => Ok(()),
-            // The password may be another one: what was opened before keeps its own.
+            // The password may differ: an account that was opened before keeps its own.
             Opened::Before => self.prove(user, cx).await,
         }
     }

@@ -156,7 +156,7 @@ impl ReservedList {
         cx.remove::<Reserved>(&handle.without_underscores());
     }
 
-    /// Asks whether an operator has reserved a handle.
+    /// Checks whether an operator has reserved a handle.
     #[query(1)]
     fn is_reserved_handle(&self, cx: &Context, handle: HandleName) -> bool {
         cx.get::<Reserved>(&handle.without_underscores()).is_some()

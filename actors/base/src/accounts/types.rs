@@ -116,7 +116,7 @@ pub const CLOSED_SETTLES_AFTER: Duration = Duration::from_mins(5);
 /// How long a session lasts, from its start.
 pub const SESSION_TTL: Duration = Duration::from_hours(30 * 24);
 
-/// Most sessions of one account. Bounds what an account stores, and what a list shows.
+/// Most sessions of one account. It bounds the account's storage, and the length of the list.
 pub const SESSIONS_MAX: usize = 32;
 
 /// Longest label of a session, in characters: one line of a list.

@@ -172,7 +172,7 @@ impl Keyring {
         ApiKeyPage { api_keys: rows.into_iter().map(|it| it.1.key).collect(), next }
     }
 
-    /// Asks for all scoped keys.
+    /// Reads all scoped keys.
     #[query(3)]
     fn read_scoped_keys(
         &self,
@@ -311,7 +311,7 @@ fn find(digest: Digest, cx: &Cx<'_>) -> Option<ApiKey> {
     cx.get::<Digests>(&digest.to_string())
 }
 
-/// Asks for the keys that an owner has held. One cached answer serves for all secrets.
+/// Reads the keys that an owner has held. One cached answer serves for all secrets.
 #[data(release = 5)]
 pub struct ReadAdopted(pub Id);
 
@@ -325,7 +325,7 @@ pub struct Adopted {
     pub is_complete: bool,
 }
 
-/// Asks whether a key was deleted that its owner may still hold.
+/// Checks whether a key was deleted that its owner may still hold.
 #[data(release = 5)]
 pub struct IsRevoked(pub Id);
 
@@ -377,7 +377,7 @@ impl KeyUsage {
         cx.remove::<Uses>(&forget.0);
     }
 
-    /// Asks when keys were last used.
+    /// Returns when keys were last used.
     #[query(1)]
     fn read_key_uses(
         &self,

@@ -9,7 +9,7 @@ use entity::Service;
 
 use crate::api_keys::keyring::{KeyUsage, Keyring};
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::keyring::*;
     pub use super::types::*;

@@ -73,11 +73,11 @@ pub struct AddApiKey {
     pub digest: Digest,
 }
 
-/// Asks for the client key or plain API key whose secret has this digest.
+/// Reads the client key or plain API key whose secret has this digest.
 #[data]
 pub struct FindApiKey(pub Digest);
 
-/// Asks for the plain API keys, oldest first.
+/// Reads the plain API keys, oldest first.
 #[data]
 pub struct ListApiKeys {
     #[serde(default)]
@@ -158,7 +158,7 @@ pub struct ScopedKeys {
 #[data]
 pub struct ForgetKeyUse(pub Id);
 
-/// Asks for the secret of a key that signs requests.
+/// Reads the secret of a key that signs requests.
 #[data]
 pub struct ReadSigningSecret(pub Id);
 

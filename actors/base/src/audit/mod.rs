@@ -8,7 +8,7 @@ use entity::builtin::prelude::*;
 
 use crate::audit::log::{AuditLog, EntriesKept, SearchAuditLog};
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::log::*;
 }

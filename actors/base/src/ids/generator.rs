@@ -80,7 +80,7 @@ impl Generator {
         }
         let millis = u64::try_from(cx.now().since(EPOCH).as_millis()).unwrap_or(u64::MAX);
         let now = Place(millis.saturating_mul(SEQUENCE_MAX));
-        // A clock that went back repeats no place, and neither does a state restored from a backup.
+        // Positions never repeat, even after a clock went back or a state was restored from a backup.
         let first = self.next.max(now);
         let next = Place(first.0 + u64::from(count));
         if next.0 > now.0 + AHEAD_MILLIS_MAX * SEQUENCE_MAX {

@@ -13,7 +13,7 @@ use entity::builtin::prelude::*;
 
 use crate::ids::generator::{DecodeId, Generator, MakeIds};
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::generator::*;
 }

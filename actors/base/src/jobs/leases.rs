@@ -1,4 +1,4 @@
-//! Partition entity: leases, under which jobs are handed out, and the ways in which attempts end.
+//! Partition entity: leases, under which jobs are given to workers, and the outcomes of attempts.
 
 use std::time::Duration;
 
@@ -392,7 +392,7 @@ impl Partition {
         Ok(Finished { counted })
     }
 
-    /// Cancels a job. One that runs ends when its worker says so, or its lease does; a dead letter is discarded.
+    /// Cancels a job. A running job ends when its worker reports, or its lease expires; a dead letter is discarded.
     #[command(6, frees_space)]
     fn cancel_job(&mut self, cx: &mut Context, job: JobId) -> Result<(), JobError> {
         let id = job;

@@ -1,6 +1,6 @@
 //! Job queues: work that takes time or touches the world, done outside of handlers.
 //!
-//! A queue has partitions, each an entity with its jobs in tables. A job is handed out under a lease, its attempts count
+//! A queue has partitions, each an entity with its jobs in tables. A job is leased to a worker, its attempts count
 //! before they begin, and it ends done or as a dead letter.
 
 mod leases;
@@ -26,7 +26,7 @@ use crate::jobs::types::QueueOwnerId;
 
 pub use owner::{QueueOwner, Queues};
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::leases::*;
     pub use super::owner::*;

@@ -82,7 +82,7 @@ impl QueueStatus {
         Self { queue, is_paused, counts, oldest_ready_at: None, sweeps, silent_partitions }
     }
 
-    /// Adds a partition. `None` stands for one that has not answered.
+    /// Adds a partition. `None` is one that has not answered.
     fn add(&mut self, of: Option<PartitionView>) {
         let Some(of) = of else { return self.silent_partitions += 1 };
         self.is_paused |= of.is_paused;

@@ -139,7 +139,7 @@ impl QueueOwner {
         QueueList { queues, next }
     }
 
-    /// Asks for the settings of a queue.
+    /// Reads the settings of a queue.
     #[query(2)]
     fn read_queue(&self, cx: &Context, queue: QueueId) -> Result<QueueView, QueueError> {
         let found = cx.get::<Queues>(&queue).ok_or(QueueError::Unknown)?;

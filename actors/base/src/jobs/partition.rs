@@ -188,7 +188,7 @@ tables! {
     15: pub Takes "takes": String => RememberedTake;
 }
 
-/// The leases that a take has handed out.
+/// The leases that a take has granted.
 #[data]
 pub struct RememberedTake {
     pub(super) leases: Vec<Lease>,
@@ -345,7 +345,7 @@ impl Partition {
         Ok(self.show(job, row, cx))
     }
 
-    /// Asks for jobs of a partition, the oldest first.
+    /// Reads jobs of a partition, the oldest first.
     #[query(3)]
     fn list_jobs(
         &self,
@@ -817,15 +817,15 @@ pub enum ControlQueue {
     Sweep(Sweep),
 }
 
-/// Asks whether a partition has carried out the controls up to a number.
+/// Checks whether a partition has carried out the controls up to a number.
 #[data(release = 5)]
 pub struct IsControlApplied(pub u64);
 
 /// Most jobs that one command sweeps. It has to read them whole.
 const SWEPT_MAX: usize = 40;
 
-/// Most bytes of jobs that one command moves, each with a copy that may come back. What one command does has to fit
-/// into half a record.
+/// Most bytes of jobs that one command moves, each with a copy that may come back. The effects of one command have to
+/// fit into half a record.
 const MOVED_BYTES_MAX: usize = 150_000;
 
 /// Delay before a sweep is retried while another one runs.
@@ -853,7 +853,7 @@ impl Partition {
         Ok(())
     }
 
-    /// A sweep of the jobs that are there now. A purge voids their deduplication keys at once.
+    /// A sweep of the jobs that exist now. A purge voids their deduplication keys at once.
     fn new_sweep(&self, sweep: Sweep, cx: &mut Cx<'_>) -> RunningSweep {
         if sweep == Sweep::Purge
             && !cx.scan::<UniquesDue>(&(self.uniques_from, String::new()), 1).is_empty()
@@ -935,13 +935,13 @@ pub(super) fn after(job: JobId) -> JobId {
 
 // Permits: they make `running_max` hold for all partitions of a queue together.
 //
-// The first partition has as many permits as the limit. A partition asks it for one for each ready job, spends one when
-// it hands out a job, and returns it when the lease ends. So the partitions take turns, also under a backlog.
+// The first partition has as many permits as the limit. A partition requests one for each ready job, spends one when it
+// leases a job, and returns it when the lease ends. So the partitions take turns, also under a backlog.
 //
 // Rows and messages name the settings that they belong to, by the time of those. New settings void all permits, and none
 // is granted until every partition has reported the jobs that still run.
 
-/// Returns permits to the first partition, and asks it for more.
+/// Returns permits to the first partition, and requests more.
 #[data(release = 5)]
 pub struct ReportPermits {
     /// The version of the settings that it belongs to.
@@ -959,7 +959,7 @@ pub struct PermitDemand {
     pub count: u64,
 }
 
-/// Gives a partition permits. With none it asks for the first report.
+/// Gives a partition permits. With zero permits it requests the first report.
 #[data(release = 5)]
 pub struct GrantPermits {
     /// The version of the settings that it belongs to.
@@ -991,7 +991,7 @@ pub struct HeldPermits {
     spare: u64,
     /// As the first partition counts them once all messages have arrived: spare ones, and those of running jobs.
     counted: u64,
-    /// The first partition owes at least so many.
+    /// Lower bound on the permits that the first partition owes.
     wanted: u64,
 }
 
@@ -1056,7 +1056,7 @@ impl Partition {
 }
 
 impl Partition {
-    /// How many jobs its permits allow it to hand out; none if it needs no permits.
+    /// How many jobs its permits allow it to lease; none if it needs no permits.
     fn spare_permits(&self, cx: &Cx<'_>) -> Option<u64> {
         self.shared_limit(cx).map(|_| self.permits(cx).held.spare)
     }
@@ -1070,7 +1070,7 @@ impl Partition {
         }
     }
 
-    /// Returns the permits that neither a running nor a ready job needs, and asks for those that are missing.
+    /// Returns the permits that neither a running nor a ready job needs, and requests those that are missing.
     pub(super) fn report_permits(&self, cx: &mut Cx<'_>) {
         let Some(limit) = self.shared_limit(cx) else { return };
         let state = self.permits(cx);
@@ -1227,7 +1227,7 @@ impl Partition {
         self.remove_pieces(cx, job, count);
     }
 
-    /// Asks for a piece. It is unknown once its job has ended.
+    /// Reads a piece. It is unknown once its job has ended.
     #[query(4)]
     #[derive(Copy)]
     fn read_piece(

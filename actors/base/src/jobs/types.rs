@@ -31,7 +31,7 @@ entity::key! { JobId(Id) QueueOwnerId(Id) }
 /// Most jobs in one [`Enqueue`]. All of them have to fit into a command of 64,000 bytes.
 pub const ENQUEUED_MAX: usize = 100;
 
-/// Longest payload of a job, in bytes of UTF-8. With what is known of a job it fits into the reply to [`Take`].
+/// Longest payload of a job, in bytes of UTF-8. With the job's metadata it fits into the reply to [`Take`].
 pub const PAYLOAD_BYTES_MAX: usize = 50_000;
 
 /// Longest checkpoint, in bytes of UTF-8. A longer one belongs into a file whose name is the checkpoint.
@@ -46,7 +46,7 @@ pub const UNIQUE_BYTES_MAX: usize = 128;
 /// Longest deduplication window, in seconds: a week.
 pub const UNIQUE_SECONDS_MAX: u32 = 7 * 24 * 60 * 60;
 
-/// Most jobs that one [`Take`] hands out.
+/// Most jobs that one [`Take`] leases.
 pub const TAKEN_MAX: usize = 100;
 
 /// Most leases in one [`Extend`], [`Finish`]. All of them have to fit into a command of 64,000 bytes.

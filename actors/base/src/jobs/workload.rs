@@ -55,7 +55,7 @@ struct JobModel {
     enqueued: Fate,
     /// Its number in the partition, once that is known.
     sequence: Option<u64>,
-    /// All leases that were handed out.
+    /// All leases that were granted.
     leases: BTreeSet<u64>,
     /// Leases that were given back, or may have been.
     returned: u32,

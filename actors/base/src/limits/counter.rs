@@ -170,10 +170,9 @@ impl Demand {
 
 // A node's copy of a counter, from which it decides at once.
 //
-// Between two reports a node does not see what the others let through. It assumes that all of them spend in
-// proportion to their demand: with a third of it, each unit spent here stands for three. So the nodes together keep
-// to the limit, and a node that gets all requests may use all of it. What is let through too much becomes a debt of
-// the counter.
+// Between two reports a node does not see what the others admit. It assumes that all of them spend in proportion to
+// their demand: with a third of it, each unit spent here counts as three. So the nodes together keep to the limit, and
+// a node that gets all requests may use all of it. Any excess becomes a debt of the counter.
 
 /// Interval of reports about a counter that is nearly used up.
 pub const PERIOD: Duration = Duration::from_millis(100);
@@ -246,7 +245,7 @@ impl Allowance {
         meter.ask(&self.quota, time, units)
     }
 
-    /// Decides about a request, and takes its units if they are there.
+    /// Decides about a request, and takes its units if they are available.
     pub fn take(&mut self, now: Time, units: u64) -> RateLimitVerdict {
         if self.spent == 0 && self.wanted == 0 {
             self.since = now;

@@ -138,7 +138,7 @@ impl Quota {
         u64::from(self.window_seconds) * MICROS_PER_SECOND
     }
 
-    /// How long a bucket takes for so many units, in nanoseconds.
+    /// How long a bucket takes for this many units, in nanoseconds.
     fn nanos(&self, units: u64) -> u64 {
         scaled(units, self.window_micros() * NANOS_PER_MICRO, self.limit.into())
     }
@@ -159,7 +159,7 @@ impl Meter {
         std::mem::discriminant(self) == std::mem::discriminant(&Self::new(quota))
     }
 
-    /// Decides about a request of so many units. It counts once they are spent.
+    /// Decides about a request of this many units. It counts once they are spent.
     pub fn ask(&self, quota: &Quota, now: Time, units: u64) -> RateLimitVerdict {
         let left = quota.capacity().saturating_sub(self.spent(quota, now));
         let is_allowed = left >= units;
@@ -265,7 +265,7 @@ impl Meter {
             Self::Windows(windows) => {
                 let Windows { spent, before, .. } = windows.at(quota, now);
                 let (window, into) = (quota.window_micros(), now.micros() % quota.window_micros());
-                // The part of a window that has to pass until so many units of the one before it are left.
+                // The part of a window that has to pass until this many units of the one before it are left.
                 let fades = |units: u64, to: u64| {
                     if units == 0 { 0 } else { window.saturating_sub(scaled(to, window, units)) }
                 };

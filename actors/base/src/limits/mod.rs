@@ -17,7 +17,7 @@ use crate::limits::rule::{DeleteLimit, ListLimits, RuleBook, SetLimit, Tally};
 pub use counter::{Allowance, Counter};
 pub use rule::{Applied, OperatorRules};
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::counter::*;
     pub use super::meter::*;

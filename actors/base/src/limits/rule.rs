@@ -292,7 +292,8 @@ impl RoutePattern {
 /// Networks of this machine: development clusters, benchmarks and imports run there.
 const LOOPBACK: [&str; 2] = ["127.0.0.0/8", "::1/128"];
 
-/// The rules of [`safe_rules`] that limit a member. They do not count what a server does for its users with a key.
+/// The rules of [`safe_rules`] that limit a member. They do not count the requests that a server makes for its users
+/// with a key.
 pub const MEMBER_RULES: [&str; 3] = [SAFE_RULES[0], SAFE_RULES[1], SAFE_RULES[2]];
 
 /// The names of [`safe_rules`].
@@ -544,7 +545,7 @@ impl RuleBook {
         Ok(())
     }
 
-    /// Asks for the rules of operators.
+    /// Reads the rules of operators.
     #[query(1)]
     fn list_rules(&self, cx: &Context) -> RuleList {
         let rules = cx.scan_all::<OperatorRules>(RULES_MAX);
@@ -564,7 +565,7 @@ impl Tally {
         cx.put::<Applied>(&(report.rule.name.clone(), report.node), &report);
     }
 
-    /// Asks how often rules were applied.
+    /// Returns how often rules were applied.
     #[query(1)]
     fn list_reports(&self, cx: &Context) -> ReportList {
         let reports = cx.scan_all::<Applied>(REPORTS_MAX);

@@ -54,7 +54,7 @@ impl LimitsWorkload {
         let duration = passed.times.map_or(Duration::ZERO, |(first, last)| last.since(first));
         let micros = u64::try_from(duration.as_micros()).expect("a simulation is short");
         let flowed = micros * u64::from(self.quota.limit) / 1_000_000;
-        // Each node may use what is left before it learns that others do. Then there are debts.
+        // Each node may spend the remaining units before it learns that others do, which causes debts.
         let at_once = self.quota.capacity() * self.nodes as u64;
         flowed + at_once * (1 + passed.lives.len() as u64) + passed.alone
     }
@@ -88,7 +88,8 @@ impl Workload for LimitsWorkload {
         let passed = self.passed.entry(id).or_default();
         let Some(settled) = done.reply::<Settled>() else {
             allowance.failed(*now, false);
-            // What was sent may not count, and the rest may be used before others are heard of.
+            // A unit that was sent may not have been counted, and the rest may be used before the other nodes' reports
+            // arrive.
             passed.alone += 2 * self.quota.capacity();
             return Ok(());
         };

@@ -82,7 +82,7 @@ impl ChannelLog {
         }
     }
 
-    /// Asks which publications are history.
+    /// Returns which publications are history.
     #[query(1)]
     fn find_history(&self, cx: &Context) -> HistoryRange {
         let last = cx.last::<Publications>();

@@ -16,7 +16,7 @@ use crate::realtime::presence_set::PresenceSet;
 pub use channel_log::Publications;
 pub use presence_set::PresenceChanges;
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::channel_log::*;
     pub use super::presence_set::*;

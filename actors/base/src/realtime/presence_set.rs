@@ -116,7 +116,7 @@ impl PresenceSet {
         }
     }
 
-    /// Asks how many subscribers there are.
+    /// Returns how many subscribers there are.
     #[query(1)]
     fn count_presence(&self) -> PresenceStats {
         self.stats

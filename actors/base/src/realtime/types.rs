@@ -110,7 +110,7 @@ pub struct PresenceStats {
     pub num_users: u32,
 }
 
-/// Asks for the subscribers from one entry on.
+/// Reads the subscribers from one entry on.
 #[data]
 pub struct PagePresence {
     /// The lease of that entry.

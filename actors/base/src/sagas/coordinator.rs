@@ -93,7 +93,7 @@ impl Coordinator {
         running.or_else(ended).ok_or(UnknownSagaError::Unknown)
     }
 
-    /// Asks for the sagas that run, oldest first.
+    /// Reads the sagas that run, oldest first.
     #[query(2)]
     fn list_running(
         &self,

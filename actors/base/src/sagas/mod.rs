@@ -16,7 +16,7 @@ use crate::sagas::coordinator::{FindSaga, ListSagas, Receipt};
 pub use coordinator::{Coordinator, Outcome, Positions};
 pub use progress::{Phase, Progress};
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::coordinator::*;
     pub use super::saga::*;

@@ -36,9 +36,9 @@ pub enum Phase {
 /// Next action of a coordinator for a saga.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum NextSagaAction {
-    /// Send the current command, and ask its receipt.
+    /// Send the current command, and query its receipt.
     Send,
-    /// Ask the receipt again.
+    /// Query the receipt again.
     Confirm,
     /// Come back after a pause.
     Wait(Duration, Sign),
@@ -73,7 +73,7 @@ impl Progress {
                 self.back(step, steps)
             }
             (Sign::Refused, Phase::Forward | Phase::Back { .. }) => {
-                // The receipt of this attempt is still on its way.
+                // The receipt of this attempt is still in flight.
                 self.attempt += 1;
                 self.refusals += 1;
                 NextSagaAction::Wait(pause(self.refusals), Sign::RetryDue)
@@ -130,7 +130,7 @@ impl Progress {
     }
 }
 
-/// How long to wait after so many refusals in a row.
+/// How long to wait after this many refusals in a row.
 fn pause(refusals: u32) -> Duration {
     entity::Backoff::new(RETRY_MIN, RETRY_MAX).delay(refusals.saturating_sub(1))
 }

@@ -174,7 +174,7 @@ impl StepCommand {
 /// Waits until a saga is done or compensated; none when that takes longer than a second or two.
 pub async fn await_end(saga: SagaId, cx: &RequestContext) -> Result<Option<SagaState>, Problem> {
     poll(cx, async || {
-        // The message that begins it may still be on its way.
+        // The message that begins it may still be in flight.
         let found = cx.try_ask(&saga.coordinator(), &ReadSaga { saga }).await?.ok();
         Ok(found.map(|it| it.state).filter(|it| match it {
             SagaState::Done | SagaState::Compensated => true,
@@ -263,10 +263,10 @@ pub const RETRY_MIN: Duration = Duration::from_secs(1);
 /// Longest pause between two attempts of a step that has to succeed.
 pub const RETRY_MAX: Duration = Duration::from_mins(5);
 
-/// So many refusals in a row make a saga stuck: half a minute has passed, and an operator should look.
+/// This many refusals in a row make a saga stuck: half a minute has passed, and an operator should investigate.
 pub const STUCK_REFUSALS: u32 = 6;
 
-/// Pause before a receipt is asked again that did not answer.
+/// Pause before an unanswered query for a receipt is retried.
 pub const CONFIRM_AGAIN: Duration = Duration::from_secs(5);
 
 /// Begins a saga. A repeat changes nothing. [`Saga`] makes this command.
@@ -288,7 +288,7 @@ pub enum Sign {
     Refused,
     /// Its receipt did not answer.
     Unconfirmed,
-    /// The receipt is to be asked again.
+    /// The query for the receipt is due for a retry.
     ConfirmationDue,
     /// The command is to be sent again.
     RetryDue,

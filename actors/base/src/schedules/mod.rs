@@ -19,7 +19,7 @@ use crate::schedules::owner::{
 };
 use crate::schedules::types::SetSchedule;
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::calendar_time::*;
     pub use super::owner::*;

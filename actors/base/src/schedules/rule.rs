@@ -258,7 +258,7 @@ fn number(text: &str, range: &RangeInclusive<i16>, is_signed: bool) -> Option<i1
 
 // Cron expressions as crontab(5) has them: `30 8 * * MON-FRI`. Each is read into a recurrence rule.
 
-/// Names that stand for whole expressions.
+/// Aliases for whole expressions.
 const NICKNAMES: [(&str, &str); 7] = [
     ("@ANNUALLY", "0 0 1 1 *"),
     ("@DAILY", "0 0 * * *"),
@@ -435,7 +435,7 @@ impl RecurrenceRule {
         periods / self.interval
     }
 
-    /// The first day of the period so many intervals after the first one; none behind the year 9999.
+    /// The first day of the period this many intervals after the first one; none behind the year 9999.
     fn period_at(&self, first: Date, intervals: i64) -> Option<Date> {
         let periods = intervals.checked_mul(self.interval)?;
         let span = 0.days();
@@ -522,7 +522,7 @@ impl RecurrenceRule {
         nth == 0 || nth == (day - 1) / WEEK + 1 || nth == -((days - day) / WEEK + 1)
     }
 
-    /// Day of the week, from 0. Weeks begin when the rule says so.
+    /// Day of the week, from 0. The rule sets the first day of the week.
     fn day_of_week(&self, date: Date) -> i8 {
         (date.weekday().to_monday_zero_offset() - self.week_start).rem_euclid(7)
     }

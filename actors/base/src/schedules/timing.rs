@@ -33,7 +33,7 @@ pub struct Timing {
 #[derive(Clone, Debug)]
 enum RecurrencePattern {
     Once,
-    /// Every so many seconds.
+    /// A fixed interval, in seconds.
     Every(i64),
     Dates(Box<RecurrenceRule>),
 }
@@ -76,7 +76,7 @@ impl Timing {
     /// The first run after a wall-clock time.
     pub fn next(&self, after: DateTime) -> Option<DateTime> {
         let mut next: Option<DateTime> = None;
-        // What a change of the clock skips can only move forward.
+        // A time that a clock change skips can only move forward.
         let from = after.saturating_sub(SKIPPED);
         for meant in self.unexcepted(from) {
             if next.is_some_and(|it| it <= meant) || self.last.is_some_and(|it| it < meant) {

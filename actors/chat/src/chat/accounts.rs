@@ -28,7 +28,7 @@ const FOLLOWING_MAX: usize = 200;
 /// As the `from` of a [`NoteChatSuspension`], it begins a suspension.
 const BEGIN: ConversationId = ConversationId(Id::MIN);
 
-/// As that `from`, it ends one.
+/// As the `from` of a [`NoteChatSuspension`], it ends a suspension.
 const END: ConversationId = ConversationId(Id::MAX);
 
 /// A command ends after this many messages, mentions and notifications together. Each writes about a kilobyte at most.
@@ -163,7 +163,7 @@ impl Conversation {
         }
     }
 
-    /// Ends the invitations and the request of a user for good, and delists a channel that they own.
+    /// Permanently removes the invitations and the request of a user, and delists a channel that they own.
     #[command(31, frees_space)]
     fn withdraw_offers(&mut self, cx: &mut Context, user: UserId) {
         if self.access(user, cx) == ConversationAccess::Own {
@@ -307,7 +307,7 @@ impl Conversation {
         }
     }
 
-    /// Finds an heir for a suspended owner who had none, because all members were suspended until one came.
+    /// Finds an heir for a suspended owner who had none, because all members were suspended until a new one joined.
     pub(super) fn replace_suspended_owner(&mut self, cx: &mut Cx<'_>) {
         if self.members as usize <= CANDIDATES_MAX {
             for (user, suspension) in cx.scan_all::<Suspensions>(CANDIDATES_MAX) {

@@ -115,7 +115,7 @@ impl Channel for ConversationChannel {
         Ok(readers.iter().copied().filter(|it| differing.contains(&UserId(*it))).collect())
     }
 
-    /// Asks the inbox first: its answer stays cached however busy the conversation is.
+    /// Queries the inbox first: its answer stays cached however busy the conversation is.
     async fn authorizes(
         conversation: &ConversationId,
         cx: &RequestContext,
@@ -257,7 +257,7 @@ fn member(activity: &ChatActivity) -> UserId {
     user
 }
 
-// Blocks and mutes on live channels. Routes ask the same of the blocks service without the read cache.
+// Blocks and mutes on live channels. Routes send the same query to the blocks service without the read cache.
 
 /// Those pairs of reader and user in which the reader is not to see the user.
 async fn hidden_pairs(

@@ -1,7 +1,8 @@
 //! Conversation entity: its state and tables, the access rule, and the fan-out of its changes.
 //!
-//! Every command and query asks [`Conversation::access`] or its parts. Operations and channels have no rule of their own:
-//! they ask the conversation as their caller. Blocks and mutes hide more; the blocks service has them, so operations apply them.
+//! Every command and query calls [`Conversation::access`] or its parts. Operations and channels have no rule of their
+//! own: they query the conversation as their caller. Blocks and mutes hide more; the blocks service has them, so
+//! operations apply them.
 
 use base::accounts::api::UserId;
 use base::custom::Custom;
@@ -206,7 +207,7 @@ impl Conversation {
         Ok(())
     }
 
-    /// Asks for the summary of a conversation for the caller: a member, an invited user, or any user if it is a channel.
+    /// Reads the summary of a conversation for the caller: a member, an invited user, or any user if it is a channel.
     #[query(1)]
     fn summarize(&self, cx: &Context) -> Result<Summary, NoMemberError> {
         let user = caller(cx)?;
@@ -224,7 +225,7 @@ impl Conversation {
         DepartedUsers { users: latest.into_iter().map(|it| it.1).collect() }
     }
 
-    /// Asks for the last message that the caller can read, or could read as a member of a group or channel. That is how
+    /// Reads the last message that the caller can read, or could read as a member of a group or channel. That is how
     /// far the caller can report messages.
     // Not marked as new: it stores nothing, so every leader that knows it may answer.
     #[query(30)]

@@ -99,13 +99,13 @@ impl ChatInbox {
         cx.put::<WrittenMessages>(&id, &written);
     }
 
-    /// Asks which conversations a user is in, or is invited to: the first [`UNINDEXED_MAX`], which in release 4 are all.
+    /// Returns which conversations a user is in, or is invited to: the first [`UNINDEXED_MAX`], which in release 4 are all.
     #[query(1)]
     fn listed_conversations(&self, cx: &Context) -> ConversationIds {
         self.page_listed(cx, None)
     }
 
-    /// Asks which conversations a user is in, or is invited to: the next 1,000 by their ids.
+    /// Returns which conversations a user is in, or is invited to: the next 1,000 by their ids.
     #[query(8)]
     fn page_listed(
         &self,
@@ -118,7 +118,7 @@ impl ChatInbox {
         ConversationIds { conversations: rows.into_iter().map(|it| it.0).collect() }
     }
 
-    /// Asks whether a conversation is in the user's list, or has room there.
+    /// Checks whether a conversation is in the user's list, or has room there.
     #[query(2)]
     fn check_room(&self, cx: &Context, conversation: ConversationId) -> Result<(), InboxFullError> {
         let is_new = || cx.get::<ConversationRoles>(&conversation).is_none();
@@ -128,13 +128,13 @@ impl ChatInbox {
         self.room_for(conversation, cx).map(drop)
     }
 
-    /// Asks whether the inbox knows its user as a member.
+    /// Checks whether the inbox knows its user as a member.
     #[query(3)]
     fn is_member(&self, cx: &Context, conversation: ConversationId) -> bool {
         cx.get::<ConversationRoles>(&conversation) >= Some(ChatRole::Member)
     }
 
-    /// Asks which messages a user has written, the latest first.
+    /// Returns which messages a user has written, the latest first.
     #[query(4)]
     fn page_written(
         &self,
@@ -147,7 +147,7 @@ impl ChatInbox {
         Page::of_rows(rows, items_max).map(|it| it.1)
     }
 
-    /// Asks for the changes that were delivered to a user's devices.
+    /// Reads the changes that were delivered to a user's devices.
     #[query(5)]
     fn read_deliveries(
         &self,
@@ -179,7 +179,7 @@ impl ChatInbox {
         }
     }
 
-    /// Asks which conversations may be on a page of the user's list.
+    /// Returns which conversations may be on a page of the user's list.
     #[query(7)]
     fn page_inbox(
         &self,
@@ -258,7 +258,8 @@ impl ChatInbox {
 }
 
 impl ChatInbox {
-    /// Checks that a conversation fits into a list of release 4, and returns the invitation or request that has to go for it.
+    /// Checks that a conversation fits into a list of release 4, and returns the invitation or request that has to be
+    /// dropped for it.
     fn room_for(
         &self,
         conversation: ConversationId,
@@ -284,7 +285,7 @@ pub async fn listed_conversations(
     Ok(found)
 }
 
-/// Asks for a part of a user's list. A leader of release 4 only gives all of it, which `convert` makes the reply.
+/// Reads a part of a user's list. A leader of release 4 returns only the whole list, which `convert` turns into the reply.
 pub(super) async fn ask_inbox<Q: Query<Kind = ChatInbox, Error = Never>>(
     user: UserId,
     query: &Q,
@@ -300,9 +301,9 @@ pub(super) async fn ask_inbox<Q: Query<Kind = ChatInbox, Error = Never>>(
 
 // Activity index of an inbox: pages a long list of conversations without asking each of them.
 //
-// A short list has no index, so its messages cost no further write, and each page polls all its conversations. In a long
-// list a conversation is either *polled* or has a *position*. Every change that reaches the inbox makes it polled, and
-// asks it for a new position. Its changes and its answer arrive in order, so no position is outdated for longer than a
+// A short list has no index, so its messages cost no further write, and each page polls all its conversations. In a
+// long list a conversation is either *polled* or has a *position*. Every change that reaches the inbox makes it polled,
+// and requests a new position. Its changes and its answer arrive in order, so no position is outdated for longer than a
 // message takes. Large conversations send an inbox no messages, and stay polled, as do invitations.
 
 /// Where a conversation is in a user's list, and what it adds to the totals.
@@ -341,7 +342,7 @@ pub struct InboxPage {
 
 #[handlers(inbox)]
 impl Conversation {
-    /// Asks a conversation to send its position to the inbox of a user.
+    /// Requests that a conversation send its position to a user's inbox.
     #[command(60)]
     #[data(release = 5)]
     fn report_position(&mut self, cx: &mut Context, user: UserId) {

@@ -100,7 +100,7 @@ impl Conversation {
         self.remove(user, cx);
     }
 
-    /// Removes a user with a lower role for good. A repeat changes nothing.
+    /// Bans a user with a lower role. A repeat changes nothing.
     #[command(7)]
     fn ban(&mut self, cx: &mut Context, user: UserId) -> Result<(), ConversationError> {
         self.require_above(user, cx)?;
@@ -150,7 +150,7 @@ impl Conversation {
         Ok(())
     }
 
-    /// Asks for users of a conversation, in the order of their ids.
+    /// Reads users of a conversation, in the order of their ids.
     #[query(4)]
     fn page_roster(
         &self,
@@ -215,7 +215,7 @@ impl Conversation {
         cx: &mut Context,
         /// The removed member.
         inviter: UserId,
-        /// The first invited user to look at.
+        /// The first invited user to examine.
         from: UserId,
     ) {
         let (users, next) = made_by::<Inviters>(inviter, from, cx);
@@ -348,7 +348,7 @@ fn index_role(user: UserId, before: Option<ChatRole>, role: Option<ChatRole>, cx
 // The receiver of a request is a row of `Members` with the role `Invited`: they read like a member, but the sender learns
 // nothing of that. Their inbox limits how many invitations and requests wait.
 
-/// Most invitations that one command looks at.
+/// Most invitations that one command examines.
 const SCANNED_MAX: usize = 500;
 
 /// Most invitations that one command revokes: all members are sent each change.
@@ -411,7 +411,8 @@ pub struct PossibleInviters {
     pub users: Vec<UserId>,
 }
 
-/// None if the user is not invited. Of a channel, which needs no invitation, it looks at as many members as a group has.
+/// None if the user is not invited. In a channel, which needs no invitation, it examines at most as many members as a
+/// group can have.
 fn possible_inviters(user: UserId, cx: &Cx<'_>) -> Option<Vec<UserId>> {
     let invited_at = cx.get::<Invitations>(&user)?;
     if let Some(inviter) = cx.get::<Inviters>(&user) {

@@ -244,7 +244,7 @@ impl Conversation {
         Ok(StoredMessages { messages: page.items, next: page.next })
     }
 
-    /// Asks for a message, deleted or not. An account gets it as a member, or as its author. No route leads here: callers
+    /// Reads a message, deleted or not. An account gets it as a member, or as its author. No route leads here: callers
     /// without an account are the nodes, which show the channel of a large conversation.
     #[query(3)]
     pub(super) fn find_message(&self, cx: &Context, seq: Seq) -> Result<ChatMessage, MessageError> {
@@ -259,7 +259,7 @@ impl Conversation {
         if self.access(user, cx) >= ConversationAccess::Read {
             return found;
         }
-        // Former members export what they wrote, which only they could have edited, without what others add to it.
+        // Former members export their own messages, which only they could have edited, without the additions of others.
         let own = found.ok().filter(|it| it.author == Some(user)).ok_or(MessageError::NoMember)?;
         Ok(ChatMessage { replies: 0, reactions: Vec::new(), ..own })
     }
@@ -342,7 +342,7 @@ impl Conversation {
         Ok(())
     }
 
-    /// Asks for a message as a moderator sees it, taken down or not. A deleted message is unknown.
+    /// Reads a message as a moderator sees it, taken down or not. A deleted message is unknown.
     #[query(5)]
     fn inspect_message(&self, cx: &Context, seq: Seq) -> Result<InspectedMessage, MessageError> {
         if !self.exists() {
@@ -355,7 +355,7 @@ impl Conversation {
         Ok(InspectedMessage { author, message, is_taken_down })
     }
 
-    /// Asks which files the messages show, oldest first. Messages that are taken down count: they may be restored.
+    /// Returns which files the messages show, oldest first. Messages that are taken down count: they may be restored.
     /// It is for the migration of older messages, and checks no membership: no route leads here.
     #[query(20)]
     fn page_message_files(&self, cx: &Context, after: Option<Seq>) -> MessageFilesPage {
@@ -448,7 +448,7 @@ impl Conversation {
         self.notify_all(&ChatChange::Changed(first.seq), None, cx);
     }
 
-    /// Deletes a message for good, also one that is taken down.
+    /// Permanently deletes a message, also one that is taken down.
     pub(super) fn delete(&mut self, message: &ChatMessage, cx: &mut Cx<'_>) {
         self.unpin(message.seq, cx);
         detach_message_files(message, cx);
@@ -573,7 +573,7 @@ fn reactions_of(user: UserId, seq: Seq, cx: &Cx<'_>) -> Vec<String> {
 /// Most bytes of the messages of a page. One of long messages ends early.
 const PAGE_BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
 
-/// Asks for messages, backwards or forwards.
+/// Reads messages, backwards or forwards.
 #[data]
 pub struct PageMessages {
     /// Begins next to this message; at an end of the conversation when not given.
@@ -611,7 +611,7 @@ fn found(message: ChatMessage, reader: UserId, cx: &Cx<'_>) -> FoundMessage {
 }
 
 impl PageMessages {
-    /// Asks for one message. Beyond the end of the conversation it gets the latest.
+    /// Reads one message. Beyond the end of the conversation it gets the latest.
     pub(super) fn one(seq: Seq) -> Self {
         let limit = 1.try_into().expect("a page may have one item");
         Self { cursor: Some(Seq(seq.0.saturating_add(1))), is_forward: false, thread: None, limit }

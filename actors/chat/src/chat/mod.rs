@@ -55,7 +55,7 @@ use crate::chat::write::{
     OpenDirectConversation, SendMessage, SendTyping, UpdateMessage,
 };
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::accounts::*;
     pub use super::channel::*;

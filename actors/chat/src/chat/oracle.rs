@@ -276,7 +276,8 @@ impl ConversationReader<'_> {
         Ok(())
     }
 
-    /// What the user gets live for an item. History and recovery, which are always shown for the account, have the same.
+    /// The live message that the user gets for an item. History and recovery, which are always shown for the account,
+    /// must match it.
     fn live<C: Channel<Shown: PartialEq + Debug>>(
         &self,
         item: &[<C::Stream as Stream>::Item; 1],

@@ -1,6 +1,6 @@
 //! Notifications of members who have not read a message some seconds after it was sent, and their later changes.
 //!
-//! That needs no presence, and is right for a user who is online but looks at something else.
+//! That needs no presence, and is right for a user who is online but is viewing something else.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +24,7 @@ const MESSAGE: &str = "chat_message";
 const MENTION: &str = "chat_mention";
 const INVITATION: &str = "chat_invitation";
 
-/// Most messages that one reminder looks at: the latest ones.
+/// Most messages that one reminder examines: the latest ones.
 const LOOKED_AT_MAX: usize = 20;
 
 /// Most authors that one reminder notifies of. More than one, because a member may have muted the latest.

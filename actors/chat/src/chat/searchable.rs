@@ -1,4 +1,4 @@
-//! Messages in the search index, and what a search asks of chat.
+//! Messages in the search index, and the queries that search sends to chat.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use crate::chat::types::{ChatMessage, ChatRole, ConversationId, SEARCHED_MAX, Se
 
 #[handlers(searchable)]
 impl ChatInbox {
-    /// Asks for the conversations whose messages the user reads, with at most [`SEARCHED_MAX`] of an index. Invitations to
+    /// Reads the conversations whose messages the user reads, with at most [`SEARCHED_MAX`] of an index. Invitations to
     /// groups are not among them.
     #[query(6)]
     fn readable_conversations(&self, cx: &Context) -> ConversationIds {

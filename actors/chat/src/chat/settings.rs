@@ -129,7 +129,7 @@ impl Conversation {
         Ok(())
     }
 
-    /// Changes a group or a channel. For admins. What is not given stays as it is.
+    /// Changes a group or a channel. For admins. Omitted fields are unchanged.
     #[command(3)]
     fn edit_conversation(
         &mut self,
@@ -208,7 +208,7 @@ impl Conversation {
         Ok(())
     }
 
-    /// Asks for the details of a conversation. Users who see its name get them.
+    /// Reads the details of a conversation. Users who see its name get them.
     #[query(10)]
     fn read_details(&self, cx: &Context) -> Result<ConversationDetails, NoMemberError> {
         if self.access(caller(cx)?, cx) < ConversationAccess::Preview {
@@ -251,7 +251,7 @@ impl Conversation {
         }
     }
 
-    /// Asks for a group or channel as a moderator sees it. A direct conversation is unknown.
+    /// Reads a group or channel as a moderator sees it. A direct conversation is unknown.
     #[query(19)]
     fn inspect_conversation(&self, cx: &Context) -> Result<InspectedConversation, NoMemberError> {
         let name = self.name.clone().ok_or(NoMemberError::Unknown)?;

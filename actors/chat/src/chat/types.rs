@@ -15,10 +15,12 @@ use crate::chat::old_layouts::{ChatMessageV1, DeliverChangeV1, MessageWrittenV1}
 /// Most conversations and invitations in a user's list before it gets an index. In release 4 it took no more.
 pub const UNINDEXED_MAX: usize = 1_000;
 
-/// Most large conversations and invitations with which a user joins or begins another one. Every page of the list asks them.
+/// Most large conversations and invitations with which a user joins or begins another one. Every page of the list
+/// queries them.
 pub const LARGE_CONVERSATIONS_MAX: usize = 5_000;
 
-/// Most conversations that a page of the list asks. It leaves room for those that become large after the user has joined.
+/// Most conversations that a page of the list queries. It leaves room for those that become large after the user has
+/// joined.
 pub const POLLED_MAX: usize = 2 * LARGE_CONVERSATIONS_MAX;
 
 /// Most small conversations that one search covers: those with the latest activity. Each is a term of its query.
@@ -370,7 +372,7 @@ pub struct Summary {
     pub is_muted: bool,
     /// The counts of a member.
     pub counts: Option<UnreadCounts>,
-    /// Time of its latest message, or when the user came if that is later.
+    /// Time of its latest message, or when the user joined if that is later.
     pub active_at: Time,
 }
 

@@ -174,7 +174,7 @@ async fn attach(files: &[FileId], cx: &RequestContext) -> Result<Vec<ChatFile>, 
     attached.collect()
 }
 
-// Mentions of a message, with `@everyone`: it stands for a mention of each other member of a small conversation.
+// Mentions of a message, with `@everyone`: it expands to a mention of each other member of a small conversation.
 
 /// The users whom the caller mentions in a text. In a channel, `@everyone` is for admins.
 async fn mentioned_in(

@@ -16,7 +16,7 @@ use crate::presence::user::{
     SendHeartbeat, SetPresenceAudience, SignOffDevice,
 };
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::user::*;
 }

@@ -108,7 +108,7 @@ struct Device {
 type Cx<'a> = Context<'a, Presence>;
 
 streams! {
-    /// Changes of the status. A longer history would reveal when the user comes and goes.
+    /// Changes of the status. A longer history would reveal when the user goes online and offline.
     1: pub Changes "changes": [UserPresence; 1];
 }
 
@@ -254,7 +254,7 @@ async fn presence_of_users(
     ids: UserIds,
 ) -> Result<UserPresences, Problem> {
     let visible = visible(&ids.distinct(), cx).await?;
-    // Not from the cache: a client that subscribes and then asks must miss no change.
+    // Not from the cache: a client that subscribes and then reads must miss no change.
     let found = cx.ask_many(visible.into_iter().map(|it| (PresenceId(it), MyPresence {}))).await?;
     Ok(UserPresences { items: found.into_iter().map(|Ok(it)| it.presence).collect() })
 }

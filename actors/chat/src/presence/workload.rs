@@ -46,7 +46,7 @@ struct PresenceWorkload {
     pending: PendingOperations<PresenceCall>,
     /// Whether a heartbeat of a user was acknowledged.
     heard: BTreeMap<PresenceId, bool>,
-    /// What clients saw, by user and version.
+    /// The statuses that clients saw, by user and version.
     seen: BTreeMap<(UserId, u64), PresenceStatus>,
     facts: PresenceOracle,
 }

@@ -60,7 +60,7 @@ pub struct Link {
 pub struct BatchView {
     pub batch: Id,
     pub crawl: CrawlId,
-    /// The pause that the batch before has asked for, in milliseconds.
+    /// The pause that the previous batch requested, in milliseconds.
     pub first_pause_ms: u32,
     /// Scheme, host and port of all its pages; at most 300 characters.
     pub origin: String,
@@ -110,7 +110,7 @@ pub struct PageText {
     pub at: entity::Time,
 }
 
-/// A host does not answer, or asks for a pause.
+/// A host does not answer, or requests a pause.
 #[data]
 pub struct HostFailure {
     /// At most 300 characters.
@@ -127,7 +127,7 @@ pub struct HostFailure {
 #[data]
 pub enum Fetched {
     Content(Content),
-    /// It is as it was.
+    /// The page is unchanged.
     NotModified,
     /// Any outcome without a body: a redirect, a sitemap, a failure, or a skipped URL.
     Other(PageOutcome),

@@ -120,7 +120,7 @@ impl Crawl {
         if self.state.is_none() {
             (self.state, self.is_seeding) = (Some(CrawlState::Running), true);
             cx.put::<Settings>(&(), &open.0);
-            // Of two that race for the last place, one goes again.
+            // If two crawls race for the last slot, one is removed again.
             cx.send_or(&CrawlListId(0), &NoteCrawl(cx.key()), &DeleteCrawl {});
             NewJob::new(JobId(cx.id()), &CrawlJob::Seeds(cx.key())).enqueue(cx, &batches_queue());
         }
@@ -309,7 +309,7 @@ impl Crawl {
         })
     }
 
-    /// Asks what a crawl was started with.
+    /// Returns what a crawl was started with.
     #[query(2)]
     fn read_crawl_settings(&self, cx: &Context) -> Result<CrawlSettings, UnknownCrawlError> {
         cx.get::<Settings>(&()).ok_or(UnknownCrawlError::Unknown)
@@ -425,7 +425,7 @@ impl CrawlIds {
         self.0.retain(|it| *it != forget.0);
     }
 
-    /// Asks for the ids of all crawls.
+    /// Reads the ids of all crawls.
     #[query(1)]
     fn read_crawl_ids(&self) -> Self {
         self.clone()

@@ -73,11 +73,11 @@ struct BatchEntry {
     is_revisit: bool,
 }
 
-/// Asks for a turn if a page is due again. A host sends this to itself.
+/// Requests a turn if a page is due again. A host sends this to itself.
 #[data]
 pub struct Revisit(pub CrawlId);
 
-/// Asks whether a page is stored, may be indexed, and names no other as canonical.
+/// Checks whether a page is stored, may be indexed, and names no other as canonical.
 #[data]
 pub struct IsCanonical(pub CrawlId, pub Id);
 
@@ -85,7 +85,7 @@ pub struct IsCanonical(pub CrawlId, pub Id);
 #[data]
 pub struct ResolveAliases(pub CrawlId, pub Id);
 
-/// Asks for the text of a page that search has found, as far as an answer holds it.
+/// Reads the text of a page that search has found, as far as an answer holds it.
 #[data]
 pub struct ReadPageText(pub CrawlId, pub Id);
 
@@ -206,7 +206,7 @@ impl Site {
         }
     }
 
-    /// Asks for the batch that is under way.
+    /// Reads the batch that is under way.
     #[query(1)]
     fn read_batch(&self, cx: &Context) -> Result<BatchView, UnknownCrawlError> {
         let Batch { id, turn, origin, entries } =
@@ -501,7 +501,7 @@ impl Site {
     }
 }
 
-/// Gives a turn back. A host that has not given up asks for another while it has work.
+/// Returns a turn. A host that has not given up requests another while it has work.
 fn end_turn(
     turn: &Turn,
     counts: PageCounts,
@@ -633,7 +633,7 @@ impl KnownPage {
         matches!(self.outcome, Some((PageOutcome::Stored, _)))
     }
 
-    /// Whether it stands for the pages that name it.
+    /// Whether it is the canonical page for the pages that name it.
     fn is_canonical(&self) -> bool {
         self.is_stored() && self.canonicity == Canonicity::Canonical
     }
@@ -731,7 +731,7 @@ const PAGE_FAILURES_MAX: u8 = 3;
 /// Batches in a row that fail, after which the host gives up.
 const HOST_FAILURES_MAX: u8 = 7;
 
-/// Longest `Retry-After` that is waited for. A host that asks for more is given up.
+/// Longest `Retry-After` that is waited for. A host that demands more is given up.
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 
 /// The pauses between batches that fail.
@@ -858,7 +858,7 @@ fn dequeue(
 
 /// Registers a new page with the canonical page that it names, or resolves the aliases that wait for this one.
 fn link_aliases(crawl: CrawlId, entry: BatchEntry, page: &mut KnownPage, cx: &mut Cx<'_>) {
-    // Revisits are not counted as stored, and the job of each one asks anew.
+    // Revisits are not counted as stored, and the job of each one checks again.
     if let Canonicity::Claimed(named) = &page.canonicity
         && page.is_stored()
         && !entry.is_revisit

@@ -150,14 +150,14 @@ impl Preview {
         }
     }
 
-    /// Asks for a preview.
+    /// Reads a preview.
     #[query(1)]
     fn read_preview(&self, cx: &Context) -> Result<LinkPreview, PreviewError> {
         check_enabled(cx)?;
         self.0.as_ref().map(|it| it.0.clone()).ok_or(PreviewError::Unknown)
     }
 
-    /// Asks for its picture.
+    /// Reads its picture.
     #[query(2)]
     fn read_preview_picture(&self, cx: &Context) -> Result<PreviewPicture, PreviewError> {
         check_enabled(cx)?;

@@ -1,4 +1,4 @@
-//! Lists: users whom a user reads together, followed or not.
+//! Lists: sets of users, followed or not, whose posts a user reads as one feed.
 
 mod owner;
 #[cfg(feature = "simulated")]

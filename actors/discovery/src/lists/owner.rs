@@ -12,7 +12,7 @@ use entity::operation::ASKED_MAX;
 use social::blocks::api::{BlockedError, UserBlocked, undo_if_blocked, unless_blocked};
 use social::feeds::api::{FeedPageRequest, HomeFeedError, HomePage, members_feed};
 
-/// Names a user as the owner of lists. Lives where the user's account lives.
+/// Names a user as the owner of lists. Colocated with the user's account.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct ListOwnerId(pub UserId);
@@ -28,7 +28,7 @@ entity::key! { ListOwnerId(UserId) ListId(Id) }
 /// Most lists of one user.
 pub const LISTS_MAX: usize = 50;
 
-/// Most members of one list. Each of them is asked for every page of its feed.
+/// Most members of one list. Each of them is queried for every page of its feed.
 pub const MEMBERS_MAX: u32 = 500;
 
 /// Longest name of a list, in characters.
@@ -168,7 +168,7 @@ impl ListOwner {
         cx.remove::<Lists>(&list);
     }
 
-    /// Adds a user to a list. A repeat changes nothing. Whether there is such a user is not asked here.
+    /// Adds a user to a list. A repeat changes nothing. It does not check that the user exists.
     #[command(4)]
     fn add_member(
         &mut self,
@@ -227,7 +227,7 @@ impl ListOwner {
         go_on(first.is_some(), is_last, |is_last| DeleteAllLists { is_last }, cx);
     }
 
-    /// Asks for the user's lists, the oldest first.
+    /// Reads the user's lists, the oldest first.
     #[query(1)]
     fn my_lists(&self, cx: &Context) -> ListOverview {
         let shown = |(list, UserList { name, members }): (ListId, _)| {
@@ -238,7 +238,7 @@ impl ListOwner {
         ListOverview { items: lists.into_iter().map(shown).collect() }
     }
 
-    /// Asks who is on a list, in the order of their ids.
+    /// Returns who is on a list, in the order of their ids.
     #[query(2)]
     fn page_members(
         &self,
@@ -253,7 +253,7 @@ impl ListOwner {
         Ok(page.map(|(user, since)| Member { user, since }))
     }
 
-    /// Asks who is on a list.
+    /// Returns who is on a list.
     #[query(3)]
     fn all_members(&self, cx: &Context, list: ListId) -> Result<MemberIds, UnknownListError> {
         check_list(list, cx)?;

@@ -20,7 +20,7 @@ use crate::lists::owner::{
 /// The first user of this workload. All of them are authors, the first ones keep lists.
 const USERS_FROM: u128 = 11_000_000;
 
-/// Most lists that are asked for: fewer than one user may have.
+/// Most lists that clients try to create: fewer than one user may have.
 const LISTS_ASKED: u32 = 40;
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
@@ -51,7 +51,7 @@ struct ListsWorkload {
     users: u64,
     asked: u32,
     pending: PendingOperations<ListAction>,
-    /// Lists that were created, and that no client has asked to delete.
+    /// Lists that were created, and that no client has tried to delete.
     lists: BTreeMap<ListId, ListOwnerId>,
     /// The expected state of each membership that a client has tried to change.
     members: BTreeMap<(ListId, UserId), Membership>,

@@ -63,7 +63,7 @@ impl Chart {
     #[data(release = 5)]
     fn correct_heat(&mut self, cx: &mut Context, post: PostId, heat: Heat) {
         if let Some(kept) = cx.get::<Hottest>(&post) {
-            // The removal has the table look for its coldest post again.
+            // The removal makes the table recompute its coldest post.
             self.top.remove(post, cx);
             self.top.put(HotPost { heat, ..kept }, CHART_MAX, cx);
         }
@@ -81,7 +81,7 @@ impl Chart {
         }
     }
 
-    /// Asks for the posts of a chart.
+    /// Reads the posts of a chart.
     #[query(1)]
     fn list_chart(&self, cx: &Context) -> HotPosts {
         if ChartId::NEWEST.contains(&cx.key()) {

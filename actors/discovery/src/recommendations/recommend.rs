@@ -485,7 +485,7 @@ fn is_recommendable(card: &PostCard) -> bool {
 /// Most followed users whose follows are considered.
 const ACQUAINTANCES_MAX: usize = 200;
 
-/// Most follows of theirs that are read. Short lists come first: they say the most.
+/// Most follows of theirs that are read. Short lists come first: they carry the most signal.
 const FOLLOWS_MAX: u32 = 5_000;
 
 /// Candidates that are checked beyond the wanted ones, for those that turn out to be gone or requested.
@@ -555,7 +555,7 @@ async fn authors(
     Ok(summed(posts.into_iter().map(author)))
 }
 
-/// The first candidates that the reader wants, may see, and has not asked to follow.
+/// The first candidates that the reader wants, may see, and has no follow request for.
 async fn shown(
     candidates: &[ScoredCandidate<UserId>],
     limit: usize,

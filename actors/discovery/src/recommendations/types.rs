@@ -7,7 +7,7 @@ use entity::builtin::prelude::*;
 use files::media::api::FileId;
 use social::posts::api::{PostId, PostRef};
 
-/// Names a user as a viewer. Lives where the user's account lives.
+/// Names a user as a viewer. Colocated with the user's account.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct ViewerId(pub UserId);

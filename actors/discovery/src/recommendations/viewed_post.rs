@@ -129,13 +129,13 @@ impl ViewedPost {
         *self = Self::default();
     }
 
-    /// Asks what the viewers of the post have seen next: nothing with fewer than [`COVISIT_VIEWERS_MIN`].
+    /// Returns what the viewers of the post have seen next: nothing with fewer than [`COVISIT_VIEWERS_MIN`].
     #[query(1)]
     fn list_covisits(&self, cx: &Context) -> HotPosts {
         if self.viewers < COVISIT_VIEWERS_MIN { HotPosts { posts: Vec::new() } } else { list(cx) }
     }
 
-    /// Asks what the viewers of the post had seen before: nothing with fewer than [`COVISIT_VIEWERS_MIN`].
+    /// Returns what the viewers of the post had seen before: nothing with fewer than [`COVISIT_VIEWERS_MIN`].
     #[query(2)]
     fn read_audience(&self, cx: &Context) -> Audience {
         let audience = cx.get::<Tastes>(&()).filter(|_| self.viewers >= COVISIT_VIEWERS_MIN);

@@ -37,7 +37,7 @@ streams! {
 tables! {
     /// Posts and users in which the user is not interested.
     2: pub Dismissed "dismissed": Id => ();
-    /// Has a row if the user has asked not to be recommended.
+    /// Has a row if the user has opted out of being recommended.
     3: pub OptOut "opt_out": () => ();
 }
 
@@ -157,7 +157,7 @@ impl Viewer {
         go_on(self.dismissed_count > 0, is_last, |is_last| EraseViewer { is_last }, cx);
     }
 
-    /// Asks what the user has seen and dismissed.
+    /// Returns what the user has seen and dismissed.
     #[query(1)]
     fn read_viewer(&self, cx: &Context) -> ViewerState {
         let mut dismissed = Vec::new();

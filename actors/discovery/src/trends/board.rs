@@ -144,7 +144,7 @@ impl FromStr for Subject {
 /// Weight of a new vote. Leaves room for votes that have lost most of theirs.
 pub const VOTE_POINTS: u32 = 100;
 
-/// Least score that trends: two votes within some hours. One account alone never has so many.
+/// Least score that trends: two votes within some hours. One account alone never reaches it.
 pub const TREND_POINTS_MIN: u32 = 150;
 
 /// Hours in which a vote loses half of its weight: what an evening talks of has a quarter left at noon.
@@ -169,7 +169,7 @@ impl Score {
         *self = Self { points: self.points(now).saturating_add(VOTE_POINTS), hour: hour(now) };
     }
 
-    /// Takes a vote back, as if it were new: a vote that comes and goes leaves nothing.
+    /// Subtracts a vote at the weight of a new one, so that a withdrawn vote leaves no residue.
     pub fn remove_vote(&mut self, now: Time) {
         *self = Self { points: self.points(now).saturating_sub(VOTE_POINTS), hour: hour(now) };
     }
@@ -245,7 +245,7 @@ impl Board {
             TrendLeader { subject, score, posts }
         };
         let rows = cx.scan_all::<Leaders>(LEADERS_MAX).into_iter();
-        // What no account has used for long is no trend, even where nothing else is.
+        // A tag that has long been unused is no trend, even if there is no other.
         let mut leaders: Vec<_> = rows.map(leader).filter(|it| it.score >= VOTE_POINTS).collect();
         leaders.sort_by_key(|it| Reverse(it.score));
         LeaderList { leaders }
@@ -253,7 +253,7 @@ impl Board {
 }
 
 impl Board {
-    /// Removes what has the lowest score from a full board, if that is below this one.
+    /// Evicts the lowest score from a full board, if that is below this one.
     fn make_room(&mut self, score: Score, cx: &mut Context<'_, Self>) -> bool {
         let now = cx.now();
         if score.points(now) <= self.bar.points(now) {

@@ -82,7 +82,7 @@ impl Counter {
         self.report(cx);
     }
 
-    /// Asks for the score and the number of posts.
+    /// Reads the score and the number of posts.
     #[query(1)]
     fn read_standing(&self) -> Standing {
         self.standing()

@@ -1,4 +1,4 @@
-//! List operations: what trends, for the reader who asks.
+//! List operations: the trends for one reader.
 //!
 //! Boards keep the votes of hidden content. Their leaders are checked when they are read, so a trend returns with its source.
 

@@ -296,7 +296,7 @@ fn release_blobs(blobs: Vec<BlobId>, cx: &mut Cx<'_>) {
     }
 }
 
-/// Most pieces in one answer: a download asks again after some 300 MiB.
+/// Most pieces in one answer: a download sends another query after some 300 MiB.
 const PIECES_MAX: usize = 256;
 
 /// Blocks in the order of their file.

@@ -43,7 +43,7 @@ pub struct DriveChange {
 
 #[handlers(changes)]
 impl Drive {
-    /// Asks what has changed below a folder.
+    /// Returns what has changed below a folder.
     #[query(3)]
     pub(super) fn list_drive_changes(
         &self,
@@ -188,7 +188,7 @@ impl ChangeCursor {
         Self::first_from(cx.last::<ChangeLog>(), cx).unwrap_or_default()
     }
 
-    /// Whether the log has it, and every change behind it.
+    /// Whether the log has it, and every change after it.
     pub(super) fn is_kept(self, cx: &Cx<'_>) -> bool {
         match Self::first_from(self.offset, cx) {
             Some(Self { offset: Offset(1), .. }) | None if self == Self::default() => true,

@@ -19,7 +19,7 @@ const BLOCK_BYTES: usize = 1 << 20;
 /// Longest block, in bytes.
 pub const BLOCK_BYTES_MAX: usize = 4 << 20;
 
-/// A list ends behind one in so many hashes, so that a changed block changes few lists.
+/// A list ends behind one in this many hashes, so that a changed block changes few lists.
 const LIST_HASHES: u8 = 64;
 
 /// Most hashes of a list.

@@ -234,7 +234,7 @@ impl Drive {
         Ok(DriveRevisions { items: readable(&scope, &scope.find(&path, cx)?, cx)? })
     }
 
-    /// Asks for a file as it is, or as it was.
+    /// Reads a file as it is, or as it was.
     #[query(5)]
     fn find_revision(
         &self,

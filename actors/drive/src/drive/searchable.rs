@@ -54,7 +54,7 @@ pub(super) fn document(
 
 #[handlers(searchable)]
 impl Drive {
-    /// Asks for an entry that is not in the trash, as its owner or as a member.
+    /// Reads an entry that is not in the trash, as its owner or as a member.
     #[query(17)]
     #[derive(Copy)]
     pub(super) fn find_entry(
@@ -73,7 +73,7 @@ impl Drive {
         found.ok_or(DriveError::Unknown)
     }
 
-    /// Asks what others share with the owner of this drive.
+    /// Lists the shares that others have given to the owner of this drive.
     #[query(20)]
     fn readable_shares(&self, cx: &Context) -> ShareIds {
         let shares: Vec<_> = cx.scan_all::<Shares>(LISTED_MAX).iter().map(|it| it.0).collect();

@@ -229,7 +229,7 @@ impl Drive {
         Page::of_rows(rows, limit.items()).map(|(entry, owner)| ShareKey::of(owner, entry))
     }
 
-    /// Asks for a shared folder.
+    /// Reads a shared folder.
     #[query(12)]
     #[derive(Copy)]
     fn read_share(&self, cx: &Context, share: ShareKey) -> Result<SharedFolder, DriveError> {
@@ -304,7 +304,7 @@ impl Drive {
         Ok(DriveLinks { items: links })
     }
 
-    /// Asks what guards a link that has not expired.
+    /// Reads the secrets that guard a link that has not expired.
     #[query(14)]
     #[derive(Copy)]
     fn read_link_secrets(&self, cx: &Context, share: ShareKey) -> Result<LinkSecrets, DriveError> {
@@ -501,8 +501,8 @@ fn link_keys(entry: EntryId, cx: &Cx<'_>) -> BTreeMap<Id, ShareKey> {
 
 // Pins: when another file takes the place of a shared one, its links and members keep the revision that they had.
 //
-// Editors save by replacing a file, and people put other documents under old names in the same way. Nothing tells the two
-// apart, so the owner is asked, for each link and member.
+// Editors save by replacing a file, and people put other documents under old names in the same way. The two are
+// indistinguishable, so the owner confirms it for each link and member.
 
 /// Most pins of a file.
 const PINS_MAX: usize = LINKS_MAX + MEMBERS_MAX;

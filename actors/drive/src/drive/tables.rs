@@ -240,7 +240,7 @@ pub struct Touch {
 /// Marks in one row.
 pub(super) const ROW_MARKS: u16 = 500;
 
-/// Bits of a mark: what a number in JavaScript holds.
+/// Bits of a mark: the precision of a JavaScript number.
 const MARK_BITS: u32 = 53;
 
 #[data]

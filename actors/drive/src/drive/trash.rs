@@ -120,7 +120,7 @@ impl Drive {
         self.expire_trash(cx, Id::MIN, to);
     }
 
-    /// Deletes a range of the trash for good, page by page.
+    /// Permanently deletes a range of the trash, page by page.
     #[command(12, frees_space)]
     #[derive(Copy)]
     fn expire_trash(

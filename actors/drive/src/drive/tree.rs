@@ -24,7 +24,7 @@ use crate::drive::types::{
     PAGE_PATH_BYTES, RevisionId, Role, ShareKey, check_batch, page_size,
 };
 
-/// Entries of a folder that a recursive listing reads at once. What is below the first of them may fill the page.
+/// Entries of a folder that a recursive listing reads at once. The subtree of the first one may fill the page.
 const SIBLINGS_AHEAD: usize = 128;
 
 /// A page of a folder.
@@ -110,7 +110,7 @@ impl Drive {
         })
     }
 
-    /// Asks for the entries of one's own drive that are not in the trash, the oldest first.
+    /// Reads the entries of one's own drive that are not in the trash, the oldest first.
     #[query(18)]
     #[derive(Copy)]
     fn page_entries(

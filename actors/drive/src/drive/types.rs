@@ -88,7 +88,7 @@ pub(super) const STEP_ENTRIES: usize = 50;
 /// Bytes of paths after which a page ends early, so that it fits into an answer.
 pub(super) const PAGE_PATH_BYTES: usize = 300_000;
 
-/// The items of a page that a client asks for.
+/// Validates the page size that a client requests.
 pub(super) fn page_size(limit: Option<u16>) -> Result<usize, DriveError> {
     let size = limit.map_or(LISTED_MAX, usize::from);
     (1..=LISTED_MAX).contains(&size).then_some(size).ok_or(DriveError::Limit)

@@ -185,7 +185,7 @@ impl Drive {
         Ok(Changed { is_new, revision })
     }
 
-    /// Asks what a request has to know before it changes a path.
+    /// Reads the state that a request needs before it changes a path.
     #[query(15)]
     fn inspect(
         &self,
@@ -203,7 +203,7 @@ impl Drive {
         })
     }
 
-    /// Asks for properties.
+    /// Reads properties.
     #[query(16)]
     fn read_properties(
         &self,

@@ -1,9 +1,9 @@
 //! Simulation workload: devices that edit offline, and synchronize by the rules of `roost sync`.
 //!
-//! It holds that devices come to rest and then equal the drive, that no content is lost unless a user has replaced or
-//! deleted it, that the storage knows every blob of every file (which is what the daily check asks), and that in the end it
-//! holds no other. A folder of the drive, and so a link to it, never has files of two customers, however users swap the
-//! names. A cursor with a foreign mark is refused, and the device starts anew.
+//! It checks that devices converge and then equal the drive, that no content is lost unless a user has replaced or
+//! deleted it, that the storage knows every blob of every file (which is what the daily check verifies), and that in
+//! the end it holds no other. A folder of the drive, and so a link to it, never has files of two customers, however
+//! users swap the names. A cursor with a foreign mark is refused, and the device starts anew.
 
 mod edits;
 
@@ -47,7 +47,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
         |_| SimulatedDevice { edits: chance.magnitude(1..=40), ..SimulatedDevice::default() };
     let mut devices: Vec<_> = (0..3).map(device).collect();
     let mut world = SharedDriveModel::default();
-    // A file may be refused for any time, while its blocks are on their way. A folder has to be stored.
+    // A file may be refused for any time, while its blocks are in flight. A folder has to be stored.
     devices[0].put(&DrivePath::default().child("first"), None, &mut world);
     devices[0].add_customers(&mut world, chance);
     Box::new(Syncing { devices, world })
@@ -99,7 +99,7 @@ enum DeviceTask {
     /// Lists a page of a folder. In the first listing, the last field is the cursor at which the changes resume.
     List(DrivePath, Option<DrivePath>, Option<ChangeCursor>),
     Pull(ChangeCursor),
-    /// Asks for changes with a cursor of another history.
+    /// Requests changes with a cursor of another history.
     PullLost(ChangeCursor),
     /// A call whose outcome does not matter to the device.
     Send(Call),

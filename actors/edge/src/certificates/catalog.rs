@@ -58,7 +58,7 @@ pub struct OrderAttempt {
     pub directory: String,
     /// The key authorization of a pending HTTP-01 challenge, at most 500 bytes.
     pub http_answer: Option<String>,
-    /// The authority has asked for no further order before this time.
+    /// The authority's retry time: no further order before it.
     pub retry_at: Option<Time>,
 }
 
@@ -386,7 +386,7 @@ impl CertificateCatalog {
         }
     }
 
-    /// Asks for the pending HTTP-01 challenges, and the owners of certificates.
+    /// Reads the pending HTTP-01 challenges, and the owners of certificates.
     #[query(3)]
     fn read_order_details(&self, cx: &Context) -> OrderDetails {
         let attempts = cx.scan_all::<Attempts>(CERTIFICATES_MAX).into_iter();
@@ -400,7 +400,7 @@ impl CertificateCatalog {
         CertificateList { certificates: all(cx).into_iter().map(|it| it.view).collect() }
     }
 
-    /// Asks for what nodes need in handshakes. Never leaves the cluster.
+    /// Reads the keys that nodes need in handshakes. Never leaves the cluster.
     #[query(2)]
     fn read_certificate_keys(&self, cx: &Context) -> CertificateKeys {
         CertificateKeys { hosts: all(cx) }

@@ -32,7 +32,7 @@ struct CertificatesModel {
     credentials: Option<String>,
 }
 
-/// A private key stands for its certificate.
+/// A certificate is identified by its private key.
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 struct HostModel {
     status: HostStatus,

@@ -1,4 +1,4 @@
-//! Feature flags: values that depend on who asks.
+//! Feature flags: values that depend on the caller.
 
 mod catalog;
 pub mod old_layouts;

@@ -232,7 +232,7 @@ fn calculate(operator: &str, values: &[Operand]) -> Option<f64> {
     numbers.into_iter().reduce(step).filter(|it| it.is_finite())
 }
 
-/// Splits a text behind so many characters. A negative number counts from the end.
+/// Splits a text behind this many characters. A negative number counts from the end.
 fn split<'a>(text: &'a str, position: &Operand) -> Option<(&'a str, &'a str)> {
     let position = position.to_integer()?;
     let count = usize::try_from(position.unsigned_abs()).ok()?;
@@ -353,7 +353,7 @@ enum Identifier {
     Word(String),
 }
 
-/// Compares two versions. `^` asks for the same major version, and `~` for the same minor version too.
+/// Compares two versions. `^` requires the same major version, and `~` for the same minor version too.
 fn sem_ver(left: &Operand, operator: &Operand, right: &Operand) -> Option<bool> {
     let (left, right) =
         (SemanticVersion::parse(&left.to_text())?, SemanticVersion::parse(&right.to_text())?);
@@ -430,7 +430,7 @@ fn murmur3(bytes: &[u8]) -> u32 {
 #[derive(Clone, Debug, Default, Deserialize, PartialEq)]
 #[serde(untagged)]
 pub enum Operand {
-    /// Also stands for what is missing.
+    /// Also represents a missing value.
     #[default]
     Null,
     Bool(bool),
@@ -529,7 +529,7 @@ impl Operand {
     }
 }
 
-/// Returns whether an order is what a comparison operator asks for.
+/// Whether an ordering satisfies a comparison operator.
 fn satisfies(order: Ordering, operator: &str) -> Option<bool> {
     Some(match operator {
         "=" | "==" => order.is_eq(),

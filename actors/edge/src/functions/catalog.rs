@@ -56,7 +56,7 @@ pub struct FunctionJob {
 #[data]
 pub struct ExpireUpload(pub Id);
 
-/// Adds a version. The oldest one that is not active goes when there are too many.
+/// Adds a version. The oldest one that is not active is removed when there are too many.
 #[data]
 pub struct AddFunctionVersion {
     /// The function, at most 63 characters.
@@ -241,7 +241,7 @@ impl FunctionSettings {
         Ok(within(self.concurrency, 1, 256, "concurrency")?)
     }
 
-    /// Whether `fetch` may ask a host, which is in lower case.
+    /// Whether `fetch` may contact a host, which is in lower case.
     pub fn allows(&self, host: &str) -> bool {
         let fits = |it: &String| it.strip_prefix('*').map_or(it == host, |end| host.ends_with(end));
         self.allowed_hosts.iter().any(fits)
@@ -295,7 +295,7 @@ impl Table for Functions {
 #[data(secret)]
 pub struct StoredFunction {
     active: u32,
-    /// Those that are kept, oldest first.
+    /// The retained versions, oldest first.
     versions: Vec<u32>,
     secrets: Vec<(String, String)>,
     events: Vec<Subscribed>,
@@ -502,7 +502,7 @@ impl FunctionCatalog {
         Ok(FunctionVersions { items: versions.collect::<Result<_, _>>()? })
     }
 
-    /// Asks for all that a node needs to run a function but its source code. Never leaves the cluster.
+    /// Reads all that a node needs to run a function but its source code. Never leaves the cluster.
     #[query(3)]
     fn load_function(
         &self,
@@ -517,7 +517,7 @@ impl FunctionCatalog {
         Ok(LoadedFunction { version, secrets })
     }
 
-    /// Asks for a piece of source code.
+    /// Reads a piece of source code.
     #[query(4)]
     fn read_source_chunk(
         &self,

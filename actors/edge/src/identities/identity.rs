@@ -30,7 +30,8 @@ pub const IDENTITIES_MAX: usize = 10;
 /// How long a temporary password is valid: time to fill in a form, or to visit another provider.
 pub const TEMPORARY_PASSWORD_TTL: Duration = Duration::from_mins(10);
 
-/// Most hashes of generated passwords that are kept: the first one, and one for each identity that may ask at the same time.
+/// Most hashes of generated passwords that are kept: the first one, and one for each identity that may request one at
+/// the same time.
 pub const GENERATED_PASSWORDS_MAX: usize = 1 + IDENTITIES_MAX;
 
 /// An identity as its user sees it.
@@ -53,7 +54,7 @@ pub struct IssueTicket {
     pub shown: LinkedIdentity,
 }
 
-/// Asks for what a ticket proves.
+/// Reads the proof that a ticket holds.
 #[data]
 pub struct ReadTicket(pub Digest);
 
@@ -188,7 +189,7 @@ impl Identity {
         cx.put::<Registrations>(&(), &note);
     }
 
-    /// Asks for the registration that the identity has begun and not completed.
+    /// Reads the registration that the identity has begun and not completed.
     #[query(2)]
     fn read_registration(&self, cx: &Context) -> Result<NoteRegistration, IdentityError> {
         cx.get::<Registrations>(&()).ok_or(IdentityError::Unlinked)
@@ -293,7 +294,7 @@ impl Identity {
         cx.remove::<Nonces>(&forget.0);
     }
 
-    /// Asks for the account that has linked the identity last.
+    /// Reads the account that has linked the identity last.
     #[query(3)]
     fn read_identity_user(&self) -> Result<UserId, IdentityError> {
         self.user.ok_or(IdentityError::Unlinked)
@@ -396,7 +397,7 @@ impl IdentityList {
         }
     }
 
-    /// Asks for the generated passwords of an account.
+    /// Reads the generated passwords of an account.
     #[query(2)]
     fn read_generated_passwords(&self, cx: &Context) -> GeneratedPasswords {
         cx.get::<Generated>(&()).unwrap_or_default()

@@ -135,7 +135,7 @@ async fn link_identity(
         if is_listed(&lists.remove(0)?.identities) {
             return Ok(Some(()));
         }
-        // The ticket comes back if another request has filled the list meanwhile.
+        // The ticket is returned if another request has filled the list meanwhile.
         if tickets[0].is_ok() { Err(IdentityError::Full.into()) } else { Ok(None) }
     })
     .await?;
@@ -337,8 +337,8 @@ impl NoteRegistration {
 
 // Operations of accounts without a password.
 //
-// Such an account has a generated password that is never revealed. A visit to its provider replaces that by a temporary one,
-// so routes that ask for the password need not know of identities.
+// Such an account has a generated password that is never revealed. A visit to its provider replaces that by a temporary
+// one, so routes that require the password need not know of identities.
 
 /// Whether an account has a password.
 #[json]

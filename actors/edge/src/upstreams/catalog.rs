@@ -68,7 +68,7 @@ impl Catalog {
         cx: &mut Context,
     ) -> Result<StoredUpstream, UpstreamError> {
         it.check()?;
-        // A repeat keeps the way back.
+        // A repeat must not overwrite the version to roll back to.
         if let Ok(same) = find(&it.name, cx)
             && same.upstream == it
         {

@@ -203,7 +203,7 @@ impl WebhookCatalog {
         WriteCheckList { items: self.checks.clone() }
     }
 
-    /// Asks for the whole catalog, which each node keeps in memory.
+    /// Reads the whole catalog, which each node keeps in memory.
     #[query(5)]
     fn load_webhooks(&self, cx: &Context) -> LoadedWebhooks {
         let version = cx.last::<WebhookChanges>();

@@ -193,7 +193,7 @@ impl WebhookLog {
         ErasedPayloads { next }
     }
 
-    /// Asks which texts the deliveries on one page of the log have.
+    /// Returns which texts the deliveries on one page of the log have.
     #[query(3)]
     #[data(release = 5)]
     fn list_payload_sources(

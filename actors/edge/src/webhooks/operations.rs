@@ -1,4 +1,4 @@
-//! Operations on a webhook by its name: its log, replays and secret. Setting a check looks for its function first.
+//! Operations on a webhook by its name: its log, replays and secret. Setting a check looks up its function first.
 
 use base::outcome::{PARTLY_DONE, partly_done};
 use base::page::PageLimit;

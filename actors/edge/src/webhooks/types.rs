@@ -268,7 +268,7 @@ pub struct ExpirePayloads {
     pub is_deleted: bool,
 }
 
-/// Asks for deliveries, newest first.
+/// Reads deliveries, newest first.
 #[data]
 pub struct ListPayloads {
     /// Their state; any when not given.
@@ -302,7 +302,7 @@ pub struct WebhookCounts {
     pub failed: u64,
 }
 
-/// Asks for a delivery with its payload.
+/// Reads a delivery with its payload.
 #[data]
 pub struct ReadPayload {
     pub delivery: Id,

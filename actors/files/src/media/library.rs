@@ -77,7 +77,7 @@ impl Library {
         file: FileId,
         /// At most 255 characters, one of them visible at least.
         name: String,
-        /// Its media type, as the client says it: at most 100 bytes.
+        /// Its media type, as the client declares it: at most 100 bytes.
         content_type: String,
         bytes: u64,
     ) -> Result<FileView, AddFileError> {
@@ -201,14 +201,14 @@ impl Library {
         go_on(!files.is_empty(), is_last, |is_last| DeleteAllFiles { is_last }, cx);
     }
 
-    /// Asks whether a file could be added, before its bytes are sent.
+    /// Checks whether a file could be added, before its bytes are sent.
     #[query(1)]
     fn check_upload(
         &self,
         _: &Context,
         /// At most 255 characters, one of them visible at least.
         name: String,
-        /// Its size, if the client says it.
+        /// Its size, if the client declares it.
         bytes: Option<u64>,
     ) -> Result<(), AddFileError> {
         self.check(&name, bytes)
@@ -245,7 +245,7 @@ impl Library {
         FileList { files, next }
     }
 
-    /// Asks which object has the bytes of a file in a size.
+    /// Returns which object has the bytes of a file in a size.
     #[query(4)]
     #[derive(Copy)]
     fn locate_file(
@@ -353,7 +353,7 @@ impl Library {
         Ok(())
     }
 
-    /// Asks for a file on behalf of a moderator.
+    /// Reads a file on behalf of a moderator.
     #[query(5)]
     #[derive(Copy)]
     fn inspect_file(&self, cx: &Context, file: FileId) -> Result<InspectedFile, UnknownFileError> {
@@ -391,7 +391,7 @@ impl Library {
         update(&files, |uses| uses.retain(|it| *it != by), cx);
     }
 
-    /// Asks for the uses of a file. Refuses a file that is taken down.
+    /// Reads the uses of a file. Refuses a file that is taken down.
     #[query(6)]
     #[derive(Copy)]
     fn read_uses(&self, cx: &Context, file: FileId) -> Result<FileUses, FindFileError> {
@@ -451,7 +451,7 @@ fn destroy(file: FileId, cx: &mut Cx<'_>) {
     enqueue(file, Task::Delete, cx);
 }
 
-/// Enqueues what is to be done with a file, behind all that is to be done with it already.
+/// Enqueues a task for a file, after its earlier tasks.
 fn enqueue(file: FileId, task: Task, cx: &mut Cx<'_>) {
     let id = match task {
         Task::Process => file.0,
@@ -501,7 +501,7 @@ pub(super) fn document(
     })
 }
 
-/// The media type that a client has named, without its parameters. What is none is `BYTES`.
+/// The media type that a client has named, without its parameters. An invalid one becomes `BYTES`.
 pub fn media_type(declared: &str) -> String {
     let plain = declared.split(';').next().unwrap_or(declared).trim().to_ascii_lowercase();
     let is_token = |it: &str| {
@@ -525,7 +525,7 @@ fn cut(mut reason: String) -> String {
 /// The files that a retention includes.
 #[data]
 pub struct RetainedFiles {
-    /// At most those that were asked for: files that are deleted or not ready are left out.
+    /// At most the requested files: files that are deleted or not ready are left out.
     pub files: Vec<FileId>,
 }
 
@@ -586,9 +586,9 @@ impl StoredFile {
     }
 }
 
-// The posts and messages that show each file. The access rule for files asks these for their readers.
+// The posts and messages that show each file. The access rule for files checks who may read these.
 
-/// Most uses of one file that are kept; the oldest are forgotten. Bounds the questions of one download.
+/// Most uses of one file that are kept; the oldest are forgotten. Bounds the queries of one download.
 pub const USES_MAX: usize = 500;
 
 /// A post or a message of the owner that shows a file.

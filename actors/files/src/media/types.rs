@@ -62,7 +62,7 @@ pub struct FileDeleted {
     pub file: FileId,
 }
 
-/// Names a user as the owner of uploaded files. Lives where the user's account lives.
+/// Names a user as the owner of uploaded files. Colocated with the user's account.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct LibraryId(pub UserId);

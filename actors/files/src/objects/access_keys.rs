@@ -143,7 +143,7 @@ impl Storage {
         }
     }
 
-    /// Asks for an access key with its secret.
+    /// Reads an access key with its secret.
     #[query(9)]
     #[derive(Copy)]
     fn find_key(&self, cx: &Context, number: u32) -> Result<AccessKey, UnknownKeyError> {

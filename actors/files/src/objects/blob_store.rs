@@ -101,7 +101,7 @@ impl BlobStore {
         RegisteredStore { store }
     }
 
-    /// Notes how a check of the store went.
+    /// Records the result of a check of the store.
     #[command(2)]
     fn note_check(&mut self, _: &mut Context, mut report: CheckReport) {
         report.damaged_blobs.truncate(DAMAGED_MAX);

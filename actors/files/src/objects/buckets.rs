@@ -161,7 +161,7 @@ impl Storage {
         BucketList { buckets: buckets.into_iter().map(|(name, it)| it.view(name)).collect() }
     }
 
-    /// Asks for one bucket.
+    /// Reads one bucket.
     #[query(2)]
     fn read_bucket(
         &self,
@@ -216,7 +216,7 @@ impl Storage {
         Ok(())
     }
 
-    /// Asks for the options of a bucket, with all its lifecycle rules.
+    /// Reads the options of a bucket, with all its lifecycle rules.
     #[query(15)]
     fn read_options(
         &self,
@@ -453,7 +453,7 @@ pub struct PassedVersion {
 }
 
 impl Storage {
-    /// Looks for what has expired at this time, or earlier.
+    /// Schedules the next expiry sweep for this time, unless one is due earlier.
     pub(super) fn expire_at(&mut self, at: Time, cx: &mut Cx<'_>) {
         if self.expires_at.is_none_or(|it| at < it) {
             self.expires_at = Some(at);
@@ -526,7 +526,7 @@ impl Expire {
 }
 
 impl LifecycleRule {
-    /// Whether the time is over of what was stored then.
+    /// Whether an object that was stored at this time has expired.
     fn is_over(&self, modified_at: Time, cx: &Cx<'_>) -> bool {
         match self.expiration {
             Some(Expiration::Days(days)) => cx.now().since(modified_at) >= DAY * days,
@@ -536,7 +536,7 @@ impl LifecycleRule {
     }
 
     /// Whether it removes a version. `later` is when that was replaced, and how many noncurrent versions are later;
-    /// without it, it is the delete marker that stands for its object.
+    /// without it, it is the delete marker that is its object's current version.
     fn removes(
         &self,
         key: &VersionKey,
@@ -581,9 +581,9 @@ const REMOVAL_PAGE: usize = 100;
 /// A step in the import of a bucket.
 #[data]
 pub enum BucketImportStep {
-    /// Checks the name, and takes a lease for so many seconds.
+    /// Checks the name, and takes a lease for this many seconds.
     Begin(u32),
-    /// Renews the lease for so many seconds.
+    /// Renews the lease for this many seconds.
     Renew(u32),
     /// Adds items, at most as many as fit into a command.
     Add(Vec<ImportedItem>),

@@ -51,7 +51,7 @@ impl ReadRecord {
         }
     }
 
-    /// Asks when blobs were read.
+    /// Returns when blobs were read.
     #[query(1)]
     fn find_reads(
         &self,

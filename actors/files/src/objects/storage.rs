@@ -62,7 +62,7 @@ impl Setting for UploadMinutes {
     const MAX: u64 = 366 * 24 * 60;
 }
 
-/// An upload to which no part comes for so long is aborted.
+/// An upload that gets no part for this long is aborted.
 pub(super) fn upload_ttl(cx: &Cx<'_>) -> Duration {
     Duration::from_mins(cx.setting::<UploadMinutes>())
 }
@@ -140,13 +140,14 @@ impl Storage {
         }
     }
 
-    /// Asks for blobs that nothing refers to.
+    /// Reads blobs that nothing refers to.
     #[query(12)]
     #[derive(Copy)]
     fn list_garbage(
         &self,
         cx: &Context,
-        /// Since before this time. Choose it [`GRACE`] ago: what is read has begun before.
+        /// Only blobs that have been unreferenced since before this time. Choose it [`GRACE`] ago, so that running
+        /// reads can finish.
         before: Time,
     ) -> Garbage {
         let rows = cx.scan_all::<Unreferenced>(LISTED_MAX as usize);
@@ -154,7 +155,7 @@ impl Storage {
         Garbage { blobs: over.map(|(blob, _)| blob).collect() }
     }
 
-    /// Asks which blobs are known: bytes of others were written for commands that never came.
+    /// Checks which blobs are known. The bytes of the others were written for commands that never arrived.
     #[query(13)]
     fn are_known(
         &self,
@@ -170,7 +171,7 @@ impl Storage {
         KnownBlobs { blobs: blobs.iter().map(known).collect() }
     }
 
-    /// Asks what blobs are for.
+    /// Reads the purpose of each blob.
     #[query(14)]
     fn read_kinds(
         &self,
@@ -503,7 +504,7 @@ pub struct AccessKey {
 }
 
 impl AccessKey {
-    /// The account and the rights that the scope `objects:ACCOUNT_ID[/BUCKET][:read]` of the keyring stands for. It has no secret.
+    /// The account and the rights that the scope `objects:ACCOUNT_ID[/BUCKET][:read]` of the keyring grants. It has no secret.
     pub fn of_scope(scope: &str) -> Option<(UserId, Self)> {
         let (place, is_read_only) = narrowed(scope, "objects")?;
         let (owner, bucket) = match place.split_once('/') {
@@ -584,7 +585,7 @@ impl Storage {
         }
     }
 
-    /// Refers to a new blob, or to an equal one that is there: the new one is removed then.
+    /// Refers to a new blob, or to an equal one that exists: the new one is then removed.
     pub(super) fn take_blob(
         &mut self,
         stored: StoredBlob,
@@ -713,14 +714,14 @@ impl BlobKind {
         }
     }
 
-    /// Notes what a new blob is for.
+    /// Records the purpose of a new blob.
     pub(super) fn note(self, blob: BlobId, cx: &mut Cx<'_>) {
         if self != Self::default() {
             cx.put::<Kinds>(&blob, &self);
         }
     }
 
-    /// Forgets what a blob was for.
+    /// Removes the purpose of a blob.
     pub(super) fn forget(blob: BlobId, cx: &mut Cx<'_>) {
         if cx.get::<Kinds>(&blob).is_some() {
             cx.remove::<Kinds>(&blob);

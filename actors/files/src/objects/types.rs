@@ -514,7 +514,7 @@ pub struct LifecycleRule {
     pub expiration: Option<Expiration>,
     /// When earlier versions are removed.
     pub noncurrent: Option<NoncurrentExpiration>,
-    /// Uploads are aborted so many days after they began.
+    /// Uploads are aborted this many days after they began.
     pub upload_days: Option<u32>,
 }
 
@@ -526,9 +526,9 @@ pub struct LifecycleFilter {
     pub prefix: String,
     /// Tags that they have, at most 10.
     pub tags: Vec<TextPair>,
-    /// They are longer than this.
+    /// Only objects longer than this.
     pub above_bytes: Option<u64>,
-    /// They are shorter than this.
+    /// Only objects shorter than this.
     pub below_bytes: Option<u64>,
 }
 

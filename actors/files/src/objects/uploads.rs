@@ -249,7 +249,7 @@ impl Storage {
         Ok(self.replace(&bucket, &key, new, cx))
     }
 
-    /// Asks for an upload.
+    /// Reads an upload.
     #[query(7)]
     #[derive(Copy)]
     fn find_upload(&self, cx: &Context, upload: UploadId) -> Result<UploadView, PartError> {
@@ -257,7 +257,7 @@ impl Storage {
         Ok(row.view(upload, cx))
     }
 
-    /// Asks for the uploads under way, by key.
+    /// Reads the uploads under way, by key.
     #[query(6)]
     fn list_uploads(
         &self,
@@ -413,7 +413,7 @@ impl Storage {
         cx.wake_at(cx.now(), &RemoveParts {});
     }
 
-    /// Asks for the parts of an upload, or of an object that was uploaded so.
+    /// Reads the parts of an upload, or of an object that was uploaded so.
     #[query(8)]
     #[derive(Copy)]
     fn list_parts(

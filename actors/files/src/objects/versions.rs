@@ -70,7 +70,7 @@ pub struct FoundObject {
     pub bytes: Option<Vec<u8>>,
 }
 
-/// Asks for the objects of a bucket, by key.
+/// Reads the objects of a bucket, by key.
 #[data]
 pub struct ListObjects {
     /// The bucket, at most 63 characters.
@@ -79,7 +79,7 @@ pub struct ListObjects {
     pub prefix: String,
     /// The end of a folder's name, at most 1,024 bytes: objects behind it are listed as one entry.
     pub delimiter: Option<String>,
-    /// Lists what comes behind this key or folder, at most 1,024 bytes.
+    /// Lists the entries after this key or folder, at most 1,024 bytes.
     pub after: Option<String>,
     /// Most entries, at most [`crate::objects::api::LISTED_MAX`].
     pub limit: u32,
@@ -109,14 +109,14 @@ pub struct ListedObject {
     pub modified_at: Time,
 }
 
-/// Asks for the versions of objects: by key, the latest first.
+/// Reads the versions of objects: by key, the latest first.
 #[data]
 pub struct ListVersions {
     /// The bucket, at most 63 characters.
     pub bucket: String,
     /// The prefix of their keys, at most 1,024 bytes.
     pub prefix: String,
-    /// Lists what comes behind this key, at most 1,024 bytes.
+    /// Lists the entries after this key, at most 1,024 bytes.
     pub after: Option<String>,
     /// Most keys.
     pub limit: u32,
@@ -135,15 +135,15 @@ pub struct VersionList {
 pub struct ListedVersion {
     pub object: ListedObject,
     pub version: VersionName,
-    /// Whether it is what a client gets that names no version.
+    /// Whether it is the current version, which a client gets if it names none.
     pub is_latest: bool,
-    /// Whether it only says that the object was deleted.
+    /// Whether it is a delete marker.
     pub is_marker: bool,
 }
 
 /// A version that was found.
 pub(super) enum ResolvedVersion {
-    /// It is what a client gets that names none.
+    /// The current version of the object.
     Present(Object),
     /// It is an earlier one, or a delete marker.
     Earlier { key: VersionKey, version: Version },
@@ -186,7 +186,7 @@ pub(super) fn earlier(key: &ObjectKey, limit: usize, cx: &Cx<'_>) -> Vec<(Versio
     found
 }
 
-/// Finds a version; without a name the present one, or the marker that says that there is none.
+/// Finds a version; without a name the current one, or the delete marker.
 fn find_version(
     key: &ObjectKey,
     name: Option<VersionName>,
@@ -404,7 +404,7 @@ impl Storage {
             self.check_room(object.size, cx).map_err(over)?;
         }
 
-        // First the copy, then what was there: it may be the same object.
+        // Reference the copy before the old content is released: it may be the same object.
         let content = self.share(object.content, cx);
         let Object { size, etag, checksum, .. } = object;
         let new = NewObject { content, size, etag, notes, tags, checksum };
@@ -439,7 +439,7 @@ impl Storage {
         Ok(())
     }
 
-    /// Asks for an object.
+    /// Reads an object.
     #[query(3)]
     fn find_object(
         &self,
@@ -484,7 +484,7 @@ impl Storage {
         Ok(self.delete(&bucket, object, cx))
     }
 
-    /// Copies an object, if its destination is as a condition says.
+    /// Copies an object, if its destination meets a condition.
     #[command(26)]
     fn copy_if(
         &mut self,
@@ -625,7 +625,7 @@ pub(super) struct NewObject {
 }
 
 impl Storage {
-    /// Puts an object in the place of the one that is there, which may become an earlier version.
+    /// Replaces the current object, which may become an earlier version.
     pub(super) fn replace(
         &mut self,
         bucket: &Bucket,
@@ -668,7 +668,7 @@ impl Storage {
 /// The bucket in which superseded objects wait for their deletion.
 const BUCKET: &str = ".superseded";
 
-/// A superseded object is kept only if the quota has room for so many more of its size.
+/// A superseded object is kept only if the quota has room for this many more of its size.
 const SPARE_OBJECTS: u64 = 4;
 
 /// Finds an object that was superseded and is still kept.
@@ -793,7 +793,7 @@ fn fill(
 /// Most versions in one answer: it has to hold them with the longest keys.
 const PAGE_MAX: u32 = 750;
 
-/// Asks for versions and delete markers: by key, the latest first. A page may end within the versions of a key.
+/// Reads versions and delete markers: by key, the latest first. A page may end within the versions of a key.
 #[data]
 pub struct PageVersions {
     /// Its limit counts versions.
@@ -825,7 +825,7 @@ impl PageVersions {
     }
 }
 
-/// Whether a row of [`Versions`] is the delete marker that stands for its object.
+/// Whether a row of [`Versions`] is the delete marker that is its object's current version.
 pub(super) fn is_latest_marker(marker: &VersionKey, cx: &Cx<'_>) -> bool {
     let latest = find_version(&marker.object, None, cx);
     matches!(latest, Some(ResolvedVersion::Earlier { key, .. }) if key == *marker)

@@ -1,5 +1,5 @@
-//! Simulation workload: clients that store, copy, upload and delete. What was acknowledged has its bytes, and each blob is
-//! either referred to or to be removed.
+//! Simulation workload: clients that store, copy, upload and delete. Each acknowledged object has its bytes, and each
+//! blob is either referred to or to be removed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -238,7 +238,7 @@ impl Storing {
                         || probe::mutant!(PartCountedForOtherUpload)) =>
             {
                 streaming.acknowledged += size;
-                // Other clients may append meanwhile, so the next request asks for the offset.
+                // Other clients may append meanwhile, so the next request reads the offset.
                 streaming.view = None;
             }
             ObjectAction::AppendLate if fate == Fate::Done => {

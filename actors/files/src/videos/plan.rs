@@ -315,7 +315,8 @@ impl TaskId {
 
     /// Its place in the order in which tasks begin. No two tasks of a video share one.
     ///
-    /// What the first rendition needs comes first. Sound comes before its chunks: a track is one long task.
+    /// Priority of a task: those that the first rendition needs come first. Sound comes before its chunks: a track is
+    /// one long task.
     pub(super) fn place(self) -> u32 {
         let (stage, track, chunk) = match self {
             Self::Probe => (0, 0, 0),

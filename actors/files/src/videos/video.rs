@@ -60,7 +60,7 @@ pub struct VideoViewed {
 /// short ones.
 pub const TASKS_AT_ONCE: usize = 16;
 
-/// Most changes of a video that are kept for clients that come back. Each says how far the video is.
+/// Most changes of a video that are kept for clients that reconnect. Each says how far the video is.
 pub const PROGRESS_MAX: u64 = 16;
 
 /// Longest reason why a video is not shown, in bytes. The rest is cut off.
@@ -240,7 +240,7 @@ pub struct VideoTrack {
     pub track: SegmentedTrack,
 }
 
-/// A sound track that can be heard.
+/// A sound track that is offered for playback.
 #[data]
 pub struct SoundTrack {
     pub number: u8,
@@ -421,8 +421,8 @@ impl Video {
         self.details = Some(Box::new(video));
     }
 
-    /// Reports what became of a task. Only the first report of a task that is under way counts. What is made of a task that
-    /// still waits for its turn counts too.
+    /// Reports the outcome of a task. Only the first report of a task that is under way counts. A result for a task
+    /// that still waits for its turn counts too.
     #[command(2)]
     fn note_task(
         &mut self,
@@ -534,14 +534,14 @@ impl Video {
         }
     }
 
-    /// Asks for a video.
+    /// Reads a video.
     #[query(1)]
     #[derive(Copy)]
     fn read_video(&self, cx: &Context) -> Result<VideoView, UnknownVideoError> {
         Ok(self.known()?.view(cx))
     }
 
-    /// Asks for the plan of a video, to run a task of it.
+    /// Reads the plan of a video, to run a task of it.
     #[query(2)]
     #[derive(Copy)]
     fn read_plan(&self, cx: &Context, task: TaskId) -> Result<PlannedTask, UnknownVideoError> {
@@ -574,7 +574,7 @@ impl Video {
         Ok(TaskList { tasks: tasks.collect() })
     }
 
-    /// Asks for everything that manifests need.
+    /// Reads everything that manifests need.
     #[query(4)]
     #[derive(Copy)]
     fn read_tracks(&self, cx: &Context) -> Result<TrackList, UnknownVideoError> {
@@ -602,7 +602,7 @@ impl Video {
         Ok(TrackList { duration_ms, renditions, sounds, captions })
     }
 
-    /// Asks where the bytes of a part are.
+    /// Returns where the bytes of a part are.
     #[query(5)]
     #[derive(Copy)]
     fn locate_part(&self, cx: &Context, part: Part) -> Result<LocatedPart, UnknownVideoError> {
@@ -643,7 +643,7 @@ impl Video {
         if let Some(video) = self.details.take() {
             let job = VideoJob { owner: video.owner, video: cx.key(), work: Work::Delete };
             NewJob::new(JobId(cx.id()), &job).enqueue(cx, &queue());
-            // The purge for the deleted file may have come before this: caches may have asked for parts since.
+            // The purge for the deleted file may have come before this: caches may have fetched parts since.
             cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(cx.key().0)));
         } else if *cx.caller() != Caller::Itself {
             return;
@@ -766,7 +766,7 @@ impl Details {
         self.sounds_missing == 0 && self.renditions.iter().any(Rendering::is_whole)
     }
 
-    /// Keeps what a task has made, or says why it has failed.
+    /// Stores the output of a task, or returns why it has failed.
     fn keep(&mut self, task: TaskId, outcome: Outcome, cx: &mut Cx<'_>) -> Result<(), String> {
         match (task, outcome) {
             (TaskId::Probe, Outcome::Probed(source)) => {
@@ -813,7 +813,7 @@ impl Details {
         self.renditions = plan.renditions.iter().map(|_| Rendering::new(plan.chunks)).collect();
     }
 
-    /// Leaves out what a failed task was needed for.
+    /// Drops the output that depends on a failed task.
     fn fail(&mut self, task: TaskId, mut reason: String, cx: &mut Cx<'_>) {
         reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
         // A reason that fails the video takes precedence over that of a dropped track.

@@ -10,7 +10,7 @@ use crate::media::api::{FileAudience, ViewerKey, address_until};
 use crate::videos::plan::{Previews, Rendition, Source, VideoId};
 use crate::videos::video::{VideoState, VideoView};
 
-/// Names a user as one who watches videos. Lives where the user's account lives.
+/// Key of a user's watch positions. Colocated with the user's account.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct WatcherId(pub UserId);
@@ -30,7 +30,7 @@ pub struct WatchPosition {
 /// Most positions forgotten by one command.
 const PAGE: usize = 500;
 
-/// A user as one who watches videos.
+/// The watch positions of a user.
 #[data]
 #[derive(Default)]
 pub struct Watcher {
@@ -101,7 +101,7 @@ impl Watcher {
         go_on(!positions.is_empty(), is_last, |is_last| ForgetPositions { is_last }, cx);
     }
 
-    /// Asks where the user has stopped.
+    /// Returns where the user has stopped.
     #[query(1)]
     #[derive(Copy)]
     fn read_position(&self, cx: &Context, video: VideoId) -> WatchPosition {

@@ -112,7 +112,7 @@ impl Transcoding {
         Call::command(&partition, &take)
     }
 
-    /// A worker reports, reports again, says that its job is done, or is never heard of again.
+    /// A worker reports, reports again, completes its job, or vanishes.
     fn work(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let mut held = self.held.get_mut(&client)?.pop()?;
         let fate = chance.below(10);

@@ -100,7 +100,7 @@ fn wake(terms: &Terms, cx: &mut Context<'_, Link>) {
 
 #[actor("links.link", key = LinkCode, tables(Days, Referrers))]
 impl Link {
-    /// Claims a code for a link. A claimed code stays taken for good: no link inherits the visitors of another.
+    /// Claims a code for a link. A claimed code stays taken for ever: no link inherits the visitors of another.
     #[command(1)]
     fn claim(
         &mut self,
@@ -231,7 +231,7 @@ impl Link {
     }
 }
 
-/// Days of visits that are kept. Bounds what a link stores, and what its end has to remove.
+/// Days of visits that are kept. It bounds a link's storage, and the work of deleting it.
 const DAYS_KEPT: u32 = 2 * VISITS_DAYS_MAX;
 
 /// Days that are removed at once when a new one begins: more than one only after a gap.

@@ -20,7 +20,7 @@ use crate::links::types::{AbandonAll, LinkOwnerId, LinkVisited, ReadStatistics};
 
 pub use link::Link;
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::code::*;
     pub use super::link::*;

@@ -73,7 +73,7 @@ impl Owner {
         go_on(!links.is_empty(), all.is_last, |is_last| AbandonAll { is_last }, cx);
     }
 
-    /// Asks for the links of a user, the latest first.
+    /// Reads the links of a user, the latest first.
     #[query(1)]
     fn list_links(
         &self,
@@ -88,7 +88,7 @@ impl Owner {
         LinkList { codes, next }
     }
 
-    /// Asks for a link that leads to an address.
+    /// Reads a link that leads to an address.
     #[query(2)]
     fn find_target(&self, cx: &Context, target: Target) -> FoundLink {
         let found = cx.get::<Targets>(&digest(&target));

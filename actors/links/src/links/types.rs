@@ -65,7 +65,7 @@ pub struct CountVisits {
     pub tally: Tally,
 }
 
-/// Asks where a link leads.
+/// Returns where a link leads.
 #[data]
 pub struct Resolve {}
 
@@ -238,7 +238,7 @@ refusals! {
 }
 
 impl Target {
-    /// Reads an address as people paste it. What is not ASCII behind the host is escaped.
+    /// Reads an address as people paste it. Non-ASCII characters after the host are percent-encoded.
     pub fn read(text: &str) -> Result<Self, TargetError> {
         url::normalize(text).map(Self).map_err(|error| match error {
             UrlError::Scheme => TargetError::Scheme,

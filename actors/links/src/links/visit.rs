@@ -104,7 +104,6 @@ fn host(referrer: Option<&str>) -> String {
 }
 
 impl Tally {
-    /// One visit.
     pub fn of(visitor: &Visitor) -> Self {
         let mut tally = Self::default();
         let count = match visitor.device {

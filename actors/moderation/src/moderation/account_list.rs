@@ -73,7 +73,7 @@ impl AccountList {
         take(user, cx);
     }
 
-    /// Asks for accounts, newest first.
+    /// Reads accounts, newest first.
     #[query(1)]
     fn page_accounts(
         &self,

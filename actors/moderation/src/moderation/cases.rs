@@ -57,7 +57,7 @@ impl Moderation {
         add_report(add, cx).map(drop)
     }
 
-    /// Asks for cases: open ones oldest first, others newest first.
+    /// Reads cases: open ones oldest first, others newest first.
     #[query(3)]
     fn page_cases(
         &self,
@@ -146,13 +146,13 @@ impl Moderation {
         cx.send(&owner, &ForceClose {});
     }
 
-    /// Always answered with yes. Nodes of release 4 ask it before they report or erase.
+    /// Always true. Nodes of release 4 query it before they report or erase.
     #[query(7)]
     fn is_evidence_kept(&self) -> bool {
         true
     }
 
-    /// Asks for the evidence of a subject.
+    /// Reads the evidence of a subject.
     #[query(8)]
     fn read_evidence(
         &self,
@@ -174,7 +174,7 @@ impl Moderation {
         EvidenceList { items: if is_rest { rest } else { items } }
     }
 
-    /// Asks for the reports of a user in the cases that are kept. A page may be empty although more follow.
+    /// Reads the reports of a user in the cases that are kept. A page may be empty although more follow.
     #[query(20)]
     fn page_own_reports(
         &self,
@@ -455,8 +455,8 @@ async fn add_with_evidence(
     cx.call(&ModerationId::ONLY, &AddReportWithEvidence { report, id, content }).await
 }
 
-/// Asks the access rule of the subject's service. A block does not protect from reports: public posts, mentions and direct
-/// messages can be reported across it.
+/// Applies the access rule of the subject's service. A block does not protect from reports: public posts, mentions and
+/// direct messages can be reported across it.
 async fn may_report(
     reporter: UserId,
     subject: ReportSubject,

@@ -25,7 +25,7 @@ use crate::moderation::migration::{IsMigrated, MigrationId};
 use crate::moderation::moderators::{IsFileReported, may_moderate};
 use crate::moderation::types::ModerationId;
 
-/// Decides whether the caller may fetch a file now, in any size or form. Every way to its bytes asks this.
+/// Decides whether the caller may fetch a file now, in any size or form. Every route to its bytes calls this.
 ///
 /// For a public file and a caller without an account, all answers come from the read cache. The inner error is the
 /// refusal: a file that the caller may not fetch is unknown.
@@ -93,7 +93,7 @@ async fn audience_of_unattached(
         };
         Ok(Some(uses))
     };
-    // A chat message may reach its readers before the library, which is on another shard, has heard of it.
+    // A chat message may reach its readers before the library, which is on another shard, has been notified of it.
     let uses =
         if cx.account().is_ok() { poll(cx, first_uses).await? } else { first_uses().await? };
     let Some(uses) = uses else { return Ok(None) };
@@ -267,7 +267,7 @@ async fn watch_allowed_video(
     WatchedVideo::for_caller(view, audience, cx).await
 }
 
-// Live channel of a video's progress. It is here because it asks the access rule for files.
+// Live channel of a video's progress. It is here because it uses the access rule for files.
 
 /// The channel `video:VIDEO`.
 #[derive(Debug)]

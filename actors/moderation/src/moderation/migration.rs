@@ -61,13 +61,13 @@ impl Migration {
         }
     }
 
-    /// Asks how far a shard was scanned.
+    /// Returns how far a shard was scanned.
     #[query(1)]
     fn read_scan_progress(&self, cx: &Context, shard: u32) -> ScanProgress {
         cx.get::<Scans>(&shard).unwrap_or(ScanProgress::NextSlot(0))
     }
 
-    /// Asks whether all shards were scanned.
+    /// Checks whether all shards were scanned.
     #[query(2)]
     fn is_migrated(&self) -> bool {
         self.is_complete

@@ -36,7 +36,7 @@ use crate::moderation::operations::{
 };
 use crate::moderation::types::{AccountListId, ModerationId};
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::account_list::*;
     pub use super::actions::*;

@@ -36,7 +36,7 @@ tables! {
     5: pub ReportCounts "report_counts": UserId => u32;
     /// The subjects that are taken down, and the accounts and conversations whose closed case still has evidence.
     6: pub TakeDowns "take_downs": SubjectKey => TakeDownRow;
-    /// For each file, the take-downs that include it. A file of two posts comes back only with the second.
+    /// For each file, the take-downs that include it. A file of two posts is restored only with the second.
     7: pub FileHolds "file_holds": (FileId, SubjectKey) => ();
     /// The invitations, oldest first. Those that are used up stay until they expire.
     8: pub Invitations "invitations": InvitationCode => SiteInvitation;
@@ -64,7 +64,7 @@ pub struct OpenCaseRow {
 /// A take-down, as a restoration has to undo it.
 #[data]
 pub struct TakeDownRow {
-    /// The files that went with the subject.
+    /// The files that were taken down with the subject.
     pub(super) files: Vec<FileRef>,
     /// Its case among those that are taken down, if it was reported.
     pub(super) case: Option<Id>,
@@ -176,13 +176,13 @@ impl Moderation {
         }
     }
 
-    /// Asks whether an account has the role of a moderator.
+    /// Checks whether an account has the role of a moderator.
     #[query(1)]
     fn is_moderator(&self, cx: &Context, user: UserId) -> bool {
         has_role(user, cx)
     }
 
-    /// Asks for the moderators, in the order of their ids.
+    /// Reads the moderators, in the order of their ids.
     #[query(2)]
     fn page_moderators(
         &self,
@@ -193,7 +193,7 @@ impl Moderation {
         cx.page::<Moderators>(cursor.as_ref(), limit.items()).map(|it| it.0)
     }
 
-    /// Asks for entries of the log, newest first.
+    /// Reads entries of the log, newest first.
     #[query(5)]
     fn page_moderation_log(
         &self,
@@ -205,7 +205,7 @@ impl Moderation {
         Page::of_rows(cx.scan_back::<Log>(&before, limit + 1), limit).map(|it| it.1)
     }
 
-    /// Asks whether an open case or the evidence of a closed one includes a file.
+    /// Checks whether an open case or the evidence of a closed one includes a file.
     #[query(6)]
     fn is_file_reported(&self, cx: &Context, file: FileId) -> bool {
         let rows = cx.scan::<ReportedFiles>(&(file, SUBJECT_KEY_MIN), 1);

@@ -56,7 +56,7 @@ impl Blocklist {
         BlockedSuggestions { items: texts(cx) }
     }
 
-    /// Asks for the blocklist in the form in which it is matched.
+    /// Reads the blocklist in the form in which it is matched.
     #[query(2)]
     fn read_blocklist(&self, cx: &Context) -> BlockedPhrases {
         BlockedPhrases { phrases: texts(cx).iter().map(|it| phrase(it)).collect() }

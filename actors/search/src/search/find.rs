@@ -1,4 +1,5 @@
-//! Search operation: asks the index within the caller's scope, checks the hits, and asks again without those that fail.
+//! Search operation: queries the index within the caller's scope, checks the hits, and queries again without those that
+//! fail.
 
 use std::collections::{BTreeMap, BTreeSet};
 

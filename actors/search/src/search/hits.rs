@@ -21,7 +21,7 @@ use crate::search::request::{FoundPage, SearchKind, SearchResult};
 /// Most steps of [`load`].
 pub(super) const LOAD_STEPS_MAX: usize = 17;
 
-/// A hashtag with at most so many posts is shown only to readers of one of them.
+/// A hashtag with at most this many posts is shown only to readers of one of them.
 const TAG_POSTS_CHECKED: u32 = 3;
 
 /// A result without its snippet, and the text for that.

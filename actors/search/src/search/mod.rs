@@ -1,4 +1,4 @@
-//! Search and suggestions. The index is a view on each node; this service asks it, and checks each hit with its owner.
+//! Search and suggestions. The index is a view on each node; this service queries it, and checks each hit with its owner.
 
 mod blocklist;
 mod find;
@@ -33,7 +33,7 @@ use crate::search::thesaurus::{DeleteSynonyms, ListSynonyms, SetSynonyms, Thesau
 pub use parse::{Matching, ParsedQuery};
 pub use snippet::SnippetPart;
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::blocklist::*;
     pub use super::popularity::*;

@@ -197,7 +197,7 @@ impl ParsedQuery {
         self.words.is_empty() && self.exact.is_empty()
     }
 
-    /// Whether all of it has to be in what it finds. Otherwise any text could be made a suggestion.
+    /// Whether each hit has to contain the whole query. Otherwise any text could be made a suggestion.
     pub(super) fn is_literal(&self) -> bool {
         self.excluded.is_empty() && !self.has_junk && !self.has_either && !self.filters.is_given
     }
@@ -389,7 +389,7 @@ const RESPELLED_RUNS_MAX: usize = 5;
 #[derive(Clone, Debug)]
 pub(super) struct Word {
     pub typed: String,
-    /// One at least.
+    /// Never empty.
     pub runs: Vec<ScriptRun>,
     pub is_prefix: bool,
     /// Its alternatives: other spellings and synonyms, also of it and its neighbours together.
@@ -517,7 +517,7 @@ fn korean_forms(before: &[ScriptRun], word: &str) -> Option<Matcher> {
         return Some(phrase(before));
     }
     let stem = without_particle(word)?;
-    // One syllable is a part of too many words, and what is left of 고양이 is a part of 고양시.
+    // One syllable is a part of too many words, and the stem of 고양이 is a part of 고양시.
     let is_whole = stem.chars().count() == 1 || may_end_noun(&word[stem.len()..]);
     Some(if before.is_empty() && is_whole {
         Matcher::Keywords(vec![keystrokes(stem)])
@@ -549,7 +549,8 @@ const NEAR_WORDS: [(u8, u8); 2] = [(0, 6), (3, 3)];
 /// The distance between n-grams, in tokens, and its boost. It allows a space and a particle of two syllables.
 const NEAR_GRAMS: [(u8, u8); 1] = [(6, 6)];
 
-/// Where any word may match, only so much: a word more has to count for more than the order of the others.
+/// The smaller boost for queries in which any word may match: one more matching word has to outweigh the order of the
+/// others.
 const NEAR_LOOSE_WORDS: [(u8, u8); 1] = [(1, 1)];
 
 /// Boost of each word that is in the title, where all words match and where any does.
@@ -561,7 +562,7 @@ const WHOLE_TITLE_BOOST: u8 = 80;
 /// Most words that have boosts. Each boost is another list for the engine to read.
 const BOOSTED_WORDS_MAX: usize = 12;
 
-/// English words that say nothing of the subject. Those of questions are rare in answers, so BM25 would overrate them.
+/// English words that carry no topic. Question words are rare in answers, so BM25 would overrate them.
 const STOP_WORDS: [&str; 28] = [
     "a", "an", "and", "are", "as", "at", "by", "did", "do", "does", "for", "how", "in", "is", "it",
     "of", "on", "that", "the", "to", "was", "were", "what", "when", "where", "which", "who", "why",

@@ -36,7 +36,7 @@ pub const HISTORY_MAX: usize = 30;
 #[derive(Debug)]
 pub enum SearchersMin {}
 
-/// One of so many searches is counted for suggestions.
+/// One in this many searches is counted for suggestions.
 #[derive(Debug)]
 pub enum SampleOneIn {}
 
@@ -120,10 +120,11 @@ pub const HALF_LIFE: Duration = Duration::from_hours(7 * 24);
 /// A query is forgotten when it weighs less than one search of this age.
 const FORGOTTEN_AFTER: Duration = Duration::from_hours(30 * 24);
 
-/// Rows that each count looks at, to forget them: more than it adds.
+/// Rows that each count examines, to forget them: more than it adds.
 const SWEPT_ROWS: usize = 2;
 
-/// With so many accounts more than it needs, a query stays suggested whoever is suspended, and their hashes are dropped.
+/// With this many accounts more than it needs, a query stays suggested even if some are suspended, and their hashes are
+/// dropped.
 const SPARE_SEARCHERS_MAX: u64 = 100;
 
 /// Queries in a page of [`MarkSearcher`].
@@ -214,7 +215,7 @@ impl QueryCounter {
         }
     }
 
-    /// Asks whether enough accounts have searched for a text.
+    /// Checks whether enough accounts have searched for a text.
     #[query(1)]
     fn is_suggested(
         &self,
@@ -302,10 +303,10 @@ pub fn sum(one: Time, other: Time) -> Time {
     more + Duration::new(gain.as_secs(), gain.subsec_millis() * 1_000_000)
 }
 
-/// A repeat of a search counts after so long.
+/// A repeat of a search counts after this long.
 const COUNTED_AGAIN_AFTER: Duration = Duration::from_hours(24);
 
-/// Searches arrive up to so long after they were made. Those that may be from before a removal are not kept.
+/// Searches arrive up to this long after they were made. Those that may be from before a removal are not kept.
 const DELAY_MAX: Duration = Duration::from_secs(2);
 
 /// The search history of one user.
@@ -387,7 +388,7 @@ impl Searcher {
             let mark = MarkSearch { search, is_suspended };
             cx.send(&QueryCounterId::of(&it.search.q), &mark);
         }
-        // Only the counters know what has left the history.
+        // Only the counters know the searches that have left the history.
         let is_whole = self.history.len() < HISTORY_MAX && self.forgotten_at == Time::default();
         if !is_whole {
             let mark = Mark { user: cx.key().0, is_suspended };

@@ -20,7 +20,7 @@ use crate::search::types::{BlocklistId, QUERY_CHARS_MAX, SUGGESTIONS_MAX, Search
 /// Shortest prefix in which a typing error is tolerated, in keystrokes.
 const FUZZY_KEYS_MIN: usize = 4;
 
-/// Hits that are asked for: the blocklist takes some away.
+/// Hits to request, with a margin for those that the blocklist removes.
 const HITS_MAX: u32 = 30;
 
 /// For how long a node keeps the popular searches for a prefix, in milliseconds.

@@ -78,7 +78,7 @@ impl Thesaurus {
         SynonymSets { items, next }
     }
 
-    /// Asks for all synonyms in the form in which they are matched.
+    /// Reads all synonyms in the form in which they are matched.
     #[query(2)]
     fn read_thesaurus(&self, cx: &Context) -> SynonymTokens {
         let sets = cx.scan_all::<Sets>(SYNONYM_SETS_MAX);

@@ -62,7 +62,7 @@ pub struct UserShown {
     pub user: UserId,
 }
 
-/// Names a user as one who blocks and mutes others. Lives where the user's account lives.
+/// Key of a user's blocks and mutes. Colocated with the user's account.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct BlockerId(pub UserId);
@@ -78,17 +78,17 @@ pub const FOUND_MAX: usize = ASKED_MAX;
 /// Most blocks of each kind removed by one command: each removal sends several messages.
 const PAGE: usize = 50;
 
-/// From so many users on, one scan of a short table costs less than a read for each.
+/// From this many users on, one scan of a short table costs less than a read for each.
 const SCAN_USERS_MIN: usize = 16;
 
-/// Users whom a user is not to see.
+/// Users that are hidden from a user.
 #[data]
 pub struct HiddenUsers {
-    /// In the order asked, at most [`FOUND_MAX`]. Those who are to be seen are not among them.
+    /// In request order, at most [`FOUND_MAX`]. Visible users are left out.
     pub users: Vec<HiddenUser>,
 }
 
-/// A user whom another one is not to see.
+/// A user that is hidden from another one.
 #[data]
 #[derive(Copy)]
 pub struct HiddenUser {
@@ -139,7 +139,7 @@ refusals! {
     }
 }
 
-/// A user as one who blocks and mutes others.
+/// The blocks and mutes of a user.
 #[data]
 #[derive(Default)]
 pub struct Blocker {
@@ -253,7 +253,7 @@ impl Blocker {
         if is_barred { Err(BlockedError::Blocked) } else { Ok(()) }
     }
 
-    /// Asks which of some users the user is not to see, and why.
+    /// Returns which of some users the user is not to see, and why.
     #[query(1)]
     fn find_hidden(
         &self,
@@ -273,7 +273,7 @@ impl Blocker {
         HiddenUsers { users: all.filter(HiddenUser::has_reason).collect() }
     }
 
-    /// Asks for the ids of all whom the user blocks or mutes, and of the first [`BARRED_MAX`] who block the user.
+    /// Reads the ids of all whom the user blocks or mutes, and of the first [`BARRED_MAX`] who block the user.
     #[query(4)]
     fn all_hidden(&self, cx: &Context) -> AllUsers {
         let all = [
@@ -284,7 +284,7 @@ impl Blocker {
         AllUsers { users: all.into_iter().flat_map(|it| it.users).collect() }
     }
 
-    /// Asks whom the user blocks, in the order of their ids.
+    /// Returns whom the user blocks, in the order of their ids.
     #[query(2)]
     fn list_blocked(
         &self,
@@ -298,7 +298,7 @@ impl Blocker {
         barred::<Blocked>(cursor, limit, cx)
     }
 
-    /// Asks whom the user mutes, in the order of their ids.
+    /// Returns whom the user mutes, in the order of their ids.
     #[query(3)]
     fn list_muted(
         &self,

@@ -1,5 +1,5 @@
-//! Simulation workload: users who block and mute each other, and follow or ask to. Both sides of a block know it, and
-//! neither follows the other.
+//! Simulation workload: users who block and mute each other, and follow or request to. Both sides of a block know it,
+//! and neither follows the other.
 
 use std::collections::BTreeMap;
 
@@ -36,9 +36,9 @@ struct BlockOrMute {
 /// Expected state of a block or mute.
 #[derive(Debug, Default)]
 struct BarModel {
-    /// Requests that are on their way.
+    /// Requests that are in flight.
     pending: u32,
-    /// Whether it is there; `None` when it is unknown.
+    /// Whether it exists; `None` when it is unknown.
     is_there: Option<bool>,
 }
 
@@ -46,7 +46,7 @@ struct BarModel {
 enum BlockAction {
     /// Sets a bar, or takes it away.
     Change(BlockOrMute, bool),
-    /// Follows, asks to, or lets others. It may be refused.
+    /// Follows, requests to follow, or accepts requests. It may be refused.
     Follow,
 }
 
@@ -70,7 +70,7 @@ fn look(reader: UserId, user: UserId, view: &mut View<'_>) -> Result<Option<Hidd
     Ok(found.users.first().copied())
 }
 
-/// Neither of two users follows the other, or asks to, if there is a block between them; both know of each request.
+/// Neither of two users follows the other, or requests to, if there is a block between them; both know of each request.
 fn check_follows((one, other): (UserId, UserId), view: &mut View<'_>) -> Result<(), String> {
     let from = view.ask(&FollowerId(one), &FindRelation { user: other })?;
     let to = view.ask(&FollowerId(other), &FindRelation { user: one })?;

@@ -114,7 +114,7 @@ impl FanOut {
         self.add(Task::AnnouncePulled, cx)
     }
 
-    /// Brings the followers that were asked for, by a [`ListFollowers`](crate::posts::api::ListFollowers).
+    /// Delivers the followers that a [`ListFollowers`](crate::posts::api::ListFollowers) has requested.
     #[command(3)]
     fn followers_page(
         &mut self,
@@ -153,7 +153,7 @@ impl FanOut {
         cx.wake_at(cx.now() + LISTING_RETRY, &ListAgain {});
     }
 
-    /// Asks again for the followers. The fan-out sends this to itself after a [`ListingRefused`].
+    /// Requests the followers again. The fan-out sends this to itself after a [`ListingRefused`].
     #[command(5)]
     fn list_again(&mut self, cx: &mut Context) {
         self.list(cx);
@@ -182,7 +182,7 @@ impl FanOut {
         Ok(())
     }
 
-    /// Asks for the next followers, unless everything is done.
+    /// Requests the next followers, unless everything is done.
     fn list(&self, cx: &mut Context<'_, Self>) {
         if !self.is_idle() {
             let list = ListFollowers { after: self.told };

@@ -29,11 +29,11 @@ entity::key! { FeedId(UserId) }
 /// Most items that a feed keeps: people do not read on for longer than that.
 pub const ITEMS_MAX: u64 = 4_096;
 
-/// Most items that one [`Page`] looks at. Items of authors who were unfollowed are passed over, and
-/// a page must not become a walk through the whole feed because of them.
+/// Most items that one [`Page`] examines. Items of authors who were unfollowed are skipped, and a page must not become
+/// a scan of the whole feed because of them.
 pub const EXAMINED_MAX: usize = 1_000;
 
-/// Most authors in one answer to [`Newest`] or [`Sources`]: as many as can be asked at once.
+/// Most authors in one answer to [`Newest`] or [`Sources`]: as many as can be queried at once.
 pub const SOURCES_MAX: usize = ASKED_MAX;
 
 /// Longest text that goes to feeds with its post, in bytes: what one command may send holds it once for every
@@ -68,7 +68,7 @@ pub struct Newest {
     pub limit: PageLimit,
 }
 
-/// The part of a page that the feed has itself, and the authors to ask for the rest.
+/// The part of a page that the feed has itself, and the authors to query for the rest.
 #[data(version = 2)]
 pub struct NewestPosts {
     /// The page begins with the first post older than this one.
@@ -81,7 +81,7 @@ pub struct NewestPosts {
     pub sources: SourceList,
     /// The newest post to take from each source that pushes the later ones, at most [`SOURCES_MAX`].
     pub ends: Vec<FeedPost>,
-    /// Whether [`MeasureGaps`] has something to ask.
+    /// Whether [`MeasureGaps`] has a gap to measure.
     pub is_unmeasured: bool,
 }
 
@@ -92,7 +92,7 @@ pub struct FeedPost {
     pub post: PostId,
 }
 
-/// Authors to be asked for their posts.
+/// Authors whose posts must be queried.
 #[data]
 pub struct SourceList {
     /// At most [`SOURCES_MAX`].
@@ -147,7 +147,7 @@ pub enum FeedItem {
     Post {
         author: UserId,
         post: PostId,
-        /// Its text, for those who are there when it comes. No feed keeps it.
+        /// Its text, for live subscribers. No feed stores it.
         body: Option<String>,
     },
     /// Its author has deleted a post that was pushed before.
@@ -166,7 +166,7 @@ tables! {
     4: pub Arrivals "arrivals": Offset => Time;
     /// Gaps of the followed authors.
     5: pub Gaps "gaps": UserId => Gap;
-    /// The gaps by their ends: a page asks the authors whose gaps reach into it. Those without a post are not here.
+    /// The gaps by their ends: a page queries the authors whose gaps reach into it. Those without a post are not here.
     6: pub GapEnds "gap_ends": (PostId, UserId) => ();
     /// Up to which author the follows of an earlier release, which have no gaps, have been taken in.
     7: pub TakenIn "taken_in": () => UserId;
@@ -390,7 +390,7 @@ impl Feed {
         let has_old_follows = has_old_follows(cx);
         let mut reach = PageReach { before, count, since, newest: BTreeSet::new() };
         let reaching = if before <= since {
-            // Of what is older than the window, the feed knows nothing.
+            // The feed has no data from before its window.
             reach.since = PostId::MIN;
             None
         } else {
@@ -527,7 +527,8 @@ const BLOCKS_MAX: usize = 31;
 
 /// Notes the time at which an item arrived, if it is one of those that count, and has new gaps measured.
 fn note_arrival(offset: Offset, cx: &mut Context<'_, Feed>) {
-    // Now and then: until a gap is measured it grows with each post, and pages ask its author for what the stream has.
+    // Periodically: an unmeasured gap grows with each post, and pages then query its author for posts that the stream
+    // already has.
     if offset.0 % BLOCK_ITEMS == 1 && has_unknown(cx) {
         cx.send(&cx.key(), &MeasureGaps {});
     }
@@ -646,26 +647,26 @@ fn published_before(time: Time) -> PostId {
 
 // Gaps of a feed: which posts of the followed authors its stream may lack.
 //
-// An author pushes posts from the moment at which it knows the follower: some time after the follow, or long after
-// it if a node is down. What was published before is the author's gap, and pages ask the author for it.
+// An author pushes posts from the moment at which it knows the follower: some time after the follow, or long after it
+// if a node is down. The posts from before that moment are the author's gap, and pages query the author for it.
 //
-// **Every post of a followed author is in the stream, or on its way there, unless it is in the author's gap or older
-// than the window.** Nothing is known of a new follow, so its gap has no end. The next page that is
-// read, or one of the next arrivals, lets the feed ask how far the gap reaches (`MeasureGaps`), and the author answers
-// with its newest post of that time (`GapMeasured`). Follow, unfollow and question take the same link, so the author
-// answers while it knows the follower because of that very follow, or not at all.
+// **Every post of a followed author is in the stream, or in flight to it, unless it is in the author's gap or older
+// than the window.** Nothing is known of a new follow, so its gap has no end. The next page that is read, or one of the
+// next arrivals, lets the feed query how far the gap reaches (`MeasureGaps`), and the author answers with its newest
+// post of that time (`GapMeasured`). Follow, unfollow and query take the same link, so the author answers while it
+// knows the follower because of that very follow, or not at all.
 //
 // **A page takes from an author only what is in the gap** (`newest_taken`), so what it has shown is in later pages too.
-// A later post would be missing from a page that does not ask the author, until its delivery has arrived.
+// A later post would be missing from a page that does not query the author, until its delivery has arrived.
 
-/// Most authors asked by one command, and most follows of an earlier release that it takes in.
+/// Most authors queried by one command, and most follows of an earlier release that it takes in.
 const MEASURED_MAX: usize = 250;
 
 /// The posts of an author that the stream may lack.
 #[data]
 #[derive(Copy)]
 pub enum Gap {
-    /// Unbounded: the author has yet to be asked.
+    /// Unbounded: the author has yet to be queried.
     Unknown,
     /// Unbounded: the answer of the author is pending.
     Asked {
@@ -713,8 +714,8 @@ fn mark_pulled(author: UserId, cx: &mut Context<'_, Feed>) {
 
 /// The newest post that a page may take from an author whose gap has this end; none if it may take any.
 ///
-/// A gap that is not measured yet will reach at least to the time of the question: the author handles it later, by the
-/// hybrid clock. If it has not been asked yet, that time is now or later.
+/// A gap that is not measured yet will reach at least to the time of the query: the author handles it later, by the
+/// hybrid clock. If it has not been queried yet, that time is now or later.
 fn newest_taken(end: PostId, author: UserId, cx: &Context<'_, Feed>) -> Option<PostId> {
     if probe::mutant!(GapOverread) {
         return Some(PostId::MAX);
@@ -736,7 +737,7 @@ fn has_old_follows(cx: &Context<'_, Feed>) -> bool {
     taken_in != LAST && !cx.scan::<FollowedAuthors>(&taken_in.next(), 1).is_empty()
 }
 
-/// Whether there are authors to be asked how far their gaps reach.
+/// Whether there are authors to be queried how far their gaps reach.
 fn has_unknown(cx: &Context<'_, Feed>) -> bool {
     !unknown_gaps(1, cx).is_empty()
 }
@@ -753,7 +754,7 @@ fn unknown_gaps(count: usize, cx: &Context<'_, Feed>) -> Vec<UserId> {
     ends.into_iter().map(|((_, author), ())| author).collect()
 }
 
-/// Asks authors how far their gaps reach. Returns whether all have been asked.
+/// Requests the extent of their gaps from authors. Returns whether all have been sent a request.
 fn ask_for_gaps(cx: &mut Context<'_, Feed>) -> bool {
     let (authors, at) = (unknown_gaps(MEASURED_MAX, cx), cx.now());
     for author in &authors {
@@ -798,7 +799,7 @@ fn set_gap(author: UserId, gap: Option<Gap>, cx: &mut Context<'_, Feed>) {
 //
 // **A hidden author counts as one who is not followed**: they are not among the `FollowedAuthors`, have no gap, and
 // what they push is dropped. Whether the user follows them is kept here until they are shown again. That is like a new
-// follow: pages ask the author for what the feed has missed.
+// follow: pages query the author for what the feed has missed.
 
 /// The state of a hidden author.
 #[data]

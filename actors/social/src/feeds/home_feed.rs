@@ -23,8 +23,8 @@ use crate::posts::api::{
 };
 use crate::reactions::api::{Engagement, ListOwn, Reaction, ReactorId, engagement};
 
-/// Most steps that one round of a request takes: the feed names all whom a user may follow, list by list, and each
-/// list of authors is asked; some authors are asked again; then texts and names are read.
+/// Most steps that one round of a request takes: the feed names all whom a user may follow, list by list, and each list
+/// of authors is queried; some authors are queried again; then texts and names are read.
 const ROUND_STEPS_MAX: usize =
     2 * (FOLLOWING_MAX as usize).div_ceil(SOURCES_MAX - 1) + 1 + HYDRATION_STEPS_MAX;
 
@@ -143,7 +143,7 @@ impl UncheckedPage {
     }
 }
 
-/// Most rounds of a page. Each replaces what the reader does not see of the one before.
+/// Most rounds of a page. Each replaces the items of the previous one that are hidden from the reader.
 const PUBLIC_ROUNDS_MAX: usize = 4;
 
 /// Some of the public feed.
@@ -290,7 +290,7 @@ impl HydratedItems {
         self.items.retain(|it| seen.insert(it.post));
     }
 
-    /// The items with their counts, and what the reader has done with them.
+    /// The items with their counts, and the reader's own reactions.
     pub(crate) async fn counted(self, cx: &RequestContext) -> Result<Vec<HomeItem>, Problem> {
         let posts: Vec<PostId> = self.items.iter().map(|it| it.post).collect();
         let found = engagement(&posts, cx).await?;
@@ -375,9 +375,9 @@ impl Merge {
         cuts.map(|(author, cut)| (*author, *cut)).collect()
     }
 
-    /// The page, and the position behind it; none behind the last post of all.
+    /// The page, and the cursor after it; none after the last post.
     pub fn page(self) -> (Vec<FeedCandidate>, Option<PostId>) {
-        // What is older than the cut of an author may have posts of that author in between.
+        // Below the cut of an author, posts of that author may be missing.
         let since = self.cuts.into_values().fold(self.since, PostId::max);
         let mut known = self.posts.range(since..).rev();
         let taken = known.by_ref().take(self.items_max);
@@ -391,20 +391,20 @@ impl Merge {
     }
 }
 
-/// Posts that the authors are asked for at once, all together: as many as fill pages, not memory.
+/// Total posts requested from all authors at once: enough to fill pages, while memory stays bounded.
 const ASKED_POSTS: usize = 2_000;
 
-/// Posts that each author is asked for at least. One with more for the page is asked again.
+/// Fewest posts requested from each author. One with more for the page is queried again.
 const ASKED_POSTS_MIN: usize = 4;
 
-/// How many posts each of some authors is asked for at first.
+/// How many posts to request from each author at first.
 fn posts_of_each(authors: usize, limit: PageLimit) -> PageLimit {
     let posts = ASKED_POSTS / authors.max(1);
     let posts = posts.clamp(ASKED_POSTS_MIN, limit.items().max(ASKED_POSTS_MIN));
     u32::try_from(posts).ok().and_then(|it| PageLimit::try_from(it).ok()).unwrap_or(limit)
 }
 
-/// From which position on each of some sources of a page is asked.
+/// The position from which each source of a page is queried.
 pub(crate) fn positions(authors: &[UserId], newest: &NewestPosts) -> Vec<(UserId, PostId)> {
     let behind = |PostId(Id(end))| PostId(Id(end.saturating_add(1))).min(newest.before);
     let ends: BTreeMap<_, _> = newest.ends.iter().map(|it| (it.author, behind(it.post))).collect();
@@ -589,9 +589,9 @@ impl Share {
 //
 // A post ranks by its time, as if it had been published later than it was: by `REACTIONS_WORTH` for each doubling of
 // the reactions and comments that it has, and by `AFFINITY_WORTH` for each doubling of the reader's own reactions to
-// the author. So a post without reactions is where it is in the order of time, and no post stays on top for good.
+// the author. So a post without reactions is where it is in the order of time, and no post stays on top for ever.
 
-/// Ranking bonus for twice as many reactions and comments: people look at a feed a few times a day.
+/// Ranking bonus for twice as many reactions and comments: people read a feed a few times a day.
 const REACTIONS_WORTH: Duration = Duration::from_hours(1);
 
 /// Ranking bonus for twice as many of the reader's own reactions to the author.

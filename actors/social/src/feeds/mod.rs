@@ -1,8 +1,8 @@
 //! Feeds: new posts of the authors that a user follows.
 //!
-//! A feed keeps ids of posts, not posts: what it shows is read from the authors at the time of
-//! reading, or a second before, so that a deleted post is soon gone everywhere. Posts come into a feed by being
-//! pushed; those of authors with very many followers are pulled when the user looks.
+//! A feed keeps ids of posts, not posts: what it shows is read from the authors at the time of reading, or a second
+//! before, so that a deleted post is soon gone everywhere. Posts come into a feed by being pushed; those of authors
+//! with very many followers are pulled when the user reads the feed.
 
 mod channel;
 mod fan_out;

@@ -1,4 +1,5 @@
-//! Simulation workload, a part of that of feeds: users follow an author and read at once. What a page has shown stays.
+//! Simulation workload, a part of that of feeds: users follow an author and read at once. A post that a page has shown
+//! stays in later pages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;

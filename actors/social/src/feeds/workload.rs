@@ -51,7 +51,7 @@ struct FeedsWorkload {
     noisy: Option<UserId>,
     pending: PendingOperations<FeedAction>,
     newcomers: Newcomers,
-    /// Posts that their authors know of, and have not been asked to delete.
+    /// Posts that their authors know of, and that no client has tried to delete.
     published: BTreeMap<UserId, BTreeSet<PostId>>,
 }
 

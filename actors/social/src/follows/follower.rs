@@ -47,10 +47,10 @@ pub struct UserUnfollowed {
 /// Most users that one user follows. Bounds the authors that a feed tracks.
 pub const FOLLOWING_MAX: u32 = 10_000;
 
-/// Most requests of one user that wait for an answer. Bounds what is counted before the next one.
+/// Most requests of one user that wait for an answer. It bounds the count that each new request needs.
 pub const REQUESTED_MAX: u32 = 500;
 
-/// Most changes that are kept for clients that come back. Clients that missed more read the list.
+/// Most changes that are kept for clients that reconnect. Clients that missed more read the list.
 pub const CHANGES_MAX: u64 = 256;
 
 /// Most follows, and most requests of each kind, removed by one command: each removal sends several messages.
@@ -68,9 +68,9 @@ const ACCEPTED_MAX: usize = 100;
 pub struct Relation {
     /// Whether the user follows the other one.
     pub is_following: bool,
-    /// Whether the user has asked to follow the other one.
+    /// Whether the user has requested to follow the other one.
     pub is_requested: bool,
-    /// Whether the other one has asked to follow the user.
+    /// Whether the other one has requested to follow the user.
     pub has_requested: bool,
 }
 
@@ -511,7 +511,7 @@ impl Follower {
 }
 
 impl Follower {
-    /// Whether the user may follow another one, or ask to.
+    /// Whether the user may follow another one, or request to.
     fn check(&self, user: UserId, cx: &Context<'_, Self>) -> Result<(), FollowError> {
         if cx.key().0 == user {
             return Err(FollowError::Oneself);
@@ -570,7 +570,7 @@ fn close(follower: UserId, request: Id, verdict: FollowDecision, cx: &mut Contex
     cx.send(&FollowerId(follower), &CloseRequest { user, request, is_accepted });
 }
 
-/// Takes back what the user has asked of another one, if there is anything.
+/// Withdraws the user's follow request to another one, if there is any.
 fn take_back(user: UserId, cx: &mut Context<'_, Follower>) {
     let Some(request) = cx.get::<Requested>(&user) else { return };
     cx.remove::<Requested>(&user);

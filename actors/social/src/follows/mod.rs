@@ -1,6 +1,6 @@
 //! Follows: the social graph, who follows whom.
 //!
-//! One entity per user, which publishes each change. Users who decide who follows them are asked first.
+//! One entity per user, which publishes each change. Users who approve their followers get a request first.
 
 mod follower;
 mod operations;

@@ -150,7 +150,8 @@ fn listed(users: Vec<Followed>) -> Vec<ListedUser> {
     users.into_iter().map(|it| ListedUser { user: it.user, since: Some(it.since) }).collect()
 }
 
-/// Leaves out whom the caller is not to see, but for the caller's own lists: there users find whom they mute.
+/// Filters out users that are hidden from the caller, except in the caller's own lists, where users find those that
+/// they mute.
 async fn seen(
     of: UserId,
     mut users: Vec<ListedUser>,

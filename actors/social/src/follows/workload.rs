@@ -26,7 +26,7 @@ struct FollowsWorkload {
     clients: usize,
     users: u64,
     pending: PendingOperations<(Pair, bool)>,
-    /// Pairs with a request on its way.
+    /// Pairs with a request in flight.
     busy: BTreeSet<Pair>,
     /// Whether the one follows the other; `None` when it is unknown.
     last: BTreeMap<Pair, Option<bool>>,
@@ -76,7 +76,7 @@ impl Workload for FollowsWorkload {
         let pair = (self.user(follower), self.user(other));
         let is_follow = chance.flips();
         if !self.busy.insert(pair) {
-            // Another request is on its way: of two at once it is unknown which came last.
+            // Another request is in flight: of two at once it is unknown which came last.
             self.last.insert(pair, None);
         }
         self.pending.begin(client, (pair, is_follow));

@@ -49,7 +49,7 @@ tables! {
     6: pub Deliveries "deliveries": DeliveryId => SentDelivery;
     /// Notifications that go to the next lane unless they are opened.
     5: pub Awaited "awaited": NotificationId => Unopened;
-    /// Users whom the user follows or has answered. The user's own id is in it once the follows from before this table were asked for.
+    /// Users whom the user follows or has answered. The user's own id is in it once the follows from before this table were requested.
     7: pub FollowedUsers "followed_users": UserId => ();
     /// The messages that were sent for strangers, by the number of the lane.
     8: pub StrangerBudgets "stranger_budgets": u8 => StrangerBudget;
@@ -174,7 +174,7 @@ impl Dispatcher {
         set.check()?;
 
         cx.put::<Preferences>(&(), &set);
-        // What is held goes out by the new hours.
+        // Reschedules held notifications by the new hours.
         for lane in DeliveryLane::ALL {
             self.set_due(lane, &set, cx);
         }
@@ -412,7 +412,7 @@ impl DeliveryLane {
         targets(cx).iter().any(|(_, it)| self.leads_to(it))
     }
 
-    /// Whether a user wants a category here. What is urgent does not wait for a digest.
+    /// Whether a user wants a category here. Urgent notifications do not wait for a digest.
     fn is_wanted(self, preference: &CategoryPreference, urgency: Urgency) -> bool {
         match (self, preference.mail) {
             (Self::Push, _) => preference.push,
@@ -499,7 +499,7 @@ impl Dispatcher {
         }
     }
 
-    /// Lets a notification wait in a lane. What waits there already is replaced.
+    /// Queues a notification in a lane, and replaces the version that waits there.
     fn hold(
         &mut self,
         via: DeliveryLane,
@@ -692,8 +692,8 @@ fn next_lane(
 
 // Outcomes of deliveries: states that users see, and the fallback to the next lane.
 //
-// A notification tries devices, then mail, then text messages, as far as the user wants them. It goes on when every
-// delivery of a lane has failed for good, or was not opened for `FALLBACK_AFTER`.
+// A notification tries devices, then mail, then text messages, as far as the user wants them. It falls back to the next
+// lane when every delivery of one has failed permanently, or was not opened for `FALLBACK_AFTER`.
 
 /// How long a notification may stay unopened before the next lane sends it.
 const FALLBACK_AFTER: Duration = Duration::from_mins(30);
@@ -797,7 +797,7 @@ impl Dispatcher {
         self.deliveries = 0;
     }
 
-    /// Awaits that what a lane has sent is opened, if another lane could send it.
+    /// Waits for a lane's delivery to be opened, if another lane could send it.
     fn await_opening(
         &mut self,
         batch: &DeliveryBatch,
@@ -828,7 +828,7 @@ impl Dispatcher {
         cx.scan_all::<Awaited>(AWAITED_MAX as usize).iter().map(|(_, it)| it.due).min()
     }
 
-    /// Gives what has been unopened for too long to the next lane.
+    /// Moves notifications that have been unopened for too long to the next lane.
     fn pass_on_unopened(&mut self, preferences: &SetPreferences, cx: &mut Cx<'_>) {
         if self.awaited == 0 {
             return;
@@ -881,8 +881,8 @@ impl Dispatcher {
 
 // Limits for strangers: accounts that the user neither follows nor has answered in chat.
 //
-// What strangers do has its own hourly budget in each lane and its own share of a full inbox, so it neither delays nor
-// displaces other notifications. The dispatcher keeps a copy of the user's follows to tell them apart.
+// Notifications from strangers have their own hourly budget in each lane and their own share of a full inbox, so they
+// neither delay nor displace others. The dispatcher keeps a copy of the user's follows to recognize strangers.
 
 /// Declares the hourly limit of a lane for all strangers together.
 macro_rules! hourly_limits {

@@ -19,13 +19,13 @@ use crate::posts::api::PostId;
 /// Most notifications in an inbox. The oldest fall out, first those of strangers above their share.
 pub const ITEMS_MAX: usize = 500;
 
-/// Most actors that a notification tracks individually. One who comes back after so many others counts again.
+/// Most actors that a notification tracks individually. One who comes back after this many others counts again.
 pub const ACTORS_MAX: usize = 64;
 
 /// Most deduplication keys that an inbox remembers. The oldest are forgotten.
 pub const KEYS_MAX: u64 = 2_000;
 
-/// Most changes of an inbox that are kept for clients that come back. Clients that missed more read the list.
+/// Most changes of an inbox that are kept for clients that reconnect. Clients that missed more read the list.
 pub const CHANGES_MAX: u64 = 256;
 
 type Cx<'a> = Context<'a, Inbox>;
@@ -137,7 +137,7 @@ impl Inbox {
         notice.check()?;
         let key = key_of(&notice.category, &notice.key);
         let told = cx.get::<Keys>(&key);
-        // What users do themselves is no news to them.
+        // Users are not notified of their own actions.
         if notice.actor == Some(cx.key().0) || told.is_some_and(|it| !it.is_withdrawn) {
             return Ok(());
         }
@@ -154,7 +154,7 @@ impl Inbox {
             self.list(notice, number, cx)
         };
 
-        // What was taken back and comes again has been sent already.
+        // A notice that was withdrawn and is repeated has been sent already.
         if told.is_none() {
             cx.send(&DispatcherId(cx.key().0), &Dispatch { line, urgency });
         }
@@ -274,7 +274,7 @@ impl Inbox {
         }
     }
 
-    /// Asks for notifications, the latest first.
+    /// Reads notifications, the latest first.
     #[query(1)]
     fn list_notifications(
         &self,
@@ -323,7 +323,7 @@ impl Inbox {
         }
     }
 
-    /// Asks for the current state of notifications.
+    /// Reads the current state of notifications.
     #[query(2)]
     fn find_notifications(
         &self,
@@ -387,7 +387,7 @@ impl Inbox {
     fn mark_actor(
         &mut self,
         cx: &mut Context,
-        /// Names what the actor has done.
+        /// Identifies the action of the actor.
         notice: Withdraw,
         /// Whether the suspension begins.
         is_suspended: bool,
@@ -412,7 +412,7 @@ impl Inbox {
         cx.put::<Items>(&place, &item);
     }
 
-    /// Asks for the actors of some notifications, and of all that are unread.
+    /// Reads the actors of some notifications, and of all that are unread.
     #[query(15)]
     fn list_actors(
         &self,
@@ -507,7 +507,7 @@ impl Inbox {
         self.uncount(place, item);
     }
 
-    /// Replaces an item by what is left of it. Returns the line that is still to be sent.
+    /// Replaces an item by its remainder. Returns the line that is still to be sent.
     fn leave(
         &mut self,
         place: Id,
@@ -715,7 +715,7 @@ impl Item {
         if self.notices == 0 {
             return None;
         }
-        // What is shown is by the latest actor.
+        // The excerpt and the link belong to the latest actor.
         if at == 0 {
             self.excerpt.clear();
             self.link = None;
@@ -807,7 +807,7 @@ fn add_unlisted(notice: Notice, number: u64, cx: &mut Cx<'_>) -> Item {
     item
 }
 
-/// Replaces each unlisted notification by what is left of it, and sends the changes to the dispatcher.
+/// Replaces each unlisted notification by its remainder, and sends the changes to the dispatcher.
 fn amend_unlisted(cx: &mut Cx<'_>, left: impl Fn(&UnlistedItem) -> Option<Item>) {
     let rows = cx.scan_all::<Unlisted>(UNLISTED_MAX).into_iter();
     for (number, row) in rows.filter(|(_, it)| !it.is_withdrawn) {
@@ -839,7 +839,7 @@ const CHECKED_MAX: usize = 2 * ASKED_MAX;
 
 #[data]
 pub struct ActorLists {
-    /// Those that were asked for come first. At most [`ITEMS_MAX`].
+    /// The requested ones come first. At most [`ITEMS_MAX`].
     items: Vec<ActorList>,
 }
 

@@ -174,7 +174,7 @@ impl Dispatcher {
         change: ChangePassword,
     ) -> Result<PasswordHash, ResetLinkError> {
         self.use_reset_link(cx, used.digest)?;
-        // A refusal says that the password has changed already, which is no reason for a dead letter.
+        // A refusal means that the password has changed already, which is no reason for a dead letter.
         cx.send_or(&cx.key().0, &change, &VoidResetLinks {});
         Ok(change.to)
     }
@@ -209,7 +209,7 @@ impl MailIndex {
         }
     }
 
-    /// Asks whether the site can send mails.
+    /// Checks whether the site can send mails.
     #[query(1)]
     fn check_mail_relay(&self, cx: &Context) -> Result<(), MailRelayError> {
         (cx.setting::<ResetByMail>() == 1).then_some(()).ok_or(MailRelayError::Missing)

@@ -92,7 +92,7 @@ async fn my_notifications(
     Ok(NotificationPage { items: show(shown, cx).await?, next: asked.cursor, unread, unseen })
 }
 
-/// Only comments need a second question: other notifications name their source in the list.
+/// Only comments need a second query: other notifications name their source in the list.
 async fn with_comments(
     items: Vec<ListedLine>,
     cx: &RequestContext,

@@ -167,7 +167,7 @@ impl Subscriber {
     }
 }
 
-/// Whether the user is in the topic `all` without having asked for it.
+/// Whether the user is in the topic `all` by default.
 fn is_in_all_topic(cx: &Context<'_, Subscriber>) -> bool {
     cx.get::<LeftAllTopic>(&()).is_none()
 }

@@ -216,7 +216,7 @@ impl Dispatcher {
         TargetList { items: targets(cx).into_iter().map(|(id, it)| it.view(id)).collect() }
     }
 
-    /// Asks which mail address a token is for.
+    /// Returns which mail address a token is for.
     #[query(4)]
     fn read_mail_target(
         &self,
@@ -290,7 +290,7 @@ async fn add_device(
     // A log-out between the two steps has found no device.
     let SessionList { sessions } = cx.ask(&user, &ListSessions {}).await?;
     if sessions.iter().all(|it| it.created_at != session_created_at) {
-        // A refusal says that it is removed already.
+        // A refusal means that the target is removed already.
         cx.try_call(&DispatcherId(user), &RemoveTarget { target: view.target }).await?.ok();
     }
     Ok(view)

@@ -137,7 +137,7 @@ fn parts(mut template: &str) -> Vec<TemplatePart<'_>> {
     parts
 }
 
-/// Most categories that one question is answered for.
+/// Most categories in one query.
 const FOUND_MAX: usize = 100;
 
 /// The templates of operators; all of them are in a table.
@@ -185,7 +185,7 @@ impl TemplateBook {
         Ok(())
     }
 
-    /// Asks for the operator's templates of some categories in a language.
+    /// Reads the operator's templates of some categories in a language.
     #[query(1)]
     fn find_templates(
         &self,
@@ -234,7 +234,7 @@ const fn same(title: &'static str, body: &'static str) -> TemplateTexts<'static>
     TemplateTexts { one: title, two: title, many: title, body }
 }
 
-/// The built-in texts of a category. What has no language of its own is in English.
+/// The built-in texts of a category. English is the fallback language.
 fn built_in(category: &Category, language: &Language, has_actor: bool) -> TemplateTexts<'static> {
     match language.as_str() {
         "ko" => korean(category.as_str(), has_actor),
@@ -422,7 +422,7 @@ fn korean_of_site(category: &str, has_actor: bool) -> TemplateTexts<'static> {
 }
 
 impl Delivery {
-    /// The question for the operator's templates that the message needs.
+    /// The query for the operator's templates that the message needs.
     pub fn templates(&self) -> FindTemplates {
         let own = self.lines.iter().map(|it| it.category.clone());
         let categories: BTreeSet<_> = own.chain([Category::new(SUMMARY)]).collect();

@@ -168,7 +168,7 @@ impl Topic {
         }
     }
 
-    /// Asks how many users a topic has, and how far its latest broadcasts are.
+    /// Returns how many users a topic has, and how far its latest broadcasts are.
     #[query(1)]
     fn read_topic(&self, cx: &Context) -> TopicView {
         let kept = usize::try_from(ANNOUNCEMENTS_KEPT).unwrap_or(usize::MAX);

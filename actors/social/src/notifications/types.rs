@@ -21,12 +21,12 @@ use crate::posts::api::{PostId, PostRef};
 #[derive(Copy, Ord, PartialOrd)]
 pub struct InboxId(pub UserId);
 
-/// Names a user as one who is sent something. Lives where the user's account lives.
+/// Key of a user's dispatcher. Colocated with the user's account.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct DispatcherId(pub UserId);
 
-/// Names a user as a subscriber to authors and topics. Lives where the user's account lives.
+/// Names a user as a subscriber to authors and topics. Colocated with the user's account.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct SubscriberId(pub UserId);
@@ -392,7 +392,7 @@ impl TopicName {
     }
 }
 
-/// An id for what has these names: the same every time.
+/// A deterministic id for these names.
 pub fn digest(names: &[&str]) -> Id {
     let mut bytes = Vec::new();
     for name in names {

@@ -214,7 +214,7 @@ impl Workload for NotificationsWorkload {
                 }
             }
             InboxAction::Archive(told) => {
-                // What another client has archived is refused.
+                // Refused if another client has archived it already.
                 if fate != Fate::Unknown {
                     self.archived.insert(told, Fate::Done);
                 }

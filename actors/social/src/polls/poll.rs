@@ -19,7 +19,7 @@ use crate::posts::api::PostRef;
 #[schemars(inline)]
 pub struct PollId(pub Id);
 
-/// Names a user as the owner of polls. Lives where the user's account lives.
+/// Names a user as the owner of polls. Colocated with the user's account.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct PollOwnerId(pub UserId);
@@ -46,7 +46,7 @@ pub const LASTING_SECONDS_MAX: u32 = 7 * 24 * 60 * 60;
 /// Most polls in the answer to [`MyPolls`].
 pub const MY_POLLS_MAX: usize = 100;
 
-/// Most changes of a poll that are kept for clients that come back. Clients that missed more read it.
+/// Most changes of a poll that are kept for clients that reconnect. Clients that missed more read it.
 pub const CHANGES_MAX: u64 = 256;
 
 /// Most posts that a poll remembers. Readers of earlier ones lose it.

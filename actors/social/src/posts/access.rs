@@ -1,4 +1,4 @@
-//! The access rule of posts: who may read which one now. Every route, channel and notification asks it.
+//! The access rule of posts: who may read which one now. Every route, channel and notification applies it.
 //!
 //! Operations decide it, not the author's entity, so the entity's answers are the same for all readers, and cached.
 
@@ -21,7 +21,7 @@ pub struct PostReader {
     user: Option<UserId>,
     /// Whether answers may be a second old.
     is_cached: bool,
-    /// Whether the reader follows an author, as far as it was asked.
+    /// Whether the reader follows an author, for the authors queried so far.
     follows: BTreeMap<UserId, bool>,
 }
 
@@ -209,7 +209,7 @@ pub(crate) async fn current_posts(
 }
 
 /// Reads the posts of a feed that are for the caller, and the profiles of some users in the same step. Feeds know the
-/// blocks of their owners, so those are not asked for.
+/// blocks of their owners, so those are not queried.
 pub(crate) async fn look_up_for_feed(
     posts: &[PostRef],
     users: &[UserId],
@@ -223,7 +223,7 @@ pub(crate) async fn look_up_for_feed(
     Ok((PostReader::of(cx).select(posts, found, cx).await?, profiles))
 }
 
-/// Reads posts without the access rule, mostly with one question to each author, and profiles in the same step.
+/// Reads posts without the access rule, mostly with one query to each author, and profiles in the same step.
 async fn look_up_unchecked(
     posts: &[PostRef],
     users: &[UserId],
@@ -259,7 +259,7 @@ pub(crate) async fn has_private(posts: &[PostRef], cx: &RequestContext) -> Resul
 }
 
 /// Which of some readers may read other posts among `posts` than a caller without an account: all if a post is not
-/// public, and otherwise those on the other side of a block. It asks each author, not each reader.
+/// public, and otherwise those on the other side of a block. It queries each author, not each reader.
 pub(crate) async fn differing_readers(
     posts: &[PostRef],
     readers: &[Id],

@@ -33,7 +33,7 @@ use crate::posts::types::{
 #[derive(Debug)]
 pub enum PublicFeed {}
 
-/// Above this many followers, posts are not pushed into their feeds but pulled when they look.
+/// Above this many followers, posts are not pushed into their feeds but pulled when they read.
 #[derive(Debug)]
 pub enum PullAboveFollowers {}
 
@@ -102,7 +102,7 @@ streams! {
     4: pub Posted "posted": [PostChange; POSTED_MAX];
 }
 
-/// A post came, changed, or went.
+/// A post was published, changed or deleted.
 #[data]
 #[derive(Copy)]
 pub enum PostChange {
@@ -583,7 +583,7 @@ impl Author {
             cx.publish(&PostCommented { author, post, actor, comment, excerpt });
         }
         if is_in_feeds {
-            // What a post has besides a text is read from its author.
+            // Details other than the text are read from the author.
             let public = public_feed(&row, cx);
             let is_whole = row.details.is_none() && row.body.len() <= BODY_DELIVERED_MAX;
             let deliver = Deliver { author, post, body: is_whole.then_some(row.body) };
@@ -686,7 +686,7 @@ impl Author {
         }
     }
 
-    /// Withdraws a post or share that cannot come back.
+    /// Withdraws a post or share permanently.
     pub(super) fn withdraw_for_good(&self, post: PostId, cx: &mut Context<'_, Self>) {
         self.withdraw(cx.key().0, post, cx);
         if cx.get::<PulledPosts>(&post).is_some() {

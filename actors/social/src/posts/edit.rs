@@ -109,7 +109,7 @@ impl Author {
         cx: &mut Context<'_, Self>,
     ) -> PostView {
         let (author, is_unchanged) = (cx.key().0, row == *before);
-        // What a locked account writes stays with its followers when it is unlocked.
+        // Text written while the account is locked stays restricted to followers after it is unlocked.
         let row = row.under_lock(is_locked(cx));
         if is_unchanged {
             return row.view(post);
@@ -222,7 +222,8 @@ fn reword_notices(post: PostId, before: &Post, row: &Post, cx: &mut Context<'_, 
 }
 
 impl Post {
-    /// Its mentions with a new text. A handle that stays in the text keeps its account, whoever has the handle today.
+    /// Its mentions with a new text. A handle that stays in the text keeps its account, even if the handle has changed
+    /// owner.
     fn mentions_after_edit(&self, body: &str, resolved: Vec<Mention>) -> Vec<Mention> {
         let named = mentions(body);
         let stays = |it: &&Mention| {

@@ -53,14 +53,14 @@ impl Bucket {
         }
     }
 
-    /// Asks for the author of a post. It checks no access, and no route leads here.
+    /// Reads the author of a post. It checks no access, and no route leads here.
     #[query(1)]
     fn find_author(&self, cx: &Context, post: PostId) -> Result<PostRef, FindAuthorError> {
         let author = cx.get::<PostAuthors>(&post).ok_or(FindAuthorError::Unknown)?;
         Ok(PostRef { author, post })
     }
 
-    /// Asks the first bucket below which slot the previous release has indexed the posts of a shard.
+    /// Reads from the first bucket the slot below which the previous release has indexed the posts of a shard.
     #[query(2)]
     fn read_indexed_slots(&self, cx: &Context, shard: u32) -> u32 {
         cx.get::<IndexedSlots>(&shard).unwrap_or(0)

@@ -194,8 +194,8 @@ fn link_behind(text: &str) -> &str {
     let path = if rest.starts_with(['/', '?', '#']) { balanced(run(rest, is_of_path)) } else { "" };
     let link = trimmed(&text[..host_bytes + path.len()]);
 
-    // In Korean and Japanese the sentence goes on without a space: `/docs에서`. But a path may be in these scripts too:
-    // `/wiki/까치`, `/LG전자`, `/3월`. What stands before the word tells the two apart.
+    // In Korean and Japanese the sentence continues without a space: `/docs에서`. But a path may be in these scripts too:
+    // `/wiki/까치`, `/LG전자`, `/3월`. The character before the word decides.
     let stem = link.trim_end_matches(is_cjk);
     let is_sentence = stem.ends_with(|it: char| {
         it.is_ascii_lowercase()

@@ -1,8 +1,8 @@
 //! Posts: publishing, deletion, and delivery to followers (fan-out).
 //!
-//! One entity per author. It pushes a post into the feeds of its followers: by itself when they are
-//! few, through the [fan-out](crate::feeds) when they are many, and not at all when they are very
-//! many; then the followers pull it when they look.
+//! One entity per author. It pushes a post into the feeds of its followers: by itself when they are few, through the
+//! [fan-out](crate::feeds) when they are many, and not at all when they are very many; then the followers pull it when
+//! they read.
 
 mod access;
 #[cfg(feature = "simulated")]

@@ -181,8 +181,8 @@ async fn user_post_history(
     cx.ask(&AuthorId(user), &History { post }).await
 }
 
-/// Finds the author of a post. It is unknown only if no entry is on its way. Callers find their own posts however far the
-/// index lags.
+/// Finds the author of a post. It is unknown only if no entry is in flight. Callers find their own posts however far
+/// the index lags.
 async fn locate(post: PostId, cx: &RequestContext) -> Result<PostRef, Problem> {
     let (bucket, find) = (BucketId::of(post), FindAuthor { post });
     if let Ok(found) = cx.try_ask(&bucket, &find).await? {
@@ -235,7 +235,7 @@ struct PostPageRequest {
 }
 
 impl PostPageRequest {
-    /// Reads the page. What the caller may not read is left out, and made up for by older posts.
+    /// Reads the page. Posts that the caller may not read are skipped, and older ones fill the page.
     async fn read<Q>(
         self,
         question: fn(Option<PostId>, PageLimit) -> Q,

@@ -10,10 +10,10 @@ use entity::limits::SCAN_ROWS_MAX;
 use crate::posts::markup::TagName;
 use crate::posts::types::{PostId, PostRef};
 
-/// Hours that [`TagUsage`] looks back. Older posts have no weight in trends.
+/// Hours that [`TagUsage`] covers. Older posts have no weight in trends.
 const USAGE_HOURS: usize = 72;
 
-/// Most authors that [`TagUsage`] names: trends ask for each whether it is suspended.
+/// Most authors that [`TagUsage`] names: trends check for each whether it is suspended.
 pub const USAGE_AUTHORS_MAX: usize = 8;
 
 /// Some of the posts with a hashtag.
@@ -79,7 +79,7 @@ impl Tag {
         cx.remove::<Tagged>(&post);
     }
 
-    /// Asks for the posts with the hashtag, newest first.
+    /// Reads the posts with the hashtag, newest first.
     #[query(1)]
     fn tagged_posts(
         &self,

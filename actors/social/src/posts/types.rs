@@ -96,14 +96,13 @@ pub const FOLLOWERS_PAGE_MAX: usize = 500;
 /// Most posts in one [`Lookup`]. As many as a page has items.
 pub const LOOKUP_MAX: usize = PAGE_ITEMS_MAX as usize;
 
-/// Bytes of texts in one answer, mentions included. What is left of [`ANSWER_BYTES_MAX`] is for ids and times.
+/// Bytes of texts in one answer, mentions included. The rest of [`ANSWER_BYTES_MAX`] is for ids and times.
 pub const TEXTS_BYTES_MAX: usize = ANSWER_BYTES_MAX * 9 / 10;
 
-/// Most posts that are asked for in one [`Lookup`]: the longest ones fit into the answer.
+/// Most posts in one [`Lookup`]: the longest ones fit into the answer.
 const LOOKUP_ASKED: usize = TEXTS_BYTES_MAX / POST_BYTES_MAX;
 
-/// Most posts, published or deleted, that are kept for clients that come back. Clients that missed more
-/// read the list.
+/// Most posts, published or deleted, that are kept for clients that reconnect. Clients that missed more read the list.
 pub const POSTED_MAX: u64 = 256;
 
 /// Who may read a post, besides its author.
@@ -268,7 +267,7 @@ pub struct Lookup {
 }
 
 impl Lookup {
-    /// Asks one author for any number of posts.
+    /// Builds the queries to one author for any number of posts.
     pub(crate) fn all(
         author: UserId,
         posts: impl IntoIterator<Item = PostId>,
@@ -594,7 +593,7 @@ impl Post {
         self.mentions().iter().map(|it| it.user).collect()
     }
 
-    /// The beginning of its text. What a warning hides is not shown elsewhere.
+    /// The beginning of its text. With a content warning, the warning is shown instead.
     pub(super) fn excerpt(&self) -> String {
         let warning = self.details.as_ref().and_then(|it| it.warning.as_ref());
         warning.unwrap_or(&self.body).chars().take(EXCERPT_CHARS_MAX).collect()

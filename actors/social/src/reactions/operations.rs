@@ -201,7 +201,7 @@ async fn ancestors(
         let is_closed = item.is_none();
         let card = item.and_then(|it| it.card).filter(|_| !hidden.contains(&author));
         page.items.push(ThreadItem { post, author, card });
-        // The post below names this one. What it answers is for its readers to know.
+        // The post below names this one, but its own parent is visible only to its readers.
         if is_closed {
             page.has_more = false;
             break;
@@ -278,7 +278,7 @@ pub struct Engagement {
     pub is_bookmarked: bool,
 }
 
-/// Counts any number of posts: one question to each post, mostly answered from memory, and one to the reader's own
+/// Counts any number of posts: one query to each post, mostly answered from memory, and one to the reader's own
 /// reactions. Counts may be a second old; the reader's own reactions never are.
 pub async fn engagement(
     posts: &[PostId],

@@ -186,13 +186,13 @@ impl ReactedPost {
         }
     }
 
-    /// Asks how many users have reacted.
+    /// Returns how many users have reacted.
     #[query(1)]
     fn count_reactions(&self) -> PostCounts {
         self.counts()
     }
 
-    /// Asks who has reacted in one way, the latest first.
+    /// Returns who has reacted in one way, the latest first.
     #[query(2)]
     fn list_reactors(
         &self,
@@ -339,7 +339,7 @@ impl ReactedPost {
         }
     }
 
-    /// Takes the comment out of its thread for good, because the author of a post above it wants that.
+    /// Permanently removes the comment from its thread, on request of the author of a post above it.
     #[command(9, frees_space)]
     fn remove_from_thread(&mut self, cx: &mut Context) {
         self.limit(Limits { is_removed: true, ..limits(cx) }, cx);
@@ -376,7 +376,7 @@ impl ReactedPost {
         self.limit(Limits { is_taken_down, ..limits(cx) }, cx);
     }
 
-    /// Asks for the place of the post in its thread.
+    /// Reads the place of the post in its thread.
     #[query(5)]
     fn read_place(&self, cx: &Context) -> ThreadPlace {
         ThreadPlace {
@@ -386,7 +386,7 @@ impl ReactedPost {
         }
     }
 
-    /// Asks who has published the post.
+    /// Returns who has published the post.
     #[query(6)]
     fn find_author(&self, cx: &Context) -> Authorship {
         let author = limits(cx).restricted_by.or(self.place.map(|it| it.author));
@@ -435,7 +435,7 @@ impl ReactedPost {
         self.report_comments(before, cx);
     }
 
-    /// Asks for the comments on the post.
+    /// Reads the comments on the post.
     #[query(3)]
     fn list_comments(
         &self,
@@ -465,7 +465,7 @@ impl ReactedPost {
         Page::of_rows(rows, limit.items()).map(entry)
     }
 
-    /// Asks for the newest comments on the post that are not public.
+    /// Reads the newest comments on the post that are not public.
     #[query(7)]
     fn list_restricted(&self, cx: &Context) -> RestrictedComments {
         let newest = cx.scan_back::<Uncounted>(&PostId::MAX, RESTRICTED_MAX);
@@ -476,7 +476,7 @@ impl ReactedPost {
         RestrictedComments { comments: comments.collect() }
     }
 
-    /// Asks which post this one answers.
+    /// Returns which post this one answers.
     #[query(4)]
     fn find_parent(&self) -> Parent {
         Parent { reply_to: self.place.map(|it| it.reply_to) }

@@ -23,7 +23,7 @@ const READ_ROWS: usize = 200;
 /// Most reactions undone by one command: each sends a message to its post.
 const PAGE: usize = 100;
 
-/// A user as one who reacts to posts.
+/// The reactions of a user.
 #[data]
 #[derive(Default)]
 pub struct Reactor {
@@ -46,7 +46,7 @@ pub struct Reacted {
 
 #[actor("reactions.user", key = ReactorId, tables(Given, GivenLatest, Suspension))]
 impl Reactor {
-    /// Reacts to a post. A repeat changes nothing. Whether there is such a post is not asked here.
+    /// Reacts to a post. A repeat changes nothing. It does not check that the post exists.
     #[command(1)]
     fn react(
         &mut self,
@@ -103,7 +103,7 @@ impl Reactor {
         }
     }
 
-    /// Asks how the user has reacted to some posts.
+    /// Returns how the user has reacted to some posts.
     #[query(1)]
     fn find_own(
         &self,
@@ -130,7 +130,7 @@ impl Reactor {
         Ok(OwnFound { reactions: found.into_iter().map(own).collect() })
     }
 
-    /// Asks for the posts to which the user has reacted in one way, the latest reaction first.
+    /// Reads the posts to which the user has reacted in one way, the latest reaction first.
     #[query(2)]
     fn list_own(
         &self,
@@ -149,7 +149,7 @@ impl Reactor {
         OwnPage { posts: items, next: next.map(|(_, id)| id) }
     }
 
-    /// Asks for a post to which the user has reacted.
+    /// Reads a post to which the user has reacted.
     #[query(3)]
     fn find_reacted(&self, cx: &Context, post: PostId) -> Reacted {
         let of = |it| cx.get::<GivenLatest>(&(it, find(post, it, cx)?));

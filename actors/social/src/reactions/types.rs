@@ -60,7 +60,7 @@ pub struct PostUnshared {
     pub actor: UserId,
 }
 
-/// Names a user as one who reacts. Lives where the user's account lives.
+/// Key of a user's reactions. Colocated with the user's account.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct ReactorId(pub UserId);
@@ -116,7 +116,7 @@ pub const CLEARED_MAX: usize = 250;
 /// Shortest time between two counts on the channel of a post. It bounds the channel's traffic, however many users react.
 pub const COUNTS_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Most changes of a post that are kept for clients that come back. Clients that missed more read the post.
+/// Most changes of a post that are kept for clients that reconnect. Clients that missed more read the post.
 pub const CHANGES_MAX: u64 = 128;
 
 /// How a comment is shown below the post that it answers.
@@ -188,7 +188,7 @@ pub struct ForgetPost {
 /// A user's reactions to some posts.
 #[data]
 pub struct OwnFound {
-    /// In the order of posts; at most three for each that was asked for.
+    /// In the order of posts; at most three for each requested post.
     pub reactions: Vec<OwnReaction>,
 }
 

@@ -55,9 +55,9 @@ struct ReactionsWorkload {
     pending: PendingOperations<ReactionAction>,
     /// Known posts, and what became of their deletion.
     posts: BTreeMap<PostId, Option<Fate>>,
-    /// Reactions with a request on its way.
+    /// Reactions with a request in flight.
     busy: BTreeSet<Triple>,
-    /// Whether the reaction is there; `None` when it is unknown.
+    /// Whether the reaction exists; `None` when it is unknown.
     last: BTreeMap<Triple, Option<bool>>,
 }
 
@@ -72,7 +72,7 @@ impl ReactionsWorkload {
         let (reaction, is_react) = (*chance.pick(&Reaction::ALL), chance.hits(Odds(650_000)));
         let triple = (user, post, reaction);
         if !self.busy.insert(triple) {
-            // Another request is on its way: of two at once it is unknown which came last.
+            // Another request is in flight: of two at once it is unknown which came last.
             self.last.insert(triple, None);
         }
         self.pending.begin(client, ReactionAction::Change(triple, is_react));

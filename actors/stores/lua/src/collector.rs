@@ -16,7 +16,7 @@ const SLOT_GROWTH_BYTES: usize = 16;
 pub(crate) struct Collector {
     /// The memory above which the next collection is due.
     pub(crate) due_bytes: usize,
-    /// How much memory that is, in percent of what the last one has left.
+    /// That amount of memory, in percent of the live memory after the last collection.
     pause: i64,
     /// Has no effect: each step is a whole collection.
     step_multiplier: i64,

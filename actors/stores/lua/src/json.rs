@@ -210,7 +210,7 @@ fn refuse(vm: &Machine<'_>, value: &Value, why: &str) -> LuaFault {
 
 // `cjson.decode`. Strings are bytes, and need not be UTF-8.
 
-/// The letter after a backslash, and the byte that it stands for.
+/// The letter after a backslash, and the byte that it encodes.
 const ESCAPES: [(u8, u8); 8] = [
     (b'"', b'"'),
     (b'\\', b'\\'),

@@ -50,7 +50,7 @@ pub(crate) struct Machine<'a> {
     pub(crate) closures: Arena<Closure>,
     pub(crate) upvalues: Arena<Upvalue>,
     pub(crate) collector: Collector,
-    /// Places on the stack, in ascending order, with the upvalues that stand for them.
+    /// Places on the stack, in ascending order, with the upvalues that refer to them.
     pub(crate) open_upvalues: Vec<(usize, usize)>,
     pub(crate) globals: TableId,
     pub(crate) string_metatable: Option<TableId>,

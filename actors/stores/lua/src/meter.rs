@@ -1,4 +1,4 @@
-//! The budgets of a run, and bytes that count against them. A step stands for 5 to 10 ns.
+//! The budgets of a run, and bytes that count against them. A step takes about 5 to 10 ns.
 
 use std::cell::Cell;
 use std::ops::Deref;

@@ -65,7 +65,7 @@ impl RdbOutput {
         self.length(bytes.len() as u64).bytes(bytes)
     }
 
-    /// Writes a count, and so many items.
+    /// Writes a count, followed by the items.
     pub(crate) fn counted<T>(
         &mut self,
         items: impl IntoIterator<Item = T, IntoIter: ExactSizeIterator>,

@@ -23,7 +23,7 @@ pub enum Error {
     Tag(u8),
     /// The value is intact, but stores do not have the type that is named.
     Unsupported(String),
-    /// The decoded value takes more than so many bytes of memory.
+    /// The decoded value takes more than this many bytes of memory.
     TooLarge(usize),
     /// The input cannot be read.
     Io(io::Error),

@@ -53,7 +53,7 @@ pub struct Writer<W: Write> {
 }
 
 impl<R: Read> Reader<R> {
-    /// Reads the header. Each item may take so much memory.
+    /// Reads the header. Each item may take up to `memory_bytes_max`.
     pub fn new(from: R, memory_bytes_max: usize) -> Result<Self, Error> {
         let (mut from, mut header) = (ChecksumReader(from, Digest::new(Crc64Redis)), [0; 9]);
         from.read_exact(&mut header)?;

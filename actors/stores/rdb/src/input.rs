@@ -7,7 +7,7 @@ use crate::error::{Error, ensure};
 /// Memory overhead of a string.
 const STRING_BYTES: usize = 32;
 
-/// Most that LZF expands: three bytes stand for up to 264.
+/// Largest expansion ratio of LZF: three bytes decode to up to 264.
 const LZF_RATIO_MAX: usize = 88;
 
 /// The encoding of one record.
@@ -95,7 +95,7 @@ impl<'a> RdbInput<'a> {
         bytes.filter(|it| it.len() == length).ok_or(Error::Malformed(PART))
     }
 
-    /// A count, and so many items.
+    /// Reads a count, and that many items.
     pub(crate) fn counted<T>(
         &mut self,
         mut item: impl FnMut(&mut Self) -> Result<T, Error>,

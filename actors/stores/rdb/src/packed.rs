@@ -109,7 +109,7 @@ fn ziplist_element(rest: &mut &[u8]) -> Option<Vec<u8>> {
     }
 }
 
-/// A string whose length has these high bits, and so many further bytes.
+/// A string whose length has these high bits, and this many further bytes.
 fn string(rest: &mut &[u8], high: u8, width: usize) -> Option<Vec<u8>> {
     let length = rest.split_off(..width)?.iter().fold(high.into(), append_byte);
     Some(rest.split_off(..length)?.to_vec())

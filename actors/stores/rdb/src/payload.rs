@@ -16,7 +16,7 @@ pub fn of(value: &Value) -> Vec<u8> {
     seal(output.0, tag::version_of(tag))
 }
 
-/// Decodes a value that takes at most so much memory.
+/// Decodes a value that takes at most `memory_bytes_max`.
 pub fn value(payload: &[u8], memory_bytes_max: usize) -> Result<Value, Error> {
     let (mut body, version) = open(payload)?;
     let mut input = RdbInput::new(&mut body, version, memory_bytes_max);
@@ -34,7 +34,7 @@ pub fn of_libraries(sources: &[Vec<u8>]) -> Vec<u8> {
     seal(output.0, tag::version_of(tag::LIBRARY))
 }
 
-/// Decodes the sources of function libraries that take at most so much memory.
+/// Decodes the sources of function libraries that take at most `memory_bytes_max`.
 pub fn libraries(payload: &[u8], memory_bytes_max: usize) -> Result<Vec<Vec<u8>>, Error> {
     let (mut body, version) = open(payload)?;
     let (mut input, mut sources) =

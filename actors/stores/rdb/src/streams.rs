@@ -14,7 +14,7 @@ use crate::value::{Delivery, Group, Stream};
 const DELETED: u64 = 1;
 const SAME_NAMES: u64 = 2;
 
-/// A node ends after so many entries, or bytes of their strings. Source: the defaults of Redis.
+/// A node ends after this many entries, or bytes of their strings. Source: the defaults of Redis.
 const NODE_MAX: (usize, usize) = (100, 4_096);
 
 /// Counters are replied as signed integers.

@@ -32,7 +32,7 @@ pub enum Reply {
     Map(Vec<(Self, Self)>),
     /// Replies without an order; in RESP2 an array.
     Set(Vec<Self>),
-    /// A message that no request has asked for; in RESP2 an array.
+    /// An out-of-band push message; in RESP2 an array.
     Push(Vec<Self>),
     /// A double; in RESP2 a string.
     Double(f64),

@@ -15,7 +15,7 @@ use crate::warehouse::state::{
 };
 use crate::warehouse::types::{NoteClosed, ReportZone, SetSqlReport, WarehouseId};
 
-/// What other services and plugins may use.
+/// The public interface, for other services and plugins.
 pub mod api {
     pub use super::state::*;
     pub use super::types::*;

@@ -170,7 +170,7 @@ impl Warehouse {
         self.view.upkeeps.wanted += 1;
     }
 
-    /// Notes that an upkeep has ended, and asks the shards for their snapshots.
+    /// Notes that an upkeep has ended, and requests snapshots from the shards.
     #[command(6)]
     fn note_upkeep(
         &mut self,
@@ -193,7 +193,7 @@ impl Warehouse {
     fn note_snapshot(
         &mut self,
         _: &mut Context,
-        /// The end of the upkeep that has asked for them.
+        /// The end of the upkeep that requested them.
         at: Time,
         shard: u32,
     ) {
@@ -215,7 +215,7 @@ impl Warehouse {
         cx.get::<LastOwner>(&())
     }
 
-    /// Asks for deleted accounts, in the order in which they were noted.
+    /// Reads deleted accounts, in the order in which they were noted.
     #[query(2)]
     fn list_erased(
         &self,
@@ -324,7 +324,7 @@ impl Warehouse {
         cx.get::<Zones>(&()).unwrap_or_default()
     }
 
-    /// Removes the capture keys from the settings for good, once the keyring has them.
+    /// Permanently removes the capture keys from the settings, once the keyring has them.
     #[command(15)]
     #[data(release = 5)]
     fn forget_capture_keys(&mut self, cx: &mut Context) {

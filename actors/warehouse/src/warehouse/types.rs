@@ -225,7 +225,7 @@ impl Day {
         key.strip_suffix(".parquet")?.rsplit('/').nth(1)?.split_once("day=")?.1.parse().ok()
     }
 
-    /// The first of so many days that end with this one.
+    /// The first of `days` days that end with this one.
     #[must_use]
     pub fn first_of(self, days: u32) -> Self {
         Self((self.0 + 1).saturating_sub(days.into()))

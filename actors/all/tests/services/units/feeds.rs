@@ -9,7 +9,7 @@ mod channel {
 
     use crate::units::lone::run_scripted;
 
-    /// The kind of the entities that are asked first for what is shown of a post.
+    /// The kind of the entities that are queried first to render a post.
     fn asked(body: Option<&str>) -> u16 {
         let (author, post) = (UserId(Id(1)), PostId(Id(2)));
         let item = FeedItem::Post { author, post, body: body.map(str::to_owned) };

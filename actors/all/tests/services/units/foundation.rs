@@ -173,12 +173,12 @@ mod url {
         for letter in ["a", "é", "語", "😀", "\""] {
             let address = |letters: usize| format!("https://a.b/{}", letter.repeat(letters));
             let longest = normalize(&address(URL_CHARS_MAX - 12)).expect("it fits");
-            // A client may send back what it got.
+            // Normalization is idempotent, so a client may send back a result.
             assert_eq!(normalize(&longest), Ok(longest));
             let too_long = normalize(&address(URL_CHARS_MAX - 11));
             assert_eq!(too_long, Err(UrlError::Size { chars: 2_049 }), "{letter}");
         }
-        // What is no UTF-8 has no characters to count, but a length.
+        // Invalid UTF-8 has no characters to count, but is still limited by its length.
         for escape in ["%80", "%f0", "%"] {
             let text = format!("https://a.b/{}", escape.repeat(URL_CHARS_MAX));
             assert_eq!(normalize(&text), Err(UrlError::Size { chars: 2_060 }), "{escape}");

@@ -11,7 +11,7 @@ mod counter {
 
     const ID: CounterId = CounterId(Id(7));
 
-    /// What nodes let through in a second, on average, of more than a rule allows. Each node has its part of the
+    /// The average requests per second that the nodes admit when demand exceeds a rule. Each node has its part of the
     /// requests of a millisecond. Reports and answers take a while.
     fn passed(quota: Quota, requests: &[u64], delay: Duration) -> u64 {
         const WARM_UP: u64 = 3_000;
@@ -93,7 +93,7 @@ mod meter {
         Time(BEGIN + seconds * 1_000_000)
     }
 
-    /// Asks once at each of these seconds. Returns those at which it was allowed.
+    /// Sends one request at each of these seconds. Returns those at which it was allowed.
     fn allowed(quota: &Quota, seconds: &[u64]) -> Vec<u64> {
         let mut meter = Meter::new(quota);
         let mut found = Vec::new();
@@ -178,7 +178,7 @@ mod meter {
         (0..1_000).for_each(|it| meter.spend(&quota, at(it), 1));
         let Meter::Log(slots) = &meter else { panic!("{meter:?}") };
         assert!(slots.len() <= 260, "{}", slots.len());
-        // What remains is counted behind the unit that is asked for.
+        // `remaining` already excludes the requested unit.
         let spent = 999_999 - meter.ask(&quota, at(999), 1).remaining;
         assert!((60..=62).contains(&spent), "{spent}");
     }

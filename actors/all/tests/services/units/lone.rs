@@ -1,4 +1,4 @@
-//! One entity or operation alone, for tests that supply its inputs and look at each of its effects.
+//! One entity or operation alone, for tests that supply its inputs and inspect each of its effects.
 
 use entity::operation::{Done, Step};
 use entity::registry::Registry;

@@ -90,7 +90,7 @@ impl PartitionFixture {
         usize::try_from(mix(self.draws) % end as u64).expect("below a size")
     }
 
-    /// Gives the sorted set `z` and the sparse list `l` the numbers below so many thousands.
+    /// Gives the sorted set `z` and the sparse list `l` the numbers below `thousands` times 1,000.
     fn fill(&mut self, thousands: usize) {
         for numbers in (0..thousands).map(|it| it * 1_000..(it + 1) * 1_000) {
             self.call(&format!("ZADD z {}", words(numbers.clone().flat_map(|it| [it, it]))));
@@ -113,7 +113,7 @@ impl PartitionFixture {
         }
     }
 
-    /// Sweeps for one turn, and says whether garbage is left.
+    /// Sweeps for one turn, and returns whether garbage is left.
     fn sweep(&mut self) -> bool {
         self.turn(|tx| {
             tx.sweep();

@@ -68,7 +68,8 @@ fn act(SyncAction { side, path, step }: SyncAction, trees: &mut [Tree; 2], new: 
     }
 }
 
-/// Carries out up to `most` actions of each plan, and says whether the plans come to an end. `watch` sees each state of the drive.
+/// Carries out up to `most` actions of each plan, and returns whether the plans come to an end. `watch` sees each state
+/// of the drive.
 fn run(base: &mut Base, trees: &mut [Tree; 2], most: usize, watch: impl Fn(&Tree)) -> bool {
     let excluded = Excluded { held: ["\0held".to_owned()].into(), ..Excluded::default() };
     run_beside(&excluded, NEW, base, trees, most, watch)
@@ -254,7 +255,7 @@ fn a_replaced_file_stays_known_until_its_content_is_agreed_on() {
 #[test]
 fn the_device_may_change_its_mind_while_a_folder_waits() {
     let first = "d#1 p#2 p/a=1#3 p/h=4#4 p/s#6 p/s/a=7#7 y=5#5";
-    // What the device has in and beside `d/p` while `h` is held, and afterwards.
+    // The device's files in and beside `d/p` while `h` is held, and afterwards.
     let rows = [
         ("d/p/b=1#3", ""),
         ("d/p/b=1#3", "d/p/c=1#3"),

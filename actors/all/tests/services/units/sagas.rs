@@ -33,12 +33,12 @@ mod progress {
 
     const SAGA: SagaId = SagaId(Id(1));
 
-    /// What a coordinator does next for its saga.
+    /// The next action of a coordinator for its saga.
     #[derive(Debug, PartialEq)]
     enum NextAction {
         /// Sends the command, and a request for its receipt.
         Send,
-        /// Asks for the receipt only.
+        /// Queries only the receipt.
         Confirm,
         Wait(Duration, Sign),
         End,
@@ -83,7 +83,7 @@ mod progress {
         }
     }
 
-    /// What is sent when the attempts numbered `refused` are refused, and the step that turns the saga back.
+    /// The commands sent when the attempts numbered `refused` are refused, and the step that starts the compensation.
     fn run(letters: &str, refused: &[u32]) -> (String, Option<String>) {
         let (mut coordinator, mut next) = SingleEntity::begin(letters);
         let mut sent = String::new();

@@ -207,7 +207,7 @@ impl Base {
         }
     }
 
-    /// Starts anew from a drive that has lost a part of its history. What the device has beyond it then counts as created,
+    /// Starts anew from a drive that has lost a part of its history. The device's later changes then count as created,
     /// edited or moved on the device.
     ///
     /// Returns the files that were written in both histories, with the content that was agreed on. Each is a conflict, unless
@@ -269,7 +269,7 @@ impl Base {
         }
     }
 
-    /// Takes up the agreements about what is no longer ignored, if both sides still have the same item.
+    /// Restores the agreements about items that are no longer ignored, if both sides still have the same item.
     pub(super) fn resume(&mut self, sides: Sides<'_>) {
         for (key, agreed) in self.ignored.extract_if(.., |key, _| !sides.excluded.covers(key)) {
             let [Some(own), Some(other)] = sides.trees.map(|it| it.get(&key)) else { continue };
@@ -283,7 +283,7 @@ impl Base {
         }
     }
 
-    /// Agrees on what the last plan has sent, as far as the drive has it.
+    /// Marks the items that the last plan has sent as agreed, if the drive has them.
     pub(super) fn note_arrivals(&mut self, remote: &Tree) {
         let before = self.newest;
         self.newest = remote.values().map(|it| it.id).fold(before, Ord::max);

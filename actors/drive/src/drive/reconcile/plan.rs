@@ -29,7 +29,7 @@ pub enum SyncStep {
     Write(Attributes),
     /// Sets the mode or the time. On the device, then call [`Base::accept`].
     Adjust(Attributes),
-    /// Deletes what is there, with all below it. Then call [`Base::forget`].
+    /// Deletes the item with its subtree. Then call [`Base::forget`].
     Delete,
     /// Moves it to a free path, or gives it another spelling.
     Move(DrivePath),
@@ -257,8 +257,8 @@ impl Base {
 
 // Moves that bring each item to the same path on both sides. They come before all else, so that edits go along.
 //
-// An item that is in the way gets the name of a conflicted copy. It keeps that only if it has no other place to go, which is how
-// names are swapped. Nothing is noted about a move, since ids tell the next plan how far it has come.
+// An item that blocks a move gets the name of a conflicted copy. It keeps that only if it has no other place to go,
+// which is how names are swapped. Moves are not recorded, because the next plan derives their progress from the ids.
 
 /// The next moves. None of them depends on another.
 pub(super) struct Moves<'a> {

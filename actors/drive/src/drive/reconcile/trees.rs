@@ -52,7 +52,8 @@ pub enum Side {
 pub struct Excluded {
     /// For now. The base remembers them.
     pub held: BTreeSet<String>,
-    /// On purpose. The base sets them aside, and what is deleted on one side meanwhile comes back afterwards.
+    /// Paths that are ignored on purpose. The base sets them aside, and an item that is deleted on one side meanwhile
+    /// is restored afterwards.
     pub ignored: BTreeSet<String>,
     /// Those of them that every device ignores. They do not keep a deleted folder in the drive.
     pub expendable: BTreeSet<String>,
@@ -180,7 +181,7 @@ pub(super) fn split(key: &str) -> (&str, &str) {
     key.split_at(key.rfind('\0').unwrap_or(0))
 }
 
-// Scopes: the subtrees that may have changed, so that a plan need not look at the rest.
+// Scopes: the subtrees that may have changed, so that a plan need not examine the rest.
 
 /// Most subtrees of a scope. With more, it is the whole tree.
 const SUBTREES_MAX: usize = 10_000;

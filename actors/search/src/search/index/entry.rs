@@ -52,11 +52,11 @@ pub enum Keyword<'a> {
     Kind(&'a str),
     /// [`Document::author`]
     Author(Id),
-    /// One of [`Document::tags`].
+    /// An element of [`Document::tags`].
     Tag(&'a str),
     /// One of [`Document::tags`], which is written without its accents. Facets do not count it.
     FoldedTag(&'a str),
-    /// One of [`Document::audience`].
+    /// An element of [`Document::audience`].
     Readers(Readers),
     /// One of [`Document::names`], in keystrokes or initial consonants.
     Name(&'a str),

@@ -9,10 +9,10 @@ use entity::{Time, data};
 use crate::search::index::entry::{Entry, FACETS, Keyword};
 use crate::search::types::SynonymTokens;
 
-/// The view that operations ask. It takes [`IndexQueries`], and answers with their merged [`Hits`].
+/// The view that operations query. It takes [`IndexQueries`], and answers with their merged [`Hits`].
 pub const VIEW: &str = "search";
 
-/// The view that a search asks first. It takes [`IndexQueries`] without synonyms, and answers with [`HitsOrSynonyms`].
+/// The view that a search queries first. It takes [`IndexQueries`] without synonyms, and answers with [`HitsOrSynonyms`].
 pub const THESAURUS_VIEW: &str = "search.thesaurus";
 
 /// [`IndexQuery::max_age_ms`] where new things have to be found within a second: indexing takes the rest of it.
@@ -37,13 +37,13 @@ pub enum Matcher {
     Phrase(Vec<PhraseTerm>),
     /// It has one of these keywords.
     Keywords(Vec<String>),
-    /// It has a keyword that begins so.
+    /// It has a keyword with this prefix.
     Prefix(String),
     /// It has a keyword within a Damerau-Levenshtein distance, 1 or 2.
     Fuzzy(String, u8),
     /// It has a keyword whose beginning is within a distance of 1.
     FuzzyPrefix(String),
-    /// It has two tokens, the second at most so many positions away from the one behind the first. Only boosts have it.
+    /// It has two tokens, the second at most this many positions away from the one behind the first. Only boosts have it.
     Near(Vec<String>, u8),
     /// It has all these phrases: a stemmed one, and its unstemmed parts. Only exclusions have it.
     Phrases(Vec<Vec<PhraseTerm>>),

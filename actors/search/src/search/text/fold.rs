@@ -30,7 +30,7 @@ pub(in crate::search) fn folded(text: &str) -> String {
     normal
 }
 
-/// Calls `emit` with each character of the normal form, and the bytes of the text that it stands for.
+/// Calls `emit` with each character of the normal form, and the bytes of the text that it comes from.
 pub fn fold(text: &str, mut emit: impl FnMut(char, Range<usize>)) {
     let mut chars = text.char_indices().peekable();
     while let Some((start, first)) = chars.next() {

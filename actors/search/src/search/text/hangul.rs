@@ -100,7 +100,7 @@ fn parts(it: char) -> Option<(char, char, Option<char>)> {
     Some((INITIALS[number as usize / 588], vowel, last))
 }
 
-/// A text with a letter for each keystroke: 닭과 is ㄷㅏㄹㄱㄱㅗㅏ. What is typed so far is always a prefix of that.
+/// A text with a letter for each keystroke: 닭과 is ㄷㅏㄹㄱㄱㅗㅏ. Partial input is always a prefix of that.
 pub fn keystrokes(text: &str) -> String {
     let mut typed = String::with_capacity(3 * text.len());
     for it in text.chars() {

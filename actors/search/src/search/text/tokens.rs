@@ -222,14 +222,14 @@ const FUNCTION_WORDS: [&str; 22] = [
     "on", "or", "so", "to", "us", "we",
 ];
 
-/// Fewest kana before a final long vowel that is optional. In shorter words, such as タワー, nobody leaves it out.
+/// Fewest kana before a final long vowel that is optional. In shorter words, such as タワー, it is never omitted.
 const KANA_MIN: usize = 3;
 
 /// Digits of a number that may have thousands separators. With four, a year would match a decimal fraction.
 const GROUPED_DIGITS: Range<usize> = 5..16;
 
 /// The variants of a text's runs: wifi for `Wi-Fi`, tax and return for `TaxReturn`, كتاب for الكتاب. Each comes with
-/// the numbers of the runs that it stands for.
+/// the numbers of the runs that it replaces.
 pub(in crate::search) fn variants(
     text: &str,
     runs: &[ScriptRun],

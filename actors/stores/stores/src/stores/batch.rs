@@ -195,6 +195,6 @@ impl Gather for CountReads {
 #[data]
 pub struct Stage(pub Binary);
 
-/// Asks for a chunk that a reply names.
+/// Reads a chunk that a reply names.
 #[data]
 pub struct ReadChunk(pub u64);

@@ -1,4 +1,5 @@
-//! Byte strings of any size. What does not fit into a row, a command or a reply is in chunks, which they name.
+//! Byte strings of any size. A string that does not fit into a row, a command or a reply is stored in chunks, and
+//! referenced there.
 
 use std::fmt;
 use std::str::FromStr;
@@ -16,7 +17,7 @@ pub const CHUNK_BYTES_MAX: usize = 60_000;
 /// Most words of some calls that begin a chunk. Each may add two chunks, whose names have to fit into a command and a row.
 const ALIGNED_WORDS_MAX: usize = 500;
 
-/// Calls up to so many bytes have room for all their long words. Source: the longest call that older stores took.
+/// Calls up to this many bytes have room for all their long words. Source: the longest call that older stores took.
 pub const ALL_ALIGNED_BYTES_MAX: usize = 17 << 20;
 
 /// Bytes, at most a row of them. Its text fits into a URL as it is: other bytes are `~` and two hexadecimal digits.

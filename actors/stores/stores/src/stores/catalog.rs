@@ -157,7 +157,7 @@ impl Catalog {
         cx.get::<Stores>(&find.0).ok_or(UnknownStoreError::Unknown)
     }
 
-    /// Asks for stores in the order of their names.
+    /// Reads stores in the order of their names.
     #[query(2)]
     fn page_stores(
         &self,
@@ -240,9 +240,9 @@ pub struct ImportStore {
 #[data]
 #[derive(Copy)]
 pub enum StoreImportStep {
-    /// Checks the name, and takes a lease for so many seconds.
+    /// Checks the name, and takes a lease for this many seconds.
     Begin(u32),
-    /// Renews the lease for so many seconds.
+    /// Renews the lease for this many seconds.
     Renew(u32),
     /// Gives the store its name.
     End,

@@ -10,7 +10,7 @@ use crate::stores::old_layouts::PublishedV1;
 /// The letters of `notify-keyspace-events`, in the order of their bits.
 const LETTERS: &str = "g$lshzxetdnKEm";
 
-/// The letters that `A` stands for.
+/// The letters that `A` expands to.
 const ALL_CLASSES: &str = "g$lshzxetd";
 
 /// The offset from which a listener reads.
@@ -100,7 +100,7 @@ pub struct TrackingLease {
 pub struct Invalidated {
     /// Rises with each item.
     pub number: u64,
-    /// At most 32,000 bytes and one more key, each with the client that has changed it, or 0. `None` stands for all keys.
+    /// At most 32,000 bytes and one more key, each with the client that has changed it, or 0. `None` means all keys.
     pub keys: Option<Vec<(Binary, u64)>>,
 }
 

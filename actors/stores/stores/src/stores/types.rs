@@ -26,7 +26,7 @@ pub const CATALOG: CatalogId = CatalogId(Id(1));
 /// Most stores of a cluster.
 pub const STORES_MAX: u32 = 1_000;
 
-/// Most stores on a page: the usage of all their partitions is asked in one step.
+/// Most stores on a page: the usage of all their partitions is queried in one step.
 pub const PAGE_STORES_MAX: usize = 50;
 
 /// Most access keys of a store.
@@ -83,7 +83,7 @@ pub const TTL_MS_MAX: u64 = 100 * 365 * 24 * 60 * 60 * 1_000;
 /// Longest wait of a watch, in milliseconds: within the deadline of a request.
 pub const WAIT_MS_MAX: u64 = 5_000;
 
-/// Most keys of a partition under a watched prefix: each look reads them all.
+/// Most keys of a partition under a watched prefix: each poll reads them all.
 pub const WATCH_KEYS_MAX: usize = 10_000;
 
 refusals! {
@@ -218,7 +218,7 @@ impl CommandMemoryMib {
 /// The limits of a unit that follow from [`CommandMemoryMib`], in bytes.
 #[derive(Clone, Copy)]
 pub(crate) struct MemoryLimits {
-    /// Of rows and messages.
+    /// Bytes of rows and messages.
     pub(crate) written: usize,
     /// A short call can name the same long value many times.
     pub(crate) loaded: usize,

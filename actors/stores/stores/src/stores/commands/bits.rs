@@ -194,7 +194,7 @@ impl BitField {
     }
 }
 
-/// Reads an offset in units of so many bits. As in Redis, it is below 2³².
+/// Reads an offset in units of this many bits. As in Redis, it is below 2³².
 fn offset(word: &[u8], unit_bits: usize) -> Result<usize, Error> {
     let bits = parse_integer(word).and_then(|it| usize::try_from(it).ok()?.checked_mul(unit_bits));
     let bits = bits.filter(|it| u32::try_from(*it).is_ok());

@@ -53,7 +53,7 @@ pub struct Command {
 pub enum Keys {
     /// First, last and step. A negative last one counts from the end; a first one of 0 means none.
     Range(u8, i8, u8),
-    /// As many as the word at this index says, behind it.
+    /// The word at this index is their count, and they follow it.
     Counted(u8),
     /// The first word, and as many as the second one says.
     StoredCounted,
@@ -328,7 +328,7 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// The number of a database, in a store of so many partitions.
+    /// The number of a database, in a store of this many partitions.
     pub(crate) fn database(&mut self, partitions: u8) -> Result<u8, Error> {
         Ok(database(self.take()?, partitions)?)
     }
@@ -348,7 +348,7 @@ impl<'a> Args<'a> {
     }
 }
 
-/// The number of a database, in a store of so many partitions.
+/// The number of a database, in a store of this many partitions.
 pub fn database(word: &[u8], partitions: u8) -> Result<u8, &'static str> {
     let number = u8::try_from(parse_integer(word).ok_or(NOT_INTEGER)?).ok();
     match number.filter(|it| *it < DATABASES).ok_or("ERR DB index is out of range")? {
@@ -369,7 +369,7 @@ pub fn subcommand_error(words: &[&[u8]]) -> String {
     format!("ERR unknown subcommand '{subcommand}'. {name} has {served}.")
 }
 
-/// The first index and the count of a range of so many elements. Negative indexes count from the end.
+/// The first index and the count of a range of this many elements. Negative indexes count from the end.
 pub(crate) fn span(start: i64, stop: i64, count: u64) -> (u64, u64) {
     let index = |it: i64| i128::from(it) + if it < 0 { i128::from(count) } else { 0 };
     let within = |it: i128| u64::try_from(it.clamp(0, count.into())).expect("clamped to a count");

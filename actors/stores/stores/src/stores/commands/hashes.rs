@@ -170,7 +170,7 @@ const UNCHANGED: i64 = 0;
 const CHANGED: i64 = 1;
 const DELETED: i64 = 2;
 
-/// Takes `FIELDS`, a count, and so many names.
+/// Takes `FIELDS`, a count, and that many names.
 fn fields<'a>(args: &mut Args<'a>, count_error: &'static str) -> Result<&'a [&'a [u8]], Error> {
     if !args.flag("fields") {
         return Err("ERR Mandatory argument FIELDS is missing or not at the right position".into());

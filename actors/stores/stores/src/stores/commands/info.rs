@@ -27,7 +27,7 @@ const SECTIONS: [&str; 10] = [
     "Keyspace",
 ];
 
-/// The reply of `INFO`: the sections that were asked for, each with its lines so far.
+/// The reply of `INFO`: the requested sections, each with its lines so far.
 #[derive(Debug)]
 pub struct Info(Vec<(&'static str, String)>);
 
@@ -56,7 +56,7 @@ impl Info {
         info
     }
 
-    /// Adds fields to a section, if that was asked for.
+    /// Adds fields to a section, if it was requested.
     pub fn add(
         &mut self,
         section: &str,

@@ -140,7 +140,7 @@ pub(super) fn object(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     if !matches!((&*subcommand, args.left()), ("encoding" | "freq" | "idletime" | "refcount", 1)) {
         return Err(args.subcommand_error());
     }
-    // This look-up is no use of the key.
+    // This lookup does not count as a use of the key.
     tx.session.is_reading = false;
     let Some(record) = tx.entry(args.take()?).record else { return Ok(Reply::Null) };
     match &*subcommand {

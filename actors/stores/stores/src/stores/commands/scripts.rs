@@ -90,7 +90,7 @@ fn load(tx: &mut Tx<'_>, source: &[u8]) -> Result<Rc<Program>, Error> {
     Ok(script)
 }
 
-/// Takes so many keys, and the arguments of a script or function.
+/// Takes this many keys, and the arguments of a script or function.
 pub(super) fn inputs<'a>(count: i64, args: &mut Args<'a>) -> Result<[&'a [&'a [u8]]; 2], Error> {
     let count = count.try_into().or(Err("ERR Number of keys can't be negative"))?;
     let keys =
@@ -202,7 +202,7 @@ struct ParsedLibrary<'a> {
 enum LibraryRestorePolicy {
     /// Keeps all of them.
     Append,
-    /// Those of the same names go.
+    /// Replaces the libraries of the same names.
     Replace,
     /// Removes all of them.
     Flush,

@@ -16,7 +16,7 @@ use crate::stores::types::TOPIC_BYTES_MAX;
 
 const INVALID_ID: &str = "ERR Invalid stream ID specified as stream command argument";
 
-/// `~` trims in multiples of so many entries, as Redis does by default.
+/// `~` trims in multiples of this many entries, as Redis does by default.
 const TRIM_STEP: usize = 100;
 
 /// Most entries that `~` trims at once, unless a limit is given.
@@ -75,7 +75,7 @@ pub(super) fn show_all(tx: &mut Tx<'_>, entries: &[StreamEntry]) -> Reply {
     Reply::array(entries.iter().map(|it| show(tx, it)))
 }
 
-/// At most so many entries from one id to another.
+/// At most this many entries from one id to another.
 pub(super) fn entries(
     tx: &mut Tx<'_>,
     stream: &Collection,
@@ -91,7 +91,7 @@ pub(super) fn find(tx: &mut Tx<'_>, stream: &Collection, id: Position) -> Option
     tx.get::<Elements>(&stream.item(id)).filter(|_| id >= stream.low)
 }
 
-/// At most so many entries behind an id.
+/// At most this many entries behind an id.
 pub(super) fn entries_after(
     tx: &mut Tx<'_>,
     stream: &Collection,
@@ -187,7 +187,7 @@ pub(super) fn add(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(show_id(id))
 }
 
-/// The id that a word asks for: `*`, `MILLISECONDS-*`, or a whole one.
+/// The id that an argument requests: `*`, `MILLISECONDS-*`, or a whole one.
 fn next_id(word: &[u8], last: Position, now: u64) -> Result<Position, Error> {
     let exhausted = "ERR The stream has exhausted the last possible ID, unable to add more items";
     let next = Position(last.0.checked_add(1).ok_or(exhausted)?);
@@ -468,7 +468,7 @@ impl OpenGroup {
         RowCursor::new(self.pending_range(first, last), Order::Up, rows)
     }
 
-    /// At most so many pending entries from an id on that are wanted.
+    /// At most this many pending entries from an id on that are wanted.
     pub(super) fn select(
         &self,
         tx: &mut Tx<'_>,
@@ -505,7 +505,7 @@ impl OpenGroup {
         }
     }
 
-    /// Notes that a consumer of the stream with this name asks for entries, and returns whether it is new.
+    /// Notes that a consumer of the stream with this name reads entries, and returns whether it is new.
     pub(super) fn see(&mut self, tx: &mut Tx<'_>, stream: &[u8], consumer: &[u8]) -> bool {
         let key = self.prefix().with(consumer);
         let old = tx.get::<Consumers>(&key);
@@ -814,7 +814,7 @@ pub(super) fn info(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(show_stream(tx, &stream, is_full.then_some(if count == 0 { usize::MAX } else { count })))
 }
 
-/// With `count`, it lists at most so many of everything.
+/// With `count`, it lists at most this many of everything.
 fn show_stream(tx: &mut Tx<'_>, stream: &Collection, count: Option<usize>) -> Reply {
     let (first, groups) = (edge(tx, stream, Order::Up), groups(tx, stream));
     // Each entry is a row, and so a key and a node of the tree that Redis reports.

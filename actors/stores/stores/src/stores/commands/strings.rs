@@ -206,7 +206,7 @@ pub(super) fn is_reversed(start: i64, stop: i64) -> bool {
     stop < start && start < 0
 }
 
-/// A range of so many bytes or bits. Unlike in a list, an end before the beginning means the first one.
+/// A range of this many bytes or bits. Unlike in a list, an end before the beginning means the first one.
 pub(super) fn substring(count: usize, start: i64, stop: i64) -> Range<usize> {
     let count = count as u64;
     let (start, count) = span(start, stop.max(-count.cast_signed()), count);
@@ -257,7 +257,7 @@ pub(super) fn add_integer(
     Ok(old.checked_add(by).ok_or("ERR increment or decrement would overflow")?)
 }
 
-/// Adds in decimal as far as that goes. Redis has wider floats, so its users expect 0.1 and 0.2 to make 0.3.
+/// Adds in decimal where that is possible. Redis has wider floats, so its users expect 0.1 and 0.2 to make 0.3.
 pub(super) fn add_float(
     old: Option<Vec<u8>>,
     by: &[u8],

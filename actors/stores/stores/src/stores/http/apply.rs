@@ -29,7 +29,7 @@ pub struct Apply {
 #[data(release = 5)]
 pub struct ApplyDeletion(pub Apply);
 
-/// Asks for the entry of a key. The key has at most 512 bytes.
+/// Reads the entry of a key. The key has at most 512 bytes.
 #[data]
 pub struct FindEntry(pub String);
 
@@ -174,7 +174,7 @@ impl Partition {
         })
     }
 
-    /// Asks for keys in the order of their names.
+    /// Reads keys in the order of their names.
     #[query(5)]
     fn page_entries(
         &self,
@@ -205,7 +205,7 @@ impl Partition {
         })
     }
 
-    /// Asks for a number that changes when a key does, or one of the keys with a prefix.
+    /// Reads a number that changes when a key does, or one of the keys with a prefix.
     #[query(6)]
     fn fingerprint(
         &self,

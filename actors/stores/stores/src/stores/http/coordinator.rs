@@ -87,14 +87,14 @@ pub struct Finish {
 #[data]
 pub struct ForgetTransaction(pub Id);
 
-/// Asks how a transaction has ended.
+/// Returns how a transaction has ended.
 #[data]
 pub struct ReadDecision(pub Id);
 
 /// The outcome of a transaction.
 #[data]
 pub enum Decision {
-    /// It has not ended, or long ago.
+    /// It has not ended, or ended too long ago to be remembered.
     Unknown,
     /// All partitions have applied it.
     Committed(Applied),

@@ -389,7 +389,7 @@ impl Tx<'_> {
         self.blocked = Some(Blocked { marks, timeout_ms, pinned: Vec::new() });
     }
 
-    /// Readers of a stream hear of every change; others only of a new list or sorted set, and wake each other then.
+    /// Readers of a stream are woken by every change; others only of a new list or sorted set, and wake each other then.
     pub(crate) fn signal_key(&mut self, name: &[u8], collection: &Collection) {
         let count = match collection.kind {
             Type::List | Type::SortedSet => collection.count,

@@ -14,10 +14,11 @@ use crate::stores::partition::rows::{
 };
 use crate::stores::partition::tx::{RowCursor, Tx};
 
-/// A random member is drawn among so many that follow a random hash: those behind a wide gap would be preferred otherwise.
+/// A random member is drawn among this many that follow a random hash: those behind a wide gap would be preferred
+/// otherwise.
 const SAMPLE_ROWS: usize = 16;
 
-/// Up to so many members, random ones are drawn among all.
+/// Up to this many members, random ones are drawn among all.
 const SMALL_COUNT_MAX: u64 = 128;
 
 /// A member with its row.

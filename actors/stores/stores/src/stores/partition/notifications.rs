@@ -254,7 +254,7 @@ impl Partition {
         self.observers
     }
 
-    /// Asks what a partition reports.
+    /// Returns what a partition reports.
     #[query(30)]
     fn read_key_observers(&self) -> KeyObservers {
         self.observers

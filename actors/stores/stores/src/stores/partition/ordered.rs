@@ -33,7 +33,7 @@ const REMOVED_ROWS_MAX: u64 = 1_000;
 /// Most spans that a read splits off with one scan.
 const SPLITS_MAX: u64 = 31;
 
-/// The bounds of a sorted set are tightened after so many removals.
+/// The bounds of a sorted set are tightened after this many removals.
 const TIGHTEN_PERIOD: u128 = 64;
 
 pub(crate) type Row = (Raw, Element);
@@ -94,7 +94,7 @@ impl Collection {
 }
 
 impl Tx<'_> {
-    /// Changes a list or sorted set. Its tree is written once, at the end, so `work` must not ask the turn for ranks.
+    /// Changes a list or sorted set. Its tree is written once, at the end, so `work` must not read ranks from the turn.
     pub(crate) fn edit<T>(
         &mut self,
         of: &mut Collection,
@@ -200,7 +200,7 @@ impl Tx<'_> {
         self.rows_at(set, order, ranks).into_iter().map(|it| self.named(it, NAME_AT)).collect()
     }
 
-    /// Removes at most so many rows from an end, and returns them from that end on.
+    /// Removes at most this many rows from an end, and returns them from that end on.
     pub(crate) fn pop_rows(&mut self, of: &mut Collection, end: Order, count: u64) -> Vec<Row> {
         let count = count.min(of.count);
         let rows = self.rows_at(of, end, (0, count));
@@ -224,7 +224,7 @@ impl Tx<'_> {
         self.remove_ranks(of, (start, count));
     }
 
-    /// Removes so many rows from a rank on, which have to be there.
+    /// Removes this many rows from a rank on, which have to be there.
     pub(crate) fn remove_ranks(&mut self, of: &mut Collection, (start, count): Window) {
         let behind = of.count - start - count;
         if count > REMOVED_ROWS_MAX && count == of.count {
@@ -373,7 +373,7 @@ impl Ordered {
         }
     }
 
-    /// Splits so many spans off one end of a span. A query is repeated as a command before it scans.
+    /// Splits this many spans off one end of a span. A query is repeated as a command before it scans.
     fn split(&mut self, tx: &mut Tx<'_>, span: &RowSpan, end: Order, spans: u64) {
         tx.cx();
         let rows = tx.visible(&self.it, self.it.range_of(span), end, spans * SPAN_ROWS + 1);
@@ -431,7 +431,7 @@ pub(super) struct RowSpan {
     path: Vec<(u64, usize)>,
     /// Its lowest key.
     pub(super) from: Vec<u8>,
-    /// That of the next span.
+    /// The first key of the next span.
     pub(super) to: Option<Vec<u8>>,
     /// How many rows stand before it.
     pub(super) start: u64,
@@ -523,7 +523,7 @@ impl CountedTree {
         root.resize_with(root.len().max(1), Branch::default);
     }
 
-    /// Stops counting so many rows from a rank on.
+    /// Stops counting this many rows from a rank on.
     fn subtract_ranks(&mut self, tx: &mut Tx<'_>, start: u64, mut count: u64) {
         while count > 0 {
             let span = self.find(tx, SpanLookup::Rank(start));
@@ -649,7 +649,7 @@ pub(crate) struct VisibleRows {
 }
 
 impl VisibleRows {
-    /// Its reader expects to want so many rows.
+    /// Its reader expects to want this many rows.
     pub(crate) fn new(
         tx: &mut Tx<'_>,
         of: &Collection,
@@ -798,8 +798,8 @@ fn hole_row(from: &Raw) -> Element {
 
 // The order of long members of a sorted set that share their score and their first `NAME_BYTES_MAX` bytes.
 //
-// Their rows stand together, in the order of their digests. So each row is taken for a slot: the first slot stands for the
-// member that is first by its name, and so on. Ranks and counts work on slots, and need not know of ties.
+// Their rows stand together, in the order of their digests. So each row is taken for a slot: the first slot represents
+// the member that is first by its name, and so on. Ranks and counts work on slots, and need not know of ties.
 
 /// Where the digest of a long name begins in the key of a row.
 const DIGEST_AT: usize = NAME_AT + NAME_BYTES_MAX;

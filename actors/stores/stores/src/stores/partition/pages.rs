@@ -18,7 +18,7 @@ use crate::stores::partition::tx::{Interrupt, Tx};
 /// Bytes of a page. Keys of rows depend on it, so it never changes.
 const PAGE_BYTES: usize = 1_000;
 
-/// Bytes of a string that a row with a chunk stands for. It never changes either.
+/// Bytes of a string that a row with a chunk covers. It never changes either.
 pub(crate) const SEGMENT_BYTES: usize = 60 * PAGE_BYTES;
 
 const _: () = assert!(SEGMENT_BYTES == CHUNK_BYTES_MAX, "a chunk becomes a row without being read");
@@ -76,7 +76,7 @@ impl Tx<'_> {
         bytes
     }
 
-    /// A chunk of which little is wanted is kept for the unit: a transaction may ask for thousands of bits.
+    /// A chunk that is read only in part is cached for the unit: a transaction may read thousands of bits.
     fn copy_chunk(&mut self, (at, id): (usize, u64), to: (usize, &mut [u8])) {
         if let Some((chunk, _)) = self.known.iter().find(|it| *it.1 == id) {
             return copy_overlap((at, chunk), to);
@@ -146,7 +146,7 @@ impl Tx<'_> {
         pages.added = pages.added.max(end as u64);
     }
 
-    /// Adds, changes or removes a row. An empty blob stands for none.
+    /// Adds, changes or removes a row. An empty blob means no row.
     fn replace_piece(&mut self, pages: &mut Collection, at: usize, old: Blob, new: Blob) {
         let [old, new] = [old, new]
             .map(|value| (value.bytes() > 0).then(|| Element { value, ..Element::default() }));
@@ -156,7 +156,7 @@ impl Tx<'_> {
         }
     }
 
-    /// The page that begins at an offset, or else the chunk that stands for it.
+    /// The page that begins at an offset, or else the chunk that covers it.
     fn piece(&mut self, pages: &Collection, at: usize) -> Option<Piece> {
         let mut get = |at: usize| {
             let row = (at < size(pages.added)).then(|| self.get::<Elements>(&key(pages, at)));

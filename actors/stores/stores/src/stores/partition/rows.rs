@@ -179,7 +179,7 @@ pub struct Group {
 #[data(version = 2, previous = ConsumerV1)]
 #[derive(Copy, Default)]
 pub struct Consumer {
-    /// When it has last asked for entries.
+    /// When the consumer last read entries.
     pub(crate) seen_at: u64,
     /// When it has last got one that became pending.
     pub(crate) active_at: Option<u64>,
@@ -200,7 +200,7 @@ pub struct Delivery {
 pub struct Holding {
     pub(crate) rows: u64,
     pub(crate) bytes: u64,
-    /// Without a row, it stays until then for those who have a reply that names it.
+    /// Without a row, it stays until then for clients with a reply that refers to it.
     pub(crate) until: u64,
 }
 
@@ -272,7 +272,7 @@ impl Raw {
         (self, Self(end))
     }
 
-    /// The number that `bytes` bytes say from `at` on.
+    /// Decodes the number in `bytes` bytes from `at` on.
     pub(crate) fn number(&self, at: usize, bytes: usize) -> u64 {
         self.0[at..at + bytes].iter().fold(0, |number, byte| number << 8 | u64::from(*byte))
     }

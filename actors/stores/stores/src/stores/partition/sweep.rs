@@ -55,7 +55,7 @@ impl Partition {
 }
 
 impl Tx<'_> {
-    /// Removes what is due, until the turn is long.
+    /// Removes due garbage and expired keys, until the turn has used up its budget.
     pub fn sweep(&mut self) {
         while !self.is_long() && self.collect() {}
         let Some(first) = self.head.next_deadline.take_if(|it| *it <= self.now) else { return };
@@ -125,7 +125,7 @@ impl Tx<'_> {
         true
     }
 
-    /// Returns what is left of it.
+    /// Returns the remaining garbage, if any.
     fn remove_some(&mut self, refuse: Refuse, horizon: u64) -> Option<Refuse> {
         let (table, from, to) = match refuse {
             Refuse::Rows { table, from, to } => (table, from, to),
@@ -201,7 +201,7 @@ fn from_time(first: u64) -> (Raw, Raw) {
     (Raw::of(first), Raw::of(u64::MAX))
 }
 
-// Eviction from a volatile partition. LRU and LFU are approximate, as in Redis: the worst of a random sample goes.
+// Eviction from a volatile partition. LRU and LFU are approximate, as in Redis: the worst of a random sample is evicted.
 
 /// Keys among which one is evicted. Redis samples fewer, but keeps a pool of candidates from earlier samples.
 const SAMPLE_KEYS: usize = 12;
@@ -209,8 +209,8 @@ const SAMPLE_KEYS: usize = 12;
 /// Resolution of the time of a key's last use, in milliseconds.
 const TICK_MS: u64 = 100;
 
-/// A generation ends when one in so many keys has been created or removed. Only the first read of a key in each generation
-/// and minute writes its row, so the order of eviction is exact to about that share of the keys.
+/// A generation ends when one in this many keys has been created or removed. Only the first read of a key in each
+/// generation and minute writes its row, so the order of eviction is exact to about that share of the keys.
 const GENERATIONS: u64 = 16;
 
 /// Ticks without a use after which the count of uses is one less: a minute.
@@ -219,7 +219,7 @@ const DECAY_TICKS: u32 = 600;
 /// The count of a new key, so that it has time to be used.
 const USES_MIN: u8 = 5;
 
-/// Each step of the count above [`USES_MIN`] takes so many uses more than the one before.
+/// Each step of the count above [`USES_MIN`] takes this many uses more than the one before.
 const USES_PER_STEP: u64 = 10;
 
 impl Tx<'_> {
@@ -375,7 +375,7 @@ impl Tx<'_> {
         })
     }
 
-    /// Removes the expired fields of a key until the turn is long, and returns what is left of the key.
+    /// Removes the expired fields of a key until the turn is long, and returns the key's remaining record.
     pub(super) fn expire_fields(&mut self, key: &Raw, old: Record) -> Option<Record> {
         let mut hash = match &old.value {
             Value::Collection(hash) if hash.is_due(self.now) => **hash,

@@ -23,7 +23,7 @@ const ROW_STEPS: (u64, u64) = (250, 80);
 /// Bytes that are read or copied in a step.
 const STEP_BYTES: usize = 4;
 
-/// A turn begins no further work above so many steps, and bytes of effects. So the batches of other nodes get their turn.
+/// A turn begins no further work above this many steps, and bytes of effects. So the batches of other nodes get their turn.
 const TURN_MAX: (u64, usize) = (2_000_000, 300_000);
 
 /// Memory overhead of a row, besides its key and content, in bytes.
@@ -147,7 +147,7 @@ pub(crate) struct Outgoing {
 /// Effect of a call on a key.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) enum KeyEffect {
-    /// It was looked up in vain.
+    /// A lookup missed the key.
     Missed,
     /// It was not there before the write that follows.
     Created,
@@ -257,7 +257,7 @@ impl<'a> Tx<'a> {
         self.known.clear();
     }
 
-    /// Whether the turn has done so much that further work should wait for the next one.
+    /// Whether the turn has used up its budget, so that further work should wait for the next one.
     pub(crate) fn is_long(&self) -> bool {
         let bytes = self.view().effects_bytes() + self.published_bytes;
         self.spent > TURN_MAX.0 || bytes > TURN_MAX.1
@@ -417,7 +417,7 @@ impl<T: Table<Key = Raw, Row: Stored>> RowCursor<T> {
     /// Most rows of a page.
     const PAGE_ROWS_MAX: usize = 256;
 
-    /// A cursor whose reader expects to want so many rows.
+    /// A cursor whose reader expects to want this many rows.
     pub(crate) fn new(range: (Raw, Raw), order: Order, rows: usize) -> Self {
         let page_rows = rows.clamp(1, Self::PAGE_ROWS_MAX);
         Self { range: Some(range), order, page_rows, page: Vec::new().into_iter() }
