@@ -44,7 +44,7 @@ pub(crate) const CHUNKS_AT_ONCE: usize = 8;
 /// Blobs that are read or written at once.
 pub const BLOBS_AT_ONCE: usize = 4;
 
-/// The objects below a folder, in any order. S3 is asked for a page at a time, as the stream is read.
+/// The objects below a folder, in any order. S3 is listed one page at a time, as the stream is read.
 pub(crate) type ObjectListing = BoxStream<'static, Result<(BackupObject, ObjectStamp), Problem>>;
 
 /// The blobs whose rows a chunk has, each with whether the row is removed there.
@@ -517,7 +517,7 @@ impl Archive {
         Ok(newest.is_some_and(|it| it.cluster_id == Some(cluster)))
     }
 
-    /// Stores a chunk unless a sound copy is there. Returns its hash, and the bytes written.
+    /// Stores a chunk unless a sound copy exists. Returns its hash, and the bytes written.
     pub(crate) async fn put_chunk(&self, chunk: &[u8]) -> Result<(String, u64), Problem> {
         let key = self.writer.naming_key;
         let hash = key.map_or_else(|| blake3::hash(chunk), |it| blake3::keyed_hash(&it, chunk));
@@ -535,7 +535,7 @@ impl Archive {
         Ok((hash.to_string(), written))
     }
 
-    /// Takes over a blob if a sound copy is there, and returns whether it is.
+    /// Takes over a blob if a sound copy exists, and returns whether it is.
     pub(crate) async fn reuse_blob(&self, name: BlobName) -> Result<bool, Problem> {
         let is_noted = self.writer.noted.with(|it| it.contains_key(&BackupObject::Blob(name)));
         Ok(is_noted || unless_damaged(self.read_back(name).await)?.is_some())
@@ -553,7 +553,7 @@ impl Archive {
         self.data.write_stored(name, size, stored).await.map_err(|it| self.failed(it))?;
         let verified = self.read_back(name).await;
         if verified.is_err() {
-            // A blob that is there may be taken for sound.
+            // Remove it, or the leftover blob could be mistaken for a sound one.
             self.remove(&BackupObject::Blob(name)).await?;
         }
         verified

@@ -256,7 +256,7 @@ impl CaptureContext<'_> {
         Ok(hash)
     }
 
-    /// Copies a blob unless a sound copy is there. Returns its name and the error if it is in use, and cannot be read.
+    /// Copies a blob unless a sound copy exists. Returns its name and the error if it is in use, and cannot be read.
     async fn copy_blob(&self, name: BlobName) -> Result<Option<(BlobName, io::Error)>, Problem> {
         if self.archive.reuse_blob(name).await? {
             return Ok(None);
@@ -330,7 +330,7 @@ fn unread(error: ExportError) -> Problem {
 /// Mean size of a chunk of a snapshot, in bytes. A changed row has its chunk written again.
 const CHUNK_BYTES: usize = 512 << 10;
 
-/// A chunk ends when it has so many bytes.
+/// A chunk ends when it has this many bytes.
 const CHUNK_BYTES_MAX: usize = 4 << 20;
 
 /// A chunk ends behind a row that its key selects, so chunks whose rows have not changed

@@ -14,8 +14,8 @@ use crate::manifest::{
 };
 use crate::problems::DAMAGED;
 
-/// With so many damaged objects, further suspects count as damaged without being read. The next chain reads those that it
-/// needs.
+/// With this many damaged objects, further suspects count as damaged without being read. The next chain reads those
+/// that it needs.
 const CONFIRMED_MAX: usize = 100;
 
 /// One backup's addition to its chain.
@@ -103,7 +103,7 @@ impl Chain {
         self.check(archive, usize::MAX).await
     }
 
-    /// Takes the listings of chunks and of blobs so many objects further. Missing objects show at its end.
+    /// Takes the listings of chunks and of blobs this many objects further. Missing objects show at its end.
     pub(crate) async fn check(&mut self, archive: &Archive, count: usize) -> Result<(), Problem> {
         let (archive, mut suspects) = (archive.for_recipients(self.recipients()), Vec::new());
         for (name, folder) in &mut self.folders {
@@ -156,7 +156,7 @@ impl ChainListing {
         listing
     }
 
-    /// Returns the objects that seem changed or missing, and keeps what is left of the listing.
+    /// Returns the objects that seem changed or missing, and keeps the rest of the listing.
     async fn compare(
         &mut self,
         mut listing: ObjectListing,

@@ -39,7 +39,7 @@ const CHAIN_LOG_BYTES_MIN: u64 = 1 << 30;
 /// For how long replicas keep their logs for a backup that runs, beyond the interval of its schedule.
 const HOLD_SECONDS: u32 = 10 * 60;
 
-/// Pause before the lease is asked for again, while another node has it.
+/// Pause before the lease is requested again, while another node holds it.
 const LEASE_PAUSE: Duration = Duration::from_millis(250);
 
 /// Most objects that the schedule lists of each folder on S3, for each begun minute of its interval: five requests.
@@ -226,7 +226,7 @@ impl BackupJob<'_> {
         Ok((report, unremoved))
     }
 
-    /// Removes expired backups if the order says so. Returns why that has failed.
+    /// Removes expired backups if the order sets a retention. Returns the reason of a failure.
     async fn expire(&self, archive: &Archive, until: Time, is_first: bool) -> Option<String> {
         let before = until - DAY * self.order.keep_days?;
         let has_failed = self.findings.has(&self.order.target, RETENTION_FAILED.code);

@@ -12,7 +12,7 @@ use crate::archive::Archive;
 use crate::problems::{DISK_LOW, TARGET_FAILED};
 use crate::settings::Settings;
 
-/// Interval at which a backup looks at the free space.
+/// Interval at which a backup checks the free space.
 const ROOM_PERIOD: Duration = Duration::from_secs(1);
 
 /// Resolves when a backup that runs has to stop. It may be larger than the node's data: blobs may be elsewhere.

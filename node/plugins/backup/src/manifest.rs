@@ -11,7 +11,7 @@ use entity::{Id, Time};
 use object_store::path::Path;
 use serde::{Deserialize, Serialize};
 
-/// What one backup adds to its chain. The first of a chain has a snapshot of each shard; the others continue its logs.
+/// Manifest of one backup in a chain. The first of a chain has a snapshot of each shard; the others continue its logs.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Manifest {
     /// The release whose layouts it has.

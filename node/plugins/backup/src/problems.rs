@@ -47,7 +47,7 @@ pub const FOLDER_FAILED: ProblemClass = ProblemClass { status: 507, code: "resto
 /// Rows refer to blobs, and the program has no blob store.
 const STORE_MISSING: ProblemClass = ProblemClass { status: 409, code: "backup_blob_store_missing" };
 
-/// The backup does not have the store or bucket that is asked for.
+/// The backup does not have the requested store or bucket.
 pub const SOURCE_UNKNOWN: ProblemClass =
     ProblemClass { status: 404, code: "restore_source_unknown" };
 

@@ -55,7 +55,7 @@ const IMPORTER: NodeId = NodeId(1);
 /// The folder of a node's rows.
 const ROWS: &str = "rows";
 
-/// Pause before the meta group is asked again.
+/// Pause before a request to the meta group is retried.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// Shards and blobs that are imported at once. Each waits for syncs most of the time.
@@ -177,7 +177,7 @@ impl<'a> Restorer<'a> {
         })
     }
 
-    /// Checks that a node which asks for a pause gets one. No restore begins before all founders have passed this.
+    /// Checks that a node which requests a pause gets one. No restore begins before all founders have passed this.
     ///
     /// Fails if the first peer has begun the restore without a pause.
     pub fn check(&self, founding: Option<&FoundingParameters>) -> Result<(), Problem> {
@@ -196,7 +196,7 @@ impl<'a> Restorer<'a> {
             self.warn_of_foreign_target().await;
         }
         let import = async |archive: Archive| {
-            // A founder that came later would find a cluster that serves, and refuse to restore over it.
+            // A founder that started later would find a cluster that serves, and refuse to restore over it.
             let mut rosters = client.router().rosters();
             let have_started = rosters
                 .wait_for(|it| it.cluster.incarnation > 0 && it.starts.len() == it.nodes.len());
@@ -313,7 +313,7 @@ impl<'a> Restorer<'a> {
             }
             sleep(RETRY_PAUSE).await;
         };
-        // The meta group is asked: after a crash the roster of this node may show a stage that is long over.
+        // Query the meta group: after a crash the roster of this node may show a stage that is long over.
         if router.peers().me() == IMPORTER && reach(stage).await == stage {
             work(self.open(&restoring.target)?).await?;
             reach(if stage == RestoreStage::Rows {

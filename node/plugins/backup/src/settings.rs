@@ -70,7 +70,7 @@ impl Settings {
         Ok(it)
     }
 
-    /// Makes the key of the cluster secret the recipient, if that is asked for and there is no other.
+    /// Makes the key of the cluster secret the recipient, if that is configured and there is no other.
     pub(crate) fn with_secret(mut self, secret: &Secret) -> Result<Self, SettingError> {
         if self.encrypt_with_secret && self.recipients.is_empty() {
             let pair = KeyPair::of(secret)

@@ -44,7 +44,7 @@ pub(crate) async fn verify(
                 sound_until = Some(manifest.until);
             }
         }
-        // Retention begins with the last manifest. What it has removed is no damage.
+        // Retention begins with the last manifest. Objects that it has removed do not count as damage.
         let until = *untils.last().expect("a chain has a manifest");
         if archive.has(&BackupObject::Manifest { from, until }).await? {
             found.sound_until.insert(from, sound_until);
@@ -148,7 +148,7 @@ async fn earlier_sound_chain(archive: &Archive, at: Time) -> Result<Option<Time>
 /// A scheduled backup that is so late is overdue, as for the alert `BackupOverdue`.
 const LATE_MAX: Duration = Duration::from_mins(10);
 
-/// Without a schedule, a backup is recent for so long: a daily one may take an hour more than the one before.
+/// Without a schedule, a backup is recent for this long: a daily one may take an hour more than the one before.
 const RECENT_MAX: Duration = Duration::from_hours(25);
 
 /// Lifetime of a finding, unless it is reported again.

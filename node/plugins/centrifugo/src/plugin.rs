@@ -157,7 +157,7 @@ const OUTBOX_BYTES_MAX: usize = 1024 * 1024;
 pub struct SessionLimits {
     /// Most items that a reconnecting client recovers. One that has missed more starts afresh.
     pub recovered_max: usize,
-    /// Most bytes that wait for a connection: a client that reads so slowly comes back and catches up.
+    /// Most bytes that wait for a connection: a slower client is disconnected, and catches up when it reconnects.
     pub outbox_bytes_max: usize,
 }
 

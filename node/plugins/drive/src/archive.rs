@@ -210,8 +210,8 @@ impl ZipDownload {
         Ok(())
     }
 
-    /// Adds an entry under its name, with all that is below it. What is moved between two pages of a listing may be in
-    /// neither, so a long listing is repeated until it has the same entries twice.
+    /// Adds an entry under its name, with all that is below it. An entry that is moved between two pages of a listing
+    /// may be in neither, so a long listing is repeated until it has the same entries twice.
     async fn add_tree(&mut self, top: &DriveEntry) -> Result<(), Problem> {
         self.add(top, top)?;
         if top.file.is_some() {

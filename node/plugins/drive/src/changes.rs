@@ -44,7 +44,7 @@ pub(crate) async fn poll(
         return Ok(json(&found));
     }
 
-    // The first event says where the stream is, so nothing falls between the question above and the next.
+    // The first event has the stream's position, so no change is missed between the query above and the next.
     let entity = address::<Drive>(&session.drive);
     let events =
         request.gateway.client.follower().read(&StreamId { entity, stream: ChangeLog::TAG });

@@ -282,8 +282,8 @@ pub(crate) fn http_date(at: Time) -> String {
 
 // Storing: bytes are cut into blocks, and those that the drive lacks are written as blobs.
 
-/// Small blocks of one request share a blob of at most so many bytes, because each blob costs a sync on every disk. Its
-/// quota is free again when all of them are gone.
+/// Small blocks of one request share a blob of at most this many bytes, because each blob costs a sync on every disk.
+/// Its quota is free again when all of them are gone.
 const PACK_BYTES_MAX: usize = 256 << 10;
 
 /// Blocks of a stream that are stored together.

@@ -43,7 +43,7 @@ const EXTENSIONS: &str = "avif bmp gif heic heif jpeg jpg png tif tiff webp";
 /// Pictures that a node decodes at once. Each takes a processor, and up to hundreds of megabytes.
 const AT_ONCE: usize = 1;
 
-/// Longest wait for a turn. A page asks for dozens of thumbnails at once.
+/// Longest wait for a turn. A page requests dozens of thumbnails at once.
 const WAIT_MAX: Duration = Duration::from_secs(40);
 
 /// Longest time for `media-worker` to decode a picture.

@@ -80,7 +80,7 @@ impl SqsCall for SetQueueAttributes {
     }
 }
 
-/// Asks for attributes of a queue.
+/// Reads attributes of a queue.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct GetQueueAttributes {
@@ -109,7 +109,7 @@ impl SqsCall for GetQueueAttributes {
     }
 }
 
-/// Asks for the URL of a queue.
+/// Reads the URL of a queue.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct GetQueueUrl {
@@ -131,7 +131,7 @@ impl SqsCall for GetQueueUrl {
     }
 }
 
-/// Asks for the queues of the caller.
+/// Reads the queues of the caller.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct ListQueues {
@@ -230,7 +230,7 @@ impl SqsCall for PurgeQueue {
     }
 }
 
-/// Asks which queues use one for their dead letters.
+/// Returns which queues use one for their dead letters.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct ListDeadLetterSourceQueues {
@@ -287,7 +287,7 @@ impl SqsCall for StartMessageMoveTask {
     }
 }
 
-/// Asks for the move of messages of a queue that is under way. Past ones are forgotten.
+/// Reads the move of messages of a queue that is under way. Past ones are forgotten.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct ListMessageMoveTasks {
@@ -378,7 +378,7 @@ impl SqsCall for UntagQueue {
     }
 }
 
-/// Asks for the tags of a queue.
+/// Reads the tags of a queue.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct ListQueueTags {

@@ -23,7 +23,7 @@ const MESSAGES_MAX: u32 = 10;
 /// Longest wait, in seconds. Source: the model of SQS.
 const WAIT_SECONDS_MAX: u32 = 20;
 
-/// Most pieces of a long message that are asked for at once. Together they are shorter than one answer may be.
+/// Most pieces of a long message that are requested at once. Together they are shorter than one answer may be.
 const PIECES_AT_ONCE: usize = 16;
 
 /// Longest time for which a message is hidden, in seconds. Source: the quotas of SQS.

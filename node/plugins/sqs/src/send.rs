@@ -24,7 +24,7 @@ const DELAY_SECONDS_MAX: u32 = 900;
 /// Longest payloads of a request together, in bytes: they also hold the JSON of attributes. It bounds the steps of a call.
 const PAYLOADS_BYTES_MAX: usize = PIECES_MAX as usize * (PIECE_BYTES_MAX - char::MAX.len_utf8());
 
-/// Most bytes of jobs in one command, which has at most 64,000 with what it says of them.
+/// Most bytes of jobs in one command, which has at most 64,000 including their metadata.
 const COMMAND_BYTES_MAX: usize = 60_000;
 
 /// Overhead of a job in a command besides its payload, in bytes, rounded up.

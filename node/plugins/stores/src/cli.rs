@@ -150,7 +150,6 @@ struct Usage {
 }
 
 impl Stores {
-    /// Does what the command says.
     pub(crate) async fn run(self) -> Result<(), OperateError> {
         match self.command {
             Command::List(asking) => list(&asking).await,

@@ -26,7 +26,7 @@ use crate::store::{DEADLINE, OpenStore, StoreBackend, next_event, run_until};
 /// Most orders that are recorded together.
 const ORDERS_MAX: usize = 1_000;
 
-/// A command takes no further topic above so many bytes, and what each takes besides its name.
+/// A command takes no further topic above this many bytes, and what each takes besides its name.
 const CHANGES_BYTES: (usize, usize) = (50_000, 50);
 
 /// Time between two renewals of the lease: a quarter of it.
@@ -450,7 +450,7 @@ impl RedisConnection {
         Ok(())
     }
 
-    /// Has a `PING` answered behind the last unconfirmed call, and says whether it is.
+    /// Has a `PING` answered behind the last unconfirmed call, and returns whether it is.
     pub(crate) fn defer_ping(&mut self, arguments: &[&[u8]]) -> bool {
         let PubSubClient { unconfirmed, unconfirmed_count, .. } = &mut self.subscriber;
         let is_short =

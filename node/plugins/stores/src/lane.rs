@@ -28,8 +28,8 @@ use crate::store::{DEADLINE, StoreBackend, next_event, run_long, run_until};
 /// Most bytes of the units of a batch, within the limit of a command.
 const BATCH_BYTES_MAX: usize = 60_000;
 
-/// With so many busy connections, a lane waits for those that it has just answered (group commit). Otherwise they would
-/// split into two groups that take turns, each with a record of its own.
+/// With this many busy connections, a lane waits for those that it has just answered (group commit). Otherwise they
+/// would split into two groups that take turns, each with a record of its own.
 const BUSY_JOBS_MIN: usize = 8;
 
 /// Longest such wait. It is at most half the time of the last batch.
@@ -82,7 +82,7 @@ struct PartitionLane {
     polled_at: Instant,
     /// When the partition has last got on with a batch. Jobs that wait behind its work do not time out.
     answered_at: Instant,
-    /// The next batch waits for so many jobs, until then.
+    /// The next batch waits for this many jobs, until then.
     linger: (usize, Instant),
 }
 
@@ -120,7 +120,7 @@ impl LaneJob {
         self.outcomes.push(Ok(outcome));
     }
 
-    /// Has what has not run yet end with an error.
+    /// Fails all calls that have not run yet.
     pub(crate) fn fail(&mut self, error: &str) {
         self.works.iter_mut().for_each(|it| _ = it.error.get_or_insert_with(|| error.to_owned()));
     }

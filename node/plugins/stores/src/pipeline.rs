@@ -191,7 +191,7 @@ impl RedisConnection {
         Ok(outcomes.into_iter().collect::<Result<_, _>>()?)
     }
 
-    /// Runs a call that may block. It reads on meanwhile, to notice a client that goes.
+    /// Runs a call that may block. It reads on meanwhile, to notice a client that disconnects.
     pub(crate) async fn block(
         &mut self,
         partition: PartitionId,

@@ -66,7 +66,8 @@ pub(crate) async fn revoked(grant: &mut Option<StoreGrant>) {
 }
 
 /// Returns a channel that closes when a key ends. A task looks the key up for as long as the channel has a receiver: a
-/// lookup that a busy connection did not poll would hold up all who wait for the same answer of the read cache.
+/// lookup that a busy connection did not poll would hold up all callers that wait for the same answer of the read
+/// cache.
 fn watch_key(store: &OpenStore, key: ApiKey, secret: String) -> watch::Receiver<()> {
     let (keys, (sender, receiver)) = (store.backend.gateway.keys().clone(), watch::channel(()));
     store.backend.spawn("redis.keys", async move {

@@ -79,7 +79,7 @@ impl BufferedSocket {
         [input + self.ahead.len(), all - input, self.partial_bytes, self.unsent_bytes()]
     }
 
-    /// The next request among what has come.
+    /// The next request in the buffered input.
     pub(crate) fn next(&mut self) -> Result<Option<Request>, ProtocolError> {
         let mut input = &self.input[self.unparsed.clone()];
         let request = self.parser.next(&mut input);
@@ -124,7 +124,7 @@ impl BufferedSocket {
         .await
     }
 
-    /// Waits until the client has taken its replies, or has sent so much that it may be waiting for the node.
+    /// Waits until the client has taken its replies, or has sent enough that it may itself be blocked on writing.
     pub(crate) async fn await_reader(&mut self) -> io::Result<()> {
         poll_fn(|cx| {
             while self.poll_send(cx)?.is_pending() && self.ahead.len() < AHEAD_BYTES_MAX {

@@ -168,8 +168,9 @@ impl OpenStore {
         self.backend.hub_orders.send_modify(|it| it.0 += u64::from(hub.send(order).is_ok()));
     }
 
-    /// Waits for the subscriptions that clients of this node have asked for so far. Celery subscribes, and reads the result
-    /// on another connection without awaiting the confirmation: a result that it does not find has to reach it as a message.
+    /// Waits for the subscriptions that clients of this node have requested so far. Celery subscribes, and reads the
+    /// result on another connection without awaiting the confirmation: a result that it does not find has to reach it
+    /// as a message.
     pub(crate) async fn await_subscriptions(&self, deadline: Instant) {
         if self.hub.get().is_some() {
             // The other connection may not have been read yet.

@@ -126,9 +126,10 @@ impl RedisConnection {
     }
 }
 
-// `CLUSTER`: the nodes as the primaries of a Redis Cluster. Every node serves every slot, so clients are never redirected;
-// they are told the leader of each slot, which saves a hop. Without cluster ports they are told of one primary, because several
-// would each list all keys. The other nodes are then its replicas, so that clients know whom to ask when it fails.
+// `CLUSTER`: the nodes as the primaries of a Redis Cluster. Every node serves every slot, so clients are never
+// redirected; they get the leader of each slot, which saves a hop. Without cluster ports they see one primary, because
+// several would each list all keys. The other nodes are then its replicas, so that clients know where to connect when
+// it fails.
 
 /// A node as `CLUSTER` replies show it. One without slots is a replica of the first.
 struct RedisClusterNode {
@@ -225,8 +226,8 @@ impl RedisConnection {
     }
 }
 
-/// Clients know only primaries with slots, and the node that lists the keys may lead no partition. It gets slot 0, whose
-/// primary redis-py asks by default.
+/// Clients know only primaries with slots, and the node that lists the keys may lead no partition. It gets slot 0,
+/// whose primary redis-py uses by default.
 fn give_each_a_slot(primaries: &mut [RedisClusterNode]) {
     let lowest = primaries[1..].iter_mut().flat_map(|it| &mut it.slots).find(|it| it.start == 0);
     if let Some(slots) = lowest {

@@ -333,8 +333,8 @@ impl TrackingOptions {
     }
 }
 
-// Tracker: what the clients of one node may have cached of one store. It follows the changed keys of each partition. When
-// it may have missed one, all its clients are told to forget all.
+// Tracker: what the clients of one node may have cached of one store. It follows the changed keys of each partition.
+// When it may have missed one, all its clients get a full invalidation.
 
 /// Most bytes of the keys that a tracker remembers. Above it, keys are invalidated to make room.
 const TRACKED_BYTES_MAX: usize = 64 << 20;

@@ -30,7 +30,7 @@ pub(crate) const FOLDER: &str = "identities/day=1970-01-01/";
 
 pub(crate) const COLUMNS: &[(&str, ColumnType)] = &[("id", Text), ("linked_id", Text)];
 
-/// The event that asks for an erasure. It becomes a link from its own id, which the upkeep finds.
+/// The event that requests an erasure. It becomes a link from its own id, which the upkeep finds.
 const ERASURE: &str = "person.erased";
 
 /// Most links that an erasure follows from the id that it begins with: to the person as `persons.sql` does, and back.
@@ -120,7 +120,7 @@ fn link(row: &[Cell]) -> Option<Row> {
     is_link.then(|| vec![Cell::Text(from), Cell::Text(to)])
 }
 
-/// Whether a link asks for the erasure of its person.
+/// Whether a link requests the erasure of its person.
 pub(crate) fn is_erasure(link: &[Cell]) -> bool {
     id_of(link).starts_with(OWN_IDS)
 }
@@ -128,7 +128,7 @@ pub(crate) fn is_erasure(link: &[Cell]) -> bool {
 /// The ids of products that an upkeep erases.
 #[derive(Default)]
 pub(crate) struct ErasedIds {
-    /// All ids of the persons whose erasure the operator has asked for.
+    /// All ids of the persons whose erasure the operator has requested.
     pub(crate) persons: BTreeSet<String>,
     /// The ids that link to a deleted account. Anyone can make such a link, so only their anonymous events go.
     pub(crate) devices: BTreeSet<String>,
@@ -184,7 +184,7 @@ fn is_distinct(id: &str) -> bool {
 
 // Deleted accounts, as this node knows them. Their ids are in no row that is written.
 
-/// The first so many deleted accounts.
+/// The first `count` deleted accounts.
 #[derive(Clone, Default)]
 pub(crate) struct ErasedAccountCache {
     pub(crate) count: u64,
@@ -195,7 +195,7 @@ pub(crate) struct ErasedAccountCache {
 pub(crate) type ErasedCache = Shared<Arc<ErasedAccountCache>>;
 
 impl ErasedAccountCache {
-    /// Whether this is the id of one of them. In another spelling it is a product's id, which can link to anybody.
+    /// Whether this is the id of one of them. In another spelling it is a product's id, which can link to any person.
     pub(crate) fn has(&self, id: &str) -> bool {
         self.users.contains(id.as_bytes())
     }

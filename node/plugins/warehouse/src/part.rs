@@ -42,7 +42,8 @@ const CONSUME_SECONDS_MAX: u32 = 5;
 /// Pauses between loads after which a node notes its latency, and removes the copies of files that are gone.
 const SLOW_LOADS: u32 = 5;
 
-/// For so long after the warehouse is turned on or the node starts, no pause is longer than that between early runs of reports.
+/// For this long after the warehouse is turned on or the node starts, no pause is longer than that between early runs
+/// of reports.
 const WARM_UP: Duration = Duration::from_mins(10);
 
 /// Requests of a node that are inflated and parsed at once.

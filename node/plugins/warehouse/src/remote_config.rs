@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 
 use crate::capture::for_any_site;
 
-/// The client that asks.
+/// The client library that sends the request.
 enum AnalyticsLibrary {
     Posthog,
     Segment,

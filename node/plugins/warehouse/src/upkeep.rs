@@ -90,8 +90,8 @@ pub(crate) async fn last_erasure(bucket: &WarehouseBucket<'_>) -> Result<u64, Pr
     Ok(bucket.page(ERASURE_MARK, None).await?.objects.first().map_or(0, |it| it.modified_at.0))
 }
 
-/// Results outlive their snapshots, and are then not computed again. So handles leave their `folders` first, while the other
-/// files tell which.
+/// Results outlive their snapshots, and are then not computed again. So handles leave their `folders` first, while the
+/// other files still identify them.
 async fn erase_handles(
     bucket: &WarehouseBucket<'_>,
     files: &[DayFile],

@@ -78,7 +78,8 @@ pub(super) struct ReplicaScan<'a> {
 }
 
 impl<'a> RecoverySurvey<'a> {
-    /// Reads all rows, and looks for their blobs. `config` has the settings of the old cluster. It blocks its thread.
+    /// Reads all rows, and checks that their blobs exist. `config` has the settings of the old cluster. It blocks its
+    /// thread.
     ///
     /// Damage is reported, and is not an error.
     pub async fn take(

@@ -10,8 +10,8 @@ use serde_json::{Map, Value, json};
 use crate::plugin::RECOVERED_MAX;
 use crate::socket;
 
-/// Describes the channels of services and the status channel. What their schemas refer to is left
-/// with `generator`.
+/// Describes the channels of services and the status channel. The definitions that their schemas refer to stay in
+/// `generator`.
 pub(crate) fn described(
     channels: &[ChannelType],
     status: Option<&StatusChannel>,

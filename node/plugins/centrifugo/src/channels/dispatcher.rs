@@ -37,7 +37,7 @@ pub(super) const TASKS: &str = "channels";
 /// Most topics of a batch: a larger one would keep its thread from other tasks, and leave other threads idle.
 const BATCH_TOPICS_MAX: usize = 256;
 
-/// Fewest members for which a topic pauses after a push. Writing to so many sockets takes about a millisecond.
+/// Fewest members for which a topic pauses after a push. Writing to this many sockets takes about a millisecond.
 const PAUSE_MEMBERS_MIN: usize = 200;
 
 /// Pause for each member: the time of one write to a socket, and as long again.
@@ -178,7 +178,7 @@ impl ItemDispatcher {
         run_all(groups).await;
     }
 
-    /// Publishes to topics that have the same items, with one question for the readers who differ. Whatever else a topic
+    /// Publishes to topics that have the same items, with one query for the readers who differ. Whatever else a topic
     /// needs is rendered for it alone, so that it waits for no shard of another topic's reader.
     async fn publish_group(
         &self,

@@ -65,8 +65,7 @@ pub(crate) struct ChannelHistoryPage {
 pub(crate) struct ChannelSubscription {
     /// The subscription lasts as long as this is kept.
     pub(crate) membership: TopicMembership,
-    /// Items behind this position come to the outbox. None: the channel has no items, but says how
-    /// something is now.
+    /// Items after this position go to the outbox. None: the channel has no items, and only publishes its current state.
     pub(crate) position: Option<Offset>,
 }
 
@@ -260,7 +259,7 @@ impl ChannelHub {
         range.map(|it| it.first).map_err(|_problem| SubscribeError::Unavailable)
     }
 
-    /// Reads items of a channel from one on, up to one and at most so many.
+    /// Reads items of a channel from one on, up to one and at most this many.
     pub(crate) async fn past(
         &self,
         found: &ResolvedChannel,
@@ -374,13 +373,13 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// subscribers.
 const ASK_MAX: Duration = Duration::from_secs(2);
 
-/// Subscribers that are asked about at the same time.
+/// Most subscribers that are authorized concurrently.
 const AT_ONCE: usize = 1_024;
 
 /// Grace period of a subscription that cannot be verified: longer than a shard is usually without a leader.
 const UNVERIFIED_MAX: Duration = Duration::from_secs(5);
 
-/// Asks a service who may follow the channel of one entity.
+/// Checks with a service whether a client may follow the channel of one entity.
 #[derive(Debug)]
 pub(super) struct Authorizer {
     pub(super) driver: Driver,
@@ -467,12 +466,11 @@ pub(crate) struct ClientPosition {
     pub(crate) epoch: String,
     /// Offset of the last item received.
     pub(crate) offset: Offset,
-    /// Whether the client wants nothing where it cannot have all that came since: it has another way to
-    /// begin.
+    /// Whether the client wants no items unless it can recover all that it has missed: it has another way to resync.
     pub(crate) is_needed: bool,
 }
 
-/// The bit of `flag` that says so.
+/// The bit of `flag` that requests this.
 const REJECT_UNRECOVERED: i64 = 2;
 
 impl ChannelHistoryQuery {

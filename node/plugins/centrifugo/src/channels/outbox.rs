@@ -100,7 +100,7 @@ impl QueuedPushes {
         );
     }
 
-    /// Drops what a push stands in for.
+    /// Drops the queued pushes that this one supersedes.
     fn make_way(&mut self, push: &ChannelPush) {
         let ChannelPush::State(line) = push else { return };
         let is_old =
@@ -177,7 +177,7 @@ mod tests {
 
     const DATA_BYTES: usize = 100;
 
-    /// An item with so many bytes of data.
+    /// An item with this many bytes of data.
     fn item(offset: u64) -> ChannelPush {
         let data = serde_json::value::to_raw_value(&"x".repeat(DATA_BYTES)).expect("it is JSON");
         ChannelPush::Item(Publication::new(Offset(offset), data).line(&"c".into()).into())

@@ -90,7 +90,7 @@ impl Publication {
         }
     }
 
-    /// An item of a channel in a namespace. What cannot be read is shown as `null`, as services do.
+    /// An item of a channel in a namespace. An unreadable item is shown as `null`, as services do.
     pub(super) fn stored(offset: Offset, item: &[u8]) -> Self {
         let Ok(ChannelPublication { data, tags, publisher }) = Data::decode(item) else {
             return Self::new(offset, Box::<RawValue>::default());

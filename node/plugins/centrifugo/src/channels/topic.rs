@@ -193,7 +193,7 @@ impl ChannelTopic {
         });
     }
 
-    /// Nothing is heard of the channel here. Connections that follow it end, and their clients look for
+    /// Handles a channel whose shard is silent on this node. Connections that follow it end, and their clients look for
     /// another node; those that are about to follow it learn that it cannot be read now.
     pub(super) fn silence(&self) {
         self.state.with(|state| {
@@ -337,7 +337,7 @@ pub(super) struct PublicationRenderer {
     driver: Driver,
 }
 
-/// What is known of a topic's items from rendering them together with those of other topics.
+/// Results for a topic's items from rendering them together with those of other topics.
 #[derive(Default)]
 pub(super) struct SharedRendering<'a> {
     /// The common JSON of each item.
@@ -374,14 +374,14 @@ impl PublicationRenderer {
         if differing.as_deref().unwrap_or(readers).is_empty() {
             return Some((common, BTreeMap::new()));
         }
-        // Only the first attempt relies on what is known: access may change before the next.
+        // Only the first attempt relies on the shared rendering: access may change before the next.
         let attempt = || self.show_differing(channel, items, readers, differing.take());
         let own = Box::pin(retry(topic, attempt)).await?.into_iter();
         let own = own.map(|(reader, shown)| (reader, shown.into_iter().map(push).collect()));
         Some((common, own.collect()))
     }
 
-    /// Shows items of one channel, for an account or for everybody.
+    /// Shows items of one channel, for an account or for all readers.
     pub(super) async fn show(
         &self,
         channel: &ChannelType,
@@ -410,8 +410,8 @@ impl PublicationRenderer {
         items.iter().map(|it| shown.get(distinct.binary_search(it).ok()?).cloned()).collect()
     }
 
-    /// The readers who do not get what everybody gets. The items are consecutive ones of one stream, which a channel
-    /// may rely on.
+    /// The readers that need their own rendering. The items are consecutive ones of one stream, which a channel may
+    /// rely on.
     pub(super) async fn differing(
         &self,
         channel: &ChannelType,
@@ -429,7 +429,7 @@ impl PublicationRenderer {
         Ok(differing)
     }
 
-    /// Shows live items for each of the readers who differ. The channel is asked for them unless they are `known`.
+    /// Shows live items for each of the readers who differ. The channel is queried for them unless they are `known`.
     async fn show_differing(
         &self,
         channel: &ChannelType,

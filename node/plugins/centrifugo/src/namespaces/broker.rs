@@ -298,7 +298,7 @@ impl Namespace {
         self.history_size > 0
     }
 
-    /// Whether subscribers may ask for Fossil deltas.
+    /// Whether subscribers may request Fossil deltas.
     pub(crate) fn has_deltas(&self) -> bool {
         self.allowed_delta_types.contains(&DeltaType::Fossil)
     }
@@ -697,7 +697,7 @@ struct RealtimeTokenPayload {
     iss: Option<String>,
     nbf: Option<f64>,
     exp: Option<f64>,
-    /// When what it allows ends, if not with `exp`. 0: never.
+    /// When its permissions expire, if not with `exp`. 0: never.
     expire_at: Option<f64>,
     info: Option<Box<RawValue>>,
     b64info: Option<String>,

@@ -21,7 +21,7 @@ use crate::channels::{ChannelPush, OutboxClosed, SendQueue};
 /// The mailbox for orders. `/emulation` reaches only those whose names begin with the number of a node.
 const MAILBOX: &str = "orders";
 
-/// A node that has been silent for so long is dead, or has ended the connections of its subscribers by itself, unless
+/// A node that has been silent for this long is dead, or has ended the connections of its subscribers by itself, unless
 /// it holds every group alone.
 const GONE_AFTER: Duration = Duration::from_secs(10);
 

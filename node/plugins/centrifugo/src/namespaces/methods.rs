@@ -83,7 +83,7 @@ struct Fields {
     disconnect: Option<Close>,
     label_filter: Option<IgnoredAny>,
     all_users: Option<bool>,
-    /// Subscribers that ask for patches get them in any case.
+    /// Subscribers that request patches get them in any case.
     #[serde(default, rename = "delta")]
     _delta: IgnoredAny,
     /// Only meaningful with a `version`, which is refused.

@@ -61,7 +61,7 @@ pub(super) enum ClientCommand {
         /// As in `Connect`.
         token: String,
     },
-    /// Whether the server is there.
+    /// Checks that the server is alive.
     Ping {
         id: u64,
     },
@@ -99,7 +99,7 @@ impl RpcData {
     }
 }
 
-/// A subscription that a client asks for.
+/// A client's subscribe request.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Subscribe {
     pub(super) channel: String,
@@ -234,7 +234,7 @@ fn published(line: &[u8]) -> Vec<u8> {
     data.map_or_else(Vec::new, |it| it.get().into())
 }
 
-/// The position to recover from, if the client asks for recovery.
+/// The position to recover from, if the client requests recovery.
 fn recovery(fields: &mut Map<String, Value>) -> Option<ClientPosition> {
     flag(fields, "recover").then(|| position(fields))
 }

@@ -8,7 +8,7 @@ use tokio_tungstenite::tungstenite::error::{Error as Broken, ProtocolError};
 use crate::channels::OutboxClosed;
 use crate::channels::hub::FORCE_DISCONNECT;
 
-/// A close code and its reason. Codes from 3000 to 3499 ask the client to reconnect.
+/// A close code and its reason. Codes from 3000 to 3499 make the client reconnect.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Disconnect {
     pub(super) code: u16,
@@ -58,16 +58,16 @@ pub(super) const SHUTDOWN: Disconnect = Disconnect::new(3001, "shutdown");
 /// The token could not be verified now.
 pub(super) const NOT_NOW: Disconnect = Disconnect::new(3004, "internal server error");
 
-/// The session of the token is over: the client comes back, with another one if it can get one.
+/// The session of the token has expired: the client reconnects, with another token if it can get one.
 pub(super) const EXPIRED: Disconnect = Disconnect::new(3005, "connection expired");
 
 /// The client has not read what it was sent.
 pub(super) const SLOW: Disconnect = Disconnect::new(3008, "slow");
 
-/// Another node may hear of what the client follows; this one does not.
+/// This node gets no updates of the client's channels; another node may.
 pub(super) const SILENT: Disconnect = Disconnect::new(3010, "insufficient state");
 
-/// A refreshed token names other channels than the one before: the client comes back, and gets those.
+/// A refreshed token names other channels than the one before: the client reconnects, and gets those.
 pub(super) const OTHER_CHANNELS: Disconnect = Disconnect::new(3010, "insufficient state");
 
 /// The client has not answered a ping.

@@ -50,7 +50,7 @@ impl ConnectionIdentity {
     }
 }
 
-/// When what a token allows ends, if it is not refreshed.
+/// When the permissions of a token expire, unless it is refreshed.
 pub(super) fn ends_at(realtime: &RealtimeState, ttl_seconds: Option<u32>) -> Option<Instant> {
     ttl_seconds.map(|it| Instant::now() + Duration::from_secs(it.into()) + realtime.broker.grace())
 }

@@ -255,7 +255,7 @@ pub(super) struct UnsubscribePush {
     pub(super) reason: String,
 }
 
-/// A connection ends that has no other way to say why.
+/// The end of a connection whose transport has no close frame for the reason.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct DisconnectPush {
     #[prost(uint32, tag = "1")]

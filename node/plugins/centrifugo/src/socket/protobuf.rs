@@ -257,7 +257,7 @@ mod tests {
         digits.as_bytes().chunks(2).map(digit).collect()
     }
 
-    /// Everything that is said in a frame.
+    /// All commands of a frame.
     fn commands(frame: &[u8]) -> Vec<ClientCommand> {
         let (mut rest, mut all) = (frame, Vec::new());
         while !rest.is_empty() {

@@ -21,7 +21,7 @@ use crate::channels::{HistoryPage, presence_json};
 /// A message to a client. The reply to a command has its id.
 #[derive(Debug)]
 pub(super) enum Reply {
-    /// Asks whether the client is still there.
+    /// Checks that the client is still there.
     Ping,
     /// Reply to `connect`.
     Connected { id: u64, result: Box<Connected> },
@@ -49,7 +49,7 @@ pub(super) enum Reply {
     Refused { id: u64, error: Error },
     /// The server ends a subscription. From code 2500 on the client begins it again, from where it was.
     Removed { channel: String, why: Code },
-    /// The connection ends, and has no other way to say why.
+    /// The end of a connection whose transport has no close frame for the reason.
     Ended(Disconnect),
 }
 

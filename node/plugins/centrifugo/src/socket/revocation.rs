@@ -80,7 +80,7 @@ impl RevocationWatcher {
         RevocationGuard { list: self.clone(), number }
     }
 
-    /// Looks at all tokens now and then and when the keyring changes, as long as there are any.
+    /// Rechecks all tokens periodically and when the keyring changes, as long as there are any.
     async fn keep(self) {
         let mut changed = self.0.authenticator.keys.changed();
         loop {

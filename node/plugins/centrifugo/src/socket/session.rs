@@ -1,4 +1,4 @@
-//! Session: one connection, from its first frame to its last. What its commands do is in `requests`.
+//! Session: one connection, from its first frame to its last. Its commands are handled in `requests`.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -63,7 +63,7 @@ pub(super) struct RealtimeSession {
     peer: Peer,
     pub(super) visitor: Visitor,
     pub(super) cookie: Option<String>,
-    /// Names it where its client says something, if that is elsewhere.
+    /// The id under which the client sends commands, if those arrive on another connection.
     pub(super) name: Option<Box<str>>,
     /// The client, once it has identified itself.
     pub(super) client: Option<SocketClient>,
@@ -117,7 +117,7 @@ struct SessionWaits<'a, F> {
 }
 
 impl RealtimeSession {
-    /// A connection that begins. The token in the cookie of a browser counts if the client says none.
+    /// A new connection. The token in the cookie of a browser counts if the client sends none.
     pub(super) fn new(
         realtime: Arc<RealtimeState>,
         connection: Arc<Connection>,
@@ -150,7 +150,8 @@ impl RealtimeSession {
         }
     }
 
-    /// Starts its task. A panic closes the connection without a word: the client reconnects, and recovers its channels.
+    /// Starts its task. A panic closes the connection without a close frame: the client reconnects, and recovers its
+    /// channels.
     pub(super) fn start(mut self, wire: SessionTransport) {
         let client = self.realtime.gateway.client.clone();
         // An async function that took the session by value would have room for it twice.
@@ -298,14 +299,14 @@ impl RealtimeSession {
         Ok(())
     }
 
-    /// A channel is followed, or is not; what was held back comes behind the reply.
+    /// Completes a subscription, successful or not. The pushes that were held back follow the reply.
     fn joined(
         &mut self,
         joined: SessionSubscribeResult,
         replies: &mut ReplyFrame,
     ) -> Result<(), Disconnect> {
         let SessionSubscribeResult { channel, number, begun } = joined;
-        // The client may have left it meanwhile, and come back.
+        // The client may have unsubscribed and resubscribed meanwhile.
         let current = self.subscriptions.get(&channel);
         if !matches!(current, Some(ClientSubscription::Joining { number: it, .. }) if *it == number)
         {
@@ -327,7 +328,7 @@ impl RealtimeSession {
         left
     }
 
-    /// Adds what is to be sent of what was pushed.
+    /// Appends the pushes that are to be sent.
     fn pushed(
         &mut self,
         pushes: Vec<ChannelPush>,
@@ -377,9 +378,9 @@ pub(super) enum Heartbeat {
         /// When it is pinged next.
         ping_at: Instant,
     },
-    /// The client was pinged, and has said nothing since.
+    /// The client was pinged, and has sent nothing since.
     Pinged {
-        /// When it has to have said something.
+        /// The deadline for its next message.
         until: Instant,
         /// When it is pinged next.
         ping_at: Instant,
@@ -396,7 +397,7 @@ impl Heartbeat {
         *self = Self::Alive { ping_at: Instant::now() + PING_PERIOD };
     }
 
-    /// The client has said something, which answers a ping as well.
+    /// Notes a message from the client, which also counts as a pong.
     pub(super) fn heard(&mut self) {
         if let Self::Pinged { ping_at, .. } = *self {
             *self = Self::Alive { ping_at };
@@ -426,7 +427,7 @@ impl Heartbeat {
 }
 
 impl RealtimeSession {
-    /// Does what a frame says, and adds what is to be said at once.
+    /// Executes the commands of a frame, and appends the immediate replies.
     pub(super) async fn heard(
         &mut self,
         input: FrameCommands<'_>,

@@ -1,5 +1,5 @@
-//! Streams, for clients whose network blocks `WebSocket`: what the server says is a response that does not end, as
-//! lines, messages or server-sent events. What the client says comes to a mailbox (see `emulation`).
+//! Streams, for clients whose network blocks `WebSocket`: the server's output is an endless response, as lines,
+//! messages or server-sent events. The client's commands go to a mailbox (see `emulation`).
 
 use std::convert::Infallible;
 use std::pin::pin;
@@ -130,7 +130,7 @@ fn is_binary(headers: &HeaderMap) -> bool {
     headers.get(header::CONTENT_TYPE).is_some_and(|it| it == BINARY)
 }
 
-/// Begins a session whose client has said something.
+/// Begins a session with the first commands of its client.
 fn open(
     realtime: Arc<RealtimeState>,
     request: AdapterRequest,
@@ -190,7 +190,7 @@ impl StreamFormat {
 }
 
 impl HttpStreamTransport {
-    /// Names the session where its client says something.
+    /// The id under which the client sends commands to this session.
     pub(super) fn name(&self) -> &str {
         &self.name
     }
@@ -207,12 +207,10 @@ impl HttpStreamTransport {
         self.input.poll_next_unpin(cx)
     }
 
-    /// As [`SessionTransport::send`].
     pub(super) async fn send(&mut self, frame: ReplyFrame) -> Result<FrameSendResult, Disconnect> {
         write(pin!(self.sender.send(self.form.write(frame)))).await
     }
 
-    /// As [`SessionTransport::end`].
     pub(super) async fn end(mut self: Box<Self>, why: Disconnect, until: Instant) {
         let mut farewell = self.encoding().frame();
         farewell.add(Reply::Ended(why));

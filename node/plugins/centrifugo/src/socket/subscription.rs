@@ -62,7 +62,7 @@ pub(super) struct BufferedPushes {
 #[derive(Debug)]
 pub(super) struct SubscriptionStart {
     pub(super) membership: TopicMembership,
-    /// None: the channel has no items, but says how something is now.
+    /// None: the channel has no items, and only publishes its current state.
     pub(super) place: Option<SubscriptionCursor>,
 }
 
@@ -70,7 +70,7 @@ pub(super) struct SubscriptionStart {
 #[derive(Debug)]
 pub(super) struct SubscriptionCursor {
     pub(super) epoch: String,
-    /// Items behind it are still to come.
+    /// Items after this position are still to be sent.
     pub(super) position: Offset,
     /// The client's position before `publications`. It stores this at once: with a later one it
     /// would lose them if the connection ended meanwhile.
@@ -94,8 +94,7 @@ pub(super) enum PushAction {
 }
 
 impl BufferedPushes {
-    /// Holds back what has room. Where something has none, the client has to begin again once it has its
-    /// reply.
+    /// Buffers a push if there is room. After an overflow the client has to resubscribe once it has its reply.
     fn push(&mut self, push: ChannelPush, room: &mut usize) {
         let bytes = push.bytes();
         if bytes <= *room {
@@ -164,7 +163,7 @@ impl ClientSubscription {
     }
 }
 
-/// Follows a channel, and reads what came since the client was here.
+/// Subscribes to a channel, and reads the items that the client has missed.
 pub(super) async fn begin(
     hub: &ChannelHub,
     channel: &str,
@@ -172,7 +171,7 @@ pub(super) async fn begin(
     outbox: &Arc<SendQueue>,
     since: Option<ClientPosition>,
 ) -> Result<SubscriptionStart, Code> {
-    // First of all: what comes while the past is read is not missed.
+    // Subscribe first, so that no item is missed while the history is read.
     let ChannelSubscription { membership, position } = hub.follow(channel, found, outbox).await?;
     let Some(position) = position else { return Ok(SubscriptionStart { membership, place: None }) };
     if probe::buggify!(PastLate) {

@@ -151,8 +151,7 @@ fn poll_receive(
 
 pub(crate) const PATH: &str = "/connection/websocket";
 
-/// Requests of one connection that are served at the same time. While there are so many nothing more
-/// is read from it.
+/// Requests of one connection that are served at the same time. At this limit, reading from it pauses.
 pub(super) const RPCS_MAX: usize = 1_024;
 
 /// Most channels that one connection follows.
@@ -161,7 +160,7 @@ pub(super) const SUBSCRIPTIONS_MAX: usize = 128;
 /// Bytes of such requests. While there are more nothing is read.
 pub(super) const RPC_BYTES: usize = 1024 * 1024;
 
-/// Bytes of replies that are sent as one frame, if there are so many.
+/// Bytes of replies that are sent as one frame, if that many are queued.
 pub(super) const FRAME_BYTES: usize = 16 * 1024;
 
 /// Size of a connection's read buffer, in bytes.

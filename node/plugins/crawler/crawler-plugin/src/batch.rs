@@ -34,7 +34,7 @@ use web_pages::{Robots, Warc, WebPage, is_trap, normalize, pattern};
 
 use crate::fetcher::{BODY_BYTES_MAX, FetchedResponse, Fetcher, REDIRECTS_MAX};
 
-/// After this time a batch asks for no further page.
+/// After this time a batch fetches no further page.
 const BATCH_MAX: Duration = Duration::from_secs(30);
 
 /// A batch also ends at this many bytes of bodies or of texts.
@@ -196,7 +196,7 @@ impl CrawlBatch<'_> {
         Ok(Ok(()))
     }
 
-    /// Asks after the pause. A host that is overloaded, or does not answer, ends the batch.
+    /// Fetches a URL after the pause. A host that is overloaded, or does not answer, ends the batch.
     pub(crate) async fn get(
         &mut self,
         url: &str,
@@ -321,7 +321,7 @@ impl WarcBatch {
     }
 }
 
-/// Why the owner of a crawl's archive may store nothing, if so. Storage does not ask: the job acts as the operator.
+/// Why the owner of a crawl's archive may store nothing, if so. Storage does not check that: the job acts as the operator.
 async fn owner_refusal(
     cx: &RequestContext,
     settings: &CrawlSettings,
@@ -773,7 +773,7 @@ const FILE_BYTES_MAX: usize = 512 << 10;
 /// Most of its sitemaps that are read.
 const SITEMAPS_MAX: usize = 50;
 
-/// Longest `Crawl-delay`. A host that asks for more is not crawled.
+/// Longest `Crawl-delay`. A host that demands more is not crawled.
 const DELAY_MAX: Duration = Duration::from_mins(10);
 
 impl CrawlBatch<'_> {

@@ -1,4 +1,4 @@
-//! What is extracted from a document, and the cleaning of its text.
+//! The content extracted from a document, and the cleaning of its text.
 
 use std::borrow::Cow;
 
@@ -27,7 +27,7 @@ pub struct WebPage {
     pub description: String,
     /// From Open Graph, a Twitter card, JSON-LD or `image_src`.
     pub picture: Option<String>,
-    /// The visible text, without navigation if the markup tells, cut at [`TEXT_BYTES_MAX`].
+    /// The visible text, without navigation if the markup identifies it, cut at [`TEXT_BYTES_MAX`].
     pub text: String,
     /// The links that may be followed, each once, in document order, at most [`LINKS_MAX`].
     pub links: Vec<String>,

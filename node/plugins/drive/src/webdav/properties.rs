@@ -100,7 +100,7 @@ impl DavRequest {
         Ok(xml::document(StatusCode::MULTI_STATUS, "multistatus", &about(&href, &result)))
     }
 
-    /// The question for the first page of the folder at its path.
+    /// The query for the first page of the folder at its path.
     pub(super) fn listing(&self, is_recursive: bool) -> ListDriveEntries {
         ListDriveEntries {
             share: self.session.share,

@@ -29,7 +29,7 @@ use crate::webdav::xml;
 /// The method is unknown, or not for this kind of entry.
 const METHOD: ProblemClass = ProblemClass { status: 405, code: "method_not_allowed" };
 
-/// A name is stored composed and asked for decomposed, or the other way round.
+/// A name is stored composed and requested decomposed, or the other way round.
 const OTHER_FORM: ProblemClass = ProblemClass { status: 409, code: "drive_unicode_form" };
 
 /// Prefixes of Finder's `User-Agent`.
@@ -48,7 +48,7 @@ const METHODS: &str =
 const ENCODED: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');
 
-/// A request that was let in, with what is at its path.
+/// An admitted request, with the entry at its path.
 pub(super) struct DavRequest {
     pub(super) request: AdapterRequest,
     pub(super) session: Arc<DriveSession>,
@@ -61,7 +61,7 @@ pub(super) struct DavRequest {
 }
 
 pub(crate) fn is_webdav(head: &Parts) -> bool {
-    // Windows asks the root of a server whether it speaks the protocol.
+    // Windows probes the root of a server for support of the protocol.
     matches!(head.uri.path().split('/').nth(1), Some(OWN | SHARED))
         || (head.method == Method::OPTIONS && head.uri.path() == "/")
 }
@@ -102,7 +102,7 @@ impl DavRequest {
         let login = DriveCredentials::of_webdav(&request.head.headers, intent)?;
         let pass = login.enter(&request, Access::Account, &stores.objects).await?;
         let (share, path) = address(request.head.uri.path()).map_err(|problem| {
-            // A name that cannot be created does not exist. Finder asks for `Icon\r` in every folder.
+            // A name that cannot be created does not exist. Finder requests `Icon\r` in every folder.
             if problem.class == BAD_REQUEST && !creates {
                 DriveError::Unknown.problem()
             } else {
@@ -296,7 +296,7 @@ impl DavRequest {
             // A new name in a locked folder needs the token of the folder.
             let folder =
                 path.split().filter(|_| entry.is_none()).map_or_else(|| path.clone(), |it| it.0);
-            // webdavclient3 sends its token with every request, also when it looks at other paths before a write.
+            // webdavclient3 sends its token with every request, also when it reads other paths before a write.
             let is_probe = is_read && resource.is_none();
             let mut is_true = true;
             for (wanted, term) in terms {
@@ -557,7 +557,7 @@ impl DavRequest {
     }
 }
 
-/// Whether a `lockinfo` asks for a shared lock, and its owner.
+/// Whether a `lockinfo` requests a shared lock, and its owner.
 fn read_lock(body: &[u8]) -> Result<(bool, String), Problem> {
     let document = xml::parse(body, "lockinfo")?;
     let root = document.root_element();

@@ -56,7 +56,7 @@ impl AcmeAuthority {
         Self { retry_at: Arc::default(), ..self.clone() }
     }
 
-    /// The end of the pause that a refusal or renewal information has asked for.
+    /// The end of the pause that a refusal or renewal information has demanded.
     pub(crate) fn retry_at(&self) -> Option<Time> {
         self.retry_at.with(|it| *it)
     }

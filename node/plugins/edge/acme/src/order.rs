@@ -1,4 +1,4 @@
-//! The job that orders a certificate. The challenge goes to all nodes, because the authority may ask any.
+//! The job that orders a certificate. The challenge goes to all nodes, because the authority may contact any.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Stdio;
@@ -222,7 +222,8 @@ const CHECK_PERIOD_MAX: Duration = Duration::from_hours(24);
 /// Pause after a failed request to the authority.
 const RETRY: Duration = Duration::from_mins(30);
 
-/// The catalog decides by its own clock whether a renewal is due. A node asks for all that are this near.
+/// The catalog decides by its own clock whether a renewal is due. A node requests all renewals that are due within this
+/// margin.
 const SKEW_MAX: Duration = Duration::from_hours(1);
 
 /// State shared by the background tasks.

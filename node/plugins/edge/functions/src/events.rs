@@ -29,7 +29,7 @@ const PERIOD: Duration = Duration::from_millis(250);
 /// Poll interval for a first subscription. No event is lost meanwhile.
 const IDLE_PERIOD: Duration = Duration::from_secs(2);
 
-/// For so long an event that is read again makes no second job.
+/// For this long an event that is read again makes no second job.
 const UNIQUE_SECONDS: u32 = 600;
 
 /// A call that starts later than this after its event checks that the event is not erased.
@@ -60,7 +60,7 @@ struct EventCall {
     at: Time,
 }
 
-/// Returns the call that a job stands for, or none if its event has been erased.
+/// Returns the call of a job, or none if its event has been erased.
 pub(crate) async fn read_call(client: &Client, job: &Job) -> Result<Option<FunctionJob>, Failure> {
     if let Ok(EventCall { function, cause, body, shard, offset, at }) = job.read() {
         // No erasure reaches a job that waits.

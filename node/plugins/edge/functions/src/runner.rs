@@ -421,7 +421,7 @@ impl KvNamespace<'_> {
         self.run(async |cx| delete.run(&cx).await).await
     }
 
-    /// Fills the page from the shorter pages of the store: much code never looks at the cursor.
+    /// Fills the page from the shorter pages of the store: much code never reads the cursor.
     pub(crate) async fn list(
         &self,
         prefix: String,

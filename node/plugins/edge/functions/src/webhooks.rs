@@ -521,7 +521,7 @@ fn signed_request(
         .map_err(|it| it.to_string())
 }
 
-/// The pause that a receiver asks for.
+/// The pause that a receiver requests.
 fn wanted_seconds(response: &Response<Bytes>, now: Time) -> Option<u32> {
     let pause = retry_after(response.headers().get(RETRY_AFTER)?.to_str().ok(), now)?;
     pause.as_secs().min(RETRY_SECONDS_MAX.into()).try_into().ok()

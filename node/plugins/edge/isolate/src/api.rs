@@ -209,7 +209,7 @@ pub type Host =
 /// The reason why a call has failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ScriptFailure {
-    /// The script has thrown, asked for a retry, or awaits a promise that cannot settle.
+    /// The script has thrown, requested a retry, or awaits a promise that cannot settle.
     #[error("{0}")]
     Exception(String),
     /// The call has passed [`Script::cpu_max`].

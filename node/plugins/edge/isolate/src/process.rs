@@ -372,8 +372,8 @@ fn cpu_time(process_id: u32) -> Option<Duration> {
 
 // The node's end of the streamed bodies of one call. `js/bodies.js` is the other end.
 //
-// A worker asks for each chunk that it reads, and waits for a reply to each that it writes. A body that it passes on unread
-// never enters its process, and outlives the call.
+// A worker requests each chunk that it reads, and waits for a reply to each that it writes. A body that it passes on
+// unread never enters its process, and outlives the call.
 
 /// The id of the body of the client's request. That of a response is the id of its host call.
 const REQUEST_ID: u64 = 0;
@@ -402,7 +402,7 @@ struct BodySource {
     length: Option<u64>,
     /// Whether the worker waits for a chunk.
     is_wanted: bool,
-    /// Whether it is a response of which nothing was asked for, and which still holds its connection.
+    /// Whether it is a response of which nothing was read, and which still holds its connection.
     is_unread: bool,
 }
 

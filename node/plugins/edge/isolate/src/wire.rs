@@ -54,13 +54,13 @@ pub(crate) enum OutputFrame {
     Response(Response, BodyTransfer),
     /// A host call, with the id for its reply.
     Host(u64, HostCall, BodyTransfer),
-    /// Asks for the next chunk of a stream. The reply has its id, and is empty at the end.
+    /// Requests the next chunk of a stream. The reply has its id, and is empty at the end.
     Read(u64),
     /// A chunk of a stream, whose reply allows the next. An empty one is the end, and has no reply.
     Write(u64),
     /// Ends a stream of either direction early.
     Cancel(u64),
-    /// Asks for a wake-up after so many milliseconds, in place of any earlier one. A worker blocks only in `read`.
+    /// Requests a wake-up after this many milliseconds, in place of any earlier one. A worker blocks only in `read`.
     Alarm(u32),
     /// A log line of this level. The body is its text.
     Log(String),

@@ -316,7 +316,7 @@ fn subject_of(claims: &Claims) -> [&str; 2] {
     [claims.text("iss").expect("it was verified"), claims.subject()]
 }
 
-/// Encodes a form or a query. Apple asks for `%20` between scopes.
+/// Encodes a form or a query. Apple requests `%20` between scopes.
 fn form(fields: &[(&str, &str)]) -> String {
     Serializer::new(String::new()).extend_pairs(fields).finish().replace('+', "%20")
 }

@@ -52,7 +52,7 @@ impl Provider {
         Ok(it)
     }
 
-    /// The scopes to ask for. Only `openid` is needed; the others give the identity a readable label.
+    /// The scopes to request. Only `openid` is needed; the others give the identity a readable label.
     pub(crate) fn scope(&self, metadata: &Metadata) -> String {
         let mut offered = vec!["openid"];
         offered.extend(["email", "profile"].into_iter().filter(|it| offers(metadata, it)));

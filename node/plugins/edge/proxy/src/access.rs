@@ -42,7 +42,7 @@ const ROLE_MISSING: ProblemClass = ProblemClass { status: 403, code: "role_missi
 
 const ISSUER: ProblemClass = ProblemClass { status: 503, code: "issuer_unavailable" };
 
-/// The client of a request, as far as its route has asked.
+/// The client of a request, as far as its route authenticates it.
 pub(crate) enum ProxyClientIdentity {
     Anonymous,
     Account(Id),

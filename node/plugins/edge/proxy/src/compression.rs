@@ -1,4 +1,4 @@
-//! Compression of responses with gzip. What a server has sent is passed on as soon as that server pauses.
+//! Compression of responses with gzip. Buffered output is flushed as soon as that server pauses.
 
 use std::io::Write;
 use std::mem::take;

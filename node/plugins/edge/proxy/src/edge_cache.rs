@@ -175,7 +175,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// The margin kept free above the configured minimum is that minimum divided by this.
 const MARGIN_DIVISOR: u64 = 4;
 
-/// Deletes files of the cache while fewer than so many bytes are free, and some more, until the node ends.
+/// Deletes files of the cache while fewer than this many bytes are free, and some more, until the node ends.
 async fn keep_free(context: NodeContext, folder: PathBuf, free_bytes_min: u64, cache: HttpCache) {
     let wanted = free_bytes_min + free_bytes_min / MARGIN_DIVISOR;
     loop {
@@ -341,7 +341,7 @@ fn purges(item: &[u8]) -> Vec<Purge> {
 /// their paths.
 pub fn addresses(url: &str) -> Vec<String> {
     let url = url.split('#').next().unwrap_or_default();
-    // Nothing is stored for what is no URL.
+    // An invalid URL has no cache entry.
     let Ok(uri) = url.parse::<Uri>() else { return Vec::new() };
     let path = uri.path_and_query().map_or("/", |it| it.as_str());
     let host = uri.authority().map(|it| host_name(it.as_str()));

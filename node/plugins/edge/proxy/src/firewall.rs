@@ -42,7 +42,7 @@ const UPLOAD_BYTES_MAX: usize = 1 << 30;
 /// Most forwarded requests that wait for their inspection. Further ones are only counted.
 const BACKLOG_MAX: usize = 256;
 
-/// A waiting request takes one more place for each so many bytes of its body, which bounds the backlog to 32 MiB.
+/// A waiting request takes one more place for this many bytes of its body, which bounds the backlog to 32 MiB.
 const PLACE_BYTES: usize = 128 * 1024;
 
 /// Findings that the console shows.

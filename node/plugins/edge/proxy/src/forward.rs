@@ -71,9 +71,9 @@ pub(crate) struct ReverseProxy {
     cache: Arc<EdgeCache>,
     issuers: Issuers,
     pub(crate) firewall: Firewall,
-    /// Those of the settings.
+    /// The upstreams from the settings.
     fixed: Vec<Arc<UpstreamBackend>>,
-    /// Those of operators, by name.
+    /// The upstreams that operators have set, by name.
     backends: Shared<BTreeMap<String, Arc<UpstreamBackend>>>,
     routes: Shared<ProxyRoutingTable>,
 }
@@ -354,8 +354,8 @@ fn check(request: &AdapterRequest) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Sends a request to the version that was chosen. What a canary has not received goes to the stable version, and counts as an
-/// error of the canary.
+/// Sends a request to the version that was chosen. A request that a canary has not received goes to the stable version,
+/// and counts as an error of the canary.
 async fn send(
     route: &CompiledProxyRoute,
     head: &mut Parts,
@@ -428,7 +428,7 @@ const DEPTH_MAX: usize = 32;
 
 const STALLED: ProblemClass = ProblemClass { status: 408, code: "body_timeout" };
 
-/// Applies the rules for requests, and asks for a response that can be rewritten.
+/// Applies the rules for requests, and requests a response that can be rewritten.
 async fn rewrite_request(
     route: &ProxyRoute,
     request: &mut AdapterRequest,

@@ -95,7 +95,7 @@ pub(crate) fn prepare(
     let [address, id] = address_and_id(peer, trace);
     replace_claims(headers, &address);
     let sent_host = headers.remove(HOST);
-    // The server has said already that the body may come.
+    // The node has already sent `100 Continue`.
     headers.remove(EXPECT);
     identity.announce(headers);
     if headers.contains_key(COOKIE) {

@@ -42,7 +42,7 @@ pub(crate) struct CompiledProxyRoute {
 /// Why a request has no route.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum NoRoute {
-    /// It is for roost itself.
+    /// The request is for roost itself.
     Unknown,
     /// A server might read its path as that of another route, which guards something.
     Ambiguous,

@@ -38,9 +38,9 @@ pub struct SpoolSpace {
 
 /// Blocks of a space.
 pub struct SpoolUsage {
-    /// Those that no client holds.
+    /// The blocks that no client holds.
     pub free_blocks: usize,
-    /// Those of each client.
+    /// The blocks that each client holds.
     pub held_blocks: BTreeMap<Network, usize>,
 }
 

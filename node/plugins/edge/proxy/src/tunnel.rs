@@ -18,7 +18,7 @@ use tokio::time::sleep;
 /// The buffer of each direction, in bytes.
 const BUFFER_BYTES: usize = 8 * 1024;
 
-/// Whether headers ask for a WebSocket. No other upgrade passes: one to HTTP/2 would carry requests around the routes.
+/// Whether headers request a WebSocket. No other upgrade passes: one to HTTP/2 would carry requests around the routes.
 pub(crate) fn is_websocket(headers: &HeaderMap) -> bool {
     headers.get(UPGRADE).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"websocket"))
 }

@@ -1,7 +1,7 @@
 //! Check of the blob store and of cold storage: removes what no command has taken, compares bytes with their hashes, and
 //! adds up what the space is taken for.
 //!
-//! Every node asks for one each hour. The queue takes one a day, so one node does it for all.
+//! Every node requests one each hour. The queue takes one a day, so one node does it for all.
 
 use std::io;
 use std::pin::pin;
@@ -25,8 +25,7 @@ use crate::tiering;
 
 const QUEUE: &str = "objects.check";
 
-/// Interval at which a node asks for a check and for moves to cold storage; the first time is soon after its
-/// start.
+/// Interval at which a node requests a check and moves to cold storage; the first time is soon after its start.
 const ASKED_EVERY: Duration = Duration::from_hours(1);
 
 /// Delay before the first request.
@@ -45,7 +44,7 @@ const COMPARED_ONE_OF: u64 = 30;
 /// year.
 const COLD_COMPARED_ONE_OF: u64 = 365;
 
-/// Asks for checks, and for moves to cold storage, for as long as the node runs.
+/// Requests checks, and moves to cold storage, for as long as the node runs.
 pub(crate) async fn ask_for_checks(objects: ObjectClient) {
     let mut pause = ASKED_FIRST;
     loop {

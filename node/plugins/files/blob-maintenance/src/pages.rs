@@ -1,4 +1,4 @@
-//! Blobs of a store in pages, each of one account: that is what storages are asked for.
+//! Blobs of a store in pages, each of one account: a storage is queried one page at a time.
 
 use std::io;
 use std::pin::Pin;

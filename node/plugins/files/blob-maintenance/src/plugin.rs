@@ -336,10 +336,10 @@ impl NodeBlobStores {
 
 // Lost blobs: those that a row refers to, and that a read through this node has found nowhere.
 
-/// Interval between two looks at the blobs that reads have missed.
+/// Poll interval for the blobs that reads have missed.
 const PERIOD: Duration = Duration::from_secs(10);
 
-/// Keeps the list of lost blobs for the node's report. One leaves it when it is deleted, or is there again.
+/// Keeps the list of lost blobs for the node's report. A blob leaves it when it is deleted, or is found again.
 async fn watch(stores: &NodeBlobStores, source: BlobSource) {
     let BlobSource { store, is_referenced } = source;
     loop {
@@ -366,11 +366,11 @@ async fn watch(stores: &NodeBlobStores, source: BlobSource) {
 /// Storages whose blobs are removed at once by a node.
 const AT_ONCE: u32 = 2;
 
-/// Takes the place of [`GRACE`] on a nearly full disk. A command that names a blob which its client has given up is not on
-/// its way for so long; a download of a deleted file may break off.
+/// Takes the place of [`GRACE`] on a nearly full disk. No command that names an abandoned blob stays in flight this
+/// long; a download of a deleted file may break off.
 const GRACE_WHEN_FULL: Duration = Duration::from_secs(15);
 
-/// Shortest pause between two looks for garbage on a nearly full disk.
+/// Shortest pause between two garbage collections on a nearly full disk.
 const ROOM_PERIOD: Duration = Duration::from_secs(2);
 
 /// The worker of [`COLLECT_QUEUE`].
@@ -397,7 +397,7 @@ async fn collect(objects: &ObjectClient, job: &Job) -> Result<(), Failure> {
     }
 }
 
-/// The blobs of a storage that nothing has referred to for so long, or a page of them.
+/// The blobs of a storage that nothing has referred to for this long, or a page of them.
 async fn garbage(
     objects: &ObjectClient,
     storage: StorageId,

@@ -162,7 +162,7 @@ impl NodeBlobStores {
     /// Ends the node of a new cluster whose place has blobs: the daily check would remove them.
     async fn check_unused(&self, place: &BlobStore, setting: &str) -> Result<(), String> {
         let is_new = async || self.registered().await.map(|it| it.is_none());
-        // It asks again, because another node may have registered the place and stored a blob meanwhile.
+        // Check again, because another node may have registered the place and stored a blob meanwhile.
         if is_new().await?
             && place.list(Duration::ZERO).try_next().await.map_err(|it| it.to_string())?.is_some()
             && is_new().await?

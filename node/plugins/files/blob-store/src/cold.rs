@@ -15,11 +15,11 @@ const COLD_ID: &str = "cold-store-id";
 /// Whether a node has the cold storage that belongs to its blob store.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ColdAgreement {
-    /// It has, or there is none.
+    /// The node has the same cold storage, or the store has none.
     Same,
-    /// It has another one.
+    /// The node has another cold storage.
     Other,
-    /// It has none.
+    /// The node has no cold storage.
     Missing,
 }
 

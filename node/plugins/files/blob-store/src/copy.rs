@@ -11,17 +11,17 @@ use object_store::{GetOptions, ObjectStoreExt, PutPayload, WriteMultipart};
 use crate::reader;
 use crate::store::{BlobName, BlobStore, ByteStream};
 
-/// Bytes of one part on its way. What is shorter is stored at once.
+/// Bytes of one part in transfer. A shorter blob is stored in one request.
 pub const PART_BYTES: usize = 8 << 20;
 
-/// Parts on their way at once.
+/// Parts in flight at once.
 const PARTS_AHEAD: usize = 2;
 
 /// The blobs of a cluster, as backups copy them. The part that stores blobs provides it.
 #[derive(Clone)]
 pub struct BlobSource {
     pub store: BlobStore,
-    /// Asks whether a row still refers to a blob.
+    /// Checks whether a row still refers to a blob.
     pub is_referenced: Arc<IsReferenced>,
 }
 

@@ -35,8 +35,8 @@ async fn open(store: &BlobStore, name: BlobName, range: Range<u64>) -> io::Resul
     })
 }
 
-/// A read that asks for the rest when its request breaks off. A request to S3 has a deadline, and a client may read
-/// for much longer.
+/// A read that requests the rest when its request breaks off. A request to S3 has a deadline, and a client may read for
+/// much longer.
 struct ResumableRead {
     store: BlobStore,
     name: BlobName,

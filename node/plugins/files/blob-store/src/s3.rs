@@ -142,7 +142,7 @@ fn with_cause(error: &dyn Error) -> String {
 /// provider of cryptography for TLS, and fail on a system without certificate authorities. This one also trusts
 /// the built-in authorities.
 pub fn s3_client() -> AmazonS3Builder {
-    // An error says that the process has one already.
+    // An error only means that the process has a provider already.
     default_provider().install_default().ok();
     let roots =
         TLS_SERVER_ROOT_CERTS.iter().map(|it| Certificate::from_der(it).expect("it is DER"));
@@ -152,7 +152,7 @@ pub fn s3_client() -> AmazonS3Builder {
 }
 
 /// Gives a client the region and the credentials that the `AWS_` variables of `environment` name: a key, or a web
-/// identity, or the role of a container. With none it asks for the role of the instance.
+/// identity, or the role of a container. With none it requests the role of the instance.
 ///
 /// Other variables, such as the endpoint, are not taken: they may be meant for another of two places.
 fn with_credentials_of(environment: &AmazonS3Builder, client: AmazonS3Builder) -> AmazonS3Builder {
@@ -197,7 +197,7 @@ mod tests {
     #[derive(Default)]
     struct Service {
         objects: BTreeMap<String, Vec<u8>>,
-        /// Of all requests, in lower case.
+        /// The heads of all requests, in lower case.
         heads: Vec<String>,
     }
 
@@ -251,7 +251,7 @@ mod tests {
         stream.write_all(&service.with(|it| it.respond(head, body))).await.unwrap();
     }
 
-    /// A store without a key in its settings. The environment has one, so that no metadata service is asked.
+    /// A store without a key in its settings. The environment has one, so that no metadata service is contacted.
     async fn store(context: &NodeContext, s3: S3Options) -> (BlobStore, Arc<Shared<Service>>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let endpoint = format!("http://{}", listener.local_addr().unwrap());

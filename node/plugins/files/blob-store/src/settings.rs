@@ -33,7 +33,7 @@ pub struct Settings {
     pub place: BlobStoreLocation,
     /// Cold storage. Its settings begin with `cold_`.
     pub cold: BlobStoreLocation,
-    /// Blobs that were not read for so long go there: `cold_after_days`.
+    /// Blobs that were not read for this long go there: `cold_after_days`.
     pub cold_after: Duration,
     /// Most bytes that a node repairs or moves in a second: `repair_mib_per_second`.
     pub repair_bytes_per_second: u64,

@@ -51,7 +51,7 @@ pub struct ColdStorage {
 pub struct BlobReadiness(Option<Arc<dyn Fn() -> Option<String> + Send + Sync>>);
 
 impl BlobReadiness {
-    /// One that asks a function, which must not block.
+    /// One that calls a function, which must not block.
     pub fn new(shortage: impl Fn() -> Option<String> + Send + Sync + 'static) -> Self {
         Self(Some(Arc::new(shortage)))
     }
@@ -70,7 +70,7 @@ pub struct BlobName {
     pub blob: Id,
 }
 
-/// A blob that is there.
+/// An existing blob.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct FoundBlob {
     pub name: BlobName,
@@ -107,7 +107,7 @@ impl fmt::Display for BlobStore {
 }
 
 impl BlobStore {
-    /// A store in a folder that exists. What is written is on the disk before it counts as written.
+    /// A store in a folder that exists. Writes are synced before they return.
     pub fn in_folder(folder: &FolderPath) -> io::Result<Self> {
         let store = LocalFileSystem::new_with_prefix(folder)?.with_fsync(true);
         Ok(Self::new(Arc::new(store), &folder.display().to_string()))
@@ -138,7 +138,7 @@ impl BlobStore {
         self.cold.as_deref()
     }
 
-    /// Names this store: the same for all nodes that use it. The first one that asks draws it.
+    /// Names this store: the same for all nodes that use it. The first caller chooses the id.
     pub async fn identify(&self, drawn: Id) -> io::Result<Id> {
         self.note_once(&Path::from("store-id"), drawn).await
     }

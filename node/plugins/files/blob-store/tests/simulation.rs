@@ -45,7 +45,7 @@ struct State {
     rosters: BTreeMap<u32, Arc<ClusterMetadata>>,
     full: BTreeSet<u32>,
     zones: BTreeMap<u32, String>,
-    /// Of 100 messages.
+    /// Lost messages, per hundred.
     lost: u64,
 }
 
@@ -303,7 +303,7 @@ async fn a_node_with_a_new_disk_is_ready_when_all_blobs_have_their_copies() {
     sleep(30 * SECOND).await;
     world.start(1);
     assert_eq!(world.store(1).shortage(), None, "a restart waits for nothing");
-    // The census does not wait for a blob that is lost for good.
+    // The census does not wait for a blob that is lost permanently.
     (1..=3).for_each(|node| world.flip(node, 0, 3));
     for node in 1..=3 {
         world.state.with(|it| it.full.insert(node));
@@ -463,7 +463,7 @@ async fn two_nodes_that_hand_a_blob_to_each_other_keep_a_copy() {
         let world = World::new("crossing", seed, 1, &[100, 0]);
         world.put(1, 1, 9).await.unwrap();
         world.duplicate(1);
-        // Each believes that it belongs to the other, and then, with its question on the way, to itself.
+        // Each node believes that the copy belongs to the other, and then, with its request in flight, to itself.
         for weights in [[0, 100], [100, 0]] {
             world.tell(1, 1, &weights);
             world.tell(2, 1, &[weights[1], weights[0]]);

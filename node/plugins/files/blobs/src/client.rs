@@ -60,7 +60,7 @@ pub struct ObjectClient {
 /// Content that has been stored, and that no object names yet.
 #[derive(Debug)]
 pub struct StoredContent {
-    /// What a command takes.
+    /// The body as a command takes it.
     pub body: NewBody,
     /// How many bytes there are.
     pub size: u64,
@@ -112,7 +112,7 @@ impl ObjectClient {
         (self.ids)()
     }
 
-    /// Says whether the other nodes could read the blobs that this one stores. It stores none otherwise.
+    /// Returns whether the other nodes could read the blobs that this one stores. It stores none otherwise.
     pub fn set_shared(&self, is_shared: bool) {
         self.is_shared.store(is_shared, Ordering::Relaxed);
     }
@@ -141,7 +141,7 @@ impl ObjectClient {
         self.context().call(&owner, command).await
     }
 
-    /// Asks the storage of an account.
+    /// Queries the storage of an account.
     pub async fn ask<Q: Query<Kind = Storage>>(
         &self,
         owner: StorageId,
@@ -150,7 +150,7 @@ impl ObjectClient {
         self.context().ask(&owner, query).await
     }
 
-    /// Asks the storage of an account as the operator. The answer is at most a second old.
+    /// Queries the storage of an account as the operator. The answer is at most a second old.
     pub async fn ask_recent<Q: Query<Kind = Storage>>(
         &self,
         owner: StorageId,
@@ -378,8 +378,8 @@ pub async fn note_reads(objects: ObjectClient) {
 /// The content of an upload.
 type Pieces<'a> = BoxStream<'a, Result<Bytes, Problem>>;
 
-/// Memory limit for the buffers of all uploads of a node. A permit stands for the buffers of one writer.
-/// An upload that finds none free is spooled to disk and stored from there, so none waits for another client.
+/// Memory limit for the buffers of all uploads of a node. A permit covers the buffers of one writer. An upload that
+/// finds none free is spooled to disk and stored from there, so none waits for another client.
 struct UploadMemory {
     /// Held at the pace of a client, so it is never waited for.
     direct: Semaphore,

@@ -128,7 +128,7 @@ impl FileStorage {
         Ok(size)
     }
 
-    /// Deletes objects of a file, as far as they are there.
+    /// Deletes objects of a file, if they exist.
     pub async fn delete(
         &self,
         of: FileName,
@@ -137,7 +137,7 @@ impl FileStorage {
         self.delete_objects(of.owner, stored.into_iter().map(|it| it.key(of.file))).await
     }
 
-    /// Deletes at most [`DELETED_MAX`] objects by their keys, as far as they are there.
+    /// Deletes at most [`DELETED_MAX`] objects by their keys, if they exist.
     pub async fn delete_objects(
         &self,
         owner: UserId,

@@ -21,7 +21,6 @@ use crate::store::BlobStore;
 /// How long a write waits on a node that has just started and does not know its route yet.
 const ROUTE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// One of the two stores.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum StoreSide {
     /// The disks of the nodes.
@@ -127,8 +126,8 @@ impl ObjectStore for StoreSwitch {
         }))
     }
 
-    /// A blob is in its new store before it leaves the old one, so that one is asked first. The other store is asked
-    /// also without a move: this node may be the last to hear of one.
+    /// A blob is in its new store before it leaves the old one, so that one is read first. The other store is also
+    /// tried without a move: this node may be the last to learn of one.
     async fn get_opts(&self, path: &Path, options: GetOptions) -> Result<GetResult> {
         let unknown = StoreRoute { to: StoreSide::Nodes, is_moving: true };
         let StoreRoute { to, is_moving } = self.route.borrow().unwrap_or(unknown);

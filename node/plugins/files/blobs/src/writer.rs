@@ -13,7 +13,7 @@ use crate::store::{BlobName, BlobStore};
 /// Bytes of one part on its way to the store. Source: S3 takes no less than 5 MiB.
 const PART_BYTES: usize = 8 << 20;
 
-/// Parts on their way at once. The next one is filled only while there are fewer.
+/// Parts in flight at once. The next one is filled only while there are fewer.
 const PARTS_AHEAD: usize = 2;
 
 /// Most bytes that a writer buffers: its parts, and a frame with its compressed form.

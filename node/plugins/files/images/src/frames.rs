@@ -12,10 +12,10 @@ use crate::canvas::Canvas;
 use crate::error::{ANIMATION_PIXELS_MAX, FRAMES_MAX, decoder_limits};
 use crate::{ImageError, InputFormat, container, png};
 
-/// Shortest time that a frame is shown. What claims less gets [`FRAME_LASTS`], as in all browsers.
+/// Shortest time that a frame is shown. A frame that claims less gets [`FRAME_LASTS`], as in all browsers.
 const FRAME_LASTS_MIN: Duration = Duration::from_millis(20);
 
-/// How long a frame is shown that does not say it.
+/// Duration of a frame that declares none.
 const FRAME_LASTS: Duration = Duration::from_millis(100);
 
 /// A frame as it is shown.
@@ -65,8 +65,8 @@ impl AnimationExtent {
     }
 }
 
-/// Follows the blocks of a GIF. What was counted until then is the error of a file that ends early. Source: the
-/// specification of GIF 89a.
+/// Follows the blocks of a GIF. For a truncated file, the error holds the counts so far. Source: the specification of
+/// GIF 89a.
 fn gif(bytes: &[u8], area: u64) -> Result<AnimationExtent, AnimationExtent> {
     let mut extent = AnimationExtent::default();
     let mut at = 13 + table_bytes(*bytes.get(10).ok_or(extent)?);

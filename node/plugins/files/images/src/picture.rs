@@ -83,7 +83,7 @@ pub enum ResizeSpec {
 }
 
 impl<'a> Picture<'a> {
-    /// Reads a picture. What is too large is refused before its pixels are decoded.
+    /// Reads a picture. An oversized one is refused before its pixels are decoded.
     pub fn read(bytes: &'a [u8]) -> Result<Self, ImageError> {
         let format = InputFormat::of(bytes).ok_or(ImageError::Format)?;
         if bytes.len() > FILE_BYTES_MAX {
@@ -173,7 +173,7 @@ impl<'a> Picture<'a> {
         self.render_until(shape, output, &|| false)
     }
 
-    /// Encodes it in a size, unless a deadline passes: `is_late` is asked at the start, and for each frame.
+    /// Encodes it in a size, unless a deadline passes: `is_late` is called at the start, and for each frame.
     pub fn render_until(
         &self,
         shape: ResizeSpec,

@@ -48,7 +48,7 @@ pub(crate) fn header(file: &[u8]) -> Option<DecodeCost> {
     Some(DecodeCost { size, pixel_bits, scratch_bits: pixel_bits, filter_bytes: 0, has_alpha })
 }
 
-/// Whether Exif data says that the colours are Adobe RGB. Cameras say it so, and embed no profile.
+/// Whether Exif data says that the colours are Adobe RGB. Cameras declare it this way, and embed no profile.
 pub(crate) fn is_adobe_rgb(exif: &[u8]) -> bool {
     let rule = || TiffDirectory::first(exif)?.inner(EXIF)?.inner(INTEROPERABILITY)?.value(RULE);
     rule() == Some(*b"R03\0")

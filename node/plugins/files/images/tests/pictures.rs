@@ -1,4 +1,4 @@
-//! Reads pictures that the tests make, and looks at what becomes of them.
+//! Decodes generated pictures, and checks the results.
 
 use std::cell::Cell;
 use std::io::Cursor;

@@ -34,7 +34,7 @@ pub(crate) enum MediaRefusal {
     /// It is in one of them, but its description cannot be read.
     #[error("The file is damaged or incomplete. Upload it once more.")]
     Damaged,
-    /// Its description promises more than there is. In seconds: what there is, and what was promised.
+    /// The file is shorter than it declares. In seconds: the actual and the declared length.
     #[error("The file is incomplete: it ends after {0} of {1} seconds. Upload it once more.")]
     EndsEarly(u64, u64),
     /// It needs more memory than a process gets.
@@ -112,8 +112,8 @@ pub(crate) const DURATION_SECONDS_MAX: u64 = 4 * 60 * 60;
 /// Most tracks of a file. Each takes memory and time before anything is known of it.
 pub(crate) const STREAMS_MAX: usize = 64;
 
-/// Most sound tracks, and most captions, that are reported of a file: one more than a video keeps, which tells it that some
-/// are left out.
+/// Most sound tracks, and most captions, that are reported of a file: one more than a video keeps, so that it can
+/// detect that some are left out.
 pub(crate) const TRACKS_MAX: usize = 9;
 
 /// Longest language of a track, in bytes. Longer ones are none.

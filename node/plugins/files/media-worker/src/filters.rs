@@ -104,7 +104,7 @@ impl FilterChain {
     }
 }
 
-/// The size of a picture with square pixels. It is never made smaller. What the container says of them counts first.
+/// The size of a picture with square pixels. It is never made smaller. The container's aspect ratio takes precedence.
 pub(crate) fn shown_size(frame: &frame::Video, said: Rational) -> (u32, u32) {
     let (width, height) = (frame.width(), frame.height());
     let is_said = |it: &Rational| it.0 > 0 && it.1 > 0;

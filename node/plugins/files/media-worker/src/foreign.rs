@@ -51,7 +51,7 @@ pub(crate) fn pixel_aspect(stream: &Stream<'_>) -> Rational {
 /// A metadata tag of a track, such as its `language`.
 pub(crate) fn tag(input: &Input, stream: usize, name: &CStr) -> Option<String> {
     let stream = input.stream(stream)?;
-    // SAFETY: the stream is alive, and so are its tags, which end with a zero. What is found is copied at once.
+    // SAFETY: the stream is alive, and so are its tags, which end with a zero. The value is copied at once.
     unsafe {
         let entry = ffi::av_dict_get((*stream.as_ptr()).metadata, name.as_ptr(), ptr::null(), 0);
         let entry = entry.as_ref()?;
@@ -68,7 +68,7 @@ pub(crate) struct ColourDescription {
 }
 
 impl ColourDescription {
-    /// The choice of a file that does not say it.
+    /// The value for a file that declares none.
     pub(crate) const UNSPECIFIED: u32 = 2;
 
     pub(crate) fn of(frame: &frame::Video) -> Self {

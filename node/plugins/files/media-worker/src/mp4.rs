@@ -79,7 +79,7 @@ impl Mp4Muxer {
         self.forward(out)
     }
 
-    /// Ends the track. `codec` says how players call it.
+    /// Ends the track. `codec` returns its codec string for players.
     pub(crate) fn finish(
         mut self,
         codec: impl FnOnce(&FragmentSplitter) -> Option<String>,

@@ -33,7 +33,7 @@ struct SpriteSheet {
     columns: usize,
 }
 
-/// Makes what is ordered: the poster, and behind it the sheet.
+/// Makes the ordered pictures: the poster, and then the sheet.
 pub(crate) fn pictures(
     mut source: MediaInput,
     order: &PicturesOrder,

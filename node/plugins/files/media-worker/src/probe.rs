@@ -1,4 +1,4 @@
-//! Finds out what a file has, and whether it can be used.
+//! Probes the tracks of a file, and whether it can be used.
 
 use ffmpeg_next::format::stream::Disposition;
 use ffmpeg_next::{frame, media};
@@ -14,7 +14,7 @@ use crate::foreign::{self, ColourDescription};
 use crate::rate::{self, count_frames};
 use crate::source::{InputTrack, MediaInput, TrackDecoder};
 
-/// Reads what a file has. Its first picture is decoded: what files say of themselves is not always true.
+/// Probes a file. Its first picture is decoded, because the declared metadata may be wrong.
 pub(crate) fn probe(mut source: MediaInput) -> Result<ProbedFile, OrderFailure> {
     let track = source.picture()?;
     let stream = source.input.stream(track.index).ok_or(MediaRefusal::NoPicture)?;

@@ -46,7 +46,7 @@ pub(crate) fn frame_length(rate: Rate) -> Rational {
 }
 
 /// The usual rate for a track that has `average` frames per second, and would have `densest` if all followed each other
-/// like the nearest two do. What is not known is 0.
+/// like the nearest two do. An unknown rate is 0.
 fn fitting(average: f64, densest: f64) -> Rate {
     let [average, densest] = [average, densest].map(halved);
     let is_known = average > 0.0;

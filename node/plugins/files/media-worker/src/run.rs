@@ -24,7 +24,7 @@ use crate::sound::sound;
 use crate::source::MediaInput;
 use crate::still::still;
 
-/// Runs the program with its arguments. What is not the fault of the file is written to standard error.
+/// Runs the program with its arguments. Errors that the file has not caused are written to standard error.
 pub fn run(mut arguments: impl Iterator<Item = String>) -> ExitCode {
     let argument = arguments.next().unwrap_or_default();
     let done = if argument == CHECK { check() } else { execute(&argument) };
@@ -37,7 +37,7 @@ pub fn run(mut arguments: impl Iterator<Item = String>) -> ExitCode {
     }
 }
 
-/// Says whether the program can work here, and how well it is confined.
+/// Returns whether the program can work here, and how well it is confined.
 fn check() -> Result<(), OrderFailure> {
     start()?;
     let unconfined = confine(None)?.into_iter().map(str::to_owned).collect();
@@ -117,7 +117,7 @@ fn made(
 // Only standard input, output and error are left, memory, and an end. Limits of resources are always there; namespaces,
 // `seccomp` and `landlock` where the kernel allows them.
 
-/// Confines the process for good, and returns what the kernel does not allow.
+/// Confines the process irreversibly, and returns what the kernel does not allow.
 fn confine(memory_bytes_max: Option<u64>) -> io::Result<Vec<&'static str>> {
     let wanted = memory_bytes_max.and_then(|it| it.checked_add(mapped_bytes()?));
     let address_bytes = wanted.unwrap_or(u64::MAX).min(ADDRESS_BYTES_MAX);

@@ -191,7 +191,7 @@ const SAMPLE: Rational = Rational(1, 48_000);
 /// Bits per second of both channels.
 const BITS_PER_SECOND: &str = "128000";
 
-/// How players call what is made.
+/// The codec string for players.
 const CODEC: &str = "mp4a.40.2";
 
 /// Sound that is being encoded.

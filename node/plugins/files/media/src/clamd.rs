@@ -100,7 +100,7 @@ where
     };
     let answering = async {
         let mut answer = Vec::new();
-        // A connection that clamd resets has said all before.
+        // clamd has sent its whole answer before it resets a connection.
         let read = from.take(ANSWER_BYTES_MAX).read_to_end(&mut answer).await;
         if answer.is_empty() { read.map(|_| answer) } else { Ok(answer) }
     };

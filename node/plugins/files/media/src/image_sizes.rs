@@ -1,4 +1,4 @@
-//! Sizes of uploaded pictures, for the worker that stores them and for downloads that ask for others.
+//! Sizes of uploaded pictures, for the worker that stores them and for downloads that request others.
 
 use std::io;
 use std::sync::Arc;
@@ -61,7 +61,7 @@ fn all_sizes(read: &Picture<'_>, deadline: Instant) -> Result<RenderedSizes, Ima
     Ok(RenderedSizes { picture, objects })
 }
 
-/// Makes a picture in a size that was asked for, of a stored one that is larger. An animation becomes its first frame.
+/// Makes a picture in a size that was requested, of a stored one that is larger. An animation becomes its first frame.
 /// Takes up to a second of CPU.
 pub fn resize(
     stored: &[u8],

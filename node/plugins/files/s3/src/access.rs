@@ -37,7 +37,7 @@ pub(crate) struct Backend {
     pub(crate) objects: ObjectClient,
 }
 
-/// The scopes of the keyring that stand for an access key.
+/// The scopes of the keyring that represent an access key.
 pub(crate) const FORM: ScopeForm = ScopeForm {
     name: "objects:ACCOUNT_ID[/BUCKET][:read]",
     fits: |it| AccessKey::of_scope(it).is_some(),
@@ -266,7 +266,7 @@ impl ResponseOverrides {
     }
 }
 
-// Public buckets: the bucket policies that let everybody read, and the addresses at which they do.
+// Public buckets: the bucket policies that allow anonymous reads, and their URLs.
 //
 // Bucket names belong to an account, so a request without a signature names it: `/public/ACCOUNT/BUCKET/KEY`.
 
@@ -289,14 +289,14 @@ impl AnonymousRequest {
 /// The anonymous access that a bucket allows.
 #[derive(Debug, Default)]
 pub struct PublicReadPolicy {
-    /// Keys of the objects that may be read. A `*` at the end stands for anything.
+    /// Keys of the objects that may be read. A `*` at the end matches anything.
     keys: Vec<String>,
     may_list: bool,
     may_locate: bool,
 }
 
 impl PublicReadPolicy {
-    /// Reads a policy. One that says anything else than what everybody may read is refused, and not applied in part.
+    /// Reads a policy. One that grants anything but anonymous reads is refused, and not applied in part.
     ///
     /// # Errors
     ///

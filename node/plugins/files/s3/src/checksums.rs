@@ -1,4 +1,4 @@
-//! `ETag`s and checksums of content: computed while it comes, and compared with what its client says.
+//! `ETag`s and checksums of content: computed while it streams in, and compared with those that the client declares.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -21,10 +21,10 @@ const HEADERS: [(&str, ChecksumKind); 5] = [
     ("x-amz-checksum-sha256", ChecksumKind::Sha256),
 ];
 
-/// Says which checksum comes behind the content.
+/// The header that names the trailing checksum.
 const TRAILER: &str = "x-amz-trailer";
 
-/// Digests of content that is on its way.
+/// Digests of content that is in flight.
 pub(crate) struct Digests {
     md5: Md5,
     sums: ChecksumHasher,
@@ -74,7 +74,7 @@ macro_rules! claimed {
 }
 pub(crate) use claimed;
 
-/// Digests of content that has come, as its client says that they are.
+/// Digests of received content that match those that its client has declared.
 #[derive(Clone, Debug)]
 pub(crate) struct VerifiedDigests {
     pub(crate) md5: [u8; 16],
@@ -113,7 +113,7 @@ impl Digests {
         self.sums.update(piece);
     }
 
-    /// Compares them with what the client says, in headers or behind the content.
+    /// Compares them with those that the client declares, in headers or trailers.
     pub(crate) fn verify<T>(self, request: &S3Request<T>) -> S3Result<VerifiedDigests> {
         let md5: [u8; 16] = self.md5.finalize().into();
         let text =

@@ -51,7 +51,7 @@ impl CrossOrigin {
         })
     }
 
-    /// Adds what the browser has to know, and says whether the request is allowed.
+    /// Adds the CORS headers, and returns whether the request is allowed.
     pub fn answer(&self, rules: &[CorsRule], headers: &mut HeaderMap) -> bool {
         headers.append(VARY, HeaderValue::from_static("Origin"));
         let Some(rule) = self.rule(rules) else { return false };
@@ -75,7 +75,7 @@ impl CrossOrigin {
     }
 }
 
-/// Whether a text fits a pattern with at most one `*`, which stands for anything.
+/// Whether a text fits a pattern with at most one `*`, which matches anything.
 fn fits(pattern: &str, text: &str) -> bool {
     match pattern.split_once('*') {
         None => pattern == text,

@@ -1,7 +1,7 @@
 //! Inputs that no operation honours: each is refused, or is listed here as harmless with its reason.
 //!
-//! The table of operations names every field of every input, so a field that a new version of `s3s` adds does not compile
-//! until it is judged. What `s3s` has no field for is checked by name.
+//! The table of operations names every field of every input, so a field that a new version of `s3s` adds does not
+//! compile until it is judged. Parameters that `s3s` has no field for are checked by name.
 
 use files::objects::api::StorageId;
 use http::{HeaderMap, Method, header};
@@ -16,7 +16,7 @@ use s3s::{S3Result, s3_error};
 use crate::checksums::is_checksum_header;
 use crate::errors::custom;
 
-/// Stands for all values of a field.
+/// Wildcard for all values of a field.
 const ANY: &[&str] = &[];
 
 /// Fields that change nothing here: the name, its harmless values, and why. The manual has the same table.

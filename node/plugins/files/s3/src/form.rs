@@ -21,7 +21,7 @@ pub(crate) const HELD_BYTES_MAX: u64 = 129 << 20;
 #[derive(Clone, Copy)]
 pub(crate) struct StreamedForm;
 
-/// Stands for the name of the file in any field.
+/// Placeholder for the name of the file, in any field.
 const FILE_NAME: &str = "${filename}";
 
 /// The fields of a form, with their names in lower case.
@@ -58,7 +58,7 @@ impl PostForm {
                 None => s3_error!(AccessDenied, "Sign the form with an access key."),
             });
         }
-        // Browsers obey the last of several media types, and `starts-with` of a policy looks at the first.
+        // Browsers obey the last of several media types, and `starts-with` of a policy checks the first.
         let later = form.field("content-type").and_then(|it| it.split_once(','));
         if later.is_some_and(|it| it.1.contains('/')) {
             return Err(s3_error!(AccessDenied, "Send one media type as Content-Type."));

@@ -33,7 +33,7 @@ const COPY_ATTEMPTS_MAX: usize = 5;
 /// The content coding that says how a request is framed, and nothing about its object.
 const FRAMED: &str = "aws-chunked";
 
-/// The metadata with which clients of Snowball and `MinIO` ask for an object for each file of an archive.
+/// The metadata with which clients of Snowball and `MinIO` request an object for each file of an archive.
 const EXTRACT: &str = "snowball-auto-extract";
 
 /// Notes of the requests that store something.

@@ -41,7 +41,7 @@ fn not_modified(object: Object) -> S3Error {
     with_headers(s3_error!(NotModified), headers)
 }
 
-/// A part of an object, as a response says it.
+/// A byte range of an object, with its response header.
 struct ObjectRange {
     range: ops::Range<u64>,
     header: Option<String>,

@@ -174,7 +174,7 @@ impl S3HttpService {
         Ok(body)
     }
 
-    /// The CORS rules of the bucket that a page asks for. What cannot be found allows nothing.
+    /// The CORS rules of the bucket that a page requests. An unknown bucket allows nothing.
     async fn cors_rules(&self, head: &Parts, bucket: &str) -> Vec<CorsRule> {
         let of_form = head.extensions.get().and_then(PostForm::access_key).map(str::to_owned);
         let owner = match (head.extensions.get(), of_form.or_else(|| access_key(head))) {

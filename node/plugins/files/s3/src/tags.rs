@@ -28,7 +28,7 @@ pub(crate) fn read_tag_set(tags: Vec<Tag>, count_max: usize) -> S3Result<Vec<Tex
     let tag = |Tag { key, value }| {
         let name = key.filter(|it| (1..=NAME_CHARS_MAX).contains(&it.chars().count()))?;
         let text = value.filter(|it| it.chars().count() <= VALUE_CHARS_MAX)?;
-        // XML could not say them.
+        // XML cannot represent control characters.
         (!name.contains(char::is_control) && !text.contains(char::is_control))
             .then_some(TextPair { name, text })
     };

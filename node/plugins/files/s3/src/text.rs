@@ -84,7 +84,7 @@ pub(crate) fn etag(text: &str) -> ETag {
     ETag::Strong(text.to_owned())
 }
 
-/// How the keys of a list are written: clients that ask for it get them as in URLs, since XML cannot say every character.
+/// How the keys of a list are written: clients may request URL encoding, since XML cannot represent every character.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ListKeyEncoding {
     is_url: bool,

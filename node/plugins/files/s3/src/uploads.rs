@@ -415,7 +415,7 @@ fn type_note(kind: Option<ChecksumKind>, named: &ChecksumType) -> S3Result<TextP
     note.ok_or_else(|| s3_error!(InvalidRequest, "The checksum type does not fit the algorithm."))
 }
 
-/// The checksum of an upload, compared with what its client says. None if a part has no checksum of its kind.
+/// The checksum of an upload, compared with the one that its client declares. None if a part has no checksum of its kind.
 fn combined(
     upload: &UploadView,
     parts: &[&PartView],

@@ -104,7 +104,7 @@ pub enum StillFormat {
     Tiff,
 }
 
-/// The argument that asks a `media-worker` whether it can work here.
+/// The argument that runs the self-check of a `media-worker`.
 pub const CHECK: &str = "check";
 
 pub const PROGRAM: &str = "media-worker";

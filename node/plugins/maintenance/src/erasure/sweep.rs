@@ -43,7 +43,7 @@ pub(crate) struct ErasureSweep<'a> {
     cx: RequestContext,
     accounts: Erasure,
     texts: DeletedTexts,
-    /// The authors and excerpts in the erased events. A notification says no more about the text that it quotes.
+    /// The authors and excerpts in the erased events. A notification has no other reference to the text that it quotes.
     excerpts: BTreeSet<(UserId, String)>,
 }
 

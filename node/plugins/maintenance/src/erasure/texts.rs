@@ -19,7 +19,7 @@ use crate::erasure::sweep::{DeletedTexts, ErasureSweep, all_nodes_erase_texts, o
 /// Poll interval for deletions.
 const PERIOD: Duration = Duration::from_secs(3);
 
-/// A deletion waits so long, in which the deliveries and calls that are under way end.
+/// Minimum delay of a deletion, so that deliveries and calls in flight can end.
 const DELAY_MIN: Duration = Duration::from_secs(5);
 
 /// Up to this age it also waits for the consumers of its shard, so that those that keep up miss no event.

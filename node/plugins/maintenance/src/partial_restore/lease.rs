@@ -32,7 +32,7 @@ pub(crate) async fn answered<T, E: Refusal>(
     Ok(retry(async || request().await.map_err(retried)).await??)
 }
 
-/// Does the work of an import that has begun. `renew` has its lease end in so many seconds.
+/// Does the work of an import that has begun. `renew` has its lease end in this many seconds.
 pub(crate) async fn leased<T>(
     renew: impl AsyncFn(u32) -> Result<(), Problem>,
     work: impl Future<Output = Result<T, Problem>>,

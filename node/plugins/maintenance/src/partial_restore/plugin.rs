@@ -119,7 +119,7 @@ impl Part for PartialRestore {
             settings: self.0,
             secret: node.secret.clone(),
             folder: node.config.data.join(FOLDER),
-            // The scratch rows must not be what has the node refuse writes.
+            // The scratch rows must not fill the disk to where the node refuses writes.
             free_bytes_min: 2 * (node.config.disk_free_min_mib << 20),
             state: Shared::default(),
         });

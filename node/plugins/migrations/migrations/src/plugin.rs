@@ -119,7 +119,7 @@ async fn list_accounts(ScanBatch { cx, rows, .. }: ScanBatch<'_>) -> Result<(), 
     Ok(())
 }
 
-/// Adds accounts to the topic `all`, which they have joined only if their app asked for it.
+/// Adds accounts to the topic `all`, which they have joined only if their app requested that.
 async fn join_all_topic(ScanBatch { cx, rows, .. }: ScanBatch<'_>) -> Result<(), Problem> {
     let subscribers: Vec<_> = active(rows).into_iter().map(SubscriberId).collect();
     try_join_all(subscribers.iter().map(|it| cx.try_call(it, &JoinAllTopic {}))).await.map(drop)
@@ -258,7 +258,7 @@ async fn index_author(cx: &RequestContext, author: AuthorId) -> Result<(), Probl
 
 // Moves the credentials of earlier releases into rows, where they are sealed.
 
-/// Release 3 kept the ACME account in a head. Asking for it moves it to a row.
+/// Release 3 kept the ACME account in a head. Reading it moves it to a row.
 async fn move_acme_account(client: &Client) -> Result<(), Problem> {
     let none = AcmeAccount { directory: String::new(), credentials: String::new() };
     client.context().try_call(&CatalogId::ONLY, &KeepAcmeAccount(none)).await.map(drop)

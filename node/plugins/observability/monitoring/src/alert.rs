@@ -149,7 +149,7 @@ impl Alert {
                 if has_lasted(self.active_at, rule.for_seconds) {
                     self.state = AlertState::Firing;
                 }
-                // Receivers hear of a rise. They get the end with the severity that they know.
+                // Receivers are notified of a higher severity. The resolution has the severity that each was last sent.
                 if rule.severity > self.severity || is_unsent {
                     for name in &self.notified {
                         self.former_severities
@@ -336,7 +336,7 @@ pub(crate) struct LogCount {
 pub(crate) struct Matchers(Vec<(String, Regex)>);
 
 impl AlertRule {
-    /// Says in a sentence what is wrong with it.
+    /// Validates it. The error is a sentence for the operator.
     pub(crate) fn check(&self) -> Result<(), String> {
         check_text("summary", &self.summary)?;
         let by = self.metric.as_ref().map_or_default(|it| it.by.as_slice());
@@ -535,7 +535,7 @@ impl MetricQuery {
 }
 
 impl Matchers {
-    /// Compiles patterns by label, or says in a sentence what is wrong with them.
+    /// Compiles patterns by label, or returns a validation error.
     pub(crate) fn new(patterns: &Labels) -> Result<Self, String> {
         if patterns.len() > LABELS_MAX || !patterns.keys().all(|it| is_name(label_of(it))) {
             return Err(format!("`matchers` takes at most {LABELS_MAX} names of labels."));
@@ -722,7 +722,7 @@ impl<T: PartialEq> LastWriteMap<T> {
 }
 
 impl AlertSilence {
-    /// Says in a sentence what is wrong with it.
+    /// Validates it. The error is a sentence for the operator.
     pub(crate) fn check(&self, now: Time) -> Result<(), String> {
         check_text("comment", &self.comment)?;
         if self.ends_at <= now || Some(self.ends_at) <= self.starts_at {
@@ -773,7 +773,7 @@ impl StateFile {
         Self { path, client, stored, written }
     }
 
-    /// Replaces the file, if a state has news for it. Writes may come in any order.
+    /// Replaces the file, if a state is newer. Writes may come in any order.
     pub(crate) fn store(&mut self, mut state: AlertingState) -> io::Result<()> {
         state.merge(self.stored.clone());
         let mut written = state.clone();
@@ -1050,7 +1050,7 @@ fn due(state: &mut AlertingState, now: Time) -> Vec<AlertNotification> {
         for (name, receiver, matchers) in &routes {
             let is_held = is_taken && receiver.is_fallback == Some(true);
             let is_routed = !is_held && takes(receiver, matchers);
-            // A receiver that was away hears first that the alert has fired, and then of its end.
+            // A receiver that was unreachable is notified first that the alert has fired, and then that it is resolved.
             let own = if alert.undelivered.contains(*name) {
                 Cow::Owned(Alert { state: AlertState::Firing, ..alert.clone() })
             } else {
@@ -1205,7 +1205,7 @@ pub(crate) enum AlertFormat {
 }
 
 impl AlertReceiver {
-    /// Normalizes it, or says in a sentence what is wrong with it.
+    /// Normalizes it, or returns a validation error.
     pub(crate) fn normalized(mut self, senders: &Senders) -> Result<Self, String> {
         match (self.address.take(), &self.webhook) {
             (None, Some(url)) if url.len() <= URL_BYTES_MAX && self.url().is_some() => {}
@@ -1352,7 +1352,7 @@ impl AlertPayload<'_> {
         let mut others = self.common(|it| self.labels(it));
         others.retain(|name, _| !self.group.labels.contains_key(name));
         let title = format!("[{status}] {} ({})", values(&self.group.labels), values(&others));
-        // Unescaped, a label with `<!channel>` would call everybody.
+        // Unescaped, a label with `<!channel>` would mention the whole channel.
         let [title, text] = [title, self.text()].map(|it| encode_text(&it).into_owned());
         let link = format!("{}{PAGE}", self.site);
         let attachment = json!({ "title": title, "title_link": link, "fallback": title, "text": text, "color": color });

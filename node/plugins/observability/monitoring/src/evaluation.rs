@@ -1,7 +1,7 @@
 //! Evaluation of all rules, by the node with the lowest number among those that reach each other and whose clock is right.
 //!
-//! A node sets its flag before it asks the others, and continues only if none has set its own. So evaluations do not overlap
-//! while the role passes to a node that has come back. Each side of a network partition has an evaluator.
+//! A node sets its flag before it queries the others, and continues only if none has set its own. So evaluations do not
+//! overlap while the role passes to a node that has come back. Each side of a network partition has an evaluator.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -219,7 +219,7 @@ fn observe(
     for (labels, mut alert) in alerts {
         let is_resolved = alert.state == AlertState::Resolved;
         let is_unknown = labels.get(INSTANCE).is_some_and(|it| values.unknown.contains(&it));
-        // A change of the rule ends it: the series may be gone for good, or no longer selected.
+        // A change of the rule ends it: the series may be gone permanently, or no longer selected.
         let has_vanished = set_at.is_some()
             && alert.rule_set_at == set_at
             && !present.contains(&labels)

@@ -262,7 +262,7 @@ impl NodeMonitor {
         self.client().node().rpc().elect(PING, ANSWER_TIMEOUT, accept).await == Some(true)
     }
 
-    /// Asks a service of all nodes at once.
+    /// Calls a service of all nodes at once.
     async fn ask_all<T: DeserializeOwned>(
         &self,
         service: &str,
@@ -448,7 +448,7 @@ async fn show_figures(
     Ok(Response::new(history.expect("it is plain data").into()))
 }
 
-/// The steps that a query string asks for.
+/// The steps that a query string requests.
 fn wanted(mut given: BTreeMap<String, String>, now: Time) -> Result<Steps, Problem> {
     let mut time = |name: &str| {
         let time = given.remove(name).map(|it| it.parse::<Time>()).transpose();

@@ -25,7 +25,7 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 /// Longest pause after failures.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
-/// Longest pause that a receiver can ask for.
+/// Longest pause that a receiver can request.
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 
 /// Timeout of the receiver: the default of OpenTelemetry's exporters.

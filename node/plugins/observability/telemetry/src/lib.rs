@@ -1,5 +1,5 @@
 //! Traces and logs of all nodes, and of the operator's other programs. Each node stores what it records or receives in
-//! its own data folder, and a search asks all nodes: nothing needs a quorum.
+//! its own data folder, and a search queries all nodes: nothing needs a quorum.
 //!
 //! [`otlp`] has the formats of OpenTelemetry.
 

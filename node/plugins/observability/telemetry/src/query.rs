@@ -1,4 +1,4 @@
-//! Queries: what a search asks of a node, and the words by which records are found.
+//! Queries: the request that a search sends to a node, and the words by which records are found.
 
 use entity::Time;
 use serde::{Deserialize, Serialize};

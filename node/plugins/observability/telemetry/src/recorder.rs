@@ -127,7 +127,7 @@ impl TelemetryRecorder {
         Ok(accepted)
     }
 
-    /// Stores what the node has recorded since the last call. Blocks. What cannot be stored is counted.
+    /// Stores what the node has recorded since the last call. Blocks. Records that cannot be stored are counted as dropped.
     pub(crate) fn flush(&self) {
         self.flushing.with(|()| {
             let (is_full, (mut lines, dropped)) = (self.client.node().disk().is_full(), take());

@@ -159,7 +159,7 @@ impl Telemetry {
         (records, gaps)
     }
 
-    /// Asks every node.
+    /// Queries every node.
     pub(crate) async fn gather(
         &self,
         signal: Signal,

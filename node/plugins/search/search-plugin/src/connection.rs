@@ -44,7 +44,7 @@ pub(crate) struct EngineFailure {
 impl EngineConnection {
     /// Nodes begin with different addresses, by their `number`.
     pub(crate) fn new(settings: ExternalEngineSettings, number: usize) -> io::Result<Self> {
-        // An error says that the process has one already.
+        // An error only means that the process has a provider already.
         default_provider().install_default().ok();
         let failed = |error: reqwest::Error| io::Error::other(causes(&error));
         let client = Client::builder().no_proxy().connect_timeout(CONNECT_TIMEOUT);

@@ -260,7 +260,7 @@ const REQUEST_BYTES_MIN: usize = 512 << 10;
 /// Timeout of one request.
 const TIMEOUT: Duration = Duration::from_mins(2);
 
-/// After so many requests in a row without progress the write fails, so that operators see why.
+/// After this many requests in a row without progress the write fails, so that operators see why.
 const ATTEMPTS_MAX: u32 = 3;
 
 /// First and longest pause after a refusal.
@@ -391,7 +391,8 @@ fn first_lines(actions: &VecDeque<BulkAction>, bytes_max: usize) -> (usize, Stri
     (actions.len(), body)
 }
 
-/// Removes the first actions, and queues the refused ones again. A version conflict says that a later leader was first.
+/// Removes the first actions, and queues the refused ones again. A version conflict means that a later leader has
+/// written first.
 fn remove_done(
     waiting: &mut VecDeque<BulkAction>,
     count: usize,
@@ -561,7 +562,7 @@ fn fuzzy_prefixes(word: &str, field: &str) -> Vec<Value> {
     patterns.map(|it| json!({ "wildcard": { field: it } })).collect()
 }
 
-/// Typing errors are looked for in so many letters of a prefix. Each makes four clauses.
+/// Typing errors are looked for in this many letters of a prefix. Each makes four clauses.
 const FUZZY_LETTERS_MAX: usize = 24;
 
 /// Reads the answer to a search.

@@ -59,7 +59,7 @@ pub(crate) struct IndexingProgress {
     pub rebuilding: Option<u16>,
 }
 
-/// An index that has not reached the end of its log for so long is behind.
+/// An index that has not reached the end of its log for this long is behind.
 pub(crate) const LAG_MAX: Duration = Duration::from_secs(3);
 
 impl ShardIndexer {

@@ -281,7 +281,7 @@ struct Indexer {
     next_shard: ShardId,
     upkeep_at: Moment,
     reopen_at: Moment,
-    /// When leaders may be asked for targets again.
+    /// When leaders may be polled for targets again.
     targets_at: Moment,
 }
 
@@ -504,14 +504,14 @@ impl Indexer {
 /// Longest time that a search waits for the entity.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// After a failure, only one search in this time asks the entity.
+/// After a failure, only one search in this time queries the entity.
 const RETRY_PERIOD: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(crate) struct ThesaurusCopy {
     /// The last answer; none before the first.
     tokens: Option<SynonymTokens>,
-    /// When the entity is asked again, if the last read has failed.
+    /// When the entity is queried again, if the last read has failed.
     retry_at: Option<Moment>,
 }
 
@@ -592,9 +592,9 @@ pub enum IndexState {
     Current,
 }
 
-// Aggregator: asks nodes that cover all shards, this one first, and merges their hits.
+// Aggregator: queries nodes that cover all shards, this one first, and merges their hits.
 
-/// The call by which a node asks another for some of its shards.
+/// The call by which a node queries another for some of its shards.
 const PART_SERVICE: &str = "search.part";
 
 /// Timeout for the answer of another node.
@@ -603,7 +603,7 @@ const PART_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause before a query is repeated on a node that has just started.
 const START_RETRY_PAUSE: Duration = Duration::from_millis(100);
 
-/// The shards of so many of the latest splits may still have documents that they have handed over.
+/// The shards of this many of the latest splits may still have documents that they have handed over.
 const SPLITS_WITH_LEFTOVERS: usize = 8;
 
 #[data]

@@ -1,4 +1,4 @@
-//! Backoff for providers that asked for it, or that refuse our settings.
+//! Backoff for providers that request it, or that refuse our settings.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

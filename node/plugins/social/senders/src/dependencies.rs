@@ -1,4 +1,4 @@
-//! What the channels need from their node: tasks, the time and the addresses of hosts.
+//! The dependencies of the channels on their node: tasks, the time and the addresses of hosts.
 
 use std::fmt;
 use std::sync::Arc;

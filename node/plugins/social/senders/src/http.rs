@@ -25,10 +25,10 @@ use crate::settings::trusting;
 /// Longest answer that is read, in bytes. Services say in a few words what is wrong.
 const ANSWER_BYTES_MAX: usize = 16 << 10;
 
-/// Longest time that a service may ask to wait for.
+/// Longest wait that a service can request.
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(24);
 
-/// Idle timeout of a connection. Apple asks to keep connections for hours.
+/// Idle timeout of a connection. Apple recommends keeping connections for hours.
 const IDLE_MAX: Duration = Duration::from_hours(1);
 
 /// Idle timeout for connections to hosts that users choose, of which there may be many.
@@ -73,7 +73,7 @@ impl ProviderClient {
         let connection = capture_connection(&mut request);
         let exchange = async {
             let (head, body) = self.client.request(request).await?.into_parts();
-            // The status says enough when the rest is missing.
+            // The status is enough if the body is missing.
             let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await;
             Ok::<_, hyper_util::client::legacy::Error>((
                 head,
@@ -100,7 +100,7 @@ impl ProviderResponse {
         abandon(&self.connection);
     }
 
-    /// Another attempt may succeed, when the service has said, or after this time if it has not.
+    /// A retryable failure: retry at the time that the service has named, or else after this delay.
     pub(crate) fn later(&self, otherwise: Option<Duration>) -> NotSent {
         NotSent::Later { why: self.to_string(), after: self.retry_after.or(otherwise) }
     }
@@ -126,7 +126,7 @@ fn failure(error: &(dyn Error + 'static)) -> NotSent {
     if error.is::<ForbiddenAddress>() {
         return NotSent::Refused(error.to_string());
     }
-    // The last cause is what a person wants to know.
+    // The root cause is the most informative one.
     error.source().map_or_else(|| NotSent::later(error), failure)
 }
 

@@ -23,7 +23,7 @@ enum SmtpCredentials {
 struct OAuthClient {
     http: ProviderClient,
     url: String,
-    /// The form that asks for a token.
+    /// The form that requests a token.
     grant: String,
     token: AccessToken,
     ports: SenderDependencies,

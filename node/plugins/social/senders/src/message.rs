@@ -79,7 +79,7 @@ pub(crate) fn fit(text: &str, bytes_max: usize, make: impl Fn(&str) -> String) -
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Sent;
 
-/// Why a message was not sent, by what is to be done. Each says why, for the log.
+/// Why a message was not sent, classified by how to react. Each variant has the reason, for the log.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum NotSent {
     /// The target does not exist any more: delete it.
@@ -93,7 +93,7 @@ pub enum NotSent {
     Later {
         /// Why this one has not.
         why: String,
-        /// After how long, if the service has said so; an exponential back-off otherwise.
+        /// The delay, if the service has named one; an exponential back-off otherwise.
         after: Option<Duration>,
     },
     /// Not attempted: the service is in back-off for this long.

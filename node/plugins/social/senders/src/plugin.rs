@@ -105,7 +105,7 @@ fn add_mail_page(settings: &Settings, node: &mut Mount<'_>) {
 }
 
 /// The secret that the key of Web Push is derived from instead of the cluster secret. Subscriptions end with their key,
-/// so it does not change with the cluster secret unless the operator says so.
+/// so it does not change with the cluster secret unless the operator configures that.
 fn web_push_secret(settings: &Settings, config: &Config) -> Result<Option<Secret>, SettingError> {
     const FILE: &str = "web_push_secret_file";
     let file = &settings.web_push_secret_file;
@@ -143,7 +143,7 @@ enum DeliveryProgress {
     Ended(Outcome),
 }
 
-/// The workers of all channels. A channel that is off has one as well, which says so.
+/// The workers of all channels. A channel that is off has one as well, which reports that.
 pub fn workers(senders: &Senders, driver: &Driver) -> Vec<Worker> {
     let worker = |channel: Channel| {
         let at_once = if channel == Channel::Mail { senders.mail_connections() } else { AT_ONCE };

@@ -40,7 +40,7 @@ pub(crate) enum SmtpError {
     /// The connection is of no use any more.
     #[error("{0}")]
     Broken(String),
-    /// The relay has said no.
+    /// The relay has rejected the message.
     #[error("{code} {text}")]
     Refused { code: u16, text: String },
     /// The settings do not fit the relay.
@@ -53,7 +53,7 @@ pub(crate) fn trusting(
     host: &str,
     roots: &[CertificateDer<'static>],
 ) -> Result<TlsParameters, Error> {
-    // `lettre` takes the provider of the process. An error says that there is one already.
+    // `lettre` takes the provider of the process. An error means that there is one already.
     default_provider().install_default().ok();
     let mut tls = TlsParameters::builder(host.to_owned());
     for root in roots {

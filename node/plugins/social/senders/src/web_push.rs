@@ -175,7 +175,7 @@ pub(crate) struct BrowserKeys {
     auth: Vec<u8>,
 }
 
-/// Length of a nonce, as HKDF asks for it.
+/// Length of a nonce, as HKDF requires it.
 #[derive(Clone, Copy)]
 struct NonceLength;
 
@@ -183,7 +183,7 @@ impl BrowserKeys {
     /// Reads keys as a subscription has them; none if they are no keys.
     pub(crate) fn read(p256dh: &str, auth: &str) -> Option<Self> {
         let (public, auth) = (LENIENT.decode(p256dh).ok()?, LENIENT.decode(auth).ok()?);
-        // Whether it is a point on the curve turns out when it is used.
+        // Whether it is a point on the curve is checked when it is used.
         (public.len() == 65 && auth.len() == AUTH_BYTES).then_some(Self { public, auth })
     }
 

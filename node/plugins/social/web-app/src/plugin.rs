@@ -166,8 +166,8 @@ fn respond(file: &'static File, headers: &HeaderMap) -> Response {
 
 // Previews of shared links: the pages of public posts and profiles have Open Graph tags (<https://ogp.me>).
 //
-// They are read as an anonymous caller, also for a visitor who is logged in. What that caller may not read gets the
-// same page as what does not exist: the app without tags.
+// They are read as an anonymous caller, also for a visitor who is logged in. Content that this caller may not read gets
+// the same page as missing content: the app without tags.
 
 /// Longest wait for a preview. After it the page is served without: the app says itself that the cluster is slow.
 const READ_TIMEOUT: Duration = Duration::from_secs(3);

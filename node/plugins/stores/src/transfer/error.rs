@@ -27,7 +27,7 @@ pub enum Error {
     /// A file cannot be decoded at an offset.
     #[error("{}, at byte {}: {}", .0.display(), .1, .2)]
     Format(PathBuf, u64, rdb::Error),
-    /// The store cannot hold so many keys of the source.
+    /// The store cannot hold this many keys of the source.
     #[error("the store cannot hold {0} of the keys; --skip-unsupported imports the others")]
     Unsupported(u64),
     /// An import has ended before its first write.
@@ -36,7 +36,7 @@ pub enum Error {
     /// An import has ended after its first write.
     #[error("the import was interrupted, and continues when you run it again: {0}")]
     Interrupted(Box<Self>),
-    /// The store lacks so many items of the source.
+    /// The store lacks this many items of the source.
     #[error("missing or different in the store: {0}")]
     Differences(u64),
     /// A key cannot be exported, and why.

@@ -8,7 +8,7 @@ use redis::{FromRedisValue, ParsingError, Value as Reply, cmd};
 use crate::transfer::Error;
 use crate::transfer::server::{Fields, RemoteServer, milliseconds};
 
-/// Elements of a page, unless the store refuses so long a reply.
+/// Elements of a page, unless the store refuses a reply of that length.
 const PAGE_COUNT_MAX: usize = 1_024;
 
 /// The id of an entry of a stream, as commands spell it.
@@ -99,7 +99,7 @@ impl RemoteServer {
     }
 }
 
-/// Collects pages. `read` gets the elements so far and a count, and also says whether its page is the last.
+/// Collects pages. `read` gets the elements so far and a count, and also returns whether its page is the last.
 fn pages<T>(
     mut read: impl FnMut(&[T], usize) -> Result<(Vec<T>, bool), Error>,
 ) -> Result<Vec<T>, Error> {

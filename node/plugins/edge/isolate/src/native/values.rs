@@ -12,7 +12,7 @@ use rquickjs::{
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// A `Uint8Array`. As an argument it may also be a string, which stands for its UTF-8.
+/// A `Uint8Array`. As an argument it may also be a string, which is taken as its UTF-8.
 pub(crate) struct Bytes(pub(crate) Vec<u8>);
 
 impl<'js> FromJs<'js> for Bytes {

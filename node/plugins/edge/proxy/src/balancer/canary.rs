@@ -36,7 +36,8 @@ struct WindowCounts {
 }
 
 impl CanaryAnalysis {
-    /// Counts a request. At the end of a window it says whether the canary is worse by more than so many percentage points.
+    /// Counts a request. At the end of a window it returns whether the canary is worse by more than this many
+    /// percentage points.
     pub fn observe(
         &mut self,
         sample: CanarySample,

@@ -72,7 +72,7 @@ pub enum ServerState {
     Down,
     /// Its breaker is open.
     Open,
-    /// Its breaker lets a probe through.
+    /// Its circuit breaker admits one probe.
     HalfOpen,
 }
 
@@ -238,7 +238,7 @@ impl ServerPool {
         }
     }
 
-    /// Notes the result of a health check, and says whether the server has gone up or down by it.
+    /// Notes the result of a health check, and returns whether the server has gone up or down by it.
     pub fn checked(&mut self, url: &str, has_passed: bool, now: Duration) -> bool {
         let found = self.servers.iter_mut().find(|it| &*it.member.url == url);
         let Some(server) = found.filter(|_| self.policy.is_checked) else { return false };
@@ -325,7 +325,6 @@ pub struct BreakerPolicy {
 /// A request's evidence about the health of its server.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum BreakerOutcome {
-    /// It works.
     Success,
     /// It has taken the request, and sent an error status or no response. Other requests may work.
     RequestFailure,
@@ -354,7 +353,7 @@ impl Breaker {
         }
     }
 
-    /// Starts a request that it admits, and says whether that is the probe.
+    /// Starts a request that it admits, and returns whether that is the probe.
     pub fn begin(&mut self) -> bool {
         let is_probe = matches!(self, Self::Open { .. });
         if is_probe {

@@ -24,7 +24,7 @@ pub struct SharedCacheServer {
     /// Further nodes of its Redis Cluster.
     pub(super) cluster: Vec<ConnectionInfo>,
     pub(super) sentinels: Vec<ConnectionInfo>,
-    /// Of one command.
+    /// Timeout of one command.
     pub(super) timeout: Duration,
 }
 

@@ -230,8 +230,8 @@ impl SharedCache {
 
     /// The slot of the primary entry of an address.
     fn primary(&self, address: &str) -> CacheSlot {
-        // A cluster that is restored, or founded again with the same secret, has another purge log. The random id of the
-        // oldest node's disk tells such clusters apart.
+        // A cluster that is restored, or founded again with the same secret, has another purge log. The random id of
+        // the oldest node's disk distinguishes such clusters.
         let roster = self.client.router().roster();
         let disk = roster.nodes.values().next().map(|it| &it.disk);
         self.slots.get(&format!("{disk:?} {address}"))

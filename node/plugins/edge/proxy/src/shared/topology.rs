@@ -40,7 +40,7 @@ impl RedisTransport {
 }
 
 impl SharedCacheServer {
-    /// Connects to servers that take writes. Sentinels are asked in their order.
+    /// Connects to servers that take writes. Sentinels are queried in their order.
     pub(super) async fn connect(&self) -> RedisResult<RedisTransport> {
         let Some((last, others)) = self.sentinels.split_last() else {
             return self.checked(self.open_direct().await?).await;

@@ -165,7 +165,7 @@ async fn requests_for_headers_refresh_whole_responses() {
 
 #[tokio::test]
 async fn stale_responses_replace_errors_as_far_as_they_permit() {
-    // What it says of errors; what the origin does; the answer.
+    // The response's directives, the origin's behaviour, and the expected answer.
     let cases = [
         ("max-age=10", None, Ok(200)),
         ("max-age=10", Some(503), Ok(503)),

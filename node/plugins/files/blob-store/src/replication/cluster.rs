@@ -67,7 +67,7 @@ impl MembershipView {
         place(ShardId(partition.into()), &self.roster.candidates(without), self.roster.copies())
     }
 
-    /// All nodes in the order in which a reader asks them: itself, the homes in its zone, the other homes, the rest.
+    /// All nodes in the order in which a reader tries them: itself, the homes in its zone, the other homes, the rest.
     pub(crate) fn sources(&self, partition: u16) -> Vec<NodeId> {
         let zone = |node: &NodeId| self.roster.nodes.get(node).map(|it| &it.zone);
         let (homes, mut nodes) = (self.homes(partition), self.nodes().collect::<Vec<_>>());

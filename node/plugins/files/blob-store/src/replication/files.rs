@@ -18,7 +18,7 @@ use crate::replication::wire::{BlobMetadata, CopyName, PARTITIONS};
 /// Bytes under one checksum: the least that a read takes from the disk.
 pub(crate) const BLOCK_BYTES: usize = 64 << 10;
 
-/// An upload is synced after each so many bytes. The log is on the same disk as a rule, and would wait for a sync of all of it.
+/// Bytes of an upload between two syncs. The log is usually on the same disk, and would wait for a sync of all of it.
 const SYNC_BYTES: u64 = 1 << 20;
 
 const SUM_BYTES: usize = 4;
@@ -28,7 +28,7 @@ const FRAME_BYTES: u64 = (BLOCK_BYTES + SUM_BYTES) as u64;
 
 const TRAILER_BYTES: u64 = 12;
 
-/// Stands for the number of a block in the checksum of the size.
+/// The block number that is used in the checksum of the size.
 const TRAILER: u64 = u64::MAX;
 
 const STAGING: &str = "staging";
@@ -211,7 +211,7 @@ impl OpenReplica<'_> {
     }
 }
 
-/// How long the frames of so many bytes are.
+/// How long the frames of this many bytes are.
 fn offset(bytes: u64) -> u64 {
     bytes.saturating_add(bytes.div_ceil(BLOCK_BYTES as u64) * SUM_BYTES as u64)
 }

@@ -80,15 +80,15 @@ pub(crate) struct BlobReplicasState {
     pub(crate) leaving: BTreeSet<CopyName>,
     /// The repair's summary of each partition, updated by the writes and deletes since.
     pub(crate) tallies: BTreeMap<u16, PartitionSummary>,
-    /// The view in which the repair has last begun to look at the copies.
+    /// The view in which the repair has last begun to check the copies.
     pub(crate) begun: Option<MembershipView>,
-    /// The view in which the repair has last looked at every copy. None while it has to look again.
+    /// The view in which the repair last checked every copy. None while it has to check again.
     pub(crate) checked: Option<MembershipView>,
     /// The last error of that pass.
     pub(crate) failure: Option<String>,
-    /// When nodes have last said that their disks are full.
+    /// When nodes last reported a full disk.
     pub(crate) full: BTreeMap<NodeId, Moment>,
-    /// Whether it has to look again, at a copy that it may have passed.
+    /// Whether the repair has to run again, for a copy that it may already have passed.
     pub(crate) is_due: bool,
     /// Whether the repair of all nodes has to.
     pub(crate) is_due_everywhere: bool,
@@ -284,7 +284,7 @@ const WRITE_BYTES: usize = 256 << 10;
 /// further ones would only wait in front of other work.
 const DISTANCE: Duration = Duration::from_millis(5);
 
-/// Most chunks of one write that are on their way at once.
+/// Most chunks of one write that are in flight at once.
 const CHUNKS_AHEAD_MAX: u128 = 8;
 
 /// A blob on its way to some nodes. If it is dropped unfinished, they drop what they have of it.
@@ -441,7 +441,7 @@ impl Drop for QuorumUpload {
             return;
         }
         let (replicas, abort) = (self.replicas.clone(), ReplicaRequest::Abort { upload: self.id });
-        // A node that does not hear this drops its bytes after a day, or at its next start.
+        // A node that misses this message drops its bytes after a day, or at its next start.
         self.replicas.0.context.spawn(async move {
             join_all(nodes.into_iter().map(|it| replicas.ask(it, &abort))).await
         });
@@ -450,10 +450,10 @@ impl Drop for QuorumUpload {
 
 // Reads: each chunk comes from the nearest node that has it undamaged.
 
-/// Chunks of one read that are asked for at once.
+/// Chunks of one read that are requested at once.
 const CHUNKS_AHEAD: usize = 2;
 
-/// Age up to which the last copy of a new blob may still be on its way.
+/// Age up to which the last copy of a new blob may still be in flight.
 const YOUNG: Duration = Duration::from_mins(1);
 
 /// A blob that was found.
@@ -466,7 +466,7 @@ pub(crate) struct BlobDownload {
 }
 
 impl Replicas {
-    /// Finds a blob. It is `NotFound` only if so many nodes lack it that it cannot have been written.
+    /// Finds a blob. It is `NotFound` only if enough nodes lack it to prove that it cannot have been written.
     pub(crate) async fn find(&self, name: CopyName) -> io::Result<BlobDownload> {
         let (holder, facts, _) = self.read_any(&name, 0..0, None).await?;
         Ok(BlobDownload { replicas: self.clone(), name, facts, holder })
@@ -483,7 +483,7 @@ impl Replicas {
         sources.sort_by_key(|it| Some(*it) != first);
         let request = ReplicaRequest::Read { name: name.clone(), from: range.start, to: range.end };
         let (request, once) = (Bytes::from(encode(&request, &[])), sources.len());
-        // A copy that was handed over meanwhile is with a home that was asked before.
+        // A copy that was handed over meanwhile is with a home that was tried before.
         if once > homes.len() {
             sources.extend(&homes);
         }
@@ -707,8 +707,8 @@ impl Replicas {
         Ok(())
     }
 
-    /// Confirms a copy to a node that wants to remove its own. That node has marked its copy as leaving, so of two nodes
-    /// that ask each other one is refused, whatever their views.
+    /// Confirms a copy to a node that wants to remove its own. That node has marked its copy as leaving, so of two
+    /// nodes that request this of each other one is refused, whatever their views.
     async fn keep(&self, name: CopyName) -> io::Result<()> {
         let view = self.0.cluster.view();
         let is_leaving = self.0.state.with(|it| it.leaving.contains(&name));

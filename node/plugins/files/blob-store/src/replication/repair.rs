@@ -17,7 +17,7 @@ use crate::replication::wire::{
     BlobMetadata, CopyName, ListedCopy, PARTITIONS, ReplicaRequest, ReplicaResponse, encode,
 };
 
-/// Poll interval for a reason to look at the copies, and the first pause after a failure.
+/// Poll interval for a reason to check the copies, and the first pause after a failure.
 const PERIOD: Duration = Duration::from_millis(500);
 
 /// Longest time between two passes. Then each node also verifies some of its copies.
@@ -29,7 +29,7 @@ const SCRUB_HOURS: u64 = 30 * 24;
 /// Longest pause after a pass. Shorter passes take a fifth of the time at most.
 const REST_MAX: Duration = Duration::from_secs(10);
 
-/// An upload to which nothing has come for so long is dropped.
+/// An upload to which nothing has come for this long is dropped.
 const UPLOAD_TTL: Duration = Duration::from_hours(24);
 
 /// The nodes that have a blob.
@@ -253,7 +253,7 @@ impl RepairPass<'_> {
             homes.iter().filter(|it| answered.contains(it) && !sound.contains(it)).collect();
         for home in lacking {
             if sender != me {
-                // It has no other reason to look if the copy was lost without a change of the nodes.
+                // The sender has no other trigger for a repair if the copy was lost without a change of the nodes.
                 let asked = replicas.ask(sender, &ReplicaRequest::Repair).await;
                 let waiting = format!("{}: node {} has yet to send a copy", name.path(), sender.0);
                 self.failure = Some(asked.err().unwrap_or_else(|| io::Error::other(waiting)));
@@ -330,7 +330,7 @@ impl Replicas {
             count += short.len();
             senders.extend(short.into_iter().flatten());
         }
-        // They may be pausing after a failure. One that does not answer is asked again after the next round.
+        // They may be pausing after a failure. One that does not answer is retried after the next round.
         self.order_repair(senders.into_iter()).await;
         Ok(count)
     }

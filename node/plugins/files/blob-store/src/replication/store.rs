@@ -60,7 +60,8 @@ impl Replicas {
         Ok(path)
     }
 
-    /// Asks all nodes that may have copies. It fails if one is down: that one may have the only copies of some blobs.
+    /// Sends a request to all nodes that may have copies. It fails if one is down: that one may have the only copies of
+    /// some blobs.
     async fn ask_all(&self, request: ReplicaRequest) -> Result<Vec<ReplicaResponse>> {
         let view = self.0.cluster.view();
         try_join_all(view.nodes().map(|it| self.ask(it, &request))).await.map_err(failed)

@@ -17,11 +17,11 @@ pub(crate) enum ReplicaRequest {
     Read { name: CopyName, from: u64, to: u64 },
     /// Removes a copy.
     Delete { name: CopyName },
-    /// Asks whether the node has a sound and durable copy, and is not about to remove it.
+    /// Checks whether the node has a sound and durable copy, and is not about to remove it.
     Keep { name: CopyName },
-    /// Asks which partitions may have copies.
+    /// Lists the partitions that may have copies.
     Partitions,
-    /// Asks for the copies of a partition.
+    /// Requests the copies of a partition.
     List { partition: u16 },
     /// Says that some copy is missing or damaged.
     Repair,
@@ -30,7 +30,7 @@ pub(crate) enum ReplicaRequest {
 #[data]
 pub(crate) enum ReplicaResponse {
     Done,
-    /// The bytes that were asked for follow.
+    /// The requested bytes follow.
     Found(BlobMetadata),
     Missing,
     /// The disk takes no more.
@@ -66,8 +66,8 @@ pub(crate) fn decode<T: Data>(mut message: Bytes) -> Option<(T, Bytes)> {
     Some((T::decode(message.get(..length)?).ok()?, message.slice(length..)))
 }
 
-/// Blobs are placed, listed and compared in so many groups, by the hash of their names. It never changes: a partition is
-/// a folder on the disk. The list of one fits into a message up to 50 million blobs on a node.
+/// Blobs are placed, listed and compared in this many groups, by the hash of their names. It never changes: a partition
+/// is a folder on the disk. The list of one fits into a message up to 50 million blobs on a node.
 pub(crate) const PARTITIONS: u16 = 1_024;
 
 /// Longest name, in bytes: it is the name of a file.

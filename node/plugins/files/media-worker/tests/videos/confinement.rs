@@ -1,4 +1,4 @@
-//! The program gives up what it does not need before it reads a file.
+//! The program drops the privileges that it does not need before it reads a file.
 
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
@@ -61,7 +61,7 @@ fn start_confined(clip: &Clip) -> Child {
     process
 }
 
-/// Whether this machine allows namespaces. Says so if not.
+/// Whether this machine allows namespaces. Prints a note if not.
 fn has_namespaces() -> bool {
     let tried = Command::new("unshare").args(["-Urni", "true"]).output();
     let is_allowed = tried.as_ref().is_ok_and(|it| it.status.success());

@@ -275,7 +275,7 @@ const OTHER_BRANDS: [&[u8; 4]; 6] = [b"avis", b"hevc", b"msf1", b"crx ", b"M4A "
 /// Boxes that files of `QuickTime` begin with when they have no brand.
 const QUICKTIME: [&[u8; 4]; 4] = [b"moov", b"mdat", b"wide", b"free"];
 
-/// Whether a file that begins so, and is no picture, may be a video. What it really has is found out by decoding it.
+/// Whether a file with this prefix, which is no picture, may be a video. Only decoding finds out for sure.
 fn is_video(start: &[u8]) -> bool {
     let has = |at: usize, bytes: &[u8]| start.get(at..).is_some_and(|it| it.starts_with(bytes));
     let is_stream = |before: usize| {

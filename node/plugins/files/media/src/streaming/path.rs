@@ -7,7 +7,7 @@ use entity::Time;
 use files::videos::api::{Part, VideoId, signed_text};
 use gateway::signer::Signer;
 
-/// A path as players ask for it: `/video/{video}/{until}-{signature}/{rest}`.
+/// A path as players request it: `/video/{video}/{until}-{signature}/{rest}`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct SignedPath<'a> {
     pub(crate) video: VideoId,

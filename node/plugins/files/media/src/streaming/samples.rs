@@ -4,7 +4,7 @@ use files::videos::api::{
     Rate, Rendition, Segment, SegmentedTrack, SoundTrack, SourceTrack, TrackList, VideoTrack,
 };
 
-/// A track with segments of so many bytes and ticks.
+/// A track with segments of this many bytes and ticks.
 pub(crate) fn track(
     codec: &str,
     timescale: u32,

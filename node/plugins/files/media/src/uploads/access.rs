@@ -19,7 +19,7 @@ use proxy::EdgeCache;
 use crate::uploads::object_bytes::ascii;
 use crate::uploads::resizer::Resizer;
 
-/// Only the client keeps the response, and asks again before each use.
+/// Only the client keeps the response, and revalidates it before each use.
 pub const REVALIDATED: HeaderValue = HeaderValue::from_static("private, no-cache");
 
 /// State shared by all uploads and downloads.

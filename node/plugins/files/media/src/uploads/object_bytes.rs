@@ -28,7 +28,7 @@ pub struct ObjectBytes {
 /// The range that a client requests.
 #[derive(Debug, Eq, PartialEq)]
 enum RangeRequest {
-    /// It has them already.
+    /// The client has the bytes already.
     Nothing,
     Whole,
     Part(Range<u64>),

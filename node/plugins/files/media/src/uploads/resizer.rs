@@ -1,4 +1,4 @@
-//! Makes pictures in sizes and formats that are asked for: a few at once, on threads that give way to others.
+//! Makes pictures in sizes and formats that are requested: a few at once, on threads that give way to others.
 
 use std::sync::Arc;
 

@@ -174,7 +174,7 @@ fn is_photo(located: &Located) -> bool {
     located.picture.as_ref().is_some_and(|it| it.is_opaque && !it.is_animated)
 }
 
-/// Finds the object of a file, and says whether it is an upload that could not be read. Only its owner finds that.
+/// Finds the object of a file, and returns whether it is an upload that could not be read. Only its owner finds that.
 async fn locate(find: &FindFile, cx: &RequestContext) -> Result<(Located, bool), Problem> {
     let FindFile { owner, file, size, .. } = *find;
     if size == AnySize::Named(Size::Original) && *cx.caller() == Caller::Account(owner.0) {
@@ -190,7 +190,7 @@ async fn locate(find: &FindFile, cx: &RequestContext) -> Result<(Located, bool),
     Ok((find.run(cx).await?, false))
 }
 
-/// Finds what is stored, and makes what is not.
+/// Opens a stored size, or renders one that is missing.
 async fn open(
     files: &UploadsState,
     pass: &Pass,

@@ -1,4 +1,4 @@
-//! Failures of an attempt: what operators read, and what the owner of a video does after the last one.
+//! Failures of an attempt: the message for operators, and the one that the owner of a video gets after the last attempt.
 
 use entity::Problem;
 

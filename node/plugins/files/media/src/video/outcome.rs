@@ -9,7 +9,7 @@ use transcode::{
     TranscodeReport,
 };
 
-/// Longest header of a track, in bytes: so much of the output is kept until the report says where the header ends.
+/// Longest header of a track, in bytes: this much of the output is kept until the report says where the header ends.
 pub(crate) const HEADER_BYTES_MAX: usize = 64 << 10;
 
 /// Most segments of a track.

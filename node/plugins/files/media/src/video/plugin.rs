@@ -124,7 +124,7 @@ async fn works(program: &Path) -> bool {
     }
 }
 
-/// Asks a program whether it can work here. An error says why not.
+/// Runs the self-check of a program. The error has the reason why it cannot work here.
 async fn check(program: &Path) -> Result<SelfCheck, String> {
     let child = confine::command(program).arg(CHECK).stdin(Stdio::null()).spawn();
     let output = async { confine::output(child?, &[], FRAME_BYTES_MAX, CHECKED_MAX).await }.await;

@@ -67,7 +67,7 @@ impl MediaWorkerProcess {
         let mut child =
             confine::command(program).arg(argument).stdin(file).process_group(0).spawn()?;
         let group = ProcessGroup(child.id().and_then(|it| Pid::from_raw(it.cast_signed())));
-        // Threads that it starts later inherit it. A node that is nicer still may not ask for less.
+        // Threads that it starts later inherit it. A node with a higher niceness may not lower it.
         setpriority_process(group.0, getpriority_process(None)?.max(NICENESS))?;
         let output = BufReader::new(child.stdout.take().expect("it is piped"));
         let stderr = StderrTail { from: child.stderr.take(), last: Vec::new() };
@@ -153,7 +153,7 @@ struct StderrTail {
 }
 
 impl StderrTail {
-    /// Keeps what comes next. Waits for ever when nothing can come any more.
+    /// Buffers the next output. Waits for ever once the pipe is closed.
     async fn listen(&mut self) {
         if self.from.is_none() {
             std::future::pending::<()>().await;

@@ -31,8 +31,8 @@ use crate::video::order::{TIMEOUT_MAX, order};
 use crate::video::outcome::failed;
 use crate::video::process::{ProcessError, TranscodeOutput};
 
-/// Attempts at a task whose process fails: a file that ends it does so every time. What the file has not caused is tried
-/// as often as the queue allows.
+/// Attempts at a task whose process fails: a file that ends it does so every time. Failures that the file has not
+/// caused are retried as often as the queue allows.
 const FILE_ATTEMPTS_MAX: u32 = 4;
 
 /// How long an attempt may take besides its process: it may wait for a copy of the file first.

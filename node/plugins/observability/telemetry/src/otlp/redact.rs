@@ -23,7 +23,7 @@ const TOKENS: &str =
 const PLURALS: &str = "(?i-u:(?:token|password|secret|(?:api|access|secret|private)[-_.]?key)s)";
 
 /// Whole names that end like those and are no secrets: cursors, terms of parsers and language models, and signatures of
-/// code. `_` stands for any separator or none. In capitals they are environment variables: `PAGE_TOKEN` is a credential.
+/// code. `_` matches any separator or none. In capitals they are environment variables: `PAGE_TOKEN` is a credential.
 const PUBLIC_NAMES: &str = "(?:x-(?:amz-|ms-)?)?(?:(?:(?:next|prev|previous|start)_)?\
     (?:continuation|continue|cursor|page|pagination|paging|resume|sync)|next(?:_forward|_backward)?|starting|\
     cancellation|client_request|fencing|idempotency|bos|eos|max|pad|stop|unexpected ?|unk|\

@@ -13,7 +13,7 @@ use crate::otlp::record::{Batch, ExportRequest, ITEMS_MAX, TEXT_BYTES_MAX, json_
 use crate::otlp::redact::{REDACTED, has_text, is_plural, is_secret, redact, redact_fields};
 use crate::otlp::structured::{any_of, extract_fields};
 
-/// Most text of a record in bytes, names of attributes included. What is beyond it is cut off.
+/// Most text of a record in bytes, names of attributes included. The rest is truncated.
 const RECORD_BYTES_MAX: usize = 64 * 1024;
 
 /// Most text of a resource in bytes: it is shown with each of its records.
@@ -145,7 +145,7 @@ fn log_line(line: &mut LogRecord, now: Time) -> u64 {
     line.time_unix_nano
 }
 
-/// Clears an id that is not valid, and says whether one is left.
+/// Clears an id that is not valid, and returns whether one is left.
 fn id(id: &mut Vec<u8>, bytes: usize) -> bool {
     if id.len() != bytes || id.iter().all(|it| *it == 0) {
         id.clear();

@@ -9,14 +9,14 @@ use serde_json::Value;
 use crate::otlp::record::{Attributes, ITEMS_MAX, TEXT_BYTES_MAX, json_of};
 use crate::otlp::redact::redact_fields;
 
-/// Deepest nesting of lists and maps. What is deeper becomes JSON text: decoders of Protobuf have a limit.
+/// Deepest nesting of lists and maps. Deeper values become JSON text: decoders of Protobuf have a limit.
 const DEPTH_MAX: usize = 16;
 
 /// The field names that logging libraries use for the level.
 const LEVELS: [&str; 7] =
     ["level", "severity", "levelname", "level_name", "log.level", "LogLevel", "@l"];
 
-/// Adds to a line what its body says and it lacks. A body that is a map has to be redacted already.
+/// Fills the missing fields of a line from its body. A body that is a map has to be redacted already.
 pub(crate) fn extract_fields(line: &mut LogRecord) {
     let body = match line.body.as_mut().and_then(|it| it.value.as_mut()) {
         Some(Any::StringValue(text)) if text.starts_with('{') && text.len() <= TEXT_BYTES_MAX => {

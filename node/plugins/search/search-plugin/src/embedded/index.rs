@@ -42,8 +42,8 @@ const WRITER_BYTES: usize = 16 << 20;
 /// Each hit reads a block of stored keys.
 const STORE_BLOCK_BYTES: usize = 2_048;
 
-/// Segments are merged with those of about their size: at least so many, within a factor of four. By default all with fewer
-/// than 10,000 documents would be, and the same documents rewritten every few seconds.
+/// Segments are merged with those of about their size: at least this many, within a factor of four. By default all with
+/// fewer than 10,000 documents would be, and the same documents rewritten every few seconds.
 const MERGED_SEGMENTS_MIN: usize = 6;
 const SMALLEST_LEVEL_DOCUMENTS: u32 = 100;
 
@@ -272,8 +272,8 @@ fn seal(json: &str) -> String {
     hex(&sha256(format!("{FORMAT} {json}").as_bytes()))
 }
 
-// Directory of the index, without `fsync`: a commit would otherwise make 14 of them, on the disk of the write-ahead log.
-// What a power failure tears is found by its checksum, and built again.
+// Directory of the index, without `fsync`: a commit would otherwise make 14 of them, on the disk of the write-ahead
+// log. Files torn by a power failure are detected by their checksums, and rebuilt.
 
 #[derive(Clone, Debug)]
 pub(crate) struct UnsyncedDirectory {

@@ -25,7 +25,7 @@ use crate::embedded::schema::{
     AT, FACETS, HAS_TEXT, ID, IndexFields, SLOT, TextFields, storage_key,
 };
 
-/// Up to so many keywords are looked up one by one. For a set, tantivy first builds an automaton, with a large table.
+/// Up to this many keywords are looked up one by one. For a set, tantivy first builds an automaton, with a large table.
 const LOOKED_UP_KEYWORDS_MAX: usize = 16;
 
 /// The filter for matching entries, over one pair of fields.
@@ -168,7 +168,7 @@ struct HitCollector<'a> {
     query: &'a IndexQuery,
     summands: Vec<Box<dyn Weight>>,
     boosts: Vec<(Box<dyn Weight>, Score)>,
-    /// By shard; 0 for one that is not asked for.
+    /// By shard; 0 for one that is not requested.
     slots_ends: Vec<u64>,
     /// The last one on top.
     first: BinaryHeap<Reverse<(Place, DocAddress)>>,
@@ -180,7 +180,7 @@ struct HitCollector<'a> {
 struct SegmentColumns {
     at: Arc<dyn ColumnValues>,
     id: Arc<dyn ColumnValues>,
-    /// None if all of the segment is asked for.
+    /// None if all of the segment is requested.
     slot: Option<Arc<dyn ColumnValues>>,
     facets: Option<(StrColumn, Vec<u32>)>,
 }

@@ -29,7 +29,7 @@ fn browser(endpoint: String) -> Address {
     Address::WebPush { endpoint, p256dh: P256DH.to_owned(), auth: AUTH.to_owned() }
 }
 
-/// Channels, a push service that answers with the status at the end of the path, and how often it was asked.
+/// Channels, a push service that answers with the status at the end of the path, and how often it was called.
 async fn rig(answer: impl Fn(&Received) -> Option<Reply> + Send + Sync + 'static) -> Rig {
     Rig::start(answer, |_, settings| settings).await
 }

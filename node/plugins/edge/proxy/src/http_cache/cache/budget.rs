@@ -1,4 +1,4 @@
-//! Space in memory and on disk: what is taken is given back when the last user of the bytes is done.
+//! Budgets of memory and disk space. Space is released when the last user of the bytes is done.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -10,9 +10,9 @@ use http::response::Parts;
 
 use crate::http_cache::rules::freshness::{Exchange, Freshness, storable};
 
-/// A store that is asked after a miss, before the origin. It has no errors: what fails is a miss.
+/// A store that is checked after a miss, before the origin. It returns no errors: a failure is a miss.
 pub trait SecondTier: Send + Sync {
-    /// Looks for a fresh response to a request with these headers, which no purge has dropped.
+    /// Looks up a fresh response to a request with these headers, which no purge has dropped.
     fn look_up(
         self: Arc<Self>,
         address: Arc<str>,

@@ -100,7 +100,7 @@ impl HttpCache {
         self.serve_with(None, site, request, origin).await
     }
 
-    /// As [`HttpCache::serve`], but a second tier is asked before the origin, and gets what the origin responds.
+    /// As [`HttpCache::serve`], but a second tier is checked before the origin, and stores the origin's response.
     pub async fn serve_with(
         &self,
         second_tier: Option<Arc<dyn SecondTier>>,
@@ -127,7 +127,7 @@ impl HttpCache {
         response
     }
 
-    /// Drops stored responses. Those that were asked for before and arrive later are not stored.
+    /// Drops stored responses. Those that were requested before and arrive later are not stored.
     pub fn purge(&self, purge: Purge) {
         self.0.store.index.with(|it| it.purge(purge));
     }
@@ -219,13 +219,13 @@ impl CacheLookup {
     }
 }
 
-/// The way in which a request is forwarded.
+/// How a request is forwarded.
 enum ForwardPlan {
     /// It goes to the origin as it is.
     Pass,
     /// It fetches a response that may be stored.
     Fetch(Option<InflightFetch>),
-    /// It waits for another one that does.
+    /// The request waits for another one's fetch.
     Wait(watch::Receiver<Option<SharedFetchResult>>),
 }
 
@@ -351,7 +351,7 @@ impl HttpCache {
                 self.hit(&entry, &asked).await
             }
             OriginFetchResult::Shared(SharedFetchResult::Failed(error), _) => Err(error),
-            // The whole response is not what it wants.
+            // The request wants only a range of this response.
             OriginFetchResult::Own(response)
                 if response.status() == StatusCode::OK
                     && asked.head.headers.contains_key(RANGE) =>
@@ -404,7 +404,7 @@ impl HttpCache {
             if part.status() == StatusCode::PARTIAL_CONTENT {
                 return Ok(self.forwarded(part, ForwardReason::UriMiss));
             }
-            // An origin without ranges: the whole is on its way already.
+            // The origin ignores ranges, and is already sending the whole body.
             response = answer(u64::MAX);
         }
         self.0.counters.count(outcome);
@@ -527,7 +527,7 @@ impl OriginFetch {
         Some(recording)
     }
 
-    /// Asks the origin, and reads a response that may be stored to its end.
+    /// Fetches from the origin, and reads a response that may be stored to its end.
     async fn ask_origin(mut self, purge_count: u64) -> Option<RecordedResponse> {
         let mut request = self.asked.request();
         // It may be begun by a client that wants the headers only.
@@ -746,7 +746,7 @@ pub(crate) struct InflightFetch {
 pub(crate) enum SingleFlightRole {
     /// It fetches the response.
     Lead(InflightFetch),
-    /// It waits for another one that does.
+    /// The request waits for another one's fetch.
     Wait(watch::Receiver<Option<SharedFetchResult>>),
 }
 
@@ -796,10 +796,10 @@ impl Drop for InflightFetch {
     }
 }
 
-/// How far ahead of what has arrived a range may begin. For one farther ahead the origin is asked for the range.
+/// How far ahead of what has arrived a range may begin. One farther ahead is requested from the origin.
 const AHEAD_BYTES_MAX: u64 = 4 << 20;
 
-/// The response to a request. None if it asks for a range that begins so far ahead of what has arrived.
+/// The response to a request. None if it requests a range that begins so far ahead of what has arrived.
 pub(crate) fn answer(
     entry: &CacheEntry,
     request: &Parts,

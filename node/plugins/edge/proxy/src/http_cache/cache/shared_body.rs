@@ -201,7 +201,7 @@ pub(crate) struct CacheFile(PathBuf);
 
 pub(crate) type OpenFile = Arc<File>;
 
-/// Makes an empty folder. What an earlier process has left there is deleted: its index is gone.
+/// Makes an empty folder. Files of an earlier process are deleted, because their index is gone.
 pub(crate) fn clear(folder: &Path) -> io::Result<()> {
     match fs::remove_dir_all(folder) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),

@@ -117,7 +117,7 @@ impl CacheStore {
 /// Most stored responses of one address, for different request headers.
 const VARIANTS_MAX: usize = 32;
 
-/// Latest purges that are remembered: a response that was asked for before a purge is not stored after it.
+/// Latest purges that are remembered: a response that was requested before a purge is not stored after it.
 const PURGES_MAX: usize = 1_024;
 
 /// Selects the responses to drop from the cache.

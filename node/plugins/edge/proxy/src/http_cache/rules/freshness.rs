@@ -24,7 +24,7 @@ const UNREACHABLE_SECONDS: u64 = 10 * 60;
 /// Statuses whose responses may be stored without a lifetime of their own. Source: RFC 9110, 15.1.
 const HEURISTIC: [u16; 11] = [200, 203, 204, 300, 301, 308, 404, 405, 410, 414, 501];
 
-/// When a response was asked for, and when its headers came.
+/// When a response was requested, and when its headers came.
 #[derive(Clone, Copy, Debug)]
 pub struct Exchange {
     /// When the request left.
@@ -45,7 +45,7 @@ pub struct Freshness {
     if_error_seconds: Option<u64>,
     /// It is never served without asking the origin.
     is_always_validated: bool,
-    /// It is never served stale: it says so, or says nothing of its lifetime.
+    /// Whether it must never be served stale: it forbids that, or states no lifetime.
     is_never_stale: bool,
 }
 
@@ -71,7 +71,7 @@ impl Freshness {
         let date = date(headers, &DATE).unwrap_or(received_at);
         let expires = || {
             let expires = headers.get(EXPIRES).filter(|_| !is_targeted)?;
-            // Several lines, and what is no date, mean the past.
+            // Repeated headers and invalid dates count as the past.
             let is_only = headers.get_all(EXPIRES).iter().nth(1).is_none();
             let time = expires.to_str().ok().filter(|_| is_only).and_then(parse_date);
             Some(time.map_or(0, |it| seconds_between(date, it)))
@@ -115,7 +115,7 @@ impl Freshness {
         !self.is_always_validated && self.remaining_seconds(now) > 0
     }
 
-    /// Whether it may be served while the origin is asked.
+    /// Whether it may be served while it is being revalidated.
     pub fn serves_while_revalidating(&self, now: SystemTime) -> bool {
         self.while_revalidate_seconds > 0
             && self.is_stale_within(self.while_revalidate_seconds, now)
@@ -136,7 +136,7 @@ impl Freshness {
     }
 }
 
-/// The first member of `Age`. What is no number is ignored.
+/// The first member of `Age`. A non-numeric value is ignored.
 fn age(headers: &HeaderMap) -> u64 {
     let text = headers.get(AGE).and_then(|it| it.to_str().ok());
     text.and_then(|it| seconds(it.split(',').next()?.trim())).unwrap_or(0)
@@ -216,7 +216,7 @@ impl Directives {
         self.0.iter().any(|it| it.name == name)
     }
 
-    /// The seconds of a directive, the first one of that name. What is no number counts as 0: stale.
+    /// The seconds of a directive, the first one of that name. A non-numeric value counts as 0: stale.
     pub fn seconds(&self, name: &str) -> Option<u64> {
         let found = self.0.iter().find(|it| it.name == name)?;
         Some(found.value.as_deref().and_then(seconds).unwrap_or(0))
@@ -235,7 +235,7 @@ const UNDERSTOOD: [u16; 20] = [
     504,
 ];
 
-/// Permit to store what was asked for with credentials.
+/// Permit to store what was requested with credentials.
 const PERMIT_CREDENTIALS: [&str; 3] = ["public", "s-maxage", "must-revalidate"];
 
 /// How long a response to a GET request is good for; none if it may not be stored.

@@ -8,7 +8,7 @@ use http::header::{
 use super::freshness::date;
 use super::headers::{combined, members, remove_of_connection};
 
-/// Headers with which a client asks for less than a whole response.
+/// Headers with which a client requests less than a whole response.
 const PARTIAL: [HeaderName; 6] =
     [IF_MATCH, IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_RANGE, IF_UNMODIFIED_SINCE, RANGE];
 
@@ -34,14 +34,14 @@ fn weak(tag: &str) -> &str {
     tag.trim().trim_start_matches("W/")
 }
 
-/// Asks for a whole response.
+/// Requests a whole response.
 pub fn ask_for_all(request: &mut HeaderMap) {
     for name in PARTIAL {
         request.remove(name);
     }
 }
 
-/// Asks whether a stored response is still valid. False if it has nothing to ask with.
+/// Makes a request conditional on the validators of a stored response. False if that has none.
 pub fn ask_if_modified(request: &mut HeaderMap, stored: &HeaderMap) -> bool {
     let mut has_validator = false;
     for (validator, condition) in [(ETAG, IF_NONE_MATCH), (LAST_MODIFIED, IF_MODIFIED_SINCE)] {

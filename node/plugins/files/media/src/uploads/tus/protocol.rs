@@ -59,11 +59,11 @@ pub(super) const METHOD: ProblemClass = ProblemClass { status: 405, code: "metho
 /// An upload's role in a concatenation.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Concat {
-    /// It is a file by itself.
+    /// The upload is a file by itself.
     None,
     /// A later upload joins it with others.
     Partial,
-    /// It joins these.
+    /// The upload concatenates these.
     Final(Vec<UploadId>),
 }
 

@@ -53,7 +53,7 @@ pub(crate) const COLLECTION: Adapter =
 /// The collection with a slash at its end, as most examples of clients write it.
 pub(crate) const COLLECTION_SLASH: Adapter = Adapter { path: "/files/tus/", ..COLLECTION };
 
-/// Resumes an upload. `POST` stands for the method that `X-HTTP-Method-Override` names.
+/// Resumes an upload. `POST` is replaced by the method that `X-HTTP-Method-Override` names.
 pub(crate) const UPLOAD: Adapter = Adapter {
     name: "Tus",
     method: MethodFilter::HEAD
@@ -97,8 +97,7 @@ pub(crate) async fn serve(
         Ok(response) => response,
         Err(problem) => {
             let mut response = respond(&problem, request.arrival.trace);
-            // Clients begin again from the first byte when they do not learn how far an upload is; they ask again
-            // when it is locked.
+            // Clients restart from the first byte if they cannot get the upload's offset, but they retry if it is locked.
             if method == Method::HEAD && problem.class.status == 503 {
                 *response.status_mut() = StatusCode::LOCKED;
             }
@@ -561,7 +560,8 @@ impl Uploader {
 
 // `Idempotency-Key` of a creation: a repeat gets the same upload.
 
-/// The upload that the key of a request stands for, if it has one. Headers distinguish a repeat from another request.
+/// The upload that belongs to the idempotency key of a request, if it has one. Headers distinguish a repeat from
+/// another request.
 async fn named_by_key(
     gateway: &Gateway,
     pass: &mut Pass,
@@ -577,12 +577,12 @@ async fn named_by_key(
     id.map(Some)
 }
 
-// Merging of small chunks. Each request leaves a part, and an upload has only so many: the last ones become one.
+// Merging of small chunks. Each request leaves a part, and their number is limited, so the last ones are merged.
 
 /// Parts that a merge saves, at least.
 const SAVED: u16 = 32;
 
-/// How many parts an upload may have: some at once, and one more for every so many bytes.
+/// How many parts an upload may have: an initial number, and one more for every `bytes_per_part`.
 #[derive(Clone, Copy)]
 pub(super) struct PartBudget {
     parts: u64,
@@ -714,7 +714,7 @@ async fn commit(
     Ok(objects.commit(owner, &append, Some(stored)).await?.offset)
 }
 
-/// A blob as a part. No client asks for its MD5, so a piece of its hash stands in.
+/// A blob as a part. No client reads its MD5, so a prefix of its hash replaces that.
 pub(super) fn part(stored: StoredBlob) -> Part {
     Part { stored, md5: *stored.hash.0.first_chunk().expect("a hash has 32 bytes"), checksum: None }
 }
