@@ -1,10 +1,10 @@
-//! Whatever comes in, something sensible goes out, and nothing changes.
+//! Any invalid input gets a proper error response, and changes nothing.
 //!
 //! Covers: `gateway`.
 
 use rig::{Ask, ask, rig};
 
-/// What is wrong, the request, and the status and code of its answer.
+/// A description of the defect, the request, and the status and code of its answer.
 type Case = (&'static str, Ask, u16, &'static str);
 
 /// A body that is larger than allowed.
@@ -12,7 +12,7 @@ fn large() -> Vec<u8> {
     format!("{{\"what\": \"{}\"}}", "x".repeat(70_000)).into_bytes()
 }
 
-/// A request that counts, unless something is wrong with it.
+/// A valid request that increments the counter.
 fn count() -> Ask {
     ask("POST /v2/test/count")
 }

@@ -36,7 +36,7 @@ struct Echo {
 #[data]
 struct Report {}
 
-/// No service has it.
+/// An entity kind that no service registers.
 #[data]
 #[derive(Default)]
 struct Office {}
@@ -108,7 +108,7 @@ async fn an_application_serves_its_routes_and_the_core_and_nothing_else() {
     let has = ["/counters/{name}", "/metrics", "/v2/accounts", "/v2/me/feed"]
         .map(|it| paths.contains_key(it));
     assert_eq!(has, [true, true, false, false]);
-    // A page of the core must not ask an entity of a plugin.
+    // A page of the core must not query an entity of a plugin.
     for (path, _) in paths.iter().filter(|(path, it)| it["get"].is_object() && !path.contains('{'))
     {
         let answer = rig.send(ask(&format!("GET {path}")).token(&rig.operator)).await;

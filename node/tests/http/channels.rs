@@ -56,7 +56,7 @@ impl Reader {
         reply["subscribe"].clone()
     }
 
-    /// The next thing that is pushed: its offset and what it shows.
+    /// The next push: its offset and its content.
     pub(crate) async fn pushed(&mut self) -> (u64, Value) {
         let push = self.socket.hear().await;
         assert_eq!(push["push"]["channel"], self.channel.as_str(), "{push}");
@@ -356,7 +356,7 @@ async fn requests_beyond_those_served_at_once_are_refused_for_now() {
     const REQUESTS: u64 = 1_024;
     let rig = rig().await;
     let mut bob = Reader::new(&rig, "bob").await;
-    // All of one frame are heard before the first is served.
+    // All requests of one frame are read before the first is served.
     let mut lines: Vec<_> = (1..=REQUESTS)
         .map(|id| json!({ "id": id, "rpc": { "method": "ReadOwnAccount" } }))
         .collect();
@@ -391,7 +391,7 @@ async fn a_slow_reader_is_disconnected_recovers_and_blocks_no_others() {
         socket: Socket::narrow(&rig, &bob.user.token).await,
     };
     let epoch = lazy.subscribe(None).await["epoch"].as_str().expect("a text").to_owned();
-    // Six bytes each in JSON: above what the system keeps for a connection, and what waits for one.
+    // Six bytes each in JSON: more than the socket buffers and the connection's queue hold.
     let body = format!("{}.", "\u{1}".repeat(4_000));
     for post in 1..=POSTS {
         publish(&rig, &alice, &body).await;
@@ -448,6 +448,6 @@ async fn two_thousand_come_back_at_once() {
         }
         assert_eq!(socket.hear().await["push"]["pub"]["offset"], 2);
     };
-    // With the budget of one task, most clients would be polled in vain in each round.
+    // Within tokio's budget for one task, most polls of a client would make no progress.
     unconstrained(join_all((0..CLIENTS).map(|_| return_of_one()))).await;
 }

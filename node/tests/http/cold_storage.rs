@@ -38,7 +38,7 @@ pub(crate) fn age(file: &Path) {
     file.set_modified(SystemTime::UNIX_EPOCH + MONTH).expect("the file is ours");
 }
 
-/// Runs a job of the node, and waits until something is so.
+/// Runs a job of the node, and waits until a condition holds.
 pub(crate) async fn run(rig: &Rig, queue: &str, is_done: impl AsyncFn() -> bool) {
     let line = format!("POST /v2/operator/queues/{queue}/jobs");
     let job = ask(&line).token(&rig.operator).json(json!({ "payload": "" }).to_string());

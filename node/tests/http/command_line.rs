@@ -1,4 +1,4 @@
-//! The binary `roost`, as people start it.
+//! The command line of the binary `roost`.
 //!
 //! Covers: `bench`, `boot`, `client`, `config`, `node`, `roost`, `server`.
 #![expect(
@@ -40,8 +40,8 @@ fn refused(arguments: &[&str]) -> String {
     String::from_utf8(stderr).expect("errors are UTF-8")
 }
 
-/// Starts `roost dev` in a folder, on ports of its own, and yields what it says until it serves. What it is
-/// told wins over what the environment says.
+/// Starts `roost dev` in a folder, on ports of its own, and returns its output until it serves. Arguments override the
+/// environment.
 fn dev(folder: &Path, arguments: &[&str]) -> (Child, String) {
     let arguments = [&["dev", "--nodes", "1", "--listen", "127.0.0.1:0"], arguments].concat();
     let mut command = roost(&arguments);
@@ -56,7 +56,7 @@ fn dev(folder: &Path, arguments: &[&str]) -> (Child, String) {
     (child, said)
 }
 
-/// What a command prints that finds the secret by itself, beside the data of `roost dev`.
+/// The output of a command that finds the secret by itself, beside the data of `roost dev`.
 fn operate(folder: &Path, arguments: &[&str]) -> String {
     let output = roost(arguments).current_dir(folder).output().expect("it starts");
     let Output { status, stdout, stderr } = output;
@@ -64,7 +64,7 @@ fn operate(folder: &Path, arguments: &[&str]) -> String {
     String::from_utf8(stdout).expect("it is UTF-8")
 }
 
-/// Where it serves clients, as it has said.
+/// The client address, parsed from the output.
 fn served(said: &str) -> SocketAddr {
     let address = said.lines().next().and_then(|it| it.strip_prefix("roost serves http://"));
     address.expect("it says where it is").parse().expect("it is an address")
@@ -117,7 +117,7 @@ async fn dev_says_what_it_is_stops_when_told_and_keeps_its_data() {
     assert!(error.contains("0 is not in 1..=9"), "{error}");
 }
 
-/// Asks whoever is at an address, and should be called `name`, over TLS, trusting one certificate.
+/// Sends a request over TLS to an address, expecting the server name `name` and trusting one certificate.
 async fn ask_securely(to: SocketAddr, name: &str, trusted: &[u8]) -> io::Result<String> {
     let mut roots = RootCertStore::empty();
     let certificate = CertificateDer::from_pem_slice(trusted).map_err(io::Error::other)?;
@@ -181,7 +181,7 @@ fn a_node_with_tls_says_https() {
     assert!(said.starts_with("roost serves https://127.0.0.1:"), "{said}");
 }
 
-/// Starts `roost node` with peers that are not there, and yields it with where it serves clients.
+/// Starts `roost node` with unreachable peers, and returns it with its client address.
 fn alone(name: &str) -> (Child, SocketAddr) {
     let data = folder(name);
     let secret = data.join("secret");
@@ -369,7 +369,7 @@ fn check_examples(command: &clap::Command) {
     }
 }
 
-/// What a line of the unit that is packaged says.
+/// The value of a line in the packaged systemd unit.
 fn unit(name: &str) -> &'static str {
     let mut lines = include_str!("../../tools/package/roost.service").lines();
     lines.find_map(|line| line.strip_prefix(name)?.strip_prefix('=')).expect(name)

@@ -14,7 +14,7 @@ use crate::socket::Socket;
 
 const CHANNEL: &str = "cluster:status";
 
-/// Readings of the number of tasks, of which the least counts: some tasks come and go.
+/// Readings of the number of tasks, of which the minimum counts: some tasks are short-lived.
 const SAMPLES: usize = 20;
 
 /// Most publications that one subscriber may have got before another one.
@@ -36,8 +36,7 @@ async fn published(socket: &mut Socket) -> Value {
     publication["data"].clone()
 }
 
-/// Tasks of a node that stay, once their number does not change any more: a node that has just started begins some
-/// by itself.
+/// The number of long-lived tasks of a node, once it is stable: a node that has just started spawns some by itself.
 async fn tasks(rig: &Rig) -> usize {
     let mut counts = Vec::new();
     until("the number of tasks settles", async || {

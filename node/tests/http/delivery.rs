@@ -1,4 +1,4 @@
-//! Notifications on their way out of a node, to a push service on this machine.
+//! Delivery of notifications from a node to a push service on this machine.
 //!
 //! Covers: `notifications`, `senders`.
 
@@ -17,8 +17,8 @@ const P256DH: &str =
     "BCVxsr7N_eNgVRqvHtD0zTZsEc6-VV-JvLexhqUzORcxaOzi6-AYWXvTBHm4bjyPjs7Vd8pZGH6SRpkNtoIAiw4";
 const AUTH: &str = "BTBZMqHH6r4Tts7J_aSIgg";
 
-/// A node that trusts a push service, and what that gets. At `/gone` there is no browser any more, and
-/// `/busy` always asks for another attempt.
+/// A node that trusts a push service, and the requests that this receives. At `/gone` there is no browser any more, and
+/// `/busy` always requests another attempt.
 async fn pushing(context: &NodeContext) -> (Rig, Sink, Arc<Shared<Vec<Received>>>) {
     let received = Arc::new(Shared::new(Vec::new()));
     let noted = Arc::clone(&received);
@@ -50,7 +50,7 @@ async fn register(rig: &Rig, user: &User, address: Value) {
     assert_eq!(answer.status, 201, "{answer:?}");
 }
 
-/// Asks until the answer is as it should be.
+/// Polls until the answer is as it should be.
 async fn until(rig: &Rig, user: &User, path: &str, is_right: impl Fn(&Value) -> bool) {
     let request = ask(&format!("GET {path}")).token(&user.token);
     testkit::until(path, async || matching(rig.send(request.clone()).await.json(), &is_right))

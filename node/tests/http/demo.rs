@@ -20,7 +20,7 @@ use crate::command_line::{roost, signal};
 /// A running demo, with the session of ann.
 struct Demo {
     child: Child,
-    /// What the command has printed.
+    /// The output of the command.
     said: String,
     address: SocketAddr,
     token: String,

@@ -71,7 +71,7 @@ pub(crate) async fn processed(rig: &Rig, user: &User, name: &str, bytes: &[u8]) 
 pub(crate) async fn make_public(rig: &Rig, user: &User, file: &Value) {
     let post = json!({ "body": "", "attachments": [{ "files": [file] }] }).to_string();
     assert_eq!(rig.send(ask("POST /v2/posts").token(&user.token).json(post)).await.status, 201);
-    // No test looks at the cache of this size. A video lacks it, but is known.
+    // No test checks the cache of this size. A video lacks it, but is known.
     let line = format!("GET /media/{}/{}/avatar", user.id, file.as_str().expect("an id"));
     let is_known = |it: Served| !String::from_utf8_lossy(&it.body).contains("file_unknown");
     until("it is public", async || is_known(fetch(rig, &line, &[]).await)).await;
@@ -109,7 +109,7 @@ async fn a_picture_is_served_in_all_sizes() {
             let line = format!("GET {}", address(&file, size));
             let served = fetch(&rig, &line, &[&format!("Accept: {accept}")]).await;
             assert_eq!(served.status, 200, "{size}: {}", served.head);
-            // One original is for all.
+            // The original is the same for all clients.
             let expected = if size == "original" { "image/jpeg" } else { content_type };
             assert_eq!(served.header("content-type"), Some(expected), "{size}: {}", served.head);
             assert!(served.header("cache-control").unwrap().contains("immutable"));
@@ -234,7 +234,7 @@ async fn an_upload_that_is_repeated_under_its_key_is_stored_once() {
     };
     let (one, other) = tokio::join!(send("both", "a", b"at once"), send("both", "a", b"at once"));
     assert_eq!((one.status, one.json()), (201, other.json()));
-    // There is no room for it twice.
+    // The quota has room for only one copy.
     let large = vec![7; 700_000];
     let first = send("k", "b", &large).await;
     assert_eq!((first.status, first.json()), (201, send("k", "b", &large).await.json()));

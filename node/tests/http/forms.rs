@@ -1,4 +1,4 @@
-//! What routes say besides JSON: redirects, bytes in ranges, pages of lists, and whether a problem changed something.
+//! Responses other than JSON: redirects, bytes in ranges, pages of lists, and whether a problem changed something.
 //!
 //! Covers: `gateway`, `links`.
 
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use testkit::{matching, until};
 use tokio::time::sleep;
 
-/// How old a redirect may be.
+/// Longest time for which a stale redirect may be served.
 const CHANGED_MAX: Duration = Duration::from_secs(1);
 
 const BROWSER: &str = "Mozilla/5.0 (X11; Linux x86_64) Firefox/128.0";

@@ -1,4 +1,4 @@
-//! Bytes that are hardly HTTP: nothing is buffered that is not wanted, nothing is smuggled.
+//! Malformed HTTP: unwanted bytes are not buffered, and no request is smuggled.
 //!
 //! Covers: `gateway`.
 

@@ -14,7 +14,7 @@ mod refusals;
 mod replays;
 mod routes;
 
-/// A key that no stranger would choose too.
+/// A key that no other caller would choose by chance.
 const UUID: &str = "8e03978e-40d5-43e8-bc93-6894a57f9324";
 
 fn count(user: &User, key: &str) -> Ask {

@@ -1,4 +1,4 @@
-//! What is imported arrives: every feed holds exactly what it should, in order.
+//! Imports are complete: every feed holds exactly what it should, in order.
 //!
 //! Covers: `bench`.
 
@@ -44,7 +44,7 @@ async fn feed(rig: &Rig, token: &str) -> BTreeMap<String, Vec<String>> {
     }
 }
 
-/// Compares every feed with what it should hold, and tells that; waits for deliveries under way.
+/// Compares every feed with its expected content, and returns that; waits for deliveries under way.
 async fn check(rig: &Rig, import: &Import) -> ExpectedFeeds {
     let expected = ExpectedFeeds::of(&ImportedData {
         follows: import.follows.clone(),

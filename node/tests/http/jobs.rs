@@ -1,4 +1,4 @@
-//! Job queues: operators enqueue, look, retry and pause; workers fail, hang and panic.
+//! Job queues: operators enqueue, inspect, retry and pause; workers fail, hang and panic.
 //!
 //! Covers: `gateway`.
 
@@ -39,7 +39,7 @@ async fn enqueue(rig: &Rig, queue: &str, payload: &str) -> String {
     answer.field("job")
 }
 
-/// Waits until a count of a queue is this.
+/// Waits until a counter of a queue has this value.
 pub(crate) async fn counts(rig: &Rig, queue: &str, name: &str, expected: u64) {
     until(&format!("{queue} has {expected} {name}"), async || {
         matching(get(rig, "queues").await, |list| {

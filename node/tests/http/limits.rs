@@ -1,4 +1,4 @@
-//! Rate limits, as clients meet them.
+//! Rate limits, as clients see them.
 //!
 //! Covers: `gateway`.
 
@@ -34,7 +34,7 @@ fn number(answer: &Answer, name: &str) -> u64 {
     text.parse().unwrap_or_else(|_| panic!("{name} in {answer:?}"))
 }
 
-/// Asks until the answer has a status.
+/// Polls until the answer has a status.
 async fn until(rig: &Rig, asked: &Ask, status: u16) -> Answer {
     testkit::until(&format!("{asked:?} has status {status}"), async || {
         matching(rig.send(asked.clone()).await, |it| it.status == status)
@@ -78,7 +78,7 @@ async fn many_passwords_in_a_row_are_refused_and_nobody_else_is() {
     assert_eq!((answer.status, &*answer.code()), (429, "too_many_requests"));
     assert_eq!(answer.json()["effect"], "none");
     let wait = number(&answer, "retry-after");
-    // A token comes back every ten seconds, and clients are spread behind that.
+    // A token is refilled every ten seconds, and jitter is added to that.
     assert!((1..=14).contains(&wait), "{answer:?}");
     assert_eq!(number(&answer, "x-ratelimit-remaining"), 0);
     assert_eq!(rig.send(log_in("benno", "correct horse")).await.status, 201);

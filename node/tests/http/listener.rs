@@ -1,4 +1,4 @@
-//! The listener, as curl meets it: HTTP/2, versions of TLS, compression.
+//! The listener, tested with curl: HTTP/2, versions of TLS, compression.
 //!
 //! Covers: `gateway`.
 

@@ -1,4 +1,4 @@
-//! Feeds and lists as people use them: whom one mutes, lists of users, and the order of a page.
+//! Feeds and lists: mutes, lists of users, and the order of a page.
 //!
 //! Covers: `feeds`.
 
@@ -11,7 +11,7 @@ async fn send(rig: &Rig, user: &User, line: &str, body: &Value) -> Answer {
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }
 
-/// Sends something that has no answer but that it is done.
+/// Sends a request that has to succeed without a body.
 async fn done(rig: &Rig, user: &User, line: &str, body: &Value) {
     let answer = send(rig, user, line, body).await;
     assert_eq!(answer.status, 204, "{line}: {answer:?}");
@@ -94,7 +94,7 @@ async fn lists_show_their_members() {
     let shown = &lists["items"][0];
     assert_eq!((&shown["name"], &shown["members"]), (&json!("Family"), &json!(2)), "{lists}");
 
-    // Nobody else has the list, and a muted member is not shown.
+    // No other user can read the list, and a muted member is not shown.
     let foreign = refused(&rig, &bob, &format!("GET {feed}"), &Value::Null).await;
     assert_eq!(foreign, (404, "list_unknown".to_owned()));
     done(&rig, &ann, &format!("PUT /v2/me/mutes/{}", bob.id), &json!({})).await;

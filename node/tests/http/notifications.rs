@@ -39,7 +39,7 @@ impl Poll {
     }
 }
 
-/// All that it takes to notify users of something new.
+/// The complete service for a new category of notifications.
 fn made_up() -> Service {
     Service::new("made_up")
         .entity::<Poll>()
@@ -57,7 +57,7 @@ async fn get(rig: &Rig, user: &User, path: &str) -> Value {
     rig.send(ask(&path).token(&user.token)).await.json()
 }
 
-/// Waits until the user has so many unread notifications.
+/// Waits until the user has this many unread notifications.
 async fn unread(rig: &Rig, user: &User, count: u64) -> Value {
     until(&format!("{count} are unread"), async || {
         matching(get(rig, user, "").await, |it| it["unread"] == count)

@@ -22,7 +22,7 @@ use tokio::task::spawn_blocking;
 
 use crate::files::{address, fetch, processed};
 
-/// Runs a client, and yields what it says. It uses this storage and no other.
+/// Runs a client, and yields its output. It uses this storage and no other.
 async fn run(mut command: Command) -> String {
     command
         .env("AWS_EC2_METADATA_DISABLED", "true")

@@ -66,7 +66,7 @@ async fn requests_in_flight_end_before_the_server_stops() {
         body.len()
     );
     slow.write_all(head.as_bytes()).await.expect("it is open");
-    // The request is in flight once the server asks for its body.
+    // The request is in flight once the server requests its body.
     let mut interim = *b"HTTP/1.1 100 Continue\r\n\r\n";
     slow.read_exact(&mut interim).await.expect("it answers");
     assert!(interim.starts_with(b"HTTP/1.1 100 "));

@@ -9,7 +9,7 @@ async fn operate(rig: &Rig, request: Ask) -> Answer {
     rig.send(request.token(&rig.operator)).await
 }
 
-/// What every shard lists, with the shard's number.
+/// The items that every shard lists, with the shard's number.
 async fn listed(rig: &Rig, what: &str) -> Vec<(usize, Value)> {
     let mut all = Vec::new();
     for shard in 0..4 {

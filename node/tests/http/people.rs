@@ -1,4 +1,4 @@
-//! How people stand to each other, over HTTP: followers, requests to follow, blocks, and mutes.
+//! Relations between users, over HTTP: followers, requests to follow, blocks, and mutes.
 //!
 //! Covers: `blocks`, `follows`.
 
@@ -20,7 +20,7 @@ fn id(user: &User) -> UserId {
     FromStr::from_str(&user.id).expect("an id")
 }
 
-/// Sends a command past the edge, as another service would.
+/// Sends a command without the gateway, as another service would.
 async fn tell<C: Command>(rig: &Rig, key: &<C::Kind as Kind>::Key, command: &C) -> C::Reply {
     let to = entity::Address { kind: C::Kind::TAG, key: key.to_bytes() };
     let request = Request { to, tag: C::TAG, body: command.encoded(Release::NEWEST) };

@@ -1,4 +1,4 @@
-//! What players load of a video: manifests and segments at a signed address.
+//! Video playback: manifests and segments at a signed address.
 //!
 //! Covers: `media`, `videos`.
 
@@ -26,7 +26,7 @@ async fn players_load_manifests_and_parts() {
     let video = public_video(&rig, &ann).await;
     let address = video["address"].as_str().expect("it can be watched");
     let playlist = "application/vnd.apple.mpegurl";
-    // What begins so, or is all of it.
+    // The expected prefix of each resource, or its whole content.
     let resources = [
         ("master.m3u8", playlist, "#EXTM3U\n"),
         ("v0/media.m3u8", playlist, "#EXTM3U\n"),
@@ -79,7 +79,7 @@ async fn only_signed_addresses_show_a_video_and_none_when_it_is_deleted() {
     let again = fetch(&rig, &line, &[]).await;
     assert!(again.header("cache-status").is_some_and(|it| it.contains("hit")), "{}", again.head);
 
-    // The cache has it, and the address counts all the same.
+    // The address is checked even on a cache hit.
     let key = address.rsplit('/').nth(1).expect("it has parts");
     let (expiry, signature) = key.split_once('-').expect("both");
     let altered = [

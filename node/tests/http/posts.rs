@@ -1,4 +1,4 @@
-//! What people do with posts, over HTTP and a socket: reactions, comments, mentions, hashtags, edits and pins.
+//! Actions on posts, over HTTP and a socket: reactions, comments, mentions, hashtags, edits and pins.
 //!
 //! Covers: `reactions`.
 
@@ -37,7 +37,7 @@ pub(crate) async fn refused(rig: &Rig, user: &User, line: &str, body: &Value) ->
     (answer.status, answer.code())
 }
 
-/// Waits until a part of an answer is as expected: what one entity tells another takes a moment.
+/// Waits until a part of an answer is as expected: messages between entities are asynchronous.
 pub(crate) async fn becomes(rig: &Rig, user: &User, path: &str, (part, expected): (&str, Value)) {
     until(&format!("{path} has {expected} at {part}"), async || {
         matching(get(rig, user, path).await, |it| it.pointer(part) == Some(&expected))
@@ -75,7 +75,7 @@ async fn posts_are_liked_shared_and_bookmarked() {
     let told = watching.hear().await;
     assert_eq!(told["push"]["pub"]["data"]["counted"]["likes"], 1, "{told}");
 
-    // What the reader has done is there at once, for the counts there is a moment.
+    // The reader's own reactions show at once; the counts are eventually consistent.
     let own = get(&rig, &bob, &of).await;
     let own = ["is_liked", "is_shared", "is_bookmarked"].map(|it| own[it] == json!(true));
     assert_eq!(own, [true; 3]);
@@ -114,13 +114,13 @@ async fn comments_make_a_thread() {
     becomes(&rig, &bob, &above, ("/items/0/card/body", json!("Tea?"))).await;
     assert_eq!(get(&rig, &bob, &above).await["items"][1]["post"], *yes);
 
-    // A comment comes into no feed, and is not among the posts of its author.
+    // A comment reaches no feed, and is not among the posts of its author.
     assert_eq!(get(&rig, &bob, "/v2/me/feed").await["items"], json!([]));
     assert_eq!(get(&rig, &bob, &format!("/v2/posts?author={}", bob.id)).await["items"], json!([]));
     let own = get(&rig, &ann, &format!("/v2/posts?author={}&filter=comments", bob.id)).await;
     assert_eq!(own["items"][0]["reply_to"]["post"], *post, "{own}");
 
-    // What is deleted leaves a gap, and takes no more comments.
+    // A deleted post leaves a gap, and takes no more comments.
     done(&rig, &bob, &format!("DELETE /v2/posts/{yes}"), &Value::Null).await;
     becomes(&rig, &ann, &comments, ("/items/0/card", Value::Null)).await;
     becomes(&rig, &ann, &above, ("/items/1/card", Value::Null)).await;
@@ -168,7 +168,7 @@ async fn posts_are_tagged_edited_and_pinned() {
     }
 }
 
-/// Publishes a post and tells its path.
+/// Publishes a post and returns its path.
 async fn published(rig: &Rig, user: &User, post: &Value) -> String {
     format!("/v2/posts/{}", publish(rig, user, post).await)
 }
@@ -197,7 +197,7 @@ async fn a_post_is_read_by_those_it_is_for() {
         }
     }
 
-    // Lists leave out what the reader may not read, and go on behind it.
+    // Lists skip posts that the reader may not read, and continue after them.
     let page = get(&rig, &other, &format!("{posts}&limit=1")).await;
     assert_eq!(page["items"][0]["visibility"], "public", "{page}");
     let aside = format!("/v2/posts?author={}&filter=comments", ann.id);
@@ -209,7 +209,7 @@ async fn a_post_is_read_by_those_it_is_for() {
     assert_eq!(get(&rig, &fan, &pins).await["items"][0]["post"], *pinned);
     assert_eq!(get(&rig, &other, &pins).await["items"], json!([]));
 
-    // Feeds have what is for followers; tags only what is for everyone.
+    // Feeds have posts for followers; tags have only public ones.
     becomes(&rig, &fan, "/v2/me/feed", ("/items/1/visibility", json!("public"))).await;
     becomes(&rig, &fan, "/v2/me/feed", ("/items/0/visibility", json!("followers"))).await;
     becomes(&rig, &ann, "/v2/tags/tea/posts", ("/items/0/visibility", json!("public"))).await;

@@ -1,4 +1,4 @@
-//! Schemathesis, told only of `/openapi.json`, finds nothing. Its seed and its number of examples are fixed.
+//! Schemathesis, given only `/openapi.json`, finds nothing. Its seed and its number of examples are fixed.
 
 use std::fs;
 use std::process::Command;

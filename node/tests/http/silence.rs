@@ -1,7 +1,6 @@
-//! Clients that say nothing, or never come to the end of it: how long a node waits for them.
+//! Timeouts for clients that send nothing, or never finish sending.
 //!
-//! The gateway runs on a clock that does not wait: it goes on whenever nothing else does. The node behind it
-//! has its own.
+//! The gateway runs on a paused clock, which advances whenever all tasks are idle. The node behind it has its own clock.
 //!
 //! Covers: `centrifugo`, `gateway`.
 
@@ -34,10 +33,10 @@ const TIMEOUT: Duration = Duration::from_mins(5);
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// What a connection holds that was sent and is not read yet, in bytes.
+/// Buffer of a connection for data that is sent and not yet read, in bytes.
 const WINDOW_BYTES: usize = 16 * 1024;
 
-/// Says who it is: nobody.
+/// An anonymous connect command.
 const CONNECT: &str = r#"{"id":1,"connect":{}}"#;
 
 /// A text of 60,000 bytes begins.
@@ -68,7 +67,7 @@ impl Door {
         Self { tracker: ConnectionTracker::new(config), router, connections }
     }
 
-    /// The end of a connection that a client holds.
+    /// The client's end of a connection.
     async fn connect(&mut self) -> DuplexStream {
         let (here, there) = duplex(WINDOW_BYTES);
         let held = self.tracker.enter().await;
@@ -132,7 +131,7 @@ async fn a_connection_stays_open_between_requests_for_longer_than_balancers_keep
     let rig = rig().await;
     let mut door = Door::open(&rig);
     let request = b"GET /livez HTTP/1.1\r\nhost: test\r\n\r\n";
-    // What comes behind the last answer, and how many seconds later the connection ends.
+    // The bytes sent after the last response, and the seconds until the connection ends.
     for (rest, seconds) in [(&b""[..], 75), (&request[..10], 10)] {
         let mut wire = door.connect().await;
         for idle in [74, 74, 0] {

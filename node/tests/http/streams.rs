@@ -37,14 +37,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         line.split(' ').nth(1).and_then(|it| it.parse().ok()).unwrap_or_else(|| panic!("{line}"))
     }
 
-    /// Asks for a stream.
+    /// Requests a stream.
     async fn open(wire: S, line: &str, body: &str) -> Self {
         let mut stream = Self::post(wire, line, body).await;
         assert_eq!(stream.status().await, 200);
         stream
     }
 
-    /// One that has said who it is.
+    /// An authenticated connection.
     pub(crate) async fn connected(wire: S, line: &str, token: &str) -> Self {
         let connect = json!({ "id": 1, "connect": { "token": token } }).to_string();
         let mut stream = if line == HTTP_STREAM {
@@ -68,7 +68,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
             if read.expect("it answers").expect("it is sound") == 0 {
                 return None;
             }
-            // The others are headers, and lengths of pieces.
+            // The other lines are headers and chunk lengths.
             let line = line.strip_prefix("data: ").unwrap_or(&line);
             if line.starts_with('{') && line != "{}\n" {
                 return Some(serde_json::from_str(line).expect("it is JSON"));
@@ -110,7 +110,7 @@ async fn streams_carry_what_sockets_do() {
         let end = stream.hear().await.expect("it says why it ends");
         assert_eq!(end["push"]["disconnect"], json!({ "code": 3501, "reason": "bad request" }));
         assert_eq!(stream.hear().await, None);
-        // Its client has learned why from the stream.
+        // The stream has already given its client the reason.
         assert_eq!(say(&rig, &stream.session, "{}").await.status, 204);
     }
 }

@@ -13,7 +13,7 @@ use tokio::process::Command;
 
 use crate::files::{address, fetch, fetch_as, make_public, photo, processed};
 
-/// What browsers send for a picture.
+/// The header that browsers send for a picture.
 const ACCEPT: &str = "Accept: image/avif,image/webp,*/*;q=0.8";
 
 async fn with_program(worker: &Path) -> Rig {

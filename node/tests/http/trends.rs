@@ -52,7 +52,7 @@ async fn what_several_accounts_use_trends() {
     send(&rig, &cho, &format!("PUT {of}/like"), &json!({})).await;
     becomes(&rig, &cho, POSTS, &json!(["#차?"])).await;
 
-    // Who mutes the author does not see it.
+    // A user who mutes the author does not see the post.
     send(&rig, &ann, &format!("PUT /v2/me/mutes/{}", ben.id), &json!({})).await;
     becomes(&rig, &ann, POSTS, &json!([])).await;
     let delete = format!("DELETE /v2/posts/{post}");

@@ -1,4 +1,4 @@
-//! The API has one way to do each thing: its document says so, its replies agree, and `/v1` is only another prefix.
+//! The API is uniform: its document and its replies follow the same conventions, and `/v1` is only another prefix.
 //!
 //! Covers: `gateway`.
 
@@ -123,7 +123,7 @@ async fn lists_reply_alike_and_refuse_alike() {
         assert!(page["items"].is_array() && page.get("next").is_some(), "{path}: {page}");
         for query in ["limit=0", "limit=100000", "limit=x", "cursor=%20"] {
             let answer = get(query).await;
-            // Where the cursor is a name, any text is one.
+            // Where the cursor is a name, any text is a valid one.
             if answer.status != 200 || query.starts_with("limit") {
                 assert_eq!(answer.code(), "invalid_input", "{path}?{query}");
             }

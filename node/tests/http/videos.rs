@@ -1,4 +1,4 @@
-//! Uploaded videos, processed by a program that speaks the protocol of `media-worker` and does what the file says.
+//! Uploaded videos, processed by a program that speaks the protocol of `media-worker` and follows the script in the file.
 //!
 //! Covers: `media`.
 
@@ -33,13 +33,12 @@ pub(crate) fn with_worker() -> Config {
     quick().with("video", "worker", WORKER)
 }
 
-/// Uploads a file that is recognised as a video and says what the program does with it. Yields the video once nothing more
-/// is made of it.
+/// Uploads a file that is recognised as a video and scripts the worker. Returns the video once its processing has ended.
 pub(crate) async fn ended(rig: &Rig, user: &User, behaviour: &str) -> Value {
     wait_for_end(rig, user, &begun(rig, user, behaviour).await).await
 }
 
-/// Uploads such a file, and yields the id of its video.
+/// Uploads such a file, and returns the id of its video.
 async fn begun(rig: &Rig, user: &User, behaviour: &str) -> String {
     let file = [b"\x1A\x45\xDF\xA3 ", behaviour.as_bytes(), b"\n"].concat();
     processed(rig, user, "clip.mkv", &file).await["file"].as_str().expect("an id").to_owned()

@@ -81,7 +81,7 @@ fn a_drained_node_that_is_off_costs_no_majority() {
     let runtime = Runtime::new().expect("a runtime");
     let settings = [("MONITORING", "{interval_seconds = 1}"), ("COPIES", "1")];
     let cluster = Cluster::with("alerts-drained", 2, &settings);
-    // As in the console, nobody tells the cluster that the drain is complete.
+    // As in the console, no command reports the drain as complete.
     cluster.operate(&["nodes", "drain", "n2", "--no-wait"]);
     wait_until("the node is empty", || {
         operate(&runtime, &cluster, "n1", "GET /v2/operator/nodes/n2", None)["is_empty"] == true

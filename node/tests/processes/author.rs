@@ -8,14 +8,14 @@ use serde_json::{Value, json};
 
 use crate::client::Client;
 
-/// The password of all of them.
+/// The password of all authors.
 pub(crate) const PASSWORD: &str = "correct horse";
 
 /// Pause after each post. Without it, authors use every processor for as long as a test waits for something, and
 /// the 10,000 Idempotency-Keys that an account has in a day.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// Somebody with posts.
+/// A user with posts.
 pub(crate) struct Author {
     client: Client,
     user: String,
@@ -23,7 +23,7 @@ pub(crate) struct Author {
 }
 
 impl Author {
-    /// Gets an account.
+    /// Registers an account.
     pub(crate) async fn register(anybody: &Client, name: usize) -> Self {
         let account = json!({ "handle": format!("author{name}"), "password": PASSWORD });
         let key = format!("account-{name}");
@@ -33,7 +33,7 @@ impl Author {
         Self { client: anybody.with(&text("token")), user: text("user"), name }
     }
 
-    /// Publishes until it is time to stop, with pauses, and counts. Yields how often, and how long the longest took.
+    /// Publishes with pauses until it is stopped. Returns the number of posts, and the longest latency.
     pub(crate) async fn publish_until(
         &self,
         is_over: &AtomicBool,
@@ -49,7 +49,7 @@ impl Author {
         (posts, longest)
     }
 
-    /// Publishes the post of a number. Yields how long it took.
+    /// Publishes the post of a number. Returns how long it took.
     pub(crate) async fn publish(&self, post: usize) -> Duration {
         let (key, body) = self.post(post);
         let sent = self.client.send(Method::POST, "/v2/posts", &key, &body).await;
@@ -57,7 +57,7 @@ impl Author {
         sent.took
     }
 
-    /// Tries once to publish the post of a number at a node that cannot take it now. Yields what it says.
+    /// Tries once to publish the post of a number at a node that cannot take it now. Returns the error.
     pub(crate) async fn publish_in_vain(&self, url: &str, post: usize) -> String {
         let (key, body) = self.post(post);
         let sent = self.client.once(url, &Method::POST, "/v2/posts", &key, &body).await;
@@ -69,7 +69,7 @@ impl Author {
         (format!("post-{post}"), json!({ "body": text(self.name, post) }))
     }
 
-    /// Asks a node for the own account, as a part of a trace. Yields what the answer names the request.
+    /// Reads the user's own account from a node, as a part of a trace. Returns the request id of the response.
     pub(crate) async fn look(&self, url: &str, traceparent: &str) -> String {
         let (head, me) = self.client.ask(&format!("{url}/v2/me"), traceparent).await;
         assert!(head.status.is_success(), "{me}");
@@ -77,17 +77,15 @@ impl Author {
         id.expect("every answer has one").to_owned()
     }
 
-    /// What it proves with who it is.
     pub(crate) fn token(&self) -> &str {
         self.client.token()
     }
 
-    /// Who it is.
     pub(crate) fn user(&self) -> &str {
         &self.user
     }
 
-    /// Checks that so many posts are there, each once, in order.
+    /// Checks that this many posts are there, each once, in order.
     pub(crate) async fn check(&self, posts: usize) {
         let expected: Vec<_> = (0..posts).map(|post| text(self.name, post)).collect();
         assert_eq!(self.posts().await, expected, "of author {}", self.name);

@@ -1,4 +1,4 @@
-//! One address in front of all nodes, as a load balancer has it.
+//! A load balancer: one address in front of all nodes.
 
 use std::io;
 use std::net::SocketAddr;
@@ -12,19 +12,18 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-/// What is passed on at once, in bytes.
+/// Bytes forwarded at once.
 const SOME_BYTES: usize = 64 * 1024;
 
-/// Passes connections on, to one node after the other that takes them. It ends when it is dropped.
+/// Forwards connections round-robin to the nodes that accept them. It ends when it is dropped.
 pub(crate) struct Balancer {
-    /// Where it is.
     pub(crate) address: SocketAddr,
     nodes: watch::Sender<Vec<String>>,
     _work: JoinSet<()>,
 }
 
 impl Balancer {
-    /// One in front of nodes at these places.
+    /// Starts a balancer in front of the nodes at these URLs.
     pub(crate) async fn start(urls: Vec<String>) -> Self {
         Self::late(urls, Duration::ZERO).await
     }
@@ -44,7 +43,7 @@ impl Balancer {
         Self { address, nodes, _work: work }
     }
 
-    /// The nodes are at these places now.
+    /// Updates the URLs of the nodes.
     pub(crate) fn move_to(&self, urls: Vec<String>) {
         self.nodes.send_replace(urls);
     }
@@ -60,7 +59,7 @@ async fn pass(
     for _ in 0..urls.len() {
         let url = &urls[turn.fetch_add(1, Ordering::Relaxed) % urls.len()];
         if let Ok(node) = TcpStream::connect(url.trim_start_matches("http://")).await {
-            // One side has had enough.
+            // An error means that one side has closed the connection.
             converse(client, node, late).await.ok();
             return;
         }

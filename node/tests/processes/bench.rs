@@ -1,4 +1,4 @@
-//! Figures of a cluster that is started for them, and gone afterwards.
+//! Benchmarks that start a temporary cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -11,7 +11,7 @@ use serde::Deserialize;
 use testkit::local_cluster::{OwnedProcess, Signal, command};
 use testkit::{folder, program, tool, wait_until};
 
-/// What each case of `durable` tells.
+/// The metrics that each case of `durable` reports.
 const METRICS: [&str; 7] =
     ["rate", "p50_ms", "p99_ms", "p999_ms", "errors", "cpu_us_per_op", "stolen"];
 
@@ -21,7 +21,7 @@ const BENCH_TIMEOUT: Duration = Duration::from_mins(5);
 /// A bench that runs. It ends with the test.
 struct Bench {
     process: OwnedProcess,
-    /// Where it has its temporary files.
+    /// The folder of its temporary files.
     folder: PathBuf,
 }
 
@@ -37,12 +37,12 @@ struct Figure {
 }
 
 impl Bench {
-    /// One that measures durable commands, with a folder of this name for its temporary files.
+    /// A bench that measures durable commands, with a folder of this name for its temporary files.
     fn durable(name: &str, arguments: &[&str]) -> Self {
         Self::start(name, &[&["durable", "--spawn", "1", "--shards", "2"], arguments].concat())
     }
 
-    /// One with these arguments, and a folder of this name for its temporary files.
+    /// Starts a bench with these arguments, and a folder of this name for its temporary files.
     fn start(name: &str, arguments: &[&str]) -> Self {
         let (folder, mut command) = (folder(name), command(program("roost-bench")));
         command.args(arguments);
@@ -50,7 +50,6 @@ impl Bench {
         Self { process: OwnedProcess(command.spawn().expect("it starts")), folder }
     }
 
-    /// What it has in the folder.
     fn files(&self) -> Vec<PathBuf> {
         let files = fs::read_dir(&self.folder).expect("it is ours");
         files.map(|it| it.expect("it is ours").path()).collect()
@@ -60,7 +59,7 @@ impl Bench {
     fn processes(&self) -> Vec<String> {
         let folder = self.folder.display().to_string();
         let all = fs::read_dir("/proc").expect("this is Linux").filter_map(Result::ok);
-        // One may end while it is looked at.
+        // A process may exit while it is being read.
         let told = all.filter_map(|it| fs::read(it.path().join("cmdline")).ok());
         let told = told.map(|it| String::from_utf8_lossy(&it).replace('\0', " "));
         told.filter(|it| it.contains(&folder)).collect()
@@ -72,7 +71,7 @@ impl Bench {
         outputs.any(|it| it.is_ok_and(|it| it.contains("Ctrl-C")))
     }
 
-    /// Waits until it has ended; yields how, and what it has said on both streams.
+    /// Waits until it has ended. Returns its exit status, standard output and standard error.
     fn end(&mut self) -> (ExitStatus, String, String) {
         let status = self.process.wait(BENCH_TIMEOUT).expect("it ends");
         let Child { stdout, stderr, .. } = &mut self.process.0;

@@ -15,7 +15,7 @@ use tokio::time::sleep;
 use crate::client::Client;
 use crate::cluster::Cluster;
 
-/// What the upstream responds. It stays fresh for longer than the test lasts.
+/// The upstream's response. It stays fresh for longer than the test lasts.
 const RESPONSE: &str = "HTTP/1.1 200 OK\r\nConnection: close\r\nCache-Control: max-age=86400\r\nCache-Tag: news\r\n\
                         Content-Length: 2\r\n\r\n{}";
 

@@ -17,11 +17,11 @@ const ATTEMPT_MAX: Duration = Duration::from_secs(15);
 /// Pause between attempts.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// What a node may answer while others are down, besides what was asked for: nothing has happened, or
-/// nobody knows, and asking again under the same key is safe.
+/// Transient errors while other nodes are down. The request had no effect or an unknown outcome, so a retry under the
+/// same key is safe.
 pub(crate) const TRANSIENT: [&str; 4] = ["shard_moved", "outcome_unknown", "timeout", "overloaded"];
 
-/// Where nodes are now.
+/// The current URLs of the nodes.
 pub(crate) type Urls = watch::Receiver<Vec<String>>;
 
 /// An HTTP client that retries.
@@ -31,7 +31,7 @@ pub(crate) struct Client {
     urls: Urls,
 }
 
-/// How a request was answered in the end.
+/// The final answer to a request.
 #[derive(Debug)]
 pub(crate) struct Answered {
     pub(crate) status: u16,
@@ -56,7 +56,7 @@ impl Client {
         self.http.token()
     }
 
-    /// Sends a request under a key, to one node after the other, until it is answered for good.
+    /// Sends a request under a key, to one node after the other, until it gets a final answer.
     pub(crate) async fn send(
         &self,
         method: Method,
@@ -82,7 +82,7 @@ impl Client {
         unreachable!("attempts do not run out")
     }
 
-    /// Asks one node once, as a part of a trace.
+    /// Sends one request to one node, as a part of a trace.
     pub(crate) async fn ask(&self, uri: &str, traceparent: &str) -> (Parts, Value) {
         let request =
             self.http.request(uri, &ChaosRequest::get("")).header("traceparent", traceparent);

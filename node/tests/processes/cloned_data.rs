@@ -1,5 +1,4 @@
-//! The folder of a node is copied, or put back as it was: processes that are not the node any more end by
-//! themselves, and lose nothing.
+//! The folder of a node is copied, or rolled back: superseded processes exit by themselves, and lose nothing.
 
 use std::fs;
 use std::process::Command;
@@ -10,10 +9,10 @@ use testkit::wait_until;
 use crate::cluster::Cluster;
 use crate::load::Load;
 
-/// Posts between two things that happen.
+/// Posts between two faults.
 const POSTS: usize = 100;
 
-/// A process that says that it is the second node. It ends with this.
+/// A process that claims to be the second node. It is killed on drop.
 struct Double {
     process: OwnedProcess,
     url: String,
@@ -21,10 +20,10 @@ struct Double {
 }
 
 impl Double {
-    /// Starts it with a folder, where nobody is.
+    /// Starts it with a folder that no process uses.
     fn start(cluster: &mut Cluster, folder: &str) -> Self {
         let log = cluster.data(&format!("{folder}.double.log"));
-        // What an earlier process of this folder has said must not count.
+        // Clear the log, so that the output of an earlier process does not count.
         fs::write(&log, "").expect("it is ours");
         let (process, url) = cluster.dev.join("n2", folder, log.as_ref()).expect("it starts");
         Self { process, url, log }
@@ -38,7 +37,7 @@ impl Double {
         wait_until(text, || fs::read_to_string(&self.log).expect("it has written").contains(text));
     }
 
-    /// Waits until it ends by itself, and says one of these.
+    /// Waits until it exits by itself, and checks that it has logged one of these reasons.
     fn ends_saying(mut self, why: &[&str]) {
         wait_until(&format!("a process ends: {why:?}"), || self.has_ended());
         let told = fs::read_to_string(&self.log).expect("it logs");
@@ -61,7 +60,7 @@ fn of_a_folder_and_its_copies_one_is_the_node() {
     copy(&cluster, "n2", "old");
     copy(&cluster, "n2", "copy");
 
-    // Both at once: whoever comes first is the node.
+    // Both start at once, and the first becomes the node.
     let mut twins = ["n2", "copy"].map(|folder| (folder, Double::start(&mut cluster, folder)));
     wait_until("one of two ends", || twins.iter_mut().any(|(_, it)| it.has_ended()));
     if twins[0].1.has_ended() {
@@ -71,12 +70,12 @@ fn of_a_folder_and_its_copies_one_is_the_node() {
     second.ends_saying(&["data_folder_outlived", "node_doubled"]);
     load.goes_on(POSTS);
 
-    // Another one while it runs. What the folder says of itself is looked at before anything else.
+    // Another copy while the node runs. The folder's identity is checked before anything else.
     fs::create_dir(cluster.data("live")).expect("it is ours");
     copy(&cluster, &format!("{node}/stamp.json"), "live");
     Double::start(&mut cluster, "live").ends_saying(&["node_doubled"]);
 
-    // The folder that it had before, while nobody else is the node.
+    // The node's earlier folder, while no other process runs as the node.
     drop(first);
     load.goes_on(POSTS);
     Double::start(&mut cluster, "old").ends_saying(&["data_folder_outlived"]);

@@ -63,12 +63,12 @@ impl Cluster {
         self.wait_for(&[]);
     }
 
-    /// Where the nodes serve clients, as they were last heard of.
+    /// The last known client URLs of the nodes.
     pub(crate) fn urls(&self) -> Vec<String> {
         self.dev.nodes.values().map(|it| it.url.clone()).collect()
     }
 
-    /// Where a node serves clients.
+    /// The client URL of a node.
     pub(crate) fn url(&self, node: &str) -> String {
         self.dev.nodes[node].url.clone()
     }
@@ -83,12 +83,12 @@ impl Cluster {
         self.data("operator.toml")
     }
 
-    /// What there is of one name in its folder.
+    /// The path of a file in the cluster's folder.
     pub(crate) fn data(&self, name: &str) -> String {
         self.dev.folder.join(name).display().to_string()
     }
 
-    /// Where its nodes find each other, as `roost node` takes it.
+    /// The addresses of its peers, in the format of `roost node`.
     pub(crate) fn peers(&self) -> String {
         self.dev.peers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
     }
@@ -99,7 +99,7 @@ impl Cluster {
         token.expect("it is printed").1.trim()
     }
 
-    /// What `roost` prints for operators who ask the first node something.
+    /// Runs an operator command against the first node, and returns its output.
     pub(crate) fn operate(&self, what: &[&str]) -> String {
         self.operate_at("n1", what)
     }
@@ -140,7 +140,6 @@ impl Cluster {
         status["nodes"].as_array().expect("a list").iter().all(|it| it["is_there"] == true)
     }
 
-    /// What a node has logged.
     pub(crate) fn log(&self, node: &str) -> String {
         fs::read_to_string(self.data(&format!("{node}.log"))).expect("it logs")
     }
@@ -151,20 +150,20 @@ impl Cluster {
         self.wait_for(&[node]);
     }
 
-    /// Kills a node at once, and nobody starts it again before [`Cluster::revive`].
+    /// Kills a node, which is not restarted before [`Cluster::revive`].
     pub(crate) fn strike(&self, node: &str) {
         self.dev.supervisor.signal(Signal::STOP).expect("it runs");
         self.signal(node, Signal::KILL);
     }
 
-    /// Tells a node to end, and waits until it has. Nobody starts it again before [`Cluster::revive`].
+    /// Stops a node gracefully, and waits until it has ended. It is not restarted before [`Cluster::revive`].
     pub(crate) fn retire(&self, node: &str) {
         self.dev.supervisor.signal(Signal::STOP).expect("it runs");
         self.signal(node, Signal::TERM);
         wait_until_ended(self.dev.nodes[node].pid);
     }
 
-    /// Has nodes started again, and waits until these are back.
+    /// Lets nodes be restarted, and waits until these are back.
     pub(crate) fn revive(&mut self, nodes: &[&str]) {
         self.dev.supervisor.signal(Signal::CONT).expect("it runs");
         self.wait_for(nodes);
@@ -178,7 +177,7 @@ impl Cluster {
         self.revive(&[node]);
     }
 
-    /// Tells a node to end, and waits until it is back.
+    /// Stops a node gracefully, and waits until it has restarted.
     pub(crate) fn stop_one(&mut self, node: &str) {
         self.signal(node, Signal::TERM);
         self.wait_for(&[node]);
@@ -195,7 +194,7 @@ impl Cluster {
         wait_until("all nodes serve", || self.dev.poll().expect("the cluster runs"));
     }
 
-    /// Nothing that has happened was a reason to panic.
+    /// Checks that no node has panicked.
     fn check_logs(&self) {
         for file in fs::read_dir(&self.dev.folder).expect("it is ours") {
             let path = file.expect("it is ours").path();

@@ -10,12 +10,12 @@ use crate::balancer::Balancer;
 use crate::cluster::{Cluster, LEADER};
 use crate::follower::{Follower, page};
 
-/// The node that serves the page, as it says.
+/// The node that serves the page, as the page shows it.
 fn serving(shown: &Value) -> Option<&str> {
     shown["state"].as_str()?.strip_prefix("served by ")
 }
 
-/// Whether the page says this of the cluster.
+/// Whether the page shows this sentence about the cluster.
 fn says(shown: &Value, sentence: &str) -> bool {
     shown["health"].as_str().is_some_and(|it| it.starts_with(sentence))
 }

@@ -10,7 +10,7 @@ use crate::cluster::{Cluster, LEADER};
 
 const PAGES: u32 = 60;
 
-/// The process that reads it fails, and the crawl goes on.
+/// The process that reads it fails, and the crawl continues.
 const BROKEN_PDF: &str = "%PDF-1.4\n1 0 obj";
 
 #[test]

@@ -9,7 +9,7 @@ use crate::author::Author;
 use crate::client::Client;
 use crate::cluster::Cluster;
 
-/// What is published before.
+/// Posts published before the signal.
 const POSTS: usize = 20;
 
 #[test]

@@ -1,4 +1,4 @@
-//! A node loses its disk, and comes back as another one, which counts once it has what it holds.
+//! A node loses its disk, and rejoins as a new node, which counts once it has copied its replicas.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -14,7 +14,7 @@ use crate::client::Client;
 use crate::cluster::Cluster;
 use crate::machines::{Machines, is_ready};
 
-/// What is published before, and after.
+/// Posts published before the loss, and again after it.
 const POSTS: usize = 50;
 
 /// All shards, as operators see them.
@@ -75,7 +75,7 @@ fn a_wiped_disk_comes_back_as_another_node_and_gets_its_copies() {
         runtime.block_on(held_by(&operator, nodes));
         runtime.block_on(known(&operator, nodes));
     }
-    // What the new one has counts: without it there is no quorum now.
+    // The new node's replicas count: without them there is no quorum now.
     cluster.strike("n1");
     places.send_replace(vec![cluster.url("n2"), cluster.url("n3")]);
     for post in POSTS..2 * POSTS {

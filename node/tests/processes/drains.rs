@@ -36,7 +36,7 @@ async fn subscribe(url: &str, author: &Author, request: &Value) -> (Socket, Valu
 async fn next(socket: &mut Socket) -> Result<Value, u16> {
     loop {
         match timeout(TIMEOUT, socket.next()).await.expect("in time") {
-            // A node that has closed the socket takes no answer, and the next frame says so.
+            // A node that has closed the socket accepts no reply, and the next frame reports the close.
             Some(Ok(Message::Text(text))) if text == "{}" => drop(socket.send("{}".into()).await),
             Some(Ok(Message::Text(text))) => return Ok(serde_json::from_str(&text).expect("JSON")),
             Some(Ok(Message::Close(Some(end)))) => return Err(end.code.into()),

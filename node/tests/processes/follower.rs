@@ -8,11 +8,11 @@ use serde_json::Value;
 use testkit::local_cluster::OwnedProcess;
 use testkit::{ROOT, TIMEOUT, tool};
 
-/// A client of others, as a process.
+/// A third-party client, as a process.
 pub(crate) struct Follower {
     process: OwnedProcess,
     said: Receiver<Value>,
-    /// Everything that it has said.
+    /// All events that it has printed.
     pub(crate) heard: Vec<Value>,
 }
 
@@ -37,7 +37,7 @@ impl Follower {
         Some(Self { process: OwnedProcess(child), said, heard: Vec::new() })
     }
 
-    /// Listens until it has said this.
+    /// Reads its events until one matches.
     pub(crate) fn wait_for(&mut self, is_it: impl Fn(&Value) -> bool) {
         loop {
             let said = self.said.recv_timeout(TIMEOUT);
@@ -60,12 +60,12 @@ impl Follower {
     }
 }
 
-/// Where a program is that uses the web app in a browser.
+/// The path of a script that drives the web app in a browser.
 pub(crate) fn page(name: &str) -> String {
     format!("{ROOT}/node/web/test/{name}")
 }
 
-/// Where one of our programs for them is.
+/// The path of one of our scripts for these clients.
 pub(crate) fn script(name: &str) -> String {
     format!("{ROOT}/node/tests/processes/clients/{name}")
 }

@@ -16,7 +16,7 @@ const CHANGE_MAX: Duration = Duration::from_millis(1_100);
 /// How far ahead a call is scheduled.
 const SCHEDULE_DELAY: Duration = Duration::from_secs(2);
 
-/// A call that starts so long after its event looks whether that is erased.
+/// A call that starts this long after its event checks whether the event was erased.
 const LATE_AFTER: Duration = Duration::from_secs(5);
 
 const SOURCE: &str = r"

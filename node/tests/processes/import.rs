@@ -1,5 +1,4 @@
-//! People, follows and posts are imported while every node is killed once: every feed is what the files say,
-//! whichever node is asked.
+//! People, follows and posts are imported while every node is killed once: every feed matches the files, on every node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -22,22 +21,22 @@ use crate::cluster::Cluster;
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
-/// How late answers come in the small import: many are under way when a node is killed.
+/// Latency added to answers in the small import, so that many are in flight when a node is killed.
 const LATE: Duration = Duration::from_millis(30);
 
-/// An import with what it is run with.
+/// An import with its parameters.
 struct Import {
     what: ImportedData,
     state: PathBuf,
     concurrency: &'static str,
-    /// How late answers come.
+    /// Latency added to answers.
     late: Duration,
     /// Ends an import that hangs.
     timeout: Duration,
 }
 
 impl Import {
-    /// Begins, or goes on; `places` are where the nodes are.
+    /// Starts or resumes the import; `places` are the addresses of the nodes.
     fn start(&self, places: &str, verify: &[&str]) -> Child {
         let mut command = Command::new(program("roost-bench"));
         command.arg("import").arg("--follows").arg(&self.what.follows);
@@ -84,7 +83,7 @@ impl Import {
         let settings = [("SETTINGS", "posts.pull_above_followers=256")];
         let mut cluster = Cluster::with(name, NODES.len(), &settings);
         fs::remove_file(&self.state).ok();
-        // Nodes that come back are elsewhere; these stay.
+        // Restarted nodes get new addresses; those of these proxies are stable.
         let mut fronts = Vec::new();
         for node in NODES {
             fronts.push(Balancer::late(vec![cluster.url(node)], self.late).await);
@@ -156,7 +155,7 @@ fn folder() -> PathBuf {
     PathBuf::from(env!("CARGO_TARGET_TMPDIR"))
 }
 
-/// A ring of people with some chords, and one whom everybody follows: too many for posts to be pushed.
+/// A ring of people with some chords, and one whom all follow: too many for posts to be pushed.
 fn town(folder: &Path) -> ImportedData {
     const PEOPLE: u64 = 270;
     let [follows, posts] = ["town.txt", "town.csv"].map(|it| folder.join(it));

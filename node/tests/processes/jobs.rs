@@ -1,4 +1,4 @@
-//! Jobs of a node that is killed, drained or told to end go on elsewhere.
+//! Jobs of a node that is killed, drained or stopped continue on other nodes.
 
 use axum::http::Method;
 use serde_json::{Value, json};
@@ -17,7 +17,7 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
 const JOBS: &str = "/v2/operator/queues/jobs.probe/jobs";
 
-/// Enqueues a job, and waits until it runs and has a checkpoint. Yields its id and the number of its node.
+/// Enqueues a job, and waits until it runs and has a checkpoint. Returns its id and the number of its node.
 async fn begin(client: &Client) -> (String, u64) {
     let payload = json!({ "steps": STEPS, "step_millis": STEP_MILLIS }).to_string();
     let body = json!({ "payload": payload });
@@ -55,7 +55,8 @@ fn operator(cluster: &Cluster, node: &str) -> (watch::Sender<Vec<String>>, Clien
     (sender, Client::new(&urls).with(cluster.operator()))
 }
 
-/// Has a node go away that runs a job half-way, until others have done it. Yields its number, and their log line.
+/// Removes a node that is halfway through a job, until another has finished it. Returns its number, and that node's log
+/// line.
 fn goes_on_without(cluster: &Cluster, away: impl FnOnce(&Cluster, &str)) -> (u64, String) {
     let runtime = Runtime::new().expect("the system has threads");
     let (_all, client) = operator(cluster, "");
@@ -72,7 +73,7 @@ fn a_job_of_a_killed_node_goes_on_elsewhere_from_its_checkpoint() {
     let mut cluster = Cluster::new("jobs-killed", 3);
     let (node, done) = goes_on_without(&cluster, Cluster::strike);
     assert!(!done.contains("attempt=1 ") && !done.contains("from=0"), "{done}");
-    // The job would also have gone on, but later, when its lease had expired.
+    // Without the release the job would also resume, but only after its lease had expired.
     let texts = ["released the job leases", &format!("down={node} ")];
     wait_until("the leases of the node are released", || logged(&cluster, &texts).is_some());
     cluster.revive(&[&format!("n{node}")]);

@@ -1,4 +1,4 @@
-//! Nodes that are refused say why.
+//! Nodes that are refused log the reason.
 
 use std::fs;
 use std::net::{TcpListener, UdpSocket};

@@ -1,6 +1,5 @@
-//! Third-party clients follow a feed while one node stops and others are killed: they get every
-//! post, once and in order. They come back until their session ends, and not then; where it has lasted as long as
-//! it may, they come back with another one.
+//! Third-party clients follow a feed while one node stops and others are killed: they get every post, once and in
+//! order. They reconnect until their session is revoked. If it has only expired, they reconnect with a new one.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -30,21 +29,21 @@ use crate::follower::{Follower, script};
 /// The author who is followed.
 const HANDLE: &str = "author0";
 
-/// Posts before anything happens to a node, and behind it.
+/// Posts before and after each fault of a node.
 const POSTS: usize = 30;
 
 /// Pause between posts.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// How clients are told to go to another node, to come with another token, and to stay away.
+/// Disconnect codes: reconnect to another node, reconnect with another token, and do not reconnect.
 const SHUTDOWN: u64 = 3001;
 const EXPIRED: u64 = 3005;
 const INVALID_TOKEN: u64 = 3500;
 
-/// How clients are told that a request says nothing that fits.
+/// The error code of an invalid request.
 const BAD_REQUEST: u64 = 107;
 
-/// Whether it has got so many posts, each once and in order, with neither gap nor duplicate.
+/// Whether it has got this many posts, each once and in order, with neither gap nor duplicate.
 fn check(follower: &Follower, posts: usize) {
     let got = follower.heard.iter().filter_map(|it| Some((it["offset"].as_u64()?, &it["data"])));
     let (offsets, numbers): (Vec<_>, Vec<_>) =
@@ -62,12 +61,12 @@ fn number(data: &Value) -> Option<usize> {
     data["post"]["body"].as_str()?.split(' ').nth(1)?.parse().ok()
 }
 
-/// All codes that it has said under this name.
+/// The codes of all its events with this name.
 fn codes(follower: &Follower, name: &str) -> Vec<u64> {
     follower.heard.iter().filter_map(|it| it[name].as_u64()).collect()
 }
 
-/// Whether it was told that its node stops, and in the end to stay away, and has done so.
+/// Checks that the client got a shutdown code, finally a terminal one, and has stopped reconnecting.
 fn check_end(follower: &Follower) {
     let connecting = codes(follower, "connecting");
     assert!(connecting.contains(&SHUTDOWN), "{connecting:?}");
@@ -106,7 +105,7 @@ async fn revoke(cluster: &Cluster, anybody: &Client) {
     assert_eq!(u64::from(u16::from(end.code)), INVALID_TOKEN);
 }
 
-/// What the client in JavaScript connects over, and how it writes.
+/// The transports and encodings of the JavaScript client.
 pub(crate) const IN_JAVASCRIPT: [[&str; 2]; 5] = [
     ["websocket", "json"],
     ["websocket", "protobuf"],
@@ -115,10 +114,10 @@ pub(crate) const IN_JAVASCRIPT: [[&str; 2]; 5] = [
     ["sse", "json"],
 ];
 
-/// How the client in Python writes.
+/// The encodings of the Python client.
 const IN_PYTHON: [&str; 2] = ["json", "protobuf"];
 
-/// Says something through one node for a stream that another one holds.
+/// Sends a command through one node to a stream that another one holds.
 async fn emulate(cluster: &Cluster, anybody: &Client) {
     let (here, there) = (cluster.url("n1"), cluster.url("n2"));
     let mut wire = TcpStream::connect(here.trim_start_matches("http://")).await.expect("open");
@@ -133,7 +132,7 @@ async fn emulate(cluster: &Cluster, anybody: &Client) {
     let mut reply = async || loop {
         let line = timeout(TIMEOUT, lines.next_line()).await.expect("in time");
         let line = line.expect("it is sound").expect("it is open");
-        // The others are headers, and lengths of pieces.
+        // The other lines are headers and chunk lengths.
         if line.starts_with('{') {
             return serde_json::from_str::<Value>(&line).expect("it is JSON");
         }
@@ -145,7 +144,7 @@ async fn emulate(cluster: &Cluster, anybody: &Client) {
     assert_eq!(reply().await, json!({ "id": 2, "ping": {} }));
 }
 
-/// Has clients of others follow the feed of the author, and waits until they do.
+/// Makes third-party clients follow the feed of the author, and waits until they do.
 fn follow(url: &str, author: &Author) -> Vec<Follower> {
     let what = [url, author.token(), &format!("feed:{}", author.user()), HANDLE, PASSWORD];
     let in_javascript = IN_JAVASCRIPT.into_iter().map(|how| {
@@ -171,7 +170,7 @@ fn follow(url: &str, author: &Author) -> Vec<Follower> {
     followers
 }
 
-/// Publishes so many posts more.
+/// Publishes [`POSTS`] more posts.
 async fn publish_some(author: &Author, posts: &mut usize) {
     for _ in 0..POSTS {
         author.publish(*posts).await;
@@ -180,8 +179,8 @@ async fn publish_some(author: &Author, posts: &mut usize) {
     }
 }
 
-/// Publishes while the first node stops and the others are killed in turn: whatever node clients of the
-/// first one come to is among those.
+/// Publishes while the first node stops and the others are killed in turn: so whichever node the clients reconnect to
+/// is killed too.
 async fn publish(cluster: &mut Cluster, balancer: &Balancer, author: &Author) -> usize {
     let mut posts = 0;
     publish_some(author, &mut posts).await;

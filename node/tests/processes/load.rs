@@ -12,10 +12,10 @@ use tokio::task::JoinSet;
 use crate::author::Author;
 use crate::client::Client;
 
-/// How many, each of whom writes after the answer to what was written before.
+/// Number of authors. Each waits for an answer before its next write.
 const AUTHORS: usize = 8;
 
-/// Authors at work.
+/// Running authors.
 pub(crate) struct Load {
     runtime: Runtime,
     places: watch::Sender<Vec<String>>,
@@ -26,7 +26,7 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    /// Begins to write to nodes at these places.
+    /// Begins to write to nodes at these URLs.
     pub(crate) fn new(urls: Vec<String>) -> Self {
         let (places, known) = watch::channel(urls);
         let (is_over, count) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
@@ -48,19 +48,19 @@ impl Load {
         Self { runtime, places, is_over, count, writing }
     }
 
-    /// Goes on at these places.
+    /// Continues with the nodes at these URLs.
     pub(crate) fn move_to(&self, urls: Vec<String>) {
         self.places.send_replace(urls);
     }
 
-    /// Waits until so many more posts are acknowledged.
+    /// Waits until this many more posts are acknowledged.
     pub(crate) fn goes_on(&self, posts: usize) {
         let count = || self.count.load(Ordering::Relaxed);
         let enough = count() + posts;
         wait_until(&format!("{posts} more posts are acknowledged"), || count() >= enough);
     }
 
-    /// Ends, and checks that all that was acknowledged is there, once and in order.
+    /// Stops, and checks that every acknowledged post exists, once and in order.
     pub(crate) fn check(self) {
         self.is_over.store(true, Ordering::Relaxed);
         let (mut all, mut longest) = (0, Duration::ZERO);

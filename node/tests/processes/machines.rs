@@ -28,7 +28,7 @@ pub(crate) struct Machines {
     pub(crate) flags: Vec<String>,
     /// The peers of those nodes.
     pub(crate) peers: &'static str,
-    /// Of the account that stores objects.
+    /// The token of the account that stores objects.
     pub(crate) token: String,
 }
 
@@ -104,13 +104,13 @@ impl Machines {
         drop(self.running.remove(&name).expect("it runs"));
     }
 
-    /// Has a node end by itself.
+    /// Stops a node gracefully.
     pub(crate) fn stop(&mut self, name: char) {
         // Waiting closes its standard input.
         assert!(self.running.remove(&name).expect("it runs").0.wait().expect("it ends").success());
     }
 
-    /// Waits until a node that was spawned has ended with an error. Returns its last words.
+    /// Waits until a node that was spawned has ended with an error. Returns its last output.
     pub(crate) fn failure(&mut self, name: char) -> String {
         let status = self.running.remove(&name).expect("it runs").wait(TIMEOUT);
         assert!(!status.expect("it ends").success());
@@ -133,7 +133,7 @@ impl Machines {
         if status.success() { Ok(text(stdout)) } else { Err(text(stderr)) }
     }
 
-    /// What a command prints as JSON. It is repeated while a node has not noticed that another one is back.
+    /// The JSON output of a command. It is repeated while a node has not noticed that another one is back.
     pub(crate) fn json(&self, line: &str) -> Value {
         let line = format!("{line} --json");
         let answer = wait_until(&format!("`roost {line}` succeeds"), || self.roost(&line));
@@ -166,7 +166,7 @@ impl Machines {
         });
     }
 
-    /// Waits until the nodes that run have so many copies of blobs together, and so many blobs have too few.
+    /// Waits until the nodes that run have this many copies of blobs together, and this many blobs have too few.
     pub(crate) fn wait_for_copies(&self, count: u64, under_replicated: u64) {
         wait_until(&format!("{count} copies, {under_replicated} blobs with too few"), || {
             let blobs = self.json("blobs status");
@@ -193,7 +193,7 @@ impl Machines {
         curl(&[&signed[..], more, &[&url]].concat())
     }
 
-    /// Stores the object that has so many bytes.
+    /// Stores the object that has this many bytes.
     pub(crate) fn put(&self, node: char, bytes: usize) {
         let file = self.folder.join("object");
         fs::write(&file, content(bytes)).expect("it is ours");

@@ -1,4 +1,4 @@
-//! What the manual shows works: the sample settings, and the commands of its `sh` blocks.
+//! The manual's examples work: the sample settings, and the commands of its `sh` blocks.
 //!
 //! The blocks of a page run in order in one shell, which has the variables of [`EXAMPLES`].
 

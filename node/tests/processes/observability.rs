@@ -24,7 +24,7 @@ fn lines(cluster: &Cluster, node: &str, trace: &str) -> Vec<Value> {
     lines.into_iter().filter(|it| it["trace"] == trace).collect()
 }
 
-/// Asks one node for an account, and returns the trace of the request once that node has logged it.
+/// Reads an account from one node, and returns the trace of the request once that node has logged it.
 async fn look(cluster: &Cluster, author: &Author, asked: &str, traceparent: &str) -> String {
     let trace = author.look(&cluster.url(asked), traceparent).await;
     assert!(traceparent.is_empty() || traceparent.contains(&trace), "{trace}");
@@ -35,7 +35,7 @@ async fn look(cluster: &Cluster, author: &Author, asked: &str, traceparent: &str
     trace
 }
 
-/// Whether another node than the one that was asked has logged a part in a request.
+/// Whether another node than the one that got the request has logged a part in a request.
 fn has_other_node(cluster: &Cluster, asked: &str, trace: &str) -> bool {
     let has_part = |node| lines(cluster, node, trace).iter().any(|it| it["shard"].is_u64());
     NODES.into_iter().filter(|it| *it != asked).any(has_part)
@@ -67,7 +67,7 @@ fn a_request_can_be_followed_and_a_lonely_node_says_so() {
                 traces.push((asked, look(&cluster, &author, asked, traceparent).await));
             }
         }
-        // Whoever leads the shard of the account, two of three nodes have to ask it, each time.
+        // Whichever node leads the account's shard, two of three nodes have to forward to it, each time.
         until("four requests are in the logs of two nodes", async || {
             traces.iter().filter(|(asked, trace)| has_other_node(&cluster, asked, trace)).count()
                 >= 4

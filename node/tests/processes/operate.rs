@@ -81,7 +81,7 @@ fn the_page_on_disasters_brings_one_machine_of_three_back() {
     });
 }
 
-/// All that an operator may try then leads to the page.
+/// Every command that an operator may then try refers to the manual's page.
 fn lose_the_quorum(machines: &mut Machines) {
     machines.put('b', SIZES[0]);
     machines.wait_for_copies(3, 0);

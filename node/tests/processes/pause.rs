@@ -42,7 +42,7 @@ fn a_node_that_stood_still_believes_nothing_that_is_over() {
     std::thread::sleep(by_day_or_night(SHORT_PAUSE, LONG_PAUSE));
     load.goes_on(POSTS);
     cluster.signal(&leader, Signal::CONT);
-    // It led shards, and still believes so: whoever asks it must not be told what was true then.
+    // It still believes that it leads its shards, and must not serve stale reads.
     load.move_to(vec![cluster.url(&leader)]);
     load.goes_on(POSTS);
     load.check();

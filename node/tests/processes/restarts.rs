@@ -1,4 +1,5 @@
-//! Every node is killed or told to end in turn, under load, and nothing is lost. A cluster also restarts at new addresses.
+//! Every node is killed or stopped gracefully in turn, under load, and nothing is lost. A cluster also restarts at new
+//! addresses.
 
 use std::path::Path;
 
@@ -9,7 +10,7 @@ use crate::cluster::Cluster;
 use crate::load::Load;
 use crate::machines::{Machines, host, is_ready};
 
-/// Posts between two things that happen.
+/// Posts between two faults.
 const POSTS: usize = 100;
 
 #[test]
@@ -41,7 +42,7 @@ fn two_of_five_are_killed_at_once_and_nothing_is_lost() {
     load.check();
 }
 
-/// How long anybody waits is for simulations to say: this machine may be busy.
+/// Latencies are checked in simulations, because this machine may be busy.
 #[test]
 fn every_node_that_ends_says_so_and_nothing_is_lost() {
     let mut cluster = Cluster::new("ended", 3);
@@ -51,7 +52,7 @@ fn every_node_that_ends_says_so_and_nothing_is_lost() {
         let others = nodes.into_iter().filter(|it| *it != node);
         load.move_to(others.map(|it| cluster.url(it)).collect());
         load.goes_on(POSTS);
-        // A node that has just come back hears no announcement before it is connected.
+        // A node that has just come back gets no shutdown notice before it is connected.
         wait_until("all nodes are connected", || cluster.is_connected(node));
         cluster.stop_one(node);
     }

@@ -25,7 +25,7 @@ async fn publish(authors: &[Client], posts: &mut BTreeSet<String>) {
     }
 }
 
-/// What a node finds, unless it says that this is not all.
+/// The hits of a node, unless it reports them as incomplete.
 async fn found(client: &Client, url: &str) -> Option<BTreeSet<String>> {
     let path = "/v2/search?q=%ED%95%99%EA%B5%90&limit=100";
     let (_, page) = client.once(url, &Method::GET, path, "", &Value::Null).await.ok()?;
@@ -34,7 +34,7 @@ async fn found(client: &Client, url: &str) -> Option<BTreeSet<String>> {
     Some(items.iter().map(|it| it["post"]["post"].to_string()).collect())
 }
 
-/// Waits until nodes find all posts. They must not leave out an old one without saying so.
+/// Waits until nodes find all posts. They must not leave out an old one without reporting the result as incomplete.
 async fn all_find(
     client: &Client,
     urls: &[String],
@@ -54,7 +54,7 @@ async fn all_find(
     }
 }
 
-/// Waits until a node has a current index of so many shards.
+/// Waits until a node has a current index of this many shards.
 async fn indexed(operator: &Client, node: &str, shards: usize) {
     let is_current = async || {
         let status = operator.send(Method::GET, "/v2/operator/search", "", &Value::Null).await.body;

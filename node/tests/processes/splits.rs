@@ -98,7 +98,7 @@ fn no_request_fails_in_splits_and_a_backup_restores_them() {
     check(&machines);
 }
 
-/// Writes to one entity after the other, so many at a time, until the only shard has split by itself. Returns the log.
+/// Writes to one entity after the other, this many at a time, until the only shard has split by itself. Returns the log.
 fn split_by_itself(name: &str, settings: &'static str, writes: u64, at_once: usize) -> String {
     let mut machines = Machines::without_nodes(name);
     (machines.peers, machines.shards) = ("a", "1");
@@ -127,7 +127,7 @@ fn a_shard_splits_above_its_size() {
 
 #[test]
 fn a_shard_splits_above_its_load() {
-    // The pauses alone last for two looks of the balancer.
+    // The pauses alone last for two polls of the balancer.
     let log = split_by_itself("busy", "shards.split_above_per_second=5", 1_800, 1);
     assert!(log.lines().any(|it| it.contains("splitting") && it.contains("load")), "{log}");
 }

@@ -14,7 +14,7 @@ const COPIES: usize = 5;
 /// The number of the meta group.
 const META: u64 = 4_294_967_295;
 
-/// The list of this name that a command prints as JSON, once it is as it should be.
+/// The list of this name that a command prints as JSON, once it meets a condition.
 fn list(
     cluster: &Cluster,
     command: &[&str],
@@ -60,7 +60,7 @@ fn copies(shard: &Value) -> &[Value] {
 }
 
 fn check_shards(cluster: &Cluster, command: &[&str], name: &str) {
-    // What nodes tell of themselves is some time old.
+    // The status reports of nodes lag a little.
     let has_begun = |it: &Value| it["copy"].is_object() && number(&it["copy"], "applied") > 0;
     let is_whole = |it: &Value| copies(it).iter().all(has_begun);
     let all_serve = |it: &[Value]| it.iter().all(|it| it["is_serving"] == true && is_whole(it));

@@ -29,7 +29,7 @@ fn the_app_goes_on_when_a_node_dies() {
     tour.wait_for(|it| it["step"] == MEANWHILE);
     cluster.revive(&["n1"]);
     balancer.move_to(cluster.urls());
-    // It ends without this when anything was wrong, also in the pages themselves.
+    // The script prints `done` only if nothing failed, including the pages themselves.
     tour.wait_for(|it| it["done"] == true);
 }
 

@@ -1,4 +1,4 @@
-//! Two nodes lose nothing, but stop while either is away, and say so.
+//! Two nodes lose nothing, but stop while either is away, and report that.
 
 use tokio::runtime::Builder;
 use tokio::sync::watch;
@@ -7,17 +7,17 @@ use crate::author::Author;
 use crate::client::{Client, TRANSIENT};
 use crate::cluster::Cluster;
 
-/// What is published before one goes away, and after it came back.
+/// Posts published before a node goes down, and again after it is back.
 const POSTS: usize = 20;
 
-/// How often somebody tries to write meanwhile.
+/// Write attempts while the node is down.
 const ATTEMPTS: usize = 2;
 
 const SAYING: &str = "Two nodes lose nothing, but stop while either is away.";
 
 #[test]
 fn two_nodes_say_what_they_can_do_and_do_it() {
-    // Whoever waits for a quorum is answered soon.
+    // A short timeout, so that requests which wait for a quorum fail soon.
     let mut cluster = Cluster::with("two", 2, &[("REQUEST_TIMEOUT_SECONDS", "1")]);
     assert!(cluster.dev.output.contains(SAYING), "{}", cluster.dev.output);
     assert!(cluster.operate(&["status"]).contains(SAYING));

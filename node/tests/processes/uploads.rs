@@ -1,5 +1,5 @@
-//! A file is uploaded with the tus client of others, while the node that takes it is killed: the upload goes on at another
-//! one, and the file is whole.
+//! A file is uploaded with a third-party tus client, while the node that takes it is killed: the upload resumes at
+//! another one, and the file is whole.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! A video is processed by a cluster of which a node dies, and played with the players of others.
+//! A video is processed by a cluster of which a node dies, and played with third-party players.
 
 use std::fs;
 use std::process::{Command, Output};
@@ -28,7 +28,7 @@ fn run(command: &mut Command) -> String {
     String::from_utf8(stdout).expect("it is UTF-8")
 }
 
-/// Makes a video with sound and a caption, and uploads it. Yields its id.
+/// Makes a video with sound and a caption, and uploads it. Returns its id.
 fn upload(cluster: &Cluster, token: &str) -> String {
     let [captions, clip, token_file] = ["clip.srt", "clip.mp4", "token"].map(|it| cluster.data(it));
     fs::write(&captions, "1\n00:00:02,000 --> 00:00:04,000\nHello\n").expect("it is ours");
@@ -44,7 +44,7 @@ fn upload(cluster: &Cluster, token: &str) -> String {
     run(&mut roost).trim().to_owned()
 }
 
-/// Waits until a node encodes the picture. Yields its name.
+/// Waits until a node encodes the picture. Returns its name.
 async fn encoding(operator: &Client) -> String {
     until_within(2 * TIMEOUT, "a node encodes", async || {
         let path = "/v2/operator/queues/videos.process/jobs?of=running";
@@ -58,7 +58,7 @@ async fn encoding(operator: &Client) -> String {
     .await
 }
 
-/// Waits until all of a video is there.
+/// Waits until a video is fully processed.
 async fn ready(client: &Client, video: &str) -> Value {
     let path = format!("/v2/videos/{video}");
     until_within(2 * TIMEOUT, "the video is ready", async || {
@@ -78,7 +78,7 @@ fn frames(playlist: &str) -> Vec<f64> {
     times.lines().filter(|it| !it.is_empty()).map(time).collect()
 }
 
-/// Checks what a player has said when it had played all.
+/// Checks the report of a player that has reached the end.
 fn check_played(said: &Value) {
     assert_eq!((&said["errors"], &said["waits"]), (&json!([]), &json!([])), "{said}");
     let near = |found: &Value, expected: f64| {

@@ -13,7 +13,7 @@ use crate::cluster::{Cluster, LEADER};
 /// Pause of the client after each batch.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Sends a request, and yields the body of a success.
+/// Sends a request, and returns the body of a success.
 fn send(method: &str, url: &str, token: &str, body: &Value) -> Option<String> {
     let mut curl = Command::new("curl");
     curl.args(["-sf", "-m", "20", "--noproxy", "*", "-X", method, url, "--oauth2-bearer", token]);
@@ -21,7 +21,7 @@ fn send(method: &str, url: &str, token: &str, body: &Value) -> Option<String> {
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Kills all nodes but the second while events are sent, and yields how many were acknowledged.
+/// Kills all nodes but the second while events are sent, and returns how many were acknowledged.
 fn send_and_kill(cluster: &mut Cluster, key: &str) -> u64 {
     let urls = cluster.urls();
     let (sent, is_over, at) =

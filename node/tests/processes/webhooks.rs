@@ -114,7 +114,7 @@ async fn publish(cluster: &Cluster, token: &str, text: &str) -> Answer {
     send(cluster, token, "POST /v2/posts", json!({ "body": text, "custom": { "sku": 7 } })).await
 }
 
-/// Waits until a log has so many deliveries in a state. Returns the newest one, which has had an attempt.
+/// Waits until a log has this many deliveries in a state. Returns the newest one, which has had an attempt.
 async fn logged(cluster: &Cluster, name: &str, state: &str, count: usize) -> Value {
     let line = format!("GET /v2/operator/webhooks/{name}/deliveries?state={state}&limit=1");
     until(&line, async || {

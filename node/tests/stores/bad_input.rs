@@ -1,4 +1,4 @@
-//! Bad input on the Redis port gets an error, changes nothing, and leaves others alone.
+//! Bad input on the Redis port gets an error, changes nothing, and does not affect other clients.
 
 use rig::stores::{CLOSED, Site, encode};
 use serde_json::json;

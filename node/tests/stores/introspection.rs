@@ -1,4 +1,4 @@
-//! What a store tells about itself: `INFO`, `SLOWLOG` and `MONITOR`.
+//! Introspection of a store: `INFO`, `SLOWLOG` and `MONITOR`.
 
 use rig::stores::Site;
 use serde_json::json;

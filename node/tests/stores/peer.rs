@@ -9,9 +9,9 @@ use tokio::net::UnixStream;
 use tokio::process::Command;
 use workload::chance::Rng;
 
-/// Calls, with a key of each type (`L` to `X`) or of any (`K`), a word (`w`), an index (`i`), a count (`n`), a score (`f`), a
-/// bound of scores (`b`), and the id of an entry (`e`). `a|b` is one of both, where `+` stands for a space.
-/// Hashes whose fields expire (`F`), places (`G`, with `x`, `y` and a distance `r`) and sketches (`P`) have keys of their own.
+/// Calls, with a key of each type (`L` to `X`) or of any (`K`), a word (`w`), an index (`i`), a count (`n`), a score
+/// (`f`), a bound of scores (`b`), and the id of an entry (`e`). `a|b` is one of both, where `+` means a space. Hashes
+/// whose fields expire (`F`), places (`G`, with `x`, `y` and a distance `r`) and sketches (`P`) have keys of their own.
 const CALLS: &str = "SET T|K w |NX|XX|GET|KEEPTTL; GET T; APPEND T w; INCRBY T i; GETRANGE T i i; SETRANGE T n w; STRLEN T; \
     DEL K; EXISTS K K; TYPE K; RENAME|RENAMENX|COPY K K; EXPIRE K 9000 |NX|XX; PERSIST K; DBSIZE; MGET K K; \
     LPUSH|RPUSH L w w w; RPUSH L w w w w; LPUSHX L w; LPOP|RPOP L |n; LINSERT L BEFORE|AFTER w w; LREM L i w; LTRIM L n i; \
@@ -67,7 +67,7 @@ fn draw(template: &str, chance: &mut Rng) -> String {
     words.join(" ")
 }
 
-/// Of an error only its code counts. Zero has no sign here.
+/// Normalizes a reply: an error is reduced to its code, and zero loses its sign.
 fn essence(reply: &str) -> String {
     let is_error = reply.starts_with('-') && reply.contains(' ');
     if is_error {

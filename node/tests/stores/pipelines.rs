@@ -27,7 +27,7 @@ async fn errors_and_long_replies_keep_their_places() {
 #[tokio::test]
 async fn a_unit_continues_where_its_turn_has_ended() {
     on_both_stores(async |mut client| {
-        // Their replies are more than a turn holds, of a query too.
+        // Their replies exceed the limit of one turn, also for a query.
         let items: Vec<_> = (0..90).map(|it| format!("{it:0900}")).collect();
         client.pipeline(items.iter().map(|it| format!("RPUSH l {it}"))).await;
         let ranges = client.pipeline((0..80).map(|it| format!("LRANGE l {it} {}", it + 10))).await;

@@ -1,4 +1,4 @@
-//! A store comes back from a backup, beside the one that goes on.
+//! A store is restored from a backup, beside the original, which keeps serving.
 
 use std::cell::Cell;
 

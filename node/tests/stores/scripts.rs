@@ -5,7 +5,7 @@ use std::iter;
 use rig::stores::Site;
 use serde_json::json;
 
-/// Makes a source so long that it is stored in a chunk.
+/// Pads a source until it is stored in a chunk.
 fn padded(source: &str) -> String {
     source.to_owned() + &"\n-- A comment.".repeat(2_000)
 }

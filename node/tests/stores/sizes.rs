@@ -1,4 +1,4 @@
-//! Large commands are carried out whole, and those above a limit are told which one.
+//! Large commands are atomic, and those above a limit get an error that names it.
 
 use rig::stores::{Site, encode};
 use serde_json::json;

@@ -42,7 +42,7 @@ struct Pair {
     secret: String,
     store: Server,
     redis: Server,
-    /// Where Redis saves.
+    /// The file that Redis saves to.
     file: PathBuf,
     _process: Child,
 }
@@ -99,7 +99,7 @@ impl Pair {
         outcome(|to| import(source, &self.store.url, options, to))
     }
 
-    /// Replaces the data of Redis with an export of the store, and yields its report.
+    /// Replaces the data of Redis with an export of the store, and returns its report.
     fn move_back(&mut self) -> String {
         let report =
             outcome(|to| export(&self.store.url, &self.file, to)).expect("the store is at rest");

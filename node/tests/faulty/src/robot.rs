@@ -13,7 +13,7 @@ struct Robot {
     count: u64,
 }
 
-/// A command that counts, if it gets that far.
+/// A command that increments a counter, unless it crashes or hangs first.
 #[data]
 #[derive(Copy)]
 enum Act {
@@ -32,7 +32,7 @@ struct Later {
     act: Act,
 }
 
-/// Sends a message that aborts to so many robots, from 1 on.
+/// Sends a message that aborts to this many robots, from 1 on.
 #[data]
 struct Infect(u64);
 

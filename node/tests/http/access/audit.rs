@@ -1,4 +1,4 @@
-//! The audit log: its entries on every way in, its bounds, and changes while the replicated log is unavailable.
+//! The audit log: its entries for every entry point, its bounds, and changes while the replicated log is unavailable.
 //!
 //! Covers: `audit`, `gateway`.
 
@@ -125,7 +125,7 @@ async fn entries_wait_for_the_log_and_only_repairs_go_on_without_a_disk() {
     fs::write(&spool, "\n{\"id\": \"cut short by a cra").unwrap();
     assert_eq!(operate("PUT reserved-handles/heron", json!({})).await, "ok");
 
-    // Nothing can be appended to a folder.
+    // Replaces the spool with a folder, so that appends fail.
     fs::rename(&spool, &aside).and_then(|()| fs::create_dir(&spool)).unwrap();
     assert_eq!(operate("PUT reserved-handles/kestrel", json!({})).await, "not_ready");
     assert_eq!(operate("DELETE silences/night", NONE).await, "ok");

@@ -239,7 +239,7 @@ async fn bad_input_and_missing_scopes_change_nothing() {
     let after = post(&rig, "gym.locker/inspect", json!({ "key": "a/1" })).await.json();
     assert_eq!(after["state"], view["state"]);
 
-    // Before a kind of roost joins this list, check that it holds no credential, and that no command gives out rights.
+    // Before a kind of roost joins this list, check that it holds no credential, and that no command grants rights.
     let kinds = send(&rig, &rig.operator, "GET entities", Value::Null).await.json();
     let names = |inspection: &str| {
         let kinds =

@@ -94,7 +94,7 @@ async fn public_addresses(rig: &Rig, owner: &User, files: [&str; 2]) -> Vec<Stri
     plain
 }
 
-/// Publishes a post, and yields the request that deletes it.
+/// Publishes a post, and returns the request that deletes it.
 async fn publish(rig: &Rig, user: &User, visibility: &str, files: &[&str]) -> String {
     let post = json!({ "body": "", "visibility": visibility, "attachments": [{ "files": files }] });
     let published = does(rig, user, "POST /v2/posts", post).await;
@@ -332,7 +332,7 @@ async fn a_streamed_request_does_not_outlast_its_session() {
             user.token
         );
         stream.write_all(head.as_bytes()).await.unwrap();
-        // Once it has let the request in, the node asks for the body, or begins the answer to a bulk request.
+        // Once it has admitted the request, the node requests the body, or begins the answer to a bulk request.
         let mut status = [0; 12];
         stream.read_exact(&mut status).await.unwrap();
         assert!([b"HTTP/1.1 100", b"HTTP/1.1 200"].contains(&&status));

@@ -1,4 +1,4 @@
-//! Keys of the keyring: every route for operators declares its scope, and no key gets further than its scopes.
+//! Keys of the keyring: every route for operators declares its scope, and no key has access beyond its scopes.
 //!
 //! Covers: `api_keys`, `audit`, `centrifugo`, `gateway`, `s3`, `sqs`.
 

@@ -1,4 +1,4 @@
-//! What a locked account has written, before the lock or after it, reaches strangers through no route and no channel.
+//! The posts of a locked account, from before or after the lock, reach strangers through no route and no channel.
 //!
 //! Covers: `feeds`, `lists`, `polls`, `posts`, `reactions`, `recommendations`, `search`, `trends`.
 
@@ -104,7 +104,7 @@ async fn strangers_find_nothing_of_a_locked_account() {
     cho.finds(&format!("/v2/posts/{}", text(&posts[1]["post"])), "/engagement/comments", json!(0))
         .await;
 
-    // Only what was public and has not changed since comes back.
+    // Only posts that were public and are unedited become public again.
     ann.does("PATCH /v2/me/profile", json!({ "is_locked": false })).await;
     cho.finds("/v2/search?q=nest&kind=post,comment", "/total", json!(2)).await;
     cho.finds("/v2/tags/nest/posts", "/items/0/post", posts[3]["post"].clone()).await;

@@ -1,4 +1,4 @@
-//! Who sees and does what: posts, files, previews of links, the keys of operators, and the rule of each route.
+//! Access control: posts, files, previews of links, the keys of operators, and the rule of each route.
 
 mod audit;
 mod authentication;

@@ -109,7 +109,7 @@ async fn keys_keep_their_secrets_ids_and_rights_through_the_upgrade() {
     until("the keys are moved", async || held_count(rig).await == 0).await;
     check().await;
 
-    // Settings that were read before the move bring no key back.
+    // Settings that were read before the move do not revive a revoked key.
     revoke_first().await;
     rig.client.context().call(&WarehouseId::ONLY, &settings).await.unwrap();
     until("both are refused", async || captured().await == ["capture_key_invalid"; 2]).await;
@@ -134,7 +134,7 @@ async fn a_move_that_stops_at_any_call_loses_no_key_and_brings_none_back() {
             assert_eq!(write(rig, &kept).await, "ok");
         }
         revoked.revoke(rig).await;
-        // Every other move goes on with what it has read before the revocation. The rest crash.
+        // Every other move continues with what it has read before the revocation. The rest crash.
         if waits % 2 == 1 && !is_done {
             moving.as_mut().await.unwrap();
         }

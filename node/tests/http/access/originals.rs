@@ -1,4 +1,4 @@
-//! Other users learn from no picture or video where it was taken.
+//! Pictures and videos do not reveal their location to other users.
 //!
 //! Covers: `images`, `media`, `videos`.
 

@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 
 const FRIEND: &str = "https://friend.example";
 
-/// What a browser asks before it sends a request of a page.
+/// The CORS preflight that a browser sends before a request of a page.
 fn preflight(origin: &str) -> Ask {
     ask("OPTIONS /v2/me/feed")
         .header(format!("Origin: {origin}"))
@@ -95,7 +95,7 @@ async fn a_page_behind_a_proxy_is_known_by_what_a_trusted_one_says() {
     }
 }
 
-/// Serves an empty page. Yields its port.
+/// Serves an empty page. Returns its port.
 async fn serve_page(pages: &mut JoinSet<()>) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("the system has ports");
     let port = listener.local_addr().expect("it is bound").port();
@@ -108,7 +108,7 @@ async fn serve_page(pages: &mut JoinSet<()>) -> u16 {
 async fn a_browser_lets_allowed_pages_use_tokens_and_no_others_cookies() {
     let mut pages = JoinSet::new();
     let (listed, other) = (serve_page(&mut pages).await, serve_page(&mut pages).await);
-    // Of the same site as the node, so that cookies come along, and of another one.
+    // One origin of the node's site, to which cookies are sent, and one of another site.
     let near = format!("http://127.0.0.1:{listed}");
     let far = format!("http://localhost:{listed}");
     let stranger = format!("http://127.0.0.1:{other}");

@@ -1,4 +1,4 @@
-//! Who sees posts, threads and polls, at each way out. The privacy simulation tries the same in all orders.
+//! Visibility of posts, threads and polls, on every route and channel. The privacy simulation tries the same in all orders.
 //!
 //! Covers: `feeds`, `polls`, `posts`, `reactions`.
 

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::files::{address, fetch, photo, processed};
 
-/// A page as a crawler gets it, which does not ask for HTML.
+/// A page as a crawler gets it, without requesting HTML.
 async fn page(rig: &Rig, path: &str, headers: &[&str]) -> String {
     let page = fetch(rig, &format!("GET {path}"), headers).await;
     assert_eq!((page.status, page.header("content-type")), (200, Some("text/html; charset=utf-8")));

@@ -1,4 +1,4 @@
-//! Every route names its access rule here, and those that lead to things of another user refuse a stranger.
+//! Every route names its access rule here, and those that expose another user's data refuse a stranger.
 //!
 //! Covers: `chat`, `follows`, `polls`, `posts`, `reactions`.
 
@@ -7,24 +7,25 @@ use serde_json::{Value, json};
 
 use crate::chat::person::{NONE, three};
 
-/// Who gets an answer from a route.
+/// The callers that a route admits.
 #[derive(Clone, Copy, Debug)]
 enum Rule {
     /// Everyone, or every account: it shows nothing private, or the request carries its own secret.
     Open,
-    /// The caller, from entities that have the caller's key. What they name of others passes the rule of its kind.
+    /// The caller, from entities that have the caller's key. Any content of others that they refer to passes the rule
+    /// of its kind.
     Own,
     /// Operators or moderators, as the modules `operator` and `moderation` test.
     Staff,
     /// The audience of the file, as the module `files` tests.
     File,
-    /// The readers of the post or poll, or the members of the conversation. It is tried here.
+    /// The readers of the post or poll, or the members of the conversation. Tested here.
     Readers,
-    /// All but those on the other side of a block. It is tried here.
+    /// All but those on the other side of a block. Tested here.
     Unblocked,
 }
 
-/// The first row that fits a path counts. `*` stands for any rest.
+/// The first row that fits a path counts. `*` matches any rest.
 const RULES: &[(Rule, &[&str])] = &[
     (Rule::Open, &["/v2/openapi.json"]),
     (Rule::Open, &["/", "/console", "/docs", "/livez", "/openapi.json", "/readyz", "/v2/site"]),
@@ -65,7 +66,7 @@ const RULES: &[(Rule, &[&str])] = &[
     (Rule::Unblocked, &["/v2/users/{user}/*"]),
 ];
 
-/// Routes that take back what the caller has done, which stays possible without access.
+/// Routes that undo an action of the caller, which stays possible without access.
 const UNDOING: [&str; 1] = ["RemovePostReaction"];
 
 fn rule(path: &str) -> Option<Rule> {

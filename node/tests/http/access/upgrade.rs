@@ -1,4 +1,4 @@
-//! What the previous release did not record is added once the upgrade is finalized.
+//! Data that the previous release did not record is backfilled once the upgrade is finalized.
 //!
 //! Covers: `migrations`, `posts`.
 

@@ -32,7 +32,7 @@ impl App {
         Self { key: TotpKey(key.try_into().expect("20 bytes")), step: step(rig.client.now()) }
     }
 
-    /// Turns the second factor on, and yields the recovery codes.
+    /// Turns the second factor on, and returns the recovery codes.
     pub(crate) async fn turn_on(rig: &Rig, user: &User) -> (Self, Vec<String>) {
         let mut app = Self::set_up(rig, user).await;
         let body = json!({ "code": app.code() });
@@ -46,7 +46,7 @@ impl App {
         self.key.code(self.step - 1)
     }
 
-    /// Six digits that are no code of these minutes.
+    /// Six digits that are not a currently valid code.
     fn wrong_code(&self) -> String {
         let right: Vec<_> = (self.step - 3..self.step + 9).map(|it| self.key.code(it)).collect();
         (0..20).map(|it| format!("{it:06}")).find(|it| !right.contains(it)).expect("one of 20")

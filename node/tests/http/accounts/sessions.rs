@@ -113,7 +113,7 @@ async fn operators_reserve_handles() {
     rig.stop().await;
 }
 
-/// A list of a user, read past the edge: nobody can log in to a deleted account.
+/// A list of a user, read without the gateway, because a deleted account cannot log in.
 struct List {
     request: Request,
     items: fn(&[u8]) -> Value,
@@ -136,7 +136,7 @@ fn list<Q: Query>(key: &<Q::Kind as Kind>::Key, query: &Q) -> List {
     List { request, items }
 }
 
-/// Waits until a list has so many items.
+/// Waits until a list has this many items.
 async fn counts(rig: &Rig, list: &List, count: usize) {
     until(&format!("{:?} has {count}", list.request), async || {
         let answers = rig.client.ask(Caller::Operator, vec![list.request.clone()]).await;
@@ -148,7 +148,7 @@ async fn counts(rig: &Rig, list: &List, count: usize) {
     .await;
 }
 
-/// Everything that a user has, one of each.
+/// One list of each kind that a user has.
 fn lists(user: UserId) -> Vec<List> {
     let (owner, limit) = (QueueOwnerId(user.0), PageLimit::MAX);
     let own = |reaction| list(&ReactorId(user), &ListOwn { reaction, before: None, limit });

@@ -12,7 +12,7 @@ use crate::objects::create_key;
 use crate::posts::{becomes, get};
 use crate::socket::Socket;
 
-/// What S3 answers to a key that works, and to one that does not.
+/// Text in S3's response to a valid key, and to an invalid one.
 const ACCEPTED: &str = "ListAllMyBucketsResult";
 const REFUSED: &str = "InvalidAccessKeyId";
 

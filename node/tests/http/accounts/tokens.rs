@@ -29,7 +29,7 @@ async fn a_token_is_valid_as_a_whole_or_not_at_all() {
         let mut flipped = alice.token.clone().into_bytes();
         flipped[at] ^= 1;
         let flipped = String::from_utf8(flipped).expect("one bit lower keeps it ASCII");
-        // A part of it is a time, which may be one of long ago now.
+        // The token contains a time, which the flipped bit may have moved into the past.
         let refused = status(&rig, &flipped).await;
         assert!([invalid(), expired()].contains(&refused), "flipped at {at}: {refused:?}");
     }
@@ -163,7 +163,7 @@ async fn the_first_session_has_the_label_that_its_user_has_given() {
         let account = json!({ "handle": "alice", "password": "correct horse", "label": label });
         ask("POST /v2/accounts").json(account.to_string())
     };
-    // What is refused has not taken the handle.
+    // A refused registration has not taken the handle.
     let answer = rig.send(join(&"x".repeat(101))).await;
     assert_eq!((answer.status, answer.code()), (422, "session_label_size".to_owned()));
     let answer = rig.send(join("Firefox, Linux")).await;

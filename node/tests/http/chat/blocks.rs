@@ -1,4 +1,4 @@
-//! Blocks and mutes hide the same on every way out.
+//! Blocks and mutes hide the same content on every route and channel.
 
 use config::Config;
 use rig::{Rig, quick, rig};

@@ -85,7 +85,7 @@ async fn a_conversation_becomes_large_and_is_published_to_its_members_only() {
     for handle in &handles {
         Person::new(&rig, handle).await.does(&join, NONE).await;
     }
-    // The most that a small one has to do for a message.
+    // The worst case for a message in a small conversation.
     let mut inbox = ben.device().await;
     let all = json!({ "client_id": "a", "body": format!("@ben @{} {}", handles.join(" @"), "😀".repeat(3_000)) });
     ann.does(&format!("POST {chat}/messages"), all).await;

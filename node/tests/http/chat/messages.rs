@@ -43,7 +43,7 @@ async fn all_devices_have_the_same_counts() {
     cho.cannot(&format!("POST {chat}/members"), NONE, "conversation_unknown").await;
     assert!(cho.follows(&format!("chat:{}", ben.id)).await.is_none());
 
-    // It comes back with the next message, and is the first of the list then.
+    // The conversation reappears with the next message, at the top of the list.
     ben.does(&format!("DELETE {chat}/members/{}", ben.id), NONE).await;
     ben.gathers("group", &[]).await;
     ann.says(&chat, "four").await;

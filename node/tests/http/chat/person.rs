@@ -28,7 +28,7 @@ pub(crate) fn channel(name: &str, path: &str) -> String {
     path.replace("/v2/conversations/", &format!("{name}:"))
 }
 
-/// What each item of a list has at a JSON pointer.
+/// The value at a JSON pointer in each item of a list.
 pub(crate) fn column(list: &Value, pointer: &str) -> Value {
     let items = list.as_array().expect("a list").iter();
     items.map(|it| it.pointer(pointer).cloned().unwrap_or_default()).collect()
@@ -55,7 +55,7 @@ impl<'a> Person<'a> {
         assert_eq!(self.send(line, body).await.code(), code, "{line}");
     }
 
-    /// Asks until the request is refused with a code.
+    /// Polls until the request is refused with a code.
     pub(crate) async fn is_refused_soon(&self, line: &str, code: &str) {
         until(&format!("{line} is refused"), async || self.send(line, NONE).await.status >= 300)
             .await;
@@ -66,7 +66,7 @@ impl<'a> Person<'a> {
         self.does(&format!("GET {path}"), NONE).await
     }
 
-    /// Asks until the answer has a value at a JSON pointer.
+    /// Polls until the answer has a value at a JSON pointer.
     pub(crate) async fn finds(&self, path: &str, pointer: &str, expected: Value) -> Value {
         until(&format!("{path} has {expected} at {pointer}"), async || {
             matching(self.get(path).await, |it| it.pointer(pointer) == Some(&expected))
@@ -74,7 +74,7 @@ impl<'a> Person<'a> {
         .await
     }
 
-    /// Begins a conversation, and yields its path.
+    /// Begins a conversation, and returns its path.
     pub(crate) async fn starts(&self, line: &str, body: Value) -> String {
         let started = self.does(line, body).await;
         format!("/v2/conversations/{}", started["conversation"].as_str().expect("an id"))
@@ -91,7 +91,7 @@ impl<'a> Person<'a> {
         path
     }
 
-    /// Sends a text that is its own client id, and yields its number.
+    /// Sends a text that is its own client id, and returns its number.
     pub(crate) async fn says(&self, path: &str, body: &str) -> Value {
         let message = json!({ "client_id": body, "body": body });
         self.does(&format!("POST {path}/messages"), message).await["seq"].take()
@@ -123,14 +123,14 @@ impl<'a> Person<'a> {
         Some(Device(socket))
     }
 
-    /// What the history of a channel has, as text.
+    /// The history of a channel, as text.
     pub(crate) async fn recalls(&self, channel: &str) -> String {
         let mut socket = Socket::connected(self.rig, &self.token).await;
         socket.say(&json!({ "id": 2, "history": { "channel": channel, "limit": 100 } })).await;
         socket.hear().await.to_string()
     }
 
-    /// What a client gets that recovers a channel from its beginning, as text.
+    /// The items that a client gets when it recovers a channel from its beginning, as text.
     pub(crate) async fn recovers(&self, channel: &str) -> String {
         let mut socket = Socket::connected(self.rig, &self.token).await;
         let subscribe = json!({ "channel": channel, "recover": true, "offset": 0, "epoch": "" });
@@ -154,7 +154,7 @@ impl Device {
         }
     }
 
-    /// Waits for the end of the subscription, and yields what came until then.
+    /// Waits for the end of the subscription, and yields the messages received until then.
     pub(crate) async fn is_unsubscribed(&mut self) -> String {
         let mut heard = String::new();
         loop {

@@ -1,4 +1,4 @@
-//! Presence is for those who may see it.
+//! Presence is visible only to permitted users.
 
 use rig::rig;
 use serde_json::json;

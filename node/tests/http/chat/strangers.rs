@@ -1,4 +1,4 @@
-//! Message requests, and the limits of what strangers put into an inbox.
+//! Message requests, and the limits on strangers' entries in an inbox.
 
 use futures::future::join_all;
 use rig::rig;

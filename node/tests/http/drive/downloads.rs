@@ -30,7 +30,7 @@ async fn link(owner: &Person<'_>, path: &str) -> String {
     text(&owner.does("POST /v2/drive/links", json!({ "path": path })).await["share"])
 }
 
-/// Creates `/d/large` of so many times 64 MiB of zeros, and twenty small files behind it.
+/// Creates `/d/large` of this many times 64 MiB of zeros, and twenty small files behind it.
 async fn large_folder(rig: &Rig, owner: &Person<'_>, times: usize) {
     let zeros = "\0".repeat(4 << 20);
     put(rig, owner, "path=/block", &zeros).await;

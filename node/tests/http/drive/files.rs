@@ -108,7 +108,7 @@ async fn changes_are_awaited_and_a_moved_folder_is_one() {
     let begin = ann.get("/v2/drive/entries").await["changes"].take();
     let mut live = ann.follows(&format!("drive:{}", ann.id)).await.expect("it is her own");
     let (first, _) = tokio::join!(changes(&begin, "&wait_seconds=50"), async {
-        // A shorter wait ends empty, while the longer one goes on.
+        // A shorter wait ends empty, while the longer one continues.
         assert_eq!(changes(&begin, "&wait_seconds=1").await["items"], json!([]));
         put(&rig, &ann, "path=/a/b", "one").await
     });

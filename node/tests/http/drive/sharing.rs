@@ -1,4 +1,4 @@
-//! Shared folders and links: every way out is tried by those who may, and by those who may no longer.
+//! Shared folders and links: every route is tried with access, and after access was revoked.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use testkit::until;
 use super::files::{put, read, text};
 use crate::chat::person::{NONE, Person, column, three};
 
-/// Shares a folder with a file, and yields its key.
+/// Shares a folder with a file, and returns its key.
 async fn share(rig: &Rig, owner: &Person<'_>, member: &Person<'_>, role: &str) -> String {
     put(rig, owner, "path=/private/team/a.txt", "one").await;
     owner
@@ -77,7 +77,7 @@ async fn members_have_their_role_and_see_nothing_beside_the_folder() {
     )
     .await;
 
-    // What was deleted in a folder before it came into the share has no change there.
+    // A deletion from before a folder was moved into the share is not among the share's changes.
     put(&rig, &ann, "path=/private/new/secret", "hush").await;
     ann.does("DELETE /v2/drive/entry?path=/private/new/secret", NONE).await;
     ann.does("POST /v2/drive/moves", json!({ "from": "/private/new", "to": "/private/team/new" }))

@@ -1,4 +1,4 @@
-//! `roost sync` on real folders, with what goes wrong there.
+//! `roost sync` on real folders, with their failure modes.
 
 use std::fs::{self, File};
 use std::os::unix::fs::symlink;
@@ -43,7 +43,7 @@ impl Device {
         command
     }
 
-    /// Runs it, and yields what it has said.
+    /// Runs the command, and returns its output.
     async fn run(&self, arguments: &[&str], succeeds: bool) -> String {
         let output = self.command(arguments).output().await.expect("it starts");
         let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
@@ -176,7 +176,7 @@ async fn patterns_hold_from_their_download_on_and_delete_nothing() {
     device.sync().await;
     assert!(device.folder.join("b").exists() && !device.folder.join("d/b").exists());
 
-    // Neither a deleted folder, a malformed rule nor a conflict lets out what is ignored.
+    // Neither a deleted folder, a malformed rule nor a conflict uploads an ignored file.
     device.write("d/b", "secret");
     ann.does("DELETE /v2/drive/entry?path=/d", NONE).await;
     device.sync().await;

@@ -12,8 +12,8 @@ use super::sharing::confirm;
 use crate::access::login::Laptop;
 use crate::chat::person::{NONE, Person};
 
-/// `run FOLDER...` synchronizes each. `fails FOLDER TEXT...` expects a run to fail and to say the texts. `is WORDS COMMAND...`
-/// checks the output of a command.
+/// `run FOLDER...` synchronizes each. `fails FOLDER TEXT...` expects a run to fail and to print the texts.
+/// `is WORDS COMMAND...` checks the output of a command.
 const FUNCTIONS: &str = r#"
 exec >&2; set -ex; umask 022; export LC_ALL=C
 run() { for it; do "$ROOST" sync $it --to $URL; done; }

@@ -106,7 +106,7 @@ async fn files_with_a_virus_are_not_shown() {
 
     drive_hands_out_what_is_clean(&rig, &virus.concat()).await;
 
-    // What cannot be scanned waits, and is scanned later.
+    // A file that cannot be scanned waits, and is scanned later.
     clamd.kill().await.expect("it runs");
     let unscanned =
         rig.send(ask("PUT /v2/drive/content?path=/new").token(&ann.token).bytes("new")).await;

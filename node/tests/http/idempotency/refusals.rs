@@ -24,11 +24,11 @@ pub struct Jar {
     coins: Vec<u8>,
 }
 
-/// What becomes of a coin.
+/// How a coin is handled.
 #[data]
 #[derive(Copy, Default)]
 pub(crate) enum Mode {
-    /// It is taken.
+    /// The coin is accepted.
     #[default]
     Open,
     /// The caller has no right to add it.
@@ -37,7 +37,7 @@ pub(crate) enum Mode {
     Broken,
     /// It exceeds the limit of the entity's state.
     Full,
-    /// It is taken, and the request is then refused.
+    /// The coin is accepted, and the request is then refused.
     Leaking,
 }
 
@@ -57,7 +57,6 @@ impl Jar {
         cx.id()
     }
 
-    /// Asks for the jar.
     #[query(1)]
     fn read_jar(&self) -> Self {
         self.clone()

@@ -18,7 +18,7 @@ use super::UUID;
 use crate::access::upgrade::finalize;
 use crate::chat::person::{NONE, three};
 
-/// The status and the body of an answer, without what names the attempt.
+/// The status and the body of an answer, without the fields that identify the attempt.
 pub(super) fn reply(answer: &Answer) -> (u16, Value) {
     let mut body = serde_json::from_str(answer.text()).unwrap_or_else(|_| answer.text().into());
     if let Value::Object(fields) = &mut body {
@@ -54,7 +54,7 @@ fn keyed(line: &str, token: &str, key: &str, body: &Value) -> Ask {
     if body.is_null() { request } else { request.json(body.to_string()) }
 }
 
-/// Signs a user of the application up, and yields the account.
+/// Signs a user of the application up, and returns the account.
 async fn sign_up(rig: &Rig) -> String {
     let request = ask("PUT /v2/operator/users/ann").token(&rig.operator).json("{}");
     rig.send(request).await.field("user")

@@ -12,10 +12,10 @@ use super::UUID;
 use super::replays::{reply, stored_replies};
 use crate::chat::person::{Person, three};
 
-/// What the test knows of single routes and fields. A field that is not listed there gets a value by its type.
+/// Test inputs for single routes and fields. A field that is not listed there gets a value by its type.
 const INPUTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/idempotency/inputs.toml");
 
-/// Answers that may pass by themselves.
+/// Transient errors.
 const TRANSIENT: [&str; 4] = ["outcome_unknown", "overloaded", "shard_moved", "timeout"];
 
 /// Refusals of a request that has not reached its route's own rules.
@@ -36,7 +36,7 @@ struct Write<'a> {
 }
 
 impl Inputs {
-    /// Makes the things that the inputs name.
+    /// Creates the resources that the inputs name.
     async fn new(rig: &Rig, [ann, ben, _]: &[Person<'_>; 3]) -> Self {
         let open = json!({ "question": "Tea?", "choices": ["yes", "no"], "lasting_seconds": 600 });
         let group = ann.gathers("group", &[ben]).await;
@@ -149,7 +149,8 @@ async fn every_route_that_writes_replays_its_first_reply() {
     let people = three(&rig).await;
     let inputs = Inputs::new(&rig, &people).await;
     let (mut sent, mut faults) = (Vec::new(), Vec::new());
-    // Twice, so that most routes are both refused and served. The deletions then take away what the replies were about.
+    // Twice, so that most routes are both refused and served. The deletions then remove the resources that the replies
+    // refer to.
     for method in ["put", "post", "patch", "put", "post", "delete"] {
         for write in inputs.writes(method).iter().filter(|it| !inputs.lists("exempt", it.name)) {
             let (name, key) = (write.name, format!("{UUID}-{}", sent.len()));

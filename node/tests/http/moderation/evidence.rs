@@ -1,4 +1,4 @@
-//! What moderators alone see and do: evidence, suspended accounts, names of conversations, and barred tags.
+//! Features for moderators only: evidence, suspended accounts, names of conversations, and barred tags.
 
 use serde_json::{Value, json};
 
@@ -59,7 +59,7 @@ async fn cases_keep_posts_profiles_and_files_as_they_were_reported() {
         becomes(&rig, user, &original, status).await;
     }
 
-    // The picture goes with the last of its cases.
+    // The picture is removed with the last of its cases.
     for (subject, status) in [(&post, 200), (&account, 404)] {
         done(&rig, &mia.token, ACTIONS, &action("dismiss", subject)).await;
         becomes(&rig, &mia, &small, status).await;

@@ -55,7 +55,7 @@ async fn invitation_admits_as_many_as_it_has_uses() {
         );
     }
 
-    // Neither a taken handle nor a repeated request takes a use.
+    // Neither a taken handle nor a repeated request consumes a use of the invitation.
     let request = |handle| ask(REGISTER).key(handle).json(invited(handle, &code).to_string());
     for (handle, status) in [("ben", 201), ("ben", 201), ("ann", 409), ("ann", 409)] {
         assert_eq!(rig.send(request(handle)).await.status, status, "{handle}");
@@ -134,7 +134,7 @@ async fn account_is_pending_until_it_is_approved() {
 
 #[tokio::test]
 async fn registrations_through_a_local_proxy_are_limited() {
-    // The last number is the status for a second client of the proxy: an untrusted one cannot tell clients apart.
+    // The last number is the status for a second client of the proxy: an untrusted one cannot distinguish clients.
     for (trusted, of_other) in [("127.0.0.1", 201), ("10.0.0.1", 429)] {
         let mut config = quick().with_table("limits", "name = \"registrations\"\nlimit = 2");
         config.trusted_proxies = vec![trusted.parse().expect("an address")];

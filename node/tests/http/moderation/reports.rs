@@ -213,7 +213,7 @@ async fn take_down_of_a_post_includes_its_files() {
     let taken_down = "/v2/moderation/cases?state=taken_down&";
     lists(&rig, taken_down, "/content/texts/0", &json!(["Look."])).await;
 
-    // The file comes back with the last of its posts.
+    // The file is restored with the last of its posts.
     done(&rig, &mia.token, ACTIONS, &action("restore", &first)).await;
     becomes(&rig, &ben, &address, 200).await;
     let own = done(&rig, &ann.token, &format!("GET /v2/me/files/{file}"), NONE).await;

@@ -176,7 +176,7 @@ async fn an_interrupted_concatenation_is_completed_unless_a_part_is_missing() {
     for (number, is_missing) in [(1, false), (2, true)] {
         let headers = ["Upload-Concat: partial", "Upload-Length: 3"];
         let (one, two) = (tus.create(&headers, "one").await, tus.create(&headers, "two").await);
-        // What a node leaves that dies after the first of them.
+        // The state that a node leaves if it dies after the first of them.
         let upload = UploadId(Id(number));
         let concat = format!("final;{one} {two}");
         let metadata = [

@@ -9,7 +9,7 @@ use super::programs::Script;
 const PASSWORD: &str = "correct horse";
 const SECRET: &str = "a secret: with + and %";
 
-/// Goes to the provider and back, as a browser does, and yields the ticket or where the browser is sent.
+/// Goes to the provider and back, as a browser does, and returns the ticket or where the browser is sent.
 async fn visit_provider(rig: &Rig) -> String {
     let heads = curl(&[
         "--location",

@@ -81,7 +81,7 @@ impl Pebble {
     }
 }
 
-/// Writes a certificate for a name or an address, and yields its file and that of its key.
+/// Writes a certificate for a name or an address, and returns its file and that of its key.
 pub(super) fn certify(folder: &Path, host: &str) -> [String; 2] {
     let made = generate_simple_self_signed([host.to_owned()]).expect("it is a host");
     [("cert.pem", made.cert.pem()), ("key.pem", made.signing_key.serialize_pem())].map(

@@ -1,4 +1,4 @@
-//! Programs of others that tests run, and requests of the operator.
+//! Third-party programs that tests run, and requests of the operator.
 
 use std::net::{SocketAddr, TcpListener};
 use std::process::Stdio;

@@ -1,4 +1,4 @@
-//! What passes through: slow bodies, sockets, and gRPC.
+//! Traffic that passes through the proxy: slow bodies, sockets, and gRPC.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -100,7 +100,7 @@ async fn a_refused_response_is_no_failure_of_its_server_and_a_retried_request_is
     for (head, detail, state) in cases {
         let server = json!({ "url": format!("http://{}", raw_server(head)) });
         set(&rig, json!({ "servers": [server], "breaker": breaker })).await;
-        // The last server stays in at its fourth failure, and its count begins again.
+        // The last server is not ejected at its fourth failure, and its count restarts.
         for _ in 0..7 {
             let answer = visit(&rig, "GET /", "").await;
             assert!(answer.field("detail").contains(detail), "{answer:?}");

@@ -1,4 +1,4 @@
-//! Routes, what servers get to see, and who may pass.
+//! Routes, forwarded headers, and access rules.
 
 use rig::{ask, rig};
 use serde_json::{Value, json};

@@ -22,7 +22,7 @@ use tokio::runtime::{Builder, Runtime};
 /// Describes each request in its response. When it is dropped its connections end at once, as those of a killed process.
 pub(super) struct Server {
     pub(super) url: String,
-    /// That of its responses.
+    /// The status of its responses.
     pub(super) status: Arc<AtomicU16>,
     pub(super) requests: Arc<AtomicU32>,
     threads: Option<Runtime>,

@@ -1,4 +1,4 @@
-//! An application gets behind roost what it gets behind Caddy, also when clients are slow and servers fail.
+//! An application sees the same requests behind roost as behind Caddy, also when clients are slow and servers fail.
 
 use std::fs;
 use std::process::Stdio;
@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use super::programs::{Script, free_address, manage};
 use super::servers::{Server, send, set, visit, visits};
 
-/// What differs from Caddy, and why.
+/// The differences from Caddy, with their reasons.
 const DIFFERENCES: [(&str, &str); 11] = [
     ("request cdn-loop", "roost detects loops by RFC 8586"),
     ("request expect", "the node has answered it, as nginx does"),

@@ -27,7 +27,7 @@ const READ_MAX: Duration = Duration::from_secs(20);
 /// Time for a client to react to a head whose body has not come yet.
 const BODY_DELAY: Duration = Duration::from_millis(200);
 
-/// One end of a connection, which the test speaks for.
+/// One end of a connection, which the test drives.
 struct Wire(TcpStream);
 
 impl Wire {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::asking::path;
 use crate::chat::person::{NONE, Person, column, three};
 
-/// The counts of the index itself: the one hit that is loaded is the oldest, which everybody may see.
+/// The counts of the index itself: the one hit that is loaded is the oldest, which is public.
 async fn counts(user: &Person<'_>, total: u64, kinds: Value) {
     let found =
         user.finds(&path("tea &sort=oldest&limit=1&facets=true"), "/total", json!(total)).await;
@@ -31,7 +31,7 @@ pub(super) async fn only_what_may_be_seen_is_counted(rig: &Rig) {
 
     counts(&ann, 6, json!({ "post": 4, "file": 1, "message": 1 })).await;
     counts(&ben, 4, json!({ "post": 3, "message": 1 })).await;
-    // An invitation lets nobody read.
+    // An invitation grants no read access.
     counts(&cho, 3, json!({ "post": 3 })).await;
     let within = format!("GET {}", path(&format!("tea &conversation={}", &chat[18..])));
     cho.cannot(&within, NONE, "conversation_unknown").await;

@@ -122,7 +122,7 @@ async fn opensearch_takes_over_and_catches_up() {
     queries::words_are_found(&engine.rig("words").await).await;
     queries::ranking_filters_and_synonyms_apply(&engine.rig("ranking").await).await;
     queries::all_kinds_are_found_and_follow_changes(&engine.rig("kinds").await).await;
-    // Its scores cannot be held still.
+    // Its scores cannot be frozen.
     queries::pages_do_not_repeat(
         &engine.rig("pages").await,
         [None, Some("more tea"), Some("more tea")],

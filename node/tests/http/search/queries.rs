@@ -1,4 +1,4 @@
-//! What queries find, in which order, and what is refused.
+//! Search queries: their results, their order, and their refusals.
 
 use std::collections::BTreeSet;
 

@@ -59,7 +59,7 @@ pub(super) async fn searches_of_many_are_suggested(rig: &Rig) {
     let export = last.get("/v2/me/export?cursor=searches").await;
     assert_eq!(export["items"][0]["searches"][0]["q"], "안 부");
     last.does(&format!("DELETE /v2/me/searches?q={}", encoded("안 부")), NONE).await;
-    // Nor does a search come back that was on its way to the history.
+    // A search that was in flight to the history does not reappear either.
     last.get(&path("안 부")).await;
     last.does("DELETE /v2/me/searches", NONE).await;
     ann.get(&path("later")).await;

@@ -1,4 +1,4 @@
-//! What is below the protocol of a socket (RFC 6455): whose pages may open one, and frames that are none.
+//! The WebSocket layer (RFC 6455): allowed origins, and invalid frames.
 //!
 //! Covers: `centrifugo`.
 
@@ -25,7 +25,7 @@ const PING_INTERVAL: Duration = Duration::from_millis(10);
 /// How long a client may take to send `connect`.
 const CONNECT_MAX: Duration = Duration::from_secs(10);
 
-/// Says who it is, which is nobody: as JSON, and as Protobuf.
+/// An anonymous connect command, as JSON and as Protobuf.
 const CONNECT: &str = r#"{"id":1,"connect":{}}"#;
 const PROTOBUF: &[u8] = &[4, 8, 1, 34, 0];
 
@@ -33,7 +33,7 @@ async fn open(rig: &Rig) -> Wire<TcpStream> {
     Wire::open(TcpStream::connect(rig.address).await.expect("it listens")).await
 }
 
-/// Says something of which nobody waits for the end. Yields how the connection ends.
+/// Sends bytes that the server should reject before their end. Returns the close code.
 async fn say(rig: &Rig, name: &str, bytes: Vec<u8>) -> Option<u16> {
     let ended = timeout(TIMEOUT, open(rig).await.drip([bytes], Duration::ZERO)).await;
     ended.unwrap_or_else(|_late| panic!("{name} is waited for"))
@@ -86,7 +86,7 @@ async fn a_goodbye_is_answered() {
 async fn unfinished_frames_do_not_block_other_clients() {
     let rig = rig().await;
     let mut other = Socket::connected(&rig, "").await;
-    // Pieces of nothing never come to be too large.
+    // Empty fragments never reach the size limit.
     let pieces = || once(frame(0x01, b"x")).chain(repeat(frame(0x00, b"").repeat(10_000)));
     // On a slow machine the test outlasts a connection that never sends `connect`.
     let flood = async {
@@ -111,7 +111,7 @@ async fn unfinished_frames_do_not_block_other_clients() {
     }
 }
 
-/// Opens a socket for a client that names a sub-protocol. Yields it with the one that was chosen.
+/// Opens a socket for a client that names a sub-protocol. Returns it with the one that was chosen.
 async fn offer(
     rig: &Rig,
     query: &str,
@@ -169,7 +169,7 @@ async fn what_is_no_protobuf_ends_the_connection() {
     ];
     for (name, message, expected) in cases {
         let (mut wire, _) = offer(&rig, "?format=protobuf", None).await;
-        // A server that has had enough already does not take it.
+        // The send fails if the server has closed the connection already.
         wire.send(message).await.ok();
         let heard = timeout(TIMEOUT, wire.next()).await.expect("it ends");
         let Some(Ok(Message::Close(Some(end)))) = heard else { panic!("{name}: {heard:?}") };

@@ -17,16 +17,16 @@ use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, client_async, connect_a
 /// A socket trusts the last check of its token for less than this.
 const TOKEN_TRUSTED_MAX: Duration = Duration::from_millis(1_100);
 
-/// What the system keeps for a narrow connection that does not read, in bytes: next to nothing.
+/// The receive buffer of a narrow connection that does not read, in bytes: next to nothing.
 const NARROW_BYTES: u32 = 16 * 1024;
 
-/// What is read at once, in bytes. The buffer is cleared at each poll, which is slow with the default of 128 KiB.
+/// Size of the read buffer, in bytes. The buffer is cleared at each poll, which is slow with the default of 128 KiB.
 const READ_BYTES: usize = 4 * 1024;
 
 /// A client of the protocol.
 pub(crate) struct Socket {
     wire: WebSocketStream<MaybeTlsStream<TcpStream>>,
-    /// Replies that came in one frame with one that was waited for.
+    /// Buffered replies that arrived in the same frame as an awaited one.
     heard: Vec<Value>,
 }
 
@@ -39,7 +39,7 @@ impl Socket {
         Self { wire, heard: Vec::new() }
     }
 
-    /// One that has said who it is.
+    /// An authenticated connection.
     pub(crate) async fn connected(rig: &Rig, token: &str) -> Self {
         let mut socket = Self::open(rig).await;
         socket.connect(token).await;
@@ -69,7 +69,7 @@ impl Socket {
     }
 
     pub(crate) async fn send(&mut self, message: Message) {
-        // A server that has had enough already does not take it.
+        // The send fails if the server has closed the connection already.
         self.wire.send(message).await.ok();
     }
 
@@ -89,12 +89,12 @@ impl Socket {
         self.heard.pop().expect("there is one")
     }
 
-    /// With which code the server ends it; none if it does so without one.
+    /// The server's close code; none if it closes without one.
     pub(crate) async fn ended(&mut self) -> Option<u16> {
         self.rest().await.1
     }
 
-    /// What still comes, and the end as [`Socket::ended`] tells it.
+    /// The remaining messages, and the close code as [`Socket::ended`] returns it.
     pub(crate) async fn rest(&mut self) -> (Vec<Value>, Option<u16>) {
         let mut rest: Vec<_> = self.heard.drain(..).rev().collect();
         loop {
@@ -192,7 +192,7 @@ async fn an_expired_session_asks_for_a_new_token() {
     let alice = rig.register("alice").await;
     let mut socket = Socket::open(&rig).await;
     let connect = json!({ "id": 1, "connect": { "token": alice.expired() } });
-    // Clients say at once what they want to follow.
+    // Clients send their subscriptions right after connecting.
     let subscribe = json!({ "id": 2, "subscribe": { "channel": format!("feed:{}", alice.id) } });
     socket.send(Message::text(format!("{connect}\n{subscribe}"))).await;
     let reply = socket.hear().await;
@@ -236,7 +236,7 @@ async fn a_node_that_stops_answers_what_was_asked_and_says_goodbye() {
     };
     let lines: Vec<_> = (100..300).map(write).collect();
     socket.send(Message::text(lines.join("\n"))).await;
-    // The first answer tells that all were heard: they came in one frame.
+    // The first answer proves that all requests were read: they came in one frame.
     let first = socket.hear().await;
     assert!(first["rpc"]["data"].is_u64(), "{first}");
     let rest = async {

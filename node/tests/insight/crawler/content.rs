@@ -1,4 +1,4 @@
-//! What a crawl keeps of a page, and its reasons for the rest.
+//! The content that a crawl stores of a page, and its reasons for skipping pages.
 
 use rig::ask;
 use serde_json::json;

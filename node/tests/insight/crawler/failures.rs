@@ -73,7 +73,7 @@ pub(super) async fn with_bucket(rig: &Rig) -> User {
     ann
 }
 
-/// A crawl that goes on for as long as the test, with its settings.
+/// A crawl that runs for as long as the test, with its settings.
 async fn archiving(rig: &Rig, owner: &User, host: u8) -> (String, Value) {
     let site = Site::start(host, |mut visit| {
         let next = visit.path[1..].parse::<u32>().map_or(0, |it| it + 1);

@@ -1,4 +1,4 @@
-//! Sites that never end, lie, or lead inside.
+//! Sites that are endless, lie, or link to private addresses.
 
 use std::io::Write;
 

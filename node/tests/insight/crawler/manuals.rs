@@ -45,7 +45,7 @@ async fn sqlite_is_in_search_and_titles_bring_their_pages_first() {
     assert!(missed.len() <= 2, "{missed:?}");
 }
 
-/// Yields the node, and the folder of the manual.
+/// Returns the node, and the folder of the manual.
 async fn check(manual: &'static str, pages_min: usize) -> Option<(Rig, String)> {
     let [Some(root), Some(wget)] = [manual, "ROOST_TEST_WGET"].map(tool) else { return None };
     let (ours, theirs, folder) = (serve(32, root.clone()), serve(33, root.clone()), folder(manual));

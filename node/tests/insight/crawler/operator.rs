@@ -22,7 +22,7 @@ pub(super) async fn operate(rig: &Rig, method: &str, rest: &str, body: Value) ->
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }
 
-/// Starts a crawl, without a pause unless it has one, and yields its path.
+/// Starts a crawl, without a pause unless it has one, and returns its path.
 pub(super) async fn start(rig: &Rig, mut settings: Value) -> String {
     settings["pause_ms"] = settings.get("pause_ms").cloned().unwrap_or(json!(0));
     let started = operate(rig, "POST", "", settings).await;
@@ -42,7 +42,7 @@ pub(super) async fn done(rig: &Rig, crawl: &str) -> Value {
     until(rig, crawl, |it| it["state"] == "done").await
 }
 
-/// What became of each path of a host.
+/// The outcome of each path of a host.
 pub(super) async fn outcomes(rig: &Rig, crawl: &str, host: u8) -> BTreeMap<String, Value> {
     listed(rig, crawl, host, "outcome").await
 }

@@ -62,7 +62,7 @@ async fn a_link_is_fetched_once_and_its_picture_served_by_the_node() {
     let guess = rig.send(ask(&format!("GET /v2/previews/{guessed}/picture"))).await;
     assert_eq!(guess.code(), "preview_unknown");
 
-    // Others learn nothing of it. Those who know the same context share one.
+    // Other users cannot see the preview. Users with the same context share one.
     let ben = rig.register("ben").await.token;
     let within = |context| ask(&format!("GET /v2/previews?url={url}&context={context}"));
     let fetch = ask("POST /v2/previews").json(json!({ "url": url, "context": "a" }).to_string());

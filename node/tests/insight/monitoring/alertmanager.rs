@@ -20,7 +20,7 @@ struct Pair {
     rig: Rig,
     _process: Child,
     address: SocketAddr,
-    /// That of the node first.
+    /// The node's webhook comes first.
     hooks: [Webhook; 2],
 }
 
@@ -123,7 +123,7 @@ async fn runnable_program() -> Option<String> {
     None
 }
 
-/// What has to be equal in a body. Ids, times and links are each program's own: ids are numbered as they appear.
+/// The comparable part of a body. Ids, times and links are each program's own: ids are numbered as they appear.
 fn comparable(mut body: Value, ids: &mut Vec<Value>) -> Value {
     if let Some(attachments) = body.get("attachments") {
         return items(attachments).iter().map(|it| json!([it["title"], it["color"]])).collect();

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 /// A server on this machine that takes any request. It redirects `/old` to `/new`, and `/loop` to itself.
 pub(super) struct Webhook {
     pub(super) sink: Sink,
-    /// What it answers.
+    /// The status that it responds with.
     pub(super) status: Arc<AtomicU16>,
     pub(super) requests: UnboundedReceiver<(u16, Received)>,
 }
@@ -38,7 +38,7 @@ impl Webhook {
         Self { sink: sink.expect("a port is free"), status, requests }
     }
 
-    /// Writes its certificate to a file, and yields the path.
+    /// Writes its certificate to a file, and returns the path.
     pub(super) fn root(&self) -> String {
         let file = folder(&format!("webhook-{}", std::process::id())).join("root.pem");
         std::fs::write(&file, &self.sink.certificate).expect("the folder is ours");

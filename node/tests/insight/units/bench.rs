@@ -32,7 +32,7 @@ mod progress {
     use indicatif::{ProgressDrawTarget, TermLike};
     use tokio::time::Instant;
 
-    /// A terminal that passes on what is drawn on it.
+    /// A fake terminal that forwards its output.
     #[derive(Debug)]
     struct Paper(Sender<String>);
 

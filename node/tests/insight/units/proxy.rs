@@ -855,7 +855,7 @@ mod shared_invalidations {
     #[test]
     fn entries_are_invalid_if_a_later_purge_concerns_them_or_is_unknown() {
         let tag = |at, name: &str| (Offset(at), vec![Purge::Tag(name.to_owned())]);
-        // The log is at 9. What is read of it, and the first position at which an entry is valid.
+        // The log is at 9. The entries read from it, and the first position at which an entry is valid.
         let cases = [
             (vec![], 9),
             (vec![tag(7, "b"), tag(8, "b"), tag(9, "b")], 6),

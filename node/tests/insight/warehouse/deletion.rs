@@ -1,4 +1,4 @@
-//! What a user has deleted is in no route, channel, export, log or file of the warehouse.
+//! Data that a user has deleted is in no route, channel, export, log or file of the warehouse.
 //!
 //! Covers: `maintenance`.
 
@@ -76,7 +76,7 @@ impl Site {
         deleted.map(|it| format!("DELETE {it}"))
     }
 
-    /// Writes what goes only with the account, or leaves no copy.
+    /// Writes data that is deleted only with the account, or leaves no copy.
     async fn write_the_rest(&mut self) {
         let (ann, rig) = (&self.ann, &self.lake.rig);
         let profile = json!({ "display_name": TEXT, "about": TEXT, "custom": { "note": TEXT } });
@@ -210,7 +210,7 @@ impl Site {
         found
     }
 
-    /// Where the marker is. With endings, only such paths are read.
+    /// The places that contain the marker. With endings, only such paths are read.
     async fn places(&self, endings: &[&str]) -> Vec<String> {
         let (rig, mut found) = (&self.lake.rig, Vec::new());
         let is_read =

@@ -162,7 +162,7 @@ async fn store(lake: &Lake, facts: &[Fact]) {
     lake.loaded().await;
 }
 
-/// The facts of so many days up to one, with one of these names.
+/// The facts of this many days up to one, with one of these names.
 fn within<'a>(facts: &'a [Fact], day: Day, days: u32, names: &[&str]) -> Vec<&'a Fact> {
     facts
         .iter()
@@ -288,7 +288,7 @@ fn expected(report: &str, facts: &[Fact], day: Day) -> Vec<Value> {
     }
 }
 
-/// Stores the facts. Yields them. The node's own events are of later days.
+/// Stores the facts. Returns them. The node's own events are of later days.
 async fn fill(lake: &Lake, calendar: Calendar) -> Vec<Fact> {
     lake.set(json!({ "kept_days": 500 })).await;
     lake.loaded().await;
@@ -406,7 +406,7 @@ async fn check_in_one_query(
     }
 }
 
-/// Runs a copy of a report once, and yields the rows of all days. A failure ends the test although its job is retried.
+/// Runs a copy of a report once, and returns the rows of all days. A failure ends the test although its job is retried.
 async fn run_once(lake: &Lake, report: &Value) -> Value {
     let copy = json!({ "sql": report["sql"], "days": report["days"] });
     assert_eq!(lake.operate("PUT reports/copy", copy).await.status, 204);

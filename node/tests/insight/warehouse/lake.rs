@@ -64,7 +64,7 @@ impl Lake {
             .await
     }
 
-    /// The time so many days ago.
+    /// The time this many days ago.
     pub(super) fn ago(&self, days: u64) -> String {
         (self.rig.client.now() - Duration::from_hours(24 * days)).to_string()
     }
@@ -114,7 +114,7 @@ impl Lake {
         self.until("warehouse", is_done).await;
     }
 
-    /// Has a report run, and yields the rows of its last 500 days.
+    /// Has a report run, and returns the rows of its last 500 days.
     pub(super) async fn report(&self, name: &str) -> Value {
         let path = format!("reports/{name}");
         // The first run that ends may have begun before this call.
@@ -130,7 +130,8 @@ impl Lake {
             .take()
     }
 
-    /// Runs a script of this folder with the address, the capture key, the owner's token and the operator's, and yields its JSON.
+    /// Runs a script of this folder with the address, the capture key, the owner's token and the operator's, and
+    /// returns its JSON.
     pub(super) async fn script(&self, program: &str, script: &str, more: &[&str]) -> Value {
         let mut command = Command::new(program);
         command.envs(PYTHON_ENV);

@@ -70,7 +70,7 @@ async fn a_report_is_computed_again_for_the_days_that_see_late_events() {
     let days = [9, 7, 6, 5].map(|it| lake.ago(it));
     lake.capture(&days.each_ref().map(|at| event(at, "paid", "a", at))).await;
     lake.loaded().await;
-    // The second column tells one run from another.
+    // The second column distinguishes runs.
     let sql =
         "SELECT COUNT(*) AS paid, random() AS run FROM events WHERE event = 'paid' HAVING paid > 0";
     let set = async |fields: Value| lake.operate("PUT reports/paid", fields).await;

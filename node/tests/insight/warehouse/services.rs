@@ -1,4 +1,4 @@
-//! Events and snapshots of the real services, and what becomes of them when an account is deleted or their time is over.
+//! Events and snapshots of the real services, and their removal when an account is deleted or they expire.
 
 use rig::{User, ask};
 use serde_json::{Value, json};
@@ -33,14 +33,14 @@ async fn total(lake: &Lake, report: &str, column: usize) -> u64 {
         .sum()
 }
 
-/// What the latest snapshots have.
+/// Selects the contents of the latest snapshots.
 const SNAPSHOTS: &str = "SELECT
     (SELECT list(handle ORDER BY handle) FROM accounts WHERE day = latest),
     (SELECT COUNT(*) FROM follows WHERE day = latest),
     (SELECT list(visibility || chars ORDER BY chars) FROM posts WHERE day = latest)
     FROM (SELECT MAX(day) AS latest FROM accounts)";
 
-/// Has two accounts use the services, and yields them with a post.
+/// Has two accounts use the services, and returns them with a post.
 async fn act(lake: &Lake) -> (User, User, Value) {
     let (ann, ben) = (lake.rig.register("ann").await, lake.rig.register("ben").await);
     for (follower, user) in [(&ann, &ben), (&ben, &ann), (&ann, &lake.owner)] {

@@ -20,7 +20,7 @@ const SET_PRICE: &str = r#"entities call stock tea SetPrice '{"price": 2.5}'"#;
 /// Writes that must succeed in each state of the cluster.
 const WRITES_MIN: usize = 20;
 
-/// Takes from a shell what a user's lacks: the variables of this build, and those that cargo gives to tests.
+/// Unsets the variables that a user's shell lacks: the variables of this build, and those that cargo gives to tests.
 const PLAIN_SHELL: &str =
     "unset ${!CARGO_PKG_@} ${!CARGO_MANIFEST_@} CARGO_TARGET_DIR RUSTC_WORKSPACE_WRAPPER";
 

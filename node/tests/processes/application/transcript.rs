@@ -38,7 +38,7 @@ pub(super) fn check(page: &str, program: &Path, nodes: usize) {
     }
 }
 
-/// Whether a line is as expected; `...` stands for anything.
+/// Whether a line is as expected; `...` matches anything.
 fn is_like(line: &str, expected: &str) -> bool {
     let mut parts = expected.split("...");
     let Some(mut rest) = parts.next().and_then(|it| line.strip_prefix(it)) else { return false };

@@ -1,4 +1,4 @@
-//! What a restored cluster has beside its rows, a paused restore, and `roost backups restore`.
+//! The state of a restored cluster besides its rows, a paused restore, and `roost backups restore`.
 //!
 //! Covers: `backup`, `monitoring`.
 

@@ -1,4 +1,4 @@
-//! All data folders are lost, and come back as they were copied when all nodes stood still.
+//! All data folders are lost, and restored from copies taken while all nodes were stopped.
 
 use std::fs;
 use std::path::Path;
@@ -13,11 +13,11 @@ use crate::author::Author;
 use crate::client::Client;
 use crate::cluster::Cluster;
 
-/// Authors, and what each of them publishes before the copy, and after it came back.
+/// Authors, and the posts of each before the copy and after the restore.
 const AUTHORS: usize = 4;
 const POSTS: usize = 20;
 
-/// Copies the folders of nodes, as the guide for operators has it, and loses the originals.
+/// Copies the folders of nodes, as the operator's guide describes, and deletes the originals.
 fn copy_and_lose(data: &Path, nodes: &[&str]) {
     let backup = data.join("backup");
     fs::create_dir(&backup).expect("it is ours");
@@ -54,8 +54,8 @@ fn runtime() -> Runtime {
     runtime.expect("the system has threads")
 }
 
-/// Publishes, loses all folders but copies of some, and checks that everything is there and goes on.
-/// Yields the nodes that are known then.
+/// Publishes, loses all folders but copies of some, and checks that everything is there and the cluster serves. Returns
+/// the nodes that are known then.
 fn restore(name: &str, copied: &[&str]) -> Vec<u64> {
     let mut cluster = Cluster::new(name, 3);
     let (places, urls) = watch::channel(cluster.urls());

@@ -20,7 +20,7 @@ const HEADER: &str = "Hn5uW0oJx3QeT8iMk2VbC7yPz4RgL9aS";
 const SOURCE: &str =
     "export default { fetch: (it, env) => new Response(env.KEY + it.headers.get('x-key')) }";
 
-/// What the cluster has given out.
+/// The credentials that the cluster has issued.
 struct Issued {
     access_key: Value,
     factor: TotpKey,
@@ -58,7 +58,7 @@ fn credentials_are_locked_without_their_secret_and_mended_with_it() {
     assert_eq!(log["items"][0]["result"], "ok", "{log}");
 
     machines.flags.clear();
-    // The old secret mends it. Then a key of its own takes over, whose secret is dropped without a wait.
+    // The old secret unlocks them. Then a key of its own takes over, whose secret is dropped without a wait.
     fs::write(folder.join("own"), "a secret for nothing but sealing").unwrap();
     for (files, waits) in [("own,old", true), ("secret,own", false), ("", true)] {
         machines.stop('a');

@@ -1,4 +1,4 @@
-//! Property test of `roost sync`: three devices with open files and kills, on a node that is put back from a copy.
+//! Property test of `roost sync`: three devices with open files and kills, on a node that is restored from a copy.
 //!
 //! Every line that a user saves is unique, and begins with its audience: the link that it was saved under, or none. No
 //! link may ever show a line of another audience. In the end the folders are equal, and have each line that no user has
@@ -37,7 +37,7 @@ const FIRST: [(&str, &str); 9] = [
 
 const PRIVATE: &str = "private";
 
-/// Rounds before the copy, between copy and put back, and afterwards.
+/// Rounds before the copy, between copy and restore, and afterwards.
 const ROUNDS: usize = 3;
 
 /// Edits that a watch meets one by one, after those rounds.
@@ -46,13 +46,13 @@ const WATCHED_EDITS: usize = 4;
 /// How long clients run before some of them are killed.
 const LIFETIME_MICROS: RangeInclusive<u64> = 20_000..=400_000;
 
-/// An account with three devices. Its file `log` has all that users did and clients said.
+/// An account with three devices. Its file `log` has all actions of users, and the output of clients.
 struct History {
     home: PathBuf,
     chance: Rng,
     /// The key of each link, by its audience.
     links: BTreeMap<&'static str, String>,
-    /// The lines that no user has given up.
+    /// The lines that no user has overwritten or deleted.
     precious: BTreeSet<String>,
     /// Files that a program appends to, with their audience.
     open: Vec<(File, String)>,
@@ -163,7 +163,7 @@ impl History {
         let watch = self.start(device, node, &["--watch"])?;
         for _ in 0..WATCHED_EDITS {
             wait_until("a run of the watch ends", || status.exists());
-            // A user has to know which lines an edit gives up, so the watch pauses. Its events queue up.
+            // A user has to know which lines an edit discards, so the watch pauses. Its events queue up.
             watch.signal(Signal::STOP)?;
             let saved = fs::read_to_string(root.join(".roost/state.json"))?;
             scoped += usize::from(saved.lines().count() > 2);
@@ -185,7 +185,7 @@ impl History {
 
     /// One edit of a random file, or of the entry of the root that holds it.
     fn edit(&mut self, root: &Path) -> io::Result<()> {
-        // Edits of other devices follow a file there, so its lines do not tell who may see that folder.
+        // Edits of other devices follow a file there, so its lines do not show who may see that folder.
         let withdrawn = root.join("withdrawn");
         let files: Vec<_> =
             texts(root)?.into_iter().filter(|it| !it.0.starts_with(&withdrawn)).collect();

@@ -36,7 +36,7 @@ fn tree(root: &Path, folder: &Path) -> BTreeMap<PathBuf, BlockHash> {
     paths.filter(|it| !it.ends_with(".roost")).flat_map(files).collect()
 }
 
-/// Writes, renames and deletes files, and notes which contents their user has not given up.
+/// Writes, renames and deletes files, and notes which contents their user has not discarded.
 fn edit(root: &Path, precious: &mut BTreeSet<BlockHash>, chance: &mut Rng) {
     for number in 0..40 {
         let mut path = || root.join(format!("{}/{}", chance.below(4), chance.below(30)));

@@ -1,4 +1,4 @@
-//! `roost sync` with real nodes that are killed or put back.
+//! `roost sync` with real nodes that are killed or rolled back.
 
 mod histories;
 mod kills;

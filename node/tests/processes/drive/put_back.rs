@@ -1,4 +1,4 @@
-//! `roost sync` on a node that is put back from a copy: the newest texts keep their names, whichever device comes first.
+//! `roost sync` on a node that is restored from a copy: the newest texts keep their names, whichever device comes first.
 
 use std::fs;
 use std::process::Command;

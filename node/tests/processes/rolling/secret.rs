@@ -14,7 +14,7 @@ const NEW: &str = "another secret\nof two lines";
 /// Requests between two restarts.
 const REQUESTS: usize = 9;
 
-/// Gets what depends on the old secret.
+/// Obtains the credentials that depend on the old secret.
 const BEFORE: [&str; 8] = [
     r#"- POST /v2/accounts {"handle":"own","password":"correct horse battery"} | ann=/token | user=/user"#,
     "ann POST /files/upload?name=a.jpg @{picture} | Content-Type: image/jpeg | file=/file",
@@ -26,10 +26,10 @@ const BEFORE: [&str; 8] = [
     "old GET /v2/operator/queues",
 ];
 
-/// What ends with the old secret.
+/// Requests that stop working when the old secret is removed.
 const ENDING: [&str; 2] = ["old GET /v2/operator/queues", "ann GET {signed}"];
 
-/// What holds from the first step on.
+/// Requests that work from the first step on.
 const LASTING: [&str; 4] = [
     "new GET /v2/operator/queues",
     "ann GET /v2/me",

@@ -44,7 +44,7 @@ impl Balancer {
     }
 }
 
-/// Users at work.
+/// Running users.
 pub(super) struct Traffic {
     balancer: Arc<Balancer>,
     picture: String,
@@ -54,7 +54,7 @@ pub(super) struct Traffic {
 }
 
 impl Traffic {
-    /// Starts so many users side by side.
+    /// Starts this many users side by side.
     pub(super) fn new(machines: &Machines, users: usize) -> Self {
         let picture = machines.folder.join("picture.jpg");
         // Too long to be stored in a row.
@@ -79,7 +79,7 @@ impl Traffic {
         User::new(&self.balancer, "own", &self.picture)
     }
 
-    /// Waits until so many more requests are answered.
+    /// Waits until this many more requests are answered.
     pub(super) fn goes_on(&self, requests: usize) {
         let answered = || self.balancer.answered.load(SeqCst);
         for count in answered()..answered() + requests {
@@ -96,7 +96,7 @@ impl Traffic {
         self.balancer.is_out[node].store(false, SeqCst);
     }
 
-    /// Ends, and checks that no request has failed, and that all that was seen is still there.
+    /// Stops, and checks that no request has failed, and that all observed data still exists.
     pub(super) fn check(mut self) {
         self.is_over.store(true, SeqCst);
         let (mut journeys, mut failures) = (0, Vec::new());

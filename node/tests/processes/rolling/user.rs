@@ -1,6 +1,6 @@
 //! Runs a script of requests. None is retried: an answer of 400 and above, or none, is a failure.
 //!
-//! A line is `WHO METHOD PATH [BODY]`, with options behind ` | `. `{name}` stands for a variable.
+//! A line is `WHO METHOD PATH [BODY]`, with options behind ` | `. `{name}` is a variable.
 //!
 //! | | |
 //! |---|---|
@@ -179,7 +179,7 @@ impl User {
 
 /// The replies and pushes of the next frame. None if the node has stopped.
 fn next(socket: &mut WebSocket<TcpStream>) -> Result<Option<Vec<Value>>, String> {
-    /// The code with which a node that stops sends its clients away.
+    /// The close code of a node that shuts down.
     const SHUTDOWN: u16 = 3001;
     match socket.read().map_err(text)? {
         Message::Close(Some(close)) if u16::from(close.code) == SHUTDOWN => Ok(None),

@@ -17,7 +17,7 @@ const CLIENTS: usize = 3;
 /// Pause of a client between two paths.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Paths that are got in each state of the server, at least.
+/// Fewest paths that are fetched in each state of the server.
 const PATHS: u64 = 10;
 
 /// Clients that get one new path after the other, from both nodes.

@@ -1,4 +1,4 @@
-//! What one node has rendered, the other finds, for callers who may see it.
+//! A picture that one node has rendered is a cache hit on the other, for callers who may see it.
 
 use serde_json::{Value, json};
 use testkit::{JpegScanLayout, flat_jpeg, media_worker, wait_until};

@@ -56,7 +56,7 @@ fn a_fetch_from_before_a_purge_is_not_served(site: &Site) {
     site.fetch("n2", "/held/a");
 }
 
-/// The server comes back with what it had before, which is also what a late write does.
+/// The server restarts with its earlier data, which has the same effect as a late write.
 fn purges_hold_while_the_server_is_down(site: &Site, redis: &mut Redis) {
     for path in ["/down/a", "/changed/a", "/kept/a"] {
         site.fetch("n1", path);
@@ -77,7 +77,7 @@ fn purges_hold_after_a_restart(site: &mut Site) {
     site.fetch("n1", "/old/a");
     site.fetch("n1", "/kept/b");
     site.order(&json!({ "tag": "old" }));
-    // At night so many follow that the log no longer has that purge.
+    // The nightly run adds enough purges that the log no longer has that one.
     let each = by_day_or_night(1, PURGES_MAX / OPERATORS);
     let order = || (0..each).for_each(|_| site.order(&json!({ "tag": "other" })));
     scope(|scope| (0..OPERATORS).for_each(|_| drop(scope.spawn(order))));

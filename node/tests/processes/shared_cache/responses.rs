@@ -1,4 +1,4 @@
-//! What one node has fetched from an upstream, the other finds.
+//! A response that one node has fetched from an upstream is a cache hit on the other.
 
 use std::fs;
 use std::path::Path;

@@ -24,7 +24,7 @@ pub(super) struct Redis {
 }
 
 impl Redis {
-    /// One that is not started yet. Skips the test where the program is missing.
+    /// A server that is not started yet. Skips the test where the program is missing.
     pub(super) fn new(name: &str) -> Option<Self> {
         let program = tool("ROOST_TEST_REDIS_SERVER")?;
         let folder = folder(&format!("{name}-redis"));
@@ -36,7 +36,7 @@ impl Redis {
         Some(Self { program, folder, child: None })
     }
 
-    /// One that runs.
+    /// A running server.
     pub(super) fn started(name: &str) -> Option<Self> {
         let mut redis = Self::new(name)?;
         redis.start();

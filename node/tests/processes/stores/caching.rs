@@ -1,4 +1,4 @@
-//! Client-side caches hear of writes through other nodes, and are told to forget when a leader is killed.
+//! Client-side caches are invalidated by writes through other nodes, and flushed when a leader is killed.
 
 use std::sync::mpsc::channel;
 

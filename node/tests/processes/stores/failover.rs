@@ -11,7 +11,7 @@ use super::site::{Site, Store, script};
 use crate::balancer::Balancer;
 use crate::follower::Follower;
 
-/// Writes that tell the shard of a store from the others.
+/// Number of writes that identify the shard of a store.
 const PROBE_COUNT: u64 = 20;
 
 /// The node that leads the shard of a single store: the only shard that gets a record for each write.

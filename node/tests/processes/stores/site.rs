@@ -88,7 +88,7 @@ impl Store {
     }
 }
 
-/// Where one of the scripts in `clients` is.
+/// The path of one of the scripts in `clients`.
 pub(super) fn script(name: &str) -> String {
     format!("{ROOT}/node/tests/processes/stores/clients/{name}")
 }

@@ -56,7 +56,7 @@ const PASS_PERCENT_MIN: usize = 97;
 /// Longest run of one unit. Within it, `suite.tcl` limits the wait for each reply.
 const UNIT_SECONDS_MAX: &str = "900";
 
-/// Runs units against one node, and fails if a test does that is not listed. Yields the number of passes.
+/// Runs units against one node, and fails if a test does that is not listed. Returns the number of passes.
 fn run(name: &str, units: &[&str]) -> Option<usize> {
     let (tclsh, tests) = (tool("ROOST_TEST_TCLSH")?, tool("ROOST_TEST_REDIS_SOURCE")?);
     let source = Path::new(&tests).parent().expect("the tests are in the source tree");
@@ -82,7 +82,7 @@ fn run(name: &str, units: &[&str]) -> Option<usize> {
     Some(pass_count)
 }
 
-/// Yields the number of passes, and the failures that are not listed, with their messages.
+/// Returns the number of passes, and the failures that are not listed, with their messages.
 fn run_unit(command: &mut Command, unit: &str) -> (usize, BTreeMap<String, String>) {
     let output = command.output().expect("it starts");
     let errors = String::from_utf8_lossy(&output.stderr);

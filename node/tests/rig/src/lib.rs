@@ -1,6 +1,6 @@
-//! A node to test, and how tests speak with it.
+//! A node under test, and clients for it.
 //!
-//! - `node`: a node that is a cluster alone, on ports and in a folder of its own
+//! - `node`: a node that forms a cluster by itself, on ports and in a folder of its own
 //! - `probe`: a kind and operations made for tests
 //! - `stores`: a node with the Redis port, and a client of it
 //! - `wire`: a WebSocket, byte by byte

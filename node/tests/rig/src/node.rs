@@ -1,4 +1,4 @@
-//! A node that is a cluster alone, on ports and in a folder of its own.
+//! A node that forms a cluster by itself, on ports and in a folder of its own.
 
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::PathBuf;
@@ -31,7 +31,6 @@ static STARTED: AtomicU32 = AtomicU32::new(0);
 
 /// A node under test. It ends with the test.
 pub struct Rig {
-    /// Where it listens.
     pub address: SocketAddr,
     /// The operator token.
     pub operator: String,
@@ -39,17 +38,17 @@ pub struct Rig {
     pub client: Client,
     /// Its data folder.
     pub data: PathBuf,
-    /// Dropped, it stops the node.
+    /// Dropping it stops the node.
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
-/// Somebody with an account.
+/// A registered user.
 #[derive(Clone, Debug)]
 pub struct User {
-    /// Of the account.
+    /// The id of the account.
     pub id: String,
-    /// Of its session.
+    /// The token of its session.
     pub token: String,
 }
 
@@ -132,14 +131,14 @@ impl Rig {
         Self { address, operator, client, data, stop: Some(stop), thread: Some(thread) }
     }
 
-    /// Tells the node to stop, and waits until it has.
+    /// Signals the node to stop, and waits until it has.
     pub async fn stop(mut self) {
         let (stop, thread) = (self.stop.take(), self.thread.take().expect("it runs"));
         drop(stop);
         spawn_blocking(|| thread.join()).await.expect("no panic").expect("it ends in order");
     }
 
-    /// Where it is, as a URL.
+    /// Its URL.
     pub fn url(&self) -> String {
         format!("http://{}", self.address)
     }
@@ -163,12 +162,12 @@ impl Rig {
         .await
     }
 
-    /// Registers somebody.
+    /// Registers a user.
     pub async fn register(&self, handle: &str) -> User {
         User::of(&self.send(registration(handle)).await)
     }
 
-    /// Registers somebody at a node whose request timeout is so short that a slow machine may exceed it.
+    /// Registers a user at a node whose request timeout is so short that a slow machine may exceed it.
     pub async fn register_with_retries(&self, handle: &str) -> User {
         User::of(&self.retry(registration(handle).key(handle), &TIMED_OUT).await)
     }
@@ -202,7 +201,7 @@ impl Drop for Rig {
     fn drop(&mut self) {
         drop(self.stop.take());
         if let Some(thread) = self.thread.take() {
-            // What went wrong in it has been told by the test already.
+            // The test has already reported any failure of the thread.
             thread.join().ok();
         }
     }

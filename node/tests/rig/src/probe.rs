@@ -1,4 +1,4 @@
-//! A kind and operations made for tests: what the services should never do, or not yet.
+//! A kind and operations made for tests: behaviour that no real service has.
 
 use std::time::Duration;
 

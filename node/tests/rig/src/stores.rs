@@ -12,12 +12,11 @@ use tokio::time::timeout;
 
 use crate::{Answer, Rig, ask, quick};
 
-/// What [`Client::read`] yields when the server has closed the connection.
+/// The result of [`Client::read`] when the server has closed the connection.
 pub const CLOSED: &str = "closed";
 
 /// A node with the Redis port.
 pub struct Site {
-    /// The node.
     pub rig: Rig,
     /// The address of its Redis port.
     pub address: String,
@@ -54,7 +53,7 @@ impl Site {
         self.rig.send(if body.is_null() { asked } else { asked.json(body.to_string()) }).await
     }
 
-    /// Creates a store, and yields the secret of a key for it.
+    /// Creates a store, and returns the secret of a key for it.
     pub async fn create(&self, name: &str, mut fields: Value) -> String {
         fields["store"] = name.into();
         let created = self.operate("POST /v2/stores", &fields).await;
@@ -119,7 +118,7 @@ impl Client {
         drop(self.0.write_all(bytes.as_ref()).await);
     }
 
-    /// Sends a call, and yields its reply.
+    /// Sends a call, and returns its reply.
     pub async fn call(&mut self, words: &[impl AsRef<[u8]>]) -> String {
         self.send(encode(words)).await;
         self.read().await
@@ -131,7 +130,7 @@ impl Client {
         self.read().await
     }
 
-    /// Sends inline calls at once, and yields their replies.
+    /// Sends inline calls at once, and returns their replies.
     pub async fn pipeline(&mut self, lines: impl IntoIterator<Item = String>) -> Vec<String> {
         let lines: Vec<_> = lines.into_iter().map(|it| it + "\r\n").collect();
         self.send(lines.concat()).await;
@@ -156,7 +155,7 @@ impl Client {
         }
     }
 
-    /// Waits until so many calls of the store block.
+    /// Waits until this many calls of the store block.
     pub async fn await_blocked(&mut self, count: usize) {
         let wanted = format!("blocked_clients:{count}\r");
         let waiting = async { while !self.line("INFO clients").await.contains(&wanted) {} };

@@ -1,11 +1,11 @@
-//! A WebSocket byte by byte: a client that can be as wrong as it likes.
+//! A WebSocket byte by byte: a client that can violate the protocol.
 
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-/// Asks for a socket (RFC 6455, 1.3).
+/// Requests a socket (RFC 6455, 1.3).
 const HELLO: &[u8] = b"GET /connection/websocket HTTP/1.1\r\nhost: test\r\nconnection: upgrade\r\n\
     upgrade: websocket\r\nsec-websocket-version: 13\r\nsec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
 
@@ -18,7 +18,7 @@ pub struct Wire<S> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Wire<S> {
-    /// Shakes hands.
+    /// Performs the handshake.
     pub async fn open(mut stream: S) -> Self {
         stream.write_all(HELLO).await.expect("it reads");
         let mut head = Vec::new();
@@ -29,8 +29,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Wire<S> {
         Self { stream }
     }
 
-    /// Says pieces, with a pause behind each, until nobody listens any more. Yields the code with which
-    /// the server ends it; none if it does so without one.
+    /// Sends pieces, with a pause after each, until the server stops reading. Returns the close code, if the server
+    /// sends one.
     pub async fn drip(
         self,
         pieces: impl IntoIterator<Item = Vec<u8>>,
@@ -46,15 +46,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Wire<S> {
             }
         };
         let mut told = Vec::new();
-        // What was told counts, also where the end is a broken connection.
+        // The data received so far counts, even if the connection was reset.
         let ((), _end) = tokio::join!(saying, reader.read_to_end(&mut told));
         closed(&told)
     }
 
-    /// Says something, and reads nothing of the answers for so long. Yields as [`Wire::drip`].
+    /// Sends bytes, and delays reading the responses by `pause`. Returns the same as [`Wire::drip`].
     pub async fn read_late(mut self, said: &[u8], pause: Duration) -> Option<u16> {
         let until = Instant::now() + pause;
-        // A server whose answers are not read stops to read as well.
+        // A server whose answers are not read stops reading too.
         timeout_at(until, self.stream.write_all(said)).await.map(drop).ok();
         sleep_until(until).await;
         let mut told = Vec::new();

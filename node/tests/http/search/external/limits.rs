@@ -43,7 +43,7 @@ async fn relay(
     if method == Method::PUT && body.contains("_source") {
         return StatusCode::BAD_REQUEST.into_response();
     }
-    // The engine may close the connection before so much is sent.
+    // The engine may close the connection before the whole body is sent.
     if body.len() > 512 << 10 {
         return StatusCode::PAYLOAD_TOO_LARGE.into_response();
     }
