@@ -111,7 +111,7 @@ pub(crate) fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), ToOwned::to_owned)
 }
 
-/// One setting of a section, which takes the type that is asked for. Released versions had texts only: `"90"`.
+/// One setting of a section, which converts to the requested type. Released versions had texts only: `"90"`.
 struct SectionSetting<'a> {
     name: &'a str,
     value: &'a Value,

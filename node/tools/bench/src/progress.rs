@@ -99,7 +99,7 @@ impl BenchProgress {
     }
 }
 
-/// What shells add to the number of the signal that has ended a process.
+/// The offset that shells add to the number of the signal that has ended a process.
 const ENDED_BY_SIGNAL: i32 = 128;
 
 /// Runs the work until Ctrl-C or SIGTERM, which end the process after all that the work started is cleaned up.

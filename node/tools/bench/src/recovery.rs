@@ -34,8 +34,7 @@ pub enum RecoveryBenchError {
     Engine(#[from] EngineError),
 }
 
-/// Writes `bytes` of log and of rows, closes them, and opens them again. What the system still has in
-/// its cache need not come from the disk.
+/// Writes `bytes` of log and of rows, closes them, and opens them again. Reads may hit the page cache.
 pub fn run(bytes: u64) -> Result<Vec<Figure>, RecoveryBenchError> {
     run_in(BenchFolder::new()?.path(), bytes)
 }

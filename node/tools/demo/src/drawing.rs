@@ -195,7 +195,7 @@ pub(crate) fn file([width, height]: [u16; 2], frame_ms: u16, frames: &[Vec<u8>])
     [element(EBML, &element(DOC_TYPE, b"matroska")), element(SEGMENT, &segment.concat())].concat()
 }
 
-/// An element with its length in eight bytes, of which the first says so.
+/// An element whose length takes eight bytes; the first byte encodes that width.
 fn element(id: &[u8], content: &[u8]) -> Vec<u8> {
     let length = 1 << 56 | content.len() as u64;
     [id, &length.to_be_bytes(), content].concat()

@@ -203,7 +203,7 @@ impl SyncFolder {
         let (mut watch, mut is_holding, mut is_retaining) =
             (FolderWatcher::of(&mut device)?, false, false);
         loop {
-            // A question at the terminal would stop all other files. A confirmation counts for one run.
+            // A prompt at the terminal would stop all other files. A confirmation counts for one run.
             let is_confirmed = files.take_confirmation(Confirmation::Deletes) && is_holding;
             if files.take_confirmation(Confirmation::Patterns) && is_retaining {
                 device.accept_patterns();
@@ -356,7 +356,7 @@ fn warn(what: &impl ToString) {
     writeln!(io::stderr(), "roost: warning: {}", escaped(&what.to_string())).ok();
 }
 
-/// Asks at the terminal, if there is one.
+/// Prompts at the terminal, if there is one.
 fn ask(deleted: usize, all: usize) -> bool {
     if !io::stdin().is_terminal() {
         return false;
@@ -366,7 +366,7 @@ fn ask(deleted: usize, all: usize) -> bool {
     io::stdin().read_line(&mut answer).is_ok() && matches!(answer.trim(), "y" | "Y" | "yes")
 }
 
-// Watching: events of the file system and long polls only say when and where to look. A scan decides what has changed.
+// Watching: events of the file system and long polls only trigger and scope a scan. A scan decides what has changed.
 //
 // All pauses grow with the time that a run takes, so a large tree needs no greater share of a core than a small one.
 
@@ -459,7 +459,7 @@ impl FolderWatcher {
                     events.scope.widen();
                 }
                 for path in &paths {
-                    // What is ignored starts no run, but the next one may have to name it.
+                    // An ignored path starts no run, but the next run may have to report it.
                     let ignored = path.as_ref().and_then(|it| ignored_at(it, &current.borrow()));
                     is_wanted |= ignored.is_none();
                     events.scope.add(&ignored.as_ref().or(path.as_ref()).map_or_default(key));

@@ -48,7 +48,7 @@ const SAVE_PERIOD: Duration = Duration::from_secs(2);
 /// That interval as a multiple of the time that saving takes, so that a run stays linear in the number of files.
 const SAVE_SHARE: u32 = 100;
 
-/// After downloads, a watch lets further changes gather for up to so many times as long as comparing has taken. Each
+/// After downloads, a watch lets further changes gather for up to this many times as long as comparing has taken. Each
 /// pass may compare all files, so the work beside a large upload would otherwise be quadratic.
 const GATHER_SHARE: u32 = 10;
 
@@ -97,7 +97,7 @@ pub struct SyncedFolder {
     pub(crate) vanished: BTreeMap<String, Instant>,
 }
 
-/// What a run has done. `--json` prints these fields.
+/// The summary of a run. `--json` prints these fields.
 #[derive(Debug, Default, serde::Serialize)]
 pub struct SyncSummary {
     /// Files that went to the drive.
@@ -256,7 +256,7 @@ impl SyncedFolder {
         }
     }
 
-    /// Reads both sides and plans. It also says whether the scan is whole and has only its own exclusions.
+    /// Reads both sides and plans. It also returns whether the scan is whole and has only its own exclusions.
     async fn compare(
         &mut self,
         kept: Option<LocalScan>,
@@ -380,7 +380,7 @@ impl SyncedFolder {
         Ok(())
     }
 
-    /// Notes how an action has ended. Another pass takes it up if it came too late; any other failure leaves its path out.
+    /// Notes how an action has ended. Another pass retries it if it was outdated; any other failure leaves its path out.
     pub(crate) fn settle<T>(
         &mut self,
         path: &DrivePath,
@@ -677,7 +677,7 @@ pub(crate) fn sync_folder_of(file: &Path) -> Result<(), SyncError> {
     File::open(folder).and_then(|it| it.sync_all()).map_err(at(folder))
 }
 
-// Holds: the paths that a run leaves out while it goes on with the rest. The summary names each with its reason.
+// Holds: the paths that a run leaves out while it continues with the rest. The summary names each with its reason.
 
 /// Fewest deleted files that need a confirmation, if they are more than half of all.
 const DELETES_MIN: usize = 5;
@@ -742,7 +742,7 @@ impl SyncedFolder {
         scan.excluded.held.extend(self.holds.strayed.held.union(&self.holds.failed.held).cloned());
         let mut scanned = scan.tree.iter().peekable();
         for (key, item) in &self.state.remote {
-            // What the scan has taken has passed the patterns already.
+            // Entries of the scan have passed the patterns already.
             while scanned.next_if(|it| it.0 < key).is_some() {}
             if scanned
                 .next_if(|it| it.1.path == item.path && it.1.is_file() == item.is_file())
@@ -820,7 +820,7 @@ impl SyncedFolder {
         Some(ends.filter(|it| *it > since).min()?.saturating_duration_since(Instant::now()))
     }
 
-    /// Holds the deletion of most files. It stays held however many files are added later, and later deletions go on.
+    /// Holds the deletion of most files. It stays held however many files are added later, and later deletions proceed.
     fn hold_deletes(&mut self, actions: &[SyncAction], scan: &LocalScan) {
         let before = Excluded { held: self.state.held_deletes.clone(), ..Excluded::default() };
         let (old, new): (Vec<_>, Vec<_>) = actions
@@ -887,8 +887,8 @@ fn filling_folders<'a>(actions: &'a [SyncAction], scan: &LocalScan) -> Vec<&'a D
 
 // Scoped passes of a watch. They scan, plan and save only the paths that events, the drive or the last run have named.
 //
-// Each path is scanned before anything is done to it, so a lost event delays a change and destroys nothing. If a decision
-// depends on the rest of the tree, the pass is given up, and the run goes on with whole scans.
+// Each path is scanned before anything is done to it, so a lost event delays a change and destroys nothing. If a
+// decision depends on the rest of the tree, the pass is given up, and the run continues with whole scans.
 
 /// Largest new file that is downloaded without looking for its blocks in the whole folder.
 const NEW_BYTES_MAX: u64 = 16 << 20;
@@ -901,7 +901,7 @@ pub(crate) struct WatchEvents {
     pub(crate) has_gaps: bool,
 }
 
-/// What scoped passes know about the rest of the tree.
+/// Cached state of the tree outside the scope of a pass.
 #[derive(Debug, Default)]
 pub(crate) struct UnscannedTree {
     pub(crate) events: Option<watch::Receiver<WatchEvents>>,
@@ -990,7 +990,8 @@ impl SyncedFolder {
             || (actions.is_empty() && self.has_written_trash())
     }
 
-    /// Completes the summary with the notes about the rest of the tree, and keeps what the next run has to look at again.
+    /// Completes the summary with the notes about the rest of the tree, and keeps the paths that the next run has to
+    /// scan again.
     fn carry_over(&mut self, mut unsettled: Scope) {
         let Self { outside, summary, scope, .. } = self;
         let key_of = |path: &str| path.parse::<DrivePath>().map_or_default(|it| key(&it));

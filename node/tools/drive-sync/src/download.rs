@@ -42,13 +42,13 @@ type BlockLocation = (BlockHash, u64, u64);
 /// An installed file with the one that it has replaced, or the error.
 type InstalledFile = Result<(Item, HashedFile, Option<DiscardedFile>), SyncError>;
 
-/// A file on its way.
+/// A download in progress.
 #[derive(Clone)]
 struct PendingDownload {
     theirs: Item,
     content: BlockHash,
     partial: PathBuf,
-    /// As the device spells it.
+    /// The path as the device spells it.
     path: DrivePath,
     attributes: Attributes,
 }
@@ -232,7 +232,7 @@ impl Downloader<'_> {
         (hashed.content == it.content).then_some(hashed.blocks).ok_or_else(wrong)
     }
 
-    /// Writes the blocks of a file, and returns them. What an interrupted run has written stays.
+    /// Writes the blocks of a file, and returns them. Blocks from an interrupted run are reused.
     async fn assemble(&self, it: &PendingDownload) -> Result<Vec<(BlockHash, u64)>, SyncError> {
         let (blocks, partial) = (self.blocks(it).await?, &it.partial);
         let file = it.open()?;

@@ -1,8 +1,8 @@
 //! Patterns to ignore: those of the command line, and of the files `.roostignore`, each for its folder and below.
 //!
-//! A member, another device, git or an editor in the middle of a save may change those files, and an upload cannot be taken
-//! back. So the device keeps their earlier versions and the earlier paths of folders, until its user accepts the change. A path
-//! is ignored if any of them says so.
+//! A member, another device, git or an editor in the middle of a save may change those files, and an upload cannot be
+//! taken back. So the device keeps their earlier versions and the earlier paths of folders, until its user accepts the
+//! change. A path is ignored if any version ignores it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -80,7 +80,7 @@ struct PatternVersion {
     matcher: Gitignore,
 }
 
-/// What the patterns say about a path.
+/// The verdict of the patterns on a path.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum IgnoreVerdict<'a> {
     Unmatched,
@@ -92,7 +92,7 @@ pub(crate) enum IgnoreVerdict<'a> {
     Retained(&'a str),
 }
 
-/// Which versions of a folder's patterns count.
+/// The versions of a folder's patterns that apply.
 #[derive(Clone, Copy, PartialEq)]
 enum PatternVersions {
     Present,

@@ -73,7 +73,7 @@ impl DriveClient {
         Ok(Self { transport, node, token, traffic, progress })
     }
 
-    /// Shows the progress of a transfer of so many bytes.
+    /// Shows the progress of a transfer of this many bytes.
     pub(crate) fn begin(&self, what: &'static str, bytes: u64) {
         self.progress.reset();
         self.progress.set_length(bytes);
@@ -117,7 +117,7 @@ impl DriveClient {
         self.send(Method::POST, route, body.len() as u64, fill).await
     }
 
-    /// Sends a request until it is answered. For each try, `fill` adds the headers, and a body of so many bytes.
+    /// Sends a request until it is answered. For each try, `fill` adds the headers, and a body of this many bytes.
     pub(crate) async fn send(
         &self,
         method: Method,
@@ -316,7 +316,7 @@ impl SyncedFolder {
         self.query(Method::GET, "changes", &given.map(|(name, it)| (name, Some(it)))).await
     }
 
-    /// Applies a page of changes, and says whether the copy is the drive as it was at one moment.
+    /// Applies a page of changes, and returns whether the copy is the drive as it was at one moment.
     async fn pull_page(&mut self) -> Result<bool, SyncError> {
         let Some(cursor) = self.state.cursor else {
             self.scope.widen();

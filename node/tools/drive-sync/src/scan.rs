@@ -28,7 +28,7 @@ use crate::state::{FileStamp, FolderFingerprint, HashedFile, SyncState};
 /// The bits of a mode that a device takes. No member of a shared folder can make its files writable for everyone.
 pub(crate) const MODE_BITS: u32 = 0o775;
 
-/// What every git repository has, also a bare one.
+/// The entries that every git repository has, even a bare one.
 const REPOSITORY: [&str; 3] = ["HEAD", "objects", "refs"];
 
 /// How long after a write another one may leave the stamp as it is: a tick of the kernel's clock.
@@ -58,9 +58,9 @@ pub(crate) struct LocalScan {
     pub(crate) excluded: Excluded,
     /// The paths that could not be read, with the errors.
     pub(crate) failed: BTreeMap<String, SyncError>,
-    /// The identities of all that, and of what is below it.
+    /// The identities of all these, and of their subtrees.
     pub(crate) strays: BTreeSet<Id>,
-    /// The paths that are skipped although no pattern of the user says so, with the reasons.
+    /// The paths that are skipped although no pattern of the user matches, with the reasons.
     pub(crate) skipped: BTreeMap<String, String>,
     /// The conflicted copies, also those that are ignored.
     pub(crate) conflicts: BTreeSet<String>,
@@ -102,7 +102,7 @@ impl LocalScan {
     pub(crate) fn check_unchanged(&self, path: &DrivePath) -> Result<FileStamp, SyncError> {
         let (file, seen) = (self.file(path), &self.files[&key(path)]);
         let stamp = FileStamp::at(&file)?.ok_or(SyncError::Changing)?;
-        // What happens to one hard link changes the stamp of the others.
+        // A change of one hard link changes the stamp of the others.
         let is_same = stamp == seen.stamp
             || (stamp.has_data_of(seen.stamp) && hash(&file, stamp)?.content == seen.content);
         is_same.then_some(stamp).ok_or(SyncError::Changing)
@@ -233,7 +233,7 @@ impl LocalScan {
         }
     }
 
-    /// Whether an entry is ignored. The user gets a note if no present pattern says so.
+    /// Whether an entry is ignored. The user gets a note if no present pattern matches it.
     fn ignores(
         &mut self,
         path: &DrivePath,
@@ -528,7 +528,7 @@ fn head<const BYTES: usize>(file: &Path) -> Option<[u8; BYTES]> {
     is_read.then_some(bytes)
 }
 
-/// Only Linux shows them, and only those of the same user. What other programs write is taken back from the trash.
+/// Only Linux shows them, and only those of the same user. Files that other programs write to are restored from the trash.
 fn open_files() -> BTreeSet<(u64, u64)> {
     let entries = |folder: PathBuf| fs::read_dir(folder).into_iter().flatten().flatten();
     let is_written = |it: &DirEntry| it.metadata().is_ok_and(|it| it.mode() & 0o200 != 0);

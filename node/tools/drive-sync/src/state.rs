@@ -87,10 +87,12 @@ pub(crate) struct SyncState {
     pub(crate) journal: SyncJournal,
 }
 
-/// What a scan passes on to the next. Keys are the identity of a folder and a name in it, so they outlast a move of the folder.
+/// State that one scan caches for the next. Keys are the identity of a folder and a name in it, so they outlast a move
+/// of the folder.
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct ScanCache {
-    /// What version 0.4 had ignored, with a path and the pattern. It stays so until the user accepts the present patterns.
+    /// The entries that version 0.4 had ignored, with a path and the pattern. They stay ignored until the user accepts
+    /// the present patterns.
     pub(crate) ignored: BTreeMap<String, (DrivePath, String)>,
     /// Likewise what it had kept out after another device had removed the pattern.
     #[serde(default)]
@@ -420,8 +422,8 @@ fn is_intact(pair: &[Vec<u8>]) -> bool {
 
 // Marks of shared folders on file systems without times of creation, such as NFS 3.
 //
-// There a new folder may get the inode of a deleted one, and nothing in its metadata tells them apart. So a shared folder
-// gets an empty file `.roost`, which is deleted with it.
+// There a new folder may get the inode of a deleted one, and nothing in its metadata distinguishes them. So a shared
+// folder gets an empty file `.roost`, which is deleted with it.
 
 /// Marks the shared folders, and makes those that are in doubt count as deleted. Says whether the marks have changed.
 pub(crate) fn check_marks(scan: &LocalScan, state: &mut SyncState) -> bool {
@@ -602,7 +604,7 @@ impl StatusFiles {
         self.file_of(what).exists()
     }
 
-    /// Uses up a confirmation, and says whether there was one.
+    /// Uses up a confirmation, and returns whether there was one.
     pub(crate) fn take_confirmation(&self, what: Confirmation) -> bool {
         fs::remove_file(self.file_of(what)).is_ok()
     }
@@ -689,7 +691,7 @@ impl FolderFingerprint {
 }
 
 impl SyncedFolder {
-    /// Says whether both sides are as the last run has left them, and then gives this run the notes of that one.
+    /// Returns whether both sides are as the last run has left them, and then gives this run the notes of that one.
     pub(crate) async fn confirm_settled(&mut self) -> Result<bool, SyncError> {
         let Some(settled) = self.state.settled.take() else { return Ok(false) };
         if self.renames.is_some()

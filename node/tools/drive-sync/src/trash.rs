@@ -109,7 +109,7 @@ impl LocalTrash {
         let (local, depth) = (self.local(path), path.names().count());
         let folders: Vec<_> = local.ancestors().take(depth).skip(1).map(folder_id).collect();
         let is_other = |(it, id): (&Path, &Option<Id>)| it.exists() && origin(it) != *id;
-        // A run that needs a path twice goes on under the next number.
+        // A run that needs a path twice continues under the next number.
         if !matches!(unless_gone(fs::symlink_metadata(&place)), Ok(None))
             || place.ancestors().skip(1).zip(&folders).any(is_other)
         {
@@ -164,7 +164,7 @@ impl LocalTrash {
     ) -> Result<Vec<DrivePath>, SyncError> {
         let is_taken = |path: &DrivePath| fs::symlink_metadata(self.local(path)).is_ok();
         let (mut seen, mut restored) = (BTreeSet::new(), Vec::new());
-        // The folders that were made for restored files, with those that they stand for.
+        // The folders that were made for restored files, with the originals that they replace.
         let made_file = self.root.with_file_name("restored.json");
         let mut made: BTreeMap<Id, Option<Id>> = load(&made_file).unwrap_or_default();
         // Under the name of a shared file that was just deleted here, it would count as a save. A damaged state knows no saves.
@@ -224,7 +224,7 @@ impl LocalTrash {
             dates.len().saturating_sub(usize::from(limits.days.unwrap_or(DAYS_DEFAULT)) + 1);
         dates.drain(..expired);
         let bytes_max = u64::from(limits.mib.unwrap_or(MIB_DEFAULT)) << 20;
-        // What a killed run has added is counted by the next that adds anything, or on the next day.
+        // Files that a killed run has added are counted by the next run that adds anything, or on the next day.
         let is_due = has_grown || given.mib.is_some() || dates != before.dates;
         if expired > 0 || (is_due && self.bytes.load(Relaxed) > bytes_max) {
             self.shrink(if expired > 0 { dates[0].1 } else { 0 }, bytes_max, in_use)?;
@@ -367,7 +367,7 @@ pub(crate) struct DiscardedFile {
     folder: Option<Id>,
     /// Its path in the trash, relative to the synchronized folder.
     place: PathBuf,
-    /// Of the content that was agreed on.
+    /// The stamp of the agreed content.
     stamp: FileStamp,
 }
 
@@ -404,7 +404,7 @@ impl SyncedFolder {
     pub(crate) fn delete(&mut self, path: &DrivePath, scan: &LocalScan) -> Result<(), SyncError> {
         let mut outcome = Ok(());
         for (own, item) in scan.tree.range(subtree(&key(path))).rev() {
-            // What is ignored stays, and so do the patterns that keep it from being uploaded.
+            // Ignored files stay, and so do the patterns that keep them from being uploaded.
             let (folder, name) = item.path.split().unwrap_or_default();
             let protects =
                 is_patterns(name) && item.path != *path && scan.excluded.is_within(&key(&folder));
@@ -457,7 +457,7 @@ impl SyncedFolder {
         self.state.discarded.iter().any(|it| it.is_written(&self.options.folder) == Some(true))
     }
 
-    /// Makes conflicted copies of the files that were written in the trash, and says whether there were any.
+    /// Makes conflicted copies of the files that were written in the trash, and returns whether there were any.
     pub(crate) fn rescue(&mut self, scan: &LocalScan) -> bool {
         let mut has_rescued = false;
         for it in std::mem::take(&mut self.state.discarded) {

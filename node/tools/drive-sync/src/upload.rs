@@ -37,7 +37,7 @@ const PATH_WEIGHT: u64 = 256;
 /// Into how many parts a batch that has failed is split. Two such steps find the file at fault.
 const RETRIED_PARTS: usize = 30;
 
-/// A file on its way.
+/// An upload in progress.
 struct PendingUpload {
     /// Below the synchronized folder, as the drive spells it.
     path: DrivePath,
@@ -135,7 +135,7 @@ impl SyncedFolder {
         for batch in replaced.chunks(COMMITTED_MAX) {
             for ((target, _), done) in singly_if_refused(batch, |it| self.pin(it)).await {
                 if self.settle(&target.0, done)?.is_some() {
-                    // A member is not told which files have links.
+                    // A member cannot see which files have links.
                     let path = self.state.share.is_none().then(|| target.0.to_string());
                     self.summary.unshared.extend(path);
                     ready.push(target.clone());

@@ -448,7 +448,6 @@ fn add(entity: u64) -> Request {
     Request { to: counter(entity), tag: Add::TAG, body }
 }
 
-/// Asks a counter for its sum.
 pub(super) fn look(at: Address) -> Request {
     let body = Look {}.encoded(Release::NEWEST);
     Request { to: at, tag: Look::TAG, body }

@@ -20,7 +20,7 @@ pub enum ImportError {
         path: PathBuf,
         /// The line number, from 1.
         line: u64,
-        /// What was expected, and what was found.
+        /// A description of the expected and the actual input.
         problem: String,
     },
     /// The state file belongs to another import.

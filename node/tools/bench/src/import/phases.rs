@@ -33,7 +33,7 @@ pub struct Importer {
     operator_token: Option<String>,
 }
 
-/// What an import did.
+/// The result of an import.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ImportSummary {
     phases: Vec<(ImportPhase, usize, Duration)>,

@@ -83,7 +83,7 @@ pub fn split_mix_64(seed: u64, row: u64) -> u64 {
     bits ^ (bits >> 31)
 }
 
-/// Which of `people` (sorted by their numbers) writes the post in row `row` (from 0).
+/// The index among `people` (sorted by their numbers) of the author of the post in row `row` (from 0).
 ///
 /// # Panics
 ///

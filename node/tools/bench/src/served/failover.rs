@@ -282,7 +282,7 @@ fn by_code(
     all
 }
 
-/// How long a client waits for an answer before it asks another node, under the same key.
+/// How long a client waits for an answer before it tries another node, under the same key.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Pause of a client before it tries again.

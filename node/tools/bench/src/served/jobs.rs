@@ -1,4 +1,4 @@
-//! Small jobs: how many a cluster takes in, hands out and finishes, how soon one begins when nothing else runs, and what
+//! Small jobs: how many a cluster enqueues, leases and completes, how soon one begins when nothing else runs, and what
 //! one costs while many wait.
 
 use std::time::Duration;

@@ -271,7 +271,7 @@ pub(super) struct ReplicaPositions {
 }
 
 impl ReplicaPositions {
-    /// Asks one of the nodes.
+    /// Queries one of the nodes.
     pub(super) async fn ask(urls: &[String], token: &str) -> Result<Self, ServedError> {
         let url = urls.first().ok_or_else(|| ServedError::Other("there is no node".to_owned()))?;
         let NodeListBody { items: nodes, .. } = ask(url, token, "nodes").await?;

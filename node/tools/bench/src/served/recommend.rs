@@ -159,7 +159,7 @@ impl RecommendBench {
         Ok(figures)
     }
 
-    /// Asks for ten of a kind for each person with held-out items. Latency comes first, while the read cache is cold.
+    /// Requests ten of a kind for each person with held-out items. Latency comes first, while the read cache is cold.
     async fn measure(
         &self,
         site: &RecommendCluster,

@@ -123,7 +123,7 @@ impl TargetOptions {
         Ok((cluster, spawned))
     }
 
-    /// Starts the cluster, if that was asked for, and fetches its leaders.
+    /// Starts the cluster, if that was requested, and fetches its leaders.
     pub(super) async fn open(
         &self,
         progress: &BenchProgress,

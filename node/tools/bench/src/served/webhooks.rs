@@ -116,7 +116,7 @@ impl WebhooksBench {
         Ok(())
     }
 
-    /// Whether all events have arrived, and the log says so.
+    /// Whether all events have arrived, and the log shows that.
     async fn is_done(
         &self,
         received: &ReceivedDeliveries,

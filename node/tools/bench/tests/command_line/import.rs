@@ -221,7 +221,8 @@ mod verify {
         check(&["1 x a", "2 x c", "3 x b"], (1, 0, 1, 0));
     }
 
-    /// What each feed lacks in the end, if its one post arrives after so many seconds and a reply is `latency` old.
+    /// The posts that each feed lacks in the end, if its one post arrives after this many seconds and a reply is
+    /// `latency` old.
     async fn missing(arrivals: &'static [u64], latency: Duration) -> Vec<u64> {
         let begun = Instant::now();
         let examine = move |person: usize| async move {

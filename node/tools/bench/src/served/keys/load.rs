@@ -42,7 +42,7 @@ pub(super) enum RedisOperation {
     Rank,
 }
 
-/// What clients send.
+/// The workload that clients send.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RedisLoad {
     pub(super) operation: RedisOperation,
@@ -59,7 +59,7 @@ pub(super) struct RedisLoad {
 pub(super) enum StopCondition {
     /// After this time, and at least one pipeline each.
     Elapsed(Duration),
-    /// After so many operations of all together.
+    /// After this many operations of all together.
     Sent(u64),
 }
 

@@ -16,7 +16,7 @@ use crate::served::operator::{BenchOperatorClient, ReplicaPositions, ServedError
 use crate::served::spawned::SpawnedCluster;
 use crate::served::target::{TargetCluster, TargetOptions};
 
-/// Memory of a volatile store, in bytes: so much that nothing is evicted.
+/// Memory of a volatile store, in bytes: enough that nothing is evicted.
 const MEMORY_BYTES: u64 = 1 << 40;
 
 /// Most polls until all nodes report their ports.

@@ -205,7 +205,7 @@ impl SearchBench {
         Ok(as_float(counts?) / as_float(self.seconds))
     }
 
-    /// Accounts ask for each prefix of popular searches.
+    /// Accounts request each prefix of popular searches.
     async fn suggestions(
         &self,
         site: &SearchCluster,

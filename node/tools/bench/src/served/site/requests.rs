@@ -50,15 +50,15 @@ pub(super) enum SiteRequestKind {
     Job,
     /// Feed pages and chat messages of all accounts, in equal parts.
     Mixed,
-    /// An `MSET` of so many keys.
+    /// An `MSET` of this many keys.
     Mset(u32),
     Post,
     Script,
     Search,
     Set,
-    /// An upload of so many bytes, and the deletion of its file.
+    /// An upload of this many bytes, and the deletion of its file.
     Upload(usize),
-    /// A `SET` of so many bytes.
+    /// A `SET` of this many bytes.
     Value(usize),
 }
 
