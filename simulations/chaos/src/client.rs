@@ -26,7 +26,7 @@ const ATTEMPT_MAX: Duration = Duration::from_secs(2);
 /// Timeout of a request with all its attempts: longer than any fault.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// How long one node has to answer before the next one is asked as well.
+/// How long one node has to answer before the next one is tried as well.
 const HEDGE_DELAY: Duration = Duration::from_millis(300);
 
 /// Pause between attempts.

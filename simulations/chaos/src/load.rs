@@ -20,7 +20,7 @@ use crate::client::{ChaosAttempt, ChaosClient, ChaosRequest, RetriedRequest};
 use crate::cluster::{NODES, SHARDS};
 use crate::error::ChaosError;
 
-/// Clients of each shard: while some wait for a node that does not answer, others ask those that do.
+/// Clients of each shard: while some wait for a node that does not answer, others use those that do.
 const CLIENTS: usize = 3;
 
 /// Number of authors; a reader follows them all.
@@ -207,7 +207,7 @@ impl ProbeClient {
         let began = crew.began.elapsed();
         let first = self.chance.index(NODES);
         let answer = if act == ProbeAction::Read {
-            // Wait for the node that was asked: its answer may be stale.
+            // Wait for the node that got the request: its answer may be stale.
             crew.operator
                 .send_with_retries(&call, RetriedRequest { urls: &crew.urls, first, missed })
                 .await

@@ -49,7 +49,7 @@ impl ForeignQuicClient {
         self.0.local_addr().map_err(ChaosError::io("a stranger"))
     }
 
-    /// Connects to a node, and says whether it is still connected after a while.
+    /// Connects to a node, and returns whether it is still connected after a while.
     pub(crate) async fn stays(&self, to: SocketAddr) -> Result<bool, ChaosError> {
         let begun = self.0.connect(to, "n1").map_err(|it| ChaosError::broken(it.to_string()))?;
         // The handshake completes on this side before the node refuses it.

@@ -23,7 +23,7 @@ thread_local! {
     static IS_QUIET: Cell<bool> = const { Cell::new(false) };
 }
 
-/// The way in which an input failed.
+/// How an input failed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum FuzzFailure {
     /// A panic, with its message.

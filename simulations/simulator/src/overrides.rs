@@ -31,7 +31,7 @@ pub struct Overrides {
     pub percent: BTreeMap<String, u8>,
     /// Longest delay or clock error of `delay`, `slow-sync`, `skew` and `clock`.
     pub max_millis: BTreeMap<String, NonZeroU64>,
-    /// Injection points that fire, each once in so many hits.
+    /// Injection points that fire, each once in this many hits.
     pub points: BTreeMap<String, u32>,
     /// Values of knobs.
     pub knobs: BTreeMap<String, u64>,

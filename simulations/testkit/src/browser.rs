@@ -9,7 +9,7 @@ use tokio::task::spawn_blocking;
 use crate::programs::ROOT;
 use crate::skips::tool;
 
-/// Runs a script, and returns what it has found. Skips the test where there is no browser.
+/// Runs a script, and returns its findings. Skips the test where there is no browser.
 pub async fn browse(script: &str, arguments: &[&str]) -> Option<Value> {
     let (modules, browser) = (tool("ROOST_TEST_CENTRIFUGE_JS")?, tool("ROOST_TEST_CHROMIUM")?);
     let scripts = PathBuf::from(ROOT).join("node/web/test");

@@ -1,7 +1,7 @@
 //! The expected feeds after an import, computed from the same files. It shares no code with the import.
 //!
-//! As `roost-bench import --help` and `bench::import::plan` have it: each edge is two follows, the person of number 7
-//! is `p0007`, and the text in row n (from 0) is published by person number x mod people, in the order of numbers,
+//! As `roost-bench import --help` and `bench::import::plan` specify it: each edge is two follows, the person of number
+//! 7 is `p0007`, and the text in row n (from 0) is published by person number x mod people, in the order of numbers,
 //! where x is the number at place n of the `SplitMix64` sequence that begins with the seed.
 #![expect(clippy::missing_panics_doc, reason = "a test fails by a panic")]
 
@@ -13,9 +13,9 @@ use crate::{skip, variable};
 /// The inputs of an import.
 #[derive(Debug)]
 pub struct ImportedData {
-    /// The edges.
+    /// The file of edges.
     pub follows: PathBuf,
-    /// The texts.
+    /// The file of texts.
     pub posts: PathBuf,
     /// The seed that chooses the authors.
     pub seed: u64,
@@ -28,7 +28,7 @@ pub struct ImportedData {
 /// The expected follows and posts.
 #[derive(Debug)]
 pub struct ExpectedFeeds {
-    /// Whom each handle follows.
+    /// The accounts that each handle follows.
     pub follows: BTreeMap<String, BTreeSet<String>>,
     /// Each author's posts, oldest first.
     posts: BTreeMap<String, Vec<String>>,
@@ -69,7 +69,7 @@ impl ExpectedFeeds {
     }
 }
 
-/// `SplitMix64` as its authors wrote it, with a state that moves on.
+/// `SplitMix64` in its original form, with a mutable state.
 pub fn next(state: &mut u64) -> u64 {
     *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let mut z = *state;

@@ -28,7 +28,7 @@ pub fn media_worker() -> Option<PathBuf> {
 pub fn folder(name: &str) -> PathBuf {
     // Cargo names its folder for tests only to them, not to their libraries.
     let folder = profile_folder().with_file_name("tmp").join(name);
-    // What an earlier run left is of no use.
+    // Removes the leftovers of an earlier run.
     fs::remove_dir_all(&folder).ok();
     fs::create_dir_all(&folder).expect("the folder for tests can be written");
     folder

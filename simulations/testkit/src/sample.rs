@@ -1,4 +1,4 @@
-//! The sample of a day: `./dev test` runs a part of what `./dev nightly` runs as a whole.
+//! Sampling: `./dev test` (by day) runs a subset of the cases of `./dev nightly`.
 
 use crate::skips::variable;
 

@@ -23,7 +23,6 @@ pub struct Visit {
     pub head: String,
     /// Requests for this path before it.
     pub earlier: usize,
-    /// The connection, for the response.
     pub stream: TcpStream,
 }
 
@@ -70,7 +69,7 @@ impl Visit {
     /// Responds with a status, further lines of the head, and a body that ends with the connection.
     pub fn respond(&mut self, status: u16, head: &str, body: impl AsRef<[u8]>) {
         let head = format!("HTTP/1.1 {status} -\r\nConnection: close\r\n{head}\r\n");
-        // A client may go at any time.
+        // The client may disconnect at any time.
         self.stream.write_all(&[head.as_bytes(), body.as_ref()].concat()).ok();
     }
 

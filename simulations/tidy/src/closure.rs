@@ -14,7 +14,7 @@ const OURS: &str = "authentication backup base blob-store boot centrifugo client
     engine-fjall entity entity-derive fdb gateway jwt operator outbound probe quic raft runtime server \
     simulator tasks wal workload";
 
-/// The crates of others that these name.
+/// The third-party crates that these depend on.
 const OTHERS: &str = "age argon2 async-trait axum base64 blake3 bytes clap clap_complete console crc32c data-encoding encoding_rs fjall \
     form_urlencoded futures getrandom h2 hashbrown heck hmac http http-body-util http-range-header httpdate humantime \
     hyper hyper-rustls hyper-util indicatif ipnet itertools jiff libc lsm-tree lz4_flex matchit mimalloc object_store openraft \

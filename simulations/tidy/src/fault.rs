@@ -1,8 +1,8 @@
-//! What a check finds.
+//! The findings of a check.
 
 use std::fmt;
 
-/// Something a person should change.
+/// A violation of a rule.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Fault {
     /// Path of the file or folder, from the workspace root.
@@ -11,7 +11,7 @@ pub struct Fault {
     pub line: usize,
     /// Name of the rule, as `exceptions.txt` spells it.
     pub rule: &'static str,
-    /// What is wrong, and where it helps what to do.
+    /// The defect, and the fix where that helps.
     pub message: String,
 }
 

@@ -100,7 +100,7 @@ fn collect(root: &Path, folder: &str, files: &mut Vec<File>) -> io::Result<()> {
         if SKIPPED.contains(&path.as_str()) {
             continue;
         }
-        // A link is neither: what it points to is checked where it is.
+        // A symbolic link is skipped: its target is checked at its own path.
         let kind = entry.file_type()?;
         if kind.is_dir() {
             collect(root, &path, files)?;

@@ -13,7 +13,7 @@ pub struct Function<'a> {
     pub first_line: usize,
     /// Line of the closing brace.
     pub last_line: usize,
-    /// What stands between the braces.
+    /// The tokens between the braces.
     pub body: &'a [Token],
     /// Whether only tests run it.
     pub is_test: bool,

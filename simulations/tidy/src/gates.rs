@@ -1,9 +1,9 @@
-//! Versions of others below which a known defect comes back.
+//! Minimum versions of third-party crates: older ones have known defects.
 
 use crate::fault::Fault;
 use crate::file::File;
 
-/// A crate, the oldest version that may be locked, and what is mended in it.
+/// A crate, the oldest version that may be locked, and the defect that it fixes.
 const GATES: [(&str, &str, &str); 7] = [
     ("h2", "0.4.4", "floods of CONTINUATION frames (RUSTSEC-2024-0332)"),
     ("openraft", "0.10.2", "reads confirmed by old answers, snapshots acknowledged too early"),
@@ -24,7 +24,7 @@ struct Locked<'a> {
     line: usize,
 }
 
-/// Finds what `Cargo.lock` holds below a gate, and crates of one release that are mixed.
+/// Finds crates in `Cargo.lock` below their minimum version, and crates of one release that are mixed.
 pub fn gates(file: &File) -> Vec<Fault> {
     if file.path != "Cargo.lock" {
         return Vec::new();
@@ -62,7 +62,7 @@ fn value<'a>(line: &'a str, key: &str) -> Option<&'a str> {
     line.strip_prefix(key)?.strip_prefix(" = \"")?.strip_suffix('"')
 }
 
-/// What sorts as versions do: three numbers, and that of a pre-release, which is before the release.
+/// The sort key of a version: three numbers, and that of a pre-release, which is before the release.
 fn order(version: &str) -> (Vec<u64>, u64) {
     let (release, pre) = version.split_once('-').unwrap_or((version, ""));
     let numbers = release.split('.').map(|it| it.parse().unwrap_or(0)).collect();

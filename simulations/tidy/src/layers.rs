@@ -8,7 +8,7 @@ use crate::lex::Token;
 use crate::manifest;
 use crate::paths::{Path, paths};
 
-/// What code that runs in a node is built with.
+/// The dependencies of code that runs in a node.
 const RUNTIME: &str = "cluster config entity probe runtime tasks";
 
 /// The crates of services.
@@ -20,8 +20,8 @@ const PLUGIN: &str = "blob-maintenance blob-store blobs boot client confine gate
 /// The crate that has all services. Only a row that names it allows it.
 const ALL_SERVICES: &str = "actors";
 
-/// Crates, and which of our crates those are built with. Both are names, or `a/*` for the crates directly in the folder
-/// `a`. The first row that fits counts. A new edge is a decision; what tests use is free.
+/// Crates, and their allowed dependencies among ours. Both are names, or `a/*` for the crates directly in the folder
+/// `a`. The first row that fits counts. A new edge is a design decision; dependencies of tests are exempt.
 const LAYERS: &[(&str, &[&str])] = &[
     ("entity", &["entity-derive"]),
     ("cluster", &["entity probe"]),
@@ -34,7 +34,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("runtime", &["cluster engine entity fdb probe raft tasks wal"]),
     ("workload", &["entity"]),
     ("simulator", &["base cluster entity workload"]),
-    // What a service is simulated with is in its folder, and in nothing that ships.
+    // A service's simulation code is in its folder, and never ships.
     ("stores", &[SERVICES, "actors/stores/* entity probe workload"]),
     ("actors actors/*", &[SERVICES, "entity probe workload"]),
     ("actors/stores/*", &["resp"]),
@@ -44,7 +44,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("client gateway", &[RUNTIME, "base boot"]),
     ("authentication", &[RUNTIME, "base boot gateway jwt outbound"]),
     ("operator", &[RUNTIME, "base blob-store boot client fdb gateway"]),
-    // It names no service.
+    // The server depends on no service.
     ("server", &[RUNTIME, "backup boot client cluster/* gateway operator"]),
     ("roost", &[RUNTIME, "backup base centrifugo node/core/* simulator"]),
     // The libraries of plugins do not see the gateway. FFmpeg stays in `media-worker`.
@@ -84,14 +84,14 @@ const LAYERS: &[(&str, &[&str])] = &[
         "simulations",
         &[RUNTIME, "actors boot centrifugo cluster/* gateway search-view simulations/*"],
     ),
-    // It sees no node from within: processes are asked as their clients ask them.
+    // It has no access to a node's internals: it calls processes as their clients do.
     ("chaos", &["cluster entity testkit workload"]),
 ];
 
 /// The crates that must not see a runtime or I/O, so that a handler cannot either.
 const PURE: &str = "actors actors/* actors/stores/* entity workload";
 
-/// What the crates of [`PURE`] are built with, besides ours. It is complete.
+/// The complete list of third-party dependencies of the crates in [`PURE`].
 const PURE_DEPENDENCIES: [&str; 26] = [
     "blake3",
     "bytes",
@@ -124,7 +124,7 @@ const PURE_DEPENDENCIES: [&str; 26] = [
 /// The model builds its operations on the channels and combinators of `futures`. Services get `join` from the model.
 const MODEL_DEPENDENCY: (&str, &str) = ("entity", "futures");
 
-/// What would let a protocol act as another than the caller that the gateway's admission has found.
+/// Paths that would let a protocol act as another caller than the one that the gateway's admission has authenticated.
 const BACK_DOORS: [[&str; 2]; 3] =
     [["Caller", "Operator"], ["driver", "RequestScope"], ["RequestContext", "new"]];
 
@@ -181,7 +181,7 @@ pub fn edges(files: &[File]) -> Vec<Fault> {
     faults
 }
 
-/// Whether one of `patterns` stands for a crate.
+/// Whether one of `patterns` matches a crate.
 fn fits(patterns: &str, package: &str, folder: &str) -> bool {
     let is_in = |pattern: &str| {
         let (wanted, parts) = (pattern.split('/'), folder.split('/'));
@@ -193,7 +193,7 @@ fn fits(patterns: &str, package: &str, folder: &str) -> bool {
         .any(|it| it == package || (it.ends_with("/*") && package != ALL_SERVICES && is_in(it)))
 }
 
-/// Finds plugins that go around the gateway's admission.
+/// Finds plugins that bypass the gateway's admission.
 pub fn back_doors(file: &File) -> Vec<Fault> {
     let within = file.path.strip_prefix("node/plugins/");
     if within.is_none_or(|path| WITH_OWN_WORK.iter().any(|it| path.starts_with(it))) {
@@ -217,7 +217,7 @@ fn is_worker_context(tokens: &[Token]) -> bool {
 /// Finds services that use more of another one than its `api`; workloads use each other as well.
 pub fn insides(files: &[File]) -> Vec<Fault> {
     let services: BTreeSet<&str> = files.iter().filter_map(service).collect();
-    // What the path of a service begins with: the name of its crate, or `crate`.
+    // The first segment of a service's path: the name of its crate, or `crate`.
     let folders = files.iter().filter_map(|it| it.service()?.1.split('/').nth(1));
     let roots: BTreeSet<&str> = folders.chain(["crate"]).collect();
     let mut faults = Vec::new();
@@ -233,10 +233,10 @@ pub fn insides(files: &[File]) -> Vec<Fault> {
     faults
 }
 
-/// Where openraft is translated to us, and back.
+/// The only crate that uses openraft.
 const RAFT: &str = "cluster/raft/";
 
-/// The tests of that translation.
+/// The tests of that crate.
 const RAFT_TESTS: &str = "cluster/raft-tests/";
 
 /// Finds files elsewhere that name openraft.
@@ -255,7 +255,7 @@ fn service(file: &File) -> Option<&str> {
     file.service().map(|(name, _)| name)
 }
 
-/// The other service whose insides `path` names.
+/// The other service whose private items `path` names.
 fn reached<'a>(path: &'a Path, user: &str, services: &BTreeSet<&str>) -> Option<&'a str> {
     let other = path.parts.get(1)?.as_str();
     let is_other = other != user && services.contains(other);

@@ -4,13 +4,13 @@ use crate::fault::Fault;
 use crate::file::File;
 use crate::lex::closing;
 
-/// Notes to oneself.
+/// Markers of unfinished work.
 const MARKERS: [&str; 3] = ["FIXME", "TODO", "XXX"];
 
-/// Folders of a particular machine. Apart, so that this file does not name them.
+/// Folders of a particular machine. Split into parts, so that this file does not name them.
 const MACHINE_FOLDERS: [&str; 2] = [concat!("/", "work", "/"), concat!("/", "root", "/")];
 
-/// Hosts of package registries: which one serves is the machine's business.
+/// Hosts of package registries: the choice of a registry belongs to the machine's configuration.
 const REGISTRY_HOSTS: [&str; 5] = [
     concat!("static.", "crates.io"),
     concat!("index.", "crates.io"),
@@ -19,7 +19,7 @@ const REGISTRY_HOSTS: [&str; 5] = [
     concat!("deb.", "debian.org"),
 ];
 
-/// Finds notes to oneself in comments, and code that is not written yet.
+/// Finds markers of unfinished work in comments, and code that is not written yet.
 pub fn markers(file: &File) -> Vec<Fault> {
     let fault = |line: usize, what: &str| {
         Fault::new(&file.path, line, "markers", format!("{what}: finish it or write down why not"))
@@ -79,7 +79,7 @@ pub fn machine_paths(file: &File) -> Vec<Fault> {
     faults
 }
 
-/// Whether `line` has `word` on its own. In backticks it is spoken of, not meant.
+/// Whether `line` has `word` on its own. A word in backticks is only a mention.
 fn has_word(line: &str, word: &str) -> bool {
     let is_edge =
         |it: Option<char>| it.is_none_or(|it| !it.is_alphanumeric() && it != '_' && it != '`');
@@ -88,7 +88,7 @@ fn has_word(line: &str, word: &str) -> bool {
     })
 }
 
-/// Whether a path that begins with `folder` stands in `line`: `a/folder/b` is another one.
+/// Whether a path that begins with `folder` occurs in `line`: `a/folder/b` is another one.
 fn begins_path(line: &str, folder: &str) -> bool {
     let is_start = |at: usize| {
         let before = line[..at].chars().next_back();

@@ -2,7 +2,6 @@
 
 use rustc_lexer::TokenKind as Lexed;
 
-/// What a token is.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum TokenKind {
     /// An identifier or keyword.
@@ -19,7 +18,7 @@ pub enum TokenKind {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Token {
     pub kind: TokenKind,
-    /// How it is written.
+    /// Its source text.
     pub text: String,
     /// Line on which it begins, from 1.
     pub line: usize,
@@ -40,11 +39,11 @@ impl Token {
 /// A comment, with its slashes.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Comment {
-    /// How it is written; a block may hold several lines.
+    /// Its source text; a block comment may have several lines.
     pub text: String,
     /// Line on which it begins, from 1.
     pub line: usize,
-    /// Whether no code stands before it on its line.
+    /// Whether no code precedes it on its line.
     pub is_alone: bool,
 }
 

@@ -7,7 +7,7 @@ use crate::fault::Fault;
 use crate::file::File;
 use crate::lex::{Token, after_prefix, closing};
 
-/// What a doc comment says when it states a limit.
+/// Phrases that mark a doc comment as stating a limit.
 const STATEMENTS: [&str; 4] = ["_MAX`]", "at most", "At most", "bytes"];
 
 /// Finds fields that hold a `String` or `Vec` and do not say how long it may get: those of a service's `types.rs`, of its
@@ -137,7 +137,7 @@ impl<'a> Item<'a> {
     fn docs(self, from_line: usize, to: usize) -> String {
         let lines = from_line..=self.tokens()[to].line;
         let docs = self.file.comments.iter().filter(|it| it.is_doc() && lines.contains(&it.line));
-        // The module's own documentation speaks of no field.
+        // The module's own documentation describes no field.
         let docs = docs.filter(|it| !it.text.starts_with("//!"));
         docs.map(|it| it.text.as_str()).collect()
     }
@@ -154,7 +154,7 @@ impl<'a> Item<'a> {
     }
 }
 
-/// What commas separate between the bracket at `open` and its partner.
+/// The comma-separated parts between the bracket at `open` and its partner.
 fn parts(tokens: &[Token], open: usize) -> Vec<Range<usize>> {
     let close = closing(tokens, open);
     let mut parts = Vec::new();

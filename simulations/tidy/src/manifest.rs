@@ -1,8 +1,8 @@
-//! What a `Cargo.toml` says about its crate. Cargo reports errors of syntax.
+//! Reader of a crate's `Cargo.toml`. Cargo reports errors of syntax.
 
 use toml::de::{DeTable, DeValue};
 
-/// A crate that another one is built with.
+/// A dependency of a crate.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Dependency {
     /// Name of the package.
@@ -17,7 +17,7 @@ pub fn package(text: &str) -> Option<&str> {
     Some(text[name].trim_matches(['"', '\'']))
 }
 
-/// Finds what the crate is built with, for any target. What only its tests use is free.
+/// Finds the dependencies of the crate, for any target. Those of its tests are exempt.
 pub fn dependencies(text: &str) -> Vec<Dependency> {
     let (root, mut found) = (parse(text), Vec::new());
     let targets = table(&root, "target").into_iter().flatten().map(|it| it.1.get_ref());

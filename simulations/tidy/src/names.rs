@@ -1,14 +1,14 @@
-//! Names that say nothing.
+//! Uninformative names.
 
 use crate::fault::Fault;
 use crate::file::File;
 
 const RULE: &str = "names";
 
-/// What no type is called, and no type's name ends in.
+/// Forbidden names and suffixes of types.
 const TYPE_SUFFIXES: [&str; 5] = ["Manager", "Util", "Utils", "Helper", "Impl"];
 
-/// What no module, file or folder is called: a place to put things is not a thing.
+/// Forbidden names of modules, files and folders: they name no subject.
 const MODULES: [&str; 6] = ["common", "utils", "util", "helpers", "types", "misc"];
 
 /// Finds types named after a pattern rather than a thing.
@@ -25,7 +25,7 @@ pub fn type_names(file: &File) -> Vec<Fault> {
     faults
 }
 
-/// Finds modules, files and folders named after no thing. A service may have one `types.rs`, for what its files share.
+/// Finds modules, files and folders with a generic name. A service may have one `types.rs`, for what its files share.
 pub fn module_names(file: &File) -> Vec<Fault> {
     if !file.is_rust() {
         return Vec::new();

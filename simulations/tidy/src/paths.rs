@@ -3,14 +3,14 @@
 use crate::file::File;
 use crate::lex::Token;
 
-/// A path, with the braces of an import multiplied out.
+/// A path, with the braces of an import expanded.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Path {
     /// The words between `::`; `*` for a glob.
     pub parts: Vec<String>,
     /// Line of the last part, from 1.
     pub line: usize,
-    /// Whether it stands in a `use`.
+    /// Whether it is part of a `use`.
     pub is_import: bool,
 }
 
@@ -20,7 +20,7 @@ impl Path {
         self.parts.len() >= prefix.len() && prefix.iter().zip(&self.parts).all(|(a, b)| a == b)
     }
 
-    /// Whether the words of `part` stand in the path, one after the other.
+    /// Whether the words of `part` occur in the path consecutively.
     pub fn contains(&self, part: &[&str]) -> bool {
         self.parts.windows(part.len()).any(|window| window == part)
     }

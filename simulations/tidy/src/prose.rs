@@ -24,7 +24,7 @@ pub fn unlinked_pages(files: &[File]) -> Vec<Fault> {
     unlinked.map(|it| Fault::new(&it.path, 1, "unlinked", message)).collect()
 }
 
-/// The lines of a document with their numbers, without blocks of code and what stands in backticks.
+/// The lines of a document with their numbers, without blocks of code and inline code.
 pub(crate) fn prose(file: &File) -> Vec<(usize, String)> {
     if !file.has_extension("md") {
         return Vec::new();

@@ -7,7 +7,7 @@ use crate::paths::{Path, paths};
 
 const RULE: &str = "purity";
 
-/// Paths that pure code does not name, and what it does instead.
+/// Paths that pure code must not use, each with its replacement.
 const BANNED: [(&[&str], &str); 7] = [
     (&["Instant", "now"], "time is an argument"),
     (&["SystemTime"], "time is an argument"),
@@ -18,11 +18,11 @@ const BANNED: [(&[&str], &str); 7] = [
     (&["HashSet"], "iteration order is behaviour: BTreeSet"),
 ];
 
-/// Crates that pure code does not name, and what it does instead.
+/// Crates that pure code must not use, each with its replacement.
 const BANNED_CRATES: [(&str, &str); 2] =
     [("rand", "chance is an argument"), ("tokio", "tasks belong to the edge")];
 
-/// Where ports are driven: there are tasks, and the production side of a port may block.
+/// The crates that drive ports: they have tasks, and the production side of a port may block.
 const DRIVERS: [&str; 10] = [
     "cluster/engine-fjall/",
     "cluster/fdb/",
@@ -36,13 +36,13 @@ const DRIVERS: [&str; 10] = [
     "cluster/wal/src/thread.rs",
 ];
 
-/// Where services are.
+/// The folder of the services.
 const SERVICES: &str = "actors/";
 
 /// The model. Its operations, like those of services, are `async`, and can await nothing but their context.
 const MODEL: &str = "cluster/entity/";
 
-/// Finds clocks, chance, I/O, tasks and unordered collections in services and `cluster`.
+/// Finds clocks, randomness, I/O, tasks and unordered collections in services and `cluster`.
 pub fn impurities(file: &File) -> Vec<Fault> {
     let is_program = file.path.starts_with("actors/examples/") && file.name() == "main.rs";
     let is_actors = file.path.starts_with(SERVICES) && file.name() != "build.rs" && !is_program;

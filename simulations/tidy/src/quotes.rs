@@ -5,7 +5,7 @@
 use crate::fault::Fault;
 use crate::file::File;
 
-/// What begins and ends a block.
+/// The delimiter of a code block.
 const FENCE: &str = "```";
 
 /// Finds blocks of documents that are not in the file that they name.
@@ -31,7 +31,7 @@ fn misquoted(page: &File, files: &[File]) -> Vec<Fault> {
     faults
 }
 
-/// What blocks of a language show of a file.
+/// The text of a file as blocks of a language quote it.
 fn shown(file: &File, language: &str) -> String {
     let is_result = |line: &&str| language == "script" && line.starts_with("  ");
     let lines = file.text.lines().filter(|it| !is_result(it));

@@ -1,4 +1,4 @@
-//! Rolling upgrades span one release: only the newest is asked for, and older ones have left nothing but stored data.
+//! Rolling upgrades span one release: code checks only for the newest, and older ones have left nothing but stored data.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::prose::prose;
 /// The crate that defines `Release`, and that of its macros.
 const DEFINITION: &str = "cluster/entity";
 
-/// What raises the release, follows it, and refuses nodes, folders and backups of a release that does not fit.
+/// The files that raise the release, follow it, and refuse nodes, folders and backups of a release that does not fit.
 const MECHANISM: [&str; 9] = [
     DEFINITION,
     "cluster/runtime/src/floor.rs",
@@ -28,13 +28,13 @@ const MECHANISM: [&str; 9] = [
 const APPLICATIONS: [&str; 3] =
     ["actors/examples/", "docs/application-releases.md", "docs/first-actor.md"];
 
-/// What defines the questions for the release, and the simulation that waits for an answer.
+/// The files that define the checks of the release, and the simulation that waits for it.
 const NO_FORKS: [&str; 2] = [DEFINITION, "simulations/"];
 
 /// The file of a service that has its earlier stored layouts.
 const OLD_LAYOUTS: &str = "old_layouts.rs";
 
-/// What may speak of old versions, besides [`OLD_LAYOUTS`]. Measured figures name the version that was measured.
+/// The files that may mention old versions, besides [`OLD_LAYOUTS`]. Measured figures name the version that was measured.
 const HISTORY: [&str; 4] = [
     "CHANGELOG.md",
     "docs/benchmarks.md",
@@ -42,7 +42,7 @@ const HISTORY: [&str; 4] = [
     "node/plugins/migrations/migrations/",
 ];
 
-/// Most places that ask for the release. Each is a path that few tests take, and that the next release has to delete.
+/// Most places that check the release. Each is a path that few tests take, and that the next release has to delete.
 const FORKS_MAX: usize = 30;
 
 /// Finds numbers of releases in code, and constants that name one.
@@ -64,7 +64,7 @@ pub fn release_constants(file: &File) -> Vec<Fault> {
     lines.into_iter().map(|it| Fault::new(&file.path, it, "release-constant", message)).collect()
 }
 
-/// Finds `<`, `<=`, `>` and `>=` beside a release. Spaces tell them from the brackets of generics.
+/// Finds `<`, `<=`, `>` and `>=` beside a release. Spaces distinguish them from the brackets of generics.
 pub fn release_comparisons(file: &File) -> Vec<Fault> {
     if is_in(file, &MECHANISM) {
         return Vec::new();
@@ -86,7 +86,7 @@ pub fn release_comparisons(file: &File) -> Vec<Fault> {
     found.map(|it| Fault::new(&file.path, it[1].0, "release-comparison", message)).collect()
 }
 
-/// Finds all places that ask for the release, if there are more than `FORKS_MAX`.
+/// Finds all places that check the release, if there are more than `FORKS_MAX`.
 pub fn forks(files: &[File]) -> Vec<Fault> {
     let message = format!(
         "more than {FORKS_MAX} places ask for the release; mark what is new with `#[data(release = N)]`"

@@ -1,17 +1,16 @@
-//! What every service brings.
+//! The files that every service must have.
 
 use std::collections::BTreeSet;
 
 use crate::fault::Fault;
 use crate::file::File;
 
-/// Where operators find every setting.
+/// The file that documents every setting.
 const SETTINGS: &str = "config/roost.toml";
 
 /// The lists of all services and workloads.
 const ALL: &str = "actors/all/src/services.rs";
 
-/// What every service has in its folder.
 const PARTS: [&str; 2] = ["mod.rs", "workload.rs"];
 
 /// Finds services without one of `PARTS`, or without a golden transcript.
@@ -55,7 +54,7 @@ pub fn undocumented_settings(files: &[File]) -> Vec<Fault> {
     let mut faults = Vec::new();
     for file in files.iter().filter(|it| it.service().is_some()) {
         let declared = file.text.split("impl Setting for ").skip(1);
-        // The first text within is its name.
+        // The first string literal is the setting's name.
         for name in declared.filter_map(|it| it.split('"').nth(1)) {
             if !documented.contains(&format!("\n\"{name}\" = ")) {
                 let what = format!("{SETTINGS} does not have {name}");

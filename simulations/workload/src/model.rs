@@ -34,7 +34,7 @@ pub trait Model: Clone + Debug + Default + Ord + 'static {
     /// Draws a command. `self` is the likely state: that after all commands so far, in the order of their start.
     fn command(&self, chance: &mut Rng) -> Step<Self>;
 
-    /// Lists queries that show the whole state. Clients draw from them, and all are asked in the end.
+    /// Lists queries that show the whole state. Clients draw from them, and all are run in the end.
     fn queries() -> Vec<Step<Self>>;
 
     /// Lists the changes that the service makes by itself, each with its shortest delay. Each may happen before the
@@ -107,7 +107,7 @@ impl<M: Model> Step<M> {
 }
 
 impl<M: Model> Transition<M> {
-    /// A change that no client asks for.
+    /// A change that no client requests.
     pub fn wake_up(change: impl Fn(&mut M) + 'static) -> Self {
         let apply = move |model: &mut M| {
             change(model);

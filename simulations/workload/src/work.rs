@@ -83,9 +83,9 @@ impl<T> PendingOperations<T> {
 /// The outcome of an operation.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Fate {
-    /// It was done.
+    /// The call took effect.
     Done,
-    /// It was refused, and changed nothing.
+    /// The call was refused, and changed nothing.
     Refused,
     /// The outcome is unknown.
     Unknown,

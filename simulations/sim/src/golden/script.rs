@@ -15,7 +15,6 @@ use workload::Call;
 
 use super::transcript;
 
-/// One line of a script.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ScriptLine {
     /// Nothing to do: narration, or an empty line.

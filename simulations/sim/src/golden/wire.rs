@@ -98,7 +98,7 @@ fn line(layout: &Layout, json: &str) -> Result<String, String> {
 /// Number in samples that any number may be.
 const NUMBER: u64 = 7;
 
-/// How deeply types are followed. What is nested deeper has no values here.
+/// How deeply types are followed. Types nested deeper have no values here.
 const DEPTH_MAX: usize = 16;
 
 /// The schema of a type, from which sample values are generated that cover every alternative.

@@ -19,7 +19,7 @@ use crate::scenario::Scenario;
 /// The folder of the project's specs.
 pub const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/mutants");
 
-/// The way in which a mutant or sabotage is killed. It has a script, a simulation, or both.
+/// How a mutant or sabotage is killed. It has a script, a simulation, or both.
 #[derive(Clone, Debug)]
 pub struct MutantSpec {
     /// Name of the mutant or sabotage.
@@ -163,7 +163,7 @@ impl MutantTrial {
         self.kills >= self.kills_min && self.failed_control.is_none()
     }
 
-    /// The case to look at if the mutant was not killed.
+    /// The case to inspect if the mutant was not killed.
     pub fn counterexample(&self) -> Option<&SeedCase> {
         let miss = self.miss.as_ref().filter(|_| !self.is_killed());
         self.failed_control.as_ref().map(|it| &it.0).or(miss.map(|it| &it.0))

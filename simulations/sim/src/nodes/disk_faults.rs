@@ -37,7 +37,7 @@ impl NodeWorld {
             return;
         }
         match chance.below(4) {
-            // A node that has announced its shutdown goes.
+            // A node that has announced its shutdown just stops.
             _ if is_announced => {}
             0 => {}
             1 => self.fail_within_writes(node, chance.below(WRITES_MAX)).await,

@@ -322,7 +322,7 @@ impl RaftInvariants {
     fn is_gone(&self, group: u32, member: Member) -> bool {
         let Some((log, _)) = self.logs.get(&NodeId(member.node)) else { return false };
         let label = log.group(group).label();
-        // One byte more says that it was this member's.
+        // One more byte marks the log as formerly this member's.
         label.is_some_and(|it| it.len() == 9 && it.starts_with(&member.id().to_bytes()))
     }
 

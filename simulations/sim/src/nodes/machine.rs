@@ -362,7 +362,7 @@ impl SimulatedMachine {
         // The zeros behind it are preallocated for the next batches.
         let written = read(&self.folder, &name).iter().rposition(|it| *it != 0);
         let length = written.map_or(0, |last| last as u64 + 1);
-        // Behind the header: a foreign segment stops a node, and an operator has to look.
+        // Behind the header: a foreign segment stops a node, until an operator intervenes.
         let mut at = 24 + self.chance.below(length.saturating_sub(24).max(1));
         if self.chance.flips() {
             // Aims at the last batches.
@@ -402,7 +402,7 @@ impl SimulatedMachine {
         self.sync_micros.with(|it| *it = sync_micros);
     }
 
-    /// Every fsync takes so much longer from now on.
+    /// Adds this delay to every fsync from now on.
     pub fn delay_syncs(&self, delay: Duration) {
         self.sync_delay.with(|it| *it = delay);
     }

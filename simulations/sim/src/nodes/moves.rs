@@ -233,7 +233,7 @@ impl NodeWorld {
         }
     }
 
-    /// Whether all groups confirm that they do without a node, as the operator's routes ask them.
+    /// Whether all groups confirm that they do without a node, by the same check as the operator's routes.
     async fn is_empty(&self, node: NodeId, chance: &mut Rng) -> bool {
         let Some(client) = self.any_client(chance) else { return false };
         let roster = client.router().roster();

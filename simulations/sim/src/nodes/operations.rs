@@ -1,6 +1,6 @@
 //! Operations under an `Idempotency-Key`, on the driver that ships: a repeat gets the first reply and writes nothing.
 //!
-//! The operation branches on counters that all clients change, so a repeat that asked anew would take another path.
+//! The operation branches on counters that all clients change, so a repeat that queried again would take another path.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ const REQUESTS_MAX: u64 = 8;
 /// The time of one attempt.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Most attempts of one request. After the faults, so many are enough for an answer.
+/// Most attempts of one request. After the faults, these are enough for an answer.
 const ATTEMPTS_MAX: u32 = 40;
 
 const REFUSED: ProblemClass = ProblemClass { status: 409, code: "sim_sum" };
@@ -109,7 +109,7 @@ impl IdempotentClient {
             if self.world.phase.get() != NodeWorldPhase::Faults {
                 break;
             }
-            // A twin stands for an attempt whose client has stopped waiting.
+            // A twin simulates an attempt whose client has stopped waiting.
             let chance = Rng::of(self.chance.draw(), "twin");
             let mut twin = Self { world: Rc::clone(&self.world), account: self.account, chance };
             let (first, other) = tokio::join!(self.request(number), twin.request(number));

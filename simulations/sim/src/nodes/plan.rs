@@ -122,7 +122,7 @@ pub const SOCKETS: &str = "sockets";
 /// Name of the workload of operations that are repeated under their keys.
 pub const OPERATIONS: &str = "operations";
 
-/// Name of the workload of clients that try to see what is not for them.
+/// Name of the workload of clients that try to see content that they may not see.
 pub const PRIVACY: &str = "privacy";
 
 /// The workloads of [`catalogue::FIRST`] that run here. Wake-ups of a minute are left to the world
@@ -160,8 +160,8 @@ impl NodeSeedPlan {
         let sockets = sockets::workload_state::SocketPlan::new(seed, scenario);
         let mut knobs = knobs(&mut Rng::of(seed, "nodes: knobs"));
         let mut setting = stir::setting(seed, scenario);
-        // One read of a device asks about all items of a page at once. A queue that is shorter than a page would refuse
-        // it for ever, so devices meet overload only at the points that inject it.
+        // One read of a device queries all items of a page at once. A queue that is shorter than a page would refuse it
+        // for ever, so devices meet overload only at the points that inject it.
         if sockets.is_some() {
             knobs.queue_max = ExecutorLimits::default().queue_max;
             setting.knobs.remove(&Knob::InboxItems);

@@ -1,5 +1,5 @@
-//! Readers: a client on every node follows the logs of a few counters, and asks for their sums now and
-//! then. A reader gets every item once and in order; an answer is at most a second old.
+//! Readers: a client on every node follows the logs of a few counters, and requests their sums now and then. A reader
+//! gets every item once and in order; an answer is at most a second old.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

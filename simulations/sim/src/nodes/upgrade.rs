@@ -1,6 +1,6 @@
 //! A rolling upgrade under load: the nodes announce this release one by one, and an operator finalizes it.
 //!
-//! All nodes run today's code throughout. What is simulated is its behaviour before the cluster is finalized, and the
+//! All nodes run today's code throughout. The simulation covers its behaviour before the cluster is finalized, and the
 //! moments in which only some nodes and shards know that it is. Clients wait with new commands until their node does.
 
 use std::rc::Rc;

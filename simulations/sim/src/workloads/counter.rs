@@ -7,7 +7,7 @@ use workload::{Call, Done, Fate, PendingOperations, Under, View, Workload, Wrong
 
 use crate::chance::Rng;
 
-/// A sum, and what it is made of.
+/// A sum of additions.
 #[data]
 #[derive(Default)]
 pub struct Counter {

@@ -134,7 +134,7 @@ impl DeadLetterWorkload {
         Ok(letters)
     }
 
-    /// Each message that a quarantined listener has not heard waits, or has found no room and is a dead letter.
+    /// Each message that a quarantined listener has not handled is parked, or has found no room and is a dead letter.
     fn check_quarantines(
         &self,
         view: &mut View<'_>,

@@ -43,7 +43,7 @@ fn requests_leave_a_leader_that_stands_still_but_receives() {
         let (leader, spare) = (cluster.replicas[0], cluster.spares[0]);
         cluster.write(spare).await;
         cluster.node(leader).context.pause();
-        // The spare has no replica, so only other nodes can tell it of the new leader.
+        // The spare has no replica, so only other nodes can redirect it to the new leader.
         assert_eq!(cluster.write(spare).await, 3);
         sleep(2 * SECOND).await;
         assert_eq!(timeout(SECOND, cluster.write(spare)).await, Ok(4));

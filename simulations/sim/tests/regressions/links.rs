@@ -11,7 +11,8 @@ use super::rig::{SECOND, SHARD, ScriptedCluster, assert_kills, assert_passes, un
 /// The link carries one entry in this many bytes each second.
 const BYTES_PER_SECOND: u16 = 50_000;
 
-/// Lets the last replica fall behind by entries that its link needs so many seconds for. Returns the leader's member and its own.
+/// Lets the last replica fall behind by entries that its link needs this many seconds for. Returns the leader's member
+/// and its own.
 async fn fall_behind(cluster: &ScriptedCluster, seconds: u32) -> [Group; 2] {
     let [leader, _, distant] = cluster.replicas;
     let groups = [leader, distant].map(|it| cluster.group(it, SHARD).unwrap());

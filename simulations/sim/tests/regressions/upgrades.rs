@@ -150,8 +150,8 @@ fn migrations_end_with_the_same_rows_wherever_the_power_fails() {
     }
 }
 
-/// Runs all steps on old rows. The power fails when they have written so many log entries. Returns how many were written
-/// in all, and the rows.
+/// Runs all steps on old rows. The power fails when they have written this many log entries. Returns how many were
+/// written in all, and the rows.
 fn migrated(fails_after: Option<u64>) -> (u64, Rows) {
     let result = RefCell::default();
     assert_passes_at(Release::OLDEST, 3, async |mut cluster| {

@@ -57,7 +57,7 @@ fn nothing_is_wrong_in_some_seeds() {
         unknown += report.unknown;
     }
     assert!(kills > 0 && faults > count, "{kills} {faults}");
-    // Seeds differ so much that only many of them have a dependable average.
+    // Seeds vary widely, so only the average of many is reliable.
     if is_night() {
         assert!(kills > count && faults > 10 * count && unknown > 10, "{kills} {faults} {unknown}");
     }

@@ -197,7 +197,6 @@ impl HandlerJournal {
     }
 }
 
-/// One run of a handler.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct RecordedHandlerRun {
     pub(super) call: Call,

@@ -39,7 +39,7 @@ const OUTAGE_ODDS: Odds = Odds(80_000);
 const OUTAGE_MIN: Duration = Duration::from_secs(10);
 const OUTAGE_MAX: Duration = Duration::from_hours(24 * 400);
 
-/// Later timers stand for "never".
+/// Later timers count as "never".
 const HORIZON: Duration = Duration::from_hours(24 * 365 * 100);
 
 /// The faults and the load of a seed, spelled out so that they can be shrunk.
@@ -102,7 +102,7 @@ impl ExecutorWorld {
         let has_outages = self.plan.scenario.has(OUTAGE, false);
         let mut chance = Rng::of(self.plan.seed, OUTAGE);
         while self.phase == ExecutorWorldPhase::Faults && self.violation.is_none() {
-            // Right after a reply its messages are on their way, and no idempotency key is needed any more.
+            // Right after a reply its messages are in flight, and no idempotency key is needed any more.
             let before = self.counts.calls;
             self.run_until(|it| {
                 it.phase != ExecutorWorldPhase::Faults

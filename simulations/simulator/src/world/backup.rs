@@ -64,7 +64,7 @@ impl ExecutorWorld {
             self.crash_gateway(gateway);
         }
         if self.plan.sabotage != Sabotage::RestoredEarly {
-            // One clock may have been ahead by so much, and another one may now be behind by as much.
+            // One clock may have been ahead by the maximum skew, and another one may now be behind by as much.
             let apart = self.faults.clock.map_or(0, |_| 2 * self.faults.clock_micros);
             self.stopped_until = self.now + CLOCKS_PAST + Duration::from_micros(apart);
         }

@@ -97,7 +97,7 @@ impl SimulatedShard {
         self.lives.last().map(|life| life.seat)
     }
 
-    /// Whether the newest executor has the shard and is not suspended: older ones may go on until they learn
+    /// Whether the newest executor has the shard and is not suspended: older ones may keep running until they learn
     /// that they lost it.
     pub fn is_led(&self, now: Time) -> bool {
         let newest = self.lives.last();

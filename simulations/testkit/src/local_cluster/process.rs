@@ -11,7 +11,7 @@ use std::{io, thread};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-/// A part of util-linux. Asking for a parent-death signal without it needs unsafe code.
+/// A part of util-linux. Requesting a parent-death signal without it needs unsafe code.
 const SETPRIV: &str = "/usr/bin/setpriv";
 
 /// Poll interval for the exit of a process.

@@ -27,7 +27,6 @@ pub struct Operation<S: Specification> {
 /// An answer to an operation.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Observed<R> {
-    /// It was done.
     Reply(R),
     /// It was refused, and changed nothing.
     Refusal,

@@ -1,7 +1,7 @@
 //! Linearizability checker: searches an order of operations that explains all answers.
 //!
-//! An operation that begins after another one was answered comes behind it. An operation without an answer may or
-//! may not have been done; if it was, then at any moment after it was asked.
+//! An operation that begins after another one was answered comes behind it. An operation without an answer may or may
+//! not have been done; if it was, then at any moment after it was sent.
 
 use std::fmt;
 

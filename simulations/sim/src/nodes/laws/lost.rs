@@ -38,8 +38,8 @@ impl LostEntries {
             .extend((after + 1..=last).filter_map(entry));
     }
 
-    /// Drops the acknowledgements that a leader has withdrawn by lowering a match index. What it has committed by then
-    /// stays committed, and may be applied later.
+    /// Drops the acknowledgements that a leader has withdrawn by lowering a match index. Entries that it has committed
+    /// by then stay committed, and may be applied later.
     pub(super) fn see_leader(&mut self, leadership: Leadership, status: &Status) {
         for &(member, index) in &status.matched {
             let before = self.matched.insert((status.group, leadership, member), index);

@@ -232,7 +232,7 @@ impl PrivacyWriter<'_> {
         Ok(self.facts.files.len() - 1)
     }
 
-    /// Waits until the library knows a use of a file, and then lets readers ask for the file.
+    /// Waits until the library knows a use of a file, and then lets readers request the file.
     async fn await_use(&mut self, index: usize, by: FileUse) -> Result<(), String> {
         let (owner, file) = (self.id(self.facts.files[index]), file_id(index));
         let is_known = |it: FileUses| matches!(it, FileUses::Attached(uses) if uses.contains(&by));
@@ -244,7 +244,7 @@ impl PrivacyWriter<'_> {
         Ok(())
     }
 
-    /// A new text that may mention another user, and the body that says so.
+    /// A new text that may mention another user, and the body that contains it.
     fn body(
         &mut self,
         author: UserIndex,

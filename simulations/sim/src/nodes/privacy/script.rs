@@ -66,7 +66,7 @@ impl PrivacyWriter<'_> {
         // The oracle still allows the earlier facts at the very moment at which they end.
         self.await_caches().await;
         let visitor = |user| PrivacyReader::new(site, world, user, "script");
-        // Each reader has one connection that subscribes, and one that asks for histories.
+        // Each reader has one connection that subscribes, and one that requests histories.
         let connections = READERS.into_iter().flat_map(|user| {
             [Odds::NEVER, Odds(1_000_000)]
                 .map(|history| async move { visitor(user).listen(history).await })

@@ -61,7 +61,7 @@ pub struct PrivacySite {
     keys: Cell<u64>,
 }
 
-/// How a post is asked for.
+/// The ids by which a post is requested.
 #[derive(Clone, Debug)]
 pub(super) struct PostIds {
     pub(super) author: UserId,
@@ -158,7 +158,7 @@ const REQUEST_PAUSE: Duration = Duration::from_millis(300);
 /// How long a connection lasts at most, in microseconds: over several changes.
 const CONNECTED_MICROS_MAX: u64 = 20_000_000;
 
-/// Probability that a reader asks for the history of a channel instead of subscribing to it.
+/// Probability that a reader requests the history of a channel instead of subscribing to it.
 const HISTORY: Odds = Odds(250_000);
 
 /// A path or a channel, and the item that an answer from it discloses besides its texts.
@@ -182,7 +182,7 @@ impl PrivacyReader {
         Self { site: Rc::clone(site), world: Rc::clone(world), user, chance }
     }
 
-    /// Asks one route after the other, until it is aborted.
+    /// Calls one route after the other, until it is aborted.
     pub(super) async fn ask_routes(mut self) {
         loop {
             let routes = self.routes();

@@ -369,7 +369,7 @@ pub struct DevicePosition {
     pub offset: u64,
 }
 
-/// What a device has seen of a channel.
+/// A device's observations of a channel.
 #[derive(Debug, Default)]
 pub struct ChannelObservations {
     /// Its position; `None` before the first subscription.
@@ -416,7 +416,7 @@ pub struct SubscriptionContext<'a> {
 /// The node's reply to a subscription.
 #[derive(Debug)]
 pub struct DeviceSubscribeReply {
-    /// When it asked.
+    /// When the request was sent.
     pub asked: Time,
     /// The position that the device sent, if any.
     pub since: Option<DevicePosition>,

@@ -231,7 +231,7 @@ impl SimulatedDevice {
                 hand.at = Instant::now() + self.chance.duration(1_000..=500_000);
                 self.hand = Some(hand);
             }
-            // It was asked for before. A socket does not take the ended token for a repeat.
+            // This is a retry. A socket does not accept the revoked token for a repeat.
             ActionOutcome::Refused(_) if matches!(hand.action, ClientAction::LogOut { .. }) => {
                 self.out_at = Some(Instant::now());
             }

@@ -40,7 +40,6 @@ pub enum PipeFailure {
     Reset,
 }
 
-/// One end of a connection.
 pub struct SimulatedPipe {
     incoming: Arc<Shared<PipeDirection>>,
     outgoing: Arc<Shared<PipeDirection>>,
@@ -50,7 +49,6 @@ pub struct SimulatedPipe {
     arrival: Pin<Box<Sleep>>,
 }
 
-/// One direction.
 struct PipeDirection {
     state: PipeState,
     /// Chunks in flight or unread, with their arrival times.

@@ -74,7 +74,7 @@ pub struct SocketCounts {
     pub lies: u64,
     /// Full reads.
     pub looks: u64,
-    /// Connections that were given up because nothing came.
+    /// Connections that were closed after a silence.
     pub silent: u64,
     /// Connections that a node closed because the client did not read.
     pub slow: u64,
@@ -171,7 +171,7 @@ impl CommittedOffsets {
     }
 }
 
-/// Whether a row is an item of a stream: behind slot, kind and the key of its entity it says so.
+/// Whether a row is an item of a stream, by the byte after slot, kind and entity key.
 fn is_item(key: &[u8]) -> bool {
     let is_of_entity = key.get(2..4).is_some_and(|kind| kind != [0, 0]);
     let part = key.get(4).and_then(|length| key.get(5 + usize::from(*length)));
@@ -282,7 +282,7 @@ impl SocketWorkload {
         }
     }
 
-    /// Compares what is there with what devices have seen, once they have had time to see all of it.
+    /// Compares the stored state with what devices have seen, once they have had time to see all of it.
     async fn compare(&self, world: &Rc<NodeWorld>) -> Result<(), String> {
         let truth = FinalStreams::read(self, world).await?;
         let all_is_seen = || checker::behind(self, &truth).is_none();
