@@ -81,7 +81,7 @@ impl Zone {
     pub fn next(&self, minute: u16, after: Time) -> Time {
         let today = self.local(after).date();
         let minute = i64::from(minute % DAY_MINUTES);
-        // The first one may be past, and a change of the clock may have moved the second one.
+        // The first candidate may be in the past, and a clock change may have moved the second.
         let days = (0..=2).filter_map(|days| today.checked_add(days.days()).ok());
         let starts = days.filter_map(|day| day.at(0, 0, 0, 0).checked_add(minute.minutes()).ok());
         starts.map(|it| self.instant(it)).find(|it| *it > after).unwrap_or(Time::MAX)

@@ -44,9 +44,9 @@ pub struct ExportPage {
     "examples" = ["posts.0000000000000g000000000001"],
 ))]
 pub struct ExportCursor {
-    /// The section that goes on.
+    /// The section that the next page continues.
     pub section: Section,
-    /// Its last item so far.
+    /// The last item read from `section`.
     pub after: Option<Id>,
     /// The position among the buckets, once all sections are read.
     pub buckets: Option<String>,
@@ -174,7 +174,7 @@ async fn read_bucket(
         after: key.filter(|it| !it.is_empty()).map(str::to_owned),
         limit: limit.items().try_into().expect("a page is small"),
     };
-    // One that was deleted a moment ago is not there any more.
+    // A bucket that was just deleted has no objects.
     let page = cx.try_ask(&StorageId(owner), &list).await?.ok();
     let (objects, next) = page.map_or_default(|it| (it.objects, it.next));
     let own = objects.into_iter().map(|object| OwnObject { bucket: bucket.clone(), object });

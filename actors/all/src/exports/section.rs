@@ -367,7 +367,7 @@ async fn profile(owner: UserId, cx: &RequestContext) -> Result<SectionPage, Prob
     Ok(Page { items, next: None })
 }
 
-/// They are few, so the cursor counts them.
+/// Reads a page of identities. An account has few, so the cursor is a count.
 async fn identities(
     owner: UserId,
     after: Option<Id>,
@@ -448,7 +448,7 @@ async fn lists(
     let members = cx.ask_many(lists.iter().map(|it| (owner, AllMembers { list: it.list }))).await?;
     let mut items = Vec::new();
     for (ListView { list, name, created_at, .. }, members) in lists.into_iter().zip(members) {
-        // One that was deleted a moment ago is not there any more.
+        // Skips a list that was deleted since it was listed.
         let found = members.ok().map(|it| OwnList { list, name, created_at, members: it.users });
         items.extend(found.map(ExportItem::List));
     }
@@ -540,7 +540,7 @@ async fn links(
 ) -> Result<SectionPage, Problem> {
     let page = cx.ask(&LinkOwnerId(owner), list).await?;
     let links = cx.ask_many(page.codes.into_iter().map(|code| (code, ReadLink {}))).await?;
-    // One that was deleted a moment ago is not there any more.
+    // Skips links that were deleted since they were listed.
     let items = links.into_iter().flatten().map(ExportItem::Link).collect();
     Ok(Page { items, next: page.next })
 }

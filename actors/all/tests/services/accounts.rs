@@ -156,7 +156,7 @@ fn an_account_of_an_earlier_release_moves_over_when_it_logs_in() {
     let forms = ["Blåbærgrød", "Bla\u{30A}bærgrød", "Blåbærgrød\u{A0}", "correct\thorse"];
     for (stored, id) in forms.into_iter().zip(1..) {
         let mut world = World::new(0);
-        // Its hash is that of the password as it was typed.
+        // The stored hash is of the password as typed, not normalized.
         let (handle, password_hash) = (handle("ann"), PasswordHash(hash(stored, 7)));
         world.call(&UserId(Id(id)), &Open { handle, password_hash }).expect("nobody's yet");
         world.settle();

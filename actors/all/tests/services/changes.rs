@@ -67,7 +67,7 @@ fn a_refused_change_does_not_shorten_how_long_a_handle_is_kept() {
     register(&mut world, 1, "ann");
     register(&mut world, 2, "bob");
     rename(&mut world, 1, "anna").expect("free");
-    // The account is gone when the saga comes back to it.
+    // The account is deleted before the saga returns to it.
     let back = ChangeHandle { handle: handle("ann") };
     let password_hash = world.ask(&UserId(Id(1)), &Credentials {}).expect("active");
     world.call(&UserId(Id(1)), &back).expect("its own");
@@ -216,7 +216,7 @@ fn what_a_deleted_account_still_had_under_way_is_removed_later() {
     register(&mut world, 2, "bob");
     delete(&mut world, 1, "long enough").expect("right");
     world.pass(Duration::from_secs(10));
-    // A node that has not learned of it yet admits a request.
+    // A node that has not yet learned of the deletion admits a request.
     let ann = Caller::Account(Id(1));
     world
         .call_as(&ann, &AuthorId(UserId(Id(1))), &Publish { body: "late".into() })

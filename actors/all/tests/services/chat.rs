@@ -239,7 +239,7 @@ fn a_channel_outlasts_its_suspended_owner_and_is_given_back() {
     assert_eq!(member_count(world, chat), 2);
     assert_eq!(tell(world, LATE, "GET /v2/channels")["items"][0]["name"], "Tea");
 
-    // A suspended member is no heir, so the next user who joins is. That one's decision stands.
+    // A suspended member cannot be the heir, so the next user who joins is. The heir's decision stands.
     set_standing(world, MEMBER, Standing::Suspended);
     set_standing(world, OWNER, Standing::Suspended);
     join(world, LATE, chat).unwrap();
@@ -256,7 +256,7 @@ fn unread_counts_drop_a_suspended_author_and_get_it_back() {
     let world = &mut world(0, 1..4);
     let chat = create(world, "channel");
     join(world, INVITED, chat).unwrap();
-    // With their mentions they are more than a page.
+    // The messages and their mentions fill more than one page.
     for number in 0..60 {
         say(world, MEMBER, chat, &format!("@user_1 offer {number}"));
     }

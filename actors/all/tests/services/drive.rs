@@ -395,7 +395,7 @@ fn a_member_asks_once_for_labels_and_finds_all_that_is_shared() {
     for path in (0..120).map(|it| format!("/{it}/a")) {
         assert_eq!(found(world, &format!("/team{path}")), Some(path));
     }
-    // Its label has not followed yet.
+    // The moved folder still has its old search label.
     webdav(world, "move /team/7 /7");
     assert_eq!(found(world, "/7/a"), None);
 }

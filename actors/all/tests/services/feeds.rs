@@ -170,7 +170,7 @@ fn a_page_of_deleted_posts_ends_but_goes_on() {
     let kept = publish(&mut world, 1);
     let deleted: Vec<_> = (0..30).map(|_| publish(&mut world, 1)).collect();
     world.settle();
-    // The feed has not been notified yet.
+    // The feed has not yet been notified of the deletions.
     for post in deleted {
         delete(&mut world, 1, post);
     }
@@ -282,7 +282,7 @@ fn pulled_authors_are_announced_in_any_order() {
         world.settle();
         let newest = Newest { before: PostId::MAX, item: None, limit: PageLimit::MAX };
         let Ok(page) = world.ask(&FeedId(user(1)), &newest);
-        // Only a source that is pulled has no end.
+        // Only a pulled source has no entry in `ends`.
         let is_pulled = page.sources.authors == [user(2)] && page.ends.is_empty();
         assert_eq!(is_pulled, follows, "seed {seed}");
         assert_eq!(world.dead_letters, 0, "seed {seed}");

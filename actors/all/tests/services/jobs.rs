@@ -180,7 +180,7 @@ fn a_busy_partition_refuses_the_whole_sweep_or_runs_it_later() {
     assert_eq!(refused, Err((409, "queue_sweep_running")));
     assert_eq!(world.ask(&queue().first_partition(), &ReadPartition {}).unwrap().sweep, None);
 
-    // A request that has looked before the other sweep began.
+    // Simulates a request that checked for a running sweep before the other one began.
     world.call(&queue().first_partition(), &ControlQueue::Sweep(Sweep::Purge)).unwrap();
     world.settle();
     enqueue(&mut world, &last, 99);

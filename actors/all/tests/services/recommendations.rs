@@ -220,7 +220,7 @@ fn the_next_video_is_what_other_viewers_have_watched_next() {
     see(world, 6, &[text]);
     report(world, 6, &[two], &watched).unwrap();
     let next = json!({ "kind": "videos", "after": one.1 });
-    // Until five have watched it, that would give the one viewer away.
+    // Below five viewers, a co-visit would reveal what the one viewer has watched.
     for viewer in [7, 8, 9, 19] {
         assert_eq!(recommended(world, 1, &next), ["hit popular", "two popular"]);
         report(world, viewer, &[one], &watched).unwrap();

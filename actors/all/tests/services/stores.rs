@@ -34,7 +34,7 @@ fn a_decision_lasts_as_long_as_an_idempotency_key() {
     let (line, fields) =
         ("POST /v2/stores/a/transactions", json!({ "writes": writes }).to_string());
     let first = world.request_again(id, &operator, line, &fields).unwrap();
-    // It has no wake-up of its own.
+    // The second decision has no expiry timer of its own.
     let next = (8..10_000).map(Id).find(|it| coordinator_of(*it) == coordinator_of(id)).unwrap();
     world.request_again(next, &operator, line, &fields).unwrap();
 

@@ -225,7 +225,7 @@ fn a_trend_follows_its_posts_the_bar_and_the_blocklist() {
     let trend = |world: &mut World| get(world, "/v2/trends/tags")["items"].take();
     let tea = |posts: u32, score: u32| json!([{ "tag": "tea", "posts": posts, "score": score }]);
 
-    // The sweep that a change of mind overtakes ends.
+    // Ending the suspension stops the sweep that is still running.
     world.call(&user(2), &SetStanding { standing: Suspended }).unwrap();
     world.pass(Duration::from_millis(20));
     set_standing(world, 2, Active);

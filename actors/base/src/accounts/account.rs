@@ -954,7 +954,7 @@ impl Account {
     /// Deletes the account if it is active, without keeping its handle.
     pub(super) fn close_and_free_handle(&mut self, cx: &mut Context<'_, Self>) {
         if let Self::Active { handle, password_hash, .. } = self.clone() {
-            // It comes before the message of `Close`, which would keep the handle for the account.
+            // Sent before the message of `Close`, which would keep the handle reserved for the account.
             cx.send(&handle, &ReleaseHandle { account: cx.key(), until: cx.now() });
             self.close(Close { password_hash }, cx).expect("it is the account's own hash");
         }

@@ -148,7 +148,7 @@ impl Account {
     }
 }
 
-/// It reveals nothing of the external id, which may be private.
+/// Derives a handle from the user id only, because the external id may be private.
 fn generated_handle(user: UserId) -> HandleName {
     let digits = hex(&sha256(&user.to_bytes())[..HANDLE_DIGEST_BYTES]);
     format!("user_{digits}").parse().expect("it is short and plain")
@@ -250,7 +250,7 @@ async fn delete_external_user(
     if let Some(user) = external_id.find(cx).await?.map(|it| it.profile.user)
         && cx.call(&user, &CloseExternal {}).await?
     {
-        // The account sends this too, but the next request may come sooner.
+        // The account sends this release too, but the next request may arrive before its message.
         cx.call(&external_id, &ReleaseExternalId(user)).await?;
     }
     Ok(())

@@ -47,7 +47,7 @@ async fn log_in(request: &LogIn, cx: &RequestContext) -> Result<LoggedIn, Proble
     let token = if let Some(admission) = admission {
         Token { user, session: admission.session()?, secret }
     } else {
-        // Another hash may still be that of the same password.
+        // The stored hash may have been replaced by another hash of the same password.
         let token = admit(user, secret, label, proof, cx).await?;
         request.prove_again(&token, &hash, cx).await?;
         token
@@ -96,7 +96,7 @@ impl LogIn {
         }
         // A refusal means that another change has ended the session.
         cx.try_call(&token.user, &EndSession { session: token.session }).await?.ok();
-        // A code stays spent.
+        // A second-factor code stays spent, so the request is partly done.
         let wrong = LogInError::CredentialsWrong;
         Err(if self.code.is_some() { partly_done(wrong) } else { wrong.into() })
     }

@@ -198,7 +198,7 @@ async fn await_active(user: UserId, cx: &RequestContext) -> Result<(), Problem> 
     let active = poll(cx, async || match status(user, cx).await? {
         AccountStatus::Active => Ok(Some(())),
         AccountStatus::Opening => Ok(None),
-        // It was opened before: `Nobody` means that it was deleted since, and its handle is kept.
+        // The account was opened earlier: `Nobody` means that it was deleted since, and its handle is still reserved.
         AccountStatus::Refused | AccountStatus::Nobody => Err(RegisterError::HandleTaken.into()),
     })
     .await;

@@ -58,7 +58,7 @@ impl AllUsers {
 pub struct UserIds(Vec<UserId>);
 
 impl UserIds {
-    /// In their order, each once.
+    /// The requested users in their order, without duplicates.
     pub fn distinct(&self) -> Vec<UserId> {
         let mut seen = BTreeSet::new();
         self.0.iter().copied().filter(|it| seen.insert(*it)).collect()

@@ -96,7 +96,7 @@ impl Keyring {
         /// The id of the key that creates it, and with which it is deleted.
         creator: Option<Id>,
     ) -> Result<bool, KeyringError> {
-        // It may have been revoked since the node has verified it.
+        // The creator key may have been revoked since the node verified it.
         if is_orphan(creator, cx) {
             let (field, expected) = ("creator".to_owned(), "a key that is not revoked".to_owned());
             return Err(KeyringError::Invalid { field, expected });

@@ -12,7 +12,7 @@ use workload::{Rng, Workload};
 use crate::api_keys::api::KeyringId;
 use crate::audit::log::{AddAuditEntries, AuditEntry, AuditPage, SearchAuditLog, UNKNOWN};
 
-/// The number of changes. Every log keeps as many.
+/// The number of changes. Every log retains at least this many entries.
 const CHANGES: u64 = 8;
 
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {

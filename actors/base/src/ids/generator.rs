@@ -41,7 +41,7 @@ pub struct Place(pub u64);
 /// A range of allocated places.
 #[data]
 pub struct Taken {
-    /// The first one. The others follow without a gap.
+    /// The first place of the range, which is contiguous.
     pub first: Place,
 }
 

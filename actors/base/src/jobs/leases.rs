@@ -162,7 +162,7 @@ impl Partition {
         // here.
         let is_new = queued.since == job.enqueued_at && job.source.is_none();
         let waiting = if is_new { None } else { cx.get::<Waiting>(&id) };
-        // So a reply has at most one long payload, which bounds what its caller reads next.
+        // A reply has at most one long payload, which bounds what its caller reads next.
         let is_long = long_payload(id, &job.payload, cx).is_some();
         let bytes = if is_long { PAYLOAD_BYTES_MAX } else { job.payload.len() };
         pending.admits(&job, bytes, waiting.as_ref()).then_some((job, waiting))

@@ -213,7 +213,7 @@ impl Partition {
     /// out one in every microsecond.
     pub fn raise_counters(&mut self, now: Time) {
         self.fence = self.fence.max(now.0);
-        // The first job of a partition is known by this 0.
+        // A sequence of 0 stays, because it identifies the first job of a partition.
         if self.sequence > 0 {
             self.sequence = self.sequence.max(now.0);
         }
@@ -698,7 +698,7 @@ impl Partition {
         cx.put::<Groups>(name, &group);
     }
 
-    /// How many more of its jobs may become ready.
+    /// How many more jobs of a group may become ready.
     fn room_in(&self, group: Group) -> u32 {
         self.settings.running_per_group_max.saturating_sub(group.running + group.ready)
     }
@@ -732,7 +732,7 @@ impl Partition {
             return;
         }
         for ((_, sequence), queued) in cx.scan::<Blocked>(&(name.to_owned(), group.from), count) {
-            // Numbers before it that are missing belong to other groups.
+            // Missing sequence numbers below this one belong to other groups.
             group.from = sequence;
             self.unblock(name, sequence, group, cx);
             group.ready += 1;
@@ -800,7 +800,7 @@ impl Partition {
 }
 
 impl JobView {
-    /// Shortens it for a list.
+    /// Shortens the job for a list.
     fn in_list(mut self) -> Self {
         self.payload.truncate(self.payload.floor_char_boundary(PREVIEW_BYTES_MAX));
         Self { checkpoint: None, ..self }
@@ -1123,7 +1123,7 @@ impl Partition {
         is_shared.then_some(limit.into())
     }
 
-    /// Its row, without the permits of earlier settings.
+    /// The partition's permits, without those of earlier settings.
     fn permits(&self, cx: &Cx<'_>) -> PermitState {
         let mut state = cx.get::<Permits>(&()).unwrap_or_default();
         if state.held.changed_at != self.changed_at {

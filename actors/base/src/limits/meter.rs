@@ -110,7 +110,7 @@ pub struct RateLimitVerdict {
 }
 
 impl Quota {
-    /// Most units that can be there at once.
+    /// Most units that can be available at once.
     pub fn capacity(&self) -> u64 {
         match self.algorithm {
             Algorithm::TokenBucket => self.burst.into(),

@@ -604,7 +604,7 @@ async fn list_limits(cx: &RequestContext) -> Result<LimitList, Problem> {
     for report in tally.reports {
         match limits.get_mut(&report.rule.name) {
             Some(limit) => limit.counts = limit.counts.and(report.counts),
-            // The node has not noticed yet that an operator has deleted it.
+            // The node has not yet noticed that an operator has deleted the rule.
             None if report.source == Source::Operator => {}
             None => {
                 let (name, source) = (report.rule.name.clone(), report.source);

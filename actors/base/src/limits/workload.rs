@@ -71,7 +71,7 @@ impl Workload for LimitsWorkload {
         let new = || (Allowance::new(id, quota, Time(0)), Time(0));
         let (allowance, now) = self.allowances.entry((node, id)).or_insert_with(new);
         let passed = self.passed.entry(id).or_default();
-        // A node knows the time from its first reply on.
+        // A node knows the counter's time from its first reply on.
         if *now > Time(0) {
             let wanted = chance.magnitude(1..=2 * self.quota.capacity());
             let allowed = (0..wanted).filter(|_| allowance.take(*now, 1).is_allowed);

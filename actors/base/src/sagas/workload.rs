@@ -115,7 +115,7 @@ impl Workload for SagasWorkload {
                 taken.extend(claim.handles.iter().cloned());
             }
         }
-        // None is lost: what no saga has claimed is free.
+        // No handle is lost: one that no saga has claimed is free.
         for handle in self.by_saga.values().flat_map(|it| &it.handles) {
             let owner = view.ask_or_refusal(handle, &FindOwner {})?.ok();
             holds(owner.is_some() == taken.contains(handle), || {

@@ -121,7 +121,7 @@ impl FromStr for CalendarTime {
     type Err = NoCalendarTime;
 
     fn from_str(text: &str) -> Result<Self, NoCalendarTime> {
-        // In this order: what reads a local time would pass over an offset.
+        // Tries an instant first: the parser of local times would ignore an offset.
         let Ok(instant) = text.parse::<Timestamp>() else { return text.parse().map(Self::Local) };
         let micros = u64::try_from(instant.as_microsecond()).or(Err(NoCalendarTime))?;
         Ok(Self::Utc(Time(micros)))

@@ -354,7 +354,7 @@ fn run(mut schedule: Schedule, cx: &mut Cx<'_>) {
             _ if !is_missed => (true, timing.next(next)),
             Missed::Once => (true, timing.next_after(now)),
             Missed::All if schedule.made_up < MADE_UP_MAX => (true, timing.next(next)),
-            // One that is due now is not missed.
+            // A run that is due now does not count as missed.
             Missed::Skip | Missed::All => (false, timing.next_after(now - late)),
         };
         schedule.made_up = if is_missed { schedule.made_up + 1 } else { 0 };

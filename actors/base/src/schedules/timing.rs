@@ -68,7 +68,7 @@ impl Timing {
         let except = except.iter().map(|it| it.shown(zone, &own)).collect();
         let timing = Self { start, pattern, last: until.map(shown), except, zone: own };
         let Some(count) = count else { return Ok(timing) };
-        // Where there are fewer, they end by themselves.
+        // A rule with fewer than `count` occurrences needs no upper bound.
         let last = timing.meant(start).nth(count as usize - 1);
         Ok(Self { last, ..timing })
     }

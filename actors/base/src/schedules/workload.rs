@@ -141,7 +141,7 @@ impl Workload for SchedulesWorkload {
             ScheduleCall::Set(number) => {
                 let known = &mut self.schedules[number];
                 known.fate = Fate::of(done);
-                // Some of its runs may have passed before it was there.
+                // Some runs may have been due before the schedule was created.
                 if let Some(first) = done.reply::<ScheduleView>().map(|it| it.upcoming[0].at) {
                     known.runs -= first.since(known.start).as_secs() / MINUTE.as_secs();
                 }

@@ -37,7 +37,7 @@ const RECOUNTED_MAX: usize = 100;
 /// Most conversations that one command notifies of a new name.
 const ANNOUNCED_MAX: usize = 200;
 
-/// Clients then read the conversation again, and the read cache has the old profile for up to a second.
+/// Delay before a new name is announced: clients then reread the conversation, and the read cache lags up to a second.
 const ANNOUNCE_AFTER: Duration = Duration::from_millis(1_500);
 
 /// Most rows of each table that are removed at once for a deleted account.

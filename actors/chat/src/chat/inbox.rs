@@ -170,7 +170,7 @@ impl ChatInbox {
         /// Its position.
         position: ListPosition,
     ) {
-        // Otherwise it has left the list, or an earlier answer with the same position has arrived.
+        // A conversation that is not polled has left the list, or an earlier answer has delivered the same position.
         if cx.get::<Polled>(&conversation).is_some() {
             cx.remove::<Polled>(&conversation);
             cx.put::<Positions>(&conversation, &position);
@@ -239,7 +239,7 @@ impl ChatInbox {
     ) {
         let (user, pair) = (cx.key().0, (blocker, blocked));
         let other = if blocker == user { blocked } else { blocker };
-        // Also when a block ends: older blocks have no row.
+        // Runs when a block ends too: older blocks have no row.
         cx.send_many(self.without_sender(cx), &EndInvitationFrom { user, inviter: other });
         if !is_active {
             cx.remove::<Blocks>(&pair);

@@ -538,7 +538,7 @@ async fn public_channels(
 ) -> Result<PublicChannelsPage, Problem> {
     let Page { items: conversations, next } = cx.ask(&ChannelDirectoryId::ONLY, request).await?;
     let summaries = cx.ask_many(conversations.iter().map(|it| (*it, Summarize {}))).await?;
-    // The last member of one may have left a moment ago.
+    // Skips a channel whose last member has just left.
     let open = conversations.into_iter().zip(summaries).filter_map(|(id, it)| Some((id, it.ok()?)));
     Ok(PublicChannelsPage { items: show(open.collect(), cx).await?, next })
 }

@@ -37,9 +37,9 @@ impl Conversation {
     fn remind(
         &mut self,
         cx: &mut Context,
-        /// The first of them.
+        /// The first message to examine.
         from: Seq,
-        /// The last of them.
+        /// The last message to examine.
         until: Seq,
     ) {
         let behind = Seq(until.0.saturating_add(1));
@@ -258,7 +258,7 @@ pub(super) fn follow_role(
         cx.send(&InboxId(user), &WithdrawGroups { groups: [MESSAGE, MENTION].map(group).into() });
     }
     if has_left || was_invited {
-        // By its key, so that a later invitation is listed again.
+        // Withdraws by key, so that a later invitation is listed again.
         let invitation = Notice { actor: None, ..notice(INVITATION, conversation, Seq(0), user) };
         cx.send(&InboxId(user), &invitation.withdrawn());
     }

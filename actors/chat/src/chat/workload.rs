@@ -165,7 +165,7 @@ impl Workload for ChatWorkload {
                     ((self.calls / 4).to_string(), (drawn == 16).then_some(seq));
                 action = ChatCall::Send(client_id.clone());
                 if to.is_direct() {
-                    // It brings the other user back, unless it is a repeat: a write whose outcome stays unknown.
+                    // A message brings the other user back, unless it is a repeat, so the outcome of this write stays unknown.
                     self.facts.begin((to, Fact::Member(user(1))), 1, u32::MAX);
                 }
                 call(by, to, &Append { client_id, body, mentions, thread, ..Append::default() })

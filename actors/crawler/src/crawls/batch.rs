@@ -64,7 +64,7 @@ pub struct BatchView {
     pub first_pause_ms: u32,
     /// Scheme, host and port of all its pages; at most 300 characters.
     pub origin: String,
-    /// The robots.txt of that, if a fresh one is stored; at most [`ROBOTS_BYTES_MAX`] bytes.
+    /// The robots.txt of `origin`, if a fresh one is stored; at most [`ROBOTS_BYTES_MAX`] bytes.
     pub robots: Option<String>,
     /// At most [`BATCH_PAGES_MAX`].
     pub pages: Vec<BatchPage>,
@@ -73,7 +73,7 @@ pub struct BatchView {
 #[data]
 pub struct BatchPage {
     pub link: Link,
-    /// Those of its last response.
+    /// The validators of the page's last response.
     pub validators: Validators,
     /// Whether pages of its pattern have had nothing new.
     pub is_in_trap: bool,

@@ -39,11 +39,11 @@ pub struct Crawl {
     failed_hosts: u64,
     /// Whether a page was ever stored, be it at a revisit.
     has_stored: bool,
-    /// Hosts that have a turn.
+    /// The number of hosts that have a turn.
     turns: u64,
-    /// The pages of the budget that they have.
+    /// Pages of the budget that are granted to running turns.
     granted: u64,
-    /// The numbers of the first host that waits, and of the next one.
+    /// The keys in [`Waiting`] of the first waiting host, and of the next host to be queued.
     waiting: (u64, u64),
 }
 
@@ -70,7 +70,7 @@ enum HostPhase {
     Idle,
     Waiting,
     Fetching,
-    /// It has a turn, and has got links since that began.
+    /// The host has a turn, and has received links since the turn began.
     FetchingAndWanted,
     /// It is beyond `hosts_max`.
     Refused,
@@ -371,7 +371,7 @@ impl Crawl {
         let CrawlSettings { pages_max, pause_ms, revisit_seconds, priority, .. } = settings;
         while self.turns < TURNS_MAX as u64 && self.waiting.0 < self.waiting.1 {
             let left = u64::from(pages_max) - self.counts.fetched() - self.granted;
-            // Hosts may give some back.
+            // Waits for running turns, which may return unused budget.
             if left == 0 && self.granted > 0 {
                 break;
             }

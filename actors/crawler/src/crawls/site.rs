@@ -403,7 +403,7 @@ impl Site {
             } += 1;
         }
         if entries.is_empty() {
-            // Its crawl is deleted, and its job may have added links since.
+            // The crawl is deleted, and the batch's job may have added links since.
             cx.send(&cx.key(), &DropCrawl(turn.crawl));
         } else {
             totals.queued -= counts.fetched() + counts.skipped;
@@ -534,7 +534,7 @@ fn due(crawl: CrawlId, limit: usize, cx: &Cx<'_>) -> Vec<(Id, Id)> {
     if probe::mutant!(ScanBoundedByClock) {
         return range::<Due>(crawl, (Id::MIN, number(cx.now().0, u64::MAX)), limit, cx);
     }
-    // A range that ended now would be another one in each attempt, and never be loaded.
+    // The range must not end at the current time: it would differ in each attempt, and never be loaded.
     let mut first = range::<Due>(crawl, ALL, limit, cx);
     first.retain(|it| it.0 < number(cx.now().0, u64::MAX));
     first
@@ -556,9 +556,9 @@ tables! {
     3: pub Due "due": (CrawlId, Id) => Id;
     /// The texts for search, or their first parts, by the fingerprint of their address.
     4: pub Texts "texts": (CrawlId, Id) => PageText;
-    /// The first page with each content, by the fingerprint of that.
+    /// The first page with each content, by the fingerprint of the content.
     5: pub Bodies "bodies": (CrawlId, Id) => Id;
-    /// The first page with each vocabulary, by its pattern and the hash of that.
+    /// The first page with each vocabulary, by URL pattern and simhash.
     6: pub Simhashes "simhashes": (CrawlId, Id) => Id;
     /// How the pages of each pattern have turned out.
     7: pub Patterns "patterns": (CrawlId, Id) => PatternCounts;
@@ -584,7 +584,7 @@ pub struct KnownPage {
     canonicity: Canonicity,
     /// Whether it has rows in [`Aliases`].
     is_awaited: bool,
-    /// Requests without a response since the last one with.
+    /// Consecutive requests without a response.
     failures: u8,
     /// How often the time between its revisits has doubled.
     doublings: u8,

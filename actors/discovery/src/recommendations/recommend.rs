@@ -273,7 +273,7 @@ async fn posts(
     let hidden = hidden(&ranked.iter().map(|it| it.item.author).collect(), cx).await?;
     ranked.retain(|it| !hidden.contains(&it.item.author));
 
-    // Mostly the first ones fill the page, and the others are not read.
+    // The first candidates usually fill the page, so the others are not read.
     let (limit, mut items) = (wanted.limit.items(), Vec::new());
     let (first, others) = ranked.split_at(ranked.len().min(limit + limit / 2));
     for some in [first].into_iter().chain(others.chunks(PageLimit::MAX.items())).take(BATCHES_MAX) {

@@ -18,10 +18,10 @@ const REPORTED_GROWTH: f64 = 1.0625;
 pub struct ViewedPost {
     viewers: u32,
     heat: Heat,
-    /// The heat that the charts know.
+    /// The heat last reported to the charts.
     reported: Heat,
     covisits: HottestState,
-    /// While there is one, a wake-up is under way.
+    /// When the counts expire. While this is set, a wake-up is pending.
     expires_at: Option<Time>,
 }
 

@@ -171,7 +171,7 @@ impl Viewer {
 
     #[command(6)]
     fn note_video_view(&mut self, view: NoteVideoView, cx: &mut Context) {
-        // The end of the suspension would count it a second time.
+        // A view during a suspension is not recorded: the end of the suspension would count it a second time.
         if !suspension::is_suspended(cx) {
             cx.append::<VideoViews>(&view);
         }

@@ -31,7 +31,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 struct TagUseCounts {
     /// Acknowledged uses.
     done: u32,
-    /// Those with an unknown outcome included.
+    /// Uses, including those with an unknown outcome.
     tried: u32,
 }
 

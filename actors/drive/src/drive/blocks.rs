@@ -121,7 +121,7 @@ impl Drive {
     #[command(15, frees_space)]
     fn sweep_blocks(&mut self, cx: &mut Context) {
         let due = cx.now().max(self.discarded_until);
-        // A wake-up that an earlier one has overtaken.
+        // Ignores a wake-up that an earlier one has superseded.
         let Some(from) = self.sweeps_at.filter(|it| *it <= due) else { return };
         let mut emptied = Vec::new();
         for (until, hash) in unused(from, LISTED_MAX / 4, cx) {
@@ -182,7 +182,7 @@ impl Drive {
         hashes: Vec<BlockHash>,
     ) -> Result<CheckedBlocks, DriveError> {
         check_batch(hashes.len(), HASHES_MAX)?;
-        // One that could go before the commit is sent again.
+        // A block that could be collected before the commit counts as missing, so the client sends it again.
         let soon = self.discarded_until.max(cx.now() + UNUSED_KEPT / 2);
         let stays = |it: Block| it.references > 0 || it.until > soon;
         let (mut missing, empty) = (hashes, BlockHash::empty());
@@ -258,7 +258,7 @@ impl Drive {
         }
     }
 
-    /// Refers to content no longer.
+    /// Releases one reference to content.
     pub(super) fn release(&mut self, hash: BlockHash, cx: &mut Cx<'_>) {
         let Some(mut block) = cx.get::<Blocks>(&hash) else { return };
         block.references -= 1;
@@ -270,7 +270,7 @@ impl Drive {
     }
 }
 
-/// Refers to content once more, and returns its size.
+/// Adds a reference to content, and returns its size.
 pub(super) fn refer(hash: BlockHash, cx: &mut Cx<'_>) -> Result<u64, DriveError> {
     if hash == BlockHash::empty() {
         return Ok(0);

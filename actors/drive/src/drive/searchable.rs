@@ -96,7 +96,7 @@ impl Drive {
         &mut self,
         cx: &mut Context,
         entry: EntryId,
-        /// The last name in it that is done, at most 255 characters; none to begin with the entry itself.
+        /// The last child name that is relabelled, at most 255 characters; none to begin with the entry itself.
         after: Option<String>,
     ) {
         let nodes = match after {

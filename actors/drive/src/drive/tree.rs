@@ -216,7 +216,7 @@ impl Drive {
     fn close_drive(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        /// Whether this is the final pass, which catches requests that were under way during the first.
         is_last: bool,
     ) {
         let (user, shares) = (cx.key().0, cx.scan_all::<Shares>(LEFT_MAX));

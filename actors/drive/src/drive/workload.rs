@@ -84,7 +84,7 @@ struct SimulatedDevice {
     cursor: Option<ChangeCursor>,
     /// The cursor from before its last acknowledged file or folder: the changes of the drive must go beyond it.
     outdated: Option<ChangeCursor>,
-    /// The first is under way.
+    /// The remaining tasks; the first is in flight.
     tasks: VecDeque<DeviceTask>,
     /// Whether `remote` has been read since the last actions.
     is_fresh: bool,

@@ -87,7 +87,7 @@ pub struct CertifiedChain {
     pub chain: Vec<Vec<u8>>,
     /// PKCS #8, with the chain at most [`CHAIN_BYTES_MAX`].
     pub key: Vec<u8>,
-    /// When the first one expires.
+    /// When the first certificate of the chain expires.
     pub expires_at: Time,
 }
 

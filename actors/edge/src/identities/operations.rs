@@ -84,11 +84,11 @@ async fn log_in_by_identity(
     let start = StartSession { digest: secret.digest(), label: label.unwrap_or_default() };
     let proof = code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
     let session = cx.call(&user, &AdmitSession { start, proof }).await?.session()?;
-    // Only now, because a second factor takes two requests.
+    // The ticket is spent only now, because a second factor takes two requests.
     let IssueTicket { digest, shown } = ticket.issued;
     if let Err(used) = cx.try_call(&shown.identity, &UseTicket { digest, user }).await? {
         cx.try_call(&user, &EndSession { session }).await?.ok();
-        // A code stays spent.
+        // A second-factor code stays spent, so the request is partly done.
         return Err(if code.is_some() { partly_done(used) } else { used.into() });
     }
     let handle = cx.try_ask(&user, &Profile {}).await?.map_err(partly_done)?.handle;
@@ -384,7 +384,7 @@ async fn issue_temporary_password(
         cx.call(&shown.identity, &TradeTicket { used: spend, password }).await?;
     } else {
         cx.call(&shown.identity, &spend).await?;
-        // Its expiry is scheduled before it is valid, so a crash cannot make it permanent.
+        // The password's expiry is scheduled before it is valid, so a crash cannot make it permanent.
         let to = cx.call(&IdentityOwnerId(user), &NoteGeneratedPassword(hash)).await?;
         cx.call(&user, &ReplacePasswordHash { from: from.clone(), to }).await?;
     }

@@ -181,7 +181,7 @@ fn find(name: &String, cx: &Cx<'_>) -> Result<StoredUpstream, UpstreamError> {
 fn note_change(name: &String, cx: &mut Cx<'_>) -> Offset {
     let upstream = cx.get::<Current>(name).map(|it| it.upstream);
     if upstream.iter().flat_map(|it| &it.routes).any(ProxyRoute::is_locked) {
-        // It could serve nothing, and would stay in the list of what has to be issued anew.
+        // A version with locked values could serve nothing, and would stay in the list of secrets to reissue.
         cx.remove::<Previous>(name);
     } else {
         cx.put::<Previous>(name, &PreviousUpstream { upstream });

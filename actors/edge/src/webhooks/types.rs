@@ -165,7 +165,7 @@ pub struct LoadedWebhooks {
 pub struct StoredWebhook {
     pub webhook: Webhook,
     pub secret: WebhookSecret,
-    /// The secret before that, and until when it signs.
+    /// The previous secret, and until when it signs.
     pub previous: Option<(WebhookSecret, Time)>,
 }
 

@@ -32,7 +32,7 @@ impl Model for Log {
     const RETENTION: Duration = EXPIRY_PERIOD;
 
     fn command(&self, chance: &mut Rng) -> Step<Self> {
-        // These are so old that the first expiry removes them.
+        // The ids are so old that the first expiry removes these deliveries.
         let delivery = Id::random(Time(0), chance.below(3));
         let version = self.0.get(&delivery).map_or(1, |it| it.1) - *chance.pick(&[0, 0, 1]);
         let job = WebhookJob { webhook: LOG, delivery, version };

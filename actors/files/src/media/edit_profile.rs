@@ -39,7 +39,7 @@ async fn check_picture(
     current: fn(&UserProfile) -> Option<Id>,
     cx: &RequestContext,
 ) -> Result<(), Problem> {
-    // One that stays may be deleted by now: that is no reason to refuse another name.
+    // An unchanged picture is not checked: it may be deleted by now, which must not block a change of the name.
     if let Some(picture) = picture
         && current(&cx.ask(&user, &ReadProfile {}).await?) != Some(picture)
     {

@@ -187,7 +187,7 @@ impl Library {
     fn delete_all_files(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for uploads that were still under way.
+        /// Whether this is the final pass, which catches uploads that were under way during the first.
         is_last: bool,
     ) {
         let files = cx.scan_all::<Files>(PAGE);

@@ -13,7 +13,7 @@ pub const DAMAGED_MAX: usize = 100;
 #[data]
 #[derive(Copy)]
 pub struct RegisteredStore {
-    /// The one that was noted first.
+    /// The id of the first store that was registered.
     pub store: Id,
 }
 

@@ -240,7 +240,7 @@ impl Storage {
         key: String,
     ) {
         if bucket.is_empty() {
-            // An earlier wake-up has taken its place.
+            // Ignores a wake-up that an earlier one has superseded.
             if self.expires_at.is_none_or(|it| it > cx.now()) {
                 return;
             }
@@ -253,7 +253,7 @@ impl Storage {
             (!rules.is_empty()).then_some((found, row, rules))
         };
         let Some((found, row, rules)) = buckets.into_iter().find_map(with_rules) else {
-            // There were some.
+            // A named bucket means that this pass has found rules, so another pass is scheduled.
             if !bucket.is_empty() {
                 self.expire_at(cx.now() + PERIOD, cx);
             }
@@ -276,7 +276,7 @@ impl Storage {
         cx: &mut Context,
         /// The bucket, at most 63 characters.
         bucket: String,
-        /// The last one of the page before.
+        /// The last version of the previous page.
         mut after: Option<PassedVersion>,
     ) {
         let (mut rows, mut rules) = (Vec::new(), Vec::new());

@@ -26,9 +26,9 @@ pub struct Storage {
     pub(super) used_bytes: u64,
     /// Objects, without earlier versions.
     pub(super) objects: u64,
-    /// Buckets that there were so far.
+    /// The number of buckets ever created.
     pub(super) buckets: u32,
-    /// Access keys that there were so far.
+    /// The number of access keys ever created.
     pub(super) access_keys: u32,
     /// When the last blob lost its last reference.
     pub(super) forgotten_at: Time,
@@ -105,7 +105,7 @@ impl Storage {
         /// Which one.
         blob: BlobId,
     ) {
-        // The command may have taken it after all, although its answer did not arrive.
+        // The command may have referenced the blob after all, although its reply was lost.
         if cx.get::<Blobs>(&blob).is_none() {
             self.forget(blob, cx);
         }
@@ -247,7 +247,7 @@ impl Storage {
     fn close_storage(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        /// Whether this is the final pass, which catches requests that were under way during the first.
         is_last: bool,
     ) {
         self.delete_all_keys(cx);
@@ -385,12 +385,12 @@ impl VersionKey {
         Self { object, complement: !version.0 }
     }
 
-    /// Before every version of an object.
+    /// The key that sorts before every version of an object.
     pub(super) fn first(object: ObjectKey) -> Self {
         Self { object, complement: 0 }
     }
 
-    /// Before the versions of an object that are earlier than this one.
+    /// The key that sorts before the object's versions that are older than `version`.
     pub(super) fn behind(object: ObjectKey, version: Id) -> Self {
         Self { object, complement: (!version.0).saturating_add(1) }
     }
@@ -465,7 +465,7 @@ pub struct Upload {
 #[derive(Copy, Ord, PartialOrd)]
 pub struct PartKey {
     pub upload: UploadId,
-    /// Its place there, from 1.
+    /// The part's number in its upload, from 1.
     pub number: u16,
 }
 
@@ -604,12 +604,12 @@ impl Storage {
         cx.put::<Hashes>(&hash, &id);
         cx.put::<Blobs>(&id, &BlobRow { size, form, hash, references: 1 });
         kind.note(id, cx);
-        // It may have been discarded by a client that had no answer to this command.
+        // A client that got no reply to this command may have discarded the blob.
         cx.remove::<Unreferenced>(&id);
         blob
     }
 
-    /// Refers to a blob once more.
+    /// Adds a reference to a blob.
     fn refer(id: BlobId, cx: &mut Cx<'_>) -> Blob {
         let mut row = cx.get::<Blobs>(&id).expect("hashes name blobs that are there");
         row.references += u64::from(!probe::mutant!(ReferenceUncounted));
@@ -617,7 +617,7 @@ impl Storage {
         find_blob(id, cx)
     }
 
-    /// Refers to content once more.
+    /// Adds a reference to content.
     pub(super) fn share(&mut self, content: Content, cx: &mut Cx<'_>) -> Content {
         match content {
             Content::Inline(id) => {
@@ -633,7 +633,7 @@ impl Storage {
         }
     }
 
-    /// Refers to content no longer.
+    /// Releases one reference to content.
     pub(super) fn release(&mut self, content: Content, cx: &mut Cx<'_>) {
         match content {
             Content::Inline(id) => {

@@ -399,7 +399,7 @@ pub struct ObjectNotes {
 }
 
 impl Condition {
-    /// Whether an object is so.
+    /// Whether an object meets the condition.
     pub(super) fn holds(&self, object: Option<&Object>) -> bool {
         match self {
             Self::Any => true,

@@ -236,7 +236,7 @@ impl Storage {
         }
         let size = kept.iter().map(|(_, part)| part.size).sum();
         let content = if let [(key, part)] = &kept[..] {
-            // One part is a blob like others: the object takes over the reference.
+            // A single part becomes an ordinary blob: the object takes over its reference.
             cx.remove::<Parts>(key);
             Content::Blob(find_blob(part.blob, cx))
         } else {
@@ -509,7 +509,7 @@ impl Upload {
 }
 
 impl PartKey {
-    /// Before all parts of an upload.
+    /// The key that sorts before all parts of an upload.
     pub(super) fn first(upload: UploadId) -> Self {
         Self { upload, number: 0 }
     }

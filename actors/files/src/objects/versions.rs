@@ -818,7 +818,7 @@ impl PageVersions {
                 Some(ResolvedVersion::Earlier { key, .. }) => {
                     VersionKey::behind(object, key.version())
                 }
-                // It was deleted, and its place with it. To repeat a version is better than to leave one out.
+                // The cursor's version was deleted, so its position is unknown. Repeating a version is better than omitting one.
                 None => VersionKey::first(object),
             },
         }

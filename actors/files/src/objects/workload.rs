@@ -61,7 +61,7 @@ enum ObjectAction {
 /// Expected state of a key.
 #[derive(Clone, Debug, Default)]
 struct ObjectModel {
-    /// Changes whose clients have learned nothing yet, or never.
+    /// Whether the key's content is uncertain: a change has an unknown outcome, or changes have overlapped.
     unsettled: bool,
     under_way: u32,
     ended: u64,
@@ -222,7 +222,7 @@ impl Storing {
             }
             return Ok(());
         }
-        // It may have expired, and another one may have begun.
+        // The upload may have expired, and another one may have begun.
         let Some(streaming) = &mut self.upload else { return Ok(()) };
         match action {
             ObjectAction::TakeOver => {

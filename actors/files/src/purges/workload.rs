@@ -27,7 +27,7 @@ impl Workload for Purging {
     }
 
     fn next(&mut self, client: usize, _: &mut Rng) -> Option<Call> {
-        // All of them fit into the list.
+        // Stops ordering purges once they would no longer fit into one list.
         if self.purges.len() == LISTED_MAX {
             return None;
         }

@@ -440,7 +440,7 @@ impl Video {
         let begun = cx.get::<Tasks>(&task).map(|it| it.state);
         match begun {
             Some(TaskState::Enqueued) if attempt.is_none() || attempt > counted => {}
-            // It was made before its turn, together with another rendition.
+            // The output was made ahead of its turn, together with another rendition.
             None if attempt > counted && cx.get::<Waiting>(&task).is_some() => {}
             Some(TaskState::Done | TaskState::Failed)
                 if attempt.is_none() || attempt == counted =>
@@ -568,7 +568,7 @@ impl Video {
             None if waiting.contains(&task) => {
                 TaskView { task, state: TaskState::Waiting, node: None }
             }
-            // Given up with its rendition, or with the video.
+            // The task was given up with its rendition, or with the video.
             None => TaskView { task, state: TaskState::Failed, node: None },
         });
         Ok(TaskList { tasks: tasks.collect() })
@@ -847,7 +847,7 @@ impl Details {
             let state = match self.reason {
                 _ if is_ready => VideoState::Ready,
                 Some(_) => VideoState::Failed,
-                // The rest was not wanted any more.
+                // The remaining tasks were cancelled.
                 None => VideoState::Cancelled,
             };
             self.end(state, cx);

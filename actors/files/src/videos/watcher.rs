@@ -91,7 +91,7 @@ impl Watcher {
     fn forget_positions(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        /// Whether this is the final pass, which catches requests that were under way during the first.
         is_last: bool,
     ) {
         let positions = cx.scan_all::<ByTime>(PAGE);

@@ -90,7 +90,7 @@ impl Transcoding {
     }
 
     fn delete(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
-        // One whose start may still take effect would be there again.
+        // Deletes only videos whose start was acknowledged: a late start would create the video again.
         let is_there = |it: &VideoModel| it.started == Fate::Done && it.deleted.is_none();
         let there = self.videos.iter_mut().filter(|(_, it)| is_there(it));
         let mut there: Vec<_> = there.collect();
@@ -191,7 +191,7 @@ impl Workload for Transcoding {
                 Some(TaskNoted::Taken) => {
                     holds(!was_deleted, || format!("{task:?} counts, and {video} was deleted"))?;
                     self.known(video).counted.insert(task);
-                    // Others follow.
+                    // A counted report may enqueue further tasks.
                     self.promising.clear();
                 }
                 Some(TaskNoted::Obsolete) | None => {}

@@ -236,7 +236,7 @@ impl Shorten {
         if *reuse && code.is_none() {
             let found =
                 cx.ask(&LinkOwnerId(owner), &FindTarget { target: terms.target.clone() }).await?;
-            // It may have been deleted a moment ago.
+            // The link may have been deleted a moment ago.
             if let Some(code) = found.code
                 && let Ok(link) = cx.try_ask(&code, &ReadLink {}).await?
             {

@@ -186,7 +186,7 @@ pub struct LinkList {
     pub next: Option<Id>,
 }
 
-/// The latest link of a user that leads there.
+/// A user's latest link to an address.
 #[data]
 pub struct FoundLink {
     pub code: Option<LinkCode>,

@@ -61,7 +61,7 @@ impl AccountList {
         /// At most 500 characters.
         reason: String,
     ) {
-        // It may come before the two events of a pending account, or between them, when that is listed as active.
+        // The application may arrive before a pending account's two events, or between them, while it is listed as active.
         let standing =
             cx.get::<Listed>(&key(None, user)).map_or(Standing::Pending, |it| it.standing);
         put(&ListedAccount { user, standing, reason: Some(reason) }, cx);

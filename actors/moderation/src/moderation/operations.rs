@@ -295,7 +295,7 @@ async fn list_moderation_log(
         cx.ask(&ModerationId::ONLY, &PageModerationLog { cursor, limit }).await?;
     if let Caller::Account(reader) = *cx.caller() {
         for entry in entries.iter_mut().filter(|it| may_concern(it, reader)) {
-            // It could name the reporter.
+            // The note could name the reporter.
             entry.note.clear();
         }
     }

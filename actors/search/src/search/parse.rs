@@ -266,7 +266,7 @@ fn parts(text: &str) -> Vec<QueryPart<'_>> {
 fn tag(word: &Word) -> Option<Clause> {
     let name: TagName = word.typed.strip_prefix(['#', '＃'])?.parse().ok()?;
     let name = name.to_string();
-    // An index that is not yet rebuilt has only the first.
+    // An index that is not yet rebuilt has only the unfolded form.
     let forms = [Keyword::Tag(&name), Keyword::FoldedTag(&name)];
     let prefixes = forms.iter().map(|it| Matcher::Prefix(it.to_string()));
     Some(if word.is_prefix { Clause(prefixes.collect()) } else { Matcher::any(forms).into() })
@@ -294,9 +294,9 @@ pub(super) struct Filters {
     excluded: Vec<Matcher>,
     since: Option<Time>,
     until: Option<Time>,
-    /// Whether there is one, valid or not.
+    /// Whether the query has a filter, valid or not.
     pub is_given: bool,
-    /// Whether one has an invalid value.
+    /// Whether a filter has an invalid value.
     pub is_invalid: bool,
 }
 

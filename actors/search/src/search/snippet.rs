@@ -45,7 +45,7 @@ pub fn snippet(query: &IndexQuery, text: &str) -> Vec<SnippetPart> {
     let last = (first.saturating_sub(LEAD_CHARS) + SNIPPET_CHARS_MAX).min(offsets.len() - 1);
     let (start, end) = (offsets[last.saturating_sub(SNIPPET_CHARS_MAX)], offsets[last]);
 
-    // It is cut between words, where there are some.
+    // The snippet is cut between words, where the text has any.
     let (head, tail) = marks.first().map_or((start, start), |it| (it.start, it.end.min(end)));
     let start =
         text[start..head].find(' ').filter(|_| start > 0).map_or(start, |it| start + it + 1);

@@ -33,9 +33,9 @@ pub fn workload(chance: &mut Rng, settings: &Settings) -> Box<dyn Workload> {
 /// Accounts that have searched for a text.
 #[derive(Debug, Default)]
 struct SearchersModel {
-    /// With an acknowledged search.
+    /// Accounts with an acknowledged search.
     done: BTreeSet<UserId>,
-    /// Those with an unknown outcome included.
+    /// Accounts with a search, including those with an unknown outcome.
     tried: BTreeSet<UserId>,
 }
 

@@ -73,7 +73,7 @@ pub struct Newest {
 pub struct NewestPosts {
     /// The page begins with the first post older than this one.
     pub before: PostId,
-    /// It is complete down to this one: with `posts`, and with what `sources` have.
+    /// The page is complete back to this post, from `posts` and the posts of `sources`.
     pub since: PostId,
     /// Newest first, one more than wanted at most.
     pub posts: Vec<FeedPost>,
@@ -546,7 +546,7 @@ fn note_arrival(offset: Offset, cx: &mut Context<'_, Feed>) {
 struct FeedWindow {
     /// Posts that are shown, with their authors.
     posts: BTreeMap<PostId, UserId>,
-    /// These are all that were pushed and are as new as this one or newer.
+    /// `posts` has every pushed post that is as new as this one or newer.
     since: PostId,
 }
 
@@ -673,9 +673,9 @@ pub enum Gap {
         /// The time of the request. The answer repeats it, and counts for this follow alone.
         at: Time,
     },
-    /// Those up to this one.
+    /// Bounded: the posts up to and including `post`.
     Until {
-        /// The newest one; [`PostId::MIN`] when there is none.
+        /// The newest post of the gap; [`PostId::MIN`] when there is none.
         post: PostId,
     },
     /// Unbounded: the posts of the author are pulled.
@@ -836,7 +836,7 @@ struct PageReach {
     before: PostId,
     /// The number of posts that fill the page.
     count: usize,
-    /// Its end, as far as is known: it moves up with each post that is found.
+    /// The oldest post of the page, as far as is known. It moves forward with each post that is found.
     since: PostId,
     /// The newest posts known, as many as fill it at most.
     newest: BTreeSet<PostId>,

@@ -25,7 +25,7 @@ const PAGES: u32 = 12;
 pub(super) struct Newcomers {
     author: UserId,
     first: u128,
-    /// Pages of all of them so far.
+    /// The number of pages that all newcomers have read so far.
     pages: u32,
     step: NewcomerStep,
     /// The posts that the current reader has seen.
@@ -119,7 +119,7 @@ impl Newcomers {
             // This page ends at the time of the feed's clock, and the clocks of a simulation jump back.
             self.step = NewcomerStep::Measure;
         } else if newest.ends.len() == newest.sources.authors.len() {
-            // A source that is pulled has no end.
+            // A pulled source has no entry in `ends`.
             self.shown.append(&mut page);
         }
     }

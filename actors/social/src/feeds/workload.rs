@@ -284,7 +284,7 @@ impl Workload for FeedsWorkload {
                 return Some(Call::command(&FollowerId(reader), &Follow { user: author }));
             }
             2..4 => Call::command(&FollowerId(reader), &Unfollow { user: author }),
-            // As pages do.
+            // Reading a page sends this command too.
             4 => Call::command(&FeedId(reader), &MeasureGaps {}),
             5..7 => bar(reader, author, chance),
             7 => {

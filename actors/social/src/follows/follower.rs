@@ -367,7 +367,7 @@ impl Follower {
         /// Which request. Later ones have larger ids.
         request: Id,
     ) {
-        // It was sent before the other side knew of the block.
+        // The request was sent before the other side knew of the block.
         if is_blocked(follower, cx) {
             close(follower, request, FollowDecision::Rejected, cx);
             return;

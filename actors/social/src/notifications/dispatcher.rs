@@ -34,7 +34,7 @@ pub struct Dispatcher {
     /// Rows of [`Deliveries`].
     pub(super) deliveries: u32,
     pub(super) codes: SentCodes,
-    /// Times of its wake-ups, the next one last. Wake-ups are never cancelled, so each is worth remembering.
+    /// Times of the pending wake-ups, the next one last. All are kept, because wake-ups are never cancelled.
     looks: Vec<Time>,
 }
 
@@ -790,7 +790,7 @@ impl Dispatcher {
             if sent.state != DeliveryState::Sent {
                 let job = JobId(id.0);
                 let partition = sent.channel.queue().partition_of(&job.to_bytes());
-                // The queue does not know one that has just been done.
+                // The queue refuses to cancel a job that has just finished.
                 cx.send_or(&partition, &CancelJob { job }, &Look {});
             }
         }

@@ -205,7 +205,7 @@ impl Dispatcher {
         secret: Secret,
     ) -> Result<(), UnsubscribeError> {
         let row = mail_target(target, &secret, cx)?;
-        // It stays, so that a repeat finds it. To get mails again, the user adds it again.
+        // The target stays, so that a repeat finds it. To get mails again, the user adds the address again.
         cx.put::<Targets>(&target, &Target { is_confirmed: false, code: None, ..row });
         Ok(())
     }

@@ -121,7 +121,7 @@ impl Poll {
         /// Posts of the owner, at most [`POSTS_MAX`].
         posts: Vec<PostId>,
     ) {
-        // It was erased with its owner's account.
+        // The poll was erased with its owner's account.
         if self.choices.is_empty() {
             return;
         }

@@ -205,7 +205,7 @@ impl Poll {
             self.is_closed = true;
             self.closes_at = self.closes_at.min(cx.now());
             cx.append::<Changes>(&PollEvent::Closed);
-            // Not when the account of its owner is deleted.
+            // The end is not announced when the poll closes because its owner's account is deleted.
             if *cx.caller() == Caller::Itself {
                 self.announce_end(cx, None);
             }

@@ -69,7 +69,7 @@ impl PollsWorkload {
 
     fn open(&mut self, client: usize, chance: &mut Rng) -> Call {
         let poll = PollId(Id(IDS_FROM + self.polls.len() as u128));
-        // Until it is known to be done.
+        // The outcome is unknown until the reply arrives.
         self.polls.insert(poll, Fate::Unknown);
         self.pending.begin(client, PollClientAction::Opening(poll));
         let wanted = OpenPoll {

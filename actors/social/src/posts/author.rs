@@ -681,7 +681,7 @@ impl Author {
         }
         match self.reach(cx) {
             PostDistribution::Inline => notify(change, cx),
-            // Behind its delivery, which may still be under way.
+            // Goes through the fan-out, after the post's delivery, which may still be under way.
             PostDistribution::Spread | PostDistribution::Pull => cx.send(&FanOutId(author), spread),
         }
     }

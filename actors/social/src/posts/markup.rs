@@ -110,7 +110,7 @@ impl FromStr for TagName {
     type Err = NoTag;
 
     fn from_str(text: &str) -> Result<Self, NoTag> {
-        // Longer ones are not worth the work.
+        // Stops one character past the limit: a longer tag is refused anyway.
         let text: String = text.nfkc().take(TAG_CHARS_MAX + 1).collect();
         let name: String = text.to_lowercase().nfkc().collect();
         let is_valid = name.chars().count() <= TAG_CHARS_MAX

@@ -17,9 +17,9 @@ use crate::posts::types::{AuthorId, PostId, Published};
 /// The first user of this workload.
 const USERS_FROM: u128 = 3_000_000;
 
-/// The workload of posts: these, or their readers.
+/// The workload of posts: either publishing and deletion, or audiences.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    // Drawn first, so that seeds which have it keep their meaning.
+    // Drawn before the choice, so that the seeds which run this workload keep their meaning.
     let publishing = PostsWorkload::new(chance);
     if chance.flips() {
         return Box::new(AudienceWorkload::new(chance));

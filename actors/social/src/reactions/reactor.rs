@@ -67,7 +67,7 @@ impl Reactor {
         cx.put::<GivenLatest>(&(reaction, id), &of);
 
         let add = AddReaction { author: of.author, user: cx.key().0, reaction };
-        // A post that is deleted at the same moment refuses it.
+        // The post refuses the reaction if it is deleted at the same moment.
         cx.send_or(&of.post, &add, &ForgetPost { post: of.post });
         Ok(())
     }

@@ -23,7 +23,7 @@ const USERS_FROM: u128 = 7_000_000;
 /// The author of all posts.
 const AUTHOR: UserId = UserId(Id(USERS_FROM));
 
-/// The workload of reactions: these, or comments.
+/// The workload of reactions: either likes, shares and bookmarks, or comments.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     if chance.flips() {
         return Box::new(CommentsWorkload::new(chance));

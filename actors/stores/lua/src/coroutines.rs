@@ -42,7 +42,7 @@ pub(crate) enum Coroutine {
 pub(crate) struct SavedCoroutine {
     stack: Vec<Value>,
     frames: Vec<CallFrame>,
-    /// They are closed meanwhile, since closures may be called from elsewhere.
+    /// Closed while the coroutine is suspended, since its closures may be called from elsewhere.
     open_upvalues: Vec<(usize, usize)>,
     /// How many results the call of `yield` takes. None: all.
     wanted: Option<usize>,

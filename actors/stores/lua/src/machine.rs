@@ -44,7 +44,7 @@ pub(crate) struct Machine<'a> {
     yields_below: Cell<u64>,
     /// Ends with the registers of the running function, or with the results of a call if their number is open.
     pub(crate) stack: Vec<Value>,
-    /// An error leaves them in place until it is caught, so that its line is known.
+    /// An error leaves the frames in place until it is caught, so that its line is known.
     pub(crate) frames: Vec<CallFrame>,
     pub(crate) tables: Arena<Table>,
     pub(crate) closures: Arena<Closure>,

@@ -24,7 +24,7 @@ pub mod api {
 pub fn service() -> Service {
     let (own, report, only) =
         ("/v2/operator/warehouse", "/v2/operator/reports/{name}", Of::Only("0"));
-    // It sets the account that gets all files.
+    // Needs all rights, because the route sets the account that gets all files.
     let set_up = Route::operation::<SetWarehouse>(Put, own)
         .scope(Permission::ALL.naming(&["owner", "bucket"]));
     let zone = "/v2/operator/warehouse/zone";

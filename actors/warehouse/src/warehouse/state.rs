@@ -90,7 +90,7 @@ impl Warehouse {
         set.check()?;
         set.check_after(self.view.settings.as_ref())?;
 
-        // The sender may have read them before they were moved.
+        // The sender may have read the capture keys before they were moved into the keyring.
         if cx.get::<KeysMoved>(&()).is_some() {
             set.capture_keys.clear();
         }
@@ -151,13 +151,13 @@ impl Warehouse {
     fn note_load(
         &mut self,
         cx: &mut Context,
-        /// When it began, if it has left no batch.
+        /// When the load began, if it has left no batch.
         until: Option<Time>,
         /// Why it has failed, at most [`ERROR_BYTES_MAX`].
         error: Option<String>,
     ) {
         if self.is_seeded && upgrade(cx) {
-            // It publishes the results that an older warehouse has.
+            // Requests an upkeep, which publishes the results that an older warehouse has.
             self.view.upkeeps.wanted += 1;
         }
         self.view.loaded_until = self.view.loaded_until.max(until);
@@ -175,7 +175,7 @@ impl Warehouse {
     fn note_upkeep(
         &mut self,
         cx: &mut Context,
-        /// How many had been requested when it began.
+        /// How many upkeeps had been requested when this one began.
         requests: u64,
         /// How many deleted accounts are in no file any more.
         erased: u64,

@@ -19,7 +19,7 @@ use crate::warehouse::types::{BATCH_BUCKET, LastFile, next_file};
 
 const OWNER: StorageId = StorageId(UserId(Id(63_000_000)));
 
-/// Events from which on a file is full.
+/// The number of events at which a file is full.
 const FILE_EVENTS: usize = 4;
 
 /// Clients that load. One more sends.

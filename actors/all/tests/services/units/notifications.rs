@@ -355,7 +355,7 @@ mod item {
         for (users, hidden, expected) in cases {
             let left = group(users).without_actor(UserId(Id(hidden)));
             assert_eq!(left.as_ref().map(shown), expected, "{users:?} without {hidden}");
-            // A later withdrawal finds it already removed.
+            // A later withdrawal finds the notice already removed.
             let late = left.clone().and_then(|it| it.without(&comment(1, hidden).withdrawn(), 1));
             assert_eq!(late, left, "{users:?} without {hidden}, late");
         }

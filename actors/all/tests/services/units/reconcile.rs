@@ -193,7 +193,7 @@ fn a_folder_takes_its_items_out_of_a_shared_one() {
         // The other folder is left behind, or each side has moved a folder into the other one.
         "d#1 d/e#2 d/e/a=1#3 d/e/f#4 | d#1 d/e#2 d/e/f#4 d/e/f/a=1#3 | d#1 d/f#4 e#2 e/a=2#3 | d#1 d/f#4 e#2 e/a=2#3",
         "d#1 d/e#2 d/e/f#3 d/g#4 | d#1 e#2 e/f#3 e/f/g#4 | d#1 d/e#2 d/g#4 d/g/f#3 | d#1 e#2 e/f#3 e/f/g#4",
-        // Its destination has been moved into the shared one.
+        // The destination of the move has been moved into the shared folder.
         "d#1 d/e#2 f#3 | d#1 f#3 f/e#2 | d#1 d/e#2 d/e/f#3 | d#1 d/e#2 d/e/f#3",
         // Other moves still count: within that folder, elsewhere, and of what was never in the shared one.
         "d#1 d/e#2 d/e/a=1#3 | d#1 e#2 e/a=2#3 | d#1 d/e#2 d/e/b=1#3 | d#1 e#2 e/b=2#3",
@@ -208,7 +208,7 @@ fn shared_folders_may_be_new_nested_or_moved() {
     let rows = [
         "p#2 p/a=1#3 | p#2 p/b=1#3 | d#1 d/p#2 d/p/a=1#3 | d#1 d/p#2 d/p/b=1#3",
         "d#1 d/e#2 d/e/a=1#3 | e#2 e/d#1 e/d/a=1#3 | d#1 d/e#2 d/e/a=1#3 | e#2 e/d#1 e/d/a=1#3",
-        // Of two sides that take a file out of different ones, that with an edit counts.
+        // If the sides take a file out of different shared folders, the side with an edit wins.
         "d#1 d/e#+2 d/e/a=1#3 | d#1 d/a=2#3 d/e#2 | d#1 e#+2 e/a=1#3 | d#1 d/a=2#3 e#2",
         "d#1 d/e#+2 d/e/a=1#3 | d#1 d/a=1#3 d/e#2 | d#1 e#+2 e/a=2#3 | d#1 e#2 e/a=2#3",
         "d#1 d/a=1#3 e#+2 | d#1 d/b=2#3 e#2 | d#1 e#+2 e/a=1#3 | d#1 d/b=2#3 e#2",

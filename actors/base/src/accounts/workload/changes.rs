@@ -106,7 +106,7 @@ impl Workload for HandleChangesWorkload {
         }
         let user = *chance.pick(&self.opened);
         if chance.hits(CLOSED) {
-            // Two at once: the later one is refused, and says nothing about the first.
+            // Of two concurrent deletions the later one is refused, which says nothing about the first.
             self.closed.insert(user, Fate::Unknown);
             self.pending.begin(client, HandleCall::Close(user));
             return Some(Call::command(&user, &Close { password_hash: password_hash() }));

@@ -230,7 +230,7 @@ impl Base {
             else {
                 continue;
             };
-            // It may have been taken out of a shared folder since, and must not be moved back. Both are kept.
+            // The item may have been taken out of a shared folder since, and must not be moved back. Both are kept.
             let is_above = |id| above(key).any(|it| remote.get(it).is_some_and(|it| it.id == id));
             let mut folders = above(at).filter_map(|it| Some(old.get(it)?.ids[Side::Remote]));
             if folders.any(|id| shared.contains(&id) && !is_above(id)) {
@@ -321,7 +321,7 @@ impl Attributes {
         Self { mode: item.mode, modified_at: item.content.map(|_| item.modified_at) }
     }
 
-    /// Those of a file that is copied to a side.
+    /// The attributes of a file that is copied to a side.
     pub(super) fn written(side: Side, items: [Option<&Item>; 2], seen: [Self; 2]) -> Self {
         let source = Self::of(items[side.other()].expect("a copy has a source"));
         let mode = match (items, seen[Side::Local].mode) {

@@ -79,7 +79,7 @@ impl Base {
                 actions.push(action);
             }
         }
-        // They are planned with all other deletions, so that a device can count them together.
+        // These deletions are planned with all others, so that a device can count them together.
         for key in
             deleted.iter().filter(|it| !covers(&deleted, split(it).0) && !excluded.covers(it))
         {
@@ -281,11 +281,11 @@ pub(super) struct Moves<'a> {
 enum MovePass {
     /// A folder enters or leaves a shared one only after the items that do not go with it have moved.
     Ordered,
-    /// Those items wait for that folder in turn, so it goes first.
+    /// Those items in turn wait for the folder, so the folder moves first.
     Unordered,
     /// Each side has moved a folder into the other one. The device's moves are undone, except those out of shared folders.
     Undo,
-    /// Those are undone too, since the drive has moved their destination into the shared folder.
+    /// Moves out of shared folders are undone too, since the drive has moved their destination into the shared folder.
     UndoAll,
 }
 

@@ -7,7 +7,7 @@ use crate::drive::path::DrivePath;
 use crate::drive::reconcile::trees::{Item, key, take};
 use crate::drive::workload::{SharedDriveModel, SimulatedDevice};
 
-/// Few, so that devices collide.
+/// Few names, so that devices collide.
 const NAMES: [&str; 4] = ["a", "A", "b", "c.txt"];
 
 /// Prefix of the folders of customers. Users only swap those, and add files to them.

@@ -168,7 +168,7 @@ impl Signal {
 /// The signals of a batch: an item of the stream that nodes with blocked calls follow, and the command that appends it.
 #[data]
 pub struct Ready {
-    /// [`Batch::sender`], which has them from its reply already.
+    /// [`Batch::sender`], which already has these signals from its reply.
     pub sender: u64,
     /// At most [`SIGNALS_MAX`](crate::stores::api::SIGNALS_MAX).
     pub signals: Vec<Signal>,

@@ -24,7 +24,7 @@ use crate::stores::types::KeyError;
 const STORE: PartitionId =
     PartitionId { is_volatile: false, store: Id(55_000_000), number: 0, count: 4 };
 
-/// Sets a register if it has a value. Replies its count, negative if it has not.
+/// Sets a register if it has the expected value. Replies its count, negative if the value differs.
 const SWAP: &str = "if (redis.call('get', KEYS[1]) or '0') ~= ARGV[1] then return -1 - (redis.call('get', KEYS[2]) or 0) end
 redis.call('set', KEYS[1], ARGV[2]) return redis.call('incr', KEYS[2])";
 
@@ -65,7 +65,7 @@ struct RegisterModel {
 
 #[derive(Debug)]
 enum StoreAction {
-    /// On which register, the count that was known before, and what.
+    /// The register, the count that was known before the call, and the kind of access.
     Register(usize, i64, RegisterAccess),
     Lock,
     Deposit,

@@ -25,7 +25,7 @@ struct CombineOptions {
     limit: usize,
 }
 
-/// All these commands. Their names say the type, the operation, and what becomes of the result.
+/// Runs any of these commands. The name gives the type, the operation, and what is done with the result.
 pub(super) fn combine(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let (is_sorted, is_counted) = (args.name.starts_with('z'), args.name.ends_with("card"));
     let target = args.name.ends_with("store").then(|| args.take()).transpose()?;

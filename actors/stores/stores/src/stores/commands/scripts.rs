@@ -136,7 +136,7 @@ fn run(
     let write_error = outer.write_error.or((is_read_only || has("no-writes")).then_some(READ_ONLY));
     tx.session = CallSession { write_error, is_script: true, is_retry: false, ..outer };
     let run = Run { program, function, keys, arguments, seed: tx.random() };
-    // Its calls spend from the same steps meanwhile, so it may take twice the time before that is noticed.
+    // The script's calls spend from the same steps meanwhile, so it may take twice the time before it is stopped.
     let (given, mut left) = (tx.steps, tx.steps);
     let result = lua::run(run, &mut left, tx);
     tx.spend(given - left);

@@ -21,7 +21,7 @@ use crate::stores::types::{BatchError, DATABASES, Limit, REPLY_BYTES_MAX, WATCHE
 /// Most bytes of the outcomes of a command, and those above which no further unit begins.
 const REPLY_BYTES: (usize, usize) = (61_000, 40_000);
 
-/// Those two limits for a query.
+/// The same two limits as [`REPLY_BYTES`], for a query.
 const ANSWER_BYTES: (usize, usize) = (LONG_ANSWER_BYTES_MAX, 250_000);
 
 /// Most bytes and steps of a reply that shares its outcome. Slow and failed calls have their own, for the statistics.
@@ -171,7 +171,7 @@ impl Tx<'_> {
             self.prefetch_keys(unit, calls);
         }
         let mut calls = loaded.as_deref().unwrap_or(inline);
-        // It would evict all keys, and then itself.
+        // A call larger than the budget would evict all keys, and then its own.
         self.is_full |= calls.len() as u64 > self.budget_bytes();
         self.session.client = Unit::split_client(&mut calls).unwrap_or(0);
         if let Mode::Transaction { watches } = unit.mode {
