@@ -62,7 +62,7 @@ pub struct Archive {
     /// Identities derived from the cluster's secrets.
     derived: Vec<Arc<Identities>>,
     writer: Arc<ArchiveWriter>,
-    /// By the hashes of chunks, which several chains share.
+    /// Cache of the blob rows by chunk hash, because several chains share a chunk.
     blob_rows: Arc<Shared<BTreeMap<String, BlobRows>>>,
 }
 
@@ -151,7 +151,7 @@ impl Archive {
         self.below(if labels.is_empty() { String::new() } else { format!("{ENCRYPTED}/{id}/") })
     }
 
-    /// Such an archive for each set of recipients that the target has had, and one for none.
+    /// One archive for each set of recipients that the target has had, and the unencrypted one.
     pub(crate) async fn for_all_recipients(&self) -> Result<Vec<Self>, Problem> {
         let ids = self.names(ENCRYPTED).await?;
         let prefixes = ids.iter().map(|id| format!("{ENCRYPTED}/{id}/")).chain([String::new()]);
@@ -392,7 +392,7 @@ fn records(mut chunk: Bytes) -> Option<Vec<Record>> {
     Some(records)
 }
 
-/// The bytes of a blob, and then what `end` makes of their checksum.
+/// Streams a blob, followed by the result of calling `end` with its checksum.
 fn hashed(
     name: BlobName,
     bytes: ByteStream,
@@ -480,7 +480,7 @@ impl Archive {
                 noted => Some(noted.map_err(|it| self.failed(it))?),
             };
         }
-        // This file is the oldest, so a clean-up job removes it first.
+        // The owner file is the oldest, so a clean-up job removes it first.
         if owner.is_none() && self.may_reclaim(cluster, &names).await? {
             tracing::error!(place = target, "cluster-id was damaged or missing; writing it again");
             let put = self.root.objects().put(&path, cluster.to_string().into()).await;
@@ -504,7 +504,7 @@ impl Archive {
         Ok(())
     }
 
-    /// Whether its newest backup is of a cluster, or it has only the remains of backups, which no restore can use.
+    /// Whether the newest backup belongs to this cluster, or the target has only remains of backups, which no restore can use.
     async fn may_reclaim(&self, cluster: Id, names: &BTreeSet<String>) -> Result<bool, Problem> {
         let Some((from, untils)) = chains(&self.newest_chain().await?).pop_last() else {
             let own = [BLOBS, CHUNKS, CLUSTER_ID, ENCRYPTED, ENDS, MANIFESTS, VERIFIED];
@@ -535,7 +535,7 @@ impl Archive {
         Ok((hash.to_string(), written))
     }
 
-    /// Takes over a blob if a sound copy exists, and returns whether it is.
+    /// Reuses a stored blob if a sound copy exists. Returns whether one does.
     pub(crate) async fn reuse_blob(&self, name: BlobName) -> Result<bool, Problem> {
         let is_noted = self.writer.noted.with(|it| it.contains_key(&BackupObject::Blob(name)));
         Ok(is_noted || unless_damaged(self.read_back(name).await)?.is_some())
@@ -595,7 +595,7 @@ impl Archive {
         Ok(objects)
     }
 
-    /// The last moment that was written of each chain, by its first one.
+    /// The last written moment of each chain, keyed by the chain's first moment.
     pub(crate) async fn ends(&self) -> Result<BTreeMap<Time, Time>, Problem> {
         let ends = unless_damaged(self.json::<Vec<(Time, Time)>>(&ENDS.into()).await)?;
         Ok(ends.into_iter().flat_map(|(ends, _)| ends).collect())

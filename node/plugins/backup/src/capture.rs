@@ -42,7 +42,7 @@ use crate::rows::{blob_of, is_reply};
 /// Interval at which the logs are copied during a long backup, so that replicas need not keep much of them.
 const LOG_PERIOD: Duration = Duration::from_secs(5);
 
-/// Most blobs that may be unreadable. More are no losses, but an outage.
+/// Most blobs that may be unreadable. More indicate an outage, not data loss.
 const MISSING_MAX: usize = 1_000;
 
 pub(crate) struct CaptureContext<'a> {
@@ -61,11 +61,11 @@ pub(crate) struct ReadThrottle {
     next: Shared<Instant>,
 }
 
-/// A manifest in the making.
+/// A backup in progress, with its unfinished manifest.
 pub(crate) struct BackupCapture<'a> {
     cx: &'a CaptureContext<'a>,
     manifest: Manifest,
-    /// Named by its rows, and perhaps not in the archive.
+    /// Blobs that the copied rows reference, and that the archive may lack.
     blobs: BTreeSet<BlobName>,
     cut_at: Instant,
 }
@@ -307,7 +307,7 @@ impl ReadThrottle {
         Self { bytes_per_second, next: Shared::new(Instant::now()) }
     }
 
-    /// Waits until the bytes before these have had their time.
+    /// Waits until the rate limit allows the bytes that were read before these.
     pub(crate) fn wait(&self, bytes: u64) -> impl Future<Output = ()> + use<> {
         let takes = Duration::from_micros(bytes * 1_000_000 / self.bytes_per_second);
         sleep_until(self.next.with(|next| {
@@ -443,7 +443,7 @@ impl BackupExtras {
         all
     }
 
-    /// Writes them, and returns the names of their chunks.
+    /// Writes the extras, and returns the names of their chunks.
     pub(crate) async fn store(&self, archive: &Archive) -> Result<Vec<String>, Problem> {
         let (mut chunker, mut names) = (Chunker::default(), Vec::new());
         for piece in serde_json::to_vec(self).expect("they are texts").chunks(ROW_BYTES_MAX) {

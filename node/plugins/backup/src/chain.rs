@@ -33,10 +33,10 @@ pub(crate) struct Increment {
 pub(crate) struct Chain {
     /// The last undamaged manifest.
     pub(crate) last: Option<Manifest>,
-    /// A chain with any is not continued.
+    /// Damaged objects. A chain that has any is not continued.
     pub(crate) damaged: BTreeSet<BackupObject>,
     folders: BTreeMap<String, ChainListing>,
-    /// A few of its first chunks, which a clean-up by age removes before the others.
+    /// A few of the chain's first chunks, which a clean-up by age removes before the others.
     oldest: Vec<BackupObject>,
 }
 
@@ -50,12 +50,12 @@ struct ChainListing {
 
 struct ChainEntry {
     stamp: Option<ObjectStamp>,
-    /// Whether the listing under way has yet to show it.
+    /// Whether the current listing has not returned this object yet.
     is_awaited: bool,
 }
 
 impl Chain {
-    /// Reads the newest chain of an archive, unless this is it.
+    /// Loads the newest chain of an archive, unless that chain is already loaded.
     pub(crate) async fn refresh(&mut self, archive: &Archive) -> Result<(), Problem> {
         let listed = archive.newest_chain().await?;
         let Some((from, untils)) = chains(&listed).pop_last() else { return Ok(()) };
@@ -103,7 +103,7 @@ impl Chain {
         self.check(archive, usize::MAX).await
     }
 
-    /// Takes the listings of chunks and of blobs this many objects further. Missing objects show at its end.
+    /// Advances the listings of chunks and of blobs by `count` objects. Missing objects are detected when a listing ends.
     pub(crate) async fn check(&mut self, archive: &Archive, count: usize) -> Result<(), Problem> {
         let (archive, mut suspects) = (archive.for_recipients(self.recipients()), Vec::new());
         for (name, folder) in &mut self.folders {
@@ -118,7 +118,7 @@ impl Chain {
         self.confirm(&archive, suspects).await
     }
 
-    /// Reads those of the suspects that belong to the chain.
+    /// Reads the suspect objects that belong to the chain, to confirm their damage.
     pub(crate) async fn confirm(
         &mut self,
         archive: &Archive,

@@ -91,7 +91,7 @@ pub(crate) enum BackupTrigger {
 #[derive(Default)]
 pub(crate) struct TargetCache {
     chain: Chain,
-    /// The oldest moment of the target, and when retention has left it so.
+    /// The oldest restorable moment of the target, and when the retention pass that found it ran.
     oldest: Option<(Time, Instant)>,
 }
 
@@ -169,7 +169,7 @@ impl BackupJob<'_> {
         self.client.context().try_call(&MetaKey, &lease).await.map_err(unavailable)
     }
 
-    /// Also returns why expired backups were not removed. The new one counts all the same.
+    /// Also returns the error of retention, if any, which does not invalidate the new backup.
     async fn work(
         &self,
         cluster: Id,

@@ -34,7 +34,7 @@ pub(crate) struct Manifest {
     pub(crate) splits: Vec<ShardId>,
     /// Accounts and ids of blobs that could not be read. The next backup tries them again.
     pub(crate) missing: Vec<(Id, Id)>,
-    /// How many of those the blob store does not have at all.
+    /// Number of `missing` blobs that the blob store does not have at all.
     pub(crate) lost: usize,
     /// Bytes of the snapshots of its chain, and of its log so far.
     pub(crate) snapshot_bytes: u64,

@@ -45,7 +45,7 @@ const SCHEDULES: &str = "backup.schedule";
 /// RPC service that returns the [`NodeFindings`] of a node.
 const FINDINGS: &str = "backup.findings";
 
-/// Interval at which those are gathered while a console is open.
+/// Interval at which the findings of all nodes are gathered while a console is open.
 const GATHER_PERIOD: Duration = Duration::from_secs(5);
 
 /// Pause after a scheduled verification that could not read the target.
@@ -84,16 +84,16 @@ struct BackupServiceState {
     /// Damage that scheduled verification has found, until a backup has dealt with it.
     suspects: Option<Damage>,
     verified: Option<Time>,
-    /// From the nodes that are up, in their order.
+    /// The findings of the nodes that are up, in node order.
     gathered: Vec<NodeFindings>,
 }
 
 /// One node's view of the health of backups.
 #[data]
 struct NodeFindings {
-    /// The interval of its schedule.
+    /// The interval of the node's backup schedule.
     every_seconds: Option<u32>,
-    /// When the target of that was last verified.
+    /// When the target of the schedule was last verified.
     verified: Option<Time>,
     warnings: Vec<BackupWarning>,
     /// The node's last manual backup.

@@ -542,7 +542,7 @@ impl LaterDeletions {
         Ok(Self::default())
     }
 
-    /// Lists them in the log.
+    /// Logs the deletions.
     pub(crate) fn log(&self) {
         let fate = if self.are_repeated {
             "restore_deletion_repeated: this was deleted after the restored moment, and is deleted again; --undo-deletions would bring it back"
@@ -567,7 +567,7 @@ impl LaterDeletions {
         self.are_repeated && access_key_of(write).is_some_and(|it| self.deleted.contains_key(&it))
     }
 
-    /// Deletes the others in the new cluster, unless they are to come back. A repeat changes nothing.
+    /// Repeats the remaining deletions in the new cluster, unless they are to be undone. Idempotent.
     pub(crate) async fn repeat(&self, client: &Client) -> Result<(), Problem> {
         let cx = client.context();
         let send = async |deleted: AccountOrKey| {
@@ -659,7 +659,7 @@ pub struct RestorePoint {
     pub at: Time,
     /// Reads the chunks and blobs of the chain.
     pub archive: Archive,
-    /// The first one that reaches the moment.
+    /// The first manifest that covers the moment.
     pub(crate) manifest: Manifest,
     /// The chunks of each shard, in order.
     pub(crate) shards: Vec<Vec<String>>,

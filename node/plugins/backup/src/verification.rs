@@ -18,7 +18,7 @@ pub(crate) type Damage = BTreeMap<String, BackupObject>;
 /// The result of a verification.
 #[derive(Default)]
 pub(crate) struct Verification {
-    /// The chains by their first moment, each with the last one up to which it is sound.
+    /// The last sound moment of each chain, keyed by the chain's first moment.
     pub(crate) sound_until: BTreeMap<Time, Option<Time>>,
     pub(crate) damage: Damage,
 }
@@ -170,7 +170,7 @@ pub(crate) struct BackupWarning {
 #[data]
 pub(crate) struct ManualBackup {
     pub(crate) at: Time,
-    /// The failure in sentences; none for a start.
+    /// The error message; none for a start.
     pub(crate) failure: Option<String>,
 }
 

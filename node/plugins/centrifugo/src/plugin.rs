@@ -76,13 +76,13 @@ impl Part for Centrifugo {
 
 // The transports and the server API in the `OpenAPI` document. Centrifugo's own documentation has their messages.
 
-/// The service among whose routes they are listed.
+/// The service under which these routes are listed.
 const TAG: &str = "realtime";
 
 const JSON: &str = "application/json";
 const PROTOBUF: &str = "application/octet-stream";
 
-/// Adds them to the document.
+/// Adds the transports and the server API to the document.
 fn describe(description: &mut Description) {
     transports(description);
     let text = "Calls a method of Centrifugo's server API, for channels in namespaces.\n\n\

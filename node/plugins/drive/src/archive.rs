@@ -437,7 +437,7 @@ pub(crate) struct ZipMember {
     pub(crate) modified_at: Time,
     /// Unix permission bits.
     pub(crate) mode: u32,
-    /// The CRC-32 of its content; 0 until that is written.
+    /// The CRC-32 of the content; 0 until the content is written.
     pub(crate) crc: u32,
 }
 
@@ -530,7 +530,7 @@ impl CentralDirectory {
         if short(self.count) == u16::MAX || is_wide(at) {
             let count = self.count as u64;
             bytes.put_slice(b"PK\x06\x06");
-            // So many bytes of this record follow.
+            // The length of the rest of this record, in bytes.
             bytes.put_u64_le(44);
             bytes.put_u16_le(MADE_BY);
             bytes.put_u16_le(VERSION_ZIP64);

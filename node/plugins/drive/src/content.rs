@@ -100,7 +100,7 @@ pub(crate) async fn download(
     session.download(&entry, &request.head.headers).await
 }
 
-/// Lets a request in, and finds the file that its `share`, `path` and `revision` name.
+/// Admits a request, and finds the file that its `share`, `path` and `revision` name.
 pub(crate) async fn find_file(
     stores: &DriveState,
     request: &AdapterRequest,
@@ -316,7 +316,7 @@ impl DriveSession {
         Ok((content, stored.iter().map(|it| it.1).sum()))
     }
 
-    /// Stores the blocks that the drive lacks, and returns the hash and the size of each of all.
+    /// Stores the blocks that the drive lacks, and returns the hash and size of every block.
     pub(crate) async fn store(&self, blocks: Vec<Bytes>) -> Result<Vec<(BlockHash, u64)>, Problem> {
         let all: Vec<_> = blocks.iter().map(|it| (BlockHash::of(it), it.len() as u64)).collect();
         let hashes: Vec<_> = all.iter().map(|it| it.0).collect();
@@ -329,7 +329,7 @@ impl DriveSession {
             return Ok(all);
         }
 
-        // Blobs of which the storage never learns are left to its daily check.
+        // Blobs that are never registered with the storage are removed by its daily check.
         let Err(refusal) =
             self.pass.run_anew(async |cx| hold_blocks(self.drive, &packs, &cx).await).await?
         else {

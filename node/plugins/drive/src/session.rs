@@ -53,7 +53,7 @@ pub(crate) struct ThumbnailResources {
     pub(crate) turns: Arc<Semaphore>,
 }
 
-/// A request that was let in. Each of its steps passes the access rule again, and has a deadline of its own.
+/// An admitted request. Each of its steps checks access again, and has a deadline of its own.
 pub(crate) struct DriveSession {
     login: DriveCredentials,
     pub(crate) pass: Pass,
@@ -64,7 +64,7 @@ pub(crate) struct DriveSession {
 }
 
 impl DriveSession {
-    /// Lets in a request with a token or an access key, or with neither.
+    /// Admits a request with a token or an access key, or with neither.
     pub(crate) async fn enter(
         stores: &DriveState,
         request: &AdapterRequest,
@@ -75,7 +75,7 @@ impl DriveSession {
         Self::open(stores, login, pass, share).await
     }
 
-    /// Lets in a request that needs an account, and only then reads its parameters, among them `share`.
+    /// Admits a request that needs an account, and only then reads its parameters, among them `share`.
     pub(crate) async fn enter_account(
         stores: &DriveState,
         request: &AdapterRequest,
@@ -161,7 +161,7 @@ pub(crate) fn json(reply: &impl Serialize) -> Response {
 pub(crate) struct DriveQuery(BTreeMap<String, String>);
 
 impl DriveQuery {
-    /// Reads them, and refuses any but those with these names.
+    /// Parses the parameters, and refuses any that are not among the given names.
     pub(crate) fn of(request: &AdapterRequest, names: &[&str]) -> Result<Self, Problem> {
         Self::parse(request.head.uri.query().unwrap_or_default(), names)
     }

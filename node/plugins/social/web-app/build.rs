@@ -44,7 +44,7 @@ fn main() {
         if is_packed || name.starts_with('.') {
             continue;
         }
-        // Found again when the checkout has moved.
+        // The path is built at compile time, so that it stays valid when the checkout moves.
         let bytes = |end: &str| {
             let path = format!("/{}{end}", file.display());
             let at = format!("include_bytes!(concat!({root}, {path:?}))");

@@ -26,7 +26,7 @@ pub(crate) const FORM: ScopeForm = ScopeForm {
     signs: true,
 };
 
-/// Calls that change nothing begin so.
+/// Name prefixes of the read-only calls.
 const READS: [&str; 2] = ["Get", "List"];
 
 /// Finds the keys that sign requests.

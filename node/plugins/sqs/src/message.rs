@@ -54,7 +54,7 @@ pub(crate) struct Attribute {
     /// Reserved in SQS. Some clients send it empty, and nothing else is read as this type.
     #[serde(default, rename = "StringListValues", skip_serializing)]
     _string_list: Option<[(); 0]>,
-    /// Likewise.
+    /// Reserved in SQS, as the list of strings is.
     #[serde(default, rename = "BinaryListValues", skip_serializing)]
     _binary_list: Option<[(); 0]>,
 }

@@ -183,7 +183,7 @@ impl Page {
     }
 }
 
-/// All queues of the caller whose names begin so, in the order of their names.
+/// All queues of the caller with a name prefix, in the order of their names.
 pub(crate) async fn own(prefix: &str, cx: &RequestContext) -> Result<Vec<QueueId>, Problem> {
     let (owner, mut queues, mut cursor) = (QueueOwnerId(cx.account()?), Vec::new(), None);
     loop {
@@ -292,7 +292,7 @@ impl SqsCall for StartMessageMoveTask {
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct ListMessageMoveTasks {
     source_arn: String,
-    /// There is never more than one.
+    /// Ignored: a queue has at most one move task.
     #[serde(default, rename = "MaxResults")]
     _max_results: IgnoredAny,
 }
@@ -546,7 +546,7 @@ impl QueueAttributes {
                 let policy: Value = serde_json::from_str(value).unwrap_or_default();
                 only(name, policy["redrivePermission"].as_str().unwrap_or(value), "allowAll")?;
             }
-            // It has no effect without a key.
+            // The attribute has no effect without an encryption key.
             KEY_REUSE => number(name, value, 60..=86_400).map(drop)?,
             FIFO | CONTENT_DEDUPLICATION | DEDUPLICATION_SCOPE | THROUGHPUT => {
                 let detail =

@@ -146,7 +146,7 @@ async fn with_payload(
     Ok(Some(TakenJob { payload, ..job }))
 }
 
-/// Whether an attribute is one of those that `wanted` names: all, those that begin so, or one.
+/// Whether `wanted` selects an attribute: as one of all, by a prefix, or by its name.
 fn fits(name: &str, wanted: &str) -> bool {
     match wanted.strip_suffix(".*") {
         Some(prefix) => name.starts_with(prefix),

@@ -48,7 +48,7 @@ pub(crate) struct RedisConnection {
     pub(crate) visitor: Visitor,
     pub(crate) opened_at: Instant,
     pub(crate) listed: Arc<tasks::Shared<ClientListing>>,
-    /// Says when the node stops.
+    /// The connection's registration with the gateway, which signals when the node stops.
     pub(crate) held: Arc<gateway::connections::Connection>,
     pub(crate) grant: Option<StoreGrant>,
     pub(crate) protocol: Protocol,
@@ -213,7 +213,7 @@ impl RedisConnection {
         if self.transaction.is_some() && !UNQUEUED.contains(&name) {
             return self.enqueue(command, &words);
         }
-        // It comes before each cached read of a pipeline, so it does not wait for earlier calls.
+        // `CLIENT CACHING` precedes each cached read of a pipeline, so it does not wait for earlier calls.
         if name == "client" && words[1].eq_ignore_ascii_case(b"caching") {
             self.observe(command, &words);
             return Box::pin(self.run_tracking(&words)).await.map(|it| self.reply(&it));

@@ -64,7 +64,7 @@ struct PubSubHub {
     backend: Arc<StoreBackend>,
     partition: PartitionId,
     subscribers: BTreeMap<Topic, BTreeMap<u64, Inbox>>,
-    /// Topics whose recorded number may be wrong.
+    /// Topics whose recorded subscriber count may be wrong.
     unrecorded: BTreeSet<Topic>,
     /// The lease, once it has begun.
     listener: Option<Id>,
@@ -311,7 +311,7 @@ pub(crate) struct PubSubClient {
     topics: [BTreeSet<Topic>; 2],
     pattern_count: usize,
     unconfirmed: VecDeque<PendingSubscribe>,
-    /// Counts their topics and calls, until all are confirmed.
+    /// Number of topics and calls in `unconfirmed`, reset when all are confirmed.
     unconfirmed_count: usize,
     pub(crate) sender: Inbox,
     pub(crate) inbox: mpsc::UnboundedReceiver<SubscriberPush>,

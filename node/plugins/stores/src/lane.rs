@@ -58,7 +58,7 @@ pub(crate) enum LaneRequest {
 pub(crate) struct LaneJob {
     works: VecDeque<PendingUnit>,
     outcomes: Outcomes,
-    /// Their size in bytes. The memory budget counts them only once the connection has them.
+    /// Size of the outcomes in bytes. The memory budget counts them only once the connection has them.
     held_bytes: usize,
     deadline: Instant,
     reply: oneshot::Sender<Outcomes>,
@@ -80,9 +80,9 @@ struct PartitionLane {
     waiters: BlockedCalls,
     signals: Option<mpsc::Receiver<Event>>,
     polled_at: Instant,
-    /// When the partition has last got on with a batch. Jobs that wait behind its work do not time out.
+    /// When the partition last made progress on a batch. Jobs that wait behind its work do not time out.
     answered_at: Instant,
-    /// The next batch waits for this many jobs, until then.
+    /// The number of jobs that the next batch waits for, and the deadline of that wait.
     linger: (usize, Instant),
 }
 
@@ -261,7 +261,7 @@ impl PartitionLane {
         let (count, began, batch) = (units.len(), Instant::now(), self.batch(units));
         let (sent, batch) =
             if writes { self.call(batch, deadline).await } else { self.ask(batch, deadline).await };
-        // A client may have gone meanwhile, so these are not the works that can run.
+        // A client may have disconnected meanwhile, so the units go back to the whole queue, not only to the runnable works.
         for (work, unit) in self.queue.iter_mut().flat_map(|it| &mut it.works).zip(batch.units) {
             work.unit = unit;
         }
@@ -397,7 +397,7 @@ impl PartitionLane {
         }
     }
 
-    /// Nothing of the batch has happened.
+    /// Handles a refused batch, which has had no effect.
     async fn refused(&mut self, refusal: &BatchError, count: usize, took: Duration) {
         let error = errors::of_refusal(refusal);
         let unit = match *refusal {

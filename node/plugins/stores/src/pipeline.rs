@@ -57,7 +57,7 @@ pub(crate) enum ReplyMode {
 
 enum PendingReply {
     Known(Vec<u8>),
-    /// So many of the next replies of a partition.
+    /// A partition, and the number of its next replies that belong here.
     Of(PartitionId, usize),
 }
 
@@ -403,7 +403,7 @@ impl RedisConnection {
 enum FlushCondition {
     WithinLimit,
     Taken,
-    /// So many bytes are reserved.
+    /// This many bytes have been reserved.
     Room(usize),
 }
 
@@ -413,7 +413,7 @@ const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot"
 #[derive(Clone, Copy, Default)]
 pub(crate) struct KeyPlacement(Option<u16>);
 
-/// Whether the connection answers a call, also in a transaction.
+/// Whether the connection answers a call itself, also within a transaction.
 fn is_own(command: &Command, words: &[&[u8]]) -> bool {
     !command.is_stored()
         || command.name == "info"

@@ -318,7 +318,7 @@ struct ClientSnapshot {
     subscriptions: [usize; 3],
     /// The calls of its transaction.
     queued: Option<u32>,
-    /// See [`Socket::buffer_bytes`](crate::socket::Socket::buffer_bytes).
+    /// See [`BufferedSocket::buffer_bytes`](crate::socket::BufferedSocket::buffer_bytes).
     buffer_bytes: [usize; 4],
 }
 

@@ -258,7 +258,7 @@ const WAIT_FACTOR: usize = 2;
 /// How many times the share all unpaced connections may hold.
 const BURST_FACTOR: usize = 4;
 
-/// The units of a holder, since when it has any, and its id.
+/// Orders holders by their units (most first), then by when they began to hold any, then by id.
 type Rank = (Reverse<usize>, Instant, u64);
 
 type Holders = BTreeMap<Rank, MemoryHolder>;

@@ -40,7 +40,7 @@ pub(crate) struct StoreStatistics {
     commands: Vec<CommandCounters>,
     errors: Shared<BTreeMap<String, u64>>,
     pub(crate) connections: AtomicU64,
-    /// Received and sent.
+    /// Bytes received, and bytes sent.
     traffic_bytes: [AtomicU64; 2],
     pub(crate) slow_log: SlowLog,
     pub(crate) monitors: Monitors,
@@ -222,7 +222,7 @@ impl RedisConnection {
         }
     }
 
-    /// Counts a call with a wrong number of words.
+    /// Counts a call with the wrong number of arguments.
     pub(crate) fn count_rejected(&self, name: &[u8]) {
         if let Some(command) = table::find(name).filter(|_| self.grant.is_some()) {
             self.statistics().counters(command).rejected.fetch_add(1, Relaxed);

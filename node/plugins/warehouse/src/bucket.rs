@@ -29,7 +29,7 @@ pub(crate) const FULL_BYTES: usize = 64 << 20;
 /// The folder of the copies, within that of the warehouse.
 const COPIES: &str = "copies";
 
-/// For how many loads a superseded file stays readable, within the following two times.
+/// Number of loads for which a superseded file stays readable, clamped to the two durations below.
 const KEPT_LOADS: u32 = 60;
 const KEPT_SECONDS_MIN: u32 = 300;
 const KEPT_SECONDS_MAX: u32 = 3_600;
@@ -115,7 +115,7 @@ impl WarehouseBucket<'_> {
         Ok(())
     }
 
-    /// All files whose keys begin so, by key.
+    /// All files with a key prefix, by key.
     pub(crate) async fn files(&self, prefix: &str) -> Result<Vec<DayFile>, Problem> {
         let (mut files, mut after) = (Vec::new(), None);
         loop {

@@ -195,17 +195,17 @@ pub(crate) struct ErasedAccountCache {
 pub(crate) type ErasedCache = Shared<Arc<ErasedAccountCache>>;
 
 impl ErasedAccountCache {
-    /// Whether this is the id of one of them. In another spelling it is a product's id, which can link to any person.
+    /// Whether this is the id of a deleted account. In another spelling it is a product's id, which can link to any person.
     pub(crate) fn has(&self, id: &str) -> bool {
         self.users.contains(id.as_bytes())
     }
 
-    /// Whether a row names none of them.
+    /// Whether a row names no deleted account.
     pub(crate) fn allows(&self, row: &[Cell]) -> bool {
         row.iter().filter_map(Cell::text).all(|it| self.find(it).is_none())
     }
 
-    /// The first of their ids in a text, as it is written there.
+    /// The first id of a deleted account in a text, as it is written there.
     pub(crate) fn find<'a>(&self, text: &'a str) -> Option<&'a str> {
         if self.users.is_empty() {
             return None;

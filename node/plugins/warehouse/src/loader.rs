@@ -148,7 +148,7 @@ pub(crate) async fn append(
         let (is_full, etag) = (note(&found, FULL).is_some(), found.object.etag.clone());
         files.pop();
         if is_full {
-            // It may have become full since it was listed.
+            // The file may have become full since it was listed.
             let mut file = file.clone();
             file.object.etag.clone_from(&etag);
             files.push(file);

@@ -61,9 +61,9 @@ pub(crate) struct CaptureRequest {
     /// The query of its address.
     pub(crate) query: String,
     pub(crate) body: Bytes,
-    /// Has the time of its arrival, and names the events that have no id.
+    /// Encodes the time of arrival, and names the events that have no id.
     pub(crate) request_id: Id,
-    /// Earlier events have expired.
+    /// The first day that is retained. Earlier events have expired.
     pub(crate) first_day: Day,
 }
 

@@ -199,7 +199,7 @@ fn invalid(why: impl std::fmt::Display) -> Problem {
     INVALID_INPUT.because(format!("The request is refused: {why}."))
 }
 
-/// The days and the format that a request requests: `days` of them unless it names the first.
+/// Parses the days and the format of a request. It gets `days` days unless it names the first.
 fn wanted(
     warehouse: &WarehouseNode,
     request: &AdapterRequest,

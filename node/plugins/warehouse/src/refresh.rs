@@ -25,7 +25,7 @@ type EventKinds = BTreeSet<(String, usize)>;
 pub(crate) struct RefreshTracker {
     day: Option<Day>,
     seen: EventKinds,
-    /// How many of them there were at the last run.
+    /// Number of event kinds that had been seen at the last run.
     served: usize,
     requested_at: Option<Time>,
 }

@@ -222,7 +222,7 @@ pub(crate) enum LinkVersions {
 }
 
 impl LinkVersions {
-    /// Reads them for the queries of one report, which begin with the newest day.
+    /// Reads the link versions for the queries of one report, which begin with the newest day.
     pub(crate) async fn read(
         warehouse: &WarehouseNode,
         bucket: &WarehouseBucket<'_>,

@@ -19,7 +19,7 @@ use crate::engine::{Engine, ROWS_MAX, SPARK_MISSING, SqlQuery, all_tables, sql_f
 use crate::parquet_io::{ColumnType, Table};
 use crate::part::{failed, offload};
 
-/// They follow those of the operator. Without a metastore and without SQL on files, a query has only our tables.
+/// Spark settings that follow the operator's. Without a metastore and without SQL on files, a query sees only our tables.
 const SETTINGS: [&str; 2] =
     ["spark.sql.catalogImplementation=in-memory", "spark.sql.runSQLOnFiles=false"];
 

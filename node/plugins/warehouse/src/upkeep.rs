@@ -31,7 +31,7 @@ pub(crate) async fn run_if_due(
         return Ok(());
     }
     let (bucket, erased) = (warehouse.bucket(settings), warehouse.erased().await?);
-    // Before the reports are listed, so that the results of a new one are not taken for those of a deleted one.
+    // Files are listed before reports, so that the results of a new report are not taken for those of a deleted one.
     let files = bucket.files("").await?;
     let reports = warehouse.cx.ask(&WarehouseId::ONLY, &ListSqlReports {}).await?.reports;
     let (mut kept, mut expired) = (Vec::new(), Vec::new());

@@ -44,7 +44,7 @@ impl fmt::Display for Figure {
     }
 }
 
-/// A count, as a figure has it.
+/// Converts a count to the value of a figure.
 #[expect(clippy::cast_precision_loss, reason = "a figure needs no more than 15 digits")]
 pub(super) fn as_float(number: u64) -> f64 {
     number as f64

@@ -19,7 +19,7 @@ use super::scratch::BenchFolder;
 const P256DH: &str =
     "BCVxsr7N_eNgVRqvHtD0zTZsEc6-VV-JvLexhqUzORcxaOzi6-AYWXvTBHm4bjyPjs7Vd8pZGH6SRpkNtoIAiw4";
 
-/// Its secret.
+/// The browser's authentication secret.
 const AUTH: &str = "BTBZMqHH6r4Tts7J_aSIgg";
 
 /// Measures how many messages are encrypted and sent to browsers. The push service is in the same process.

@@ -373,25 +373,25 @@ fn ask(deleted: usize, all: usize) -> bool {
 /// Shortest period of whole scans: events get lost in large trees, and network file systems send none.
 const SCAN_PERIOD_MIN: Duration = Duration::from_mins(2);
 
-/// That period in units of a run's time, for 0.25 % of a core.
+/// The period of whole scans as a multiple of a run's time, for 0.25 % of a core.
 const SCAN_PERIOD_RUNS: u32 = 400;
 
 /// Time that is assumed for a run before the first.
 const RUN_TIME_FIRST: Duration = Duration::from_secs(1);
 
-/// Longest time that a run counts with. It makes that period an hour.
+/// Upper bound of the estimated run time, which caps the period of whole scans at an hour.
 const RUN_TIME_MAX: Duration = Duration::from_secs(9);
 
 /// Time without an event before a run, so that a program can finish saving.
 const SETTLING: Duration = Duration::from_millis(50);
 
-/// Longest wait for that.
+/// Longest wait for events to settle.
 const SETTLING_MAX: Duration = Duration::from_secs(1);
 
 /// Runs that local events start without a pause. After these, as beside a growing log or a build, runs are paced.
 const BURST: u32 = 10;
 
-/// Their pace, in units of a run's time.
+/// The interval of paced runs, as a multiple of a run's time.
 const PACE_RUNS: u32 = 10;
 
 /// Shortest pause before a paced or repeated run.
@@ -406,7 +406,7 @@ const WAIT_SECONDS: u32 = 50;
 /// Time after which its connection counts as dead, as when a laptop has changed its network.
 const WAIT_MAX: Duration = Duration::from_secs(70);
 
-/// Pause between such requests, which changes elsewhere in the drive may end early.
+/// Pause between long polls, which changes elsewhere in the drive may end early.
 const POLL_PAUSE: Duration = Duration::from_millis(200);
 
 /// Most renames that are noted between runs. They are only hints.
@@ -425,7 +425,7 @@ pub(crate) struct FolderWatcher {
     began: Instant,
     /// An estimate of the time of a run with whole scans, without transfers.
     run_time: Duration,
-    /// That estimate for the last run, which may have been scoped.
+    /// The estimated time of the last run, which may have been scoped.
     last_time: Duration,
     /// When the next whole scan is due.
     scans_at: Instant,

@@ -45,7 +45,7 @@ const PASSES_MAX: usize = 100;
 /// Shortest interval for saving the state during a pass.
 const SAVE_PERIOD: Duration = Duration::from_secs(2);
 
-/// That interval as a multiple of the time that saving takes, so that a run stays linear in the number of files.
+/// The save interval as a multiple of the time that saving takes, so that a run stays linear in the number of files.
 const SAVE_SHARE: u32 = 100;
 
 /// After downloads, a watch lets further changes gather for up to this many times as long as comparing has taken. Each
@@ -102,7 +102,7 @@ pub struct SyncedFolder {
 pub struct SyncSummary {
     /// Files that went to the drive.
     pub uploaded: usize,
-    /// Files that came from there.
+    /// Files that came from the drive.
     pub downloaded: usize,
     /// Files and folders that were moved on either side.
     pub moved: usize,
@@ -116,9 +116,9 @@ pub struct SyncSummary {
     pub skipped: BTreeMap<String, String>,
     /// The paths that failed, with the reasons.
     pub failed: BTreeMap<String, String>,
-    /// Whether some of that only waits for a program.
+    /// Whether some failed paths only wait for a program.
     pub is_waiting: bool,
-    /// Whether some of it are deletions that wait for a confirmation.
+    /// Whether some failed paths are deletions that wait for a confirmation.
     pub has_held_deletes: bool,
     /// Whether the drive had lost changes that this device knew.
     pub is_history_lost: bool,
@@ -311,7 +311,7 @@ impl SyncedFolder {
     }
 
     fn take_renames(&mut self) -> Vec<Rename> {
-        // Once a run has moved something, its own renames are among them, and wait for its end.
+        // Once a run has moved something, the observed renames include its own, so they wait for its end.
         let mut observed = self.renames.as_mut().filter(|_| self.summary.moved == 0);
         from_fn(|| observed.as_mut()?.try_recv().ok()).collect()
     }
@@ -581,7 +581,7 @@ impl SyncedFolder {
                 let first = if mode.is_some() { 0o700 } else { 0o777 };
                 with_write_access(&[&file], || DirBuilder::new().mode(first).create(&file))
                     .map_err(at(&file))?;
-                // It may have the inode of a marked folder that this pass has deleted.
+                // The new folder may reuse the inode of a marked folder that this pass has deleted.
                 self.state.marks.remove(&identity(&fs::metadata(&file).map_err(at(&file))?));
                 self.accept(path, &file, Attributes { mode, modified_at: None })?;
             }
@@ -691,7 +691,7 @@ const SAVE_GAP_MAX: Duration = Duration::from_secs(10);
 /// Time without a write after which a new folder counts as complete.
 const FILLING_PAUSE: Duration = Duration::from_millis(200);
 
-/// Age from which it does so in any case, as beside a log that keeps growing.
+/// Age from which a new folder counts as complete in any case, as beside a log that keeps growing.
 const FILLING_MAX: Duration = Duration::from_mins(10);
 
 /// The holds of a run, kept from pass to pass.
@@ -703,7 +703,7 @@ pub(crate) struct HeldPaths {
     pub(crate) deletes: BTreeSet<String>,
     /// Since when each shared file has been missing from its name, by key.
     pub(crate) vanished: BTreeMap<String, Instant>,
-    /// The user's answer about those.
+    /// Whether the user has confirmed the held deletions.
     is_confirmed: Option<bool>,
     /// The keys of what was moved to a place that is left out.
     strayed: Excluded,

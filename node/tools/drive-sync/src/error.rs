@@ -44,7 +44,7 @@ pub enum SyncError {
     /// A database is open, or was not closed.
     #[error("it is an SQLite database in use, and waits until its program has closed it")]
     Database,
-    /// It seems deleted, but is still in the folder.
+    /// A path seems deleted, but was moved to an excluded place in the folder.
     #[error(
         "it stays in the drive, because it or a part of it was moved to a place that is left out"
     )]

@@ -52,9 +52,9 @@ pub(crate) const ADVICE: &str = "to go by the present patterns, run it with --ac
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct IgnorePatterns {
-    /// Those of the command line. They rank highest, since other devices can write the files.
+    /// The patterns of the command line. They rank highest, since other devices can write the pattern files.
     given: Option<Gitignore>,
-    /// By key, also the folders that are gone: one may be copied anew, with its patterns last.
+    /// Patterns by folder key, also of deleted folders: one may be copied anew, with its patterns arriving last.
     folders: BTreeMap<String, FolderPatterns>,
     /// The keys of the folders whose patterns the scan could not read.
     broken: BTreeSet<String>,
@@ -66,7 +66,7 @@ pub(crate) struct IgnorePatterns {
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 struct FolderPatterns {
-    /// The present one last.
+    /// The versions of the patterns, the current one last.
     versions: Vec<PatternVersion>,
     /// The paths from which it was moved here.
     origins: BTreeSet<DrivePath>,
@@ -86,9 +86,9 @@ pub(crate) enum IgnoreVerdict<'a> {
     Unmatched,
     /// An exception includes it.
     Included,
-    /// By this pattern.
+    /// This pattern ignores the path.
     Ignored(&'a str),
-    /// By this pattern, but only before a change that the user has not accepted.
+    /// This pattern ignored the path before a change that the user has not accepted.
     Retained(&'a str),
 }
 

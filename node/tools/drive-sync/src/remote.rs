@@ -41,7 +41,7 @@ const RATE_MIN: u64 = 32 << 10;
 pub struct TransferStats {
     /// Requests that were answered.
     pub requests: AtomicU64,
-    /// Bytes of their bodies.
+    /// Bytes of the bodies of requests.
     pub sent_bytes: AtomicU64,
     /// Bytes of the bodies of answers.
     pub received_bytes: AtomicU64,
@@ -347,7 +347,7 @@ impl SyncedFolder {
         }
         for folder in &trees {
             match self.list(folder).await {
-                // A later change says where it is.
+                // The folder has moved or is gone, which a later change reports.
                 Err(error) if error.is("drive_path_unknown") || error.is("drive_not_folder") => {}
                 listed => self.state.remote.extend(listed?.0),
             }
@@ -486,7 +486,7 @@ impl SyncedFolder {
                     base.trust(&path, content);
                 }
                 Err(error) if error.is_general() => return Err(error),
-                // It stays a conflict, which keeps both.
+                // The path stays a conflict, which keeps both versions.
                 Ok(_) | Err(_) => {}
             }
         }

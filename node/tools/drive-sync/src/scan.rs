@@ -41,24 +41,24 @@ const COARSE_TICK: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(crate) struct LocalScan {
     pub(crate) root: PathBuf,
-    /// When it began, since 1970.
+    /// When the scan began, since 1970.
     pub(crate) began: Duration,
     pub(crate) tree: Tree,
     /// The part of the folder that was read.
     pub(crate) scope: Scope,
     /// The paths that still differ after a plan without actions.
     pub(crate) unsettled: Scope,
-    /// Those of the listed folders. They are dropped if the next scan may decide otherwise about the same entries.
+    /// Fingerprints of the listed folders. They are dropped if the next scan may decide otherwise about the same entries.
     pub(crate) fingerprints: Vec<(DrivePath, BlockHash)>,
     /// Whether any item has no time of creation.
     pub(crate) has_reused_ids: bool,
-    /// By the keys of the files.
+    /// The hashed files, by key.
     pub(crate) files: BTreeMap<String, HashedFile>,
     /// The paths that exist and are not synchronized.
     pub(crate) excluded: Excluded,
     /// The paths that could not be read, with the errors.
     pub(crate) failed: BTreeMap<String, SyncError>,
-    /// The identities of all these, and of their subtrees.
+    /// The identities of the excluded and failed paths, and of their subtrees.
     pub(crate) strays: BTreeSet<Id>,
     /// The paths that are skipped although no pattern of the user matches, with the reasons.
     pub(crate) skipped: BTreeMap<String, String>,

@@ -94,7 +94,7 @@ pub(crate) struct ScanCache {
     /// The entries that version 0.4 had ignored, with a path and the pattern. They stay ignored until the user accepts
     /// the present patterns.
     pub(crate) ignored: BTreeMap<String, (DrivePath, String)>,
-    /// Likewise what it had kept out after another device had removed the pattern.
+    /// The entries that version 0.4 had kept out after another device had removed their pattern.
     #[serde(default)]
     pub(crate) pinned: BTreeMap<String, String>,
     /// Where other file systems are mounted.
@@ -106,7 +106,7 @@ pub(crate) struct ScanCache {
 pub(crate) struct HashedFile {
     pub(crate) stamp: FileStamp,
     pub(crate) content: BlockHash,
-    /// With their sizes.
+    /// The hash and size of each block.
     pub(crate) blocks: Vec<(BlockHash, u64)>,
 }
 
@@ -253,7 +253,7 @@ impl StateFolder {
         Ok(times.map_or_else(|_unsupported| path.display().to_string(), |it| format!("{it:?}")))
     }
 
-    /// Its identity. If that changes, the file system has numbered its files anew.
+    /// The identity of the subfolder. If it changes, the file system has renumbered its files.
     pub(crate) fn identity(&self) -> Result<Id, SyncError> {
         fs::metadata(&self.path).map(|it| identity(&it)).map_err(at(&self.path))
     }

@@ -119,7 +119,7 @@ impl LocalTrash {
         for (folder, id) in
             place.ancestors().skip(1).zip(folders).take_while(|it| origin(it.0).is_none())
         {
-            // Without it, as on a full disk, the files are restored beside their folder.
+            // If this write fails, as on a full disk, the files are restored beside their folder.
             fs::write(folder.join(FOLDER), json!(id).to_string()).ok();
         }
         move_file(file, &place)?;
@@ -476,13 +476,13 @@ impl SyncedFolder {
 }
 
 impl DiscardedFile {
-    /// None if it has left the trash. A file with another hard link is written under that name.
+    /// Whether a discarded file was written; none if it has left the trash. One with another hard link is written under that name.
     fn is_written(&self, root: &Path) -> Option<bool> {
         let found = fs::symlink_metadata(root.join(&self.place)).ok()?;
         Some(found.nlink() == 1 && !FileStamp::of(&found).has_data_of(self.stamp))
     }
 
-    /// Puts it beside its old place. If its folder is gone, it goes to the top as a private file.
+    /// Restores a file beside its old place. If its folder is gone, it goes to the top as a private file.
     fn restore(&self, scan: &LocalScan) -> Result<(), SyncError> {
         let (file, (folder, name)) =
             (scan.root.join(&self.place), self.path.split().unwrap_or_default());

@@ -44,12 +44,12 @@ impl RecoveryBlobSources {
                     holders.push(BlobHolder::Node(entry.path()));
                 }
             }
-            // Older data folders have their blobs there.
+            // Older data folders keep their blobs in this folder.
             holders.push(BlobHolder::Store(BlobStore::in_folder(&folder).map_err(failed)?));
         }
         let settings = blob_store::Settings::read(config).map_err(unread)?;
         for place in [settings.place, settings.cold].iter().filter(|it| it.is_set()) {
-            // Opening would make it.
+            // Checked first, because opening the store would create the folder.
             if !place.place.starts_with("s3://") && !Path::new(&place.place).is_dir() {
                 return Err(unread(format!("there is no folder {}", place.place)));
             }

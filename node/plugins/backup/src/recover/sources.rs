@@ -23,7 +23,7 @@ pub struct RecoverySources {
     pub cluster: String,
     /// The cluster's ledger, which the caller opens if there is a [`RecoverySources::ledger_id`].
     pub ledger: Option<Fdb>,
-    /// The one with the newest roster first.
+    /// Sorted with the newest roster first.
     pub(super) folders: Vec<StoppedFolder>,
     /// The shards, as far as that roster knows them.
     pub(super) directory: Directory,

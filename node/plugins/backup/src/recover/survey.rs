@@ -36,16 +36,16 @@ pub struct RecoverySurvey<'a> {
 /// Inventory of the recoverable data in the sources.
 #[derive(Debug, Default, Serialize)]
 pub struct SurveyReport {
-    /// The name of their cluster.
+    /// The name of the cluster.
     pub cluster: String,
-    /// The names of its nodes whose folders are not among them.
+    /// The names of the cluster's nodes whose folders are not among the sources.
     pub absent_nodes: Vec<String>,
     pub shards: Vec<ShardReport>,
     /// Number of blobs that the rows reference.
     pub blobs: usize,
-    /// The size of those that were found.
+    /// Total size of the blobs that were found.
     pub blob_bytes: u64,
-    /// The paths of the others.
+    /// The paths of the blobs that were not found.
     pub missing_blobs: Vec<String>,
     /// Damage in the folders, in sentences.
     pub damage: Vec<String>,
@@ -61,7 +61,7 @@ pub struct ShardReport {
     pub is_missing: bool,
     /// The source from which the shard's rows are read.
     pub source: Option<String>,
-    /// The time of their last record.
+    /// The time of the last record in the source.
     pub last_write: Option<Time>,
     /// The size of these rows, and of the log behind them.
     pub bytes: u64,

@@ -118,7 +118,7 @@ impl RecoverySurvey<'_> {
         Ok(ShardBackup { snapshot, log, ..ShardBackup::default() })
     }
 
-    /// The writes that a shard takes of some records of its source.
+    /// Selects the writes that belong to a shard from some records of its source.
     fn taken(
         &self,
         shard: ShardId,

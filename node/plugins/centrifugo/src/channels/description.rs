@@ -46,7 +46,7 @@ fn channel(it: &ChannelType, generator: &mut SchemaGenerator) -> Value {
     })
 }
 
-/// The one channel that has no stream behind it, and no past.
+/// The status channel, which alone has no stream and no history.
 fn status_channel(status: &StatusChannel) -> Value {
     json!({
         "name": status.name,

@@ -45,7 +45,7 @@ pub(crate) enum SubscribeError {
     Forbidden,
     /// The channel has no history.
     NoHistory,
-    /// So much of its past does not fit a reply.
+    /// The requested history does not fit a reply.
     TooLarge,
     /// The channel is temporarily unavailable.
     Unavailable,
@@ -136,7 +136,7 @@ impl ChannelHub {
         Some((channel, channel.find(key)?))
     }
 
-    /// Finds such a channel for a caller.
+    /// Resolves a service's channel, or the status channel, for a caller.
     pub(crate) async fn find(
         &self,
         name: &str,
@@ -191,7 +191,7 @@ impl ChannelHub {
         Ok(ChannelSubscription { membership, position: Some(position) })
     }
 
-    /// Follows how the cluster is doing. The first follower has the node begin to observe it.
+    /// Subscribes to the cluster status. The first subscriber starts the node's observer.
     fn watch(&self, name: &str, outbox: &Arc<SendQueue>) -> Option<TopicMembership> {
         let status = self.status(name)?;
         let (joined, first) = self.0.topics.with(|topics| {
@@ -212,7 +212,7 @@ impl ChannelHub {
         Some(joined.membership)
     }
 
-    /// Publishes how the cluster is doing, as long as there are followers.
+    /// Publishes the cluster status, as long as there are subscribers.
     async fn publish_status(self, topic: Arc<ChannelTopic>, status: StatusChannel) {
         let _ending = TopicGuard(&topic);
         let publishing = (status.observe)().for_each(async |it| topic.show(&it));
@@ -259,7 +259,7 @@ impl ChannelHub {
         range.map(|it| it.first).map_err(|_problem| SubscribeError::Unavailable)
     }
 
-    /// Reads items of a channel from one on, up to one and at most this many.
+    /// Reads a range of a channel's history, up to a limit of items.
     pub(crate) async fn past(
         &self,
         found: &ResolvedChannel,
@@ -442,7 +442,7 @@ impl Authorizer {
 /// Selects a part of a channel's history.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct ChannelHistoryQuery {
-    /// Most items. 0: only where the channel is. Below 0: as many as there may be.
+    /// Most items. 0 returns only the position of the channel; a negative limit returns as many as allowed.
     pub(crate) limit: i64,
     /// Only publications past this position.
     pub(crate) since: Option<ClientPosition>,
@@ -450,7 +450,7 @@ pub(crate) struct ChannelHistoryQuery {
     pub(crate) is_reverse: bool,
 }
 
-/// A part of the past of a channel.
+/// A page of a channel's history.
 #[derive(Debug, Serialize)]
 pub(crate) struct HistoryPage {
     pub(crate) epoch: String,

@@ -28,7 +28,7 @@ pub(crate) enum ChannelPush {
 /// The reason for which a send queue was closed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum OutboxClosed {
-    /// The connection has let too much gather.
+    /// The connection's backlog has exceeded its limit.
     Slow,
     /// The connection's token is no longer valid.
     Revoked,
@@ -36,7 +36,7 @@ pub(crate) enum OutboxClosed {
     Expired,
     /// This node receives no updates for the client's channels; another node may.
     Silent,
-    /// The server API has ended it.
+    /// The server API has closed the connection.
     Ordered,
 }
 
@@ -66,7 +66,7 @@ impl ChannelPush {
         }
     }
 
-    /// Bytes that it takes, as JSON.
+    /// Size of the push as JSON, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Item(line) | Self::State(line) | Self::Presence(line) => line.json().len(),
@@ -117,7 +117,7 @@ impl SendQueue {
         Self { bytes_max, waiting: Shared::default() }
     }
 
-    /// Adds something, unless the connection has had its end.
+    /// Queues a push, unless the queue is closed.
     pub(crate) fn push(&self, push: ChannelPush) {
         self.change(|waiting| waiting.push(push, self.bytes_max));
     }

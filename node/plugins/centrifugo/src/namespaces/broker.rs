@@ -74,7 +74,7 @@ impl Broker {
         Self { settings, connections, driver, hub, tracker }
     }
 
-    /// Whether anything of it is configured.
+    /// Whether any setting of namespaced channels is configured.
     pub(crate) fn is_used(&self) -> bool {
         !self.settings.namespaces.is_empty() || self.settings.verifier.is_some()
     }
@@ -206,7 +206,7 @@ pub(crate) fn json_line(data: &[u8]) -> Result<String, Code> {
     Ok(value.get().replace(['\n', '\r'], ""))
 }
 
-/// Channels that begin so take subscribers with a token only.
+/// Prefix of the channels that require a subscription token.
 const PRIVATE_PREFIX: char = '$';
 
 /// A table `[[namespaces]]`. All options but `allow_accounts` are Centrifugo's.
@@ -377,7 +377,7 @@ impl Namespace {
 /// Timeout of an update, and of a subscriber's wait for it: shorter than clients wait for a reply.
 const UPDATE_MAX: Duration = Duration::from_secs(4);
 
-/// Before a failed update is repeated.
+/// Pause before a failed update is retried.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Size of entries at which an update takes no more: it has to fit a command.
@@ -670,7 +670,7 @@ pub(crate) struct RealtimeTokenVerifier {
 /// The claims of a valid token.
 #[derive(Debug)]
 pub(crate) struct RealtimeClaims {
-    /// Empty for an anonymous one.
+    /// The user id; empty for an anonymous client.
     pub(crate) user: String,
     /// JSON that other subscribers see.
     pub(crate) info: Option<String>,

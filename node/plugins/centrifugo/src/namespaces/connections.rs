@@ -53,7 +53,7 @@ pub(crate) struct ConnectionRegistration {
 #[derive(Debug, Deserialize, Serialize)]
 pub(super) struct ConnectionOrder {
     pub(super) user: String,
-    /// Only for this connection. Empty: for all.
+    /// Restricts the order to this connection. Empty selects all.
     pub(super) client: String,
     /// Connections that are exempt.
     pub(super) spared: Vec<String>,
@@ -84,7 +84,7 @@ impl ConnectionRegistry {
         }))
     }
 
-    /// Has a connection take orders.
+    /// Registers a connection to receive orders.
     pub(crate) fn register(
         &self,
         user: String,

@@ -53,7 +53,7 @@ const METHODS: [&str; 9] = [
 /// The result of a method as JSON, or its error.
 pub(super) type Outcome = Result<Box<RawValue>, Code>;
 
-/// A request that has shown the key.
+/// An authenticated request to the server API.
 #[derive(Clone, Copy)]
 pub(super) struct ServerApiCall<'a> {
     pub(super) realtime: &'a RealtimeState,
@@ -220,7 +220,7 @@ impl Fields {
     }
 }
 
-/// An empty text is one that is not set.
+/// Treats an empty string as unset.
 fn given(text: Option<&str>) -> Option<&str> {
     text.filter(|it| !it.is_empty())
 }
@@ -238,7 +238,7 @@ pub(super) fn named(name: &str, outcome: Outcome) -> BTreeMap<&str, Box<RawValue
     }])
 }
 
-/// As JSON. Data of publications stay as they were written.
+/// Serializes a value as JSON. The data of publications stay as they were written.
 pub(super) fn raw(value: &impl Serialize) -> Box<RawValue> {
     to_raw_value(value).expect("it is plain data")
 }

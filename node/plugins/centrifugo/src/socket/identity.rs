@@ -36,7 +36,7 @@ pub(super) struct ConnectionIdentity {
     info: Option<String>,
     /// When the connection ends unless its token is refreshed.
     ends_at: Option<Instant>,
-    /// The earliest of that and the same of its subscriptions.
+    /// The earliest token expiry of the connection and its subscriptions.
     pub(super) due_at: Option<Instant>,
     /// Closed when its latest `publish` is done.
     pub(super) publishing: Option<oneshot::Receiver<()>>,
@@ -81,7 +81,7 @@ impl RealtimeSession {
                 return self.connect_external(id, claims, positions).await;
             }
             Err(TokenError::Expired) => return Ok(refused(id, TOKEN_EXPIRED)),
-            // It may be a token that roost has issued.
+            // The token may have been issued by roost itself.
             Err(TokenError::Invalid) => {}
         }
         let cookie = self.cookie.take().filter(|_| token.is_empty());
@@ -173,7 +173,7 @@ impl RealtimeSession {
         }
     }
 
-    /// The client has another token of the same user.
+    /// Handles `refresh`: replaces the token with another one of the same user.
     pub(super) async fn refresh(&mut self, id: u64, token: String) -> Result<Reply, Disconnect> {
         if let Some(identity) = self.identity.as_mut().filter(|it| it.role == ClientRole::External)
         {

@@ -62,7 +62,7 @@ pub(super) struct Connected {
     pub(super) node: String,
     /// Names the session in requests with commands, if those come by themselves.
     pub(super) session: Option<Box<str>>,
-    /// After how long it has to refresh its token, if ever.
+    /// Seconds until the client has to refresh its token, if it expires.
     pub(super) ttl_seconds: Option<u32>,
     /// Server-side subscriptions: the channels that the token names.
     pub(super) subscriptions: BTreeMap<String, Subscribed>,
@@ -75,7 +75,7 @@ pub(super) struct Subscribed {
     pub(super) place: Option<SubscriptionCursor>,
     pub(super) is_recoverable: bool,
     pub(super) has_deltas: bool,
-    /// After how long it has to refresh the token of the subscription, if ever.
+    /// Seconds until the client has to refresh the subscription token, if it expires.
     pub(super) ttl_seconds: Option<u32>,
 }
 
@@ -115,7 +115,7 @@ pub(super) fn refused(id: u64, (code, message): Code) -> Reply {
 }
 
 impl Reply {
-    /// Adds it to a text as one line of JSON.
+    /// Appends the reply to a string as one line of JSON.
     pub(super) fn write_json(&self, text: &mut String) {
         let (id, name, result) = match self {
             Self::Ping => return text.push_str("{}"),

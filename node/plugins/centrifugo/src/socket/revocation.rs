@@ -46,7 +46,7 @@ struct WatchedTokens {
 struct WatchedConnection {
     token: Arc<str>,
     outbox: Arc<SendQueue>,
-    /// Since when it cannot be verified.
+    /// Since when the token could not be verified.
     unverified_since: Option<Instant>,
 }
 

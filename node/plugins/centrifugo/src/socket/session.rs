@@ -44,7 +44,7 @@ use crate::channels::hub::{INSUFFICIENT_STATE, METHOD_NOT_FOUND};
 use crate::channels::{ChannelPush, OutboxClosed, SendQueue};
 use crate::plugin::RealtimeState;
 
-/// Time between two sockets that a stopping node sends away.
+/// Interval between two sockets that a stopping node disconnects.
 const TURN: Duration = Duration::from_micros(250);
 
 /// More sockets share turns: all have gone after three seconds, before the server closes what is left.
@@ -80,7 +80,7 @@ pub(super) struct RealtimeSession {
     pub(super) joins: u64,
     /// Ends the connection when its token is not valid any more.
     pub(super) watching: Option<RevocationGuard>,
-    /// When it is sent away: the node stops, or is drained.
+    /// When the client is disconnected because the node stops or is drained.
     ends_at: Option<Instant>,
     pub(super) heartbeat: Heartbeat,
 }
@@ -158,14 +158,13 @@ impl RealtimeSession {
         client.supervisor().spawn(TASKS, async move { self.serve(wire).await });
     }
 
-    /// Serves until one side has had enough. Requests that are not answered then may or may not have
-    /// happened, as when any connection breaks.
+    /// Serves until either side closes. As on any broken connection, unanswered requests may or may not have taken effect.
     async fn serve(&mut self, mut wire: SessionTransport) {
         self.name = wire.name().map(Box::from);
         let Err(disconnect) = self.talk(&mut wire).await else { return wire.leave().await };
         let (Disconnect { code, reason }, client) = (&disconnect, self.peer.address);
         tracing::debug!(trace = %self.trace, %client, code, %reason, "closing client connection");
-        // Others learn that it has left, however long the farewell takes.
+        // Subscribers learn of the leave without waiting for the close handshake.
         if self.identity.is_some() {
             self.subscriptions.clear();
         }
@@ -185,7 +184,7 @@ impl RealtimeSession {
             let has_room = self.running.len() < RPCS_MAX && self.running_bytes < RPC_BYTES;
             let is_listening = has_room && !is_ending;
             if !is_listening {
-                // The answer to a ping may be there.
+                // A pong may be waiting unread, so the heartbeat must not time out.
                 self.heartbeat.heard();
             }
             let waited = self.ends_at.filter(|_| !is_ending);
@@ -280,7 +279,7 @@ impl RealtimeSession {
         }
     }
 
-    /// The reply, and those that are there already.
+    /// Collects a reply, and all others that are already complete.
     fn gather(
         &mut self,
         first: CompletedRequest,
@@ -321,7 +320,7 @@ impl RealtimeSession {
         self.pushed(held.pushes, replies)
     }
 
-    /// Follows a channel no more.
+    /// Unsubscribes from a channel.
     pub(super) fn leave(&mut self, channel: &str) -> Option<ClientSubscription> {
         let left = self.subscriptions.remove(channel);
         self.room += left.as_ref().map_or(0, ClientSubscription::held_bytes);
@@ -375,14 +374,14 @@ pub(super) enum Heartbeat {
     Connecting { until: Instant },
     /// The client has answered.
     Alive {
-        /// When it is pinged next.
+        /// When the next ping is due.
         ping_at: Instant,
     },
     /// The client was pinged, and has sent nothing since.
     Pinged {
         /// The deadline for its next message.
         until: Instant,
-        /// When it is pinged next.
+        /// When the next ping is due.
         ping_at: Instant,
     },
 }

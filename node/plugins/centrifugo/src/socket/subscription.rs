@@ -39,7 +39,7 @@ use crate::plugin::{RealtimeState, SessionLimits};
 pub(super) enum ClientSubscription {
     /// The subscription is being set up: pushes are held back until the client has its reply.
     Joining {
-        /// Distinguishes it from other subscriptions of the same name.
+        /// Distinguishes this subscription from others to the same channel.
         number: u64,
         held: BufferedPushes,
     },
@@ -85,7 +85,7 @@ pub(super) struct SubscriptionCursor {
 /// Action that the session takes for a push.
 #[derive(Debug)]
 pub(super) enum PushAction {
-    /// Nothing: the client has it, or is not to have it yet.
+    /// Drop or hold the push: the client already has it, or must not get it yet.
     Nothing,
     /// Send this line.
     Line(Arc<EncodedPush>),
@@ -118,7 +118,7 @@ impl ClientSubscription {
         }
     }
 
-    /// Bytes that it holds back.
+    /// Size of the buffered pushes, in bytes.
     pub(super) fn held_bytes(&self) -> usize {
         match self {
             Self::Joining { held, .. } => held.bytes,
@@ -143,7 +143,7 @@ impl ClientSubscription {
                     PushAction::Line(line)
                 }
                 ChannelPush::Denied { .. } if membership.is_removed() => end(&push, UNSUBSCRIBED),
-                // It was meant for an earlier subscription to the channel.
+                // The push was meant for an earlier subscription to the channel.
                 ChannelPush::Denied { .. } | ChannelPush::Presence(_) => PushAction::Nothing,
                 ChannelPush::Lost { .. } => end(&push, INSUFFICIENT_STATE),
                 ChannelPush::Item(line) if line.offset <= *position => PushAction::Nothing,
@@ -189,7 +189,7 @@ pub(super) async fn begin(
         let seen = if is_skipped { position } else { since.offset };
         let from = Offset(seen.0.saturating_add(1));
         match hub.past(found, from, recovered_max + 1).await {
-            // A gap, as too many items are.
+            // An oversized history counts as a gap, like one with too many items.
             Err(SubscribeError::TooLarge) => {}
             past => place.recover(seen, past?, recovered_max),
         }
@@ -236,7 +236,7 @@ impl SubscriptionCursor {
 pub(super) struct SubscriptionGrant {
     channel: NamespacedChannel,
     info: ClientInfo,
-    /// Besides those that the namespace forces.
+    /// The requested features, in addition to those that the namespace forces.
     features: SubscribeFeatures,
     ttl_seconds: Option<u32>,
     is_server_side: bool,
@@ -246,7 +246,7 @@ pub(super) struct SubscriptionGrant {
 #[derive(Debug)]
 pub(super) struct NamespaceSubscription {
     pub(super) chan_info: Option<String>,
-    /// When it ends unless its token is refreshed.
+    /// When the subscription ends unless its token is refreshed.
     pub(super) ends_at: Option<Instant>,
     /// Whether it came with the connection token. The client can renew it only by reconnecting.
     pub(super) is_server_side: bool,
@@ -258,7 +258,7 @@ pub(super) struct NamespaceSubscription {
 }
 
 impl SubscriptionGrant {
-    /// For a channel that a connection token names.
+    /// The grant for a channel that a connection token names.
     pub(super) fn server_side(channel: NamespacedChannel, info: ClientInfo) -> Self {
         Self {
             channel,
@@ -269,7 +269,7 @@ impl SubscriptionGrant {
         }
     }
 
-    /// For a client that subscribes.
+    /// The grant for a client's `subscribe` command.
     pub(super) fn asked(
         broker: &Broker,
         identity: &ConnectionIdentity,
@@ -392,7 +392,7 @@ pub(super) struct DeferredCommand {
 }
 
 impl RealtimeSession {
-    /// Begins to follow a channel.
+    /// Handles `subscribe`.
     pub(super) fn subscribe(
         &mut self,
         ticket: DeferredCommand,
@@ -439,7 +439,7 @@ impl RealtimeSession {
         Ok(())
     }
 
-    /// The client has another token for a subscription.
+    /// Replaces the token of a subscription.
     pub(super) fn refresh_subscription(
         &mut self,
         id: u64,
@@ -553,7 +553,7 @@ impl RealtimeSession {
         };
         let (role, user) = (identity.role, identity.registration.user());
         let is_allowed = match self.subscriptions.get(name) {
-            // It was granted before it began to join.
+            // The subscription was authorized before it began to join.
             Some(_) => channel.namespace.allows_subscriber(action, role, user),
             None => channel.namespace.allows(action, role, user, name),
         };
@@ -678,7 +678,7 @@ mod tests {
         for offset in 1..=2 {
             other.pushed(item(offset), &mut room);
         }
-        // Its neighbour has all of the room now: it stays as it is.
+        // The other subscription has used up the budget, and keeps its pushes.
         subscription.pushed(item(4), &mut room);
         assert_eq!((held(&other), held(&subscription)), (vec![Some(1), Some(2)], vec![None]));
         assert_eq!((other.held_bytes(), room), (2 * bytes, 0));

@@ -56,7 +56,7 @@ pub(crate) struct CrawlBatch<'a> {
     pub(crate) settings: &'a CrawlSettings,
     /// Pause before each request.
     pub(crate) pause: Duration,
-    /// Before the next one, if that is longer.
+    /// Pause before the next request, if it is longer than `pause`.
     first_pause: Duration,
     pub(crate) links: DiscoveredLinks<'a>,
     pub(crate) texts: Vec<PageText>,
@@ -384,7 +384,7 @@ pub(crate) struct DiscoveredLinks<'a> {
     settings: &'a CrawlSettings,
     /// The folders of the seeds, by their hosts without `www.`.
     seeds: BTreeMap<String, Vec<String>>,
-    /// Each with its place, because the order of a page is that of its queue.
+    /// Links by URL, each with its sequence number, because pages are queued in document order.
     found: BTreeMap<String, (usize, Link)>,
     /// The refused links that make the crawl incomplete, with the reasons.
     cut: BTreeMap<String, &'static str>,
@@ -811,7 +811,7 @@ impl CrawlBatch<'_> {
         Ok(Ok(robots))
     }
 
-    /// Without the file all is allowed; while its server fails, nothing is.
+    /// Fetches robots.txt. A missing file allows everything; a server error allows nothing.
     async fn fetch_robots(&mut self) -> Result<Robots, HostFailure> {
         let of_robots =
             |it: HostFailure| HostFailure { why: format!("robots.txt: {}", it.why), ..it };

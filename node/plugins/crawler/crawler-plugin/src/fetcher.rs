@@ -36,7 +36,7 @@ pub(crate) struct Fetcher {
 
 /// The address and port of the demo, which the operator's crawls reach although it is private. Link previews do not.
 pub(crate) struct DemoSite {
-    /// The demo writes it when its node serves, because the system may choose the port.
+    /// File with the demo's address, written once its node serves, because the system may choose the port.
     pub(crate) address_file: PathBuf,
     pub(crate) web: WebClient,
 }
@@ -45,7 +45,7 @@ pub(crate) struct DemoSite {
 pub(crate) struct FetchedResponse {
     pub(crate) url: String,
     pub(crate) head: Parts,
-    /// Still in its `Content-Encoding`.
+    /// The body, still in its `Content-Encoding`.
     pub(crate) body: Bytes,
     pub(crate) is_truncated: bool,
 }

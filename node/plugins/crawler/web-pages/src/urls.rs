@@ -70,7 +70,7 @@ pub(crate) fn resolve_all(
     base: Option<&Url>,
     charset: &'static Encoding,
 ) -> Vec<String> {
-    // Repeated links are dropped before they are parsed too, which is the larger cost.
+    // Duplicates are also dropped before parsing, which is the larger cost.
     let (mut written, mut resolved) = (BTreeSet::new(), BTreeSet::new());
     let links = links.iter().filter_map(|it| it.split('#').next()).filter(|it| written.insert(*it));
     let links = links.filter_map(|it| resolve(it, base, charset));

@@ -141,7 +141,7 @@ impl DavRequest {
 }
 
 impl PropertyWriter {
-    /// The pages of a listing, each with whether it is the last. `first` goes before them, and the token of a report behind.
+    /// Streams the pages of a listing, each with whether it is the last. `first` precedes them, and a report's token follows.
     pub(super) fn pages(
         self,
         list: ListDriveEntries,

@@ -246,7 +246,7 @@ const LISTS_MAX: usize = 32;
 struct IfList<'a> {
     /// The tagged resource; none for that of the request.
     resource: Option<&'a str>,
-    /// Each with whether it has to be true.
+    /// The terms, each with the truth value that it must have.
     terms: Vec<(bool, IfTerm<'a>)>,
 }
 
@@ -544,7 +544,7 @@ impl DavRequest {
     }
 
     async fn unlock(self) -> Result<Response, Problem> {
-        // Windows may leave the brackets out.
+        // Windows may omit the angle brackets around the token.
         let text = self
             .header("lock-token")?
             .ok_or_else(|| malformed("Lock-Token"))?

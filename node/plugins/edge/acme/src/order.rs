@@ -57,7 +57,7 @@ impl OrderWorker {
         let host: String = job.read()?;
         let AcmeAuthority { cx, settings, .. } = &self.authority;
         let mut hosts = cx.ask(&CatalogId::ONLY, &ReadCertificateKeys {}).await?.hosts.into_iter();
-        // An earlier attempt may have ended it.
+        // An earlier attempt may have completed the order.
         let Some(keys) = hosts.find(|it| it.view.host == host && it.view.renews_at.is_none())
         else {
             return Ok(());

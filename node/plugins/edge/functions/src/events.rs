@@ -130,7 +130,7 @@ pub(crate) async fn consume(client: Client) {
 
 async fn deliver(client: &Client, shard: ShardId, events: Vec<EventView>) -> Result<(), Problem> {
     let cx = client.context();
-    // Asked again: a subscription that was made meanwhile must not miss these.
+    // Read again, so that a subscription that was added meanwhile does not miss these events.
     let list = cx.ask(&CatalogId::ONLY, &ListFunctions {}).await?;
     let is_finalized = client.router().roster().release().is_finalized();
     let jobs = events.iter().flat_map(|it| jobs(shard, it, &list.functions, is_finalized));

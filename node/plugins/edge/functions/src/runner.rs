@@ -70,7 +70,7 @@ pub(crate) struct FunctionRunner {
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) web: WebClient<OutgoingBody>,
     pub(crate) journal: CallJournal,
-    /// By name and version, with the time of the last call.
+    /// Loaded versions by name and version, with the time of their last call.
     loaded: Shared<BTreeMap<(String, u32), CachedVersion>>,
 }
 

@@ -46,7 +46,7 @@ pub enum Body {
     /// Any number of bytes, which are produced no faster than they are read.
     Stream {
         chunks: Chunks,
-        /// Their number, if it is known.
+        /// The length in bytes, if it is known.
         length: Option<u64>,
     },
 }

@@ -26,7 +26,7 @@ pub struct IsolatePool {
     streaming: Semaphore,
     /// One permit for each call that may wait.
     waiting: Semaphore,
-    /// Processes with the end of their last call, latest last. That one is reused first, so the others age.
+    /// Idle processes with the end of their last call, latest last. The latest is reused first, so the others expire.
     idle: Shared<Vec<(IsolateProcess, Instant)>>,
 }
 

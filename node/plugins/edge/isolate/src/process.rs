@@ -77,7 +77,7 @@ impl IsolateProcess {
         streams
     }
 
-    /// Runs that call. The inner error is an exception that leaves the process usable; the outer one does not.
+    /// Runs the call that has begun. The inner error is an exception that leaves the process usable; the outer one does not.
     pub(crate) async fn finish(
         &mut self,
         script: &Script,

@@ -29,7 +29,7 @@ use crate::provider::{Provider, needs_form_post};
 /// The cookie of a browser that is at a provider.
 const FLOW_COOKIE: &str = cookie::CROSS_SITE;
 
-/// How long a user may take there.
+/// Lifetime of a log-in flow: how long a user may take at the provider.
 const FLOW_TTL: Duration = Duration::from_mins(30);
 
 /// Most log-ins that the tabs of one browser have under way. Bounds the cookie.

@@ -60,11 +60,11 @@ pub(crate) struct UpstreamContext {
 /// One revision of an upstream.
 pub(crate) struct UpstreamBackend {
     pub(crate) upstream: SetUpstream,
-    /// 0 for one of the settings.
+    /// The revision; 0 for an upstream from the settings.
     pub(crate) revision: Offset,
     pub(crate) node: Arc<UpstreamContext>,
     pub(crate) trial: Shared<CanaryTrial>,
-    /// It passes from revision to revision.
+    /// Server pool and retry budget, which each revision inherits from the one before.
     servers: Arc<Shared<(ServerPool, RetryBudget)>>,
 }
 
@@ -73,7 +73,7 @@ pub(crate) struct UpstreamBackend {
 pub(crate) struct CanaryTrial {
     pub(crate) analysis: CanaryAnalysis,
     pub(crate) requests: u64,
-    /// Whether it was replaced or deleted. Long requests may still hold it.
+    /// Whether the revision was replaced or deleted. Long requests may still hold it.
     pub(crate) is_over: bool,
 }
 
@@ -209,7 +209,7 @@ impl UpstreamBackend {
                     Err(ForwardFailure::Server { is_sent: false, .. }) => {
                         self.lease_unsent(version, selection, &tried).ok()
                     }
-                    // It may only have closed a connection that was idle.
+                    // The server may only have closed an idle connection, so it can be retried too.
                     Err(ForwardFailure::Server { is_timeout: false, .. }) => {
                         let same = || (tried.len() == 1).then(|| lease(&[]).ok()).flatten();
                         lease(&tried).ok().or_else(same).filter(is_allowed)
@@ -451,7 +451,7 @@ impl UpstreamBackend {
 pub(crate) struct ProxyRequestBody(Option<Arc<Shared<RequestBodySource>>>);
 
 struct RequestBodySource {
-    /// None once it has been ended for a pause.
+    /// None once the upload has been aborted for stalling.
     body: Option<Body>,
     progress: RequestBodyProgress,
     /// The task that waits for the client.
@@ -463,14 +463,14 @@ struct RequestBodySource {
 /// Watches an upload that was answered early, without keeping it alive.
 pub(crate) struct UploadWatchdog(Weak<Shared<RequestBodySource>>);
 
-/// How far an upload is.
+/// The progress of an upload.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RequestBodyProgress {
     /// When the last piece was passed on, if any was.
     pub(crate) at: Option<Instant>,
     /// Whether the server wants more, and the client has not sent it.
     pub(crate) is_starved: bool,
-    /// Whether the client has broken it off.
+    /// Whether the client has aborted the upload.
     pub(crate) is_broken: bool,
     has_ended: bool,
 }
@@ -498,7 +498,7 @@ impl ProxyRequestBody {
         }))
     }
 
-    /// Returns a watchdog, unless all of it has been passed on.
+    /// Returns a watchdog, unless the whole body has been forwarded.
     fn watchdog(&self) -> Option<UploadWatchdog> {
         self.0.as_ref().filter(|_| !self.has_ended()).map(|it| UploadWatchdog(Arc::downgrade(it)))
     }
@@ -514,7 +514,7 @@ impl ProxyRequestBody {
         self.0.is_none()
     }
 
-    /// Whether all of it has been passed on.
+    /// Whether the whole body has been forwarded.
     pub(crate) fn has_ended(&self) -> bool {
         self.is_end_stream() || self.progress().has_ended
     }
@@ -697,12 +697,12 @@ impl UpstreamClient {
         };
         let length = upload.size_hint().exact();
         if length.is_none() {
-            // Without it hyper would drop the body of a GET.
+            // Without this header, hyper would drop the body of a GET.
             request.headers_mut().insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
         } else if length == Some(0)
             && matches!(head.method, Method::PATCH | Method::POST | Method::PUT)
         {
-            // Some servers answer 411 without it. Source: RFC 9110, 8.6.
+            // Some servers answer 411 without a `Content-Length`. Source: RFC 9110, 8.6.
             request.headers_mut().insert(CONTENT_LENGTH, HeaderValue::from_static("0"));
         }
         if let Some(hints) = head.extensions.get::<EarlyHints>().cloned() {
@@ -781,11 +781,11 @@ pub(crate) struct Http1Pool {
 struct ServerConnections {
     uri: Uri,
     socket: Option<UnixSocket>,
-    /// For requests without a `Host`.
+    /// The default `Host` header, for requests without one.
     host: HeaderValue,
     context: NodeContext,
     idle_max: Duration,
-    /// The one that was used last is taken first, so that surplus connections expire.
+    /// Idle connections. The most recently used is taken first, so that surplus ones expire.
     idle: Shared<Vec<(PooledConnection, Instant)>>,
 }
 
@@ -976,7 +976,7 @@ impl Drop for ConnectionLoan {
 /// Both halves of a connection.
 pub(crate) struct PooledConnection {
     pub(crate) sender: SendRequest<ProxyRequestBody>,
-    /// None once it has ended. Its errors reach the response or its body.
+    /// None once the connection has closed. Its errors reach the response or its body.
     connection: Option<BoxFuture<'static, hyper::Result<()>>>,
     signal: Arc<ConnectionWaker>,
     /// The waker of `signal`.

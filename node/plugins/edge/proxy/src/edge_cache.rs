@@ -155,7 +155,7 @@ where
 
 pub(crate) fn streaming(body: AxumBody) -> Body {
     if hyper::body::Body::is_end_stream(&body) {
-        // This one needs no allocation.
+        // An empty body needs no allocation.
         return Body::default();
     }
     body.map_err(Into::into).boxed_unsync()

@@ -153,7 +153,7 @@ impl Firewall {
             return self.without_rules(rule, &upstream.name).map(|()| body);
         };
         let mut headers = head.headers.clone();
-        // With HTTP/2 it is no header.
+        // In HTTP/2 the host is not a header.
         if let Some(host) = request.peer.host.as_deref().and_then(|it| it.parse().ok()) {
             headers.insert(HOST, host);
         }

@@ -60,7 +60,7 @@ impl CompiledProxyRoute {
 }
 
 impl ProxyRoutingTable {
-    /// Of equal routes the earlier one counts.
+    /// Builds the table. Of equal routes, the earlier one wins.
     pub(crate) fn of<'a>(backends: impl Iterator<Item = &'a Arc<UpstreamBackend>>) -> Self {
         let mut hosts = BTreeMap::<_, Vec<_>>::new();
         for backend in backends {
@@ -113,7 +113,7 @@ impl ProxyRoutingTable {
         if routes[found].rule.https && path.starts_with(CHALLENGES) {
             return Err(NoRoute::Unknown);
         }
-        // Only routes with paths can be got around.
+        // Only routes with a path prefix can be bypassed.
         if !routes[0].rule.prefix().is_empty() {
             let normal = normalize(path).ok_or(NoRoute::Ambiguous)?;
             let is_guarded = |at: usize| at != found && routes[at].rule.is_guard();

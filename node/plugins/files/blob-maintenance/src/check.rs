@@ -85,7 +85,7 @@ pub(crate) fn worker(objects: ObjectClient) -> Worker {
 /// A check that is under way.
 struct BlobCheck<'a> {
     objects: &'a ObjectClient,
-    /// Counts the days.
+    /// The number of the day, which selects the blobs to verify.
     round: u64,
     report: CheckReport,
     space: StoreSpace,

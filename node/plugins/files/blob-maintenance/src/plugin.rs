@@ -348,7 +348,7 @@ async fn watch(stores: &NodeBlobStores, source: BlobSource) {
             let is_lost = match (is_referenced(name).await, store.size(name).await) {
                 (Ok(false), _) | (_, Ok(_)) => false,
                 (Ok(true), Err(error)) if error.kind() == ErrorKind::NotFound => true,
-                // It is not known now, and is looked at again.
+                // The blob's state is unknown now, so it is checked again in the next round.
                 (_, Err(_)) => continue,
             };
             if is_lost {

@@ -32,7 +32,7 @@ async fn tier(objects: &ObjectClient) -> Result<(), Failure> {
         return Err(Failure::retry("the cold storage of this node is not that of its cluster"));
     }
     let now = Duration::from_micros(objects.client().now().0);
-    // Reads are noted since then.
+    // Reads have only been recorded since cold storage was added.
     let Some(since) = objects.store().cold_since().await? else { return Ok(()) };
     if now.saturating_sub(since) < cold.after {
         return Ok(());

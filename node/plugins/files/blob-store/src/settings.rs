@@ -33,7 +33,7 @@ pub struct Settings {
     pub place: BlobStoreLocation,
     /// Cold storage. Its settings begin with `cold_`.
     pub cold: BlobStoreLocation,
-    /// Blobs that were not read for this long go there: `cold_after_days`.
+    /// Blobs that were not read for this long move to cold storage: `cold_after_days`.
     pub cold_after: Duration,
     /// Most bytes that a node repairs or moves in a second: `repair_mib_per_second`.
     pub repair_bytes_per_second: u64,
@@ -47,7 +47,7 @@ pub struct BlobStoreLocation {
     /// The URL of the S3 service, if it is not that of Amazon.
     pub endpoint: String,
     pub region: String,
-    /// The access key id for it. Without one the credentials are those of the environment, or of a role.
+    /// The access key id of the S3 service. Without one, the credentials of the environment or of a role are used.
     pub access_key_id: String,
     /// The file with the secret access key.
     pub secret_access_key_file: String,

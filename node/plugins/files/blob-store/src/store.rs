@@ -42,7 +42,7 @@ pub struct BlobStore {
 #[derive(Clone, Debug)]
 pub struct ColdStorage {
     pub store: BlobStore,
-    /// Blobs that were not read for this long move there.
+    /// Blobs that were not read for this long move to cold storage.
     pub after: Duration,
 }
 
@@ -51,7 +51,7 @@ pub struct ColdStorage {
 pub struct BlobReadiness(Option<Arc<dyn Fn() -> Option<String> + Send + Sync>>);
 
 impl BlobReadiness {
-    /// One that calls a function, which must not block.
+    /// Wraps a callback, which must not block.
     pub fn new(shortage: impl Fn() -> Option<String> + Send + Sync + 'static) -> Self {
         Self(Some(Arc::new(shortage)))
     }
@@ -193,7 +193,7 @@ impl BlobStore {
         self.missed.borrow().clone()
     }
 
-    /// Takes a blob off that list.
+    /// Removes a blob from the list of missed blobs.
     pub fn forget_missed(&self, name: BlobName) {
         self.missed.send_if_modified(|it| it.remove(&name));
     }

@@ -322,7 +322,7 @@ pub(crate) struct ReadLog(Arc<Shared<ReadTracker>>);
 struct ReadTracker {
     /// When blobs were noted.
     noted: BTreeMap<(StorageId, BlobId), Time>,
-    /// Those among them that are not sent yet.
+    /// The noted blobs that are not reported yet, by storage.
     waiting: BTreeMap<StorageId, Vec<BlobId>>,
 }
 

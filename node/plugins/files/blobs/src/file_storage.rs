@@ -116,7 +116,7 @@ impl FileStorage {
         let put = PutObject {
             place: ObjectPlace { bucket: BUCKET.to_owned(), key },
             body,
-            // Its version names the content, and no client of S3 sees it.
+            // No `ETag` is needed: the version identifies the content, and no S3 client sees the object.
             etag: String::new(),
             headers: ObjectHeaders::default(),
             metadata: Vec::new(),
@@ -151,7 +151,7 @@ impl FileStorage {
         }
     }
 
-    /// Deletes all objects whose keys begin so, page by page: with `before`, those that sort before this key.
+    /// Deletes all objects with a key prefix, page by page: with `before`, only those that sort before this key.
     pub async fn delete_prefix(
         &self,
         owner: UserId,

@@ -46,9 +46,9 @@ pub(crate) fn index_bytes(size: u64) -> u64 {
 pub(crate) struct CompressedFrame {
     /// Its range in the blob.
     pub(crate) stored: Range<u64>,
-    /// How many bytes it has when it is restored.
+    /// The size of the decompressed frame, in bytes.
     pub(crate) bytes: usize,
-    /// The part of them that the range covers.
+    /// The part of the decompressed frame that the range covers.
     pub(crate) wanted: Range<usize>,
 }
 

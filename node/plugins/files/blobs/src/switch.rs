@@ -32,9 +32,9 @@ pub enum StoreSide {
 /// The stores that the cluster uses.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct StoreRoute {
-    /// The one that takes new blobs.
+    /// The store that takes new blobs.
     pub to: StoreSide,
-    /// Whether the other one still has blobs of this cluster. If not, it is never listed or changed.
+    /// Whether the other store still has blobs of this cluster. If not, it is never listed or changed.
     pub is_moving: bool,
 }
 

@@ -22,7 +22,7 @@ use crate::writer::BlobWriter;
 /// Steps after which every move has ended.
 const STEPS_MAX: usize = 10_000;
 
-/// Two folders, which are removed with it.
+/// Two temporary folders, which are removed on drop.
 struct Folders(PathBuf);
 
 impl Drop for Folders {

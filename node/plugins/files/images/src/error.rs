@@ -6,13 +6,13 @@ use image::Limits;
 /// Why bytes are not read as a picture.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ImageError {
-    /// They are in no [`Format`](crate::InputFormat), or a TIFF file that is more than one picture.
+    /// The bytes are in no [`Format`](crate::InputFormat), or are a TIFF file with more than one picture.
     #[error("not a picture in a known format")]
     Format,
     /// Only a [`second_try`](crate::second_try) reads this kind of picture.
     #[error("this kind of picture is not read without media-worker")]
     Foreign,
-    /// There are more than [`FILE_BYTES_MAX`].
+    /// The file is larger than [`FILE_BYTES_MAX`].
     #[error("{bytes} bytes; at most {FILE_BYTES_MAX} are read")]
     FileSize { bytes: u64 },
     /// The picture has no pixels, more than [`PIXELS_MAX`], or more bytes for each than are decoded.
@@ -24,13 +24,13 @@ pub enum ImageError {
          pixels in all are read"
     )]
     Animation {
-        /// Its frames. Counting ends behind the most that are allowed.
+        /// Number of frames. Counting stops just above the limit.
         frames: u64,
     },
     /// The deadline has passed.
     #[error("takes too long to process; use fewer pixels or frames")]
     Late,
-    /// They are damaged, or use a feature that is not supported.
+    /// The file is damaged, or uses a feature that is not supported.
     #[error("damaged or not supported: {reason}")]
     Damaged {
         /// The message of the decoder or encoder.

@@ -149,7 +149,7 @@ mod tests {
         );
         fuzz::target("frames").seeds([&gif[..], &webp[..]]).run(|bytes| {
             for format in [InputFormat::Gif, InputFormat::Png, InputFormat::Webp] {
-                // Each has a header of its own.
+                // Each frame has a header of its own, so the file size bounds their number.
                 let frames = AnimationExtent::of(bytes, format, 1).frames;
                 assert!(frames <= 1 + bytes.len() as u64 / 8, "{frames}");
             }

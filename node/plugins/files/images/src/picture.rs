@@ -29,7 +29,7 @@ const BLURHASH_SIDE: u32 = 32;
 /// A picture that was read: upright, in sRGB, without metadata.
 pub struct Picture<'a> {
     facts: PictureInfo,
-    /// It, or its first frame.
+    /// The picture, or the first frame of an animation.
     still: Canvas,
     animation: Option<AnimationSource<'a>>,
 }
@@ -50,7 +50,7 @@ pub struct PictureInfo {
     pub height: u32,
     /// Whether it has several frames.
     pub is_animated: bool,
-    /// Whether nothing of it, or of its first frame, is transparent.
+    /// Whether the picture, or its first frame, has no transparency.
     pub is_opaque: bool,
     /// Blurred preview as a text: <https://blurha.sh>.
     pub blurhash: String,
@@ -78,7 +78,7 @@ pub enum ResizeSpec {
         /// In pixels.
         side: u32,
     },
-    /// As it is shown.
+    /// The full size in which the picture is shown.
     Whole,
 }
 
@@ -157,7 +157,7 @@ impl<'a> Picture<'a> {
         &self.facts
     }
 
-    /// It as a still picture: the first frame of an animation.
+    /// Converts to a still picture. An animation becomes its first frame.
     #[must_use]
     pub fn into_still(self) -> Self {
         let facts = PictureInfo { is_animated: false, ..self.facts };

@@ -42,10 +42,10 @@ fn encode(canvas: &Canvas, effort: i32) -> Result<Vec<u8>, ImageError> {
 pub(crate) struct WebpAnimation {
     /// The last frame.
     last: Canvas,
-    /// The part of it that is not written yet, and for how long it is shown.
+    /// The area of the last frame that is not written yet, and its duration.
     open: (Area, Duration),
     has_alpha: bool,
-    /// All frames before.
+    /// The encoded earlier frames.
     chunks: Vec<u8>,
 }
 

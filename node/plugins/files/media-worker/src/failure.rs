@@ -28,10 +28,10 @@ pub(crate) enum OrderFailure {
 /// Why a file cannot be used.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub(crate) enum MediaRefusal {
-    /// It is in none of the formats that are read.
+    /// The file is in no supported format.
     #[error("This is no video, or none in a usual format. Convert it to MP4.")]
     Format,
-    /// It is in one of them, but its description cannot be read.
+    /// The format is supported, but the file's header cannot be read.
     #[error("The file is damaged or incomplete. Upload it once more.")]
     Damaged,
     /// The file is shorter than it declares. In seconds: the actual and the declared length.

@@ -158,7 +158,7 @@ impl FragmentSplitter {
             let content = &self.rest[at..at + length];
             at += length;
             match &kind {
-                // A table of fragments for players that have the file as one. Ours is many.
+                // An index of fragments, for players that load a single file. Segments are served separately.
                 b"mfra" => continue,
                 b"moof" => self.segments.push(0),
                 _ => {}
@@ -173,7 +173,7 @@ impl FragmentSplitter {
         Ok(())
     }
 
-    /// Whether no box has only begun.
+    /// Whether no partial box is buffered.
     fn is_whole(&self) -> bool {
         self.rest.is_empty()
     }

@@ -25,7 +25,7 @@ struct AudioPipeline {
     resampler: Option<(ResamplerInput, filter::Graph)>,
     /// The expected start of the next frame, in ticks since the start of the track.
     expected: i64,
-    /// Samples that were encoded.
+    /// Number of samples encoded so far.
     made: i64,
     encoding: AacEncoder,
 }
@@ -141,7 +141,7 @@ impl AudioPipeline {
             format.name(),
             layout.bits()
         );
-        // It counts in samples of its input.
+        // The filter counts `first_pts` in input samples.
         let next = self.made * i64::from(rate) / i64::from(SAMPLES_PER_SECOND);
         let chain = format!(
             "aresample={SAMPLES_PER_SECOND}:async=1:first_pts={next},aformat=sample_fmts=fltp:channel_layouts=stereo"
@@ -203,7 +203,7 @@ pub(crate) struct AacEncoder {
     length: i64,
     /// The end of the current segment, in samples.
     ends_at: i64,
-    /// Samples that were written of it.
+    /// Number of samples written to the current segment.
     written: u32,
 }
 

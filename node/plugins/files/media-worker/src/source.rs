@@ -62,7 +62,7 @@ impl MediaInput {
         options.set("codec_whitelist", codecs::DECODERS);
         options.set("probesize", &PROBED_BYTES.to_string());
         options.set("analyzeduration", &PROBED_MICROSECONDS.to_string());
-        // It may have been opened before.
+        // Rewind, because the file may have been read before.
         (&*file).rewind()?;
         let stream = StreamIo::from_read_seek(Arc::clone(&file))
             .map_err(|it| OrderFailure::Library("reading", it))?;
@@ -162,7 +162,7 @@ impl MediaInput {
             return Ok(Some(packet));
         }
         loop {
-            // A new one each time: what it held would not be freed otherwise.
+            // A new packet each time: the data of a reused one would leak.
             let mut packet = Packet::empty();
             match packet.read(&mut self.input) {
                 Ok(()) => {
@@ -382,7 +382,7 @@ pub(crate) struct TimestampRepair {
     tracks: BTreeMap<usize, TrackPosition>,
 }
 
-/// How far a track is.
+/// The position of a track in the stream.
 struct TrackPosition {
     /// The offset of the part that it is in.
     offset: i64,
@@ -426,7 +426,7 @@ impl TimestampRepair {
         let in_own = decoded_at + own.offset;
         if in_own.abs_diff(own.decoded_at) > STEP_MAX {
             if in_latest.abs_diff(now) < in_own.abs_diff(now) {
-                // Another track has begun the part.
+                // Another track has already entered the new part.
                 own.offset = self.offset;
             } else if in_own < own.decoded_at || in_own > now + PAUSE_MAX {
                 self.offset = own.until.max(now - LAG_MAX) - shown_at;

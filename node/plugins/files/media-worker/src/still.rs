@@ -184,7 +184,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<StoredPicture, OrderFailure> {
     for property in file.item_properties(id)? {
         #[expect(clippy::wildcard_enum_match_arm, reason = "the library's list is open")]
         match *property {
-            // It comes before all turns.
+            // The crop applies before all rotations.
             Property::CleanAperture { width, height, horiz_offset, vert_offset } => {
                 (area.left, area.width) = aperture(area.width, width, horiz_offset);
                 (area.top, area.height) = aperture(area.height, height, vert_offset);

@@ -76,7 +76,7 @@ impl AuthorizedS3Request {
     }
 }
 
-/// Operations that change nothing begin so.
+/// Name prefixes of the read-only operations.
 const READS: [&str; 3] = ["Get", "Head", "List"];
 
 impl S3Authorizer {
@@ -247,12 +247,12 @@ pub(crate) fn owner<T>(request: &S3Request<T>) -> S3Result<StorageId> {
     admitted(request).map(|it| it.owner)
 }
 
-/// The headers that a `GET` wants in place of the stored ones. They pass `s3s` by, which would refuse all but ASCII.
+/// The headers that a `GET` wants in place of the stored ones. They bypass `s3s`, which would refuse all but ASCII.
 #[derive(Clone, Default)]
 pub(crate) struct ResponseOverrides(pub(crate) [Option<String>; 5]);
 
 impl ResponseOverrides {
-    /// Exchanges them with those of an input.
+    /// Swaps these headers with those of an input.
     pub(crate) fn swap(mut self, input: &mut GetObjectInput) -> Self {
         let fields = [
             &mut input.response_cache_control,

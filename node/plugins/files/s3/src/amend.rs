@@ -79,7 +79,7 @@ pub(crate) fn amend(response: &mut Response<Body>, trace: Trace, has_attributes:
     if let Some(error) = xml.strip_suffix("</Error>") {
         xml = format!("{error}<RequestId>{trace}</RequestId></Error>");
     } else if has_attributes {
-        // S3 sends this one without quotation marks.
+        // S3 sends this `ETag` without quotation marks.
         xml = xml.replace("<ETag>\"", "<ETag>").replace("\"</ETag>", "</ETag>");
     }
     *response.body_mut() = Body::from(xml);

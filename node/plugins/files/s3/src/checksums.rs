@@ -113,7 +113,7 @@ impl Digests {
         self.sums.update(piece);
     }
 
-    /// Compares them with those that the client declares, in headers or trailers.
+    /// Compares the digests with those that the client declares, in headers or trailers.
     pub(crate) fn verify<T>(self, request: &S3Request<T>) -> S3Result<VerifiedDigests> {
         let md5: [u8; 16] = self.md5.finalize().into();
         let text =

@@ -48,7 +48,7 @@ impl Conditions {
         Ok(is_same(&self.differs, &self.modified_since) == Some(true))
     }
 
-    /// Refuses the source of a copy unless all of them hold.
+    /// Refuses the source of a copy unless all conditions hold.
     pub(crate) fn check_source(&self, object: &Object) -> S3Result<()> {
         if self.is_known(object)? { Err(s3_error!(PreconditionFailed)) } else { Ok(()) }
     }

@@ -119,7 +119,7 @@ pub(crate) fn judge(name: &str, value: Option<&impl FieldText>, owner: StorageId
             http::StatusCode::BAD_REQUEST,
             "Buckets and objects have no ACLs. A bucket policy lets everybody read.",
         )),
-        // Without the value: it may be a key.
+        // The error omits the value, which may be a secret key.
         _ => Err(s3_error!(
             NotImplemented,
             "The field {name} is not supported, or not with this value."

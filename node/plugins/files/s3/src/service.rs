@@ -30,7 +30,7 @@ const CHUNK_BYTES_MAX: usize = 16 << 20;
 fn config() -> S3Config {
     let mut config = S3Config::default();
     config.aws_chunked_stream_max_chunk_size = CHUNK_BYTES_MAX;
-    // For links and forms. `prepare` refuses it in a header.
+    // Version 2 is for presigned URLs and forms. `prepare` refuses it in a header.
     config.enable_sig_v2 = true;
     // Version 2 does not sign `x-id`, so the holder of a link could choose another operation.
     config.operation_id_routing = false;
@@ -39,7 +39,7 @@ fn config() -> S3Config {
     config.custom_route_max_body_size = None;
     config.post_object_max_file_size = HELD_BYTES_MAX;
     config.form_max_field_size = FIELD_BYTES_MAX;
-    // The name of the file may have doubled them.
+    // Substituting the file name may have doubled the size of the fields.
     config.form_max_fields_size = 2 * FIELDS_BYTES_MAX;
     config
 }

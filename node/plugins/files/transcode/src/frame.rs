@@ -11,7 +11,7 @@ pub const FRAME_BYTES_MAX: usize = 1 << 20;
 pub enum OutputFrameMessage {
     /// Bytes of what is made, in order.
     Data(Vec<u8>),
-    /// So many thousandths are done.
+    /// Progress, in thousandths.
     Progress(u16),
     /// The last frame.
     Report(TranscodeReport),

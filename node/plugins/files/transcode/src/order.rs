@@ -19,9 +19,9 @@ pub enum TranscodeOrder {
     Pictures(PicturesOrder),
     /// Write the captions of this stream as `WebVTT`.
     Captions { stream: u32 },
-    /// Decode it. It is a still picture.
+    /// Decode the file as a still picture.
     Still(StillOrder),
-    /// Encode it as AVIF. It is the pixels of a still picture in sRGB, row by row, three bytes each.
+    /// Encode the file as AVIF. It holds the pixels of a still picture in sRGB, row by row, three bytes each.
     Avif { width: u32, height: u32 },
 }
 
@@ -76,7 +76,7 @@ pub struct PicturesOrder {
     /// From one to the next, in milliseconds.
     pub period_ms: u32,
     pub count: u32,
-    /// How many in a row.
+    /// Number of pictures in a row of the sheet.
     pub columns: u32,
 }
 

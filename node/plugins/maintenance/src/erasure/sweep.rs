@@ -129,7 +129,7 @@ impl<'a> ErasureSweep<'a> {
                     || self.is_deleted(&sources_of(&letter.body), letter.at)
                     || excerpt_of(&letter.body).is_some_and(|it| self.excerpts.contains(&it));
                 if is_erased && !is_for_application(self.client, &letter) {
-                    // It is refused only if it is gone already.
+                    // A discard is refused only if the letter is already gone.
                     let discard = Discard { id: letter.id };
                     self.cx.try_call(&shard, &discard).await?.ok();
                 }

@@ -140,7 +140,7 @@ impl<'a> Extract<'a> {
         row.map(|it| T::Row::decode(&it).or(Err(damaged::<T>()))).transpose()
     }
 
-    /// The rows of a table whose encoded keys begin so.
+    /// The rows of a table whose encoded keys have a prefix.
     pub(crate) fn table<T: Table>(
         &self,
         of: &Address,
@@ -152,7 +152,7 @@ impl<'a> Extract<'a> {
         })
     }
 
-    /// The stored rows whose keys begin so. A key begins with the tag of its table.
+    /// The stored rows whose keys have a prefix. A key begins with the tag of its table.
     pub(crate) fn rows(
         &self,
         of: &Address,

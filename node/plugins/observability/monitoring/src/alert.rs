@@ -336,7 +336,7 @@ pub(crate) struct LogCount {
 pub(crate) struct Matchers(Vec<(String, Regex)>);
 
 impl AlertRule {
-    /// Validates it. The error is a sentence for the operator.
+    /// Validates the rule. The error is a sentence for the operator.
     pub(crate) fn check(&self) -> Result<(), String> {
         check_text("summary", &self.summary)?;
         let by = self.metric.as_ref().map_or_default(|it| it.by.as_slice());
@@ -554,7 +554,7 @@ impl Matchers {
         patterns.iter().map(compile).collect::<Result<_, _>>().map(Self)
     }
 
-    /// Whether all of them match.
+    /// Whether all matchers match.
     pub(crate) fn matches(&self, labels: &Labels) -> bool {
         self.0.iter().all(|(name, it)| {
             it.is_match(labels.get(label_of(name)).map_or("", String::as_str))
@@ -633,7 +633,7 @@ pub(crate) struct AlertSilence {
 }
 
 impl AlertingState {
-    /// Takes in what another node has.
+    /// Merges the state of another node.
     pub(crate) fn merge(&mut self, other: Self) {
         self.rules.merge(other.rules);
         self.silences.merge(other.silences);
@@ -722,7 +722,7 @@ impl<T: PartialEq> LastWriteMap<T> {
 }
 
 impl AlertSilence {
-    /// Validates it. The error is a sentence for the operator.
+    /// Validates the silence. The error is a sentence for the operator.
     pub(crate) fn check(&self, now: Time) -> Result<(), String> {
         check_text("comment", &self.comment)?;
         if self.ends_at <= now || Some(self.ends_at) <= self.starts_at {
@@ -748,7 +748,7 @@ pub(crate) struct StateFile {
     path: PathBuf,
     client: Client,
     pub(crate) stored: AlertingState,
-    /// As it is on the disk. A new sealing key changes only this.
+    /// The state as it is on the disk. A new sealing key changes only this copy.
     written: AlertingState,
 }
 
@@ -954,7 +954,7 @@ pub(crate) struct AlertNotification {
     pub(crate) receiver: AlertReceiver,
     /// The labels that make the group.
     pub(crate) labels: Labels,
-    /// At least one.
+    /// The alerts of the group; never empty.
     pub(crate) alerts: Vec<Alert>,
     /// The keys of the alerts that the receiver knows to fire, and that are left out under a silence.
     silenced: Vec<String>,
@@ -1018,7 +1018,7 @@ impl AlertNotification {
             alert.former_severities.retain(|_, it| !it.is_empty());
             state.alerts.set(&sent.key(), Some(alert), now);
         }
-        // They are sent again as soon as their silence ends.
+        // Silenced alerts are sent again as soon as their silence ends.
         for key in &self.silenced {
             let mut alert = state.alerts.get(key).expect("it was just read").clone();
             alert.notified_at.remove(&self.name);
@@ -1115,7 +1115,7 @@ fn next(
             }
             (AlertState::Pending, _) => None,
             (AlertState::Resolved, _) => {
-                // It may have come and gone between two notifications of its group.
+                // The alert may have fired and resolved between two notifications of its group.
                 let is_missed = is_wanted && previous_at.is_some_and(|it| it < changed_at);
                 let is_news = is_known || is_missed;
                 (is_news && receiver.send_resolved != Some(false)).then_some(changed_at)
@@ -1205,7 +1205,7 @@ pub(crate) enum AlertFormat {
 }
 
 impl AlertReceiver {
-    /// Normalizes it, or returns a validation error.
+    /// Normalizes the receiver, or returns a validation error.
     pub(crate) fn normalized(mut self, senders: &Senders) -> Result<Self, String> {
         match (self.address.take(), &self.webhook) {
             (None, Some(url)) if url.len() <= URL_BYTES_MAX && self.url().is_some() => {}
@@ -1275,7 +1275,7 @@ impl AlertReceiver {
         self.webhook.as_ref().is_some_and(is_sealed)
     }
 
-    /// Seals all of it into `webhook`: a URL may have a token, and a push address has keys.
+    /// Seals the whole receiver into `webhook`: a URL may have a token, and a push address has keys.
     fn seal(&mut self, sealer: &Sealer) {
         let mut text = json!(self).to_string();
         sealer.seal_field(PURPOSE, &mut text);
@@ -1284,7 +1284,7 @@ impl AlertReceiver {
         }
     }
 
-    /// Opens it, if it is sealed and there is a key for it.
+    /// Unseals the receiver, if it is sealed and there is a key for it.
     pub(crate) fn open(&mut self, sealer: &Sealer) {
         let Some(mut text) = self.webhook.clone() else { return };
         sealer.open_field(PURPOSE, &mut text);

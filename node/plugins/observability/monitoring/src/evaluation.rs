@@ -167,7 +167,7 @@ fn values<'a>(
 ) -> Option<GroupValues<'a>> {
     let (mut rows, mut unknown, mut absent) = (Vec::new(), Vec::new(), Vec::new());
     if query.is_received() {
-        // Every node has all of it. The one that has run longest has missed least.
+        // Every node has all received metrics. The one with the longest uptime has missed the fewest points.
         let read = peers
             .iter()
             .filter_map(|it| Some((it.answer.as_ref()?.uptime, readings(it)?.get(rule)?)));
@@ -219,7 +219,7 @@ fn observe(
     for (labels, mut alert) in alerts {
         let is_resolved = alert.state == AlertState::Resolved;
         let is_unknown = labels.get(INSTANCE).is_some_and(|it| values.unknown.contains(&it));
-        // A change of the rule ends it: the series may be gone permanently, or no longer selected.
+        // A change of the rule ends the alert: the series may be gone permanently, or no longer selected.
         let has_vanished = set_at.is_some()
             && alert.rule_set_at == set_at
             && !present.contains(&labels)

@@ -415,7 +415,7 @@ pub(crate) fn add_figure_routes(node: &mut Mount<'_>, monitor: &Arc<NodeMonitor>
     let monitor = Arc::clone(monitor);
     node.permit(Permission::of("alerts").metrics(), &[page.name]);
     node.page(&page, move |request| show_figures(Arc::clone(&monitor), request));
-    // It replaces the description of the page, which has no parameters.
+    // This outline replaces the page's default description, which has no parameters.
     Outline::new(page.name, "operator", summary)
         .secured("operator")
         .optional("query", "from", "A time of RFC 3339; an hour before `to` when not given.")
@@ -662,7 +662,7 @@ pub(crate) fn add_chart_routes(node: &mut Mount<'_>, monitor: &Arc<NodeMonitor>)
         ("/v2/operator/received-metric-history", "Yields a metric of a program over time.");
     let page = Page { access, ..Page::json("ReadReceivedMetricHistory", path, summary) };
     node.page(&page, move |request| show_chart(Arc::clone(&shown), request));
-    // It replaces the description of the page, which has no parameters.
+    // This outline replaces the page's default description, which has no parameters.
     Outline::new(page.name, "operator", summary)
         .secured("operator")
         .required("query", "service", "The program.")

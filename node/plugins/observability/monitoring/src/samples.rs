@@ -22,7 +22,7 @@ pub(crate) type Labels = BTreeMap<String, String>;
 #[derive(Debug, Default)]
 pub(crate) struct Samples {
     metrics: BTreeMap<String, BTreeMap<Labels, VecDeque<(Instant, f64)>>>,
-    /// When the latest were taken.
+    /// When the latest samples were taken.
     pub(crate) taken_at: Option<Instant>,
 }
 
@@ -117,10 +117,10 @@ const STREAM: &str = ":stream";
 /// Most metrics, counted once for each service.
 pub(crate) const METRICS_MAX: usize = 1_000;
 
-/// Most series of one of them, so that a label with unbounded values leaves room for the others.
+/// Most series of one metric, so that a label with unbounded values leaves room for the others.
 const METRIC_SERIES_MAX: usize = 4_000;
 
-/// Most series of all. Each takes a few kilobytes.
+/// Most series of all metrics together. Each takes a few kilobytes.
 const SERIES_MAX: usize = 20_000;
 
 /// Lifetime of a gauge without a new point: the lookback of Prometheus.

@@ -17,9 +17,9 @@ pub(crate) struct Filter {
     pub(crate) words: Vec<String>,
     /// Parts of words, with `*` where more may stand.
     pub(crate) parts: Vec<String>,
-    /// Terms that it lacks, each as its words or parts.
+    /// Terms that a record must lack, each as its words or parts.
     pub(crate) without: Vec<Vec<String>>,
-    /// Trace ids, of which it has one.
+    /// Trace ids, of which a record must have one.
     pub(crate) traces: Vec<String>,
     pub(crate) service: Option<String>,
     pub(crate) node: Option<String>,
@@ -29,7 +29,7 @@ pub(crate) struct Filter {
     pub(crate) level: Option<Level>,
     /// Attributes with their values.
     pub(crate) fields: Vec<(String, String)>,
-    /// Attributes with values that they do not have.
+    /// Attribute values that a record must not have.
     pub(crate) without_fields: Vec<(String, String)>,
     /// Whether a count is that of [`crate::Telemetry::count_logs`].
     pub(crate) is_for_rule: bool,

@@ -220,7 +220,7 @@ fn ends(text: &str) -> Option<NodeEndOrdinals> {
 pub(crate) struct TelemetryQueryParams(BTreeMap<String, Vec<String>>);
 
 impl TelemetryQueryParams {
-    /// Admits a request, and reads them. Only the names of `lists` may be repeated.
+    /// Admits a request, and parses its parameters. Only the names of `lists` may be repeated.
     pub(crate) async fn of(request: &AdapterRequest, lists: &[&str]) -> Result<Self, Problem> {
         request.enter(Access::Operator, Credentials::Headers(&request.head.headers)).await?;
         let pairs = request.head.uri.query().unwrap_or_default().split('&');
@@ -246,7 +246,7 @@ impl TelemetryQueryParams {
         Ok(Self(all))
     }
 
-    /// An empty one is as good as none: forms send those.
+    /// The value of a parameter. An empty one counts as absent, because forms send those.
     pub(crate) fn text(&self, name: &str) -> Option<String> {
         self.0.get(name)?.first().filter(|it| !it.is_empty()).cloned()
     }

@@ -39,7 +39,7 @@ pub struct Telemetry(pub(crate) Arc<TelemetryRecorder>);
 pub struct LogFilter {
     /// The text of a search.
     pub text: Option<String>,
-    /// The program that has written them.
+    /// The program that has written the log lines.
     pub service: Option<String>,
     /// Minimum severity.
     pub level: Option<Level>,
@@ -64,7 +64,7 @@ pub(crate) struct Gaps {
 #[derive(Debug, Default)]
 pub(crate) struct MergedResults {
     pub(crate) records: Vec<Record>,
-    /// The last of them, if more may follow.
+    /// The position of the last record, if more may follow.
     pub(crate) next: Option<Position>,
     pub(crate) ends: NodeEndOrdinals,
     pub(crate) gaps: Gaps,

@@ -49,9 +49,9 @@ struct SearchStatus {
 #[data(json)]
 #[derive(Copy)]
 enum SearchEngine {
-    /// There is none.
+    /// Search is off.
     Off,
-    /// On each node.
+    /// An embedded index on each node.
     Embedded,
     /// In Elasticsearch or `OpenSearch`.
     External,

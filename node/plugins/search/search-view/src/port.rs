@@ -15,7 +15,7 @@ use search::search::index::{Hit, Hits, IndexQuery, Place};
 /// A search engine. After any error it is opened again.
 #[async_trait]
 pub trait SearchEngineIndex: Send + Sync {
-    /// Whether all nodes have the same one. The leader of each shard feeds it then, and not every replica.
+    /// Whether all nodes share one index. The leader of each shard feeds it then, and not every replica.
     fn is_shared(&self) -> bool;
 
     /// Opens the index, unless it is open, and returns its checkpoints. One that is damaged or gone begins empty.
@@ -79,7 +79,7 @@ pub struct IndexChange {
 pub enum IndexEdit {
     /// Replaces the document of a storage key.
     Put(Bytes, Box<Document>),
-    /// Removes it, if there is one.
+    /// Removes the document of a storage key, if there is one.
     Remove(Bytes),
     /// Removes all documents with a lower stamp.
     Sweep,

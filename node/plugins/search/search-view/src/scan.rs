@@ -21,7 +21,7 @@ pub struct ScanIndex(Shared<ScanIndexData>);
 
 #[derive(Default)]
 struct ScanIndexData {
-    /// Each with its stamp.
+    /// The entries by shard and key, each with its stamp.
     entries: BTreeMap<(ShardId, Bytes), (Entry, Time)>,
     checkpoints: Checkpoints,
 }

@@ -51,7 +51,7 @@ struct SearchViewState {
     progress: BTreeMap<ShardId, IndexingProgress>,
     /// The shards that the other nodes feed to a shared engine.
     elsewhere: BTreeMap<ShardId, IndexState>,
-    /// Without its shards.
+    /// The status of the node, without that of its shards.
     status: IndexStatus,
     /// Whether the index is being opened: it may be emptied by that, whatever `progress` says.
     is_opening: bool,
@@ -584,11 +584,11 @@ pub struct IndexedShard {
 #[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub enum IndexState {
-    /// It lacks older things, until its rebuild ends.
+    /// The index lacks older documents, until its rebuild ends.
     Building,
-    /// It may lack more than the last three seconds.
+    /// The index may be more than three seconds behind.
     Behind,
-    /// It has all but the last moments.
+    /// The index lacks only the latest writes.
     Current,
 }
 

@@ -177,7 +177,7 @@ impl Fcm {
             (403, "SENDER_ID_MISMATCH") if self.has_worked.load(Ordering::Relaxed) => {
                 Err(NotSent::Gone(answer.to_string()))
             }
-            // The latter: the project has no key for the platform of this token. Other tokens are not affected.
+            // The second error means that the project has no key for this token's platform. Other tokens are not affected.
             (403, "SENDER_ID_MISMATCH") | (401, "THIRD_PARTY_AUTH_ERROR") => {
                 Err(NotSent::Refused(answer.to_string()))
             }

@@ -91,7 +91,7 @@ pub enum NotSent {
         .after.map_or("later".to_owned(), |it| format!("in {} s", it.as_secs()))
     )]
     Later {
-        /// Why this one has not.
+        /// Why this attempt has failed.
         why: String,
         /// The delay, if the service has named one; an exponential back-off otherwise.
         after: Option<Duration>,
@@ -106,7 +106,7 @@ pub enum NotSent {
     /// channel pauses, and targets stay.
     #[error("channel misconfigured: {0}")]
     Misconfigured(String),
-    /// It may have been sent: another attempt might show it twice.
+    /// The message may have been sent, so a retry might duplicate it.
     #[error("it may have been sent: {0}")]
     Unknown(String),
 }

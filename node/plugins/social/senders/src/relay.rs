@@ -268,7 +268,7 @@ pub(crate) fn consequence(error: &SmtpError, stage: SmtpStage, sender: &str) -> 
         // SES lists the addresses that are not verified; in its sandbox those may be recipients.
         || (text.contains("is not verified") && text.contains(&sender.to_lowercase()));
     match (code, stage) {
-        // 503: the relay has lost the thread.
+        // 503: the relay has lost track of the command sequence.
         (..=499 | 503, _) => NotSent::later(why),
         // 530: it wants a login or TLS.
         (530, _) | (_, SmtpStage::Connection | SmtpStage::Sender) => NotSent::Misconfigured(why),

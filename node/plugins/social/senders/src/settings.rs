@@ -34,7 +34,7 @@ pub struct Settings {
     /// The key of an Apple developer account: `AuthKey_….p8`.
     pub apns_key_file: String,
     pub apns_key_id: String,
-    /// The team that it belongs to.
+    /// The id of the Apple team that the key belongs to.
     pub apns_team_id: String,
     pub fcm_url: String,
     /// The key of a Google service account, as JSON.
@@ -42,12 +42,12 @@ pub struct Settings {
     /// The SMTP server that takes mails: `smtps://host:465` with TLS, `smtp://host:587` with STARTTLS, or
     /// `smtp+insecure://host:25` with neither.
     pub mail_relay: String,
-    /// The user name for it.
+    /// The user name at the mail relay.
     pub mail_user: String,
     pub mail_password_file: String,
     /// The token endpoint of OAuth 2.0, if the relay wants an access token in place of a password.
     pub mail_oauth_token_url: String,
-    /// The id of the client there.
+    /// The client id at the token endpoint.
     pub mail_oauth_client_id: String,
     pub mail_oauth_client_secret_file: String,
     /// A refresh token. Without one the grant is `client_credentials`.

@@ -30,7 +30,7 @@ use outbound::NodeTaskExecutor;
 #[derive(Clone, Debug)]
 pub struct Sink {
     pub address: SocketAddr,
-    /// As PEM. Clients have to trust it.
+    /// The certificate as PEM. Clients have to trust it.
     pub certificate: String,
 }
 

@@ -26,7 +26,7 @@ pub(crate) struct SmtpEndpoint {
 /// When TLS begins.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Security {
-    /// With the connection.
+    /// Immediately after connecting.
     Implicit,
     /// With `STARTTLS`, if the relay offers it.
     Opportunistic,

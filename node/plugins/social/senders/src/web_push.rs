@@ -255,7 +255,7 @@ fn read_endpoint(guard: &Guard, text: &str) -> Result<Uri, NotSent> {
 /// Lifetime of a token. Push services accept 24 hours by their clocks.
 const TOKEN_TTL: Duration = Duration::from_hours(20);
 
-/// After how long a new one is made.
+/// Age at which a token is replaced.
 const TOKEN_USED_MAX: Duration = Duration::from_hours(12);
 
 /// Most push services whose tokens are kept: users choose them.

@@ -5,7 +5,7 @@
 pub(crate) struct File {
     /// Without a leading slash.
     pub(crate) path: &'static str,
-    /// Uncompressed.
+    /// The uncompressed content.
     pub(crate) bytes: &'static [u8],
     /// Compressed for browsers that take gzip, if that was worth it.
     pub(crate) gzip: Option<&'static [u8]>,

@@ -8,7 +8,7 @@ use super::{ImportError, input};
 /// People and their follows. A person's place in `people` is their index.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Graph {
-    /// Their numbers, ascending.
+    /// The numbers of the people, ascending.
     pub people: Vec<u64>,
     /// Follower and followed by index, in ascending order, each pair once.
     pub follows: Vec<(usize, usize)>,

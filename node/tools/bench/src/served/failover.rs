@@ -292,7 +292,7 @@ pub(super) const PAUSE: Duration = Duration::from_millis(10);
 #[derive(Clone, Debug)]
 pub(super) struct NodeEndpoints {
     pub(super) token: String,
-    /// Where they serve clients now.
+    /// The current client URL of each node.
     pub(super) urls: watch::Receiver<Vec<String>>,
 }
 

@@ -32,7 +32,7 @@ pub(super) const BUCKET: &str = "bench";
 /// Bytes of a small object.
 const SMALL_BYTES: usize = 4 * 1024;
 
-/// Bytes of a part of a large one.
+/// Size of one part of a large object, in bytes.
 const PART_BYTES: usize = 8 << 20;
 
 /// Parts in flight.
@@ -144,7 +144,7 @@ impl FilesBench {
             }
             figures.extend(compare(&figures[first..], disk, idle));
         }
-        // Behind all uploads: rows of small objects stay in memory.
+        // Measured after all uploads, because the rows of small objects stay in memory.
         for round in 1..=self.rounds {
             for service in &services {
                 progress.begin(format!("round {round}: small objects, {}", service.name));

@@ -21,7 +21,7 @@ use crate::progress::BenchProgress;
 /// Name of the rule that is set for this, and deleted afterwards.
 const RULE: &str = "/v2/operator/limits/bench";
 
-/// Until every node applies a rule.
+/// Time until every node applies a new rule.
 const RULE_SPREADS: Duration = Duration::from_secs(3);
 
 /// Clients that wait for answers: enough for commands to be sent when they are due.

@@ -145,7 +145,7 @@ impl SendSchedule {
         if due < end() && Instant::now() < due {
             sleep_until(due).await;
         }
-        // It may have been stopped meanwhile.
+        // The schedule may have been stopped meanwhile.
         (due < end()).then_some(due)
     }
 

@@ -30,7 +30,7 @@ const TRACE_RECORDS: u64 = 10;
 /// Searches of each kind.
 const SEARCHES: u64 = 100;
 
-/// For the last segments to be indexed.
+/// Time for the last segments to be indexed.
 const SETTLE: Duration = Duration::from_secs(5);
 
 /// Measures traces and logs.

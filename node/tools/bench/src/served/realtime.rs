@@ -35,7 +35,7 @@ const AT_ONCE: usize = 64;
 /// Unmeasured seconds at the start: within 7 s after the nodes have met, shards move to their preferred leaders.
 const WARM_UP_SECONDS: u64 = 8;
 
-/// Posts per second: how many were due while it was measured.
+/// Name of the metric for the posts per second that were due in the measured window.
 pub(super) const POSTS: &str = "posts";
 
 /// A user who publishes.
@@ -107,11 +107,11 @@ struct AckedPost {
 struct DeliveryMeasurement {
     /// The measured window.
     during: Range<Instant>,
-    /// Deliveries meanwhile.
+    /// Number of deliveries in the window.
     count: u64,
-    /// CPU time of the nodes meanwhile, if the bench started them.
+    /// CPU time of the nodes in the window, if the bench started them.
     cpu: Option<Duration>,
-    /// Posts that were due meanwhile, and never published.
+    /// Posts that were due in the window, and never published.
     missed: u64,
 }
 
@@ -600,7 +600,7 @@ impl FeedBench {
         for (_, author) in &graph.follows {
             *followers.entry(*author).or_default() += 1;
         }
-        // To each follower, and to the author.
+        // A post is delivered to each follower, and to the author.
         let reach = |place| 1 + followers.get(&place).copied().unwrap_or_default();
         let people: Vec<_> = (0..).map(reach).zip(people).collect();
         let publishing = PublishingOptions {

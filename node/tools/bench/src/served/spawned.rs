@@ -13,7 +13,7 @@ use crate::scratch::BenchFolder;
 /// How long a cluster may take to serve, and a node to come back or to end.
 const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Poll interval for these. It limits the precision of restart times.
+/// Poll interval for the state of nodes. It limits the precision of restart times.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// `roost dev` with several nodes, in a folder of its own.

@@ -288,7 +288,7 @@ impl ChannelSubscriber {
         None
     }
 
-    /// Returns whether it was sent.
+    /// Sends a publication, and returns whether the write succeeded.
     async fn say(&mut self, PendingPublication { mut command, asks }: PendingPublication) -> bool {
         self.last += 1;
         self.waiting.insert(self.last, asks);
@@ -320,7 +320,7 @@ impl ChannelSubscriber {
         true
     }
 
-    /// Returns whether it is a post or a message.
+    /// Records a publication, and returns whether it is a post or a message.
     fn take(
         &mut self,
         publication: PublicationFrame,

@@ -26,7 +26,7 @@ pub(super) fn install(native: &Object<'_>) -> Result<()> {
         let key = hmac::Key::new(algorithms(&hash)?.0.hmac_algorithm(), &key);
         Some(Bytes::of(hmac::sign(&key, &data)))
     })?;
-    // The last argument of these two is overwritten, so the heap bounds the size of the result.
+    // `hkdf` and the next function overwrite their last argument, so the heap limit bounds the size of the result.
     define(
         native,
         "hkdf",

@@ -30,7 +30,7 @@ pub struct PoolMember {
     pub url: Arc<str>,
     /// Requests are for the servers of one version.
     pub version: String,
-    /// With 0 it gets no new requests.
+    /// The relative weight. A server with weight 0 gets no new requests.
     pub weight: u32,
 }
 
@@ -66,11 +66,11 @@ pub struct ServerLease {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ServerState {
     Up,
-    /// It has no weight.
+    /// The server has weight 0.
     Draining,
-    /// It fails its health checks.
+    /// The server fails its health checks.
     Down,
-    /// Its breaker is open.
+    /// The server's circuit breaker is open.
     Open,
     /// Its circuit breaker admits one probe.
     HalfOpen,
@@ -90,7 +90,7 @@ pub struct ServerStatus {
 pub struct ServerPool {
     policy: PoolPolicy,
     servers: Vec<BalancedServer>,
-    /// The last id of a server.
+    /// The last server id that was assigned.
     ids: u64,
 }
 
@@ -100,7 +100,7 @@ struct BalancedServer {
     id: u64,
     seed: u64,
     requests: u32,
-    /// How far it is behind its turn.
+    /// The server's current weight in smooth weighted round robin.
     credit: f64,
     breaker: Breaker,
     /// Whether its last request got a connection.
@@ -298,7 +298,7 @@ impl BalancedServer {
         f64::from(self.member.weight) * part
     }
 
-    /// The highest one wins.
+    /// The server's score under a balancing strategy. The highest wins.
     fn score(&self, selection: BalancingStrategy, weight: f64) -> f64 {
         match selection {
             BalancingStrategy::RoundRobin => 0.0,
@@ -326,11 +326,11 @@ pub struct BreakerPolicy {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum BreakerOutcome {
     Success,
-    /// It has taken the request, and sent an error status or no response. Other requests may work.
+    /// The server has accepted the request, and sent an error status or no response. Other requests may work.
     RequestFailure,
-    /// It has accepted no connection.
+    /// The server has accepted no connection.
     Failure,
-    /// Nothing: the client has gone or failed.
+    /// No evidence: the client has disconnected or failed.
     Abandoned,
 }
 

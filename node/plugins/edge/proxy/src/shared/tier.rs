@@ -44,7 +44,7 @@ const CLOCK_SKEW_MS_MAX: u64 = 2_000;
 
 /// The shared cache, as one node uses it.
 pub(crate) struct SharedCache {
-    /// The follower of the purge log keeps them current.
+    /// Kept current by the follower of the purge log.
     pub(crate) invalidations: Shared<KnownInvalidations>,
     client: Client,
     connection: Arc<SharedCacheConnection>,
@@ -87,7 +87,7 @@ struct SharedCacheRecord {
 
 /// The content of a slot, as it applies to one request.
 enum SlotContent {
-    /// Nothing that is valid.
+    /// No valid entry.
     Nothing,
     Response(Box<WholeResponse>),
     /// A response to other requests, and the label of the variant for this one.
@@ -98,7 +98,7 @@ enum SlotContent {
 struct MissedRequest {
     address: Arc<str>,
     request: HeaderMap,
-    /// Of the purge log, before the look-up.
+    /// The position of the purge log before the look-up.
     position: Offset,
 }
 

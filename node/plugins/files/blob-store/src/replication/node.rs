@@ -84,17 +84,17 @@ pub(crate) struct BlobReplicasState {
     pub(crate) begun: Option<MembershipView>,
     /// The view in which the repair last checked every copy. None while it has to check again.
     pub(crate) checked: Option<MembershipView>,
-    /// The last error of that pass.
+    /// The last error of the latest repair pass.
     pub(crate) failure: Option<String>,
     /// When nodes last reported a full disk.
     pub(crate) full: BTreeMap<NodeId, Moment>,
     /// Whether the repair has to run again, for a copy that it may already have passed.
     pub(crate) is_due: bool,
-    /// Whether the repair of all nodes has to.
+    /// Whether all nodes have to run the repair again.
     pub(crate) is_due_everywhere: bool,
-    /// Whether it has handed a copy over since the nodes last changed.
+    /// Whether the repair has handed a copy over since the membership last changed.
     pub(crate) has_handed_over: bool,
-    /// None once it has ended.
+    /// The census in progress; `None` once it has ended.
     pub(crate) census: Option<Census>,
 }
 
@@ -190,7 +190,7 @@ impl Replicas {
             without.extend(state.full.keys());
         });
         let targets = view.placed(name.partition(), &without);
-        // They may have room again.
+        // If too few nodes are left, the full ones are tried too: they may have room again.
         if targets.len() < view.quorum() {
             view.placed(name.partition(), &view.down)
         } else {
@@ -367,7 +367,7 @@ impl QuorumUpload {
                 failure = commit.err().or(failure);
             }
             let outcome = if synced < needed { Err(self.too_few(failure)) } else { Ok(()) };
-            // The caller may have gone.
+            // The caller may have stopped waiting.
             acknowledge.send(outcome).ok();
             synced += commits.filter(|it| ready(it.is_ok())).count().await;
             if (1..self.copies).contains(&synced) {

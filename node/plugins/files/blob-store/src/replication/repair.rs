@@ -43,7 +43,7 @@ struct BlobHolders {
 struct RepairPass<'a> {
     replicas: &'a Replicas,
     view: &'a MembershipView,
-    /// Counts the hours, if copies are verified too.
+    /// The number of the hour, if this pass also verifies checksums.
     scrub_hour: Option<u64>,
     /// The last error.
     failure: Option<io::Error>,
@@ -168,7 +168,7 @@ impl RepairPass<'_> {
         }
         let found = replicas.disk(ReplicaDir::partitions).await;
         let mut partitions = BTreeSet::from_iter(self.note(found).unwrap_or_default());
-        // Those whose folders have vanished are counted again too.
+        // Partitions whose folders have vanished are counted again too.
         replicas.0.state.with(|state| {
             partitions.extend(state.tallies.iter().filter(|it| it.1.count > 0).map(|it| *it.0));
         });
@@ -241,7 +241,7 @@ impl RepairPass<'_> {
             self.note(tokio::join!(replicas.verify(name), replicas.pace(copy.facts.size)).0);
         }
         if !copy.is_damaged && !sound.contains(&me) {
-            // It was deleted since it was listed.
+            // The copy was deleted since it was listed.
             return false;
         }
         // One node sends: the one whose copy has to go, or else any that has a sound one.
@@ -330,7 +330,7 @@ impl Replicas {
             count += short.len();
             senders.extend(short.into_iter().flatten());
         }
-        // They may be pausing after a failure. One that does not answer is retried after the next round.
+        // The holders may be backing off after a failure. One that does not answer is retried after the next round.
         self.order_repair(senders.into_iter()).await;
         Ok(count)
     }

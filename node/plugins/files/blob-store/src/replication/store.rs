@@ -26,7 +26,7 @@ use crate::replication::wire::{
 #[derive(Debug)]
 struct ReplicatedMultipart {
     replicas: Replicas,
-    /// None once it has ended.
+    /// None once the upload has ended.
     upload: Option<Arc<QuorumUpload>>,
     size: u64,
 }

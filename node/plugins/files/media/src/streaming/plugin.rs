@@ -440,7 +440,7 @@ fn cues(previews: &Previews, duration_ms: u64) -> String {
     text
 }
 
-/// A time as cues have it.
+/// Formats milliseconds as the timestamp of a cue.
 fn time(ms: u64) -> String {
     let (hours, minutes) = (ms / 3_600_000, ms / 60_000 % 60);
     format!("{hours:02}:{minutes:02}:{:02}.{:03}", ms / 1_000 % 60, ms % 1_000)
@@ -596,7 +596,7 @@ mod tests {
             \n00:25:00.500 --> 00:50:01.000\npreviews.jpg#xywh=160,0,160,90\n\
             \n00:50:01.000 --> 01:00:00.007\npreviews.jpg#xywh=0,90,160,90\n";
         assert_eq!(cues(&previews, 3_600_007), expected);
-        // Cues that end before they begin are none.
+        // A cue that would end before it begins is omitted.
         assert!(
             cues(&previews, 5)
                 .ends_with("00:50:01.000 --> 00:50:01.001\npreviews.jpg#xywh=0,90,160,90\n")

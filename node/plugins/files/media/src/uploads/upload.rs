@@ -60,7 +60,7 @@ async fn attempt(
     let (storage, stored) = (FileStorage::new(objects), FileName { owner, file });
     let (mut key, mut is_repeat) = (None, false);
     if let Some(sent) = sent_key(&head.headers)? {
-        // Its fingerprint is known when the body has come.
+        // The request's fingerprint is known only once the body has arrived.
         let sent = sent.of(&gateway.driver, pass.caller(), Default::default()).await?;
         is_repeat = gateway.driver.knows(pass.caller(), &sent).await?;
         key = Some(sent);

@@ -27,7 +27,7 @@ pub(crate) struct SourceCache {
     free_bytes_min: u64,
     /// A permit for each MiB.
     room: Arc<Semaphore>,
-    /// Copies that there were, for names of files.
+    /// Number of copies made so far, which makes file names unique.
     made: AtomicU64,
     used: Shared<BTreeMap<VideoId, Weak<LocalCopy>>>,
 }
@@ -36,7 +36,7 @@ pub(crate) struct SourceCache {
 #[derive(Debug)]
 pub(crate) struct LocalCopy {
     path: PathBuf,
-    /// Its room, once it is whole.
+    /// The copy's share of the disk budget, set once it is complete.
     whole: OnceCell<OwnedSemaphorePermit>,
 }
 
@@ -113,7 +113,7 @@ impl SourceCache {
 }
 
 impl LocalCopy {
-    /// Opens it for reading. Each process gets its own place in it.
+    /// Opens the copy for reading. Each process gets its own file offset.
     pub(crate) fn read(&self) -> Result<fs::File, AttemptError> {
         fs::File::open(&self.path).map_err(AttemptError::Copy)
     }

@@ -43,9 +43,9 @@ const PREVIEW_PERIOD_MS: u64 = 2_000;
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct LimitedOrder {
     pub(crate) order: TranscodeOrder,
-    /// How long the process may take.
+    /// Timeout of the process.
     pub(crate) timeout: Duration,
-    /// How much it may write.
+    /// Most bytes that the process may write.
     pub(crate) bytes_max: u64,
 }
 

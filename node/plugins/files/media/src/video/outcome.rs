@@ -22,7 +22,7 @@ const CODEC_BYTES_MAX: usize = 40;
 #[derive(Debug, Default)]
 pub(crate) struct WrittenOutput {
     pub(crate) bytes: u64,
-    /// How it begins, at most [`HEADER_BYTES_MAX`].
+    /// The first bytes of the output, at most [`HEADER_BYTES_MAX`].
     pub(crate) start: Vec<u8>,
 }
 

@@ -30,7 +30,7 @@ const STDERR_BYTES_MAX: usize = 2_000;
 
 /// A process that runs. Dropped, it is killed.
 pub(crate) struct MediaWorkerProcess {
-    // Before the child: its id is its own until it has been waited for.
+    // Dropped before the child, whose process id may be reused once it has been waited for.
     group: ProcessGroup,
     child: Child,
     output: BufReader<ChildStdout>,
@@ -115,7 +115,7 @@ impl MediaWorkerProcess {
             () = deadline.as_mut() => return ProcessError::Late,
             status = status => status,
         };
-        // From now on its id may be that of another process.
+        // The process id may be reused from now on.
         self.group.0 = None;
         match status {
             Ok(status) if is_stopped_from_outside(status) => {
@@ -139,7 +139,7 @@ struct ProcessGroup(Option<Pid>);
 impl Drop for ProcessGroup {
     fn drop(&mut self) {
         if let Some(leader) = self.0 {
-            // One that has ended by itself needs no signal.
+            // A group that has already exited needs no signal.
             kill_process_group(leader, Signal::KILL).ok();
         }
     }

@@ -34,7 +34,7 @@ pub struct SanitizedBatch {
     pub count: u64,
     /// Number of records rejected for [`SanitizedBatch::WHY_REJECTED`].
     pub rejected: u64,
-    /// The time of the earliest one that is left.
+    /// The time of the earliest accepted record.
     pub earliest: Time,
     pub latest: Time,
 }
@@ -56,7 +56,7 @@ impl SanitizedBatch {
 }
 
 impl Batch {
-    /// Makes it fit to be stored. Records before `oldest` are rejected.
+    /// Prepares a batch for storage. Records before `oldest` are rejected.
     pub fn sanitize(&mut self, now: Time, oldest: Time) -> SanitizedBatch {
         let mut left =
             SanitizedBatch { count: 0, rejected: 0, earliest: Time(u64::MAX), latest: Time(0) };

@@ -149,7 +149,7 @@ impl TelemetryStore {
             state.open.take_if(|it| now.since(it.since) >= SEGMENT_AGE_MAX);
             let (mut expired, mut bytes) = (Vec::new(), state.bytes());
             for oldest in state.complete() {
-                // The newest one stays, although one large batch has filled the budget.
+                // The newest segment stays, even if one large batch has filled the budget.
                 let fits = bytes <= self.retention.bytes || oldest.end == state.end;
                 if fits && now.since(oldest.latest) <= self.retention.age {
                     break;

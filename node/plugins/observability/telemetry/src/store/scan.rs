@@ -38,7 +38,7 @@ const UNWRITTEN: [&str; 5] = ["true", "false", "null", "unknown", "service"];
 pub(crate) struct NodeSearchResult {
     /// In the wanted order, with their ordinals.
     pub(crate) records: Vec<(u64, Record)>,
-    /// Whether more may follow them.
+    /// Whether more records may follow.
     pub(crate) has_more: bool,
     pub(crate) count: u64,
     pub(crate) operations: Operations,

@@ -37,7 +37,7 @@ pub(super) struct TelemetrySegment {
     /// The file of its blocks.
     pub(super) path: PathBuf,
     pub(super) first: u64,
-    /// The ordinal after its last.
+    /// The ordinal after the segment's last record.
     pub(super) end: u64,
     pub(super) earliest: Time,
     pub(super) latest: Time,
@@ -114,7 +114,7 @@ impl TelemetrySegment {
         Ok(it)
     }
 
-    /// Notes that it has a block.
+    /// Adds a block to the segment's summary.
     pub(super) fn include(&mut self, block: &SegmentBlock) {
         self.end = block.first.saturating_add(block.count);
         self.earliest = self.earliest.min(block.earliest);

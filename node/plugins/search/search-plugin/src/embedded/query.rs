@@ -168,11 +168,11 @@ struct HitCollector<'a> {
     query: &'a IndexQuery,
     summands: Vec<Box<dyn Weight>>,
     boosts: Vec<(Box<dyn Weight>, Score)>,
-    /// By shard; 0 for one that is not requested.
+    /// The end of the slots that are searched, by shard; 0 for a shard that is not requested.
     slots_ends: Vec<u64>,
-    /// The last one on top.
+    /// The best hits so far, with the worst of them on top.
     first: BinaryHeap<Reverse<(Place, DocAddress)>>,
-    /// Without hits.
+    /// The aggregate result, without its hits.
     all: Hits,
 }
 

@@ -36,7 +36,7 @@ async fn a_device_gets_what_apple_expects() {
     }
     let [first, second] = &rig.received()[..] else { panic!("two requests") };
     assert_eq!((first.version, &*first.path), (Version::HTTP_2, "/3/device/00ff"));
-    // Another attempt has the same names, and Apple wants a token to be used for long.
+    // A retry has the same ids, and reuses the token, as Apple requires.
     for name in ["apns-id", "apns-collapse-id", "authorization"] {
         assert_eq!(first.header(name), second.header(name), "{name}");
     }

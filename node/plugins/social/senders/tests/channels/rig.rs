@@ -19,7 +19,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 use tokio::time::{pause, resume};
 
-/// Files that were written, for their names.
+/// Number of files written so far, which makes their names unique.
 static WRITTEN: AtomicU32 = AtomicU32::new(0);
 
 /// Channels, and a service that notes what it gets.

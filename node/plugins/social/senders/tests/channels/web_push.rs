@@ -138,7 +138,7 @@ async fn what_cannot_be_sent_says_why() {
 #[tokio::test]
 async fn names_are_checked_before_each_connection() {
     let ports = ports();
-    // Its certificate is not for the name, so that the connection is given up.
+    // The sink's certificate does not cover the name, so the connection is dropped.
     let sink = Sink::start(&ports.context, |_| None).await.unwrap();
     let _forbidden = TcpListener::bind((FORBIDDEN, sink.address.port())).await.unwrap();
     let asked = Arc::new(AtomicU32::new(0));

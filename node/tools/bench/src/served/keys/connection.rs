@@ -32,9 +32,9 @@ pub(in crate::served) struct Connection {
 pub(super) struct PipelineReplies {
     /// Replies that were errors or nil.
     pub(super) failed: u64,
-    /// The last of those.
+    /// The last failed reply.
     pub(super) failure: Option<String>,
-    /// The last integer among the others.
+    /// The last integer among the successful replies.
     pub(super) integer: Option<u64>,
 }
 

@@ -16,7 +16,7 @@ use crate::scratch::BenchFolder;
 /// Most polls until the primary answers and its replicas follow.
 const POLLS_MAX: u32 = 300;
 
-/// Poll interval for that.
+/// Poll interval for the primary and its replicas.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Replicas of a durable primary.

@@ -22,7 +22,7 @@ const MEMORY_BYTES: u64 = 1 << 40;
 /// Most polls until all nodes report their ports.
 const POLLS_MAX: u32 = 100;
 
-/// Poll interval for that.
+/// Poll interval for the ports.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(in crate::served) struct Stores {

@@ -296,7 +296,7 @@ const RELEVANCE_IN_FLIGHT: usize = 4;
 #[derive(Deserialize)]
 pub(super) struct JudgedSet {
     documents: Vec<String>,
-    /// Each with the numbers of its relevant documents.
+    /// The queries, each with the numbers of its relevant documents.
     queries: Vec<(String, Vec<usize>)>,
 }
 

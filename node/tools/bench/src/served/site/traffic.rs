@@ -138,7 +138,7 @@ impl TrafficSamples {
         self.all.iter().filter(|it| self.window.contains(&it.due))
     }
 
-    /// Returns their latencies. Failures are included, since timeouts are the slowest requests.
+    /// Returns the latencies of the measured requests. Failures are included, since timeouts are the slowest requests.
     pub(super) fn latencies(&self) -> SortedLatencies {
         let mut latencies = Latencies::default();
         for sample in self.measured() {

@@ -25,7 +25,7 @@ pub trait SecondTier: Send + Sync {
 
 pub enum SecondTierLookup {
     Hit(Box<WholeResponse>),
-    /// There is none. The function stores one that is fetched from now on.
+    /// No response is stored. The callback stores one that is fetched from now on.
     Miss(Box<dyn FnOnce(WholeResponse) -> BoxFuture<'static, ()> + Send>),
     /// The store cannot be used now.
     Unavailable,

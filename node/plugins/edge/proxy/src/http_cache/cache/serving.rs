@@ -208,7 +208,7 @@ struct CacheLookup {
     entry: Option<Arc<CacheEntry>>,
     /// The headers by which the address's responses vary, if none matches the request.
     others: Option<VarySelection>,
-    /// Why it is forwarded, if it is.
+    /// The reason to report if the request is forwarded.
     why: ForwardReason,
 }
 
@@ -221,7 +221,7 @@ impl CacheLookup {
 
 /// How a request is forwarded.
 enum ForwardPlan {
-    /// It goes to the origin as it is.
+    /// The request goes to the origin unchanged.
     Pass,
     /// It fetches a response that may be stored.
     Fetch(Option<InflightFetch>),
@@ -438,7 +438,7 @@ pub(crate) struct OriginFetch {
     pub(crate) stale: Option<Arc<CacheEntry>>,
     /// The single flight that other requests wait for.
     pub(crate) flight: Option<InflightFetch>,
-    /// The client that has begun it. None in the background.
+    /// The client that started the fetch. None for a background fetch.
     pub(crate) client: Option<oneshot::Sender<OriginFetchResult>>,
 }
 
@@ -470,7 +470,7 @@ impl OriginRequest {
     pub(crate) fn request(&self) -> Request<Body> {
         let mut head = self.head.clone();
         remove_of_connection(&mut head.headers);
-        // No body is forwarded that it could be the length of.
+        // No body is forwarded, so the length would be wrong.
         head.headers.remove(CONTENT_LENGTH);
         Request::from_parts(head, empty())
     }
@@ -530,7 +530,7 @@ impl OriginFetch {
     /// Fetches from the origin, and reads a response that may be stored to its end.
     async fn ask_origin(mut self, purge_count: u64) -> Option<RecordedResponse> {
         let mut request = self.asked.request();
-        // It may be begun by a client that wants the headers only.
+        // A `HEAD` request may have started the fetch, but the cache needs the body.
         *request.method_mut() = Method::GET;
         ask_for_all(request.headers_mut());
         let is_conditional = self
@@ -646,7 +646,7 @@ impl OriginFetch {
         let is_storable = freshness.is_some();
         let freshness = freshness.unwrap_or_else(|| stale.freshness.clone());
         let Some(entry) = self.entry(head.status, &head.headers, freshness, body) else {
-            // Without space for its headers it is gone.
+            // The entry is dropped if there is no space for its headers.
             self.complete(SharedFetchResult::Unshared, None);
             return None;
         };
@@ -709,7 +709,7 @@ impl CacheEntry {
 /// How long requests for an address do not wait for each other after a response that was not stored.
 const UNSHARED: Duration = Duration::from_mins(1);
 
-/// Most addresses of which that is remembered.
+/// Most addresses that are remembered as unshared.
 const UNSHARED_MAX: usize = 10_000;
 
 /// Fetches in flight.
@@ -870,7 +870,7 @@ pub enum CacheOutcome {
     Hit,
     /// With a fresh response of the second tier.
     Shared,
-    /// With a stale one.
+    /// With a stale stored response.
     Stale,
     /// With the response that another request had fetched meanwhile.
     Collapsed,
@@ -883,7 +883,7 @@ pub enum CacheOutcome {
 }
 
 impl CacheOutcome {
-    /// All of them, in the order of the variants.
+    /// All outcomes, in the order of the variants.
     pub const ALL: [Self; 7] = [
         Self::Hit,
         Self::Shared,
@@ -919,7 +919,7 @@ pub struct CacheStats {
 }
 
 impl CacheStats {
-    /// How many requests were answered like this.
+    /// Number of requests with this outcome.
     pub fn of(&self, outcome: CacheOutcome) -> u64 {
         self.requests[outcome as usize]
     }

@@ -38,7 +38,7 @@ pub(crate) struct BufferedContent {
     pub(crate) file_bytes: u64,
     pub(crate) pieces: VecDeque<BodyPiece>,
     pub(crate) arrived_bytes: u64,
-    /// How many there will be, if that is known.
+    /// The total length in bytes, if it is known.
     pub(crate) expected_bytes: Option<u64>,
     pub(crate) state: BodyState,
     /// The space of its file.
@@ -58,7 +58,7 @@ pub(crate) enum BodyState {
     #[default]
     Arriving,
     Complete,
-    /// The origin has ended it early.
+    /// The origin has aborted the body.
     Broken,
 }
 
@@ -87,24 +87,24 @@ impl SharedBody {
         Arc::new(Self { content: watch::Sender::new(content), furthest, moved })
     }
 
-    /// How long it is. None as long as that is not known.
+    /// The length of the body; `None` while it is unknown.
     pub(crate) fn length(&self) -> Option<u64> {
         let content = self.content.borrow();
         let is_complete = content.state == BodyState::Complete;
         if is_complete { Some(content.arrived_bytes) } else { content.expected_bytes }
     }
 
-    /// How many bytes have come.
+    /// Number of bytes received so far.
     pub(crate) fn arrived_bytes(&self) -> u64 {
         self.content.borrow().arrived_bytes
     }
 
-    /// All of it, if it is complete and in memory.
+    /// The whole body, if it is complete and in memory.
     pub(crate) fn whole(&self) -> Option<Bytes> {
         self.content.borrow().in_memory(0, u64::MAX)
     }
 
-    /// All of it, or some of its bytes.
+    /// Streams the whole body, or a range of it.
     pub(crate) fn read(self: &Arc<Self>, range: Option<Range<u64>>) -> Body {
         let Range { start, end } = range.unwrap_or(0..u64::MAX);
         if let Some(bytes) = self.content.borrow().in_memory(start, end) {

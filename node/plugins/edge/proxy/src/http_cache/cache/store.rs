@@ -28,7 +28,7 @@ const SHARE_MIN: u64 = 8;
 pub struct DiskTierConfig {
     /// A folder that belongs to the cache alone. It is emptied at the start.
     pub folder: PathBuf,
-    /// Most bytes in it.
+    /// Capacity of the folder, in bytes.
     pub bytes_max: u64,
 }
 
@@ -482,7 +482,7 @@ impl BodyRecorder {
             it.state = BodyState::Complete;
             match in_memory {
                 Some(bytes) if bytes.is_empty() => {}
-                // One piece: no piece of a larger buffer is held for it.
+                // Stored as one contiguous piece, so that it keeps no larger buffer alive.
                 Some(bytes) => {
                     let bytes = Bytes::from_owner(LeasedBytes { bytes, _space: space });
                     it.pieces = [BodyPiece { at: 0, bytes }].into();

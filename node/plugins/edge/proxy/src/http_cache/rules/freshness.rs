@@ -37,7 +37,7 @@ pub struct Exchange {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Freshness {
     received_at: SystemTime,
-    /// Its age when it came.
+    /// The age of the response when it arrived.
     initial_seconds: u64,
     lifetime_seconds: u64,
     while_revalidate_seconds: u64,
@@ -59,7 +59,7 @@ pub enum OriginFailure {
 }
 
 impl Freshness {
-    /// Reads it from a response. None if the response says nothing, and nothing may be assumed.
+    /// Computes the freshness of a response. None if it states no lifetime, and none may be assumed.
     pub fn of(
         directives: &Directives,
         is_targeted: bool,

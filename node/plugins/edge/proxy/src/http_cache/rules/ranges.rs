@@ -8,7 +8,7 @@ use http_range_header::parse_range_header;
 /// The part of a stored response that a client gets.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum RangeSelection {
-    /// All of it: no range is requested, several, or one in another unit.
+    /// The whole body: the request has no range, several, or one in another unit.
     Whole,
     Bytes(Range<u64>),
     /// Nothing: the range is beyond the end.

@@ -477,7 +477,7 @@ impl Uploader {
     }
 
     async fn add(&self, file: FileId, metadata: &[TextPair], bytes: u64) -> Result<(), Problem> {
-        // Without them it has come by another way than tus.
+        // An upload without this metadata was not created through tus.
         let [name, content_type] = NAMES.map(|it| noted(metadata, it).map(str::to_owned));
         let (name, content_type) = name.zip(content_type).ok_or_else(no_upload)?;
         self.library(&AddFile { file, name, content_type, bytes }).await?;
@@ -539,7 +539,7 @@ impl Uploader {
         let parts = joined_uploads(noted(metadata, UPLOAD_CONCAT.as_str()).unwrap_or_default())?;
         for (at, from) in parts.into_iter().enumerate() {
             match self.objects.call(self.storage(), &JoinUpload { upload, from }).await {
-                // It is joined already, or the length will show that it is missing.
+                // The partial upload is already joined, or the length check will show that it is missing.
                 Err(problem) if problem.class.status == 404 => {}
                 Err(problem) if at > 0 && problem.class.status < 429 => {
                     return Err(partly_done(problem));
@@ -579,7 +579,7 @@ async fn named_by_key(
 
 // Merging of small chunks. Each request leaves a part, and their number is limited, so the last ones are merged.
 
-/// Parts that a merge saves, at least.
+/// Fewest parts that a merge saves.
 const SAVED: u16 = 32;
 
 /// How many parts an upload may have: an initial number, and one more for every `bytes_per_part`.
@@ -590,10 +590,10 @@ pub(super) struct PartBudget {
 }
 
 impl PartBudget {
-    /// Of a file. Chunks of 128 KiB and more are never merged.
+    /// The budget of a whole file. Chunks of 128 KiB and more are never merged.
     const FILE: Self = Self { parts: 1_000, bytes_per_part: 128 << 10 };
 
-    /// Of an upload that will be joined to others.
+    /// The budget of a partial upload, which will be joined to others.
     const PARTIAL: Self = Self { parts: 64, bytes_per_part: 2 << 20 };
 
     const fn at(self, bytes: u64) -> u64 {
@@ -612,14 +612,14 @@ async fn merge(
     budget: PartBudget,
 ) -> Result<(), Problem> {
     let allowed = u16::try_from(budget.at(view.offset)).unwrap_or(PARTS_MAX);
-    // Every part was a change.
+    // Each part counts as a change, so the changes bound the number of parts.
     if view.changes <= allowed.into() {
         return Ok(());
     }
     let first = allowed - SAVED;
     let list = ListParts { upload: view.upload, after: first - 1, limit: (4 * SAVED).into() };
     let tail = objects.ask(owner, &list).await?;
-    // With more, it was begun by a release that did not merge.
+    // An upload with more parts was begun by a release that did not merge.
     if tail.parts.len() <= usize::from(SAVED) + 1 || tail.has_more {
         return Ok(());
     }
