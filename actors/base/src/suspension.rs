@@ -20,7 +20,7 @@ pub const PAGE_PAUSE: Duration = Duration::from_millis(15);
 #[data(json)]
 #[derive(Copy)]
 pub struct Sweep {
-    /// Whether it spreads a suspension or its end.
+    /// Whether the sweep propagates a suspension, rather than its end.
     pub is_suspended: bool,
     /// The last row of the page before; none for the first page.
     pub before: Option<Id>,

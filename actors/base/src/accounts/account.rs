@@ -41,13 +41,13 @@ pub enum Account {
     Opening {
         /// The handle it is to have.
         handle: HandleName,
-        /// What its password is checked against.
+        /// The hash that a password is verified against.
         password_hash: PasswordHash,
     },
     /// It has an owner.
     Active {
         handle: HandleName,
-        /// What its password is checked against.
+        /// The hash that a password is verified against.
         password_hash: PasswordHash,
         /// When it became active.
         created_at: Time,
@@ -1188,7 +1188,7 @@ impl Holder {
         cx: &mut Context,
         /// The account that owns it.
         account: UserId,
-        /// Until when others cannot have it. A time that has passed frees it at once.
+        /// Until when the handle is unavailable to other accounts. A past time frees it at once.
         until: Time,
     ) {
         if *self == (Self::Owned { account }) {

@@ -206,7 +206,7 @@ pub enum ResetOutcome {
 /// Deletes the account with its sessions, and releases its handle. Refused if it no longer has this hash.
 #[data(json)]
 pub struct Close {
-    /// The hash that it has.
+    /// The account's expected password hash.
     pub password_hash: PasswordHash,
 }
 

@@ -214,7 +214,7 @@ impl Keyring {
         owner: Id,
         /// At most 50.
         keys: Vec<ClientKey>,
-        /// Whether no owner holds any other.
+        /// Whether this is the last batch: no owner holds any more keys.
         is_last: bool,
     ) {
         let mut ids = cx.get::<Owners>(&owner).unwrap_or_default();

@@ -124,7 +124,7 @@ pub struct ClientKey {
     pub digest: Digest,
     /// The scoped key that has created it. It works only while that exists.
     pub creator: Option<Id>,
-    /// Whether it has come by `AdoptKeys`.
+    /// Whether the key was migrated by `AdoptKeys`.
     pub is_adopted: bool,
 }
 

@@ -33,11 +33,11 @@ pub struct Partition {
     pub(super) counts: Counts,
     /// Number of the last job.
     pub(super) sequence: u64,
-    /// The last lease.
+    /// The fencing token of the last lease.
     pub(super) fence: u64,
     /// Time of its next wake-up.
     pub(super) looks_at: Option<Time>,
-    /// Nothing in [`Due`], [`UniquesDue`] and [`Jobs`] is before these. What was removed there need not be read again.
+    /// Lower bounds of the keys in [`Due`], [`UniquesDue`] and [`Jobs`], so that scans skip removed rows.
     pub(super) due_from: Time,
     pub(super) uniques_from: Time,
     pub(super) jobs_from: JobId,
@@ -53,7 +53,7 @@ pub(super) const PRIORITIES: [Priority; 4] =
 #[derive(Copy, Default)]
 pub struct Lane {
     pub(super) count: u64,
-    /// None has a smaller number. What was removed before it need not be read again.
+    /// Lower bound of the jobs' sequence numbers, so that scans skip removed rows.
     pub(super) from: u64,
 }
 
@@ -835,9 +835,9 @@ const BUSY_RETRY: Duration = Duration::from_secs(1);
 #[data(json)]
 pub struct RunningSweep {
     pub(super) sweep: Sweep,
-    /// Jobs before this one are done with.
+    /// Jobs before this one have been processed.
     from: JobId,
-    /// Number of the last job that it concerns.
+    /// Sequence number of the last job that the sweep covers.
     until: u64,
     pub(super) handled: u64,
 }

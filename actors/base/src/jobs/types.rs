@@ -276,11 +276,11 @@ pub struct Finished {
 /// Ends the leases of a worker pool that is gone. Its jobs are ready again.
 #[data(json)]
 pub struct Release {
-    /// Of which node.
+    /// The node of the worker pool.
     pub node: u32,
-    /// Except those of this life of it.
+    /// The node's current incarnation, whose leases are kept.
     pub living: Option<u64>,
-    /// Begins behind this job, with the first when not given: a partition goes on by itself.
+    /// The scan starts after this job, or at the first when not given. The partition continues it by itself.
     pub cursor: Option<JobId>,
 }
 

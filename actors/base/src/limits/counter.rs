@@ -63,7 +63,7 @@ const SAMPLE_MIN: Duration = Duration::from_millis(10);
 /// How long the demand of a node counts after its last report.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 
-/// A counter. It is forgotten with its shard's leader, or when it is not used; then the nodes tell it what they know.
+/// A counter. Its state is lost with its shard's leader, or when it is idle; the nodes then report what they know.
 #[data(json)]
 #[derive(Default)]
 pub struct Counter {
@@ -78,7 +78,7 @@ pub struct Counter {
 #[derive(Copy)]
 pub struct Demand {
     node: u32,
-    /// When it was told, and over how long.
+    /// When the node reported, and the period that the report covers.
     at: Time,
     over_micros: u64,
     /// Thousandths of a unit per second.

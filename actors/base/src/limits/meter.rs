@@ -63,13 +63,13 @@ pub struct Quota {
 /// The usage that still counts against a quota.
 #[data(json)]
 pub enum Meter {
-    /// Of token and leaky buckets: when all of it has flowed off, in nanoseconds since 1970.
+    /// For token and leaky buckets: when the usage has fully drained, in nanoseconds since 1970.
     Bucket(u64),
-    /// Of fixed windows and sliding counters.
+    /// For fixed windows and sliding counters.
     Windows(Windows),
-    /// Of a sliding log: by number, at most 260.
+    /// For a sliding log: at most 260 slots, ordered by number.
     Log(Vec<Slot>),
-    /// Of parallel requests: how many there are.
+    /// For parallel requests: the number in flight.
     Parallel(u64),
 }
 
@@ -77,11 +77,11 @@ pub enum Meter {
 #[data(json)]
 #[derive(Copy, Default)]
 pub struct Windows {
-    /// The number of the later one, counted from 1970.
+    /// The number of the later window, counted from 1970.
     pub number: u64,
-    /// Its units.
+    /// Units spent in the later window.
     pub spent: u64,
-    /// Units of the one before.
+    /// Units spent in the earlier window.
     pub before: u64,
 }
 
@@ -91,7 +91,7 @@ pub struct Windows {
 pub struct Slot {
     /// The number of the slot, counted from 1970.
     pub number: u64,
-    /// Its units.
+    /// Units spent in the slot.
     pub spent: u64,
 }
 

@@ -10,17 +10,17 @@ use crate::sagas::saga::{CONFIRM_AGAIN, RETRY_MAX, RETRY_MIN, SagaState, Sign, S
 #[data(json)]
 #[derive(Copy)]
 pub struct Progress {
-    /// Which way it goes.
+    /// Whether the saga is advancing or compensating.
     pub phase: Phase,
-    /// The step in hand, from 0.
+    /// The index of the current step, from 0.
     pub step: u8,
-    /// Commands sent so far. What becomes of an earlier one no longer matters.
+    /// Commands sent so far. Outcomes of earlier ones are ignored.
     pub attempt: u32,
     /// Refusals of the step in hand, one after the other.
     pub refusals: u32,
 }
 
-/// Which way a saga goes.
+/// The direction of a saga.
 #[data(json)]
 #[derive(Copy)]
 pub enum Phase {

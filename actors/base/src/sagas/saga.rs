@@ -135,13 +135,13 @@ pub enum Step {
 /// A command to one entity, encoded.
 #[data(json)]
 pub struct StepCommand {
-    /// To which entity.
+    /// The receiving entity.
     pub to: Address,
     /// Tag of the command.
     pub tag: u16,
     /// The encoded command, at most 64,000 bytes.
     pub body: Vec<u8>,
-    /// For people: kind, key and command, at most 400 bytes.
+    /// A human-readable label of kind, key and command, at most 400 bytes.
     pub name: String,
 }
 

@@ -20,7 +20,7 @@ const FIRST: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("examples" = ["2026-03-29T08:00:00"]))]
 pub struct LocalTime {
-    /// Since the clock has shown 1970-01-01T00:00:00, as if it was never changed.
+    /// Seconds since 1970-01-01T00:00:00 on the local clock, ignoring clock changes.
     seconds: u64,
 }
 

@@ -36,9 +36,9 @@ pub struct Conversation {
     pub(super) version: u64,
     pub(super) last: Seq,
     pub(super) last_at: Time,
-    /// No message behind this one is deleted.
+    /// No message after this one is deleted.
     pub(super) last_deleted: Seq,
-    /// Whether a `Remind` is to come.
+    /// Whether a `Remind` is scheduled.
     pub(super) is_reminding: bool,
 }
 

@@ -314,7 +314,7 @@ pub struct ListPosition {
     pub active_at: Time,
     /// Whether it is a message request.
     pub is_request: bool,
-    /// What it adds.
+    /// The conversation's contribution to the unread totals.
     pub totals: UnreadTotals,
 }
 

@@ -93,7 +93,7 @@ pub struct Presence {
     status: PresenceStatus,
     version: u64,
     heard_at: Option<Time>,
-    /// The earliest wake-up that is known to come.
+    /// The earliest timer that is known to be scheduled.
     wakes_at: Option<Time>,
 }
 
@@ -101,7 +101,7 @@ pub struct Presence {
 struct Device {
     name: String,
     online_until: Time,
-    /// From `online_until` until then it is away.
+    /// The device counts as away from `online_until` to this time.
     until: Time,
 }
 

@@ -31,7 +31,7 @@ pub enum CrawlJob {
 pub struct Turn {
     /// Which crawl.
     pub crawl: CrawlId,
-    /// Most new pages. With none, the budget is used up, and only revisits go on.
+    /// The maximum of new pages. With 0 the budget is used up, and only revisits continue.
     pub pages: u32,
     /// As in the settings.
     pub pause_ms: u32,
@@ -79,7 +79,7 @@ pub struct BatchPage {
     pub is_in_trap: bool,
 }
 
-/// What makes a request conditional.
+/// The cache validators for a conditional request.
 #[data(json)]
 #[derive(Default)]
 pub struct Validators {
@@ -144,22 +144,22 @@ pub struct Content {
     pub title: String,
     /// For the next request.
     pub validators: Validators,
-    /// How it stands to its canonical address.
+    /// The page's relation to its canonical address.
     pub canonicity: Canonicity,
     /// Whether a `StoreTexts` of this batch has its text.
     pub has_text: bool,
 }
 
-/// How a page stands to its canonical address.
+/// The relation of a page to its canonical address.
 #[data(json)]
 #[derive(Default)]
 pub enum Canonicity {
-    /// It names no other page, and may be indexed: it stands for those that name it.
+    /// It names no other page, and may be indexed: it represents the pages that name it.
     Canonical,
     /// It names no other page, but has no text that may be indexed.
     #[default]
     Unindexable,
-    /// It names this page, which is not canonical so far. Until that is, it stands for itself.
+    /// It names this page, which is not canonical yet. Until then, it is no alias.
     Claimed(PageName),
     /// It names a canonical page.
     Alias,

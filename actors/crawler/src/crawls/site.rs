@@ -46,7 +46,7 @@ const REMOVED_MAX: usize = 200;
 #[derive(Default)]
 pub struct Site {
     batch: Option<Batch>,
-    /// Those that wait for it; one for each crawl at most.
+    /// Turns that wait for the current batch to end: at most one for each crawl.
     turns: Vec<Turn>,
     /// The pause that the last batch has asked for.
     pause_ms: u32,
@@ -60,7 +60,7 @@ struct Batch {
     id: Id,
     turn: Turn,
     origin: String,
-    /// None once its crawl is deleted.
+    /// Empty once its crawl is deleted.
     entries: Vec<BatchEntry>,
 }
 
@@ -358,7 +358,7 @@ impl Site {
         mut results: Vec<Fetched>,
         /// The pause that the next batch has to begin with, in milliseconds.
         pause_ms: u32,
-        /// Why the host is left alone for a while.
+        /// The failure for which the crawler backs off from the host.
         failure: Option<HostFailure>,
     ) {
         let Some(Batch { turn, entries, .. }) = self.batch.take_if(|it| it.id == batch) else {

@@ -31,7 +31,7 @@ pub const REPORT_INTERVAL: Duration = Duration::from_mins(1);
 /// Most hashtags or posts on a board. More than a page shows, because some are not for every reader.
 pub const LEADERS_MAX: usize = 200;
 
-/// How a hashtag or post stands.
+/// The score and post count of a hashtag or post.
 #[data(json)]
 #[derive(Copy, Default)]
 pub struct Standing {

@@ -19,11 +19,11 @@ pub struct Counter {
     posts_today: u32,
     posts_yesterday: u32,
     day: u32,
-    /// Whether it is on its board, as far as it knows.
+    /// Whether the subject is on its board, as far as the counter knows.
     is_ranked: bool,
-    /// When the board was told last.
+    /// When the counter last reported to the board.
     told_at: Time,
-    /// Whether a wake-up will tell it.
+    /// Whether a report to the board is scheduled.
     is_telling: bool,
 }
 

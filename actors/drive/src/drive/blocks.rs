@@ -222,7 +222,7 @@ impl Drive {
         content: BlockHash,
         /// The first byte.
         from: u64,
-        /// Behind the last byte.
+        /// The end of the range, exclusive.
         to: u64,
     ) -> Result<Located, DriveError> {
         let ((size, verdict), mut found) = (describe(content, cx)?, Vec::new());
@@ -337,7 +337,7 @@ pub struct Piece {
     pub blob: Blob,
     /// The first byte.
     pub from: u64,
-    /// Behind the last byte.
+    /// The end of the range, exclusive.
     pub to: u64,
 }
 

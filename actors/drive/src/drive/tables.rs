@@ -87,9 +87,9 @@ pub struct Entry {
     pub(super) file: Option<Revision>,
     /// The change that put it at its place, or into the trash.
     pub(super) placed: Offset,
-    /// Most names of any path that there ever was below it. With `below_bytes` it lets a move check the limits of paths.
+    /// The greatest depth, in names, of any path that was ever below it. With `below_bytes` it lets a move check the path limits.
     pub(super) below_names: u64,
-    /// Most bytes of such a path.
+    /// The greatest length of such a path, in bytes.
     pub(super) below_bytes: u64,
     pub(super) is_shared: bool,
     pub(super) has_properties: bool,
@@ -134,7 +134,7 @@ pub struct Block {
     pub(super) body: Body,
     /// Revisions and lists that name it.
     pub(super) references: u64,
-    /// Until when it is kept while there are none.
+    /// Until when the block is kept while it has no references.
     pub(super) until: Time,
     pub(super) verdict: Option<ScanVerdict>,
 }

@@ -128,7 +128,7 @@ impl Drive {
         cx: &mut Context,
         /// The first item.
         from: Id,
-        /// Behind the last item.
+        /// The end of the range, exclusive.
         to: Id,
     ) {
         // A command that lacks rows runs again, with a later `to`. A range that ended there would never be fetched.

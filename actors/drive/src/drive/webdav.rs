@@ -59,7 +59,7 @@ pub enum Change {
     /// Writes a file.
     Put {
         content: BlockHash,
-        /// When that was changed; now when not given.
+        /// The file's modification time; now when not given.
         modified_at: Option<Time>,
     },
     /// Creates a folder.

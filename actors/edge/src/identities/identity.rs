@@ -50,7 +50,7 @@ pub struct LinkedIdentity {
 pub struct IssueTicket {
     /// The digest of the secret of the browser.
     pub digest: Digest,
-    /// What the provider has said.
+    /// The identity as the provider reported it.
     pub shown: LinkedIdentity,
 }
 
@@ -61,7 +61,7 @@ pub struct ReadTicket(pub Digest);
 /// A valid ticket.
 #[data(json)]
 pub struct Ticket {
-    /// What it was issued with.
+    /// The command that issued the ticket.
     pub issued: IssueTicket,
     /// Until when it is valid.
     pub expires_at: Time,
@@ -171,7 +171,7 @@ refusals! {
 #[derive(Default)]
 pub struct Identity {
     user: Option<UserId>,
-    /// With its expiry.
+    /// The last issued ticket, with its expiry.
     ticket: Option<(IssueTicket, Time)>,
 }
 

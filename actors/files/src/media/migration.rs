@@ -16,7 +16,7 @@ impl Library {
         /// At most as many as a post or message has.
         files: Vec<FileId>,
         by: FileUse,
-        /// Whether that is a public post. Of more than `USES_MAX` uses, the others are forgotten first.
+        /// Whether the use is a public post. Above `USES_MAX` uses, the non-public ones are dropped first.
         is_public: bool,
     ) {
         let add = |uses: &mut Vec<FileUse>| {

@@ -135,14 +135,14 @@ pub enum Task {
     Delete,
 }
 
-/// What became of a file.
+/// The result of processing a file.
 #[data(json)]
 pub enum Outcome {
-    /// It can be shown. If it is a picture, this one, and its sizes are stored.
+    /// The file can be shown. For a picture, this describes it, and its sizes are stored.
     Ready(Option<Picture>),
     /// It is a video: it can be downloaded, and is about to be made watchable.
     Video,
-    /// It has a virus, which the scanner calls so: at most [`REASON_BYTES_MAX`].
+    /// The file has a virus. Holds the scanner's name for it: at most [`REASON_BYTES_MAX`].
     Infected(String),
     /// It is larger than what the virus scanner takes.
     TooLargeToScan,

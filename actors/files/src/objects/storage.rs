@@ -320,7 +320,7 @@ tables! {
 /// A bucket. Its objects are found by its number.
 #[data(json)]
 pub struct Bucket {
-    /// What the keys of its objects begin with.
+    /// The prefix of its objects' keys.
     pub number: u32,
     pub(super) created_at: Time,
     /// What holds for its objects.
@@ -411,7 +411,7 @@ impl Key for VersionKey {
     }
 }
 
-/// What an object was.
+/// A past version of an object.
 #[data(json)]
 #[expect(clippy::large_enum_variant, reason = "most versions are objects")]
 pub enum Version {
@@ -539,11 +539,11 @@ pub const GRACE: Duration = Duration::from_hours(1);
 /// The queue of jobs that remove bytes.
 pub const COLLECT_QUEUE: &str = "objects.collect";
 
-/// What a job of [`COLLECT_QUEUE`] is about.
+/// The payload of a job of [`COLLECT_QUEUE`].
 #[data(json)]
 #[derive(Copy)]
 pub struct CollectJob {
-    /// Whose blobs.
+    /// The storage that owns the blobs.
     pub storage: StorageId,
 }
 

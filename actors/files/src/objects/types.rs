@@ -224,7 +224,7 @@ pub struct Object {
     pub content: Content,
     /// How it is served.
     pub headers: ObjectHeaders,
-    /// What its client notes with it, at most 2,048 bytes.
+    /// User metadata, at most 2,048 bytes.
     pub metadata: Vec<TextPair>,
     /// At most 10, each with a name of its own.
     pub tags: Vec<TextPair>,
@@ -258,11 +258,11 @@ pub enum Content {
 #[data(json)]
 #[derive(Copy)]
 pub struct Blob {
-    /// Names them in the blob store, together with the account.
+    /// Identifies the blob in the blob store, together with the account.
     pub id: BlobId,
-    /// How many there are, uncompressed.
+    /// The uncompressed size in bytes.
     pub size: u64,
-    /// How they are stored.
+    /// How the blob is stored.
     pub form: BlobForm,
 }
 

@@ -27,7 +27,7 @@ pub const UPLOAD_NOTE: &str = "";
 pub struct Part {
     /// Its bytes.
     pub stored: StoredBlob,
-    /// Their MD5.
+    /// The MD5 of the part's bytes.
     pub md5: [u8; 16],
     /// A checksum that the client has sent.
     pub checksum: Option<Checksum>,
@@ -420,7 +420,7 @@ impl Storage {
         &self,
         cx: &Context,
         upload: UploadId,
-        /// Lists those behind this one.
+        /// Lists the parts after this part number.
         after: u16,
         /// Most parts, at most [`LISTED_MAX`].
         limit: u32,

@@ -221,7 +221,7 @@ pub enum TaskId {
     Captions(u8),
 }
 
-/// What became of a task.
+/// The result of a task.
 #[data(json)]
 pub enum Outcome {
     /// The file is a video.
@@ -237,16 +237,16 @@ pub enum Outcome {
 pub enum Made {
     /// A sound track, or a chunk of a rendition.
     Track(SegmentedTrack),
-    /// The poster, and behind it the pictures for the time line.
+    /// The poster, followed by the preview pictures for the timeline.
     Pictures {
         /// How long the poster is, in bytes.
         poster_bytes: u32,
-        /// The pictures behind it.
+        /// The preview pictures after the poster.
         previews: Previews,
     },
-    /// Captions, of so many bytes.
+    /// A caption track.
     Captions {
-        /// Their length.
+        /// The size of the captions in bytes.
         bytes: u32,
     },
 }
@@ -258,7 +258,7 @@ pub struct SegmentedTrack {
     pub codec: String,
     /// Ticks per second.
     pub timescale: u32,
-    /// Digest of the header. Chunks with the same one can be played behind each other.
+    /// Digest of the header. Chunks with the same header can be played in sequence.
     pub header_digest: [u8; 16],
     /// Length of the header.
     pub header_bytes: u32,

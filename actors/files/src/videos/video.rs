@@ -313,7 +313,7 @@ pub struct VideoProgress {
     pub tasks: u32,
 }
 
-/// A video; nothing for a file that is none, or was deleted.
+/// A video. It is empty if the file is not a video, or was deleted.
 #[data(json)]
 #[derive(Default)]
 pub struct Video {
@@ -328,33 +328,33 @@ pub struct Details {
     state: VideoState,
     /// What failed, or was left out.
     reason: Option<String>,
-    /// All tasks, how many of them are done, and how many are in the queue or run.
+    /// The number of tasks: in total, done, and queued or running.
     tasks: u32,
     tasks_done: u32,
     tasks_enqueued: u32,
-    /// How often tasks were made anew. Tells jobs of the same task apart.
+    /// How often the tasks were recreated. Distinguishes jobs of the same task.
     round: u16,
-    /// The smallest first; none before the file was looked at.
+    /// The smallest first; empty until the file is probed.
     renditions: Vec<Rendering>,
-    /// A bit for each sound track without which the video is not shown yet.
+    /// A bit for each missing sound track that the video needs before it is shown.
     sounds_missing: u8,
-    /// Whether it was told that the video can be watched.
+    /// Whether [`VideoPlayable`] has been published.
     was_playable: bool,
     /// When the last task was reported.
     reported_at: Time,
-    /// Whether a wake-up will look at that.
+    /// Whether a stall check is scheduled.
     is_guarded: bool,
     views: u64,
 }
 
-/// How far a rendition is.
+/// The progress of a rendition.
 #[data(json)]
 pub struct Rendering {
-    /// Chunks that are not there.
+    /// The number of missing chunks.
     missing: u16,
     /// Digest of the header that all chunks have, once there is one.
     header: Option<[u8; 16]>,
-    /// Chunks with another header since the last one that fitted.
+    /// The number of chunks with a different header since the last matching one.
     misfits: u8,
 }
 

@@ -26,15 +26,15 @@ pub enum Link {
     Deleted,
 }
 
-/// What there is of a link that was claimed.
+/// The state of a claimed link.
 #[data(json)]
 pub struct Details {
     owner: UserId,
-    /// Names it among those of its owner.
+    /// Identifies the link among those of its owner.
     link: Id,
     terms: Terms,
     created_at: Time,
-    /// Whether its time is over. Nodes that keep where it leads learn of it by this change.
+    /// Whether the link has expired. Setting it notifies the nodes that cache its target.
     is_over: bool,
     visits: u64,
     bots: u64,
@@ -132,7 +132,7 @@ impl Link {
     fn change(
         &mut self,
         cx: &mut Context,
-        /// The new ones.
+        /// The new terms.
         terms: Terms,
     ) -> Result<LinkView, LinkError> {
         let mut details = self.own(cx.caller()).ok_or(LinkError::Unknown)?.clone();

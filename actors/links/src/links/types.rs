@@ -27,16 +27,16 @@ pub const VISITS_DAYS_MAX: u32 = 366;
 /// Most hosts in the answer to [`ReadStatistics`].
 pub const REFERRERS_TOLD_MAX: usize = 100;
 
-/// On what terms a link redirects.
+/// The target and the limits of a link's redirect.
 #[data(json)]
 pub struct Terms {
     /// Where it leads.
     pub target: Target,
-    /// For how long a redirect holds: visits are counted unless it holds for good.
+    /// The redirect's HTTP status. Visits are counted unless it is permanent.
     pub status: RedirectStatus,
     /// When it ceases to redirect.
     pub expires_at: Option<Time>,
-    /// After how many visits it does. Those of bots do not count.
+    /// The number of visits after which the link stops redirecting. Visits by bots do not count.
     pub visits_max: Option<u32>,
 }
 

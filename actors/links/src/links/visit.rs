@@ -26,7 +26,7 @@ const BOTS: [&str; 12] = [
     "headless",
 ];
 
-/// What a visitor uses.
+/// The kind of a visitor's device.
 #[data(json)]
 #[derive(Copy)]
 pub enum Device {
@@ -46,7 +46,7 @@ pub enum Device {
 #[data(json)]
 pub struct Visitor {
     pub device: Device,
-    /// From a page of which host, at most 253 bytes; empty if unknown.
+    /// The host of the referring page, at most 253 bytes; empty if unknown.
     pub referrer: String,
 }
 
@@ -60,7 +60,7 @@ pub struct Tally {
     pub tablets: u64,
     /// Of computers.
     pub computers: u64,
-    /// Of other things.
+    /// Visits from other devices.
     pub others: u64,
     /// Of bots.
     pub bots: u64,

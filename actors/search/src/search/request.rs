@@ -237,7 +237,7 @@ text!(SearchKinds);
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline)]
 pub struct SearchCursor {
-    /// Tells the search from others.
+    /// Identifies the search that the cursor belongs to.
     pub(super) fingerprint: u64,
     pub(super) matching: Matching,
     pub(super) after: Place,

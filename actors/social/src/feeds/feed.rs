@@ -200,7 +200,7 @@ impl Feed {
         author: UserId,
         /// The id of the share.
         post: PostId,
-        /// Whose post it is. Connected clients do not see it if the user is not to see them.
+        /// The author of the shared post. Connected clients do not get the share if that author is hidden from the user.
         of: UserId,
     ) {
         if self.hides(author, cx) {
@@ -419,7 +419,7 @@ impl Feed {
     fn sources(
         &self,
         cx: &Context,
-        /// Begins behind this author.
+        /// The list starts after this author.
         after: UserId,
     ) -> SourceList {
         everyone(Some(after), cx)
@@ -430,7 +430,7 @@ impl Feed {
     fn forget_authors(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        /// Whether this is the final pass, which catches requests that were in flight during the first.
         is_last: bool,
     ) {
         let followed = cx.scan_all::<FollowedAuthors>(PAGE);

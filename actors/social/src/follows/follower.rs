@@ -279,7 +279,7 @@ impl Follower {
     fn unfollow_all(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        /// Whether this is the final pass, which catches requests that were in flight during the first.
         is_last: bool,
     ) {
         let follows = cx.scan_all::<Follows>(REMOVAL_PAGE).into_iter().map(|(user, _)| user);
@@ -479,7 +479,7 @@ impl Follower {
     fn sweep_follows(
         &mut self,
         cx: &mut Context,
-        /// How far it has come.
+        /// The progress of the sweep.
         sweep: Sweep,
     ) {
         let next = |sweep| SweepFollows { sweep };
@@ -498,7 +498,7 @@ impl Follower {
     fn mark_followed(
         &mut self,
         cx: &mut Context,
-        /// Whom it concerns.
+        /// The followed user, and whether they are suspended.
         mark: Mark,
     ) {
         let Mark { user, is_suspended } = mark;

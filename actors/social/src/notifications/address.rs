@@ -273,12 +273,12 @@ impl Table for Targets {
 pub struct Target {
     pub(super) address: Address,
     pub(super) label: String,
-    /// What the code and the token for unsubscribing are made of.
+    /// The seed of the confirmation code and of the unsubscribe token.
     pub(super) secret: Vec<u8>,
     pub(super) is_confirmed: bool,
     pub(super) code: Option<SentCode>,
     pub(super) added_at: Time,
-    /// Tells the registrations of a device apart: the latest counts.
+    /// Distinguishes the registrations of a device: the latest wins.
     pub(super) registration: Id,
     /// The `created_at` of the session that has registered a device last. A JWT or a key has no session.
     pub(super) session_created_at: Option<Time>,
@@ -395,7 +395,7 @@ pub struct UnsubscribeToken {
     pub user: UserId,
     /// At which address.
     pub target: TargetId,
-    /// What only the mails tell.
+    /// A secret that appears only in the mails.
     pub secret: Secret,
 }
 

@@ -704,7 +704,7 @@ const AWAITED_MAX: u32 = 100;
 /// Longest reason of a failure that is kept, in characters.
 const REASON_CHARS_MAX: usize = 200;
 
-/// What became of a delivery.
+/// The result of a delivery.
 #[data(json)]
 pub enum Outcome {
     /// The provider has taken it.
@@ -976,9 +976,9 @@ pub struct Delivery {
     pub user: UserId,
     /// To which device or address.
     pub target: TargetId,
-    /// Where it is reached.
+    /// The destination address.
     pub address: Address,
-    /// What it tells, the latest first and strangers last: 1 to [`LINES_MAX`].
+    /// The notifications to send, the latest first and strangers last: 1 to [`LINES_MAX`].
     pub lines: Vec<Line>,
     /// How many more notifications there are.
     pub more: u32,
@@ -988,7 +988,7 @@ pub struct Delivery {
     pub urgency: Urgency,
     /// A device shows only the last message with the same text: at most 32 characters of base64url.
     pub collapse: String,
-    /// When it is not worth sending any more.
+    /// When the delivery becomes too stale to send.
     pub expires_at: Time,
     /// The path that ends these mails, for `List-Unsubscribe`: at most 200 bytes. Only mails have one.
     pub unsubscribe: Option<String>,

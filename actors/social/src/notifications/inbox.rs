@@ -46,7 +46,7 @@ pub struct Inbox {
     pub(super) read_until: Id,
     /// Number of the latest key.
     keys: u64,
-    /// What the user does not want here, at most 64.
+    /// The categories that the user has turned off for the inbox, at most 64.
     pub(super) hidden: Vec<Category>,
 }
 

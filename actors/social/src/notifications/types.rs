@@ -190,7 +190,7 @@ pub fn excerpt(text: &str) -> String {
     line.chars().take(EXCERPT_CHARS_MAX - 1).chain(['…']).collect()
 }
 
-/// Takes back what was told: its actor leaves the notification, which goes when nothing is left of it.
+/// Withdraws a notice: its actor leaves the notification, which is removed once it is empty.
 #[data(json)]
 pub struct Withdraw {
     /// The category of the notice.

@@ -23,7 +23,7 @@ impl PollOwner {
     fn close_all_polls(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        /// Whether this is the final pass, which catches requests that were in flight during the first.
         is_last: bool,
     ) {
         let (opened, voted) = (cx.scan_all::<Opened>(PAGE), cx.scan_all::<VotedIn>(PAGE));
@@ -46,7 +46,7 @@ impl PollOwner {
     fn sweep_votes(
         &mut self,
         cx: &mut Context,
-        /// How far it has come.
+        /// The progress of the sweep.
         sweep: Sweep,
     ) {
         let next = |sweep| SweepVotes { sweep };
@@ -99,7 +99,7 @@ impl Poll {
     fn mark_voter(
         &mut self,
         cx: &mut Context,
-        /// Whom it concerns.
+        /// The voter, and whether they are suspended.
         mark: Mark,
     ) {
         if let Some(Vote { choice }) = cx.get::<Votes>(&mark.user)

@@ -233,7 +233,7 @@ impl Poll {
     fn announce_end(
         &mut self,
         cx: &mut Context,
-        /// Begins behind this voter, with the first when not given.
+        /// The page starts after this voter, or at the first when not given.
         after: Option<UserId>,
     ) {
         let Some(PollOrigin { owner: Some(owner), mut posts }) = cx.get::<Origin>(&()) else {
@@ -384,7 +384,7 @@ impl PollOwner {
     fn note_voted(
         &mut self,
         cx: &mut Context,
-        /// In which one.
+        /// The poll that the user voted in.
         poll: PollId,
     ) {
         cx.put::<VotedIn>(&poll, &());

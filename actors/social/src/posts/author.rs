@@ -267,7 +267,7 @@ impl Author {
     fn list_followers(
         &mut self,
         cx: &mut Context,
-        /// Begins behind this follower, with the first one when not given.
+        /// The page starts after this follower, or at the first when not given.
         after: Option<UserId>,
     ) {
         let page = cx.page::<Followers>(after.as_ref(), FOLLOWERS_PAGE_MAX);
@@ -398,9 +398,9 @@ impl Author {
     fn measure_gap(
         &mut self,
         cx: &mut Context,
-        /// Whose feed.
+        /// The owner of the feed.
         follower: UserId,
-        /// When it asks.
+        /// When the feed sent the request.
         asked: Time,
     ) {
         let is_known = cx.get::<Followers>(&follower).is_some();
@@ -520,7 +520,7 @@ impl Author {
     fn remove_all(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        /// Whether this is the final pass, which catches requests that were in flight during the first.
         is_last: bool,
     ) {
         // Followers come first, so that the posts need not be withdrawn from their feeds.

@@ -172,7 +172,7 @@ impl Author {
     fn mark_follower(
         &mut self,
         cx: &mut Context,
-        /// Whom it concerns.
+        /// The follower, and whether they are suspended.
         mark: Mark,
     ) {
         if cx.get::<Followers>(&mark.user).is_some() {
@@ -206,7 +206,7 @@ impl Author {
     fn sweep_lock(
         &mut self,
         cx: &mut Context,
-        /// What it spreads. It ends when a sweep in the other direction has begun.
+        /// The lock state to propagate. The sweep stops once one in the other direction has begun.
         is_locked: bool,
         /// The last post of the page before.
         before: PostId,
@@ -257,11 +257,11 @@ fn restore_notices(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
 pub enum SweepAuthor {
     /// Begins all sweeps of the user.
     All,
-    /// Goes on with the posts.
+    /// Continues with the posts.
     Posts(Sweep),
-    /// Goes on with the comments.
+    /// Continues with the comments.
     Comments(Sweep),
-    /// Goes on with the followers.
+    /// Continues with the followers.
     Followers(Sweep),
 }
 

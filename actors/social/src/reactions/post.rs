@@ -15,19 +15,19 @@ use crate::reactions::types::{
     PostUnshared, RESTRICTED_MAX, Reaction, ReactorId, RestrictedComments,
 };
 
-/// A post as what users react to. It exists from the first reaction or comment on.
+/// The reactions and comments of a post. It exists from the first reaction or comment on.
 #[data(json)]
 #[derive(Default)]
 pub struct ReactedPost {
     totals: Totals,
     comments: Below,
-    /// Where the post hangs, if it is a comment.
+    /// The post's place in its thread, if it is a comment.
     place: Option<CommentPlace>,
     /// Whether the post is deleted. It stays so, and takes no more reactions.
     is_deleted: bool,
-    /// When the channel was told the counts last.
+    /// When the counts were last published on the channel.
     told_at: Time,
-    /// Whether a wake-up will tell them.
+    /// Whether a publication of the counts is scheduled.
     is_telling: bool,
 }
 
@@ -44,7 +44,7 @@ tables! {
     6: pub Uncounted "uncounted": PostId => ();
 }
 
-/// Where a reaction stands in the order of time.
+/// The position of a reaction in chronological order.
 #[data(json)]
 pub struct Place {
     /// Later reactions have larger ones.
@@ -505,7 +505,7 @@ fn limits(cx: &Context<'_, ReactedPost>) -> Limits {
     cx.get::<Limited>(&()).unwrap_or_default()
 }
 
-/// How many public comments hang on a post. A count or a gap would tell strangers of the others.
+/// The number of public comments on a post. A count or a gap would reveal the other comments to strangers.
 #[data(json)]
 #[derive(Copy, Default)]
 pub struct Below {
@@ -515,7 +515,7 @@ pub struct Below {
     gaps: u32,
 }
 
-/// Where a comment hangs.
+/// The place of a comment in its thread.
 #[data(json)]
 #[derive(Copy)]
 pub struct CommentPlace {
@@ -523,7 +523,7 @@ pub struct CommentPlace {
     pub author: UserId,
     /// The post that it answers.
     pub reply_to: PostRef,
-    /// What that post was told last.
+    /// The state that was last reported to the parent post.
     pub told: CommentState,
 }
 

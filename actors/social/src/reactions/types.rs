@@ -127,7 +127,7 @@ pub enum CommentState {
     Shown,
     /// As a gap: it is deleted, and has comments of its own.
     Gap,
-    /// Not at all: it is deleted, and nothing hangs on it.
+    /// Not at all: it is deleted, and has no comments of its own.
     Gone,
 }
 

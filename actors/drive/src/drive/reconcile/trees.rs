@@ -21,7 +21,7 @@ pub struct Item {
     pub path: DrivePath,
     /// The content of a file; none for a folder.
     pub content: Option<BlockHash>,
-    /// What it keeps when it is moved.
+    /// An id that stays the same when the item is moved.
     pub id: Option<Id>,
     /// Whether a folder may have got the id of a deleted one.
     #[serde(skip)]

@@ -119,9 +119,9 @@ pub struct IndexQuery {
 pub struct Statistics {
     /// Entries with text.
     pub documents: u64,
-    /// Their tokens.
+    /// The total of tokens in those entries.
     pub tokens: u64,
-    /// In how many of them each of [`IndexQuery::scored`] is.
+    /// For each of [`IndexQuery::scored`], the number of entries that contain it.
     pub frequencies: Vec<u32>,
 }
 
@@ -162,7 +162,7 @@ pub struct Hits {
     pub now: Option<Time>,
     /// [`IndexQuery::statistics`], as they were used.
     pub statistics: Option<Statistics>,
-    /// Whether a shard has not answered, or from an index that is behind.
+    /// Whether a shard has not answered, or has answered from a lagging index.
     pub is_partial: bool,
 }
 

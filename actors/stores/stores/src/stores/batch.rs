@@ -23,7 +23,7 @@ pub struct Batch {
 /// A command, a transaction, or some commands of a pipeline.
 #[data(json)]
 pub struct Unit {
-    /// Its calls, behind each other, and behind [its client](Unit::with_client) if that matters.
+    /// Its calls, concatenated, after [its client](Unit::with_client) if that matters.
     pub calls: Blob,
     /// How they run.
     pub mode: Mode,
@@ -105,7 +105,7 @@ pub struct Ran {
     pub steps: Vec<u64>,
 }
 
-/// What has become of a unit.
+/// The result of a unit.
 #[data(json)]
 pub enum Outcome {
     /// The reply, in RESP.
@@ -119,7 +119,7 @@ pub enum Outcome {
         /// Tells whether parts are of the same whole.
         digest: u64,
     },
-    /// It has found nothing, and waits.
+    /// The call found nothing, and blocks.
     Blocked(Blocked),
     /// The stamp of each key of a `WATCH`, which changes when the key does: at most 1,000.
     Watched(Vec<u64>),
@@ -146,7 +146,7 @@ pub struct Blocked {
     pub marks: Vec<u64>,
     /// How long it waits, in milliseconds; 0 is for ever.
     pub timeout_ms: u64,
-    /// Words that retries have in other form, by their index: `$` as the id that it has meant. At most one for each key.
+    /// Arguments that retries replace, by index: `$` becomes the id that it resolved to. At most one for each key.
     pub pinned: Vec<(u32, Binary)>,
 }
 
@@ -156,7 +156,7 @@ pub struct Blocked {
 pub struct Signal {
     /// A hash of database, key and type; [`Signal::ALL`] for every key.
     pub mark: u64,
-    /// For how many of them at most.
+    /// How many blocked calls to wake at most.
     pub count: u64,
 }
 

@@ -20,7 +20,7 @@ pub struct PartitionId {
     pub is_volatile: bool,
     /// Its store.
     pub store: Id,
-    /// Which one, from 0.
+    /// The partition's index, from 0.
     pub number: u8,
     /// How many partitions the store has.
     pub count: u8,

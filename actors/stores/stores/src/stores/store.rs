@@ -73,7 +73,7 @@ pub struct Budget {
 /// A store, as the catalog has it.
 #[data(json)]
 pub struct Store {
-    /// Tells it from earlier stores of the same name.
+    /// Distinguishes it from earlier stores of the same name.
     pub id: Id,
     /// Counts its changes.
     pub revision: u64,

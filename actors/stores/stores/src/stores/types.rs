@@ -236,23 +236,23 @@ impl MemoryLimits {
 #[data(json)]
 #[derive(Copy)]
 pub enum Limit {
-    /// Of the name of a key.
+    /// The size of a key's name.
     KeyBytes,
-    /// Of the name of a channel, pattern, consumer group or consumer.
+    /// The size of the name of a channel, pattern, consumer group or consumer.
     TopicBytes,
-    /// Of the keys that a call waits for.
+    /// The number of keys that a call waits for.
     BlockedKeys,
-    /// Of a call that waits.
+    /// The size of a blocked call.
     BlockedBytes,
-    /// Of a message that is passed to another partition.
+    /// The size of a message that is passed to another partition.
     MessageBytes,
-    /// Of a call or a transaction.
+    /// The size of a call or a transaction.
     CallBytes,
-    /// Of the rows that a unit writes.
+    /// The size of the rows that a unit writes.
     WrittenBytes,
-    /// Of what a unit loads into memory.
+    /// The size of the data that a unit loads into memory.
     LoadedBytes,
-    /// Of a reply.
+    /// The size of a reply.
     ReplyBytes,
 }
 

@@ -139,7 +139,7 @@ impl Coordinator {
     fn vote(
         &mut self,
         cx: &mut Context,
-        /// On which transaction.
+        /// The transaction that the vote is for.
         id: Id,
         /// Why it cannot commit, if it cannot.
         refusal: Option<KeyError>,

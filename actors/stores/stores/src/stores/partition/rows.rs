@@ -405,7 +405,7 @@ text!(Position);
 pub struct Partition {
     /// The last version or id that was given out.
     pub(crate) counter: u64,
-    /// As far as they have been used.
+    /// The databases, up to the highest that has been used.
     pub(crate) databases: Vec<Database>,
     /// Its keys are counted in `databases` instead.
     pub usage: StoreUsage,
@@ -427,7 +427,7 @@ pub struct Partition {
     pub(crate) prepared: u32,
     /// Sources by SHA-1.
     pub(crate) scripts: Option<Box<Collection>>,
-    /// What those take, as long as there are any.
+    /// The size of the scripts in bytes, as long as there are any.
     pub(crate) script_bytes: u64,
     /// Sources of libraries by name, and the names of libraries by those of their functions.
     pub(crate) functions: Option<Box<Collection>>,
@@ -443,7 +443,7 @@ pub struct Partition {
 #[data(json)]
 #[derive(Copy)]
 pub(crate) struct Database {
-    /// What the rows of its keys begin with. A flush takes a new one.
+    /// The row prefix of its keys. A flush allocates a new one.
     pub(crate) space: u64,
     pub(crate) keys: u64,
     pub(crate) expiring: u64,
