@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use toml::Table;
 
-use crate::Network;
+use crate::IpNetwork;
 
 /// Least memory of the storage engine, in MiB.
 pub(crate) const ROWS_MIB_MIN: u64 = 16;
@@ -225,9 +225,9 @@ fn origins(to: &mut Vec<String>, text: &str) -> Result<(), String> {
     Ok(())
 }
 
-fn networks(to: &mut Vec<Network>, text: &str) -> Result<(), String> {
+fn networks(to: &mut Vec<IpNetwork>, text: &str) -> Result<(), String> {
     let parts = text.split(',').map(str::trim).filter(|it| !it.is_empty());
-    let found: Result<Vec<Network>, ()> = parts.map(str::parse).collect();
+    let found: Result<Vec<IpNetwork>, ()> = parts.map(str::parse).collect();
     *to = found.ok().filter(|it| it.len() <= NETWORKS_MAX).ok_or_else(|| {
         format!(
             "at most {NETWORKS_MAX} addresses and networks with commas between, such as \
@@ -337,7 +337,7 @@ pub struct Config {
     /// `https://example.com`. Pages of this site always may; `*` lets every page.
     pub origins: Vec<String>,
     /// Proxies whose headers are trusted to name the client. The same headers from others are ignored.
-    pub trusted_proxies: Vec<Network>,
+    pub trusted_proxies: Vec<IpNetwork>,
     /// Most concurrent client connections, including `WebSocket`, as far as the open-file limit allows. Further ones
     /// wait in the listen backlog. `None`: see [`Config::memory_shares`].
     pub connections_max: Option<usize>,

@@ -12,6 +12,6 @@ pub mod section;
 
 pub use fields::{Config, LogFormat};
 pub use load::{ConfigError, load, load_common, merge};
-pub use network::Network;
+pub use network::IpNetwork;
 pub use program::find_program;
 pub use section::{Section, SettingError};

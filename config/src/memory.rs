@@ -39,7 +39,7 @@ const VIDEO_PROCESS_BYTES: u64 = 256 << 20;
 
 /// Limits of the consumers of memory.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Shares {
+pub struct MemoryShares {
     /// Memory of the storage engine, in MiB.
     pub rows_mib: u64,
     /// Memory of the log's cache, and also of the read cache, in MiB.
@@ -78,7 +78,7 @@ pub struct BudgetError {
 
 impl Config {
     /// Divides the budget. An explicit setting replaces its share; without a budget no default is lowered.
-    pub fn memory_shares(&self) -> Shares {
+    pub fn memory_shares(&self) -> MemoryShares {
         let budget_mib = self.memory_mib.filter(|it| *it < AMPLE_MIB).unwrap_or(u32::MAX.into());
         let spare_mib = budget_mib.saturating_sub(self.memory_needed_mib());
         let mib = |percent: u64| spare_mib * percent / 100;
@@ -92,7 +92,7 @@ impl Config {
         let runtime_cache_mib = (budget_mib / RUNTIME_CACHE_DIVISOR).clamp(16, 64);
         let connections_max = count(CONNECTIONS_PERCENT, CONNECTION_BYTES).clamp(1_000, 20_000);
         let hash_bytes = u64::from(self.argon2_memory_kib) << 10;
-        Shares {
+        MemoryShares {
             rows_mib: self.rows_memory_mib.unwrap_or(rows_mib),
             runtime_cache_mib: usize::try_from(runtime_cache_mib).expect("it is clamped"),
             query_mib: u32::try_from(mib(QUERY_PERCENT).clamp(64, 1_024)).expect("it is clamped"),

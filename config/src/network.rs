@@ -10,16 +10,16 @@ const MAPPED_BITS: u8 = 96;
 
 /// IP network: `10.0.0.0/8`, `fd00::/8`. An address alone is a network of one.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Network(Ipv6Net);
+pub struct IpNetwork(Ipv6Net);
 
-impl Network {
+impl IpNetwork {
     /// Whether it contains an address. An IPv4 address equals its IPv4-mapped form.
     pub fn contains(&self, address: IpAddr) -> bool {
         self.0.contains(&mapped(address))
     }
 }
 
-impl FromStr for Network {
+impl FromStr for IpNetwork {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
@@ -66,7 +66,7 @@ mod tests {
             ("::1", "127.0.0.1", false),
         ];
         for (network, address, expected) in cases {
-            let found = network.parse::<Network>().unwrap().contains(address.parse().unwrap());
+            let found = network.parse::<IpNetwork>().unwrap().contains(address.parse().unwrap());
             assert_eq!(found, expected, "{network} {address}");
         }
     }
@@ -75,7 +75,7 @@ mod tests {
     fn what_is_no_network_is_refused() {
         let prefixes = ["10.0.0.0/33", "10.0.0.0/255", "::/129", "10.0.0.0/", "10.0.0.0/+8"];
         for text in ["", "a", "10.0.0/8", "010.0.0.0/8", "/8"].into_iter().chain(prefixes) {
-            assert_eq!(text.parse::<Network>(), Err(()), "{text}");
+            assert_eq!(text.parse::<IpNetwork>(), Err(()), "{text}");
         }
     }
 }

@@ -53,16 +53,16 @@ impl FromStr for Custom {
 
 #[derive(Deserialize, Serialize)]
 #[serde(crate = "entity::export::serde", untagged)]
-enum Json {
+enum CustomFieldValue {
     Text(String),
     Number(Number),
     Bool(bool),
-    Array(Vec<Json>),
-    Object(BTreeMap<String, Json>),
+    Array(Vec<CustomFieldValue>),
+    Object(BTreeMap<String, CustomFieldValue>),
     Null,
 }
 
-impl Json {
+impl CustomFieldValue {
     fn check(&self, depth: usize) -> Result<(), String> {
         match self {
             Self::Number(it) if it.as_f64().is_none_or(|it| it.abs() > NUMBER_MAX) => {
@@ -82,9 +82,9 @@ impl Json {
 }
 
 fn read<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
-    let fields: BTreeMap<String, Json> = BTreeMap::deserialize(from)?;
+    let fields: BTreeMap<String, CustomFieldValue> = BTreeMap::deserialize(from)?;
     match fields.get(VERBATIM_KEY) {
-        Some(Json::Text(json)) if fields.len() == 1 => checked_text(json),
+        Some(CustomFieldValue::Text(json)) if fields.len() == 1 => checked_text(json),
         Some(_) | None => checked_text(&serde_json::to_string(&fields).expect("it was JSON")),
     }
     .map_err(D::Error::custom)
@@ -105,7 +105,7 @@ fn compact(mut json: &str) -> String {
 }
 
 fn checked_text(json: &str) -> Result<String, String> {
-    Json::Object(serde_json::from_str(json).map_err(|it| it.to_string())?).check(1)?;
+    CustomFieldValue::Object(serde_json::from_str(json).map_err(|it| it.to_string())?).check(1)?;
     let text = compact(json);
     match text.len() {
         0..=CUSTOM_BYTES_MAX => Ok(text),

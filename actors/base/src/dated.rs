@@ -8,7 +8,7 @@ use entity::export::serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(crate = "entity::export::serde")]
 #[schemars(crate = "entity::export::schemars", rename = "Dated{T}")]
-pub struct Dated<T> {
+pub struct WithCreationTime<T> {
     /// When it was created.
     pub created_at: Time,
     /// What was created.

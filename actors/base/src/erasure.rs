@@ -33,13 +33,13 @@ pub enum TextSource {
 
 /// Selects the events of deleted accounts.
 #[data]
-pub struct Erasure {
+pub struct EventErasure {
     pub users: Vec<UserId>,
     /// The names of the events that are erased.
     pub events: Vec<String>,
 }
 
-impl Erasure {
+impl EventErasure {
     /// Whether an event is erased, given its name and its JSON.
     pub fn covers(&self, event: &str, json: &str) -> bool {
         self.events.iter().any(|it| it == event)
@@ -73,13 +73,13 @@ enum EventJsonPart {
     Id(Id),
     Number(u64),
     Text(String),
-    Fields(Fields),
+    Fields(EventJsonFields),
     Other(IgnoredAny),
 }
 
-type Fields = BTreeMap<String, EventJsonPart>;
+type EventJsonFields = BTreeMap<String, EventJsonPart>;
 
-fn id_in(fields: &Fields, name: &str) -> Option<Id> {
+fn id_in(fields: &EventJsonFields, name: &str) -> Option<Id> {
     if let Some(EventJsonPart::Id(id)) = fields.get(name) { Some(*id) } else { None }
 }
 
@@ -108,7 +108,7 @@ fn outermost_sources(part: &EventJsonPart) -> Option<Vec<TextSource>> {
 }
 
 /// The narrowest comes first. The event of a comment also names the answered post, whose text it lacks.
-fn named_sources(fields: &Fields) -> Vec<TextSource> {
+fn named_sources(fields: &EventJsonFields) -> Vec<TextSource> {
     if let Some(post) = id_in(fields, "comment").or_else(|| id_in(fields, "post")) {
         return vec![TextSource::Post(post)];
     }

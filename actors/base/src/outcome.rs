@@ -46,7 +46,7 @@ pub const PAUSE_MIN: Duration = Duration::from_millis(5);
 /// Longest pause of a poll. Each pause is twice the one before, up to this.
 pub const PAUSE_MAX: Duration = Duration::from_millis(100);
 
-/// Name of the gateway's view that answers a [`Delivery`].
+/// Name of the gateway's view that answers a [`DeliveryBarrier`].
 pub const DELIVERY_VIEW: &str = "delivery";
 
 /// Messages that a read depends on are still in flight.
@@ -54,7 +54,7 @@ pub const UNDELIVERED: ProblemClass = ProblemClass { status: 503, code: "message
 
 /// Asks the gateway to answer when the messages that a shard has sent to a key are handled.
 #[data(json)]
-pub struct Delivery {
+pub struct DeliveryBarrier {
     /// The sender. Any number may be given.
     pub shard: u32,
     /// The encoded key of the receiver.
@@ -65,7 +65,7 @@ pub struct Delivery {
 /// It commits nothing, and does not wait for an id that no shard has made.
 /// Fails with [`UNDELIVERED`] if that is not known within two seconds.
 pub async fn await_delivery(id: Id, to: &impl Key, cx: &RequestContext) -> Result<(), Problem> {
-    let question = Delivery { shard: id.shard(), key: to.to_bytes() };
+    let question = DeliveryBarrier { shard: id.shard(), key: to.to_bytes() };
     let detail = "Messages between shards are delayed, so this cannot be answered now. Try again.";
     let answer = cx.ask_view::<_, bool>(DELIVERY_VIEW, &question).await?;
     answer.map(drop).ok_or_else(|| UNDELIVERED.because(detail))

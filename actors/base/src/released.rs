@@ -1,7 +1,7 @@
 //! Earlier layouts of a type.
 
 /// A field of a patch in an earlier layout: left out, cleared, or set.
-pub type Patched<T> = Option<Option<T>>;
+pub type LegacyPatchField<T> = Option<Option<T>>;
 
 /// Declares earlier layouts with their conversions: the fields in stored order, then the values of those that were added.
 ///

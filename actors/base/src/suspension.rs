@@ -1,6 +1,6 @@
 //! Propagation of a suspension to the counts of other entities.
 //!
-//! An entity of the suspended user runs a [`Sweep`] over its rows, and sends a [`Mark`] to each entity that counts one of
+//! An entity of the suspended user runs a [`SuspensionSweep`] over its rows, and sends a [`SuspensionMark`] to each entity that counts one of
 //! them. No row is deleted, so the end of the suspension is another sweep. A repeated mark changes nothing.
 
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub const PAGE_PAUSE: Duration = Duration::from_millis(15);
 /// The progress of a pass over a table, from the largest key down.
 #[data(json)]
 #[derive(Copy)]
-pub struct Sweep {
+pub struct SuspensionSweep {
     /// Whether the sweep propagates a suspension, rather than its end.
     pub is_suspended: bool,
     /// The last row of the page before; none for the first page.
@@ -29,7 +29,7 @@ pub struct Sweep {
 /// Tells an entity whether one of the users that it counts is suspended.
 #[data(json)]
 #[derive(Copy)]
-pub struct Mark {
+pub struct SuspensionMark {
     /// Which user.
     pub user: UserId,
     /// Whether the user is left out from now on.
@@ -45,7 +45,7 @@ tables! {
     43: pub MarkedCount "marked_count": () => u32;
 }
 
-impl Sweep {
+impl SuspensionSweep {
     /// Reads a page and schedules the `next` one. A sweep ends when one in the other direction has begun.
     ///
     /// `key` and `id` convert between the keys of the table and positions.
@@ -71,12 +71,12 @@ impl Sweep {
     }
 
     /// The mark that it spreads for its user.
-    pub fn mark(self, user: UserId) -> Mark {
-        Mark { user, is_suspended: self.is_suspended }
+    pub fn mark(self, user: UserId) -> SuspensionMark {
+        SuspensionMark { user, is_suspended: self.is_suspended }
     }
 }
 
-impl Mark {
+impl SuspensionMark {
     /// Updates [`Marked`], and returns whether that has changed.
     pub fn store<E: Entity>(self, cx: &mut Context<'_, E>) -> bool {
         let count = marked_count(cx);
@@ -99,7 +99,7 @@ impl Mark {
 
 /// Removes the mark of a user whose row is removed, and returns whether there was one.
 pub fn unmark<E: Entity>(user: UserId, cx: &mut Context<'_, E>) -> bool {
-    Mark { user, is_suspended: false }.store(cx)
+    SuspensionMark { user, is_suspended: false }.store(cx)
 }
 
 /// How many users the entity leaves out of its count.

@@ -8,18 +8,18 @@ use ipnet::Ipv6Net;
 const HOST_CHARS_MAX: usize = 253;
 
 /// A field with a wrong value.
-pub(crate) struct Invalid {
+pub(crate) struct InvalidField {
     pub(crate) field: String,
     pub(crate) expected: String,
 }
 
-pub(crate) type Checked = Result<(), Invalid>;
+pub(crate) type FieldCheckResult = Result<(), InvalidField>;
 
-/// Makes [`Invalid`] the variant of that name of an error.
+/// Makes [`InvalidField`] the variant of that name of an error.
 macro_rules! from_invalid {
     ($error:ty) => {
-        impl From<$crate::syntax::Invalid> for $error {
-            fn from(it: $crate::syntax::Invalid) -> Self {
+        impl From<$crate::syntax::InvalidField> for $error {
+            fn from(it: $crate::syntax::InvalidField) -> Self {
                 Self::Invalid { field: it.field, expected: it.expected }
             }
         }
@@ -27,16 +27,16 @@ macro_rules! from_invalid {
 }
 pub(crate) use from_invalid;
 
-pub(crate) fn need(holds: bool, field: &str, expected: &str) -> Checked {
-    let invalid = || Invalid { field: field.to_owned(), expected: expected.to_owned() };
+pub(crate) fn need(holds: bool, field: &str, expected: &str) -> FieldCheckResult {
+    let invalid = || InvalidField { field: field.to_owned(), expected: expected.to_owned() };
     holds.then_some(()).ok_or_else(invalid)
 }
 
-pub(crate) fn within(number: u32, least: u32, most: u32, field: &str) -> Checked {
+pub(crate) fn within(number: u32, least: u32, most: u32, field: &str) -> FieldCheckResult {
     need((least..=most).contains(&number), field, &format!("a number from {least} to {most}"))
 }
 
-pub(crate) fn check_scopes(scopes: &[String], field: &str) -> Checked {
+pub(crate) fn check_scopes(scopes: &[String], field: &str) -> FieldCheckResult {
     need(are_scopes(scopes), field, SCOPES)
 }
 

@@ -11,14 +11,14 @@ use entity::{Data, Key, Time, data};
 
 use crate::envelope::Envelope;
 use crate::executor::LinkIn;
-use crate::record::{Fence, Record, Write};
+use crate::record::{Fence, Record, RowWrite};
 use crate::slots::ShardId;
-use crate::storage::{self, Class};
+use crate::storage::{self, RowClass};
 
 /// A position in a shard's log, with the state needed to check the fences of later entries.
 #[data(json)]
 #[derive(Copy, Default)]
-pub struct Position {
+pub struct LogPosition {
     /// Index of the last entry.
     pub index: u64,
     /// The activation at that entry, and its last record.
@@ -74,17 +74,17 @@ impl ConsistentCut {
         if !self.has(record) {
             return;
         }
-        for Write { key, value } in &record.writes {
+        for RowWrite { key, value } in &record.writes {
             let Some(value) = value else { continue };
-            if is(key, Class::Outbox)
+            if is(key, RowClass::Outbox)
                 && let Some((to, number)) = storage::outbox_of(key)
             {
                 self.links.entry((shard, to)).or_default().first.get_or_insert(number);
-            } else if is(key, Class::LinkOut)
+            } else if is(key, RowClass::LinkOut)
                 && let (Some(to), Some(sent)) = (storage::link_of(key), u64::from_bytes(value))
             {
                 self.links.entry((shard, to)).or_default().sent = sent;
-            } else if is(key, Class::LinkIn)
+            } else if is(key, RowClass::LinkIn)
                 && let (Some(from), Ok(handled)) = (storage::link_of(key), LinkIn::decode(value))
             {
                 self.links.entry((from, shard)).or_default().handled = handled;
@@ -104,17 +104,17 @@ impl ConsistentCut {
     }
 
     /// Second pass: the writes of the next record of a shard, rewritten for a cluster of another `incarnation`.
-    pub fn writes(&self, shard: ShardId, record: Record, incarnation: u64) -> Vec<Write> {
+    pub fn writes(&self, shard: ShardId, record: Record, incarnation: u64) -> Vec<RowWrite> {
         if !self.has(&record) {
             return Vec::new();
         }
-        let restore = |write: Write| {
+        let restore = |write: RowWrite| {
             let key = &write.key;
             // The new cluster numbers its senders from 1 again.
-            if is(key, Class::Acknowledged) || is(key, Class::RepliesInside) {
+            if is(key, RowClass::Acknowledged) || is(key, RowClass::RepliesInside) {
                 return None;
             }
-            if !is(key, Class::Outbox)
+            if !is(key, RowClass::Outbox)
                 || write.value.is_none() && probe::mutant!(CutTrustsAcknowledgements)
             {
                 return Some(write);
@@ -124,13 +124,16 @@ impl ConsistentCut {
                 write.value.filter(|_| number > self.links[&(shard, to)].handled.handled)?;
             let envelope =
                 Envelope::open(&sealed).expect("sealed by an executor, and verified since");
-            Some(Write { key: write.key, value: Some(Envelope { incarnation, ..envelope }.seal()) })
+            Some(RowWrite {
+                key: write.key,
+                value: Some(Envelope { incarnation, ..envelope }.seal()),
+            })
         };
         record.writes.into_iter().filter_map(restore).collect()
     }
 }
 
-fn is(key: &[u8], class: Class) -> bool {
+fn is(key: &[u8], class: RowClass) -> bool {
     storage::class_of(key) == Some(class as u8)
 }
 
@@ -144,11 +147,11 @@ mod tests {
     const SENDER: ShardId = ShardId(0);
     const RECEIVER: ShardId = ShardId(1);
 
-    fn record(time: u64, writes: Vec<Write>) -> Record {
+    fn record(time: u64, writes: Vec<RowWrite>) -> Record {
         Record { fence: Fence::default(), time: Time(time), writes }
     }
 
-    fn envelope(incarnation: u64) -> Write {
+    fn envelope(incarnation: u64) -> RowWrite {
         let envelope = Envelope {
             incarnation,
             from: 0,
@@ -157,11 +160,11 @@ mod tests {
             parcels: vec![],
             traces: vec![],
         };
-        Write { key: storage::outbox(RECEIVER, 1), value: Some(envelope.seal()) }
+        RowWrite { key: storage::outbox(RECEIVER, 1), value: Some(envelope.seal()) }
     }
 
-    fn sent() -> Write {
-        Write { key: storage::link_out(RECEIVER), value: Some(1_u64.to_bytes().into()) }
+    fn sent() -> RowWrite {
+        RowWrite { key: storage::link_out(RECEIVER), value: Some(1_u64.to_bytes().into()) }
     }
 
     /// The receiver's clock is ahead: it handles at 9 what the sender removes at 2.
@@ -169,15 +172,15 @@ mod tests {
         let handled = LinkIn { handled: 1, messages: 0 }.encoded(Release::NEWEST);
         [
             (SENDER, record(1, vec![envelope(1), sent()])),
-            (SENDER, record(2, vec![Write { value: None, ..envelope(1) }])),
+            (SENDER, record(2, vec![RowWrite { value: None, ..envelope(1) }])),
             (
                 RECEIVER,
-                record(9, vec![Write { key: storage::link_in(SENDER), value: Some(handled) }]),
+                record(9, vec![RowWrite { key: storage::link_in(SENDER), value: Some(handled) }]),
             ),
         ]
     }
 
-    fn cut(at: u64, history: &[(ShardId, Record)]) -> Result<Vec<Write>, BrokenLink> {
+    fn cut(at: u64, history: &[(ShardId, Record)]) -> Result<Vec<RowWrite>, BrokenLink> {
         let mut cut = ConsistentCut::new(Time(at));
         for (shard, record) in history {
             cut.note(*shard, record);

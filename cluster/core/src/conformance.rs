@@ -5,10 +5,10 @@
 
 use bytes::Bytes;
 use entity::Time;
-use entity::transaction::{Order, Range, Read, RowRequest};
+use entity::transaction::{Range, RowReadResult, RowRequest, ScanOrder};
 
-use crate::ledger::{Completion, FetchResult, Ledger};
-use crate::record::{Fence, Record, Write};
+use crate::ledger::{FetchResult, Ledger, LedgerCompletion};
+use crate::record::{Fence, Record, RowWrite};
 
 /// Most times that a case advances time while it waits for one completion.
 const SETTLINGS_MAX: usize = 2_000;
@@ -36,11 +36,11 @@ impl<L: Ledger + ?Sized> Ledger for &mut L {
         L::barrier(self, ticket);
     }
 
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         L::get(self, key)
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         L::scan(self, range)
     }
 
@@ -48,15 +48,15 @@ impl<L: Ledger + ?Sized> Ledger for &mut L {
         L::fetch(self, ticket, want);
     }
 
-    fn poll(&mut self) -> Option<Completion> {
+    fn poll(&mut self) -> Option<LedgerCompletion> {
         L::poll(self)
     }
 }
 
 /// A named conformance case.
-pub type Case = (&'static str, fn(&mut dyn LedgerFixture));
+pub type LedgerCase = (&'static str, fn(&mut dyn LedgerFixture));
 
-pub const CASES: &[Case] = &[
+pub const CASES: &[LedgerCase] = &[
     ("a claim begins a higher activation", claims_rise),
     ("records commit in sequence and can be read", records_commit),
     ("a record that is not next is lost", gaps_are_lost),
@@ -133,13 +133,13 @@ fn removed_rows_are_gone(fixture: &mut dyn LedgerFixture) {
 fn scans(fixture: &mut dyn LedgerFixture) {
     let (activation, _) = claim(fixture, 0);
     commit(fixture, 0, activation, 1, ["a", "b", "c", "d", "e"].map(|key| put(key, key)));
-    let cases: [(&str, &str, Order, usize, &[&str]); 6] = [
-        ("b", "e", Order::Up, 9, &["b", "c", "d"]),
-        ("b", "e", Order::Up, 2, &["b", "c"]),
-        ("b", "e", Order::Down, 2, &["d", "c"]),
-        ("aa", "bb", Order::Down, 9, &["b"]),
-        ("c", "c", Order::Up, 9, &[]),
-        ("x", "z", Order::Up, 9, &[]),
+    let cases: [(&str, &str, ScanOrder, usize, &[&str]); 6] = [
+        ("b", "e", ScanOrder::Up, 9, &["b", "c", "d"]),
+        ("b", "e", ScanOrder::Up, 2, &["b", "c"]),
+        ("b", "e", ScanOrder::Down, 2, &["d", "c"]),
+        ("aa", "bb", ScanOrder::Down, 9, &["b"]),
+        ("c", "c", ScanOrder::Up, 9, &[]),
+        ("x", "z", ScanOrder::Up, 9, &[]),
     ];
     for (from, to, order, limit, expected) in cases {
         let range = Range { from: from.into(), to: to.into(), order, limit };
@@ -154,7 +154,7 @@ fn fetching(fixture: &mut dyn LedgerFixture) {
     let one = fetch(fixture, 0, RowRequest::Row(b"a".to_vec()));
     assert_eq!(one, FetchResult::Row(Some(Bytes::from_static(b"1"))));
     assert_eq!(fetch(fixture, 0, RowRequest::Row(b"x".to_vec())), FetchResult::Row(None));
-    let range = Range { from: b"a".to_vec(), to: b"z".to_vec(), order: Order::Down, limit: 1 };
+    let range = Range { from: b"a".to_vec(), to: b"z".to_vec(), order: ScanOrder::Down, limit: 1 };
     let b = (Bytes::from_static(b"b"), Bytes::from_static(b"2"));
     assert_eq!(fetch(fixture, 0, RowRequest::Rows(range)), FetchResult::Rows(vec![b]));
 }
@@ -205,7 +205,7 @@ fn lost_records_leave_nothing(fixture: &mut dyn LedgerFixture) {
 fn claim(fixture: &mut dyn LedgerFixture, node: u32) -> (u64, Time) {
     fixture.node(node).claim();
     let ended = ended(fixture, node);
-    let Completion::Claimed { activation, time } = ended else {
+    let LedgerCompletion::Claimed { activation, time } = ended else {
         panic!("a claim ended as {ended:?}")
     };
     (activation, time)
@@ -216,8 +216,8 @@ fn commit(
     node: u32,
     activation: u64,
     sequence: u64,
-    writes: impl Into<Vec<Write>>,
-) -> Completion {
+    writes: impl Into<Vec<RowWrite>>,
+) -> LedgerCompletion {
     // Times rise with activation and sequence, and a record of an old activation is not the newest.
     let fence = Fence { activation, sequence };
     let time = Time(activation * 1_000_000 + sequence);
@@ -228,7 +228,7 @@ fn commit(
 fn barrier(fixture: &mut dyn LedgerFixture, node: u32) -> bool {
     fixture.node(node).barrier(7);
     let ended = ended(fixture, node);
-    let Completion::Barrier { ticket: 7, holds } = ended else {
+    let LedgerCompletion::Barrier { ticket: 7, holds } = ended else {
         panic!("a barrier ended as {ended:?}")
     };
     holds
@@ -241,7 +241,7 @@ fn fetch(fixture: &mut dyn LedgerFixture, node: u32, want: RowRequest) -> FetchR
 
 fn fetched(fixture: &mut dyn LedgerFixture, node: u32) -> FetchResult {
     let ended = ended(fixture, node);
-    let Completion::Fetched { ticket: 9, rows } = ended else {
+    let LedgerCompletion::Fetched { ticket: 9, rows } = ended else {
         panic!("a fetch ended as {ended:?}")
     };
     rows
@@ -251,8 +251,8 @@ fn fetched(fixture: &mut dyn LedgerFixture, node: u32) -> FetchResult {
 fn get(fixture: &mut dyn LedgerFixture, node: u32, key: &str) -> Option<Bytes> {
     let read = fixture.node(node).get(key.as_bytes());
     match read {
-        Read::Ready(row) => row,
-        Read::Miss => match fetch(fixture, node, RowRequest::Row(key.into())) {
+        RowReadResult::Ready(row) => row,
+        RowReadResult::Miss => match fetch(fixture, node, RowRequest::Row(key.into())) {
             FetchResult::Row(row) => row,
             FetchResult::Rows(_) => panic!("asked for a row"),
         },
@@ -262,8 +262,8 @@ fn get(fixture: &mut dyn LedgerFixture, node: u32, key: &str) -> Option<Bytes> {
 fn scan(fixture: &mut dyn LedgerFixture, node: u32, range: Range) -> Vec<(String, Bytes)> {
     let read = fixture.node(node).scan(&range);
     let rows = match read {
-        Read::Ready(rows) => rows,
-        Read::Miss => match fetch(fixture, node, RowRequest::Rows(range)) {
+        RowReadResult::Ready(rows) => rows,
+        RowReadResult::Miss => match fetch(fixture, node, RowRequest::Rows(range)) {
             FetchResult::Rows(rows) => rows,
             FetchResult::Row(_) => panic!("asked for rows"),
         },
@@ -272,11 +272,11 @@ fn scan(fixture: &mut dyn LedgerFixture, node: u32, range: Range) -> Vec<(String
 }
 
 fn keys(fixture: &mut dyn LedgerFixture, node: u32) -> Vec<String> {
-    let all = Range { from: Vec::new(), to: b"z".to_vec(), order: Order::Up, limit: 1_000 };
+    let all = Range { from: Vec::new(), to: b"z".to_vec(), order: ScanOrder::Up, limit: 1_000 };
     scan(fixture, node, all).into_iter().map(|(key, _)| key).collect()
 }
 
-fn ended(fixture: &mut dyn LedgerFixture, node: u32) -> Completion {
+fn ended(fixture: &mut dyn LedgerFixture, node: u32) -> LedgerCompletion {
     let completion = (0..SETTLINGS_MAX).find_map(|_| {
         fixture.settle();
         fixture.node(node).poll()
@@ -286,18 +286,18 @@ fn ended(fixture: &mut dyn LedgerFixture, node: u32) -> Completion {
     completion
 }
 
-fn put(key: &str, value: &str) -> Write {
-    Write { key: key.to_owned().into(), value: Some(value.to_owned().into()) }
+fn put(key: &str, value: &str) -> RowWrite {
+    RowWrite { key: key.to_owned().into(), value: Some(value.to_owned().into()) }
 }
 
-fn remove(key: &str) -> Write {
-    Write { key: key.to_owned().into(), value: None }
+fn remove(key: &str) -> RowWrite {
+    RowWrite { key: key.to_owned().into(), value: None }
 }
 
-fn committed(activation: u64, sequence: u64) -> Completion {
-    Completion::Committed { fence: Fence { activation, sequence } }
+fn committed(activation: u64, sequence: u64) -> LedgerCompletion {
+    LedgerCompletion::Committed { fence: Fence { activation, sequence } }
 }
 
-fn lost(activation: u64, sequence: u64) -> Completion {
-    Completion::Lost { fence: Fence { activation, sequence } }
+fn lost(activation: u64, sequence: u64) -> LedgerCompletion {
+    LedgerCompletion::Lost { fence: Fence { activation, sequence } }
 }

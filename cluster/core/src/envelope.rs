@@ -1,8 +1,8 @@
 //! Envelopes: the format of messages between shards.
 
 use bytes::Bytes;
-use entity::header::{Content, open, seal};
-use entity::{Address, Data, Release, Time, data};
+use entity::header::{PayloadType, open, seal};
+use entity::{Data, EntityAddress, Release, Time, data};
 
 use crate::record::RecordError;
 use crate::trace::Trace;
@@ -48,7 +48,7 @@ impl From<EnvelopeV1> for Envelope {
 /// One command to one or many entities of a kind.
 #[data]
 pub struct Parcel {
-    pub from: Address,
+    pub from: EntityAddress,
     /// Kind of the receivers.
     pub kind: u16,
     /// Tag of the command.
@@ -58,12 +58,12 @@ pub struct Parcel {
     /// Encoded keys of the receivers.
     pub targets: Vec<Vec<u8>>,
     /// The command that the sender gets on a refusal, instead of a dead letter.
-    pub refused: Option<Refused>,
+    pub refused: Option<RefusalCommand>,
 }
 
 /// A command that goes back to the sender when its message was refused.
 #[data(json)]
-pub struct Refused {
+pub struct RefusalCommand {
     /// Tag of the command.
     pub command: u16,
     /// The encoded command.
@@ -74,8 +74,8 @@ pub struct Refused {
 #[data]
 pub struct DeadLetter {
     /// The sender: another entity, or the receiver itself for a wake-up.
-    pub from: Address,
-    pub to: Address,
+    pub from: EntityAddress,
+    pub to: EntityAddress,
     pub command: u16,
     pub body: Vec<u8>,
     /// When it became a dead letter.
@@ -97,12 +97,12 @@ impl Envelope {
         } else {
             (Self::VERSION, self.encoded(Release::NEWEST))
         };
-        seal(Content::Envelope, version, &payload).into()
+        seal(PayloadType::Envelope, version, &payload).into()
     }
 
     /// Decodes the output of [`Envelope::seal`]. The checksum detects corruption anywhere in it.
     pub fn open(bytes: &[u8]) -> Result<Self, RecordError> {
-        let (_, payload) = open(Content::Envelope, bytes).map_err(RecordError::Header)?;
+        let (_, payload) = open(PayloadType::Envelope, bytes).map_err(RecordError::Header)?;
         Self::decode(payload).map_err(RecordError::Data)
     }
 
@@ -144,10 +144,10 @@ mod tests {
     use entity::header::HEADER_BYTES;
 
     use super::*;
-    use crate::record::{Fence, Record, Write};
+    use crate::record::{Fence, Record, RowWrite};
 
-    fn address(name: &[u8]) -> Address {
-        Address { kind: 7, key: name.to_vec() }
+    fn address(name: &[u8]) -> EntityAddress {
+        EntityAddress { kind: 7, key: name.to_vec() }
     }
 
     fn envelope() -> Envelope {
@@ -157,7 +157,7 @@ mod tests {
             command: 2,
             body: vec![1, 0, 5],
             targets: vec![b"bob".to_vec(), b"eve".to_vec()],
-            refused: Some(Refused { command: 3, body: vec![1, 0] }),
+            refused: Some(RefusalCommand { command: 3, body: vec![1, 0] }),
         };
         Envelope {
             incarnation: 1,
@@ -180,8 +180,11 @@ mod tests {
             fence: Fence { activation: 1, sequence: 2 },
             time: Time(3),
             writes: vec![
-                Write { key: Bytes::from_static(b"key"), value: Some(Bytes::from_static(b"row")) },
-                Write { key: Bytes::from_static(b"gone"), value: None },
+                RowWrite {
+                    key: Bytes::from_static(b"key"),
+                    value: Some(Bytes::from_static(b"row")),
+                },
+                RowWrite { key: Bytes::from_static(b"gone"), value: None },
             ],
         };
         let mut letter = Vec::new();
@@ -230,7 +233,7 @@ mod tests {
         let sealed = envelope().seal();
         let seeds = [&sealed[..], &sealed[HEADER_BYTES..]];
         fuzz::target("envelope").seeds(seeds).run(|bytes| {
-            let sealed = seal(Content::Envelope, Envelope::VERSION, bytes);
+            let sealed = seal(PayloadType::Envelope, Envelope::VERSION, bytes);
             for bytes in [bytes, &sealed] {
                 let Ok(envelope) = Envelope::open(bytes) else { continue };
                 let count = envelope.messages();

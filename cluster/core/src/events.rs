@@ -7,7 +7,7 @@
 //! to rebuild from tables.
 
 use entity::kind::Offset;
-use entity::{Address, Command, Key, Kind, Never, Query, Setting, Time, data, refusals};
+use entity::{Command, EntityAddress, Key, Kind, Never, Query, Setting, Time, data, refusals};
 
 use crate::slots::{ShardId, Shards};
 use crate::stream::StreamId;
@@ -52,21 +52,21 @@ impl Setting for EventsKeptMib {
     const MAX: u64 = 1_048_576;
 }
 
-/// The event log of a shard, as a stream to follow. Its items are [`Published`].
+/// The event log of a shard, as a stream to follow. Its items are [`EventLogEntry`].
 pub fn event_log(shard: ShardId) -> StreamId {
-    let entity = Address { kind: Shards::TAG, key: shard.to_bytes() };
+    let entity = EntityAddress { kind: Shards::TAG, key: shard.to_bytes() };
     StreamId { entity, stream: EVENT_LOG }
 }
 
 /// A published event, as the log keeps it.
 #[data(json)]
-pub struct Published {
+pub struct EventLogEntry {
     /// When it was published: the time of the command.
     pub at: Time,
     /// Which event: [`entity::Event::TAG`].
     pub event: u16,
     /// The entity that published it.
-    pub from: Address,
+    pub from: EntityAddress,
     /// The encoded event.
     pub body: Vec<u8>,
 }

@@ -7,14 +7,14 @@ use std::time::Duration;
 pub(crate) const ITEM_COST: Duration = Duration::from_micros(10);
 
 /// A virtual time, and a sequence number that breaks ties.
-type Tag = (Duration, u64);
+type FairQueueTag = (Duration, u64);
 
 /// Items that wait, by flow.
 #[derive(Debug)]
 pub struct FairQueue<F, T> {
     /// A flow stays until its next turn also when it is empty, so a short pause does not clear its debt.
-    flows: BTreeMap<F, (Tag, VecDeque<T>)>,
-    turns: BTreeMap<Tag, F>,
+    flows: BTreeMap<F, (FairQueueTag, VecDeque<T>)>,
+    turns: BTreeMap<FairQueueTag, F>,
     now: Duration,
     sequence: u64,
     len: usize,

@@ -1,7 +1,7 @@
 //! Queries for the operator's view of one entity. The answers hold stored bytes, with credentials: the requesting node
 //! redacts them.
 
-use entity::{Address, Id, Never, Query, Time, data};
+use entity::{EntityAddress, Id, Never, Query, Time, data};
 
 use crate::envelope::DeadLetter;
 use crate::slots::Shards;
@@ -49,7 +49,7 @@ pub struct TablePage {
 /// Searches the next dead letters of a shard for those from or to an entity.
 #[data]
 pub struct FindDeadLetters {
-    pub entity: Address,
+    pub entity: EntityAddress,
     /// The search begins after this dead letter.
     pub after: Id,
 }
@@ -57,13 +57,13 @@ pub struct FindDeadLetters {
 impl Query for FindDeadLetters {
     type Kind = Shards;
     const TAG: u16 = 21;
-    type Reply = FoundDeadLetters;
+    type Reply = DeadLetterSearchStep;
     type Error = Never;
 }
 
 /// The result of one step of a search.
 #[data(secret)]
-pub struct FoundDeadLetters {
+pub struct DeadLetterSearchStep {
     /// Oldest first.
     pub letters: Vec<(Id, DeadLetter)>,
     /// The cursor for the next search (`after`), if there may be more.

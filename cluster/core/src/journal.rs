@@ -4,15 +4,15 @@
 //! Code that reads an entity without an executor has to look for its header.
 
 use bytes::Bytes;
-use entity::{Address, Data, DataError, Release, data};
+use entity::{Data, DataError, EntityAddress, Release, data};
 
-use crate::record::Write;
+use crate::record::RowWrite;
 use crate::storage;
 
 /// The header of a journal. It exists as long as any part does.
 #[data]
 pub struct JournalHeader {
-    pub entity: Address,
+    pub entity: EntityAddress,
     pub state: JournalState,
 }
 
@@ -30,11 +30,11 @@ pub enum JournalState {
 
 /// Rows by their keys within the entity, and the keys of removed ones.
 #[data(json)]
-struct Part(Vec<(Vec<u8>, Option<Vec<u8>>)>);
+struct JournalPartRows(Vec<(Vec<u8>, Option<Vec<u8>>)>);
 
 /// Encodes the next rows of an entity as a part: as many as take `bytes_max` in a record, and at least one.
 pub(crate) fn pack(
-    entity: &Address,
+    entity: &EntityAddress,
     rows: &mut std::iter::Peekable<impl Iterator<Item = (Vec<u8>, Option<Bytes>)>>,
     bytes_max: usize,
 ) -> Option<Bytes> {
@@ -47,14 +47,16 @@ pub(crate) fn pack(
     }) {
         part.push((key, row.map(Vec::from)));
     }
-    (!part.is_empty()).then(|| Part(part).encoded(Release::NEWEST))
+    (!part.is_empty()).then(|| JournalPartRows(part).encoded(Release::NEWEST))
 }
 
 /// Decodes the writes of a part, with `prefix` before each key.
-pub fn unpack(prefix: &[u8], part: &[u8]) -> Result<impl Iterator<Item = Write>, DataError> {
-    let rows = Part::decode(part)?.0.into_iter();
-    Ok(rows
-        .map(|(key, row)| Write { key: storage::join(prefix, &key), value: row.map(Bytes::from) }))
+pub fn unpack(prefix: &[u8], part: &[u8]) -> Result<impl Iterator<Item = RowWrite>, DataError> {
+    let rows = JournalPartRows::decode(part)?.0.into_iter();
+    Ok(rows.map(|(key, row)| RowWrite {
+        key: storage::join(prefix, &key),
+        value: row.map(Bytes::from),
+    }))
 }
 
 #[cfg(test)]
@@ -65,7 +67,7 @@ mod tests {
 
     #[test]
     fn stored_bytes_do_not_change() {
-        let entity = Address { kind: 7, key: vec![9] };
+        let entity = EntityAddress { kind: 7, key: vec![9] };
         let rows = [(vec![1], Some(Bytes::from_static(&[2]))), (vec![3], None)];
         let part = pack(&entity, &mut rows.into_iter().peekable(), 100).unwrap();
         let mut stored = vec![storage::journal(&entity), storage::journal_part(&entity, 5), part];

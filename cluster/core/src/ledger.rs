@@ -2,16 +2,16 @@
 
 use bytes::Bytes;
 use entity::Time;
-use entity::transaction::{Range, Read, RowRequest};
+use entity::transaction::{Range, RowReadResult, RowRequest};
 
 use crate::record::{Fence, Record};
 
 /// The durable history and state of one shard, as one node sees it.
 ///
 /// There are three implementations: replicated by Raft, in `FoundationDB`, and in memory. No method blocks: slow
-/// operations are started here and end as a [`Completion`]. [`crate::conformance`] specifies the behaviour.
+/// operations are started here and end as a [`LedgerCompletion`]. [`crate::conformance`] specifies the behaviour.
 pub trait Ledger {
-    /// Starts a takeover of the shard. Ends as [`Completion::Claimed`] or [`Completion::NotClaimed`].
+    /// Starts a takeover of the shard. Ends as [`LedgerCompletion::Claimed`] or [`LedgerCompletion::NotClaimed`].
     fn claim(&mut self);
 
     /// Whether a small record with this many commands should stay open, because it could not be replicated yet anyway.
@@ -20,35 +20,35 @@ pub trait Ledger {
         false
     }
 
-    /// Proposes a record. Ends as [`Completion::Committed`], [`Completion::Lost`] or [`Completion::Unknown`].
+    /// Proposes a record. Ends as [`LedgerCompletion::Committed`], [`LedgerCompletion::Lost`] or [`LedgerCompletion::Unknown`].
     /// Completions of several records may arrive in any order.
     fn commit(&mut self, record: Record);
 
     /// Requests proof that no other activation had begun at the time of the call: a read index. Ends as
-    /// [`Completion::Barrier`].
+    /// [`LedgerCompletion::Barrier`].
     fn barrier(&mut self, ticket: u64);
 
     /// Reads a committed row, if it is in memory.
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>>;
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>>;
 
     /// Reads committed rows, if they are in memory.
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>>;
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>>;
 
-    /// Brings committed rows into memory. Ends as [`Completion::Fetched`] or [`Completion::Unreadable`].
+    /// Brings committed rows into memory. Ends as [`LedgerCompletion::Fetched`] or [`LedgerCompletion::Unreadable`].
     fn fetch(&mut self, ticket: u64, want: RowRequest);
 
     /// Hints that rows will soon be read. It has no completion.
     fn prefetch(&self, _keys: &mut dyn Iterator<Item = Bytes>) {}
 
     /// Takes the next completion, if there is one.
-    fn poll(&mut self) -> Option<Completion>;
+    fn poll(&mut self) -> Option<LedgerCompletion>;
 }
 
 /// The result of an asynchronous operation of a [`Ledger`].
 ///
 /// A completion may belong to an activation that is already over: fences and tickets identify it.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Completion {
+pub enum LedgerCompletion {
     /// The shard is taken over: every record of earlier activations has been applied here, and none
     /// can follow.
     Claimed {

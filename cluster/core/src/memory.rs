@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use entity::Time;
 use entity::limits::RECORD_BYTES_MAX;
-use entity::transaction::{Order, Range, Read, RowRequest};
+use entity::transaction::{Range, RowReadResult, RowRequest, ScanOrder};
 
-use crate::ledger::{Completion, FetchResult, Ledger};
+use crate::ledger::{FetchResult, Ledger, LedgerCompletion};
 use crate::record::{Fence, Record};
 
 /// The scripted outcome of a proposed record.
@@ -68,7 +68,7 @@ pub struct MemoryShard {
 #[derive(Clone, Debug, Default)]
 struct MemoryLedgerState {
     activation: u64,
-    completions: VecDeque<Completion>,
+    completions: VecDeque<LedgerCompletion>,
 }
 
 #[derive(Clone, Debug)]
@@ -166,24 +166,24 @@ impl MemoryShard {
         }
     }
 
-    fn apply(&mut self, seat: u32, content: MemoryLogPayload) -> Completion {
+    fn apply(&mut self, seat: u32, content: MemoryLogPayload) -> LedgerCompletion {
         match content {
             MemoryLogPayload::Claim => {
                 let activation = self.begin_activation();
                 self.seats.entry(seat).or_default().activation = activation;
-                Completion::Claimed { activation, time: self.time }
+                LedgerCompletion::Claimed { activation, time: self.time }
             }
             MemoryLogPayload::Record(record, fate) => self.apply_record(record, fate),
             MemoryLogPayload::Barrier { ticket, activation } => {
                 let holds = self.current.activation == activation;
-                Completion::Barrier { ticket, holds }
+                LedgerCompletion::Barrier { ticket, holds }
             }
             MemoryLogPayload::Fetch { ticket, want } => {
                 let rows = match want {
                     RowRequest::Row(key) => FetchResult::Row(self.rows.get(&key[..]).cloned()),
                     RowRequest::Rows(range) => FetchResult::Rows(self.range(&range)),
                 };
-                Completion::Fetched { ticket, rows }
+                LedgerCompletion::Fetched { ticket, rows }
             }
         }
     }
@@ -194,17 +194,17 @@ impl MemoryShard {
         self.applied
     }
 
-    fn apply_record(&mut self, record: Record, fate: CommitFate) -> Completion {
+    fn apply_record(&mut self, record: Record, fate: CommitFate) -> LedgerCompletion {
         let fence = record.fence;
         if fate == CommitFate::Rival {
             self.begin_activation();
         }
         if fate == CommitFate::DropUnknown {
-            return Completion::Unknown { fence };
+            return LedgerCompletion::Unknown { fence };
         }
         let next = Fence { sequence: self.current.sequence + 1, ..self.current };
         if record.fence != next {
-            return Completion::Lost { fence };
+            return LedgerCompletion::Lost { fence };
         }
         assert!(record.time > self.time, "record times rise");
         self.applied += 1;
@@ -220,15 +220,15 @@ impl MemoryShard {
             };
         }
         match fate {
-            CommitFate::CommitUnknown => Completion::Unknown { fence },
+            CommitFate::CommitUnknown => LedgerCompletion::Unknown { fence },
             CommitFate::Commit
             | CommitFate::Delay(_)
             | CommitFate::DropUnknown
-            | CommitFate::Rival => Completion::Committed { fence },
+            | CommitFate::Rival => LedgerCompletion::Committed { fence },
         }
     }
 
-    fn complete(&mut self, seat: u32, completion: Completion) {
+    fn complete(&mut self, seat: u32, completion: LedgerCompletion) {
         let completions = &mut self.seats.entry(seat).or_default().completions;
         match self.completion_order {
             CompletionOrder::InOrder => completions.push_back(completion),
@@ -244,8 +244,8 @@ impl MemoryShard {
             (std::ops::Bound::Included(&range.from[..]), std::ops::Bound::Excluded(&range.to[..]));
         let rows = self.rows.range::<[u8], _>(bounds).map(|(key, row)| (key.clone(), row.clone()));
         match range.order {
-            Order::Up => rows.take(range.limit).collect(),
-            Order::Down => rows.rev().take(range.limit).collect(),
+            ScanOrder::Up => rows.take(range.limit).collect(),
+            ScanOrder::Down => rows.rev().take(range.limit).collect(),
         }
     }
 }
@@ -275,17 +275,17 @@ impl Ledger for MemoryLedger<'_> {
         self.shard.enqueue(self.number, 0, MemoryLogPayload::Barrier { ticket, activation });
     }
 
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         match self.shard.reads {
-            ReadBehavior::Warm => Read::Ready(self.shard.rows.get(key).cloned()),
-            ReadBehavior::Cold => Read::Miss,
+            ReadBehavior::Warm => RowReadResult::Ready(self.shard.rows.get(key).cloned()),
+            ReadBehavior::Cold => RowReadResult::Miss,
         }
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         match self.shard.reads {
-            ReadBehavior::Warm => Read::Ready(self.shard.range(range)),
-            ReadBehavior::Cold => Read::Miss,
+            ReadBehavior::Warm => RowReadResult::Ready(self.shard.range(range)),
+            ReadBehavior::Cold => RowReadResult::Miss,
         }
     }
 
@@ -294,7 +294,7 @@ impl Ledger for MemoryLedger<'_> {
         self.shard.enqueue(self.number, delay, MemoryLogPayload::Fetch { ticket, want });
     }
 
-    fn poll(&mut self) -> Option<Completion> {
+    fn poll(&mut self) -> Option<LedgerCompletion> {
         self.shard.seats.get_mut(&self.number)?.completions.pop_front()
     }
 }

@@ -196,19 +196,19 @@ pub struct TrackMessages {
     /// The encoded key of the receiver.
     pub key: Vec<u8>,
     /// The last answer of this shard. Envelopes that were sent since then are left out.
-    pub previous: Option<Tracked>,
+    pub previous: Option<MessageLocations>,
 }
 
 impl Query for TrackMessages {
     type Kind = Shards;
     const TAG: u16 = 33;
-    type Reply = Tracked;
+    type Reply = MessageLocations;
     type Error = Never;
 }
 
 /// Where messages to a key may be.
 #[data]
-pub struct Tracked {
+pub struct MessageLocations {
     /// Receiver and number of the last envelope of each link that is still awaited.
     pub(crate) envelopes: Vec<(ShardId, u64)>,
     pub(crate) has_mailbox: bool,
@@ -216,7 +216,7 @@ pub struct Tracked {
     pub next: Option<ShardId>,
 }
 
-impl Tracked {
+impl MessageLocations {
     /// Whether the shard has handled the messages, or forwarded them.
     pub fn is_done(&self) -> bool {
         self.envelopes.is_empty() && !self.has_mailbox
@@ -235,13 +235,13 @@ pub struct MeasureSlot {
 impl Query for MeasureSlot {
     type Kind = Shards;
     const TAG: u16 = 8;
-    type Reply = Measured;
+    type Reply = RowSizeMeasurement;
     type Error = Never;
 }
 
 /// The size of some rows.
 #[data]
-pub struct Measured {
+pub struct RowSizeMeasurement {
     /// Their slot. None if there are no more rows.
     pub slot: Option<u16>,
     /// Bytes of their keys and values.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use entity::export::rkyv::vec::ArchivedVec;
 use entity::export::view;
-use entity::header::{Content, HeaderError, open, seal};
+use entity::header::{HeaderError, PayloadType, open, seal};
 use entity::{Data, DataError, Release, Time, data};
 
 /// The effects of a batch of commands: all of them commit, or none.
@@ -14,7 +14,7 @@ pub struct Record {
     /// Above the time of every record of the shard before it.
     pub time: Time,
     /// The changes, in the order of writing. Of two writes to one key the later one wins.
-    pub writes: Vec<Write>,
+    pub writes: Vec<RowWrite>,
 }
 
 /// Fencing token, which stops the records of an old activation.
@@ -32,7 +32,7 @@ pub struct Fence {
 
 /// One row written or removed.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Write {
+pub struct RowWrite {
     /// See [`crate::storage`].
     pub key: Bytes,
     /// `None` removes the row.
@@ -44,11 +44,11 @@ pub struct Write {
 struct RecordV1 {
     fence: Fence,
     time: Time,
-    writes: Vec<WriteV1>,
+    writes: Vec<RowWriteV1>,
 }
 
 #[data]
-struct WriteV1 {
+struct RowWriteV1 {
     key: Vec<u8>,
     value: Option<Vec<u8>>,
 }
@@ -65,20 +65,20 @@ pub enum RecordError {
 impl Record {
     /// The stored form, with its header.
     pub fn encode(&self) -> Vec<u8> {
-        let writes = self.writes.iter().map(|it| WriteV1 {
+        let writes = self.writes.iter().map(|it| RowWriteV1 {
             key: it.key.to_vec(),
             value: it.value.as_ref().map(|value| value.to_vec()),
         });
         let record = RecordV1 { fence: self.fence, time: self.time, writes: writes.collect() };
         let mut bytes = Vec::with_capacity(2 * self.bytes());
         record.encode(Release::NEWEST, &mut bytes);
-        seal(Content::Record, RecordV1::VERSION, &bytes)
+        seal(PayloadType::Record, RecordV1::VERSION, &bytes)
     }
 
     /// Decodes the stored form, and detects corruption anywhere in it. Every replica decodes every record, so keys and
     /// values are zero-copy slices that keep the whole buffer alive. Code that retains one for long must copy it.
     pub fn decode(bytes: &Bytes) -> Result<Self, RecordError> {
-        let (_, payload) = open(Content::Record, bytes).map_err(RecordError::Header)?;
+        let (_, payload) = open(PayloadType::Record, bytes).map_err(RecordError::Header)?;
         let record = view::<RecordV1>(payload).map_err(RecordError::Data)?;
         let fence = Fence {
             activation: record.fence.activation.to_native(),
@@ -88,7 +88,7 @@ impl Record {
         let writes = record
             .writes
             .iter()
-            .map(|it| Write { key: part(&it.key), value: it.value.as_ref().map(part) });
+            .map(|it| RowWrite { key: part(&it.key), value: it.value.as_ref().map(part) });
         Ok(Self { fence, time: Time(record.time.0.to_native()), writes: writes.collect() })
     }
 
@@ -99,11 +99,11 @@ impl Record {
 
     /// Its size in bytes, as the limits of records count it.
     pub fn bytes(&self) -> usize {
-        self.writes.iter().map(Write::bytes).sum()
+        self.writes.iter().map(RowWrite::bytes).sum()
     }
 }
 
-impl Write {
+impl RowWrite {
     /// Its share of a record, in bytes.
     pub fn bytes(&self) -> usize {
         /// Lengths and flags.
@@ -123,11 +123,11 @@ mod tests {
             fence: Fence { activation: 7, sequence: 3 },
             time: Time(5),
             writes: vec![
-                Write {
+                RowWrite {
                     key: Bytes::from_static(b"key"),
                     value: Some(Bytes::from_static(b"value")),
                 },
-                Write { key: Bytes::from_static(b"gone"), value: None },
+                RowWrite { key: Bytes::from_static(b"gone"), value: None },
             ],
         }
     }
@@ -137,7 +137,7 @@ mod tests {
         let stored = record().encode();
         let seeds = [&stored[..], &stored[HEADER_BYTES..]];
         fuzz::target("record").seeds(seeds).run(|bytes| {
-            let sealed = seal(Content::Record, RecordV1::VERSION, bytes);
+            let sealed = seal(PayloadType::Record, RecordV1::VERSION, bytes);
             for bytes in [bytes, &sealed].map(Bytes::copy_from_slice) {
                 if let Ok(record) = Record::decode(&bytes) {
                     assert_eq!(Record::decode(&record.encode().into()), Ok(record));

@@ -15,10 +15,10 @@ use bytes::Bytes;
 use entity::{Data, Key, Kind, Release, Time};
 
 use crate::envelope::{Envelope, Parcel};
-use crate::executor::{Control, LinkIn, Routing};
-use crate::record::{Record, Write};
-use crate::slots::{Directory, SLOTS, ShardId, Shards};
-use crate::storage::{self, Class};
+use crate::executor::{LinkIn, SplitControlMessage, SplitRouting};
+use crate::record::{Record, RowWrite};
+use crate::slots::{SLOTS, ShardId, Shards, SlotDirectory};
+use crate::storage::{self, RowClass};
 
 /// The end of every message about a lost quorum.
 pub const ADVICE: &str = "If most nodes are gone for good, `roost recover` makes a new cluster from the data \
@@ -27,15 +27,15 @@ pub const ADVICE: &str = "If most nodes are gone for good, `roost recover` makes
 /// How far the lost nodes may have been ahead: half a second by their clocks, and their unique ids by one more.
 pub const AHEAD_MAX: Duration = Duration::from_secs(2);
 
-/// The rows of a shard that [`Recovery::additions`] replaces.
-const REBUILT: [Class; 5] =
-    [Class::Outbox, Class::LinkOut, Class::LinkIn, Class::Slots, Class::Routing];
+/// The rows of a shard that [`RecoveryPlan::additions`] replaces.
+const REBUILT: [RowClass; 5] =
+    [RowClass::Outbox, RowClass::LinkOut, RowClass::LinkIn, RowClass::Slots, RowClass::Routing];
 
 const VERIFIED: &str = "written by an executor, and verified since";
 
 /// The state of a surviving replica that concerns other shards.
 #[derive(Debug, Default)]
-pub struct Survivor {
+pub struct SurvivingReplica {
     /// Time of its last record.
     time: Time,
     /// The splits that it routes by.
@@ -48,13 +48,13 @@ pub struct Survivor {
 
 /// The surviving replica of each shard that has one.
 #[derive(Debug, Default)]
-pub struct Survivors(pub BTreeMap<ShardId, Survivor>);
+pub struct SurvivingReplicas(pub BTreeMap<ShardId, SurvivingReplica>);
 
 /// The state from which the new cluster starts.
 #[derive(Debug)]
-pub struct Recovery {
+pub struct RecoveryPlan {
     /// Its shards.
-    pub directory: Directory,
+    pub directory: SlotDirectory,
     /// A time later than every id, version and fencing token of the old cluster.
     pub at: Time,
     /// The links whose ends disagree beyond repair.
@@ -82,26 +82,26 @@ struct RowOrigin {
     /// The survivor that has them.
     shard: Option<ShardId>,
     /// The rows of a split that it had not received yet.
-    copied: Vec<Write>,
+    copied: Vec<RowWrite>,
 }
 
-impl Survivor {
+impl SurvivingReplica {
     /// Notes the next record of the replica. The rows of its snapshot are records too.
     pub fn note(&mut self, record: &Record) {
         self.time = self.time.max(record.time);
-        for Write { key, value } in &record.writes {
+        for RowWrite { key, value } in &record.writes {
             let other = || storage::link_of(key).expect(VERIFIED);
             match (envelope_of(key), value) {
                 (Some(it), Some(row)) => drop(self.outbox.insert(it, Bytes::copy_from_slice(row))),
                 (Some(it), None) => drop(self.outbox.remove(&it)),
-                (None, Some(row)) if is(key, &[Class::LinkOut]) => {
+                (None, Some(row)) if is(key, &[RowClass::LinkOut]) => {
                     self.sent.insert(other(), u64::from_bytes(row).expect(VERIFIED));
                 }
-                (None, Some(row)) if is(key, &[Class::LinkIn]) => {
+                (None, Some(row)) if is(key, &[RowClass::LinkIn]) => {
                     self.handled.insert(other(), LinkIn::decode(row).expect(VERIFIED));
                 }
-                (None, Some(row)) if is(key, &[Class::Routing]) => {
-                    self.parents = Routing::decode(row).expect(VERIFIED).parents;
+                (None, Some(row)) if is(key, &[RowClass::Routing]) => {
+                    self.parents = SplitRouting::decode(row).expect(VERIFIED).parents;
                 }
                 (None, _) => {}
             }
@@ -114,7 +114,7 @@ impl Survivor {
     }
 }
 
-impl Survivors {
+impl SurvivingReplicas {
     /// Whether a shard has removed envelopes that their receivers have not handled.
     pub fn lacks_envelopes(&self, from: ShardId) -> bool {
         self.0[&from].sent.keys().any(|to| self.mismatch(from, *to).lost > 0)
@@ -122,7 +122,7 @@ impl Survivors {
 
     /// Recovers such envelopes from an old record of the shard.
     pub fn rescue(&mut self, from: ShardId, record: &Record) {
-        for Write { key, value } in &record.writes {
+        for RowWrite { key, value } in &record.writes {
             if let (Some((to, number)), Some(row)) = (envelope_of(key), value)
                 && (self.handled(from, to).handled + 1..=self.sent(from, to)).contains(&number)
                 && let Some(sender) = self.0.get_mut(&from)
@@ -135,17 +135,17 @@ impl Survivors {
 
     /// Reconciles the survivors. `known` is the directory of the meta group, which may be behind theirs. None if they
     /// contradict each other about the splits.
-    pub fn recover(&self, known: &Directory, now: Time) -> Option<Recovery> {
+    pub fn recover(&self, known: &SlotDirectory, now: Time) -> Option<RecoveryPlan> {
         let splits = || self.0.values().map(|it| &it.parents[..]).chain([known.parents()]);
         let parents = splits().max_by_key(|it| it.len())?;
-        let directory = Directory::after(known.founded(), parents)
+        let directory = SlotDirectory::after(known.founded(), parents)
             .filter(|_| splits().all(|it| parents.starts_with(it)))?;
-        let newest = self.0.values().map(Survivor::time).max().unwrap_or_default();
+        let newest = self.0.values().map(SurvivingReplica::time).max().unwrap_or_default();
         let at =
             if probe::mutant!(RecoveryKeepsTime) { newest } else { newest.max(now) + AHEAD_MAX };
 
         let (mismatches, origins, outboxes) = Default::default();
-        let mut recovery = Recovery { directory, at, mismatches, origins, outboxes };
+        let mut recovery = RecoveryPlan { directory, at, mismatches, origins, outboxes };
         for shard in recovery.shards() {
             let origin = self.origin(shard, &recovery);
             recovery.origins.push(origin);
@@ -163,7 +163,7 @@ impl Survivors {
     }
 
     /// Finds the rows of a shard. Those of the shards before it are known.
-    fn origin(&self, shard: ShardId, recovery: &Recovery) -> Option<RowOrigin> {
+    fn origin(&self, shard: ShardId, recovery: &RecoveryPlan) -> Option<RowOrigin> {
         let (directory, own) = (&recovery.directory, self.0.get(&shard));
         let slots = own.map(|it| recovery.after(it.parents.len()).range(shard));
         if let Some(slots) = slots.filter(|it| !it.is_empty()) {
@@ -178,14 +178,14 @@ impl Survivors {
         let slots = recovery.after(split + 1).range(shard);
         let mut origin = RowOrigin { slots, shard: own.and(Some(shard)), copied: Vec::new() };
         for parcel in self.unhandled(parent, shard).flat_map(|it| it.parcels).filter(is_control) {
-            let control = Control::decode(&parcel.body).expect(VERIFIED);
-            if control == Control::Clear {
+            let control = SplitControlMessage::decode(&parcel.body).expect(VERIFIED);
+            if control == SplitControlMessage::Clear {
                 (origin.shard, origin.copied) = (None, Vec::new());
-            } else if let Control::Rows(rows) = control
+            } else if let SplitControlMessage::Rows(rows) = control
                 && !probe::mutant!(RecoveryDropsCopy)
             {
                 for (key, row) in rows {
-                    origin.copied.push(Write { key: key.into(), value: row.map(Bytes::from) });
+                    origin.copied.push(RowWrite { key: key.into(), value: row.map(Bytes::from) });
                 }
             }
         }
@@ -230,7 +230,7 @@ impl Survivors {
     }
 }
 
-impl Recovery {
+impl RecoveryPlan {
     /// The shards of the new cluster.
     pub fn shards(&self) -> impl Iterator<Item = ShardId> + use<> {
         (0..self.directory.count()).map(ShardId)
@@ -254,18 +254,18 @@ impl Recovery {
         move |key| {
             let has = |(from, to): &(Bytes, Bytes)| (&from[..]..&to[..]).contains(&key);
             if is(key, &REBUILT) {
-                return is(key, &[Class::LinkIn]) && probe::mutant!(RecoveryKeepsLinks);
+                return is(key, &[RowClass::LinkIn]) && probe::mutant!(RecoveryKeepsLinks);
             }
             own.iter().any(has) || !(is_inherited || all.iter().any(has))
         }
     }
 
     /// The writes that a shard applies on top of those rows.
-    pub fn additions(&self, shard: ShardId) -> Vec<Write> {
+    pub fn additions(&self, shard: ShardId) -> Vec<RowWrite> {
         let (origin, takes) = (&self.origins[shard.0 as usize], self.filter(shard));
         let copied = origin.iter().flat_map(|it| &it.copied).filter(|it| takes(&it.key));
         let mut writes: Vec<_> = copied.cloned().collect();
-        let mut put = |key, row| writes.push(Write { key, value: Some(row) });
+        let mut put = |key, row| writes.push(RowWrite { key, value: Some(row) });
         for ((_, to), envelopes) in self.outboxes.iter().filter(|it| it.0.0 == shard) {
             for envelope in envelopes {
                 put(storage::outbox(*to, envelope.number), envelope.seal());
@@ -274,7 +274,7 @@ impl Recovery {
         }
         let (parents, slots) = (self.directory.parents().to_vec(), self.directory.range(shard));
         if !parents.is_empty() {
-            let routing = Routing { parents, ..Routing::default() };
+            let routing = SplitRouting { parents, ..SplitRouting::default() };
             put(storage::routing(), routing.encoded(Release::NEWEST));
             put(storage::slots(), (slots.start, slots.end).to_bytes().into());
         }
@@ -322,19 +322,19 @@ impl Recovery {
     }
 
     /// The directory after the first splits.
-    fn after(&self, splits: usize) -> Directory {
+    fn after(&self, splits: usize) -> SlotDirectory {
         let parents = &self.directory.parents()[..splits];
-        Directory::after(self.directory.founded(), parents).expect("all of them were possible")
+        SlotDirectory::after(self.directory.founded(), parents).expect("all of them were possible")
     }
 }
 
-fn is(key: &[u8], classes: &[Class]) -> bool {
+fn is(key: &[u8], classes: &[RowClass]) -> bool {
     storage::class_of(key).is_some_and(|class| classes.iter().any(|it| *it as u8 == class))
 }
 
 /// Receiver and number, if it is the key of an envelope.
 fn envelope_of(key: &[u8]) -> Option<(ShardId, u64)> {
-    is(key, &[Class::Outbox]).then(|| storage::outbox_of(key))?
+    is(key, &[RowClass::Outbox]).then(|| storage::outbox_of(key))?
 }
 
 fn is_control(parcel: &Parcel) -> bool {

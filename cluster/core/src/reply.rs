@@ -15,7 +15,7 @@
 
 use bytes::{Buf, BufMut, Bytes};
 use entity::Time;
-use entity::registry::Outcome;
+use entity::registry::EncodedOutcome;
 use entity::sealing::Sealer;
 
 const VERSION: u8 = 1;
@@ -38,7 +38,7 @@ pub struct InternalReply {
     /// When it was handled.
     pub at: Time,
     /// The reply or the refusal.
-    pub outcome: Outcome,
+    pub outcome: EncodedOutcome,
 }
 
 impl InternalReply {
@@ -52,7 +52,7 @@ impl InternalReply {
         row.put_u64_le(self.sender);
         row.put_u64_le(self.number);
         row.put_u64_le(self.at.0);
-        row.put_u8(u8::from(matches!(self.outcome, Outcome::Refusal(_))));
+        row.put_u8(u8::from(matches!(self.outcome, EncodedOutcome::Refusal(_))));
         row.put_u32_le(u32::try_from(body.len()).expect("far below the limit of a record"));
         row.put_slice(body);
     }
@@ -80,8 +80,8 @@ impl InternalReply {
         }
         let body = rest.split_to(length);
         let outcome = match refused {
-            0 => Outcome::Reply(body),
-            1 => Outcome::Refusal(body),
+            0 => EncodedOutcome::Reply(body),
+            1 => EncodedOutcome::Refusal(body),
             _ => return None,
         };
         Some(Self { sender, number, at, outcome })
@@ -89,16 +89,16 @@ impl InternalReply {
 }
 
 /// Seals a reply that has more than its version, if the sealer has a key.
-pub(crate) fn seal(sealer: &Sealer, outcome: Outcome) -> Outcome {
-    let Outcome::Reply(bytes) = &outcome else { return outcome };
+pub(crate) fn seal(sealer: &Sealer, outcome: EncodedOutcome) -> EncodedOutcome {
+    let EncodedOutcome::Reply(bytes) = &outcome else { return outcome };
     let body = if bytes.len() > SEALED.len() { sealer.seal(PURPOSE, bytes) } else { None };
-    body.map_or(outcome, |it| Outcome::Reply([&SEALED[..], &it].concat().into()))
+    body.map_or(outcome, |it| EncodedOutcome::Reply([&SEALED[..], &it].concat().into()))
 }
 
 /// Opens a reply, if it is sealed. None if no key opens it.
-pub(crate) fn open(sealer: &Sealer, outcome: Outcome) -> Option<Outcome> {
+pub(crate) fn open(sealer: &Sealer, outcome: EncodedOutcome) -> Option<EncodedOutcome> {
     let Some(body) = outcome.bytes().strip_prefix(&SEALED) else { return Some(outcome) };
-    sealer.open(PURPOSE, body).map(|it| Outcome::Reply(it.into()))
+    sealer.open(PURPOSE, body).map(|it| EncodedOutcome::Reply(it.into()))
 }
 
 #[cfg(test)]
@@ -106,7 +106,10 @@ mod tests {
     use super::*;
 
     fn row() -> Vec<u8> {
-        let outcomes = [Outcome::Reply(Bytes::from_static(b"yes")), Outcome::Refusal(Bytes::new())];
+        let outcomes = [
+            EncodedOutcome::Reply(Bytes::from_static(b"yes")),
+            EncodedOutcome::Refusal(Bytes::new()),
+        ];
         let mut row = Vec::new();
         for (number, outcome) in (1..).zip(outcomes) {
             InternalReply { sender: 7, number, at: Time(5), outcome }.add_to(&mut row);

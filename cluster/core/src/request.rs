@@ -3,9 +3,9 @@
 use std::fmt;
 
 use bytes::Bytes;
-use entity::registry::Outcome;
-use entity::transaction::Limit;
-use entity::{Address, Caller, Id, Problem, ProblemClass, Time};
+use entity::registry::EncodedOutcome;
+use entity::transaction::TransactionLimit;
+use entity::{Caller, EntityAddress, Id, Problem, ProblemClass, Time};
 
 use crate::limits::OUTSIDE_KEYS_MAX;
 pub use crate::trace::Trace;
@@ -19,10 +19,10 @@ pub const UNCOUNTED_PREFIX: &str = "+";
 
 /// A command or a query to an entity.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Request {
-    pub to: Address,
+pub struct EntityRequest {
+    pub to: EntityAddress,
     pub caller: Caller,
-    pub verb: Verb,
+    pub verb: RequestKind,
     /// Tag of the command or query.
     pub tag: u16,
     /// The command or query, encoded.
@@ -32,7 +32,7 @@ pub struct Request {
 
 /// Whether a request may change something.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Verb {
+pub enum RequestKind {
     /// May change state. A repeat with the same id has no second effect.
     Command(RequestId),
     /// Changes nothing, and needs no id.
@@ -51,7 +51,7 @@ pub enum RequestId {
         /// Fingerprint of the whole request: a different request under the same key is refused.
         fingerprint: [u8; 32],
         /// The sender's earlier results that led to this command. It is stored with the reply, and a repeat with
-        /// another checkpoint gets [`Failure::Repeated`]. Boxed, to keep other requests small.
+        /// another checkpoint gets [`ShardFailure::Repeated`]. Boxed, to keep other requests small.
         checkpoint: Option<Box<Bytes>>,
     },
     /// An id that roost assigned to an internal command. Kept until acknowledged, and at most
@@ -90,21 +90,21 @@ pub struct FirstCommand {
     /// The checkpoint that it came with; empty if it had none.
     pub checkpoint: Bytes,
     /// Its reply or refusal.
-    pub outcome: Outcome,
+    pub outcome: EncodedOutcome,
 }
 
 /// The response to a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Answer {
+pub enum ShardResponse {
     /// The entity replied or refused, and all state that it read is durable.
-    Outcome(Outcome),
+    Outcome(EncodedOutcome),
     /// The request got no reply or refusal from the entity.
-    Failure(Failure),
+    Failure(ShardFailure),
 }
 
 /// Why a request got no reply or refusal from its entity.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Failure {
+pub enum ShardFailure {
     /// The shard is now elsewhere, or not yet ready. Nothing happened: retry freely.
     Moved,
     /// There is no such shard.
@@ -131,7 +131,7 @@ pub enum Failure {
     /// The kind, tag or layout is unknown.
     Malformed,
     /// The handler reached a limit. Nothing happened.
-    Limit(Limit),
+    Limit(TransactionLimit),
     /// The entity's stored state cannot be read: it is corrupt, or of a later release.
     Unreadable,
     /// The handler panicked. Nothing happened.
@@ -142,7 +142,7 @@ pub enum Failure {
     StorageFull,
 }
 
-impl Failure {
+impl ShardFailure {
     /// Whether the request certainly had no effect, and may be retried with another id.
     pub fn is_without_effect(&self) -> bool {
         !matches!(self, Self::Unknown | Self::Expired | Self::Repeated(_))
@@ -180,7 +180,7 @@ impl Failure {
     }
 }
 
-impl fmt::Display for Failure {
+impl fmt::Display for ShardFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Moved => write!(f, "The shard has no leader now. Nothing happened; try again."),
@@ -211,7 +211,7 @@ impl fmt::Display for Failure {
                 write!(f, "The {what} is too long: at most {bytes_max} bytes are allowed.")
             }
             Self::Malformed => write!(f, "Nothing here understands this request."),
-            Self::Limit(Limit::HeadBytes) => {
+            Self::Limit(TransactionLimit::HeadBytes) => {
                 write!(
                     f,
                     "The state of the entity would exceed {} bytes. Nothing happened; keep collections that grow in a table.",

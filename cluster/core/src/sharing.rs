@@ -12,8 +12,8 @@ use bytes::{Bytes, BytesMut};
 use entity::transaction::Range;
 use entity::{Key, Time, data};
 
-use crate::backup::Position;
-use crate::record::{Fence, Record, Write};
+use crate::backup::LogPosition;
+use crate::record::{Fence, Record, RowWrite};
 use crate::slots::{META, ShardId};
 use crate::storage;
 
@@ -29,7 +29,7 @@ pub const ROWS_END: [u8; 3] = [255; 3];
 /// The prefix of shard 0. No slot has such a number.
 const FIRST_PREFIX: u16 = 0x8000;
 
-/// The low bits of a [`Position::index`] count the entries of a log. Those above them are the epoch.
+/// The low bits of a [`LogPosition::index`] count the entries of a log. Those above them are the epoch.
 const INDEX_BITS: u32 = 44;
 
 /// Whether a group can hold several shards.
@@ -39,9 +39,9 @@ pub fn is_shared(group: GroupId) -> bool {
 
 /// The key prefix of a shard within its group. It is empty in a dedicated group.
 #[derive(Clone, Copy, Debug)]
-pub struct Prefix(Option<[u8; 2]>);
+pub struct ShardKeyPrefix(Option<[u8; 2]>);
 
-impl Prefix {
+impl ShardKeyPrefix {
     /// The prefix of a shard in a group.
     pub fn of(group: GroupId, shard: ShardId) -> Self {
         let number = || u16::try_from(shard.0).expect("the meta group is dedicated");
@@ -83,16 +83,16 @@ impl ShardHead {
 }
 
 /// Adds the record of a shard to that of its group. A claim is a record with the sequence 0.
-pub fn join(to: &mut Record, prefix: Prefix, Record { fence, time, writes }: Record) {
+pub fn join(to: &mut Record, prefix: ShardKeyPrefix, Record { fence, time, writes }: Record) {
     let head = ShardHead { fence, time, written: to.fence }.encode();
-    let head = Write { key: Bytes::from_static(&ROWS_END), value: Some(head.into()) };
+    let head = RowWrite { key: Bytes::from_static(&ROWS_END), value: Some(head.into()) };
     let bytes = writes.iter().chain([&head]).map(|it| prefix.bytes().len() + it.key.len());
     let mut keys = BytesMut::with_capacity(bytes.sum());
     to.time = to.time.max(time);
-    to.writes.extend(writes.into_iter().chain([head]).map(|Write { key, value }| {
+    to.writes.extend(writes.into_iter().chain([head]).map(|RowWrite { key, value }| {
         keys.extend_from_slice(prefix.bytes());
         keys.extend_from_slice(&key);
-        Write { key: keys.split().freeze(), value }
+        RowWrite { key: keys.split().freeze(), value }
     }));
 }
 
@@ -103,10 +103,10 @@ pub fn split(group: GroupId, record: Record) -> Vec<(ShardId, Record)> {
         return vec![(ShardId(group), record)];
     }
     let (mut records, mut writes) = (Vec::new(), Vec::new());
-    for Write { mut key, value } in record.writes {
+    for RowWrite { mut key, value } in record.writes {
         let prefix = bytes::Buf::get_u16(&mut key);
         if key != ROWS_END[..] {
-            writes.push(Write { key, value });
+            writes.push(RowWrite { key, value });
             continue;
         }
         let ShardHead { fence, time, .. } =
@@ -123,18 +123,18 @@ pub fn split(group: GroupId, record: Record) -> Vec<(ShardId, Record)> {
 ///
 /// It is the authority on where a shard may run; the cluster metadata is only a hint.
 #[data]
-pub struct Residence {
+pub struct ShardGroupState {
     /// How often the shard had migrated when it came to this group.
     pub epoch: u32,
     /// The position in the group's log after which this was written. The time is that of the shard.
-    pub after: Position,
+    pub after: LogPosition,
     /// The state of the shard's rows in this group.
-    pub stage: ResidenceStage,
+    pub stage: ShardGroupStage,
 }
 
-/// A stage of a [`Residence`].
+/// A stage of a [`ShardGroupState`].
 #[data]
-pub enum ResidenceStage {
+pub enum ShardGroupStage {
     /// The rows are being copied here.
     Filling(ShardCopyProgress),
     /// The shard runs here.
@@ -150,12 +150,12 @@ pub enum ResidenceStage {
 #[derive(Default)]
 pub struct ShardCopyProgress {
     /// The position up to which its records are copied. None at the start.
-    pub read: Option<Position>,
+    pub read: Option<LogPosition>,
     /// The first key whose row is not copied: [`ROWS_END`] in the end.
     pub next: Vec<u8>,
 }
 
-impl Residence {
+impl ShardGroupState {
     /// The residence that a record writes, if any. It is always its last write.
     pub fn in_record(record: &Record) -> Option<Self> {
         let write = record.writes.last().filter(|it| storage::is_residence(&it.key))?;
@@ -163,7 +163,7 @@ impl Residence {
     }
 }
 
-impl Position {
+impl LogPosition {
     /// The end of all records that a shard has before an epoch.
     pub fn before_epoch(epoch: u32, time: Time) -> Self {
         Self { time, ..Self::default() }.in_epoch(epoch)
@@ -188,7 +188,7 @@ mod tests {
     const GROUP: GroupId = SHARED_ABOVE + 2;
 
     fn record(sequence: u64, keys: &[&'static str]) -> Record {
-        let writes = keys.iter().map(|it| Write { key: (*it).into(), value: None }).collect();
+        let writes = keys.iter().map(|it| RowWrite { key: (*it).into(), value: None }).collect();
         Record { fence: Fence { activation: 3, sequence }, time: Time(sequence), writes }
     }
 
@@ -198,7 +198,7 @@ mod tests {
         let records = records.map(|(shard, it)| (ShardId(shard), it));
         let mut joined = record(5, &[]);
         for (shard, record) in records.clone() {
-            join(&mut joined, Prefix::of(GROUP, shard), record);
+            join(&mut joined, ShardKeyPrefix::of(GROUP, shard), record);
         }
         assert_eq!(joined.time, Time(9));
         assert_eq!(split(GROUP, joined), records[1..]);
@@ -207,9 +207,9 @@ mod tests {
     #[test]
     fn the_layout_is_that_of_release_4() {
         let mut joined = record(5, &[]);
-        join(&mut joined, Prefix::of(GROUP, ShardId(258)), record(9, &["a"]));
+        join(&mut joined, ShardKeyPrefix::of(GROUP, ShardId(258)), record(9, &["a"]));
         let head = [3_u64, 9, 9, 3, 5].map(u64::to_be_bytes).concat();
         let expected = [(&b"\x81\x02a"[..], None), (b"\x81\x02\xff\xff\xff", Some(head.into()))];
-        assert_eq!(joined.writes, expected.map(|(key, value)| Write { key: key.into(), value }));
+        assert_eq!(joined.writes, expected.map(|(key, value)| RowWrite { key: key.into(), value }));
     }
 }

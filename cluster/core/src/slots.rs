@@ -2,16 +2,16 @@
 
 use std::ops::Range;
 
-use entity::{Address, Key, Kind, data};
+use entity::{EntityAddress, Key, Kind, data};
 
 /// A hash partition of the key space. A key's slot never changes, but a slot may move to another shard.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub struct Slot(pub u16);
+pub struct HashSlot(pub u16);
 
 /// The fixed number of slots in a cluster.
 pub const SLOTS: u16 = 16_384;
 
-impl Slot {
+impl HashSlot {
     /// The slot of an entity, by its encoded key alone: entities of several kinds with one key live
     /// together.
     pub fn of(key: &[u8]) -> Self {
@@ -32,7 +32,7 @@ pub const META: ShardId = ShardId(u32::MAX);
 
 /// The mapping of slots to shards. It follows from the number of shards at the founding, and the splits since.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Directory {
+pub struct SlotDirectory {
     /// The shard of each slot.
     shards: Vec<ShardId>,
     /// The slots of each shard.
@@ -41,7 +41,7 @@ pub struct Directory {
     parents: Vec<ShardId>,
 }
 
-impl Directory {
+impl SlotDirectory {
     /// Distributes the slots evenly over shards 0 to `count`.
     ///
     /// # Panics
@@ -96,7 +96,7 @@ impl Directory {
     }
 
     /// The shard that got a slot from `former`. It may have passed it on since.
-    pub fn heir(&self, former: ShardId, slot: Slot) -> ShardId {
+    pub fn heir(&self, former: ShardId, slot: HashSlot) -> ShardId {
         let parent = |it: ShardId| self.parents.get(it.0.checked_sub(self.founded())? as usize);
         let mut heir = self.shard(slot);
         while let Some(parent) = parent(heir).filter(|it| **it != former) {
@@ -106,17 +106,17 @@ impl Directory {
     }
 
     /// The shard that has a slot.
-    pub fn shard(&self, slot: Slot) -> ShardId {
+    pub fn shard(&self, slot: HashSlot) -> ShardId {
         self.shards[usize::from(slot.0)]
     }
 
     /// The shard that has the entities with this encoded key.
     pub fn shard_of(&self, key: &[u8]) -> ShardId {
-        self.shard(Slot::of(key))
+        self.shard(HashSlot::of(key))
     }
 
     /// The shard that a request to `address` belongs to; none if it addresses a shard that does not exist.
-    pub fn shard_for(&self, address: &Address) -> Option<ShardId> {
+    pub fn shard_for(&self, address: &EntityAddress) -> Option<ShardId> {
         match address.kind {
             Shards::TAG => {
                 let shard = ShardId::from_bytes(&address.key)?;
@@ -133,7 +133,7 @@ impl Directory {
     }
 }
 
-/// The tag of the [meta entity](crate::meta::Meta), the only entity of the shard [`META`].
+/// The tag of the [meta entity](crate::meta::MetaEntity), the only entity of the shard [`META`].
 pub(crate) const META_KIND: u16 = 65_535;
 
 /// The kind under which shards are addressed; see [`crate::operator`].
@@ -154,29 +154,31 @@ mod tests {
     fn slots_of_keys_never_change() {
         let cases: [(&[u8], u16); 3] = [(b"", 0), (b"ann", 4_352), (b"bob", 1_748)];
         for (key, slot) in cases {
-            assert_eq!(Slot::of(key), Slot(slot));
+            assert_eq!(HashSlot::of(key), HashSlot(slot));
         }
     }
 
     #[test]
     fn a_split_takes_the_upper_half() {
-        let directory = Directory::after(2, &[0, 2, 0].map(ShardId)).unwrap();
+        let directory = SlotDirectory::after(2, &[0, 2, 0].map(ShardId)).unwrap();
         let ranges = [0, 1, 2, 3, 4].map(|it| directory.range(ShardId(it)));
         assert_eq!(ranges, [0..2_048, 8_192..16_384, 4_096..6_144, 6_144..8_192, 2_048..4_096]);
-        assert_eq!(directory.shard(Slot(7_000)), ShardId(3));
-        assert_eq!([0, 2].map(|it| directory.heir(ShardId(it), Slot(7_000)).0), [2, 3]);
-        assert_eq!(Directory::after(2, &[ShardId(2)]), None, "there is no such shard");
-        assert!(Directory::after(1, &[ShardId(0); 14]).is_some());
-        assert_eq!(Directory::after(1, &[ShardId(0); 15]), None, "a slot is not divided");
+        assert_eq!(directory.shard(HashSlot(7_000)), ShardId(3));
+        assert_eq!([0, 2].map(|it| directory.heir(ShardId(it), HashSlot(7_000)).0), [2, 3]);
+        assert_eq!(SlotDirectory::after(2, &[ShardId(2)]), None, "there is no such shard");
+        assert!(SlotDirectory::after(1, &[ShardId(0); 14]).is_some());
+        assert_eq!(SlotDirectory::after(1, &[ShardId(0); 15]), None, "a slot is not divided");
     }
 
     #[test]
     fn every_slot_has_one_shard_and_shards_are_even() {
         for count in [1, 3, 8, 256] {
-            let directory = Directory::even(count);
+            let directory = SlotDirectory::even(count);
             let sizes: Vec<_> =
                 (0..count).map(|shard| directory.range(ShardId(shard)).len()).collect();
-            assert!((0..SLOTS).all(|it| directory.range(directory.shard(Slot(it))).contains(&it)));
+            assert!(
+                (0..SLOTS).all(|it| directory.range(directory.shard(HashSlot(it))).contains(&it))
+            );
             assert_eq!(sizes.iter().sum::<usize>(), usize::from(SLOTS));
             assert!(sizes.iter().max().unwrap() - sizes.iter().min().unwrap() <= 1);
         }

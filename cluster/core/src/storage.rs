@@ -2,10 +2,10 @@
 //!
 //! | key                                                        | row                            |
 //! |------------------------------------------------------------|--------------------------------|
-//! | slot, kind, key length, key, [`entity::transaction::Part`], ... | head, rows, streams of an entity |
-//! | slot, 0, [`Class`], ...                                    | what the executor keeps for the entities of a slot |
-//! | 65535, 0, [`Class`], ...                                   | what the executor keeps for the shard |
-//! | 65535, 0, [`Class`], slot, ...                             | the same, and has in memory, for the entities of a slot |
+//! | slot, kind, key length, key, [`entity::transaction::EntityRowType`], ... | head, rows, streams of an entity |
+//! | slot, 0, [`RowClass`], ...                                    | what the executor keeps for the entities of a slot |
+//! | 65535, 0, [`RowClass`], ...                                   | what the executor keeps for the shard |
+//! | 65535, 0, [`RowClass`], slot, ...                             | the same, and has in memory, for the entities of a slot |
 //!
 //! All numbers are big-endian, so that keys sort numerically. Every key of an entity has its slot first, or right after
 //! a class, so a shard can be split without rewriting a row. Only replies to internal commands are grouped by record,
@@ -16,16 +16,16 @@ use std::ops;
 
 use bytes::Bytes;
 use entity::kind::Offset;
-use entity::transaction::{Order, Part, Range};
-use entity::{Address, Id, Key, Time};
+use entity::transaction::{EntityRowType, Range, ScanOrder};
+use entity::{EntityAddress, Id, Key, Time};
 
-use crate::slots::{ShardId, Slot};
+use crate::slots::{HashSlot, ShardId};
 use crate::stream::StreamId;
 
 /// The classes of the executor's own rows. Those that are needed in memory are loaded in the order of their numbers.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
-pub enum Class {
+pub enum RowClass {
     /// Reply under an `Idempotency-Key`: account, key.
     ReplyOutside = 1,
     /// Index of those replies by age: time, account, key.
@@ -59,7 +59,7 @@ pub enum Class {
     Slots = 26,
     /// The splits that the shard routes messages by. In memory.
     Routing = 27,
-    /// The [`Residence`](crate::sharing::Residence) of the shard in its group. It is never copied. In memory.
+    /// The [`ShardGroupState`](crate::sharing::ShardGroupState) of the shard in its group. It is never copied. In memory.
     Residence = 28,
     /// Identifies the key under which all credentials of the shard are sealed, if they are. In memory.
     SealedUnder = 30,
@@ -82,14 +82,14 @@ const EXECUTOR: u16 = 0;
 const ENTITY_PREFIX_BYTES: usize = 5;
 
 /// The prefix of all keys of an entity.
-pub fn entity_prefix(address: &Address) -> Vec<u8> {
+pub fn entity_prefix(address: &EntityAddress) -> Vec<u8> {
     entity_key(address, &[])
 }
 
 /// Converts a key of an entity to one of the shard.
-pub(crate) fn entity_key(address: &Address, rest: &[u8]) -> Vec<u8> {
+pub(crate) fn entity_key(address: &EntityAddress, rest: &[u8]) -> Vec<u8> {
     let mut key = Vec::with_capacity(ENTITY_PREFIX_BYTES + address.key.len() + rest.len());
-    key.extend_from_slice(&Slot::of(&address.key).0.to_be_bytes());
+    key.extend_from_slice(&HashSlot::of(&address.key).0.to_be_bytes());
     key.extend_from_slice(&address.kind.to_be_bytes());
     key.push(u8::try_from(address.key.len()).expect("checked when the command arrived"));
     key.extend_from_slice(&address.key);
@@ -98,32 +98,32 @@ pub(crate) fn entity_key(address: &Address, rest: &[u8]) -> Vec<u8> {
 }
 
 /// Splits a key into slot, kind, the entity's key, and the rest. None for a row of the executor.
-pub fn entity_of(key: &[u8]) -> Option<(Slot, u16, &[u8], &[u8])> {
+pub fn entity_of(key: &[u8]) -> Option<(HashSlot, u16, &[u8], &[u8])> {
     let (prefix, rest) = key.split_at_checked(ENTITY_PREFIX_BYTES)?;
     let (slot, (kind, length)) = <(u16, (u16, u8))>::from_bytes(prefix)?;
     let (entity, rest) = rest.split_at_checked(length.into())?;
-    (kind != EXECUTOR).then_some((Slot(slot), kind, entity, rest))
+    (kind != EXECUTOR).then_some((HashSlot(slot), kind, entity, rest))
 }
 
 /// Key of an entity's head.
-pub fn head(address: &Address) -> Bytes {
-    entity_key(address, &[Part::Head as u8]).into()
+pub fn head(address: &EntityAddress) -> Bytes {
+    entity_key(address, &[EntityRowType::Head as u8]).into()
 }
 
 /// Key of the row that holds the length of a stream.
 pub fn stream_length(of: &StreamId) -> Bytes {
-    entity_key(&of.entity, &[Part::Stream as u8, of.stream]).into()
+    entity_key(&of.entity, &[EntityRowType::Stream as u8, of.stream]).into()
 }
 
 /// The items of a stream, starting at `from`.
 pub fn stream_items(of: &StreamId, from: Offset, limit: usize) -> Range {
     let item = |offset: Offset| {
         let mut key = entity_prefix(&of.entity);
-        key.extend([Part::Item as u8, of.stream]);
+        key.extend([EntityRowType::Item as u8, of.stream]);
         offset.encode(&mut key);
         key
     };
-    Range { from: item(from), to: item(Offset::MAX), order: Order::Up, limit }
+    Range { from: item(from), to: item(Offset::MAX), order: ScanOrder::Up, limit }
 }
 
 /// Offset of an item, by its key.
@@ -149,7 +149,7 @@ pub fn join_range(prefix: &[u8], range: &Range) -> Range {
 /// Capacity that suffices for most of the executor's own keys: slot, time and id after the class.
 const CLASS_KEY_BYTES: usize = 23;
 
-fn class_key(slot: u16, class: Class, rest: &impl Key) -> Bytes {
+fn class_key(slot: u16, class: RowClass, rest: &impl Key) -> Bytes {
     let mut key = Vec::with_capacity(CLASS_KEY_BYTES);
     (slot, EXECUTOR).encode(&mut key);
     key.push(class as u8);
@@ -157,14 +157,14 @@ fn class_key(slot: u16, class: Class, rest: &impl Key) -> Bytes {
     key.into()
 }
 
-/// Key of [`Class::RepliesInside`].
+/// Key of [`RowClass::RepliesInside`].
 pub fn replies_inside(first: Time) -> Bytes {
-    class_key(SHARD, Class::RepliesInside, &first)
+    class_key(SHARD, RowClass::RepliesInside, &first)
 }
 
-/// Key of a [`Class::WakeUp`].
-pub fn wake_up(slot: Slot, at: Time, id: Id) -> Bytes {
-    class_key(SHARD, Class::WakeUp, &(slot.0, (at, id)))
+/// Key of a [`RowClass::WakeUp`].
+pub fn wake_up(slot: HashSlot, at: Time, id: Id) -> Bytes {
+    class_key(SHARD, RowClass::WakeUp, &(slot.0, (at, id)))
 }
 
 /// When a wake-up is due, by its key.
@@ -177,60 +177,60 @@ pub fn wake_up_id(key: &[u8]) -> Option<Id> {
     <(u16, (Time, Id))>::from_bytes(key.get(5..)?).map(|(_, (_, id))| id)
 }
 
-/// Key of a [`Class::Quarantine`].
-pub fn quarantine(address: &Address) -> Bytes {
-    let slot = Slot::of(&address.key);
-    join(&class_key(SHARD, Class::Quarantine, &(slot.0, address.kind)), &address.key)
+/// Key of a [`RowClass::Quarantine`].
+pub fn quarantine(address: &EntityAddress) -> Bytes {
+    let slot = HashSlot::of(&address.key);
+    join(&class_key(SHARD, RowClass::Quarantine, &(slot.0, address.kind)), &address.key)
 }
 
-/// Key of a [`Class::Journal`].
-pub fn journal(address: &Address) -> Bytes {
-    join(&class_key(SHARD, Class::Journal, &()), &entity_prefix(address))
+/// Key of a [`RowClass::Journal`].
+pub fn journal(address: &EntityAddress) -> Bytes {
+    join(&class_key(SHARD, RowClass::Journal, &()), &entity_prefix(address))
 }
 
-/// The prefix of the keys of an entity's [`Class::JournalPart`]s.
-pub fn journal_prefix(address: &Address) -> Bytes {
-    let class = class_key(Slot::of(&address.key).0, Class::JournalPart, &());
-    join(&class, &entity_prefix(address)[size_of::<Slot>()..])
+/// The prefix of the keys of an entity's [`RowClass::JournalPart`]s.
+pub fn journal_prefix(address: &EntityAddress) -> Bytes {
+    let class = class_key(HashSlot::of(&address.key).0, RowClass::JournalPart, &());
+    join(&class, &entity_prefix(address)[size_of::<HashSlot>()..])
 }
 
-/// Key of a [`Class::JournalPart`].
-pub fn journal_part(address: &Address, number: u64) -> Bytes {
+/// Key of a [`RowClass::JournalPart`].
+pub fn journal_part(address: &EntityAddress, number: u64) -> Bytes {
     join(&journal_prefix(address), &number.to_be_bytes())
 }
 
 /// The parts of a journal, starting at `from`.
-pub fn journal_parts(address: &Address, from: u64, limit: usize) -> Range {
+pub fn journal_parts(address: &EntityAddress, from: u64, limit: usize) -> Range {
     let [from, to] = [from, u64::MAX].map(|it| journal_part(address, it).into());
-    Range { from, to, order: Order::Up, limit }
+    Range { from, to, order: ScanOrder::Up, limit }
 }
 
-/// Key of a [`Class::ReplyOutside`].
-pub fn reply_outside(slot: Slot, account: Id, key: &str) -> Bytes {
-    class_key(slot.0, Class::ReplyOutside, &(account, key.to_owned()))
+/// Key of a [`RowClass::ReplyOutside`].
+pub fn reply_outside(slot: HashSlot, account: Id, key: &str) -> Bytes {
+    class_key(slot.0, RowClass::ReplyOutside, &(account, key.to_owned()))
 }
 
-/// Key of a [`Class::ReplyAge`].
-pub fn reply_age(slot: Slot, at: Time, account: Id, key: &str) -> Bytes {
-    class_key(slot.0, Class::ReplyAge, &(at, (account, key.to_owned())))
+/// Key of a [`RowClass::ReplyAge`].
+pub fn reply_age(slot: HashSlot, at: Time, account: Id, key: &str) -> Bytes {
+    class_key(slot.0, RowClass::ReplyAge, &(at, (account, key.to_owned())))
 }
 
-/// Decodes time, account and key from the key of a [`Class::ReplyAge`].
+/// Decodes time, account and key from the key of a [`RowClass::ReplyAge`].
 pub fn reply_age_of(key: &[u8]) -> Option<(Time, (Id, String))> {
     Key::from_bytes(key.get(5..)?)
 }
 
-/// Key of a [`Class::ReplyCount`].
-pub fn reply_count(slot: Slot, account: Id) -> Bytes {
-    class_key(slot.0, Class::ReplyCount, &account)
+/// Key of a [`RowClass::ReplyCount`].
+pub fn reply_count(slot: HashSlot, account: Id) -> Bytes {
+    class_key(slot.0, RowClass::ReplyCount, &account)
 }
 
-/// Key of a [`Class::DeadLetter`].
+/// Key of a [`RowClass::DeadLetter`].
 pub fn dead_letter(id: Id) -> Bytes {
-    class_key(SHARD, Class::DeadLetter, &id)
+    class_key(SHARD, RowClass::DeadLetter, &id)
 }
 
-/// The id, by the key of a [`Class::DeadLetter`].
+/// The id, by the key of a [`RowClass::DeadLetter`].
 pub fn dead_letter_of(key: &[u8]) -> Option<Id> {
     Id::from_bytes(key.get(5..)?)
 }
@@ -238,136 +238,136 @@ pub fn dead_letter_of(key: &[u8]) -> Option<Id> {
 /// Dead letters after `after`, oldest first.
 pub fn dead_letters(after: Id, limit: usize) -> Range {
     let from = dead_letter(Id(after.0.saturating_add(1))).to_vec();
-    Range { from, to: dead_letter(Id::MAX).to_vec(), order: Order::Up, limit }
+    Range { from, to: dead_letter(Id::MAX).to_vec(), order: ScanOrder::Up, limit }
 }
 
-/// Key of a [`Class::Event`].
+/// Key of a [`RowClass::Event`].
 pub fn event(offset: Offset) -> Bytes {
-    class_key(SHARD, Class::Event, &offset)
+    class_key(SHARD, RowClass::Event, &offset)
 }
 
 /// Events starting at `from`, oldest first.
 pub fn events(from: Offset, limit: usize) -> Range {
     let (from, to) = (event(from).to_vec(), event(Offset::MAX).to_vec());
-    Range { from, to, order: Order::Up, limit }
+    Range { from, to, order: ScanOrder::Up, limit }
 }
 
-/// Key of a [`Class::EventSegment`].
+/// Key of a [`RowClass::EventSegment`].
 pub fn event_segment(first: Offset) -> Bytes {
-    class_key(SHARD, Class::EventSegment, &first)
+    class_key(SHARD, RowClass::EventSegment, &first)
 }
 
-/// The first event, by the key of a [`Class::EventSegment`].
+/// The first event, by the key of a [`RowClass::EventSegment`].
 pub fn event_segment_of(key: &[u8]) -> Option<Offset> {
     Offset::from_bytes(key.get(5..)?)
 }
 
-/// Key of a [`Class::EventPosition`].
+/// Key of a [`RowClass::EventPosition`].
 pub fn event_position(consumer: &str) -> Bytes {
-    class_key(SHARD, Class::EventPosition, &consumer.to_owned())
+    class_key(SHARD, RowClass::EventPosition, &consumer.to_owned())
 }
 
-/// The consumer, by the key of a [`Class::EventPosition`].
+/// The consumer, by the key of a [`RowClass::EventPosition`].
 pub fn event_position_of(key: &[u8]) -> Option<String> {
     String::from_bytes(key.get(5..)?)
 }
 
-/// Key of a [`Class::Outbox`].
+/// Key of a [`RowClass::Outbox`].
 pub fn outbox(to: ShardId, number: u64) -> Bytes {
-    class_key(SHARD, Class::Outbox, &(to.0, number))
+    class_key(SHARD, RowClass::Outbox, &(to.0, number))
 }
 
-/// Receiver and number, by the key of a [`Class::Outbox`].
+/// Receiver and number, by the key of a [`RowClass::Outbox`].
 pub fn outbox_of(key: &[u8]) -> Option<(ShardId, u64)> {
     <(u32, u64)>::from_bytes(key.get(5..)?).map(|(to, number)| (ShardId(to), number))
 }
 
-/// Key of a [`Class::LinkOut`].
+/// Key of a [`RowClass::LinkOut`].
 pub fn link_out(to: ShardId) -> Bytes {
-    class_key(SHARD, Class::LinkOut, &to.0)
+    class_key(SHARD, RowClass::LinkOut, &to.0)
 }
 
-/// Key of a [`Class::LinkIn`].
+/// Key of a [`RowClass::LinkIn`].
 pub fn link_in(from: ShardId) -> Bytes {
-    class_key(SHARD, Class::LinkIn, &from.0)
+    class_key(SHARD, RowClass::LinkIn, &from.0)
 }
 
-/// The shard, by the key of a [`Class::LinkOut`] or a [`Class::LinkIn`].
+/// The shard, by the key of a [`RowClass::LinkOut`] or a [`RowClass::LinkIn`].
 pub fn link_of(key: &[u8]) -> Option<ShardId> {
     u32::from_bytes(key.get(5..)?).map(ShardId)
 }
 
-/// Key of a [`Class::Acknowledged`].
+/// Key of a [`RowClass::Acknowledged`].
 pub fn acknowledged(sender: u64) -> Bytes {
-    class_key(SHARD, Class::Acknowledged, &sender)
+    class_key(SHARD, RowClass::Acknowledged, &sender)
 }
 
-/// The sender, by the key of a [`Class::Acknowledged`].
+/// The sender, by the key of a [`RowClass::Acknowledged`].
 pub fn acknowledged_of(key: &[u8]) -> Option<u64> {
     u64::from_bytes(key.get(5..)?)
 }
 
-/// Time of the first reply, by the key of [`Class::RepliesInside`].
+/// Time of the first reply, by the key of [`RowClass::RepliesInside`].
 pub fn replies_inside_from(key: &[u8]) -> Option<Time> {
     Time::from_bytes(key.get(5..)?)
 }
 
-/// Key of [`Class::Counters`].
+/// Key of [`RowClass::Counters`].
 pub fn counters() -> Bytes {
-    class_key(SHARD, Class::Counters, &())
+    class_key(SHARD, RowClass::Counters, &())
 }
 
-/// Key of [`Class::Slots`].
+/// Key of [`RowClass::Slots`].
 pub fn slots() -> Bytes {
-    class_key(SHARD, Class::Slots, &())
+    class_key(SHARD, RowClass::Slots, &())
 }
 
-/// Key of [`Class::SealedUnder`].
+/// Key of [`RowClass::SealedUnder`].
 pub fn sealed_under() -> Bytes {
-    class_key(SHARD, Class::SealedUnder, &())
+    class_key(SHARD, RowClass::SealedUnder, &())
 }
 
-/// Key of [`Class::Residence`].
+/// Key of [`RowClass::Residence`].
 pub fn residence() -> Bytes {
-    Bytes::from_static(&[255, 255, 0, 0, Class::Residence as u8])
+    Bytes::from_static(&[255, 255, 0, 0, RowClass::Residence as u8])
 }
 
-/// Whether a key is that of [`Class::Residence`].
+/// Whether a key is that of [`RowClass::Residence`].
 pub fn is_residence(key: &[u8]) -> bool {
     residence() == key
 }
 
-/// Key of [`Class::Routing`].
+/// Key of [`RowClass::Routing`].
 pub fn routing() -> Bytes {
-    class_key(SHARD, Class::Routing, &())
+    class_key(SHARD, RowClass::Routing, &())
 }
 
 /// First key and end of each range of rows that belong to some slots.
 pub fn of_slots(slots: &ops::Range<u16>) -> Vec<(Bytes, Bytes)> {
     let of = |class| (class_key(SHARD, class, &slots.start), class_key(SHARD, class, &slots.end));
     let entities = (slots.start.to_bytes().into(), slots.end.to_bytes().into());
-    vec![entities, of(Class::WakeUp), of(Class::Quarantine), of(Class::Journal)]
+    vec![entities, of(RowClass::WakeUp), of(RowClass::Quarantine), of(RowClass::Journal)]
 }
 
 /// First key and end of each range of rows that deduplicate internal commands.
 pub fn of_replies() -> Vec<(Bytes, Bytes)> {
     let between = |first, end| (class_key(SHARD, first, &()), class_key(SHARD, end, &()));
     vec![
-        between(Class::Acknowledged, Class::Counters),
-        between(Class::RepliesInside, Class::WakeUp),
+        between(RowClass::Acknowledged, RowClass::Counters),
+        between(RowClass::RepliesInside, RowClass::WakeUp),
     ]
 }
 
 /// First key and end of the rows that have to be in memory: the shard's own, without dead letters and events.
 pub fn in_memory() -> (Bytes, Bytes) {
-    (class_key(SHARD, Class::Outbox, &()), class_key(SHARD, Class::DeadLetter, &()))
+    (class_key(SHARD, RowClass::Outbox, &()), class_key(SHARD, RowClass::DeadLetter, &()))
 }
 
 /// The oldest replies under an `Idempotency-Key` of a slot.
-pub fn oldest_replies(slot: Slot, limit: usize) -> Range {
-    let from = class_key(slot.0, Class::ReplyAge, &()).to_vec();
-    let to = class_key(slot.0, Class::ReplyCount, &()).to_vec();
-    Range { from, to, order: Order::Up, limit }
+pub fn oldest_replies(slot: HashSlot, limit: usize) -> Range {
+    let from = class_key(slot.0, RowClass::ReplyAge, &()).to_vec();
+    let to = class_key(slot.0, RowClass::ReplyCount, &()).to_vec();
+    Range { from, to, order: ScanOrder::Up, limit }
 }
 
 /// The class of a row by its key, if the executor itself keeps it.
@@ -382,8 +382,8 @@ mod tests {
 
     #[test]
     fn what_has_to_be_in_memory_stands_together() {
-        let (slot, at, id) = (Slot(7), Time::default(), Id(9));
-        let address = Address { kind: 3, key: vec![1, 2] };
+        let (slot, at, id) = (HashSlot(7), Time::default(), Id(9));
+        let address = EntityAddress { kind: 3, key: vec![1, 2] };
         let inside = [
             outbox(ShardId(1), 1),
             link_out(ShardId(1)),

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use entity::kind::Offset;
-use entity::{Address, Never, Query, data};
+use entity::{EntityAddress, Never, Query, data};
 
 use crate::slots::Shards;
 
@@ -14,14 +14,14 @@ use crate::slots::Shards;
 #[derive(Ord, PartialOrd)]
 pub struct StreamId {
     /// The entity that owns the stream.
-    pub entity: Address,
+    pub entity: EntityAddress,
     /// The tag of the stream.
     pub stream: u8,
 }
 
 /// An item of a stream that has committed.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Publication {
+pub struct CommittedStreamItem {
     pub of: StreamId,
     /// Position in the stream.
     pub offset: Offset,
@@ -35,7 +35,7 @@ pub struct ChangeMark(pub u32);
 
 impl ChangeMark {
     /// The mark of an entity. It never changes.
-    pub fn of(address: &Address) -> Self {
+    pub fn of(address: &EntityAddress) -> Self {
         let mark = crc32c::crc32c(&address.kind.to_be_bytes());
         Self(crc32c::crc32c_append(mark, &address.key))
     }
@@ -61,13 +61,13 @@ pub struct Positions {
 impl Query for Positions {
     type Kind = Shards;
     const TAG: u16 = 3;
-    type Reply = Lengths;
+    type Reply = StreamLengths;
     type Error = Never;
 }
 
 /// The last offsets of streams.
 #[data]
-pub struct Lengths {
+pub struct StreamLengths {
     /// Offset of the last item ever appended to each requested stream, in request order.
     pub lasts: Vec<Offset>,
 }
@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn marks_never_change() {
-        let address = |kind, key: &[u8]| Address { kind, key: key.to_vec() };
+        let address = |kind, key: &[u8]| EntityAddress { kind, key: key.to_vec() };
         assert_eq!(ChangeMark::of(&address(1, b"ann")), ChangeMark(2_729_357_047));
         assert_ne!(ChangeMark::of(&address(2, b"ann")), ChangeMark::of(&address(1, b"ann")));
     }

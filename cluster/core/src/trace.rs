@@ -5,7 +5,7 @@
 use std::fmt;
 
 use entity::kind::Offset;
-use entity::{Address, Key, Kind, Time, data};
+use entity::{EntityAddress, Key, Kind, Time, data};
 
 use crate::slots::{ShardId, Shards};
 use crate::stream::StreamId;
@@ -14,7 +14,7 @@ use crate::stream::StreamId;
 /// jobs that enqueue their successors.
 pub const DEPTH_MAX: u8 = 32;
 
-/// Stream tag of a shard's [`Cause`]s. This stream is not stored.
+/// Stream tag of a shard's [`SampledCommit`]s. This stream is not stored.
 const CAUSES: u8 = 2;
 
 /// Trace context: the trace that some work belongs to, and the span that has caused it.
@@ -82,7 +82,7 @@ pub struct Span {
     /// Why it failed.
     pub error: Option<String>,
     /// Named as in the semantic conventions of OpenTelemetry, or `roost.…`.
-    pub attributes: Vec<(&'static str, Attribute)>,
+    pub attributes: Vec<(&'static str, SpanAttribute)>,
 }
 
 /// The role of a span. The numbers are those of OTLP.
@@ -101,7 +101,7 @@ pub enum SpanKind {
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Attribute {
+pub enum SpanAttribute {
     Text(String),
     Number(u64),
 }
@@ -114,11 +114,11 @@ impl Span {
     }
 
     pub fn text(&mut self, key: &'static str, value: impl Into<String>) {
-        self.attributes.push((key, Attribute::Text(value.into())));
+        self.attributes.push((key, SpanAttribute::Text(value.into())));
     }
 
     pub fn number(&mut self, key: &'static str, value: impl Into<u64>) {
-        self.attributes.push((key, Attribute::Number(value.into())));
+        self.attributes.push((key, SpanAttribute::Number(value.into())));
     }
 
     /// Notes that the work waited from the start of the span until `time`.
@@ -130,7 +130,7 @@ impl Span {
 /// A sampled command that has committed. Its shard publishes it to the nodes that follow it, so that a job, an event or
 /// a stream item continues the trace although no stored row has it.
 #[data]
-pub struct Cause {
+pub struct SampledCommit {
     /// The context within the command's span.
     pub trace: Trace,
     /// The time of the command, which no other command of the shard has. Its jobs and events have it too.
@@ -139,9 +139,9 @@ pub struct Cause {
     pub appended: Vec<(StreamId, Offset)>,
 }
 
-/// The stream in which a shard publishes each [`Cause`] to all nodes that follow it.
+/// The stream in which a shard publishes each [`SampledCommit`] to all nodes that follow it.
 pub fn causes(shard: ShardId) -> StreamId {
-    StreamId { entity: Address { kind: Shards::TAG, key: shard.to_bytes() }, stream: CAUSES }
+    StreamId { entity: EntityAddress { kind: Shards::TAG, key: shard.to_bytes() }, stream: CAUSES }
 }
 
 /// Whether a stream is that of [`causes`].

@@ -10,9 +10,9 @@ pub struct NodeId(pub u32);
 
 /// An ordered channel. Its messages may be lost, but are never reordered.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub struct Lane {
+pub struct TransportLane {
     /// Priority class: messages of one class do not wait for those of another.
-    pub class: Class,
+    pub class: MessageClass,
     /// The number of the lane within its class.
     pub number: u32,
 }
@@ -20,7 +20,7 @@ pub struct Lane {
 /// Priority class, the highest first. Messages never wait for those of a lower class.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 #[repr(u8)]
-pub enum Class {
+pub enum MessageClass {
     /// Heartbeats.
     Control,
     /// Replication and requests.
@@ -29,23 +29,23 @@ pub enum Class {
     Bulk,
 }
 
-impl Class {
+impl MessageClass {
     /// Every class, by its number.
     pub const ALL: [Self; 3] = [Self::Control, Self::Usual, Self::Bulk];
 }
 
-impl Lane {
+impl TransportLane {
     /// The lane of heartbeats.
-    pub const CONTROL: Self = Self { class: Class::Control, number: 0 };
+    pub const CONTROL: Self = Self { class: MessageClass::Control, number: 0 };
 
     /// A lane of replication or requests.
     pub const fn usual(number: u32) -> Self {
-        Self { class: Class::Usual, number }
+        Self { class: MessageClass::Usual, number }
     }
 
     /// A lane of snapshots.
     pub const fn bulk(number: u32) -> Self {
-        Self { class: Class::Bulk, number }
+        Self { class: MessageClass::Bulk, number }
     }
 }
 
@@ -53,7 +53,7 @@ impl Lane {
 pub trait Transport: Send + Sync {
     /// Sends a message of at most [`MESSAGE_BYTES_MAX`] bytes. It may be delayed or silently lost. It is never
     /// duplicated, because a caller that learns that a request had no effect retries it.
-    fn send(&self, to: NodeId, lane: Lane, message: Bytes);
+    fn send(&self, to: NodeId, lane: TransportLane, message: Bytes);
 
     /// Probes the port of a node. Returns whether its machine has reported the port as closed, to this probe or a
     /// recent one.

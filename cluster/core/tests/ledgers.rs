@@ -44,7 +44,7 @@ impl LedgerFixture for Unfenced {
 
 #[test]
 fn a_ledger_that_breaks_a_promise_is_found() {
-    let broken = |(name, case): &conformance::Case| {
+    let broken = |(name, case): &conformance::LedgerCase| {
         let run = || case(&mut Unfenced(MemoryShard::new()));
         std::panic::catch_unwind(run).is_err().then_some(*name)
     };

@@ -10,11 +10,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use bytes::Bytes;
 use engine::keyspace::{Keyspace as KeyspaceId, keyspace_of};
 use engine::limits::KEY_BYTES_MAX;
-use engine::{EngineError, GroupId};
+use engine::{EngineError, EngineGroupId};
 use fjall::{AbstractTree, Keyspace, Readable, Snapshot, UserKey};
 
 use crate::fault::guarded;
-use crate::gaps::Interval;
+use crate::gaps::KeyInterval;
 use crate::shared::{EngineGroup, FjallState, GroupReadView, IntactGroup};
 use crate::store::key_of;
 
@@ -23,7 +23,11 @@ const MISSES_PER_SEEK: u64 = 128;
 
 impl FjallState {
     /// The row of a key that is not empty.
-    pub(crate) fn get(&self, group: GroupId, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+    pub(crate) fn get(
+        &self,
+        group: EngineGroupId,
+        key: &[u8],
+    ) -> Result<Option<Bytes>, EngineError> {
         let keyspace = keyspace_of(key);
         let is_state = keyspace == KeyspaceId::State;
         let in_memory = |sound: &IntactGroup| {
@@ -51,7 +55,7 @@ impl FjallState {
 
     /// Caches an interval without keys. The tables may be newer than the view, but while the view is unchanged, all
     /// their newer rows are still in memory.
-    fn note_absent(&self, group: GroupId, view: &Arc<Snapshot>, keys: Interval) {
+    fn note_absent(&self, group: EngineGroupId, view: &Arc<Snapshot>, keys: KeyInterval) {
         let mut visible = self.visible_mut();
         if Arc::ptr_eq(&visible.view, view)
             && !keys.is_empty()
@@ -64,7 +68,7 @@ impl FjallState {
 
 /// The interval from this key on in which no table has a key. A tombstone ends it too, because a seek that skips
 /// tombstones is unbounded.
-fn unused_from(tables: &Keyspace, generation: u32, key: &[u8]) -> fjall::Result<Interval> {
+fn unused_from(tables: &Keyspace, generation: u32, key: &[u8]) -> fjall::Result<KeyInterval> {
     let (version, from) = (tables.tree.current_version(), UserKey::from(key_of(generation, key)));
     let mut to = vec![u8::MAX; KEY_BYTES_MAX + 1];
     for run in version.iter_levels().flat_map(|level| level.iter()) {
@@ -76,7 +80,7 @@ fn unused_from(tables: &Keyspace, generation: u32, key: &[u8]) -> fjall::Result<
             to = to.min(next.to_vec());
         }
     }
-    Ok(Interval { from: key.to_vec(), to })
+    Ok(KeyInterval { from: key.to_vec(), to })
 }
 
 #[cfg(test)]
@@ -84,14 +88,14 @@ mod tests {
     use std::collections::BTreeMap;
     use std::fs;
 
-    use engine::{Applied, Change, Engine as _};
+    use engine::{ApplyBatch, Engine as _, RowChange};
 
     use super::*;
-    use crate::{FjallEngine, Options};
+    use crate::{FjallEngine, FjallOptions};
 
     fn with(name: &str, test: impl FnOnce(&FjallEngine)) {
         let folder = std::env::temp_dir().join(format!("engine-{name}-{}", std::process::id()));
-        let options = Options { free_bytes_min: 0, ..Options::default() };
+        let options = FjallOptions { free_bytes_min: 0, ..FjallOptions::default() };
         test(&FjallEngine::open(&folder, options).unwrap());
         fs::remove_dir_all(folder).unwrap();
     }
@@ -101,9 +105,15 @@ mod tests {
         [&[0, 1, 0, 7, 1, entity, part, 1][..], &id.to_be_bytes()].concat().into()
     }
 
-    fn set(engine: &FjallEngine, group: GroupId, applied: u32, key: Bytes, value: Option<Bytes>) {
-        let (changes, applied) = (vec![Change { key, value }], applied.into());
-        engine.apply(vec![(group, Applied { changes, applied, detail: Bytes::new() })]).unwrap();
+    fn set(
+        engine: &FjallEngine,
+        group: EngineGroupId,
+        applied: u32,
+        key: Bytes,
+        value: Option<Bytes>,
+    ) {
+        let (changes, applied) = (vec![RowChange { key, value }], applied.into());
+        engine.apply(vec![(group, ApplyBatch { changes, applied, detail: Bytes::new() })]).unwrap();
     }
 
     /// The access pattern of a queue's partition, which looks up each new job before storing it.
@@ -133,7 +143,7 @@ mod tests {
                 u8::try_from((random >> 33) % u64::from(end)).unwrap()
             };
             for step in 1..=40_000_u32 {
-                let group = GroupId::from(below(2));
+                let group = EngineGroupId::from(below(2));
                 let key = key(below(3), 1 + 2 * below(2), below(100).into());
                 if below(30) == 0 {
                     let value = (below(2) == 0).then(|| Bytes::from(step.to_string()));

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use engine::keyspace::{Keyspace as KeyspaceId, keyspace_of};
-use engine::{Applied, Change};
-use entity::transaction::Order;
+use engine::{ApplyBatch, RowChange};
+use entity::transaction::ScanOrder;
 use itertools::{Either, Itertools};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -58,7 +58,7 @@ impl RowKey {
 }
 
 impl Memtable {
-    pub(crate) fn gather(&mut self, changes: Vec<Change>) {
+    pub(crate) fn gather(&mut self, changes: Vec<RowChange>) {
         for change in changes {
             self.bytes += change_bytes(&change);
             let rows = match keyspace_of(&change.key) {
@@ -104,22 +104,22 @@ pub(crate) fn newest<'a>(
     buffers: impl Iterator<Item = &'a Memtable>,
     keyspaces: &'static [KeyspaceId],
     (from, to): KeyBounds<'_>,
-    order: Order,
+    order: ScanOrder,
 ) -> impl Iterator<Item = (&'a Bytes, Option<&'a Bytes>)> {
     let range = (from.map(RowKey::of), to.map(RowKey::of));
     let rows = buffers.flat_map(|buffer| keyspaces.iter().map(|keyspace| buffer.rows(*keyspace)));
     let rows = rows.filter(|rows| !rows.is_empty()).enumerate().map(|(age, rows)| {
         let rows = rows.range::<RowKey, _>((range.start_bound(), range.end_bound()));
         let rows = match order {
-            Order::Up => Either::Left(rows),
-            Order::Down => Either::Right(rows.rev()),
+            ScanOrder::Up => Either::Left(rows),
+            ScanOrder::Down => Either::Right(rows.rev()),
         };
         rows.map(move |(key, row)| (key, age, row))
     });
     let comes_first = move |one: &(&RowKey, usize, _), other: &(&RowKey, usize, _)| {
         let by_key = match order {
-            Order::Up => one.0.cmp(other.0),
-            Order::Down => other.0.cmp(one.0),
+            ScanOrder::Up => one.0.cmp(other.0),
+            ScanOrder::Down => other.0.cmp(one.0),
         };
         by_key.then(one.1.cmp(&other.1)).is_lt()
     };
@@ -128,11 +128,11 @@ pub(crate) fn newest<'a>(
 }
 
 /// The accounted size of a batch, in bytes.
-pub(crate) fn applied_bytes(applied: &Applied) -> usize {
+pub(crate) fn applied_bytes(applied: &ApplyBatch) -> usize {
     3 * applied.detail.len() + applied.changes.iter().map(change_bytes).sum::<usize>()
 }
 
-fn change_bytes(change: &Change) -> usize {
+fn change_bytes(change: &RowChange) -> usize {
     change.key.len() + change.value.as_ref().map_or(0, Bytes::len) + CHANGE_BYTES
 }
 

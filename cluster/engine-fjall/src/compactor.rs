@@ -48,7 +48,7 @@ struct TableVersions {
 
 /// Compacts until the engine is closed, or a merge fails.
 pub(crate) fn compact(shared: &Arc<FjallState>, polling: &PollTimer) {
-    let mut keyspaces = <[(TableVersions, Reclaimer); 3]>::default();
+    let mut keyspaces = <[(TableVersions, TableReclaimer); 3]>::default();
     let mut rest = Some(Duration::ZERO);
     while polling.pause(rest) {
         let is_full = shared.is_disk_full.load(Relaxed);
@@ -69,7 +69,7 @@ fn step(
     shared: &FjallState,
     keyspace: &Keyspace,
     tables: &mut TableVersions,
-    reclaimer: &mut Reclaimer,
+    reclaimer: &mut TableReclaimer,
 ) -> fjall::Result<Option<Duration>> {
     if tables.compact(keyspace, watermark(shared))? {
         tables.has_replaced = true;
@@ -176,7 +176,7 @@ const KEPT_BYTES_MAX: u64 = 48 << 20;
 
 /// Finds and replaces the tables of one keyspace. Its state is rebuilt from the tables after a restart.
 #[derive(Default)]
-pub(crate) struct Reclaimer {
+pub(crate) struct TableReclaimer {
     /// For each table with tombstones: how many of them are in the key range of each older table. Those that are in
     /// none count for the table itself.
     tombstones: BTreeMap<TableId, BTreeMap<TableId, u64>>,
@@ -202,12 +202,12 @@ pub(crate) enum ReclaimStep {
 }
 
 /// The tables that overlap a key range, the newest first.
-struct Overlap {
+struct OverlappingTables {
     range: KeyRange,
     tables: Vec<Table>,
 }
 
-impl Reclaimer {
+impl TableReclaimer {
     /// Replaces one table with many tombstones in its range, or else counts the tombstones of one. Only the thread that
     /// merges may call it.
     pub(crate) fn step(
@@ -229,8 +229,8 @@ impl Reclaimer {
         self.declined.retain(|id, _| ids.contains(id));
         let divisor = if is_full { GAIN_DIVISOR_FULL } else { GAIN_DIVISOR };
         if let Some((table, count)) = self.candidate(&tables, divisor) {
-            let mut step =
-                Overlap::of(keyspace, range(table)).reclaim(shared, keyspace, table, divisor)?;
+            let mut step = OverlappingTables::of(keyspace, range(table))
+                .reclaim(shared, keyspace, table, divisor)?;
             if step == ReclaimStep::Examined
                 && is_full
                 && version.l0().list_ids().contains(&table.id())
@@ -325,7 +325,7 @@ fn has_room(shared: &FjallState, bytes: u64) -> bool {
     shared.free_bytes().is_ok_and(|free| free > 2 * bytes + TABLE_BYTES)
 }
 
-impl Overlap {
+impl OverlappingTables {
     fn of(keyspace: &Keyspace, keys: &KeyRange) -> Self {
         let version = keyspace.tree.current_version();
         let tables = version.iter_tables().filter(|it| range(it).overlaps_with_key_range(keys));
@@ -527,25 +527,26 @@ mod tests {
     use std::path::PathBuf;
 
     use bytes::Bytes;
-    use engine::{Applied, Change, Engine as _, Pressure};
+    use engine::{ApplyBatch, Engine as _, EngineBackPressure, RowChange};
     use testkit::wait_until;
     use xxhash_rust::xxh3::xxh3_64;
 
     use super::*;
     use crate::FjallEngine;
-    use crate::options::Options;
+    use crate::options::FjallOptions;
     use crate::store::write;
 
     fn opened(name: &str) -> (PathBuf, FjallEngine) {
         let folder = std::env::temp_dir().join(format!("engine-{name}-{}", std::process::id()));
-        let options = Options { memory_bytes: 1 << 20, free_bytes_min: 0, files_max: 100, turn: 0 };
+        let options =
+            FjallOptions { memory_bytes: 1 << 20, free_bytes_min: 0, files_max: 100, turn: 0 };
         let engine = FjallEngine::open(&folder, options).unwrap();
         (folder, engine)
     }
 
     /// Writes and flushes a row, which adds a run.
     fn flush_run(engine: &FjallEngine, applied: u64) {
-        engine.apply(vec![(1, Applied { applied, ..Applied::default() })]).unwrap();
+        engine.apply(vec![(1, ApplyBatch { applied, ..ApplyBatch::default() })]).unwrap();
         engine.flush().unwrap();
     }
 
@@ -554,10 +555,10 @@ mod tests {
         let (folder, mut engine) = opened("merged");
         engine.stop();
         (1..=20).for_each(|applied| flush_run(&engine, applied));
-        assert_eq!(engine.pressure(), Pressure::Rising, "fjall itself merges nothing");
+        assert_eq!(engine.pressure(), EngineBackPressure::Rising, "fjall itself merges nothing");
         drop(engine);
         let (_, engine) = opened("merged");
-        wait_until("the runs are merged", || engine.pressure() == Pressure::None);
+        wait_until("the runs are merged", || engine.pressure() == EngineBackPressure::None);
         drop(engine);
         fs::remove_dir_all(folder).unwrap();
     }
@@ -586,8 +587,8 @@ mod tests {
         fs::remove_dir_all(folder).unwrap();
     }
 
-    const OPTIONS: Options =
-        Options { memory_bytes: 256 << 20, free_bytes_min: 0, files_max: 100, turn: 0 };
+    const OPTIONS: FjallOptions =
+        FjallOptions { memory_bytes: 256 << 20, free_bytes_min: 0, files_max: 100, turn: 0 };
 
     fn folder(name: &str) -> PathBuf {
         std::env::temp_dir().join(format!("engine-reclaim-{name}-{}", std::process::id()))
@@ -599,8 +600,8 @@ mod tests {
 
     /// Writes or removes rows, and flushes them.
     fn flush(engine: &FjallEngine, numbers: impl Iterator<Item = u64>, value: Option<&Bytes>) {
-        let changes = numbers.map(|it| Change { key: key(it), value: value.cloned() }).collect();
-        engine.apply(vec![(1, Applied { changes, ..Applied::default() })]).unwrap();
+        let changes = numbers.map(|it| RowChange { key: key(it), value: value.cloned() }).collect();
+        engine.apply(vec![(1, ApplyBatch { changes, ..ApplyBatch::default() })]).unwrap();
         engine.flush().unwrap();
     }
 
@@ -674,7 +675,7 @@ mod tests {
                 continue;
             };
             assert_eq!(
-                Overlap::of(state, range(table)).replace(state).unwrap(),
+                OverlappingTables::of(state, range(table)).replace(state).unwrap(),
                 ReclaimStep::Replaced
             );
             assert!(state.tree.current_version().iter_tables().all(|it| it.id() != table.id()));

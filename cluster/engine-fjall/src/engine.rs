@@ -16,7 +16,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use engine::limits::KEY_BYTES_MAX;
 use engine::{
-    Applied, Engine, EngineError, GroupId, Install, Mark, Pressure, Row, Snapshot, State, check,
+    AppliedMark, ApplyBatch, Engine, EngineBackPressure, EngineError, EngineGroupId,
+    EngineGroupState, EngineRow, EngineSnapshot, SnapshotInstall, check,
 };
 use entity::transaction::Range;
 use fjall::compaction::Leveled;
@@ -28,9 +29,9 @@ use crate::buffer::applied_bytes;
 use crate::compactor::{PollTimer, compact, write_back};
 use crate::fault::{guarded, unopened, unopened_io};
 use crate::keeper::{self, in_background};
-use crate::options::{Options, TABLE_BYTES, WORKERS};
+use crate::options::{FjallOptions, TABLE_BYTES, WORKERS};
 use crate::shared::{
-    EngineGroup, EngineJob, FjallState, Lock, ReadLock, ReadView, SUSPECT, ShortLivedRows,
+    EngineGroup, EngineJob, FjallMutex, FjallState, ReadLock, ReadView, SUSPECT, ShortLivedRows,
 };
 use crate::snapshot::{FjallInstall, snapshot};
 use crate::store::{
@@ -63,7 +64,7 @@ impl FjallEngine {
     /// # Errors
     ///
     /// `Unreadable`: pass the folder to [`crate::set_aside`], open again, and install every group. `Full`. `Failed`.
-    pub fn open(folder: &Path, options: Options) -> Result<Self, EngineError> {
+    pub fn open(folder: &Path, options: FjallOptions) -> Result<Self, EngineError> {
         in_background(|| {
             let (shared, jobs) = open(folder, options)?;
             let others = [
@@ -120,15 +121,15 @@ fn start(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<
 }
 
 impl Engine for FjallEngine {
-    fn groups(&self) -> Vec<(GroupId, State)> {
+    fn groups(&self) -> Vec<(EngineGroupId, EngineGroupState)> {
         self.shared.visible().groups.iter().map(|(group, live)| (*group, live.state())).collect()
     }
 
-    fn state(&self, group: GroupId) -> Option<State> {
+    fn state(&self, group: EngineGroupId) -> Option<EngineGroupState> {
         self.shared.visible().groups.get(&group).map(EngineGroup::state)
     }
 
-    fn apply(&self, batch: Vec<(GroupId, Applied)>) -> Result<(), EngineError> {
+    fn apply(&self, batch: Vec<(EngineGroupId, ApplyBatch)>) -> Result<(), EngineError> {
         check::groups(&batch);
         let mut changes = batch.iter().flat_map(|(_, applied)| &applied.changes);
         let only_removes = changes.all(|change| change.value.is_none());
@@ -138,14 +139,14 @@ impl Engine for FjallEngine {
         self.shared.flush_if_due(gathered)
     }
 
-    fn get(&self, group: GroupId, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+    fn get(&self, group: EngineGroupId, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         if key.is_empty() || key.len() > KEY_BYTES_MAX {
             return Ok(None);
         }
         self.shared.get(group, key)
     }
 
-    fn scan(&self, group: GroupId, range: &Range) -> Result<Vec<Row>, EngineError> {
+    fn scan(&self, group: EngineGroupId, range: &Range) -> Result<Vec<EngineRow>, EngineError> {
         if range.from >= range.to {
             self.shared.view(group, |_| ())?;
             return Ok(Vec::new());
@@ -153,7 +154,7 @@ impl Engine for FjallEngine {
         self.shared.scan(group, range)
     }
 
-    fn flush(&self) -> Result<BTreeMap<GroupId, u64>, EngineError> {
+    fn flush(&self) -> Result<BTreeMap<EngineGroupId, u64>, EngineError> {
         // A write that does not fit would end the engine, which can still serve reads.
         let bytes = self.shared.visible().bytes();
         if bytes > 0 && self.shared.free_bytes().is_ok_and(|free| free < bytes + TABLE_BYTES) {
@@ -163,16 +164,16 @@ impl Engine for FjallEngine {
         self.shared.flush()
     }
 
-    fn snapshot(&self, group: GroupId) -> Result<Box<dyn Snapshot>, EngineError> {
+    fn snapshot(&self, group: EngineGroupId) -> Result<Box<dyn EngineSnapshot>, EngineError> {
         snapshot(&self.shared, group)
     }
 
-    fn install(&self, group: GroupId) -> Result<Box<dyn Install>, EngineError> {
+    fn install(&self, group: EngineGroupId) -> Result<Box<dyn SnapshotInstall>, EngineError> {
         self.shared.check()?;
         Ok(Box::new(FjallInstall::new(&self.shared, group)))
     }
 
-    fn remove(&self, group: GroupId) -> Result<(), EngineError> {
+    fn remove(&self, group: EngineGroupId) -> Result<(), EngineError> {
         let shared = &self.shared;
         shared.check()?;
         let mut tables = shared.tables();
@@ -193,7 +194,7 @@ impl Engine for FjallEngine {
         self.shared.failure()
     }
 
-    fn pressure(&self) -> Pressure {
+    fn pressure(&self) -> EngineBackPressure {
         self.shared.pressure()
     }
 
@@ -229,7 +230,7 @@ impl Drop for FjallEngine {
 /// Opens or creates a folder. Also returns the receiver of background jobs.
 pub(crate) fn open(
     folder: &Path,
-    options: Options,
+    options: FjallOptions,
 ) -> Result<(Arc<FjallState>, Receiver<EngineJob>), EngineError> {
     let is_there = folder.try_exists().map_err(|error| unopened_io(&error))?;
     if !is_there {
@@ -259,7 +260,7 @@ fn prepare(folder: &Path) -> Result<(), EngineError> {
 }
 
 /// Creates a folder under another name and renames it, so that an existing folder is always complete.
-fn create(folder: &Path, options: Options) -> Result<(), EngineError> {
+fn create(folder: &Path, options: FjallOptions) -> Result<(), EngineError> {
     let new = sibling(folder, "new");
     if new.try_exists().map_err(|error| unopened_io(&error))? {
         fs::remove_dir_all(&new).map_err(|error| unopened_io(&error))?;
@@ -285,14 +286,14 @@ fn keyspace() -> KeyspaceCreateOptions {
         .compaction_strategy(Arc::new(tables))
 }
 
-fn builder(folder: &Path, options: Options) -> fjall::DatabaseBuilder<Database> {
+fn builder(folder: &Path, options: FjallOptions) -> fjall::DatabaseBuilder<Database> {
     Database::builder(folder)
         .cache_size(options.cache_bytes())
         .max_cached_files(Some(options.files_max))
         .worker_threads(WORKERS)
 }
 
-fn database(folder: &Path, options: Options) -> fjall::Result<TableStore> {
+fn database(folder: &Path, options: FjallOptions) -> fjall::Result<TableStore> {
     let (pace, merging) = (WriteThrottle::default(), Arc::<WriteThrottle>::default());
     let merges: Arc<dyn Factory> = Arc::new(ThrottlingFilterFactory(Arc::clone(&merging)));
     let filters = Arc::new(move |_: &str| Some(Arc::clone(&merges)));
@@ -315,7 +316,7 @@ fn marks(store: &TableStore) -> fjall::Result<KeyspaceMarks> {
 
 fn share(
     folder: &Path,
-    options: Options,
+    options: FjallOptions,
     store: TableStore,
     passing: ShortLivedRows,
     marks: &KeyspaceMarks,
@@ -329,8 +330,8 @@ fn share(
         folder: folder.to_owned(),
         options,
         visible: ReadLock::new(visible),
-        space: Lock::default(),
-        tables: Lock::new(passing),
+        space: FjallMutex::default(),
+        tables: FjallMutex::new(passing),
         next_generation: AtomicU32::new(marks.next_generation()),
         failure: OnceLock::new(),
         keeper,
@@ -499,7 +500,7 @@ fn sync(folder: &Path) -> io::Result<()> {
 /// The marks of all three keyspaces.
 #[derive(Debug, Default)]
 pub(crate) struct KeyspaceMarks {
-    pub(crate) meta: BTreeMap<GroupId, Bytes>,
+    pub(crate) meta: BTreeMap<EngineGroupId, Bytes>,
     /// By generation; none if there are rows and no mark.
     pub(crate) state: BTreeMap<u32, Option<Bytes>>,
     /// By generation, as in `state`.
@@ -510,7 +511,7 @@ pub(crate) struct KeyspaceMarks {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum RecoveredGroup {
     /// Its oldest mark, up to which it is durable.
-    Sound(Mark),
+    Sound(AppliedMark),
     /// Why its rows cannot be trusted.
     Damaged(String),
     /// It was created shortly before the crash, and is discarded.
@@ -519,12 +520,12 @@ pub(crate) enum RecoveredGroup {
 
 impl KeyspaceMarks {
     /// Every group in the keyspace `meta`.
-    pub(crate) fn groups(&self) -> BTreeMap<GroupId, RecoveredGroup> {
+    pub(crate) fn groups(&self) -> BTreeMap<EngineGroupId, RecoveredGroup> {
         self.meta.iter().map(|(group, bytes)| (*group, self.group(*group, bytes))).collect()
     }
 
     /// The generations that have rows and belong to none of `groups`.
-    fn leftovers(&self, groups: &BTreeMap<GroupId, RecoveredGroup>) -> BTreeSet<u32> {
+    fn leftovers(&self, groups: &BTreeMap<EngineGroupId, RecoveredGroup>) -> BTreeSet<u32> {
         let used: BTreeSet<u32> = groups
             .values()
             .filter_map(|found| match found {
@@ -547,7 +548,7 @@ impl KeyspaceMarks {
         next.or_else(|| (1..=u32::MAX).find(|it| !used.contains(it))).unwrap_or_default()
     }
 
-    fn group(&self, group: GroupId, bytes: &[u8]) -> RecoveredGroup {
+    fn group(&self, group: EngineGroupId, bytes: &[u8]) -> RecoveredGroup {
         let Some(meta) = decode(group, bytes) else { return damaged("its mark is damaged") };
         let generation = meta.mark.generation;
         let mut all = vec![meta];
@@ -574,7 +575,7 @@ impl KeyspaceMarks {
     }
 }
 
-fn decode(group: GroupId, bytes: &[u8]) -> Option<StoredMark> {
+fn decode(group: EngineGroupId, bytes: &[u8]) -> Option<StoredMark> {
     StoredMark::decode(bytes).filter(|stored| stored.group == group)
 }
 
@@ -632,7 +633,7 @@ impl ReadOnlyEngine {
                 .try_for_each(|it| copy(&folder.join(it), &mirror.0.join(it)))
         };
         fill().map_err(|error| unopened_io(&error))?;
-        let options = Options { memory_bytes: MEMORY_BYTES, ..Options::default() };
+        let options = FjallOptions { memory_bytes: MEMORY_BYTES, ..FjallOptions::default() };
         let (shared, _jobs) = open(&mirror.0, options)?;
         Ok(Self { engine: FjallEngine::without_threads(shared), _mirror: mirror })
     }
@@ -664,18 +665,18 @@ impl Drop for MirrorFolder {
 
 #[cfg(test)]
 mod tests {
-    use engine::Change;
-    use entity::transaction::Order;
+    use engine::RowChange;
+    use entity::transaction::ScanOrder;
     use testkit::{TIMEOUT, matching, wait_until};
 
     use super::*;
     use crate::options::INSTALL_BATCH_BYTES;
     use crate::store::write;
 
-    const OPTIONS: Options =
-        Options { memory_bytes: 1 << 20, free_bytes_min: 0, files_max: 100, turn: 0 };
+    const OPTIONS: FjallOptions =
+        FjallOptions { memory_bytes: 1 << 20, free_bytes_min: 0, files_max: 100, turn: 0 };
 
-    fn rows(count: u8) -> Vec<Row> {
+    fn rows(count: u8) -> Vec<EngineRow> {
         let row = |number: u8| {
             let part = if number.is_multiple_of(2) { 1 } else { 3 };
             (Bytes::from(vec![0, 1, 0, 3, 0, part, number]), Bytes::from_static(b"row"))
@@ -734,9 +735,12 @@ mod tests {
             Bytes::from([shard(row), &[255, 255, 0, 0, 21], &row.to_be_bytes()].concat())
         };
         let gone = (1..entry).filter(|row| row + lifetime(*row) == entry);
-        let mut changes: Vec<_> = gone.map(|row| Change { key: key(row), value: None }).collect();
-        changes.push(Change { key: key(entry), value: Some(Bytes::from_static(b"row")) });
-        engine.apply(vec![(1, Applied { changes, applied: entry, ..Applied::default() })]).unwrap();
+        let mut changes: Vec<_> =
+            gone.map(|row| RowChange { key: key(row), value: None }).collect();
+        changes.push(RowChange { key: key(entry), value: Some(Bytes::from_static(b"row")) });
+        engine
+            .apply(vec![(1, ApplyBatch { changes, applied: entry, ..ApplyBatch::default() })])
+            .unwrap();
     }
 
     fn left(last: u64) -> usize {
@@ -756,13 +760,15 @@ mod tests {
             } else if step % 110 == 100 {
                 engine.abandon();
                 engine = FjallEngine::open(&folder, OPTIONS).unwrap();
-                let Some(State::Sound(mark)) = engine.state(1) else { panic!("it was flushed") };
+                let Some(EngineGroupState::Sound(mark)) = engine.state(1) else {
+                    panic!("it was flushed")
+                };
                 assert!(mark.applied < last, "something is to be repeated");
                 last = mark.applied;
             }
         }
         let (from, to) = (vec![128], vec![255; 9]);
-        let range = Range { from, to, order: Order::Up, limit: 1_000 };
+        let range = Range { from, to, order: ScanOrder::Up, limit: 1_000 };
         assert_eq!(engine.scan(1, &range).unwrap().len(), left(last));
         drop(engine);
         fs::remove_dir_all(folder).unwrap();
@@ -784,11 +790,13 @@ mod tests {
     fn memory_is_reported_by_holder() {
         let folder = std::env::temp_dir().join(format!("engine-memory-{}", std::process::id()));
         let engine =
-            FjallEngine::open(&folder, Options { memory_bytes: 64 << 20, ..OPTIONS }).unwrap();
+            FjallEngine::open(&folder, FjallOptions { memory_bytes: 64 << 20, ..OPTIONS }).unwrap();
         let bytes = |name: &str| engine.memory_bytes().iter().find(|it| it.0 == name).unwrap().1;
         let value = Some(Bytes::from(vec![7; 1_000]));
-        let changes = vec![Change { key: Bytes::from_static(b"row"), value }];
-        engine.apply(vec![(1, Applied { changes, applied: 1, ..Applied::default() })]).unwrap();
+        let changes = vec![RowChange { key: Bytes::from_static(b"row"), value }];
+        engine
+            .apply(vec![(1, ApplyBatch { changes, applied: 1, ..ApplyBatch::default() })])
+            .unwrap();
         assert_eq!(bytes("write_buffers"), 1_067);
         engine.flush().unwrap();
         assert_eq!(bytes("write_buffers"), 0);
@@ -805,8 +813,8 @@ mod tests {
         // Simulates a small flush in progress.
         engine.shared.is_flushing.store(true, Relaxed);
         let value = Some(Bytes::from(vec![7; 1 << 20]));
-        let changes = vec![Change { key: Bytes::from_static(b"much"), value }];
-        let much = Applied { changes, applied: 1, ..Applied::default() };
+        let changes = vec![RowChange { key: Bytes::from_static(b"much"), value }];
+        let much = ApplyBatch { changes, applied: 1, ..ApplyBatch::default() };
         let (sender, applied) = channel();
         std::thread::scope(|scope| {
             scope.spawn(|| sender.send(engine.apply(vec![(1, much)]).is_ok()));
@@ -825,7 +833,7 @@ mod tests {
     fn a_mark_that_differs_damages_its_group_only() {
         let folder = std::env::temp_dir().join(format!("engine-mark-{}", std::process::id()));
         let engine = FjallEngine::open(&folder, OPTIONS).unwrap();
-        let applied = Applied { applied: 5, ..Applied::default() };
+        let applied = ApplyBatch { applied: 5, ..ApplyBatch::default() };
         engine.apply(vec![(1, applied.clone()), (2, applied)]).unwrap();
         engine.flush().unwrap();
         let store = &engine.shared.store;
@@ -834,8 +842,8 @@ mod tests {
         drop(engine);
         let engine = FjallEngine::open(&folder, OPTIONS).unwrap();
         let groups = engine.groups();
-        assert!(matches!(groups[0], (1, State::Damaged(_))), "{groups:?}");
-        assert!(matches!(groups[1], (2, State::Sound(_))), "{groups:?}");
+        assert!(matches!(groups[0], (1, EngineGroupState::Damaged(_))), "{groups:?}");
+        assert!(matches!(groups[1], (2, EngineGroupState::Sound(_))), "{groups:?}");
         assert!(matches!(engine.get(1, b"a"), Err(EngineError::Damaged { group: 1, .. })));
         engine.install(1).unwrap().finish(7, Bytes::new()).unwrap();
         assert_eq!(engine.get(1, b"a"), Ok(None));
@@ -843,13 +851,13 @@ mod tests {
         fs::remove_dir_all(folder).unwrap();
     }
 
-    fn stored(group: GroupId, generation: u32, applied: u64, durable: u64) -> Bytes {
-        let mark = Mark { generation, applied, detail: Bytes::new() };
+    fn stored(group: EngineGroupId, generation: u32, applied: u64, durable: u64) -> Bytes {
+        let mark = AppliedMark { generation, applied, detail: Bytes::new() };
         StoredMark { group, mark, durable }.encode().into()
     }
 
     fn sound(applied: u64) -> RecoveredGroup {
-        RecoveredGroup::Sound(Mark { generation: 4, applied, detail: Bytes::new() })
+        RecoveredGroup::Sound(AppliedMark { generation: 4, applied, detail: Bytes::new() })
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use engine::{EngineError, GroupId};
+use engine::{EngineError, EngineGroupId};
 
 /// The error of a failed write or flush. fjall accepts no writes after one.
 pub(crate) fn failed(error: &fjall::Error) -> EngineError {
@@ -14,7 +14,7 @@ pub(crate) fn failed(error: &fjall::Error) -> EngineError {
 }
 
 /// The rows of a group could not be read.
-pub(crate) fn unreadable_rows(group: GroupId, error: &fjall::Error) -> EngineError {
+pub(crate) fn unreadable_rows(group: EngineGroupId, error: &fjall::Error) -> EngineError {
     match io_error(error) {
         Some(io) if is_passing(io) => EngineError::Failed { what: io.to_string() },
         Some(_) | None => EngineError::Damaged { group, what: error.to_string() },

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::iter::from_fn;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
-use entity::transaction::Order;
+use entity::transaction::ScanOrder;
 
 use crate::buffer::KeyBounds;
 
@@ -13,7 +13,7 @@ const GAPS_MAX: usize = 1_024;
 
 /// The half-open key range `from..to`.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Interval {
+pub(crate) struct KeyInterval {
     pub(crate) from: Vec<u8>,
     pub(crate) to: Vec<u8>,
 }
@@ -22,7 +22,7 @@ pub(crate) struct Interval {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EmptyIntervals(BTreeMap<Vec<u8>, Vec<u8>>);
 
-impl Interval {
+impl KeyInterval {
     pub(crate) fn is_empty(&self) -> bool {
         self.from >= self.to
     }
@@ -32,20 +32,25 @@ impl Interval {
     }
 
     /// Its keys between two keys that are adjacent in this order. A missing key means that end of the interval.
-    pub(crate) fn between(&self, order: Order, passed: Option<&[u8]>, next: Option<&[u8]>) -> Self {
+    pub(crate) fn between(
+        &self,
+        order: ScanOrder,
+        passed: Option<&[u8]>,
+        next: Option<&[u8]>,
+    ) -> Self {
         let (low, high) = match order {
-            Order::Up => (passed, next),
-            Order::Down => (next, passed),
+            ScanOrder::Up => (passed, next),
+            ScanOrder::Down => (next, passed),
         };
         let from = low.map_or_else(|| self.from.clone(), successor);
         Self { from, to: high.unwrap_or(&self.to).to_vec() }
     }
 
     /// Its keys in this order up to `last`, which is included.
-    pub(crate) fn through(&self, order: Order, last: &[u8]) -> Self {
+    pub(crate) fn through(&self, order: ScanOrder, last: &[u8]) -> Self {
         match order {
-            Order::Up => Self { from: self.from.clone(), to: successor(last) },
-            Order::Down => Self { from: last.to_vec(), to: self.to.clone() },
+            ScanOrder::Up => Self { from: self.from.clone(), to: successor(last) },
+            ScanOrder::Down => Self { from: last.to_vec(), to: self.to.clone() },
         }
     }
 }
@@ -57,11 +62,11 @@ fn successor(key: &[u8]) -> Vec<u8> {
 
 impl EmptyIntervals {
     /// Adds a gap, and merges it with those that it touches.
-    pub(crate) fn insert(&mut self, mut gap: Interval) {
+    pub(crate) fn insert(&mut self, mut gap: KeyInterval) {
         while let Some((from, to)) = self.last_from(&gap.to).filter(|(_, to)| **to >= gap.from) {
             let (from, to) = (from.clone(), to.clone());
             self.0.remove(&from);
-            gap = Interval { from: gap.from.min(from), to: gap.to.max(to) };
+            gap = KeyInterval { from: gap.from.min(from), to: gap.to.max(to) };
         }
         if self.0.len() == GAPS_MAX {
             let neighbour = self.last_from(&gap.from).or_else(|| self.0.last_key_value());
@@ -76,18 +81,18 @@ impl EmptyIntervals {
     }
 
     /// Removes the gap that has this key, and returns its parts below and above the key.
-    pub(crate) fn split(&mut self, key: &[u8]) -> Option<[Interval; 2]> {
+    pub(crate) fn split(&mut self, key: &[u8]) -> Option<[KeyInterval; 2]> {
         let from = self.last_from(key).filter(|(_, to)| *key < to[..])?.0.clone();
         let to = self.0.remove(&from)?;
-        Some([Interval { from, to: key.to_vec() }, Interval { from: successor(key), to }])
+        Some([KeyInterval { from, to: key.to_vec() }, KeyInterval { from: successor(key), to }])
     }
 
     /// The parts of an interval that are in no gap, in this order.
     pub(crate) fn around(
         &self,
-        mut rest: Interval,
-        order: Order,
-    ) -> impl Iterator<Item = Interval> {
+        mut rest: KeyInterval,
+        order: ScanOrder,
+    ) -> impl Iterator<Item = KeyInterval> {
         let next = move || {
             if rest.is_empty() {
                 return None;
@@ -95,8 +100,10 @@ impl EmptyIntervals {
             let mut part = rest.clone();
             match (order, self.first_in(&rest, order)) {
                 (_, None) => rest.to.clear(),
-                (Order::Up, Some((from, to))) => (part.to, rest.from) = (from.clone(), to.clone()),
-                (Order::Down, Some((from, to))) => {
+                (ScanOrder::Up, Some((from, to))) => {
+                    (part.to, rest.from) = (from.clone(), to.clone())
+                }
+                (ScanOrder::Down, Some((from, to))) => {
                     (part.from, rest.to) = (to.clone(), from.clone());
                 }
             }
@@ -106,13 +113,13 @@ impl EmptyIntervals {
     }
 
     /// The first gap in this order that overlaps an interval, which is not empty.
-    fn first_in(&self, keys: &Interval, order: Order) -> Option<(&Vec<u8>, &Vec<u8>)> {
+    fn first_in(&self, keys: &KeyInterval, order: ScanOrder) -> Option<(&Vec<u8>, &Vec<u8>)> {
         let overlaps = |(_, to): &(&Vec<u8>, &Vec<u8>)| **to > keys.from;
         let at_start = self.last_from(&keys.from).filter(overlaps);
         let mut inside = self.0.range::<[u8], _>(keys.within());
         match order {
-            Order::Up => at_start.or_else(|| inside.next()),
-            Order::Down => inside.next_back().or(at_start),
+            ScanOrder::Up => at_start.or_else(|| inside.next()),
+            ScanOrder::Down => inside.next_back().or(at_start),
         }
     }
 
@@ -126,8 +133,8 @@ impl EmptyIntervals {
 mod tests {
     use super::*;
 
-    fn keys(from: u8, to: u8) -> Interval {
-        Interval { from: vec![from], to: vec![to] }
+    fn keys(from: u8, to: u8) -> KeyInterval {
+        KeyInterval { from: vec![from], to: vec![to] }
     }
 
     #[test]
@@ -137,10 +144,10 @@ mod tests {
             gaps.insert(gap);
         }
         let around = |order| gaps.around(keys(2, 15), order).collect::<Vec<_>>();
-        assert_eq!(around(Order::Up), [keys(3, 5), keys(8, 12)]);
-        assert_eq!(around(Order::Down), [keys(8, 12), keys(3, 5)]);
+        assert_eq!(around(ScanOrder::Up), [keys(3, 5), keys(8, 12)]);
+        assert_eq!(around(ScanOrder::Down), [keys(8, 12), keys(3, 5)]);
         assert_eq!(gaps.split(&[8]), None);
-        let above = Interval { from: vec![6, 0], to: vec![8] };
+        let above = KeyInterval { from: vec![6, 0], to: vec![8] };
         assert_eq!(gaps.split(&[6]), Some([keys(5, 6), above]));
     }
 
@@ -149,7 +156,7 @@ mod tests {
         let mut gaps = EmptyIntervals::default();
         for number in 0..2 * GAPS_MAX {
             let from = number.to_be_bytes().to_vec();
-            gaps.insert(Interval { to: successor(&from), from });
+            gaps.insert(KeyInterval { to: successor(&from), from });
         }
         assert_eq!(gaps.0.len(), GAPS_MAX);
     }

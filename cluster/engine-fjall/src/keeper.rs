@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::keyspace::{Keyspace as KeyspaceId, KeyspaceSpan};
-use engine::{EngineError, GroupId, Pressure};
-use entity::transaction::Order;
+use engine::{EngineBackPressure, EngineError, EngineGroupId};
+use entity::transaction::ScanOrder;
 use fjall::{Keyspace, UserKey};
 use itertools::Itertools;
 use rustix::process::{getpriority_process, setpriority_process};
@@ -61,7 +61,7 @@ pub(crate) fn run(shared: &Arc<FjallState>, jobs: &Receiver<EngineJob>) {
             }
             Ok(EngineJob::Stop) | Err(RecvTimeoutError::Disconnected) => return,
             Err(RecvTimeoutError::Timeout) => {
-                let is_busy = shared.pressure() != Pressure::None;
+                let is_busy = shared.pressure() != EngineBackPressure::None;
                 rest = if is_busy { REST } else { Duration::ZERO };
                 // A generation that cannot be read or written now is removed at the next open.
                 if !is_busy
@@ -113,7 +113,7 @@ struct UnflushedGroup {
 
 impl FjallState {
     /// Flushes all that was applied before the call. Returns the durable index of each intact group.
-    pub(crate) fn flush(&self) -> Result<BTreeMap<GroupId, u64>, EngineError> {
+    pub(crate) fn flush(&self) -> Result<BTreeMap<EngineGroupId, u64>, EngineError> {
         self.check()?;
         let mut tables = self.tables();
         let unwritten = self.unwritten();
@@ -160,7 +160,7 @@ impl FjallState {
     /// Publishes a new view of the tables, atomically with a change of the groups.
     pub(crate) fn show<T>(
         &self,
-        change: impl FnOnce(&mut BTreeMap<GroupId, EngineGroup>) -> T,
+        change: impl FnOnce(&mut BTreeMap<EngineGroupId, EngineGroup>) -> T,
     ) -> T {
         let view = Arc::new(self.store.db.snapshot());
         let mut visible = self.visible_mut();
@@ -189,9 +189,9 @@ impl FjallState {
 /// Releases the flushed buffers; the flush frees them when no reader waits. Returns the durable index of each intact
 /// group.
 fn let_go(
-    groups: &mut BTreeMap<GroupId, EngineGroup>,
+    groups: &mut BTreeMap<EngineGroupId, EngineGroup>,
     written: &[UnflushedGroup],
-) -> BTreeMap<GroupId, u64> {
+) -> BTreeMap<EngineGroupId, u64> {
     for UnflushedGroup { mark, buffers } in written {
         if let Some(EngineGroup::Sound(sound)) = groups.get_mut(&mark.group) {
             sound.durable = mark.mark.applied;
@@ -215,7 +215,7 @@ impl UnflushedGroup {
             buffers,
             KeyspaceSpan::One(keyspace).keyspaces(),
             (Unbounded, Unbounded),
-            Order::Up,
+            ScanOrder::Up,
         );
         let row = move |(key, row): (&Bytes, Option<&Bytes>)| {
             (key_of(generation, key).into(), row.map(|it| it[..].into()))

@@ -24,4 +24,4 @@ mod snapshot;
 mod store;
 
 pub use engine::{FjallEngine, ReadOnlyEngine, set_aside};
-pub use options::Options;
+pub use options::FjallOptions;

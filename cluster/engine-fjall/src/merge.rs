@@ -3,8 +3,8 @@
 use std::cmp::Ordering;
 
 use bytes::Bytes;
-use engine::Row;
-use entity::transaction::Order;
+use engine::EngineRow;
+use entity::transaction::ScanOrder;
 use itertools::Itertools;
 
 /// A row, or its removal.
@@ -13,7 +13,7 @@ pub(crate) type RowOrTombstone = (Bytes, Option<Bytes>);
 /// Merges two sources that are sorted in this order. For equal keys `newer` wins. An error is returned as soon as it is
 /// met.
 pub(crate) fn merged(
-    order: Order,
+    order: ScanOrder,
     newer: impl Iterator<Item = fjall::Result<RowOrTombstone>>,
     stored: impl Iterator<Item = fjall::Result<RowOrTombstone>>,
 ) -> impl Iterator<Item = fjall::Result<RowOrTombstone>> {
@@ -23,14 +23,14 @@ pub(crate) fn merged(
             return if one.is_err() { Ordering::Less } else { Ordering::Greater };
         };
         match order {
-            Order::Up => one.cmp(other),
-            Order::Down => other.cmp(one),
+            ScanOrder::Up => one.cmp(other),
+            ScanOrder::Down => other.cmp(one),
         }
     };
     newer.merge_join_by(stored, compare).map(|both| both.reduce(|newer, _| newer))
 }
 
 /// Filters out tombstones.
-pub(crate) fn present(change: fjall::Result<RowOrTombstone>) -> Option<fjall::Result<Row>> {
+pub(crate) fn present(change: fjall::Result<RowOrTombstone>) -> Option<fjall::Result<EngineRow>> {
     change.map(|(key, value)| value.map(|value| (key, value))).transpose()
 }

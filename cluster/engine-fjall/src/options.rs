@@ -1,7 +1,7 @@
 //! Options of the engine: limits, and the division of memory.
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Options {
+pub struct FjallOptions {
     /// Peak memory of the engine, in bytes. Half is the block cache. The other half is unflushed rows: an eighth is
     /// flushed while another one fills, and a row takes up to twice the size of its key and value. Indexes and filters
     /// of tables come on top, about 1 % of the rows.
@@ -16,7 +16,7 @@ pub struct Options {
     pub turn: u32,
 }
 
-impl Default for Options {
+impl Default for FjallOptions {
     fn default() -> Self {
         Self {
             memory_bytes: 512 * 1024 * 1024,
@@ -27,7 +27,7 @@ impl Default for Options {
     }
 }
 
-/// The period of [`Options::turn`]: engines this far apart flush together.
+/// The period of [`FjallOptions::turn`]: engines this far apart flush together.
 const TURNS: u64 = 3;
 
 /// Unflushed data at which writes wait (back-pressure), in eighths of one flush.
@@ -73,7 +73,7 @@ pub const INSTALL_BATCH_BYTES: usize = 8 * 1024 * 1024;
 /// Rows of an old generation that are removed at once.
 pub const SWEEP_ROWS: usize = 50_000;
 
-impl Options {
+impl FjallOptions {
     pub(crate) fn cache_bytes(&self) -> u64 {
         self.memory_bytes / 2
     }
@@ -96,17 +96,18 @@ mod tests {
     #[test]
     fn copies_flush_one_after_the_other() {
         let first = |turn| {
-            Options { memory_bytes: 24 << 20, turn, ..Options::default() }.first_bytes() >> 20
+            FjallOptions { memory_bytes: 24 << 20, turn, ..FjallOptions::default() }.first_bytes()
+                >> 20
         };
         assert_eq!([0, 1, 2, 3].map(first), [3, 2, 1, 3]);
     }
 
     #[test]
     fn memory_is_divided() {
-        let options = Options::default();
+        let options = FjallOptions::default();
         let most = 2 * WAITING_MAX * options.gathered_bytes() / 8;
         assert_eq!(options.cache_bytes() + most, options.memory_bytes);
-        let least = Options { memory_bytes: 0, ..options };
+        let least = FjallOptions { memory_bytes: 0, ..options };
         assert_eq!(least.gathered_bytes(), GATHERED_BYTES_MIN);
     }
 }

@@ -5,12 +5,12 @@ use std::mem::take;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use engine::Change as Applied;
+use engine::RowChange;
 use engine::keyspace::{Keyspace as KeyspaceId, KeyspaceSpan};
-use entity::transaction::Order;
+use entity::transaction::ScanOrder;
 
 use crate::buffer::{KeyBounds, KeyHash, Memtable, newest};
-use crate::gaps::Interval;
+use crate::gaps::KeyInterval;
 use crate::merge::RowOrTombstone;
 use crate::options::BUFFER_BYTES_MAX;
 
@@ -25,7 +25,7 @@ pub(crate) struct UnflushedChanges {
 }
 
 impl UnflushedChanges {
-    pub(crate) fn gather(&mut self, changes: Vec<Applied>) {
+    pub(crate) fn gather(&mut self, changes: Vec<RowChange>) {
         self.is_marked = true;
         self.filling.gather(changes);
         if self.filling.bytes() >= BUFFER_BYTES_MAX {
@@ -72,7 +72,7 @@ impl UnflushedChanges {
         &'a self,
         keyspaces: &'static [KeyspaceId],
         within: KeyBounds<'_>,
-        order: Order,
+        order: ScanOrder,
     ) -> impl Iterator<Item = (&'a Bytes, Option<&'a Bytes>)> {
         newest(self.buffers(), keyspaces, within, order)
     }
@@ -80,9 +80,9 @@ impl UnflushedChanges {
     /// The changes of all keyspaces within an interval that is not empty.
     pub(crate) fn all_in<'a>(
         &'a self,
-        keys: &Interval,
+        keys: &KeyInterval,
     ) -> impl Iterator<Item = (&'a Bytes, Option<&'a Bytes>)> {
-        self.changes(KeyspaceSpan::Both.keyspaces(), keys.within(), Order::Up)
+        self.changes(KeyspaceSpan::Both.keyspaces(), keys.within(), ScanOrder::Up)
     }
 }
 
@@ -113,7 +113,7 @@ mod tests {
         };
         for step in 0..3_000_u64 {
             let value = (next(3) > 0).then(|| Bytes::from(step.to_string()));
-            let change = Applied { key: key(next(40)), value };
+            let change = RowChange { key: key(next(40)), value };
             expected.insert(change.key.clone(), change.value.clone());
             recent.gather(vec![change]);
             match next(20) {
@@ -132,12 +132,12 @@ mod tests {
             if from >= to {
                 continue;
             }
-            let order = if next(2) == 0 { Order::Up } else { Order::Down };
-            let keys = Interval { from: from.clone(), to: to.clone() };
+            let order = if next(2) == 0 { ScanOrder::Up } else { ScanOrder::Down };
+            let keys = KeyInterval { from: from.clone(), to: to.clone() };
             let within = expected.range(Bytes::from(from)..Bytes::from(to));
             let mut all: Vec<RowOrTombstone> =
                 within.map(|(key, row)| (key.clone(), row.clone())).collect();
-            if order == Order::Down {
+            if order == ScanOrder::Down {
                 all.reverse();
             }
             let found = recent.changes(KeyspaceSpan::Both.keyspaces(), keys.within(), order);

@@ -16,16 +16,16 @@ use std::time::{Duration, Instant};
 
 use engine::keyspace::{Keyspace as KeyspaceId, span_of};
 use engine::limits::SCAN_ROWS_MAX;
-use engine::{Change as Applied, EngineError, GroupId, Row};
-use entity::transaction::{Order, Range};
+use engine::{EngineError, EngineGroupId, EngineRow, RowChange};
+use entity::transaction::{Range, ScanOrder};
 use fjall::Snapshot;
 
 use crate::fault::guarded;
-use crate::gaps::{EmptyIntervals, Interval};
+use crate::gaps::{EmptyIntervals, KeyInterval};
 use crate::merge::{RowOrTombstone, merged};
 use crate::recent::copied;
 use crate::shared::{EngineGroup, FjallState, GroupReadView, IntactGroup};
-use crate::store::{Generation, GenerationRange, TableRowIter, TableStore};
+use crate::store::{GenerationRange, GenerationView, TableRowIter, TableStore};
 
 /// Fewest buffered removals in a row that are worth a gap: passing them costs as much as one more seek.
 const REMOVALS_MIN: usize = 16;
@@ -36,13 +36,13 @@ const STEP_MIN: Duration = Duration::from_micros(200);
 /// The in-memory part of a scan, taken under one lock.
 struct ScanPlan {
     keyspaces: &'static [KeyspaceId],
-    order: Order,
+    order: ScanOrder,
     /// The start of the range, as far as it was planned.
-    keys: Interval,
+    keys: KeyInterval,
     /// Whether that is less than the range.
     is_cut: bool,
     /// Its parts outside of gaps.
-    parts: Vec<Interval>,
+    parts: Vec<KeyInterval>,
     /// The buffered changes in them.
     newer: Vec<RowOrTombstone>,
     table_gaps: Arc<EmptyIntervals>,
@@ -50,14 +50,18 @@ struct ScanPlan {
 
 #[derive(Default)]
 struct RangeScanResult {
-    rows: Vec<Row>,
-    gaps: Vec<Interval>,
-    table_gaps: Vec<Interval>,
+    rows: Vec<EngineRow>,
+    gaps: Vec<KeyInterval>,
+    table_gaps: Vec<KeyInterval>,
 }
 
 impl FjallState {
     /// The rows of a range that is not empty.
-    pub(crate) fn scan(&self, group: GroupId, range: &Range) -> Result<Vec<Row>, EngineError> {
+    pub(crate) fn scan(
+        &self,
+        group: EngineGroupId,
+        range: &Range,
+    ) -> Result<Vec<EngineRow>, EngineError> {
         let limit = range.limit.min(SCAN_ROWS_MAX);
         // Bounds the scan of buffered removals beyond the last row of the result.
         let mut steps = 2 * limit + 4 * REMOVALS_MIN;
@@ -66,7 +70,8 @@ impl FjallState {
             let Some(GroupReadView { mark, newer: plan, older }) = seen else {
                 return Ok(Vec::new());
             };
-            let (of, is_cut) = (Generation { view: &older, number: mark.generation }, plan.is_cut);
+            let (of, is_cut) =
+                (GenerationView { view: &older, number: mark.generation }, plan.is_cut);
             let found = guarded(|| plan.read(&self.store, of, limit));
             let found = found.map_err(|error| self.damage(group, mark.generation, &error))?;
             let is_complete = found.rows.len() == limit || !is_cut;
@@ -79,7 +84,12 @@ impl FjallState {
     }
 
     /// Notes the gaps that were found in a view, and returns the rows.
-    fn note(&self, group: GroupId, view: &Arc<Snapshot>, found: RangeScanResult) -> Vec<Row> {
+    fn note(
+        &self,
+        group: EngineGroupId,
+        view: &Arc<Snapshot>,
+        found: RangeScanResult,
+    ) -> Vec<EngineRow> {
         if found.gaps.is_empty() && found.table_gaps.is_empty() {
             return found.rows;
         }
@@ -89,8 +99,9 @@ impl FjallState {
             && let Some(EngineGroup::Sound(sound)) = visible.groups.get_mut(&group)
         {
             for gap in found.gaps {
-                let has_row = |it: Interval| sound.recent.all_in(&it).any(|(_, row)| row.is_some());
-                if !sound.gaps.around(gap.clone(), Order::Up).any(has_row) {
+                let has_row =
+                    |it: KeyInterval| sound.recent.all_in(&it).any(|(_, row)| row.is_some());
+                if !sound.gaps.around(gap.clone(), ScanOrder::Up).any(has_row) {
                     sound.gaps.insert(gap);
                 }
             }
@@ -104,7 +115,7 @@ impl FjallState {
 
 impl IntactGroup {
     /// Splits the gaps that these changes write into. The remaining parts stay if they are worth it.
-    pub(crate) fn split_gaps(&mut self, changes: &[Applied]) {
+    pub(crate) fn split_gaps(&mut self, changes: &[RowChange]) {
         for change in changes.iter().filter(|it| it.value.is_some()) {
             for rest in self.gaps.split(&change.key).into_iter().flatten() {
                 if !rest.is_empty() && self.recent.all_in(&rest).nth(REMOVALS_MIN - 1).is_some() {
@@ -117,7 +128,7 @@ impl IntactGroup {
     /// Plans the start of a scan: until the buffered rows fill it, or for `steps` changes.
     fn plan(&self, range: &Range, steps: usize) -> ScanPlan {
         let (keyspaces, order) = (span_of(range).keyspaces(), range.order);
-        let keys = Interval { from: range.from.clone(), to: range.to.clone() };
+        let keys = KeyInterval { from: range.from.clone(), to: range.to.clone() };
         let (parts, newer, table_gaps) = (Vec::new(), Vec::new(), Arc::clone(&self.table_gaps));
         let mut plan = ScanPlan { keyspaces, order, keys, is_cut: false, parts, newer, table_gaps };
         let mut rows = 0;
@@ -125,8 +136,8 @@ impl IntactGroup {
             if plan.parts.len() == steps {
                 let last = plan.parts.last().expect("there are steps");
                 match order {
-                    Order::Up => plan.keys.to.clone_from(&last.to),
-                    Order::Down => plan.keys.from.clone_from(&last.from),
+                    ScanOrder::Up => plan.keys.to.clone_from(&last.to),
+                    ScanOrder::Down => plan.keys.from.clone_from(&last.from),
                 }
                 return ScanPlan { is_cut: true, ..plan };
             }
@@ -148,11 +159,11 @@ impl ScanPlan {
     fn read(
         self,
         store: &TableStore,
-        of: Generation<'_>,
+        of: GenerationView<'_>,
         limit: usize,
     ) -> fjall::Result<RangeScanResult> {
         let Self { keyspaces, order, keys, parts, newer, table_gaps, .. } = self;
-        let read = |it: &Interval| {
+        let read = |it: &KeyInterval| {
             store.stored(of, GenerationRange { keyspaces, within: it.within(), order })
         };
         let slow = RefCell::new(Vec::new());
@@ -192,9 +203,9 @@ impl ScanPlan {
 /// The rows of an interval. Adds the interval between two rows to `slow` if stepping over it takes long.
 fn timed(
     mut rows: TableRowIter,
-    keys: Interval,
-    order: Order,
-    slow: &RefCell<Vec<Interval>>,
+    keys: KeyInterval,
+    order: ScanOrder,
+    slow: &RefCell<Vec<KeyInterval>>,
 ) -> impl Iterator<Item = fjall::Result<RowOrTombstone>> {
     let mut passed = None::<Vec<u8>>;
     let step = move || {
@@ -214,7 +225,11 @@ fn timed(
     from_fn(step)
 }
 
-fn note_slow(began: Instant, passed: impl FnOnce() -> Interval, slow: &RefCell<Vec<Interval>>) {
+fn note_slow(
+    began: Instant,
+    passed: impl FnOnce() -> KeyInterval,
+    slow: &RefCell<Vec<KeyInterval>>,
+) {
     if now() - began >= STEP_MIN {
         slow.borrow_mut().extend(Some(passed()).filter(|it| !it.is_empty()));
     }
@@ -234,7 +249,7 @@ mod tests {
     use engine::Engine as _;
 
     use super::*;
-    use crate::{FjallEngine, Options};
+    use crate::{FjallEngine, FjallOptions};
 
     /// An engine whose compactor is stopped, so that tombstones stay, and its expected rows.
     struct ScanFixture {
@@ -247,14 +262,14 @@ mod tests {
         [&[0, 1, 0, 7, 1, 9, 1][..], &number.to_be_bytes()].concat()
     }
 
-    fn range(from: u32, to: u32, order: Order, limit: usize) -> Range {
+    fn range(from: u32, to: u32, order: ScanOrder, limit: usize) -> Range {
         Range { from: key(from), to: key(to), order, limit }
     }
 
     impl ScanFixture {
         fn with(name: &str, test: impl FnOnce(&mut Self)) {
             let folder = std::env::temp_dir().join(format!("engine-{name}-{}", std::process::id()));
-            let options = Options { free_bytes_min: 0, ..Options::default() };
+            let options = FjallOptions { free_bytes_min: 0, ..FjallOptions::default() };
             let mut engine = FjallEngine::open(&folder, options).unwrap();
             engine.stop();
             test(&mut Self { engine, rows: BTreeMap::new(), applied: 0 });
@@ -262,25 +277,26 @@ mod tests {
         }
 
         fn set(&mut self, numbers: std::ops::Range<u32>, value: Option<&'static [u8]>) {
-            let change = |it| Applied { key: key(it).into(), value: value.map(Bytes::from_static) };
+            let change =
+                |it| RowChange { key: key(it).into(), value: value.map(Bytes::from_static) };
             let changes: Vec<_> = numbers.map(change).collect();
-            for Applied { key, value } in changes.clone() {
+            for RowChange { key, value } in changes.clone() {
                 match value {
                     Some(value) => self.rows.insert(key, value),
                     None => self.rows.remove(&key),
                 };
             }
             self.applied += 1;
-            let batch = engine::Applied { changes, applied: self.applied, detail: Bytes::new() };
+            let batch = engine::ApplyBatch { changes, applied: self.applied, detail: Bytes::new() };
             self.engine.apply(vec![(1, batch)]).unwrap();
         }
 
         fn scan(&self, range: &Range) {
             let keys = Bytes::from(range.from.clone())..Bytes::from(range.to.clone());
             let rows = self.rows.range(keys).map(|(key, row)| (key.clone(), row.clone()));
-            let expected: Vec<Row> = match range.order {
-                Order::Up => rows.take(range.limit).collect(),
-                Order::Down => rows.rev().take(range.limit).collect(),
+            let expected: Vec<EngineRow> = match range.order {
+                ScanOrder::Up => rows.take(range.limit).collect(),
+                ScanOrder::Down => rows.rev().take(range.limit).collect(),
             };
             assert_eq!(self.engine.scan(1, range).unwrap(), expected, "{range:?}");
         }
@@ -293,7 +309,7 @@ mod tests {
     #[test]
     fn a_queue_does_not_read_what_it_has_removed() {
         ScanFixture::with("queue", |model| {
-            let front = range(0, u32::MAX, Order::Up, 1);
+            let front = range(0, u32::MAX, ScanOrder::Up, 1);
             model.set(0..10, Some(b"job"));
             for number in 0..2_000 {
                 model.set(number + 10..number + 11, Some(b"job"));
@@ -311,10 +327,10 @@ mod tests {
                 (0..30).for_each(|it| model.set(it * 1_000..(it + 1) * 1_000, value));
                 model.engine.flush().unwrap();
             }
-            let all = range(0, 30_000, Order::Down, 5);
+            let all = range(0, 30_000, ScanOrder::Down, 5);
             model.scan(&all);
             let ScanPlan { keys, table_gaps, .. } = model.plan(&all);
-            assert_eq!(table_gaps.around(keys, Order::Up).count(), 0);
+            assert_eq!(table_gaps.around(keys, ScanOrder::Up).count(), 0);
             model.set(7..8, Some(b"new"));
             model.scan(&all);
             model.engine.flush().unwrap();
@@ -325,11 +341,11 @@ mod tests {
     #[test]
     fn a_row_that_is_put_during_a_scan_is_in_no_gap() {
         ScanFixture::with("race", |model| {
-            let (all, shared) = (range(0, 100, Order::Up, 5), Arc::clone(&model.engine.shared));
+            let (all, shared) = (range(0, 100, ScanOrder::Up, 5), Arc::clone(&model.engine.shared));
             for is_flushed in [false, true] {
                 model.set(0..50, None);
                 let seen = shared.view(1, |it| it.plan(&all, usize::MAX)).unwrap().unwrap();
-                let of = Generation { view: &seen.older, number: seen.mark.generation };
+                let of = GenerationView { view: &seen.older, number: seen.mark.generation };
                 let found = seen.newer.read(&shared.store, of, 5).unwrap();
                 assert_eq!(found.gaps.len(), 1);
                 model.set(7..8, Some(b"new"));
@@ -337,7 +353,7 @@ mod tests {
                     model.engine.flush().unwrap();
                 }
                 shared.note(1, &seen.older, found);
-                assert_eq!(model.engine.scan(1, &range(7, 8, Order::Up, 1)).unwrap().len(), 1);
+                assert_eq!(model.engine.scan(1, &range(7, 8, ScanOrder::Up, 1)).unwrap().len(), 1);
             }
         });
     }
@@ -357,7 +373,7 @@ mod tests {
                     1 => model.set(from..from + below(40), Some(b"many")),
                     2 => model.set(from..from + 1, Some(b"one")),
                     _ => {
-                        let order = if below(2) == 0 { Order::Up } else { Order::Down };
+                        let order = if below(2) == 0 { ScanOrder::Up } else { ScanOrder::Down };
                         let limit = [0, 1, 5, 300][below(4) as usize];
                         model.scan(&range(from, from + 1 + below(600), order, limit));
                     }

@@ -9,20 +9,23 @@ use std::sync::{Arc, MutexGuard, OnceLock, PoisonError, RwLockReadGuard, RwLockW
 use std::thread::{Thread, sleep};
 
 use engine::keyspace::{PREFIXES, passing, split_prefix};
-use engine::{Applied, EngineError, GroupId, Mark, Pressure, State, check};
+use engine::{
+    AppliedMark, ApplyBatch, EngineBackPressure, EngineError, EngineGroupId, EngineGroupState,
+    check,
+};
 use fjall::{Keyspace, Snapshot, UserKey};
 
 use crate::fault::{guarded, unreadable_rows};
 use crate::gaps::EmptyIntervals;
 use crate::options::{
-    Options, RUNS_MAX, RUNS_RISING, SPACE_CHECKED_BYTES, WAITING_HURRIED, WAITING_MAX,
+    FjallOptions, RUNS_MAX, RUNS_RISING, SPACE_CHECKED_BYTES, WAITING_HURRIED, WAITING_MAX,
     WAITING_RISING,
 };
 use crate::recent::UnflushedChanges;
 use crate::store::{PAUSE, TableStore};
 
 #[expect(clippy::disallowed_types, reason = "an engine is shared by threads")]
-pub(crate) type Lock<T> = std::sync::Mutex<T>;
+pub(crate) type FjallMutex<T> = std::sync::Mutex<T>;
 
 #[expect(clippy::disallowed_types, reason = "an engine is shared by threads")]
 pub(crate) type ReadLock<T> = std::sync::RwLock<T>;
@@ -30,11 +33,11 @@ pub(crate) type ReadLock<T> = std::sync::RwLock<T>;
 pub(crate) struct FjallState {
     pub(crate) store: TableStore,
     pub(crate) folder: PathBuf,
-    pub(crate) options: Options,
+    pub(crate) options: FjallOptions,
     pub(crate) visible: ReadLock<ReadView>,
-    pub(crate) space: Lock<DiskFullness>,
+    pub(crate) space: FjallMutex<DiskFullness>,
     /// Held while tables are written. Guards the set of short-lived rows in them.
-    pub(crate) tables: Lock<ShortLivedRows>,
+    pub(crate) tables: FjallMutex<ShortLivedRows>,
     pub(crate) next_generation: AtomicU32,
     /// The fatal error that has stopped the engine.
     pub(crate) failure: OnceLock<String>,
@@ -123,7 +126,12 @@ impl FjallState {
     }
 
     /// Remembers that rows could not be read.
-    pub(crate) fn damage(&self, group: GroupId, from: u32, error: &fjall::Error) -> EngineError {
+    pub(crate) fn damage(
+        &self,
+        group: EngineGroupId,
+        from: u32,
+        error: &fjall::Error,
+    ) -> EngineError {
         let error = unreadable_rows(group, error);
         if let EngineError::Damaged { what, .. } = &error
             && let Some(live) = self.visible_mut().groups.get_mut(&group)
@@ -151,7 +159,7 @@ impl FjallState {
     /// A view of a group, and what `gather` finds in memory; none if the group is not there.
     pub(crate) fn view<T>(
         &self,
-        group: GroupId,
+        group: EngineGroupId,
         gather: impl FnOnce(&IntactGroup) -> T,
     ) -> Result<Option<GroupReadView<T>>, EngineError> {
         self.check()?;
@@ -166,15 +174,15 @@ impl FjallState {
         8 * bytes / self.options.gathered_bytes()
     }
 
-    pub(crate) fn pressure(&self) -> Pressure {
+    pub(crate) fn pressure(&self) -> EngineBackPressure {
         let waiting = self.eighths(self.visible().bytes());
         let runs = self.store.runs();
         if waiting >= WAITING_MAX || runs >= RUNS_MAX {
-            Pressure::Full
+            EngineBackPressure::Full
         } else if waiting >= WAITING_RISING || runs >= RUNS_RISING {
-            Pressure::Rising
+            EngineBackPressure::Rising
         } else {
-            Pressure::None
+            EngineBackPressure::None
         }
     }
 
@@ -222,7 +230,7 @@ impl FjallState {
 
 /// Every group, and a view of the tables.
 pub(crate) struct ReadView {
-    pub(crate) groups: BTreeMap<GroupId, EngineGroup>,
+    pub(crate) groups: BTreeMap<EngineGroupId, EngineGroup>,
     pub(crate) view: Arc<Snapshot>,
 }
 
@@ -240,7 +248,7 @@ pub(crate) enum EngineGroup {
 /// A group whose rows can be trusted.
 #[derive(Debug)]
 pub(crate) struct IntactGroup {
-    pub(crate) mark: Mark,
+    pub(crate) mark: AppliedMark,
     /// The highest index that is known to be durable.
     pub(crate) durable: u64,
     /// Changes newer than the view.
@@ -255,7 +263,7 @@ pub(crate) struct IntactGroup {
 
 /// A reader's view of a group.
 pub(crate) struct GroupReadView<T> {
-    pub(crate) mark: Mark,
+    pub(crate) mark: AppliedMark,
     /// The result from the in-memory changes.
     pub(crate) newer: T,
     /// The flushed rows.
@@ -273,7 +281,7 @@ impl ReadView {
     }
 
     /// A group that can be trusted; none if it is not there.
-    pub(crate) fn sound(&self, group: GroupId) -> Result<Option<&IntactGroup>, EngineError> {
+    pub(crate) fn sound(&self, group: EngineGroupId) -> Result<Option<&IntactGroup>, EngineError> {
         match self.groups.get(&group) {
             None => Ok(None),
             Some(EngineGroup::Sound(sound)) => Ok(Some(sound)),
@@ -285,15 +293,15 @@ impl ReadView {
 }
 
 impl EngineGroup {
-    pub(crate) fn sound(mark: Mark, durable: u64) -> Self {
+    pub(crate) fn sound(mark: AppliedMark, durable: u64) -> Self {
         let (recent, gaps, table_gaps, absent) = Default::default();
         Self::Sound(IntactGroup { mark, durable, recent, gaps, table_gaps, absent })
     }
 
-    pub(crate) fn state(&self) -> State {
+    pub(crate) fn state(&self) -> EngineGroupState {
         match self {
-            Self::Sound(sound) => State::Sound(sound.mark.clone()),
-            Self::Damaged { what, .. } => State::Damaged(what.clone()),
+            Self::Sound(sound) => EngineGroupState::Sound(sound.mark.clone()),
+            Self::Damaged { what, .. } => EngineGroupState::Damaged(what.clone()),
         }
     }
 
@@ -369,7 +377,10 @@ fn shards(state: &Keyspace, generation: u32) -> fjall::Result<Vec<Vec<u8>>> {
 
 impl FjallState {
     /// Applies changes atomically. Returns the unflushed bytes.
-    pub(crate) fn gather(&self, batch: Vec<(GroupId, Applied)>) -> Result<u64, EngineError> {
+    pub(crate) fn gather(
+        &self,
+        batch: Vec<(EngineGroupId, ApplyBatch)>,
+    ) -> Result<u64, EngineError> {
         let visible = self.visible();
         for (group, applied) in &batch {
             let mark = visible.sound(*group)?.map(|sound| &sound.mark);
@@ -381,9 +392,9 @@ impl FjallState {
         for (group, _) in &batch {
             visible.sound(*group)?;
         }
-        for (group, Applied { changes, applied, detail }) in batch {
+        for (group, ApplyBatch { changes, applied, detail }) in batch {
             let sound = self.sound_or_new(&mut visible, group);
-            sound.mark = Mark { applied, detail, ..sound.mark };
+            sound.mark = AppliedMark { applied, detail, ..sound.mark };
             sound.split_gaps(&changes);
             sound.recent.gather(changes);
         }
@@ -391,9 +402,16 @@ impl FjallState {
     }
 
     /// The state of a group that is known not to be damaged.
-    fn sound_or_new<'a>(&self, visible: &'a mut ReadView, group: GroupId) -> &'a mut IntactGroup {
+    fn sound_or_new<'a>(
+        &self,
+        visible: &'a mut ReadView,
+        group: EngineGroupId,
+    ) -> &'a mut IntactGroup {
         let new = || {
-            EngineGroup::sound(Mark { generation: self.begin_generation(), ..Mark::default() }, 0)
+            EngineGroup::sound(
+                AppliedMark { generation: self.begin_generation(), ..AppliedMark::default() },
+                0,
+            )
         };
         match visible.groups.entry(group).or_insert_with(new) {
             EngineGroup::Sound(sound) => sound,

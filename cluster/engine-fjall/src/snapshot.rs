@@ -8,21 +8,25 @@ use std::sync::Arc;
 use bytes::Bytes;
 use engine::keyspace::{Keyspace as KeyspaceId, KeyspaceSpan, keyspace_of};
 use engine::limits::CHUNK_BYTES_MAX;
-use engine::{EngineError, GroupId, Install, Mark, Row, Snapshot, check};
-use entity::transaction::Order;
+use engine::{
+    AppliedMark, EngineError, EngineGroupId, EngineRow, EngineSnapshot, SnapshotInstall, check,
+};
+use entity::transaction::ScanOrder;
 
 use crate::buffer::{Memtable, newest};
 use crate::fault::guarded;
 use crate::options::INSTALL_BATCH_BYTES;
 use crate::recent::copied;
 use crate::shared::{EngineGroup, EngineJob, FjallState};
-use crate::store::{Generation, GenerationRange, StoredMark, key_of, mark_of_group, mark_of_rows};
+use crate::store::{
+    GenerationRange, GenerationView, StoredMark, key_of, mark_of_group, mark_of_rows,
+};
 
 /// A point-in-time view of a group's rows.
 struct FjallSnapshot {
     shared: Arc<FjallState>,
-    group: GroupId,
-    mark: Mark,
+    group: EngineGroupId,
+    mark: AppliedMark,
     /// The unflushed buffers, the newest first.
     newer: Vec<Arc<Memtable>>,
     older: Arc<fjall::Snapshot>,
@@ -33,26 +37,26 @@ struct FjallSnapshot {
 /// Takes a snapshot of a group, which need not exist.
 pub(crate) fn snapshot(
     shared: &Arc<FjallState>,
-    group: GroupId,
-) -> Result<Box<dyn Snapshot>, EngineError> {
+    group: EngineGroupId,
+) -> Result<Box<dyn EngineSnapshot>, EngineError> {
     shared.check()?;
     let mut visible = shared.visible_mut();
     visible.sound(group)?;
     let older = Arc::clone(&visible.view);
     let Some(EngineGroup::Sound(sound)) = visible.groups.get_mut(&group) else {
-        return Ok(Box::new(EmptySnapshot(Mark::default())));
+        return Ok(Box::new(EmptySnapshot(AppliedMark::default())));
     };
     let (mark, newer) = (sound.mark.clone(), sound.recent.seal().to_vec());
     let (shared, last) = (Arc::clone(shared), Bytes::new());
     Ok(Box::new(FjallSnapshot { shared, group, mark, newer, older, last }))
 }
 
-impl Snapshot for FjallSnapshot {
-    fn mark(&self) -> &Mark {
+impl EngineSnapshot for FjallSnapshot {
+    fn mark(&self) -> &AppliedMark {
         &self.mark
     }
 
-    fn next_chunk(&mut self, bytes_max: usize) -> Result<Option<Vec<Row>>, EngineError> {
+    fn next_chunk(&mut self, bytes_max: usize) -> Result<Option<Vec<EngineRow>>, EngineError> {
         let bytes_max = bytes_max.min(CHUNK_BYTES_MAX);
         let chunk = guarded(|| self.chunk(bytes_max));
         let chunk =
@@ -65,13 +69,13 @@ impl Snapshot for FjallSnapshot {
 }
 
 impl FjallSnapshot {
-    fn chunk(&self, bytes_max: usize) -> fjall::Result<Vec<Row>> {
+    fn chunk(&self, bytes_max: usize) -> fjall::Result<Vec<EngineRow>> {
         let (keyspaces, within) =
             (KeyspaceSpan::Both.keyspaces(), (Excluded(&self.last[..]), Unbounded));
-        let newer = newest(self.newer.iter().map(|it| &**it), keyspaces, within, Order::Up);
+        let newer = newest(self.newer.iter().map(|it| &**it), keyspaces, within, ScanOrder::Up);
         let newer = newer.map(|(key, row)| (copied(key), row.map(copied)));
-        let older = Generation { view: &self.older, number: self.mark.generation };
-        let part = GenerationRange { keyspaces, within, order: Order::Up };
+        let older = GenerationView { view: &self.older, number: self.mark.generation };
+        let part = GenerationRange { keyspaces, within, order: ScanOrder::Up };
         let mut bytes = 0;
         let mut chunk = Vec::new();
         for row in self.shared.store.rows(older, part, newer) {
@@ -87,14 +91,14 @@ impl FjallSnapshot {
 }
 
 /// The snapshot of a group that does not exist.
-struct EmptySnapshot(Mark);
+struct EmptySnapshot(AppliedMark);
 
-impl Snapshot for EmptySnapshot {
-    fn mark(&self) -> &Mark {
+impl EngineSnapshot for EmptySnapshot {
+    fn mark(&self) -> &AppliedMark {
         &self.0
     }
 
-    fn next_chunk(&mut self, _: usize) -> Result<Option<Vec<Row>>, EngineError> {
+    fn next_chunk(&mut self, _: usize) -> Result<Option<Vec<EngineRow>>, EngineError> {
         Ok(None)
     }
 }
@@ -107,7 +111,7 @@ impl Snapshot for EmptySnapshot {
 /// A new generation that is being installed.
 pub(crate) struct FjallInstall {
     shared: Arc<FjallState>,
-    group: GroupId,
+    group: EngineGroupId,
     generation: u32,
     /// Rows that are not written yet.
     pending: BTreeMap<Bytes, Bytes>,
@@ -116,7 +120,7 @@ pub(crate) struct FjallInstall {
 }
 
 impl FjallInstall {
-    pub(crate) fn new(shared: &Arc<FjallState>, group: GroupId) -> Self {
+    pub(crate) fn new(shared: &Arc<FjallState>, group: EngineGroupId) -> Self {
         Self {
             shared: Arc::clone(shared),
             group,
@@ -144,8 +148,8 @@ impl FjallInstall {
     }
 }
 
-impl Install for FjallInstall {
-    fn put(&mut self, rows: Vec<Row>) -> Result<(), EngineError> {
+impl SnapshotInstall for FjallInstall {
+    fn put(&mut self, rows: Vec<EngineRow>) -> Result<(), EngineError> {
         check::rows(&rows);
         let bytes = rows.iter().map(|(key, row)| key.len() + row.len()).sum::<usize>();
         self.shared.take_room(bytes as u64, false)?;
@@ -161,7 +165,7 @@ impl Install for FjallInstall {
 
     fn finish(mut self: Box<Self>, applied: u64, detail: Bytes) -> Result<(), EngineError> {
         check::detail(&detail);
-        let mark = Mark { generation: self.generation, applied, detail };
+        let mark = AppliedMark { generation: self.generation, applied, detail };
         let stored = StoredMark { group: self.group, mark, durable: applied };
         self.write(Some(&stored))?;
         let shared = Arc::clone(&self.shared);

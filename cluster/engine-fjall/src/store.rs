@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::keyspace::Keyspace as KeyspaceId;
-use engine::{EngineError, GroupId, Mark, Row};
-use entity::transaction::Order;
+use engine::{AppliedMark, EngineError, EngineGroupId, EngineRow};
+use entity::transaction::ScanOrder;
 use fjall::compaction::filter::{
     CompactionFilter, CompactionFilterResult, Context, Factory, ItemAccessor, Verdict,
 };
@@ -45,7 +45,7 @@ pub(crate) struct TableStore {
 
 /// The rows of one generation of a group, as a view shows them.
 #[derive(Clone, Copy)]
-pub(crate) struct Generation<'a> {
+pub(crate) struct GenerationView<'a> {
     pub(crate) view: &'a Snapshot,
     pub(crate) number: u32,
 }
@@ -55,7 +55,7 @@ pub(crate) struct Generation<'a> {
 pub(crate) struct GenerationRange<'a> {
     pub(crate) keyspaces: &'static [KeyspaceId],
     pub(crate) within: KeyBounds<'a>,
-    pub(crate) order: Order,
+    pub(crate) order: ScanOrder,
 }
 
 /// Iterator over rows of tables.
@@ -70,7 +70,7 @@ pub(crate) fn mark_of_rows(stored: &StoredMark) -> TableWrite {
 }
 
 /// A group's mark in the keyspace of groups, or its removal.
-pub(crate) fn mark_of_group(group: GroupId, stored: Option<&StoredMark>) -> TableWrite {
+pub(crate) fn mark_of_group(group: EngineGroupId, stored: Option<&StoredMark>) -> TableWrite {
     (group.to_be_bytes().into(), stored.map(|it| it.encode().into()))
 }
 
@@ -99,21 +99,21 @@ impl TableStore {
     /// The rows of a range of a generation, overlaid with `newer`.
     pub(crate) fn rows(
         &self,
-        of: Generation<'_>,
+        of: GenerationView<'_>,
         part: GenerationRange<'_>,
         newer: impl Iterator<Item = RowOrTombstone>,
-    ) -> impl Iterator<Item = fjall::Result<Row>> {
+    ) -> impl Iterator<Item = fjall::Result<EngineRow>> {
         merged(part.order, newer.map(Ok), self.stored(of, part)).filter_map(present)
     }
 
     /// The rows of a part of a generation that are in tables.
-    pub(crate) fn stored(&self, of: Generation<'_>, part: GenerationRange<'_>) -> TableRowIter {
+    pub(crate) fn stored(&self, of: GenerationView<'_>, part: GenerationRange<'_>) -> TableRowIter {
         let GenerationRange { keyspaces, within, order } = part;
         let stored = |keyspace: &KeyspaceId| -> TableRowIter {
             let rows = of.view.range(self.keyspace(*keyspace), between(of.number, within));
             match order {
-                Order::Up => Box::new(rows.map(row)),
-                Order::Down => Box::new(rows.rev().map(row)),
+                ScanOrder::Up => Box::new(rows.map(row)),
+                ScanOrder::Down => Box::new(rows.rev().map(row)),
             }
         };
         let stored = keyspaces.iter().map(stored);
@@ -128,10 +128,12 @@ impl TableStore {
     }
 
     /// The marks of all groups, by their keys.
-    pub(crate) fn groups(&self) -> impl Iterator<Item = fjall::Result<(GroupId, Bytes)>> {
+    pub(crate) fn groups(&self) -> impl Iterator<Item = fjall::Result<(EngineGroupId, Bytes)>> {
         self.meta.iter().map(|guard| {
             let (key, mark) = guard.into_inner()?;
-            let group = key.first_chunk().map_or(GroupId::MAX, |key| GroupId::from_be_bytes(*key));
+            let group = key
+                .first_chunk()
+                .map_or(EngineGroupId::MAX, |key| EngineGroupId::from_be_bytes(*key));
             Ok((group, Bytes::copy_from_slice(&mark)))
         })
     }
@@ -298,8 +300,8 @@ const CHECKSUM_BYTES: usize = 4;
 /// A mark as it is stored.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct StoredMark {
-    pub(crate) group: GroupId,
-    pub(crate) mark: Mark,
+    pub(crate) group: EngineGroupId,
+    pub(crate) mark: AppliedMark,
     /// Up to which index the group was durable, in all keyspaces, when this was written. A folder
     /// that comes back older was damaged.
     pub(crate) durable: u64,
@@ -307,7 +309,7 @@ pub(crate) struct StoredMark {
 
 impl StoredMark {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let Mark { generation, applied, detail } = &self.mark;
+        let AppliedMark { generation, applied, detail } = &self.mark;
         let mut bytes = Vec::with_capacity(HEAD_BYTES + detail.len() + CHECKSUM_BYTES);
         bytes.push(VERSION);
         bytes.extend_from_slice(&self.group.to_be_bytes());
@@ -332,8 +334,8 @@ impl StoredMark {
         let (applied, head) = head.split_first_chunk()?;
         let (durable, _) = head.split_first_chunk()?;
         (*version == VERSION).then(|| Self {
-            group: GroupId::from_be_bytes(*group),
-            mark: Mark {
+            group: EngineGroupId::from_be_bytes(*group),
+            mark: AppliedMark {
                 generation: u32::from_be_bytes(*generation),
                 applied: u64::from_be_bytes(*applied),
                 detail: Bytes::copy_from_slice(detail),
@@ -348,14 +350,15 @@ mod tests {
     use super::*;
 
     fn stored() -> StoredMark {
-        let mark = Mark { generation: 7, applied: 1 << 40, detail: Bytes::from_static(b"detail") };
+        let mark =
+            AppliedMark { generation: 7, applied: 1 << 40, detail: Bytes::from_static(b"detail") };
         StoredMark { group: 9, mark, durable: 3 }
     }
 
     #[test]
     fn a_mark_comes_back() {
         assert_eq!(StoredMark::decode(&stored().encode()), Some(stored()));
-        let bare = StoredMark { mark: Mark::default(), ..stored() };
+        let bare = StoredMark { mark: AppliedMark::default(), ..stored() };
         assert_eq!(StoredMark::decode(&bare.encode()), Some(bare));
     }
 

@@ -4,18 +4,19 @@ mod folder;
 
 use engine::Engine;
 use engine::conformance::{self, EngineFixture};
-use engine_fjall::{FjallEngine, Options};
+use engine_fjall::{FjallEngine, FjallOptions};
 use folder::Folder;
 
 struct Fjall {
     engine: Option<FjallEngine>,
     folder: Folder,
-    options: Options,
+    options: FjallOptions,
 }
 
 impl Fjall {
     fn new() -> Self {
-        let options = Options { memory_bytes: 1 << 20, free_bytes_min: 0, files_max: 100, turn: 0 };
+        let options =
+            FjallOptions { memory_bytes: 1 << 20, free_bytes_min: 0, files_max: 100, turn: 0 };
         let folder = Folder::new();
         let engine = FjallEngine::open(&folder.path, options).expect("an empty folder opens");
         Self { engine: Some(engine), folder, options }

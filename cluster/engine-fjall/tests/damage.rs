@@ -9,15 +9,18 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use engine::{Applied, Change, Engine, EngineError, GroupId, Row, Snapshot, State};
-use engine_fjall::{FjallEngine, Options};
-use entity::transaction::{Order, Range};
+use engine::{
+    ApplyBatch, Engine, EngineError, EngineGroupId, EngineGroupState, EngineRow, EngineSnapshot,
+    RowChange,
+};
+use engine_fjall::{FjallEngine, FjallOptions};
+use entity::transaction::{Range, ScanOrder};
 use folder::Folder;
 
-const OPTIONS: Options =
-    Options { memory_bytes: 1 << 20, free_bytes_min: 0, files_max: 100, turn: 0 };
+const OPTIONS: FjallOptions =
+    FjallOptions { memory_bytes: 1 << 20, free_bytes_min: 0, files_max: 100, turn: 0 };
 
-const GROUPS: [GroupId; 2] = [1, 2];
+const GROUPS: [EngineGroupId; 2] = [1, 2];
 
 /// Entries of the log of each group, of which the last [`UNFLUSHED`] are not flushed.
 const LAST: u64 = 420;
@@ -25,23 +28,23 @@ const LAST: u64 = 420;
 const UNFLUSHED: u64 = 30;
 
 /// The changes of entry `index` of a group's log.
-fn entry(group: GroupId, index: u64) -> Applied {
+fn entry(group: EngineGroupId, index: u64) -> ApplyBatch {
     let row = |part: u8, number: u64| -> Bytes {
         [&[0, 1, 0, 3, 1, 1, part, 1][..], &number.to_be_bytes()].concat().into()
     };
     let value = Bytes::from(format!("{group} {index} ").repeat(60));
     let mut changes = vec![
-        Change { key: row(1, index * 7 % 101), value: Some(value.clone()) },
-        Change { key: row(1, index * 11 % 101), value: None },
-        Change { key: row(3, index), value: Some(value.clone()) },
-        Change { key: row(0, 0), value: Some(value) },
+        RowChange { key: row(1, index * 7 % 101), value: Some(value.clone()) },
+        RowChange { key: row(1, index * 11 % 101), value: None },
+        RowChange { key: row(3, index), value: Some(value.clone()) },
+        RowChange { key: row(0, 0), value: Some(value) },
     ];
-    changes.extend(index.checked_sub(100).map(|old| Change { key: row(3, old), value: None }));
-    Applied { changes, applied: index, detail: Bytes::from(format!("{group}:{index}")) }
+    changes.extend(index.checked_sub(100).map(|old| RowChange { key: row(3, old), value: None }));
+    ApplyBatch { changes, applied: index, detail: Bytes::from(format!("{group}:{index}")) }
 }
 
 /// The rows of a group after all entries.
-fn expected(group: GroupId) -> Vec<Row> {
+fn expected(group: EngineGroupId) -> Vec<EngineRow> {
     let mut rows = BTreeMap::new();
     for change in (1..=LAST).flat_map(|index| entry(group, index).changes) {
         match change.value {
@@ -108,8 +111,8 @@ fn try_once(path: &Path) -> DamageOutcome {
             let engine = FjallEngine::open(path, OPTIONS)?;
             for group in GROUPS {
                 match engine.state(group).expect("a group that was flushed is there") {
-                    State::Damaged(_) => is_damaged = true,
-                    State::Sound(mark) => {
+                    EngineGroupState::Damaged(_) => is_damaged = true,
+                    EngineGroupState::Sound(mark) => {
                         assert!((LAST - UNFLUSHED..=LAST).contains(&mark.applied), "{mark:?}");
                         assert_eq!(mark.detail, format!("{group}:{}", mark.applied));
                         let checked = check_group(&engine, group, mark.applied);
@@ -130,7 +133,11 @@ fn try_once(path: &Path) -> DamageOutcome {
     }
 }
 
-fn check_group(engine: &FjallEngine, group: GroupId, applied: u64) -> Result<(), EngineError> {
+fn check_group(
+    engine: &FjallEngine,
+    group: EngineGroupId,
+    applied: u64,
+) -> Result<(), EngineError> {
     for index in applied + 1..=LAST {
         engine.apply(vec![(group, entry(group, index))])?;
     }
@@ -138,7 +145,7 @@ fn check_group(engine: &FjallEngine, group: GroupId, applied: u64) -> Result<(),
     let mut snapshot = engine.snapshot(group)?;
     assert_eq!(snapshot.mark().applied, LAST);
     assert_eq!(all_of(&mut *snapshot)?, expected, "a snapshot");
-    for order in [Order::Up, Order::Down] {
+    for order in [ScanOrder::Up, ScanOrder::Down] {
         let range = Range { from: vec![], to: vec![255], order, limit: 10_000 };
         let mut rows = engine.scan(group, &range)?;
         rows.sort();
@@ -147,14 +154,14 @@ fn check_group(engine: &FjallEngine, group: GroupId, applied: u64) -> Result<(),
     for (key, row) in &expected {
         assert_eq!(engine.get(group, key)?.as_ref(), Some(row), "a get");
     }
-    for Change { key, .. } in (1..=LAST).flat_map(|index| entry(group, index).changes) {
+    for RowChange { key, .. } in (1..=LAST).flat_map(|index| entry(group, index).changes) {
         let is_there = expected.binary_search_by(|(other, _)| other.cmp(&key)).is_ok();
         assert_eq!(engine.get(group, &key)?.is_some(), is_there, "a get of what was removed");
     }
     engine.flush().map(|_| ())
 }
 
-fn all_of(snapshot: &mut dyn Snapshot) -> Result<Vec<Row>, EngineError> {
+fn all_of(snapshot: &mut dyn EngineSnapshot) -> Result<Vec<EngineRow>, EngineError> {
     let mut rows = Vec::new();
     while let Some(chunk) = snapshot.next_chunk(10_000)? {
         rows.extend(chunk);

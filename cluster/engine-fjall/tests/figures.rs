@@ -15,9 +15,9 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use engine::{Applied, Change, Engine, State};
-use engine_fjall::{FjallEngine, Options};
-use entity::transaction::{Order, Range};
+use engine::{ApplyBatch, Engine, EngineGroupState, RowChange};
+use engine_fjall::{FjallEngine, FjallOptions};
+use entity::transaction::{Range, ScanOrder};
 use folder::Folder;
 
 const ROW_BYTES: usize = 100;
@@ -62,26 +62,26 @@ fn key(number: u64) -> Bytes {
 }
 
 /// Keys and values are parts of one record, as those are that a node applies.
-fn batch(index: u64, keys: u64) -> Applied {
+fn batch(index: u64, keys: u64) -> ApplyBatch {
     let row = |number: u64| {
         let key = key(mixed(index * ROWS_PER_BATCH + number) % keys);
         (key, mixed(index).to_be_bytes().repeat(ROW_BYTES / 8))
     };
     let rows: Vec<_> = (0..ROWS_PER_BATCH).map(row).collect();
     let mut record: Bytes = rows.iter().flat_map(|(key, row)| [key, &row[..]].concat()).collect();
-    let change = |(key, row): &(Bytes, Vec<u8>)| Change {
+    let change = |(key, row): &(Bytes, Vec<u8>)| RowChange {
         key: record.split_to(key.len()),
         value: Some(record.split_to(row.len())),
     };
     let changes = rows.iter().map(change).collect();
-    Applied { changes, applied: index, detail: Bytes::from_static(&[7; 100]) }
+    ApplyBatch { changes, applied: index, detail: Bytes::from_static(&[7; 100]) }
 }
 
 #[test]
 #[ignore = "it takes a minute and prints figures"]
 fn figures_of_batches() {
     let folder = Folder::new();
-    let engine = FjallEngine::open(&folder.path, Options::default()).unwrap();
+    let engine = FjallEngine::open(&folder.path, FjallOptions::default()).unwrap();
     let (count, keys) = (300_000, 1_000_000);
     let (began, before) = (now(), cpu());
     let mut slowest = Vec::new();
@@ -109,7 +109,7 @@ fn figures_of_batches() {
         found += u32::from(engine.get(number as u32 % 8, &key).unwrap().is_some());
     }
     println!("{:.0} gets/s, {found} found", 500_000.0 / began.elapsed().as_secs_f64());
-    let range = Range { from: vec![], to: vec![255], order: Order::Up, limit: 100_000 };
+    let range = Range { from: vec![], to: vec![255], order: ScanOrder::Up, limit: 100_000 };
     let began = now();
     let rows: usize = (0..8).map(|group| engine.scan(group, &range).unwrap().len()).sum();
     println!("{:.0} rows scanned/s", rows as f64 / began.elapsed().as_secs_f64());
@@ -119,7 +119,7 @@ fn figures_of_batches() {
 #[ignore = "it takes a minute and prints figures"]
 fn figures_of_a_gibibyte() {
     let folder = Folder::new();
-    let options = Options::default();
+    let options = FjallOptions::default();
     let rows = 8_600_000_u64;
     {
         let engine = FjallEngine::open(&folder.path, options).unwrap();
@@ -137,7 +137,7 @@ fn figures_of_a_gibibyte() {
         let began = now();
         let engine = FjallEngine::open(&folder.path, options).unwrap();
         println!("opening took {:?}, {} MiB after {before}", began.elapsed(), memory_mib());
-        assert!(matches!(engine.state(1), Some(State::Sound(_))));
+        assert!(matches!(engine.state(1), Some(EngineGroupState::Sound(_))));
         let began = now();
         for number in 0..20_000 {
             assert!(engine.get(1, &key(mixed(number) % rows)).unwrap().is_some());

@@ -6,40 +6,42 @@ use std::fs;
 use std::thread;
 
 use bytes::Bytes;
-use engine::{Applied, Change, Engine, EngineError, GroupId, Pressure, State};
-use engine_fjall::{FjallEngine, Options, set_aside};
-use entity::transaction::{Order, Range};
+use engine::{
+    ApplyBatch, Engine, EngineBackPressure, EngineError, EngineGroupId, EngineGroupState, RowChange,
+};
+use engine_fjall::{FjallEngine, FjallOptions, set_aside};
+use entity::transaction::{Range, ScanOrder};
 use folder::Folder;
 use testkit::wait_until;
 
-const OPTIONS: Options =
-    Options { memory_bytes: 1 << 20, free_bytes_min: 0, files_max: 100, turn: 0 };
+const OPTIONS: FjallOptions =
+    FjallOptions { memory_bytes: 1 << 20, free_bytes_min: 0, files_max: 100, turn: 0 };
 
 fn open(folder: &Folder) -> FjallEngine {
     FjallEngine::open(&folder.path, OPTIONS).expect("it opens")
 }
 
 /// Two rows that hold the index, one in the state and one in the streams.
-fn both(index: u64) -> Applied {
+fn both(index: u64) -> ApplyBatch {
     let keys = [&[0, 1, 0, 3, 0, 0][..], &[0, 1, 0, 3, 0, 3]];
     let value = Bytes::copy_from_slice(&index.to_be_bytes());
-    let change = |key| Change { key: Bytes::copy_from_slice(key), value: Some(value.clone()) };
-    Applied { changes: keys.map(change).to_vec(), applied: index, detail: Bytes::new() }
+    let change = |key| RowChange { key: Bytes::copy_from_slice(key), value: Some(value.clone()) };
+    ApplyBatch { changes: keys.map(change).to_vec(), applied: index, detail: Bytes::new() }
 }
 
-fn many(index: u64, bytes: usize) -> Applied {
+fn many(index: u64, bytes: usize) -> ApplyBatch {
     let key = [&[0, 1, 0, 3, 0, 1][..], &index.to_be_bytes()].concat().into();
-    let changes = vec![Change { key, value: Some(vec![7; bytes].into()) }];
-    Applied { changes, applied: index, detail: Bytes::new() }
+    let changes = vec![RowChange { key, value: Some(vec![7; bytes].into()) }];
+    ApplyBatch { changes, applied: index, detail: Bytes::new() }
 }
 
 fn all() -> Range {
-    Range { from: vec![], to: vec![255], order: Order::Up, limit: 100_000 }
+    Range { from: vec![], to: vec![255], order: ScanOrder::Up, limit: 100_000 }
 }
 
-fn index(engine: &FjallEngine, group: GroupId) -> u64 {
+fn index(engine: &FjallEngine, group: EngineGroupId) -> u64 {
     match engine.state(group) {
-        Some(State::Sound(mark)) => mark.applied,
+        Some(EngineGroupState::Sound(mark)) => mark.applied,
         other => panic!("{other:?}"),
     }
 }
@@ -89,7 +91,7 @@ fn a_folder_half_made_is_made_anew() {
 fn a_full_disk_takes_removals() {
     let folder = Folder::new();
     open(&folder).apply(vec![(1, both(1))]).unwrap();
-    let options = Options { free_bytes_min: u64::MAX, ..OPTIONS };
+    let options = FjallOptions { free_bytes_min: u64::MAX, ..OPTIONS };
     let engine = FjallEngine::open(&folder.path, options).unwrap();
     assert_eq!(engine.apply(vec![(1, both(2))]), Err(EngineError::Full));
     let mut removal = both(2);
@@ -165,5 +167,5 @@ fn readers_never_see_half_a_batch() {
             last = at;
         }
     });
-    assert!(engine.pressure() < Pressure::Full);
+    assert!(engine.pressure() < EngineBackPressure::Full);
 }

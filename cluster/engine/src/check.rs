@@ -3,17 +3,17 @@
 use bytes::Bytes;
 
 use crate::limits::{DETAIL_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX};
-use crate::port::{Applied, GroupId, Mark, Row};
+use crate::port::{AppliedMark, ApplyBatch, EngineGroupId, EngineRow};
 
 /// Panics if a group occurs twice.
-pub fn groups(batch: &[(GroupId, Applied)]) {
-    let mut groups: Vec<GroupId> = batch.iter().map(|(group, _)| *group).collect();
+pub fn groups(batch: &[(EngineGroupId, ApplyBatch)]) {
+    let mut groups: Vec<EngineGroupId> = batch.iter().map(|(group, _)| *group).collect();
     groups.sort_unstable();
     assert!(groups.is_sorted_by(|one, next| one < next), "a group comes twice in a batch");
 }
 
 /// Panics if a mark decreases or a limit is exceeded.
-pub fn applied(group: GroupId, applied: &Applied, mark: Option<&Mark>) {
+pub fn applied(group: EngineGroupId, applied: &ApplyBatch, mark: Option<&AppliedMark>) {
     let before = mark.map_or(0, |mark| mark.applied);
     assert!(applied.applied >= before, "group {group} falls from {before} to {}", applied.applied);
     detail(&applied.detail);
@@ -23,7 +23,7 @@ pub fn applied(group: GroupId, applied: &Applied, mark: Option<&Mark>) {
 }
 
 /// Panics if a limit is exceeded.
-pub fn rows(rows: &[Row]) {
+pub fn rows(rows: &[EngineRow]) {
     for (key, value) in rows {
         row(key, value);
     }

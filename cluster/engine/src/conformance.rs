@@ -6,9 +6,12 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use entity::transaction::{Order, Range};
+use entity::transaction::{Range, ScanOrder};
 
-use crate::port::{Applied, Change, Engine, GroupId, Install, Mark, Row, Snapshot, State};
+use crate::port::{
+    AppliedMark, ApplyBatch, Engine, EngineGroupId, EngineGroupState, EngineRow, EngineSnapshot,
+    RowChange, SnapshotInstall,
+};
 
 /// Test fixture: an engine that can be reopened or crashed.
 pub trait EngineFixture {
@@ -23,9 +26,9 @@ pub trait EngineFixture {
 }
 
 /// A named conformance case.
-pub type Case = (&'static str, fn(&mut dyn EngineFixture));
+pub type EngineCase = (&'static str, fn(&mut dyn EngineFixture));
 
-pub const CASES: &[Case] = &[
+pub const CASES: &[EngineCase] = &[
     ("a group that is not there has nothing", nothing),
     ("rows and mark change together", rows_and_mark),
     ("one batch serves several groups", several_groups),
@@ -59,17 +62,17 @@ pub fn run<B: EngineFixture>(mut new: impl FnMut() -> B) {
 }
 
 /// The group of cases that need one only.
-const GROUP: GroupId = 7;
+const GROUP: EngineGroupId = 7;
 
 fn nothing(fixture: &mut dyn EngineFixture) {
     let engine = fixture.engine();
     assert_eq!(engine.groups(), []);
     assert_eq!(engine.state(GROUP), None);
     assert_eq!(engine.get(GROUP, b"a"), Ok(None));
-    assert_eq!(engine.scan(GROUP, &range("", "z", Order::Up, 9)), Ok(Vec::new()));
+    assert_eq!(engine.scan(GROUP, &range("", "z", ScanOrder::Up, 9)), Ok(Vec::new()));
     assert_eq!(engine.flush(), Ok(BTreeMap::new()));
     let mut snapshot = engine.snapshot(GROUP).expect("a snapshot");
-    assert_eq!(snapshot.mark(), &Mark::default());
+    assert_eq!(snapshot.mark(), &AppliedMark::default());
     assert_eq!(snapshot.next_chunk(9), Ok(None));
     assert_eq!(engine.remove(GROUP), Ok(()));
 }
@@ -83,7 +86,7 @@ fn rows_and_mark(fixture: &mut dyn EngineFixture) {
     apply(fixture, GROUP, 4, &[]);
     let next = mark(fixture, GROUP);
     assert_eq!((next.generation, next.applied), (first.generation, 4));
-    assert_eq!(fixture.engine().groups(), [(GROUP, State::Sound(next))]);
+    assert_eq!(fixture.engine().groups(), [(GROUP, EngineGroupState::Sound(next))]);
 }
 
 fn several_groups(fixture: &mut dyn EngineFixture) {
@@ -115,17 +118,17 @@ fn removed_rows_are_gone(fixture: &mut dyn EngineFixture) {
 
 fn scans(fixture: &mut dyn EngineFixture) {
     apply(fixture, GROUP, 1, &["a", "b", "c", "d", "e"].map(|key| (key, Some(key))));
-    let cases: [(&str, &str, Order, usize, &[&str]); 10] = [
-        ("b", "e", Order::Up, 9, &["b", "c", "d"]),
-        ("b", "e", Order::Up, 2, &["b", "c"]),
-        ("b", "e", Order::Down, 2, &["d", "c"]),
-        ("aa", "bb", Order::Down, 9, &["b"]),
-        ("", "b", Order::Up, 9, &["a"]),
-        ("", "z", Order::Down, 1, &["e"]),
-        ("c", "c", Order::Up, 9, &[]),
-        ("d", "b", Order::Down, 9, &[]),
-        ("x", "z", Order::Up, 9, &[]),
-        ("a", "z", Order::Up, 0, &[]),
+    let cases: [(&str, &str, ScanOrder, usize, &[&str]); 10] = [
+        ("b", "e", ScanOrder::Up, 9, &["b", "c", "d"]),
+        ("b", "e", ScanOrder::Up, 2, &["b", "c"]),
+        ("b", "e", ScanOrder::Down, 2, &["d", "c"]),
+        ("aa", "bb", ScanOrder::Down, 9, &["b"]),
+        ("", "b", ScanOrder::Up, 9, &["a"]),
+        ("", "z", ScanOrder::Down, 1, &["e"]),
+        ("c", "c", ScanOrder::Up, 9, &[]),
+        ("d", "b", ScanOrder::Down, 9, &[]),
+        ("x", "z", ScanOrder::Up, 9, &[]),
+        ("a", "z", ScanOrder::Up, 0, &[]),
     ];
     for (from, to, order, limit, expected) in cases {
         let found = fixture.engine().scan(GROUP, &range(from, to, order, limit)).expect("a scan");
@@ -135,7 +138,7 @@ fn scans(fixture: &mut dyn EngineFixture) {
 }
 
 /// Head, row and item of one entity, and the executor's rows of its slot.
-fn entity_rows(slot: u8, key: u8) -> Vec<Row> {
+fn entity_rows(slot: u8, key: u8) -> Vec<EngineRow> {
     let entity = [0, slot, 0, 3, 1, key];
     let keys = [
         [0, slot, 0, 0, 2].to_vec(),
@@ -149,26 +152,26 @@ fn entity_rows(slot: u8, key: u8) -> Vec<Row> {
 
 fn put_entities(
     fixture: &mut dyn EngineFixture,
-    group: GroupId,
+    group: EngineGroupId,
     index: u64,
     entities: &[(u8, u8)],
 ) {
     let rows = entities.iter().flat_map(|(slot, key)| entity_rows(*slot, *key));
-    let changes = rows.map(|(key, row)| Change { key, value: Some(row) }).collect();
-    let applied = Applied { changes, ..applied(index, &[]) };
+    let changes = rows.map(|(key, row)| RowChange { key, value: Some(row) }).collect();
+    let applied = ApplyBatch { changes, ..applied(index, &[]) };
     assert_eq!(fixture.engine().apply(vec![(group, applied)]), Ok(()));
 }
 
 fn scans_across(fixture: &mut dyn EngineFixture) {
     put_entities(fixture, GROUP, 1, &[(1, 1), (1, 2), (2, 1)]);
-    let mut expected: Vec<Row> = [(1, 1), (1, 2), (2, 1)]
+    let mut expected: Vec<EngineRow> = [(1, 1), (1, 2), (2, 1)]
         .into_iter()
         .flat_map(|(slot, key)| entity_rows(slot, key))
         .collect();
     expected.sort();
     expected.dedup();
-    let all = |from: &[u8], to: &[u8]| -> Vec<Row> {
-        let within = |(key, _): &&Row| &key[..] >= from && &key[..] < to;
+    let all = |from: &[u8], to: &[u8]| -> Vec<EngineRow> {
+        let within = |(key, _): &&EngineRow| &key[..] >= from && &key[..] < to;
         expected.iter().filter(within).cloned().collect()
     };
     let cases: [(&[u8], &[u8]); 6] = [
@@ -181,10 +184,10 @@ fn scans_across(fixture: &mut dyn EngineFixture) {
     ];
     for (from, to) in cases {
         for limit in [1, 3, 100] {
-            let mut up = Range { from: from.into(), to: to.into(), order: Order::Up, limit };
+            let mut up = Range { from: from.into(), to: to.into(), order: ScanOrder::Up, limit };
             let found = fixture.engine().scan(GROUP, &up).expect("a scan");
             assert_eq!(found, all(from, to).into_iter().take(limit).collect::<Vec<_>>());
-            up.order = Order::Down;
+            up.order = ScanOrder::Down;
             let found = fixture.engine().scan(GROUP, &up).expect("a scan");
             assert_eq!(found, all(from, to).into_iter().rev().take(limit).collect::<Vec<_>>());
         }
@@ -253,7 +256,7 @@ fn dropped_install(fixture: &mut dyn EngineFixture) {
     }
     fixture.engine().flush().expect("a flush");
     fixture.reopen();
-    assert_eq!(fixture.engine().groups(), [(GROUP, State::Sound(before))]);
+    assert_eq!(fixture.engine().groups(), [(GROUP, EngineGroupState::Sound(before))]);
     assert_eq!(rows(fixture, GROUP), [pair("a", "1")]);
     assert_eq!(rows(fixture, 8), []);
 }
@@ -328,23 +331,23 @@ fn orderly_stop(fixture: &mut dyn EngineFixture) {
 }
 
 /// The changes of entry `index` of a group's log: it overwrites, adds and removes one row each.
-fn entry(group: GroupId, index: u64) -> Applied {
+fn entry(group: EngineGroupId, index: u64) -> ApplyBatch {
     let item = |index: u64| [&[0, 1, 0, 3, 1, 1, 3, 1][..], &index.to_be_bytes()].concat();
     let row = |number: u64| [&[0, 1, 0, 3, 1, 1, 1][..], &number.to_be_bytes()].concat();
     let value = Some(Bytes::from(format!("{group} {index}")));
     let mut changes = vec![
-        Change { key: row(index % 7).into(), value: value.clone() },
-        Change { key: item(index).into(), value },
+        RowChange { key: row(index % 7).into(), value: value.clone() },
+        RowChange { key: item(index).into(), value },
     ];
     if let Some(old) = index.checked_sub(20) {
-        changes.push(Change { key: item(old).into(), value: None });
-        changes.push(Change { key: row(old % 7).into(), value: None });
+        changes.push(RowChange { key: item(old).into(), value: None });
+        changes.push(RowChange { key: row(old % 7).into(), value: None });
     }
-    Applied { changes, ..applied(index, &[]) }
+    ApplyBatch { changes, ..applied(index, &[]) }
 }
 
 /// The rows after entries 1 to `last` of a group.
-fn expected(group: GroupId, last: u64) -> Vec<Row> {
+fn expected(group: EngineGroupId, last: u64) -> Vec<EngineRow> {
     let mut rows = BTreeMap::new();
     for change in (1..=last).flat_map(|index| entry(group, index).changes) {
         match change.value {
@@ -355,15 +358,15 @@ fn expected(group: GroupId, last: u64) -> Vec<Row> {
     rows.into_iter().collect()
 }
 
-fn index_of(fixture: &dyn EngineFixture, group: GroupId) -> u64 {
+fn index_of(fixture: &dyn EngineFixture, group: EngineGroupId) -> u64 {
     match fixture.engine().state(group) {
         None => 0,
-        Some(State::Sound(mark)) => mark.applied,
-        Some(State::Damaged(what)) => panic!("a crash damaged group {group}: {what}"),
+        Some(EngineGroupState::Sound(mark)) => mark.applied,
+        Some(EngineGroupState::Damaged(what)) => panic!("a crash damaged group {group}: {what}"),
     }
 }
 
-fn replay(fixture: &mut dyn EngineFixture, group: GroupId, last: u64) {
+fn replay(fixture: &mut dyn EngineFixture, group: EngineGroupId, last: u64) {
     for index in index_of(fixture, group) + 1..=last {
         assert_eq!(fixture.engine().apply(vec![(group, entry(group, index))]), Ok(()));
     }
@@ -435,46 +438,52 @@ fn generations_are_new(fixture: &mut dyn EngineFixture) {
     }
 }
 
-fn applied(index: u64, changes: &[(&str, Option<&str>)]) -> Applied {
-    let change = |(key, value): &(&str, Option<&str>)| Change {
+fn applied(index: u64, changes: &[(&str, Option<&str>)]) -> ApplyBatch {
+    let change = |(key, value): &(&str, Option<&str>)| RowChange {
         key: Bytes::copy_from_slice(key.as_bytes()),
         value: value.map(|value| Bytes::copy_from_slice(value.as_bytes())),
     };
     let changes = changes.iter().map(change).collect();
-    Applied { changes, applied: index, detail: format!("detail {index}").into() }
+    ApplyBatch { changes, applied: index, detail: format!("detail {index}").into() }
 }
 
 fn apply(
     fixture: &mut dyn EngineFixture,
-    group: GroupId,
+    group: EngineGroupId,
     index: u64,
     changes: &[(&str, Option<&str>)],
 ) {
     assert_eq!(fixture.engine().apply(vec![(group, applied(index, changes))]), Ok(()));
 }
 
-fn install(fixture: &mut dyn EngineFixture, group: GroupId, index: u64, rows: &[(&str, &str)]) {
-    let mut install: Box<dyn Install> = fixture.engine().install(group).expect("an install");
+fn install(
+    fixture: &mut dyn EngineFixture,
+    group: EngineGroupId,
+    index: u64,
+    rows: &[(&str, &str)],
+) {
+    let mut install: Box<dyn SnapshotInstall> =
+        fixture.engine().install(group).expect("an install");
     install.put(rows.iter().map(|(key, row)| pair(key, row)).collect()).expect("put");
     install.finish(index, Bytes::new()).expect("finished");
 }
 
-fn mark(fixture: &dyn EngineFixture, group: GroupId) -> Mark {
+fn mark(fixture: &dyn EngineFixture, group: EngineGroupId) -> AppliedMark {
     match fixture.engine().state(group) {
-        Some(State::Sound(mark)) => mark,
+        Some(EngineGroupState::Sound(mark)) => mark,
         other => panic!("group {group} is {other:?}"),
     }
 }
 
-fn get(fixture: &dyn EngineFixture, group: GroupId, key: &str) -> Option<Bytes> {
+fn get(fixture: &dyn EngineFixture, group: EngineGroupId, key: &str) -> Option<Bytes> {
     fixture.engine().get(group, key.as_bytes()).expect("a get")
 }
 
 /// All rows of a group. Checks that every way of reading returns the same.
-fn rows(fixture: &dyn EngineFixture, group: GroupId) -> Vec<Row> {
+fn rows(fixture: &dyn EngineFixture, group: EngineGroupId) -> Vec<EngineRow> {
     let mut snapshot = fixture.engine().snapshot(group).expect("a snapshot");
     let rows = all_of(&mut *snapshot);
-    let whole = Range { from: Vec::new(), to: vec![0xff; 8], order: Order::Up, limit: 10_000 };
+    let whole = Range { from: Vec::new(), to: vec![0xff; 8], order: ScanOrder::Up, limit: 10_000 };
     assert_eq!(fixture.engine().scan(group, &whole).expect("a scan"), rows);
     for (key, row) in &rows {
         assert_eq!(fixture.engine().get(group, key).expect("a get").as_ref(), Some(row));
@@ -482,7 +491,7 @@ fn rows(fixture: &dyn EngineFixture, group: GroupId) -> Vec<Row> {
     rows
 }
 
-fn all_of(snapshot: &mut dyn Snapshot) -> Vec<Row> {
+fn all_of(snapshot: &mut dyn EngineSnapshot) -> Vec<EngineRow> {
     let mut rows = Vec::new();
     while let Some(chunk) = snapshot.next_chunk(1_000).expect("a chunk") {
         rows.extend(chunk);
@@ -490,11 +499,11 @@ fn all_of(snapshot: &mut dyn Snapshot) -> Vec<Row> {
     rows
 }
 
-fn range(from: &str, to: &str, order: Order, limit: usize) -> Range {
+fn range(from: &str, to: &str, order: ScanOrder, limit: usize) -> Range {
     Range { from: from.into(), to: to.into(), order, limit }
 }
 
-fn pair(key: &str, row: &str) -> Row {
+fn pair(key: &str, row: &str) -> EngineRow {
     (key.to_owned().into(), row.to_owned().into())
 }
 
@@ -517,7 +526,7 @@ const VALUE_BYTES_MAX: u64 = 300;
 
 /// The expected contents of the groups, and a deterministic random source.
 struct EngineModel {
-    groups: BTreeMap<GroupId, BTreeMap<Bytes, Bytes>>,
+    groups: BTreeMap<EngineGroupId, BTreeMap<Bytes, Bytes>>,
     step: u64,
     state: u64,
 }
@@ -526,7 +535,7 @@ fn any_mixture(fixture: &mut dyn EngineFixture) {
     let mut model = EngineModel { groups: BTreeMap::new(), step: 0, state: 7 };
     for step in 1..=STEPS {
         model.step = step;
-        let group = GroupId::try_from(1 + model.below(GROUPS)).expect("small");
+        let group = EngineGroupId::try_from(1 + model.below(GROUPS)).expect("small");
         match model.below(400) {
             0 => fixture.reopen(),
             1 => drop(fixture.engine().flush().expect("it flushes")),
@@ -558,7 +567,7 @@ impl EngineModel {
         self.step.to_be_bytes().into_iter().cycle().take(bytes).collect()
     }
 
-    fn apply(&mut self, engine: &dyn Engine, group: GroupId) {
+    fn apply(&mut self, engine: &dyn Engine, group: EngineGroupId) {
         let mut changes = Vec::new();
         for _ in 0..self.below(12) {
             let (key, is_put) = (self.key(), self.below(3) > 0);
@@ -568,14 +577,14 @@ impl EngineModel {
                 Some(value) => rows.insert(key.clone(), value.clone()),
                 None => rows.remove(&key),
             };
-            changes.push(Change { key, value });
+            changes.push(RowChange { key, value });
         }
         self.groups.entry(group).or_default();
-        let applied = Applied { changes, applied: self.step, detail: Bytes::new() };
+        let applied = ApplyBatch { changes, applied: self.step, detail: Bytes::new() };
         engine.apply(vec![(group, applied)]).expect("it applies");
     }
 
-    fn install(&mut self, engine: &dyn Engine, group: GroupId) {
+    fn install(&mut self, engine: &dyn Engine, group: EngineGroupId) {
         let rows: BTreeMap<_, _> = (0..20).map(|_| (self.key(), self.value())).collect();
         let mut install = engine.install(group).expect("an install");
         install.put(rows.clone().into_iter().collect()).expect("it takes rows");
@@ -583,45 +592,45 @@ impl EngineModel {
         self.groups.insert(group, rows);
     }
 
-    fn remove(&mut self, engine: &dyn Engine, group: GroupId) {
+    fn remove(&mut self, engine: &dyn Engine, group: EngineGroupId) {
         engine.remove(group).expect("it is removed");
         self.groups.remove(&group);
     }
 
-    fn rows(&self, group: GroupId) -> BTreeMap<Bytes, Bytes> {
+    fn rows(&self, group: EngineGroupId) -> BTreeMap<Bytes, Bytes> {
         self.groups.get(&group).cloned().unwrap_or_default()
     }
 
-    fn get(&mut self, engine: &dyn Engine, group: GroupId) {
+    fn get(&mut self, engine: &dyn Engine, group: EngineGroupId) {
         let key = self.key();
         let expected = self.rows(group).get(&key).cloned();
         assert_eq!(engine.get(group, &key), Ok(expected), "step {}, key {key:?}", self.step);
     }
 
-    fn scan(&mut self, engine: &dyn Engine, group: GroupId) {
+    fn scan(&mut self, engine: &dyn Engine, group: EngineGroupId) {
         let (one, other) = (self.key(), self.key());
         let cut = usize::try_from(self.below(7)).expect("small");
         let (from, to) = (one.min(other.clone()).slice(..cut), other);
         let limit = usize::try_from(1 + self.below(30)).expect("small");
-        let mut rows: Vec<Row> = self.rows(group).into_iter().collect();
+        let mut rows: Vec<EngineRow> = self.rows(group).into_iter().collect();
         rows.retain(|(key, _)| *key >= from && *key < to);
-        for order in [Order::Up, Order::Down] {
-            let expected: Vec<Row> = match order {
-                Order::Up => rows.iter().take(limit).cloned().collect(),
-                Order::Down => rows.iter().rev().take(limit).cloned().collect(),
+        for order in [ScanOrder::Up, ScanOrder::Down] {
+            let expected: Vec<EngineRow> = match order {
+                ScanOrder::Up => rows.iter().take(limit).cloned().collect(),
+                ScanOrder::Down => rows.iter().rev().take(limit).cloned().collect(),
             };
             let range = Range { from: from.to_vec(), to: to.to_vec(), order, limit };
             assert_eq!(engine.scan(group, &range), Ok(expected), "step {}", self.step);
         }
     }
 
-    fn snapshot(&mut self, engine: &dyn Engine, group: GroupId) {
+    fn snapshot(&mut self, engine: &dyn Engine, group: EngineGroupId) {
         let mut snapshot = engine.snapshot(group).expect("a snapshot");
         let mut found = Vec::new();
         while let Some(rows) = snapshot.next_chunk(500).expect("a chunk") {
             found.extend(rows);
         }
-        let expected: Vec<Row> = self.rows(group).into_iter().collect();
+        let expected: Vec<EngineRow> = self.rows(group).into_iter().collect();
         assert_eq!(found, expected, "step {}", self.step);
     }
 }

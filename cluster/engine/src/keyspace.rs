@@ -3,7 +3,7 @@
 //! Stream items are written once, and read and removed in order; heads and rows are overwritten often. Separating them
 //! makes the compaction of both cheaper.
 
-use entity::transaction::{Part, Range};
+use entity::transaction::{EntityRowType, Range};
 
 /// A set of rows that are stored together.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -50,7 +50,7 @@ pub fn split_prefix(key: &[u8]) -> (&[u8], &[u8]) {
 pub fn keyspace_of(key: &[u8]) -> Keyspace {
     let (_, key) = split_prefix(key);
     match part_at(key).and_then(|at| key.get(at)) {
-        Some(part) if *part == Part::Item as u8 => Keyspace::Streams,
+        Some(part) if *part == EntityRowType::Item as u8 => Keyspace::Streams,
         Some(_) | None => Keyspace::State,
     }
 }
@@ -67,7 +67,7 @@ pub fn span_of(range: &Range) -> KeyspaceSpan {
     let Some(at) = part_at(from).filter(|at| from.get(..*at) == to.get(..*at)) else {
         return KeyspaceSpan::Both;
     };
-    let item = Part::Item as u8;
+    let item = EntityRowType::Item as u8;
     match (from.get(at), to.get(at)) {
         (Some(first), Some(last)) if *first == item && *last == item => {
             KeyspaceSpan::One(Keyspace::Streams)
@@ -87,7 +87,7 @@ pub fn passing() -> [[u8; 5]; 2] {
     [[255, 255, 0, 0, 16], [255, 255, 0, 0, 32]]
 }
 
-/// The offset of the [`Part`] in the key of an entity's row. The executor's own rows have none.
+/// The offset of the [`EntityRowType`] in the key of an entity's row. The executor's own rows have none.
 fn part_at(key: &[u8]) -> Option<usize> {
     let length = *key.get(ENTITY_PREFIX_BYTES - 1)?;
     (!is_executors(key)).then_some(ENTITY_PREFIX_BYTES + usize::from(length))

@@ -13,5 +13,6 @@ pub mod port;
 
 pub use memory::{MemoryDisk, MemoryEngine};
 pub use port::{
-    Applied, Change, Engine, EngineError, GroupId, Install, Mark, Pressure, Row, Snapshot, State,
+    AppliedMark, ApplyBatch, Engine, EngineBackPressure, EngineError, EngineGroupId,
+    EngineGroupState, EngineRow, EngineSnapshot, RowChange, SnapshotInstall,
 };

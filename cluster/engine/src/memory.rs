@@ -8,23 +8,24 @@ use std::ops::Bound;
 use std::sync::{Arc, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use entity::transaction::{Order, Range};
+use entity::transaction::{Range, ScanOrder};
 
 use crate::check;
 use crate::keyspace::{Keyspace, keyspace_of};
 use crate::limits::{CHUNK_BYTES_MAX, SCAN_ROWS_MAX};
 use crate::port::{
-    Applied, Change, Engine, EngineError, GroupId, Install, Mark, Pressure, Row, Snapshot, State,
+    AppliedMark, ApplyBatch, Engine, EngineBackPressure, EngineError, EngineGroupId,
+    EngineGroupState, EngineRow, EngineSnapshot, RowChange, SnapshotInstall,
 };
 
-type Rows = BTreeMap<Bytes, Bytes>;
+type MemoryRows = BTreeMap<Bytes, Bytes>;
 
 #[expect(clippy::disallowed_types, reason = "an engine is shared by threads, and so is its disk")]
-type Lock<T> = std::sync::Mutex<T>;
+type MemoryDiskMutex<T> = std::sync::Mutex<T>;
 
 /// A simulated disk, which outlives each [`MemoryEngine`] on it.
 #[derive(Clone, Debug, Default)]
-pub struct MemoryDisk(Arc<Lock<MemoryDiskState>>);
+pub struct MemoryDisk(Arc<MemoryDiskMutex<MemoryDiskState>>);
 
 /// An engine on a [`MemoryDisk`]. It halts once another one is opened on that disk.
 #[derive(Clone, Debug)]
@@ -36,21 +37,21 @@ pub struct MemoryEngine {
 
 #[derive(Debug, Default)]
 struct MemoryDiskState {
-    groups: BTreeMap<GroupId, MemoryGroup>,
+    groups: BTreeMap<EngineGroupId, MemoryGroup>,
     generations: u32,
     /// Undo records of each apply since the last flush, oldest first.
-    unflushed: Vec<BTreeMap<GroupId, UndoRecord>>,
+    unflushed: Vec<BTreeMap<EngineGroupId, UndoRecord>>,
     opened: u64,
     is_full: bool,
     is_flush_failing: bool,
-    pressure: Option<Pressure>,
+    pressure: Option<EngineBackPressure>,
 }
 
 #[derive(Debug)]
 struct MemoryGroup {
-    mark: Mark,
+    mark: AppliedMark,
     /// Shared with its snapshots, and copied on write.
-    rows: Arc<Rows>,
+    rows: Arc<MemoryRows>,
     damage: Option<String>,
 }
 
@@ -59,7 +60,7 @@ struct MemoryGroup {
 struct UndoRecord {
     generation: u32,
     /// None if the apply created the group.
-    mark: Option<Mark>,
+    mark: Option<AppliedMark>,
     rows: BTreeMap<Bytes, Option<Bytes>>,
 }
 
@@ -92,7 +93,7 @@ impl MemoryDisk {
             let kept = choose(count as u64 + 1);
             usize::try_from(kept).map_or(count, |kept| kept.min(count))
         };
-        let groups: BTreeSet<GroupId> =
+        let groups: BTreeSet<EngineGroupId> =
             disk.unflushed.iter().flat_map(BTreeMap::keys).copied().collect();
         let kept = groups.into_iter().map(|group| {
             let (state, streams, meta) = (kept(), kept(), kept());
@@ -104,7 +105,7 @@ impl MemoryDisk {
     }
 
     /// Marks the rows of a group as damaged. Returns whether the group exists.
-    pub fn damage(&self, group: GroupId, what: &str) -> bool {
+    pub fn damage(&self, group: EngineGroupId, what: &str) -> bool {
         let mut disk = self.lock();
         let Some(group) = disk.groups.get_mut(&group) else { return false };
         group.damage = Some(what.to_owned());
@@ -122,7 +123,7 @@ impl MemoryDisk {
     }
 
     /// Sets the value that [`Engine::pressure`] returns.
-    pub fn set_pressure(&self, pressure: Pressure) {
+    pub fn set_pressure(&self, pressure: EngineBackPressure) {
         self.lock().pressure = Some(pressure);
     }
 
@@ -144,7 +145,7 @@ impl MemoryDiskState {
     }
 
     /// Undoes the newest applies.
-    fn undo(&mut self, kept: &BTreeMap<GroupId, SurvivingApplies>) {
+    fn undo(&mut self, kept: &BTreeMap<EngineGroupId, SurvivingApplies>) {
         let unflushed = std::mem::take(&mut self.unflushed);
         for (index, applied) in unflushed.into_iter().enumerate().rev() {
             for (id, before) in applied {
@@ -171,7 +172,7 @@ impl MemoryDiskState {
         }
     }
 
-    fn check(&self, batch: &[(GroupId, Applied)]) -> Result<(), EngineError> {
+    fn check(&self, batch: &[(EngineGroupId, ApplyBatch)]) -> Result<(), EngineError> {
         for (id, applied) in batch {
             let current = self.groups.get(id);
             if let Some(what) = current.and_then(|group| group.damage.clone()) {
@@ -186,11 +187,11 @@ impl MemoryDiskState {
         Ok(())
     }
 
-    fn apply(&mut self, id: GroupId, applied: Applied) -> UndoRecord {
-        let Applied { changes, applied, detail } = applied;
+    fn apply(&mut self, id: EngineGroupId, applied: ApplyBatch) -> UndoRecord {
+        let ApplyBatch { changes, applied, detail } = applied;
         let was_there = self.groups.contains_key(&id);
         if !was_there {
-            let mark = Mark { generation: self.next_generation(), ..Mark::default() };
+            let mark = AppliedMark { generation: self.next_generation(), ..AppliedMark::default() };
             self.groups.insert(id, MemoryGroup { mark, rows: Arc::default(), damage: None });
         }
         let group = self.groups.get_mut(&id).expect("just inserted");
@@ -198,11 +199,11 @@ impl MemoryDiskState {
         let mark = was_there.then(|| group.mark.clone());
         let mut before = UndoRecord { generation, mark, rows: BTreeMap::new() };
         let rows = Arc::make_mut(&mut group.rows);
-        for Change { key, value } in changes {
+        for RowChange { key, value } in changes {
             let old = set(rows, key.clone(), value);
             before.rows.entry(key).or_insert(old);
         }
-        group.mark = Mark { generation, applied, detail };
+        group.mark = AppliedMark { generation, applied, detail };
         before
     }
 
@@ -211,7 +212,7 @@ impl MemoryDiskState {
         self.generations
     }
 
-    fn sound(&self, id: GroupId) -> Result<Option<&MemoryGroup>, EngineError> {
+    fn sound(&self, id: EngineGroupId) -> Result<Option<&MemoryGroup>, EngineError> {
         let group = self.groups.get(&id);
         match group.and_then(|group| group.damage.clone()) {
             Some(what) => Err(EngineError::Damaged { group: id, what }),
@@ -220,7 +221,7 @@ impl MemoryDiskState {
     }
 }
 
-fn set(rows: &mut Rows, key: Bytes, row: Option<Bytes>) -> Option<Bytes> {
+fn set(rows: &mut MemoryRows, key: Bytes, row: Option<Bytes>) -> Option<Bytes> {
     match row {
         Some(row) => rows.insert(key, row),
         None => rows.remove(&key),
@@ -238,16 +239,16 @@ impl MemoryEngine {
 }
 
 impl Engine for MemoryEngine {
-    fn groups(&self) -> Vec<(GroupId, State)> {
+    fn groups(&self) -> Vec<(EngineGroupId, EngineGroupState)> {
         let disk = self.disk.lock();
         disk.groups.iter().map(|(id, group)| (*id, group.state())).collect()
     }
 
-    fn state(&self, group: GroupId) -> Option<State> {
+    fn state(&self, group: EngineGroupId) -> Option<EngineGroupState> {
         self.disk.lock().groups.get(&group).map(MemoryGroup::state)
     }
 
-    fn apply(&self, batch: Vec<(GroupId, Applied)>) -> Result<(), EngineError> {
+    fn apply(&self, batch: Vec<(EngineGroupId, ApplyBatch)>) -> Result<(), EngineError> {
         check::groups(&batch);
         let mut disk = self.lock()?;
         disk.check(&batch)?;
@@ -256,17 +257,17 @@ impl Engine for MemoryEngine {
         Ok(())
     }
 
-    fn get(&self, group: GroupId, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+    fn get(&self, group: EngineGroupId, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         let disk = self.lock()?;
         Ok(disk.sound(group)?.and_then(|group| group.rows.get(key).cloned()))
     }
 
-    fn scan(&self, group: GroupId, range: &Range) -> Result<Vec<Row>, EngineError> {
+    fn scan(&self, group: EngineGroupId, range: &Range) -> Result<Vec<EngineRow>, EngineError> {
         let disk = self.lock()?;
         Ok(disk.sound(group)?.map_or_else(Vec::new, |group| group.scan(range)))
     }
 
-    fn flush(&self) -> Result<BTreeMap<GroupId, u64>, EngineError> {
+    fn flush(&self) -> Result<BTreeMap<EngineGroupId, u64>, EngineError> {
         let mut disk = self.lock()?;
         if disk.is_flush_failing {
             disk.opened += 1;
@@ -277,7 +278,7 @@ impl Engine for MemoryEngine {
         Ok(sound.map(|(id, group)| (*id, group.mark.applied)).collect())
     }
 
-    fn snapshot(&self, group: GroupId) -> Result<Box<dyn Snapshot>, EngineError> {
+    fn snapshot(&self, group: EngineGroupId) -> Result<Box<dyn EngineSnapshot>, EngineError> {
         let disk = self.lock()?;
         let found = disk.sound(group)?;
         let (mark, rows) =
@@ -285,13 +286,13 @@ impl Engine for MemoryEngine {
         Ok(Box::new(MemorySnapshot { mark, rows, last: None }))
     }
 
-    fn install(&self, group: GroupId) -> Result<Box<dyn Install>, EngineError> {
+    fn install(&self, group: EngineGroupId) -> Result<Box<dyn SnapshotInstall>, EngineError> {
         let generation = self.lock()?.next_generation();
         let engine = self.clone();
-        Ok(Box::new(MemoryInstall { engine, group, generation, rows: Rows::new() }))
+        Ok(Box::new(MemoryInstall { engine, group, generation, rows: MemoryRows::new() }))
     }
 
-    fn remove(&self, group: GroupId) -> Result<(), EngineError> {
+    fn remove(&self, group: EngineGroupId) -> Result<(), EngineError> {
         self.lock()?.groups.remove(&group);
         Ok(())
     }
@@ -300,20 +301,20 @@ impl Engine for MemoryEngine {
         self.lock().err().map(|error| error.to_string())
     }
 
-    fn pressure(&self) -> Pressure {
-        self.disk.lock().pressure.unwrap_or(Pressure::None)
+    fn pressure(&self) -> EngineBackPressure {
+        self.disk.lock().pressure.unwrap_or(EngineBackPressure::None)
     }
 }
 
 impl MemoryGroup {
-    fn state(&self) -> State {
+    fn state(&self) -> EngineGroupState {
         match &self.damage {
-            Some(what) => State::Damaged(what.clone()),
-            None => State::Sound(self.mark.clone()),
+            Some(what) => EngineGroupState::Damaged(what.clone()),
+            None => EngineGroupState::Sound(self.mark.clone()),
         }
     }
 
-    fn scan(&self, range: &Range) -> Vec<Row> {
+    fn scan(&self, range: &Range) -> Vec<EngineRow> {
         if range.from >= range.to {
             return Vec::new();
         }
@@ -321,29 +322,29 @@ impl MemoryGroup {
         let rows = self.rows.range::<[u8], _>(bounds).map(|(key, row)| (key.clone(), row.clone()));
         let limit = range.limit.min(SCAN_ROWS_MAX);
         match range.order {
-            Order::Up => rows.take(limit).collect(),
-            Order::Down => rows.rev().take(limit).collect(),
+            ScanOrder::Up => rows.take(limit).collect(),
+            ScanOrder::Down => rows.rev().take(limit).collect(),
         }
     }
 }
 
 struct MemorySnapshot {
-    mark: Mark,
-    rows: Arc<Rows>,
+    mark: AppliedMark,
+    rows: Arc<MemoryRows>,
     /// Key of the last row that was returned.
     last: Option<Bytes>,
 }
 
-impl Snapshot for MemorySnapshot {
-    fn mark(&self) -> &Mark {
+impl EngineSnapshot for MemorySnapshot {
+    fn mark(&self) -> &AppliedMark {
         &self.mark
     }
 
-    fn next_chunk(&mut self, bytes_max: usize) -> Result<Option<Vec<Row>>, EngineError> {
+    fn next_chunk(&mut self, bytes_max: usize) -> Result<Option<Vec<EngineRow>>, EngineError> {
         let bytes_max = bytes_max.min(CHUNK_BYTES_MAX);
         let after = self.last.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let mut bytes = 0;
-        let mut chunk: Vec<Row> = Vec::new();
+        let mut chunk: Vec<EngineRow> = Vec::new();
         for (key, row) in self.rows.range::<[u8], _>((after, Bound::Unbounded)) {
             bytes += key.len() + row.len();
             if bytes > bytes_max && !chunk.is_empty() {
@@ -359,13 +360,13 @@ impl Snapshot for MemorySnapshot {
 
 struct MemoryInstall {
     engine: MemoryEngine,
-    group: GroupId,
+    group: EngineGroupId,
     generation: u32,
-    rows: Rows,
+    rows: MemoryRows,
 }
 
-impl Install for MemoryInstall {
-    fn put(&mut self, rows: Vec<Row>) -> Result<(), EngineError> {
+impl SnapshotInstall for MemoryInstall {
+    fn put(&mut self, rows: Vec<EngineRow>) -> Result<(), EngineError> {
         if self.engine.lock()?.is_full {
             return Err(EngineError::Full);
         }
@@ -380,7 +381,7 @@ impl Install for MemoryInstall {
         if disk.is_full {
             return Err(EngineError::Full);
         }
-        let mark = Mark { generation, applied, detail };
+        let mark = AppliedMark { generation, applied, detail };
         disk.groups.insert(group, MemoryGroup { mark, rows: Arc::new(rows), damage: None });
         Ok(())
     }

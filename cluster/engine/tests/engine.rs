@@ -4,9 +4,10 @@ use bytes::Bytes;
 use engine::conformance::{self, EngineFixture};
 use engine::keyspace::{Keyspace, KeyspaceSpan, keyspace_of, span_of};
 use engine::{
-    Applied, Change, Engine, EngineError, GroupId, MemoryDisk, MemoryEngine, Pressure, State,
+    ApplyBatch, Engine, EngineBackPressure, EngineError, EngineGroupId, EngineGroupState,
+    MemoryDisk, MemoryEngine, RowChange,
 };
-use entity::transaction::{Order, Range};
+use entity::transaction::{Range, ScanOrder};
 
 struct Memory {
     disk: MemoryDisk,
@@ -39,15 +40,15 @@ impl EngineFixture for Memory {
     }
 }
 
-fn put(key: &str, index: u64) -> Applied {
+fn put(key: &str, index: u64) -> ApplyBatch {
     let value = Some(Bytes::from(index.to_string()));
-    let changes = vec![Change { key: Bytes::copy_from_slice(key.as_bytes()), value }];
-    Applied { changes, applied: index, detail: Bytes::new() }
+    let changes = vec![RowChange { key: Bytes::copy_from_slice(key.as_bytes()), value }];
+    ApplyBatch { changes, applied: index, detail: Bytes::new() }
 }
 
-fn index(engine: &MemoryEngine, group: GroupId) -> u64 {
+fn index(engine: &MemoryEngine, group: EngineGroupId) -> u64 {
     match engine.state(group) {
-        Some(State::Sound(mark)) => mark.applied,
+        Some(EngineGroupState::Sound(mark)) => mark.applied,
         other => panic!("{other:?}"),
     }
 }
@@ -74,9 +75,9 @@ fn a_crash_keeps_the_requested_amount() {
         for index in 1..=3 {
             let value = Some(Bytes::from(index.to_string()));
             let changes = keys
-                .map(|key| Change { key: Bytes::copy_from_slice(key), value: value.clone() })
+                .map(|key| RowChange { key: Bytes::copy_from_slice(key), value: value.clone() })
                 .to_vec();
-            let applied = Applied { changes, applied: index, detail: Bytes::new() };
+            let applied = ApplyBatch { changes, applied: index, detail: Bytes::new() };
             engine.apply(vec![(1, applied)]).unwrap();
         }
         let mut kept = [state, streams, meta].into_iter();
@@ -114,7 +115,7 @@ fn a_full_disk_takes_removals() {
     engine.apply(vec![(1, put("a", 1))]).unwrap();
     disk.set_full(true);
     assert_eq!(engine.apply(vec![(1, put("b", 2))]), Err(EngineError::Full));
-    let removal = Applied { changes: Vec::new(), ..put("a", 2) };
+    let removal = ApplyBatch { changes: Vec::new(), ..put("a", 2) };
     assert_eq!(engine.apply(vec![(1, removal)]), Ok(()));
     assert_eq!(engine.install(2).unwrap().put(Vec::new()), Err(EngineError::Full));
     disk.set_full(false);
@@ -132,7 +133,7 @@ fn a_damaged_group_waits_for_an_install() {
     assert_eq!(engine.apply(vec![(2, put("a", 2)), (1, put("a", 2))]), Err(damaged));
     assert_eq!(index(&engine, 2), 1, "nothing was applied");
     let engine = disk.open();
-    assert_eq!(engine.state(1), Some(State::Damaged("a bad block".to_owned())));
+    assert_eq!(engine.state(1), Some(EngineGroupState::Damaged("a bad block".to_owned())));
     assert_eq!(engine.flush().unwrap().into_keys().collect::<Vec<_>>(), [2]);
     engine.install(1).unwrap().finish(7, Bytes::new()).unwrap();
     assert_eq!(index(&engine, 1), 7);
@@ -150,8 +151,8 @@ fn a_flush_that_fails_halts_the_engine() {
     assert_eq!(disk.unflushed_count(), 1);
     let engine = disk.crash(&mut |bound| bound - 1);
     assert_eq!(index(&engine, 1), 1);
-    disk.set_pressure(Pressure::Rising);
-    assert_eq!(engine.pressure(), Pressure::Rising);
+    disk.set_pressure(EngineBackPressure::Rising);
+    assert_eq!(engine.pressure(), EngineBackPressure::Rising);
 }
 
 #[test]
@@ -204,7 +205,7 @@ fn ranges_are_distinguished() {
         (&[0, 1, 0, 7, 1, 9, 3], &[0, 1, 0, 7, 1, 8, 4], KeyspaceSpan::Both),
     ];
     for (from, to, expected) in cases {
-        let range = Range { from: from.into(), to: to.into(), order: Order::Up, limit: 1 };
+        let range = Range { from: from.into(), to: to.into(), order: ScanOrder::Up, limit: 1 };
         assert_eq!(span_of(&range), expected, "{from:?}..{to:?}");
     }
 }
@@ -217,7 +218,8 @@ fn rows_of_a_range_are_where_it_says() {
     let keys: Vec<Vec<u8>> = all.collect();
     for from in &keys {
         for to in &keys {
-            let range = Range { from: from.clone(), to: to.clone(), order: Order::Up, limit: 1 };
+            let range =
+                Range { from: from.clone(), to: to.clone(), order: ScanOrder::Up, limit: 1 };
             let KeyspaceSpan::One(span) = span_of(&range) else { continue };
             for key in keys.iter().filter(|key| *key >= from && *key < to) {
                 assert_eq!(keyspace_of(key), span, "{key:?} in {from:?}..{to:?}");

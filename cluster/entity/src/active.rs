@@ -7,9 +7,11 @@ use bytes::Bytes;
 
 use crate::limits::{ANSWER_BYTES_MAX, HEAD_BYTES_MAX, LONG_ANSWER_BYTES_MAX, REPLY_BYTES_MAX};
 use crate::registry::{
-    ChangedState, EntityActivation, Handler, HandlerResult, NotInContract, Outcome,
+    ChangedState, EncodedOutcome, EntityActivation, Handler, HandlerResult, UndecodableRequest,
 };
-use crate::transaction::{Effects, Limit, Transaction, TransactionScope, UnwindReason};
+use crate::transaction::{
+    HandlerEffects, Transaction, TransactionLimit, TransactionScope, UnwindReason,
+};
 use crate::{Context, DataError, Entity, Release};
 
 /// Brings an entity into memory. If `Default` or an upgrade panics, it counts as unreadable.
@@ -32,7 +34,7 @@ where
     fn run(
         &self,
         scope: &TransactionScope<'_>,
-        effects: &mut Effects,
+        effects: &mut HandlerEffects,
         command: u16,
         body: &[u8],
     ) -> HandlerResult {
@@ -41,7 +43,7 @@ where
             let (mut next, mut cx) =
                 (self.head.clone(), Context::new(Transaction::new(scope, effects)));
             let outcome = Handler::handle(&mut next, &mut cx, command, body)?;
-            if matches!(outcome, Outcome::Reply(_)) && next != self.head {
+            if matches!(outcome, EncodedOutcome::Reply(_)) && next != self.head {
                 let head = next.encoded(cx.release());
                 changed = Some(ChangedState { head, live: Box::new(Self { head: next }) });
             }
@@ -49,13 +51,13 @@ where
         });
         let HandlerResult::Done { outcome, .. } = ran else { return ran };
         if changed.as_ref().is_some_and(|it| it.head.len() > HEAD_BYTES_MAX) {
-            return HandlerResult::Limit(Limit::HeadBytes);
+            return HandlerResult::Limit(TransactionLimit::HeadBytes);
         }
         HandlerResult::Done { outcome, changed }
     }
 
     fn ask(&self, scope: &TransactionScope<'_>, query: u16, body: &[u8]) -> HandlerResult {
-        let mut effects = Effects::default();
+        let mut effects = HandlerEffects::default();
         caught(
             if E::HAS_LONG_ANSWERS { LONG_ANSWER_BYTES_MAX } else { ANSWER_BYTES_MAX },
             &mut || {
@@ -74,16 +76,16 @@ where
 /// Runs a handler, and turns an unwind or a panic into a result.
 fn caught(
     bytes_max: usize,
-    run: &mut dyn FnMut() -> Result<Outcome, NotInContract>,
+    run: &mut dyn FnMut() -> Result<EncodedOutcome, UndecodableRequest>,
 ) -> HandlerResult {
     // State that the handler may leave half changed is a clone, or is discarded by the caller.
     match catch_unwind(AssertUnwindSafe(run)) {
         Ok(Ok(outcome)) if outcome.bytes().len() > bytes_max => {
-            HandlerResult::Limit(Limit::ReplyBytes)
+            HandlerResult::Limit(TransactionLimit::ReplyBytes)
         }
         Ok(Ok(outcome)) => HandlerResult::Done { outcome, changed: None },
-        Ok(Err(NotInContract)) => HandlerResult::Malformed,
-        Err(payload) if payload.is::<NotInContract>() => HandlerResult::Malformed,
+        Ok(Err(UndecodableRequest)) => HandlerResult::Malformed,
+        Err(payload) if payload.is::<UndecodableRequest>() => HandlerResult::Malformed,
         Err(payload) => match payload.downcast::<UnwindReason>().map(|it| *it) {
             Ok(UnwindReason::Miss(want)) => HandlerResult::Miss(want),
             Ok(UnwindReason::Limit(limit)) => HandlerResult::Limit(limit),

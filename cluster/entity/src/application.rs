@@ -29,7 +29,7 @@ pub struct Application {
 
 /// The kinds and layouts that a program knows, or that the data of a cluster or backup may have.
 #[data(json)]
-pub struct Catalog {
+pub struct ApplicationCatalog {
     /// The name of the application.
     pub name: String,
     /// The release of the application.
@@ -40,11 +40,11 @@ pub struct Catalog {
     pub kinds: BTreeMap<u16, String>,
     retired: Vec<String>,
     /// By their place, such as `shop.cart command 1`. Clusters store these texts, so their form never changes.
-    layouts: BTreeMap<String, Versions>,
+    layouts: BTreeMap<String, VersionFingerprints>,
 }
 
 /// The release and the fingerprint of each version of a type, oldest first.
-pub(crate) type Versions = Vec<(u16, u32)>;
+pub(crate) type VersionFingerprints = Vec<(u16, u32)>;
 
 refusals! {
     /// Why a program does not start.
@@ -96,7 +96,7 @@ impl Registry {
                 return Err(ApplicationError::Undeclared { place: place.clone(), release });
             }
         }
-        let catalog = Catalog {
+        let catalog = ApplicationCatalog {
             name: name.to_owned(),
             release,
             runtime: Release::NEWEST.0,
@@ -122,12 +122,12 @@ impl Registry {
     }
 
     /// The catalog of the application, if one was declared.
-    pub fn catalog(&self) -> Option<&Catalog> {
+    pub fn catalog(&self) -> Option<&ApplicationCatalog> {
         self.catalog.as_ref()
     }
 }
 
-impl Catalog {
+impl ApplicationCatalog {
     /// Checks that a program can serve stored data. `None` means roost's own program.
     ///
     /// # Errors
@@ -183,7 +183,7 @@ impl Catalog {
 }
 
 /// The versions of a type. Of roost's own types only the first counts, because roost's releases govern the others.
-pub(crate) fn versions<D: Data>() -> Versions {
+pub(crate) fn versions<D: Data>() -> VersionFingerprints {
     let mut all = if const { D::VERSION > 1 } { versions::<D::Previous>() } else { Vec::new() };
     if D::IS_APPLICATION || D::VERSION == 1 {
         all.push((if D::IS_APPLICATION { D::RELEASE.0 } else { 1 }, D::LAYOUT_FINGERPRINT));
@@ -192,7 +192,7 @@ pub(crate) fn versions<D: Data>() -> Versions {
 }
 
 /// The types that a kind stores or sends, each with the name of its use.
-fn places(family: &KindDescriptor) -> Vec<(String, Versions)> {
+fn places(family: &KindDescriptor) -> Vec<(String, VersionFingerprints)> {
     let kind = family.name;
     let mut places = vec![
         (format!("{kind} key"), vec![(1, family.key_fingerprint)]),
@@ -207,7 +207,7 @@ fn places(family: &KindDescriptor) -> Vec<(String, Versions)> {
 }
 
 /// The places of a kind's commands and queries, and of their replies.
-fn transient_places(family: &KindDescriptor) -> Vec<(String, Versions)> {
+fn transient_places(family: &KindDescriptor) -> Vec<(String, VersionFingerprints)> {
     let (kind, mut places) = (family.name, Vec::new());
     for (role, entries) in [("command", &family.commands), ("query", &family.queries)] {
         for entry in entries {

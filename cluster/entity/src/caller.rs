@@ -5,7 +5,7 @@ use crate::{Id, data};
 /// The type-erased address of an entity.
 #[data(json)]
 #[derive(Ord, PartialOrd)]
-pub struct Address {
+pub struct EntityAddress {
     /// [`crate::Kind::TAG`].
     pub kind: u16,
     /// The encoded key, at most [`crate::limits::ENTITY_KEY_BYTES_MAX`] bytes.
@@ -23,7 +23,7 @@ pub enum Caller {
     /// A person with the operator's token.
     Operator,
     /// Another entity, by a message.
-    Entity(Address),
+    Entity(EntityAddress),
     /// The entity itself, by a wake-up.
     Itself,
 }

@@ -12,7 +12,7 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use crate::kind::{Kind, Stream};
 use crate::names::folder_name;
-use crate::{Address, Caller, Data, Id, Key, Problem, RequestContext};
+use crate::{Caller, Data, EntityAddress, Id, Key, Problem, RequestContext};
 
 /// A stream that clients subscribe to.
 pub trait Channel: 'static {
@@ -63,9 +63,9 @@ pub trait Channel: 'static {
 }
 
 /// The channel of [`Service::stream`](crate::Service::stream), which gives it a name and an audience.
-pub(crate) struct Verbatim<K, S>(std::marker::PhantomData<(K, S)>);
+pub(crate) struct VerbatimChannel<K, S>(std::marker::PhantomData<(K, S)>);
 
-impl<K: Kind<Key: JsonSchema>, S: Stream<Item: JsonSchema>> Channel for Verbatim<K, S> {
+impl<K: Kind<Key: JsonSchema>, S: Stream<Item: JsonSchema>> Channel for VerbatimChannel<K, S> {
     const NAME: &'static str = S::NAME;
     const KEY: &'static str = "key";
     const ABOUT: &'static str = "The items of the stream, as they are appended.";
@@ -109,14 +109,16 @@ pub const SHOWN_MAX: usize = 100;
 /// Most subscribers in one call of [`Channel::differing`].
 pub const READERS_MAX: usize = 1_000;
 
-type Running<'a, T> = BoxFuture<'a, Result<T, Problem>>;
+type ChannelFuture<'a, T> = BoxFuture<'a, Result<T, Problem>>;
 
-type Differing = for<'a> fn(&[Encoded<'_>], &'a [Id], &'a RequestContext) -> Running<'a, Vec<Id>>;
+type DifferingReadersFn =
+    for<'a> fn(&[EncodedItem<'_>], &'a [Id], &'a RequestContext) -> ChannelFuture<'a, Vec<Id>>;
 
-type Show = for<'a> fn(&[Encoded<'_>], &'a RequestContext) -> Running<'a, Vec<Box<RawValue>>>;
+type RenderItemsFn =
+    for<'a> fn(&[EncodedItem<'_>], &'a RequestContext) -> ChannelFuture<'a, Vec<Box<RawValue>>>;
 
 /// An encoded item.
-pub type Encoded<'a> = &'a [u8];
+pub type EncodedItem<'a> = &'a [u8];
 
 /// The type-erased descriptor of a channel, for the gateway.
 pub struct ChannelType {
@@ -140,10 +142,10 @@ pub struct ChannelType {
     pub keyed: fn(&mut SchemaGenerator) -> Schema,
     /// Schema of the messages that clients get.
     pub shown: fn(&mut SchemaGenerator) -> Schema,
-    find: fn(&str) -> Option<Address>,
-    authorizes: for<'a> fn(&Address, &'a RequestContext) -> Running<'a, bool>,
-    differing: Differing,
-    show: Show,
+    find: fn(&str) -> Option<EntityAddress>,
+    authorizes: for<'a> fn(&EntityAddress, &'a RequestContext) -> ChannelFuture<'a, bool>,
+    differing: DifferingReadersFn,
+    show: RenderItemsFn,
 }
 
 impl ChannelType {
@@ -168,12 +170,12 @@ impl ChannelType {
     }
 
     /// The entity that a client names by its key; none if the key is invalid.
-    pub fn find(&self, key: &str) -> Option<Address> {
+    pub fn find(&self, key: &str) -> Option<EntityAddress> {
         (self.find)(key)
     }
 
     /// Whether a client may subscribe to the stream of an entity without calling [`ChannelType::authorizes`].
-    pub fn admits(&self, caller: &Caller, entity: &Address) -> bool {
+    pub fn admits(&self, caller: &Caller, entity: &EntityAddress) -> bool {
         match (self.audience, caller) {
             (Audience::Everyone, _)
             | (_, Caller::Operator)
@@ -187,14 +189,18 @@ impl ChannelType {
     }
 
     /// Whether the service lets the calling account follow the stream of an entity.
-    pub async fn authorizes(&self, entity: &Address, cx: &RequestContext) -> Result<bool, Problem> {
+    pub async fn authorizes(
+        &self,
+        entity: &EntityAddress,
+        cx: &RequestContext,
+    ) -> Result<bool, Problem> {
         (self.authorizes)(entity, cx).await
     }
 
     /// The subscribers for whom live items have to be shown separately.
     pub async fn differing(
         &self,
-        items: &[Encoded<'_>],
+        items: &[EncodedItem<'_>],
         readers: &[Id],
         cx: &RequestContext,
     ) -> Result<Vec<Id>, Problem> {
@@ -204,7 +210,7 @@ impl ChannelType {
     /// Renders items as JSON, at most [`SHOWN_MAX`]. An unreadable item becomes `null`.
     pub async fn show(
         &self,
-        items: &[Encoded<'_>],
+        items: &[EncodedItem<'_>],
         cx: &RequestContext,
     ) -> Result<Vec<Box<RawValue>>, Problem> {
         (self.show)(items, cx).await
@@ -217,34 +223,37 @@ impl fmt::Debug for ChannelType {
     }
 }
 
-fn find<C: Channel>(text: &str) -> Option<Address> {
+fn find<C: Channel>(text: &str) -> Option<EntityAddress> {
     let text = match C::ONLY {
         None => text,
         Some((name, key)) => (text == name).then_some(key)?,
     };
     let key: <C::Kind as Kind>::Key = text.parse().ok()?;
-    Some(Address { kind: C::Kind::TAG, key: key.to_bytes() })
+    Some(EntityAddress { kind: C::Kind::TAG, key: key.to_bytes() })
 }
 
-fn authorizes<'a, C: Channel>(entity: &Address, cx: &'a RequestContext) -> Running<'a, bool> {
+fn authorizes<'a, C: Channel>(
+    entity: &EntityAddress,
+    cx: &'a RequestContext,
+) -> ChannelFuture<'a, bool> {
     let key = <C::Kind as Kind>::Key::from_bytes(&entity.key).expect("encoded by `find`");
     Box::pin(async move { C::authorizes(&key, cx).await })
 }
 
 fn differing<'a, C: Channel>(
-    items: &[Encoded<'_>],
+    items: &[EncodedItem<'_>],
     readers: &'a [Id],
     cx: &'a RequestContext,
-) -> Running<'a, Vec<Id>> {
+) -> ChannelFuture<'a, Vec<Id>> {
     let items = items.iter().filter_map(|it| <C::Stream as Stream>::Item::decode(it).ok());
     let items: Vec<_> = items.collect();
     Box::pin(async move { C::differing(&items, readers, cx).await })
 }
 
 fn show<'a, C: Channel>(
-    items: &[Encoded<'_>],
+    items: &[EncodedItem<'_>],
     cx: &'a RequestContext,
-) -> Running<'a, Vec<Box<RawValue>>> {
+) -> ChannelFuture<'a, Vec<Box<RawValue>>> {
     let read: Vec<_> =
         items.iter().map(|it| <C::Stream as Stream>::Item::decode(it).ok()).collect();
     let is_sound: Vec<_> = read.iter().map(Option::is_some).collect();

@@ -9,11 +9,11 @@ use bytes::Bytes;
 
 use crate::kind::{Entity, Kind, Offset, Stream, Table};
 use crate::limits::SCAN_ROWS_MAX;
-use crate::operation::Request;
-use crate::registry::NotInContract;
-use crate::sealing::{Field, Sealer, purpose_of};
+use crate::operation::StepRequest;
+use crate::registry::UndecodableRequest;
+use crate::sealing::{CredentialField, Sealer, purpose_of};
 use crate::tables::TableSet;
-use crate::transaction::{Order, Part, Transaction};
+use crate::transaction::{EntityRowType, ScanOrder, Transaction};
 use crate::{Caller, Command, Data, Event, Id, Key, MaybeNew, Page, Release, Setting, Time};
 
 /// The context of a handler: one transaction on one entity.
@@ -74,7 +74,7 @@ impl<'a, E: Entity> Context<'a, E> {
 
     /// Seals a value that leaves the entity, such as the payload of a job. Unlike [`Table::CREDENTIALS`] it is never
     /// sealed again under a new key, so it should be short-lived.
-    pub fn seal<F: Field>(&self, purpose: &str, mut value: F) -> F {
+    pub fn seal<F: CredentialField>(&self, purpose: &str, mut value: F) -> F {
         self.transaction.sealer().seal_field(purpose.as_bytes(), &mut value);
         value
     }
@@ -96,7 +96,7 @@ impl<'a, E: Entity> Context<'a, E> {
 
     /// Reads a row, this transaction's writes included.
     pub fn get<T: Table>(&self, key: &T::Key) -> Option<T::Row> {
-        let row = self.transaction.get(&part_key(Part::Row, T::TAG, key))?;
+        let row = self.transaction.get(&part_key(EntityRowType::Row, T::TAG, key))?;
         Some(self.open_row::<T>(&row))
     }
 
@@ -109,16 +109,16 @@ impl<'a, E: Entity> Context<'a, E> {
     /// Hints that many rows will be read. A ledger across the network then fetches them together, instead of one for each
     /// run of the handler. Other ledgers do not even compute the keys.
     pub fn prefetch<T: Table>(&self, keys: impl Iterator<Item = T::Key>) {
-        self.transaction.prefetch(&mut keys.map(|key| part_key(Part::Row, T::TAG, &key)));
+        self.transaction.prefetch(&mut keys.map(|key| part_key(EntityRowType::Row, T::TAG, &key)));
     }
 
     /// Writes a row, replacing the one with the same key. A key that [`Key::decode`] rejects refuses the command.
     pub fn put<T: Table>(&mut self, key: &T::Key, row: &T::Row) {
         Self::assert_listed::<T>(T::NAME);
-        let key = part_key(Part::Row, T::TAG, key);
+        let key = part_key(EntityRowType::Row, T::TAG, key);
         // Binary commands carry names without validation, and one such key would fail every later scan of the table.
         if T::Key::from_bytes(&key[2..]).is_none() {
-            resume_unwind(Box::new(NotInContract));
+            resume_unwind(Box::new(UndecodableRequest));
         }
         let bytes = if const { T::CREDENTIALS.is_some() } {
             let (mut row, sealer) = (row.clone(), self.transaction.sealer());
@@ -132,28 +132,28 @@ impl<'a, E: Entity> Context<'a, E> {
 
     /// Removes a row, if it exists.
     pub fn remove<T: Table>(&mut self, key: &T::Key) {
-        self.transaction.put(part_key(Part::Row, T::TAG, key), None);
+        self.transaction.put(part_key(EntityRowType::Row, T::TAG, key), None);
     }
 
     /// Reads rows in the order of their keys, from `from` on, at most `limit` of them
     /// ([`SCAN_ROWS_MAX`] at most), this transaction's writes included.
     pub fn scan<T: Table>(&self, from: &T::Key, limit: usize) -> Vec<(T::Key, T::Row)> {
-        let from = part_key(Part::Row, T::TAG, from);
-        let rows = self.range(from, table_end(Part::Row, T::TAG), Order::Up, limit);
+        let from = part_key(EntityRowType::Row, T::TAG, from);
+        let rows = self.range(from, table_end(EntityRowType::Row, T::TAG), ScanOrder::Up, limit);
         rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
     /// Reads all rows in the order of their keys, at most `limit` of them.
     pub fn scan_all<T: Table>(&self, limit: usize) -> Vec<(T::Key, T::Row)> {
-        let from = vec![Part::Row as u8, T::TAG];
-        let rows = self.range(from, table_end(Part::Row, T::TAG), Order::Up, limit);
+        let from = vec![EntityRowType::Row as u8, T::TAG];
+        let rows = self.range(from, table_end(EntityRowType::Row, T::TAG), ScanOrder::Up, limit);
         rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
     /// Reads at most `limit` rows whose keys follow `after`, or the first ones. A limit is raised to 1, and
     /// lowered to one less than [`SCAN_ROWS_MAX`].
     pub fn page<T: Table>(&self, after: Option<&T::Key>, limit: usize) -> RowPage<T> {
-        self.page_from::<T>(vec![Part::Row as u8, T::TAG], after, limit)
+        self.page_from::<T>(vec![EntityRowType::Row as u8, T::TAG], after, limit)
     }
 
     /// As [`Context::page`], for the rows of a table whose keys are pairs that begin with `prefix`.
@@ -164,7 +164,7 @@ impl<'a, E: Entity> Context<'a, E> {
         limit: usize,
     ) -> Page<(K, T::Row), K> {
         let (start, after) =
-            (part_key(Part::Row, T::TAG, prefix), after.map(|it| (prefix.clone(), it)));
+            (part_key(EntityRowType::Row, T::TAG, prefix), after.map(|it| (prefix.clone(), it)));
         let page = self.page_from::<T>(start, after.as_ref(), limit);
         page.map(|((_, key), row)| (key, row)).map_next(|(_, key)| key)
     }
@@ -177,16 +177,17 @@ impl<'a, E: Entity> Context<'a, E> {
     ) -> RowPage<T> {
         let (to, limit) = (prefix_end(&prefix), limit.clamp(1, SCAN_ROWS_MAX - 1));
         // No key lies between a key and its bytes followed by a zero.
-        let from = after.map_or(prefix, |it| [&part_key(Part::Row, T::TAG, it)[..], &[0]].concat());
-        let rows = self.range(from, to, Order::Up, limit + 1);
+        let from = after
+            .map_or(prefix, |it| [&part_key(EntityRowType::Row, T::TAG, it)[..], &[0]].concat());
+        let rows = self.range(from, to, ScanOrder::Up, limit + 1);
         Page::of_rows(rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect(), limit)
     }
 
     /// Reads rows in the reverse order of their keys, beginning before `before`, at most `limit`.
     pub fn scan_back<T: Table>(&self, before: &T::Key, limit: usize) -> Vec<(T::Key, T::Row)> {
-        let from = vec![Part::Row as u8, T::TAG];
-        let before = part_key(Part::Row, T::TAG, before);
-        let rows = self.range(from, before, Order::Down, limit);
+        let from = vec![EntityRowType::Row as u8, T::TAG];
+        let before = part_key(EntityRowType::Row, T::TAG, before);
+        let rows = self.range(from, before, ScanOrder::Down, limit);
         rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
@@ -195,10 +196,11 @@ impl<'a, E: Entity> Context<'a, E> {
     pub fn scan_range<T: Table>(
         &self,
         (from, to): (&T::Key, &T::Key),
-        order: Order,
+        order: ScanOrder,
         limit: usize,
     ) -> Vec<(T::Key, T::Row)> {
-        let (from, to) = (part_key(Part::Row, T::TAG, from), part_key(Part::Row, T::TAG, to));
+        let (from, to) =
+            (part_key(EntityRowType::Row, T::TAG, from), part_key(EntityRowType::Row, T::TAG, to));
         let rows = self.range(from, to, order, limit);
         rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
@@ -226,16 +228,16 @@ impl<'a, E: Entity> Context<'a, E> {
 
     /// Reads a stream forwards, beginning with `from`, at most `limit` items.
     pub fn read<S: Stream>(&self, from: Offset, limit: usize) -> Vec<(Offset, S::Item)> {
-        let from = part_key(Part::Item, S::TAG, &from);
-        let items = self.range(from, table_end(Part::Item, S::TAG), Order::Up, limit);
+        let from = part_key(EntityRowType::Item, S::TAG, &from);
+        let items = self.range(from, table_end(EntityRowType::Item, S::TAG), ScanOrder::Up, limit);
         items.iter().map(|(key, item)| decode_item::<S>(key, item)).collect()
     }
 
     /// Reads a stream backwards, beginning before `before`, at most `limit` items.
     pub fn read_back<S: Stream>(&self, before: Offset, limit: usize) -> Vec<(Offset, S::Item)> {
-        let from = vec![Part::Item as u8, S::TAG];
-        let before = part_key(Part::Item, S::TAG, &before);
-        let items = self.range(from, before, Order::Down, limit);
+        let from = vec![EntityRowType::Item as u8, S::TAG];
+        let before = part_key(EntityRowType::Item, S::TAG, &before);
+        let items = self.range(from, before, ScanOrder::Down, limit);
         items.iter().map(|(key, item)| decode_item::<S>(key, item)).collect()
     }
 
@@ -243,7 +245,7 @@ impl<'a, E: Entity> Context<'a, E> {
     pub fn forget<S: Stream>(&mut self, limit: usize) -> usize {
         let items = self.read::<S>(Offset(0), limit);
         for (offset, _) in &items {
-            self.transaction.put(part_key(Part::Item, S::TAG, offset), None);
+            self.transaction.put(part_key(EntityRowType::Item, S::TAG, offset), None);
         }
         items.len()
     }
@@ -280,8 +282,8 @@ impl<'a, E: Entity> Context<'a, E> {
     }
 
     /// As [`Context::send_or`], for a command that was stored with its address and encoded.
-    pub fn send_request_or<R: Command<Kind = E>>(&mut self, request: Request, refused: &R) {
-        let Request { to, tag, body } = request;
+    pub fn send_request_or<R: Command<Kind = E>>(&mut self, request: StepRequest, refused: &R) {
+        let StepRequest { to, tag, body } = request;
         let refused = self.encode_supported(refused).map(|it| (R::TAG, it));
         self.transaction.send(to.kind, tag, body, &mut once(to.key), refused);
     }
@@ -312,7 +314,13 @@ impl<'a, E: Entity> Context<'a, E> {
     }
 
     /// An application must not mistake a truncated scan for a whole one. For built-in services, the limit is lowered.
-    fn range(&self, from: Vec<u8>, to: Vec<u8>, order: Order, limit: usize) -> Vec<(Bytes, Bytes)> {
+    fn range(
+        &self,
+        from: Vec<u8>,
+        to: Vec<u8>,
+        order: ScanOrder,
+        limit: usize,
+    ) -> Vec<(Bytes, Bytes)> {
         assert!(
             limit <= SCAN_ROWS_MAX || !E::IS_APPLICATION,
             "a scan reads at most {SCAN_ROWS_MAX} rows: lower its limit, and scan again from the last key"
@@ -348,7 +356,7 @@ impl<'a, E: Entity> Context<'a, E> {
         &self,
         row: &mut T::Row,
         sealer: &Sealer,
-        change: fn(&Sealer, &[u8], &mut dyn Field),
+        change: fn(&Sealer, &[u8], &mut dyn CredentialField),
     ) {
         let purpose = purpose_of(E::TAG, self.transaction.key());
         if let Some(visit) = T::CREDENTIALS {
@@ -361,7 +369,7 @@ fn encode<D: Data>(value: &D, transaction: &Transaction<'_>) -> Bytes {
     value.encoded(transaction.release())
 }
 
-fn part_key<K: Key>(part: Part, tag: u8, key: &K) -> Vec<u8> {
+fn part_key<K: Key>(part: EntityRowType, tag: u8, key: &K) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(48);
     bytes.extend_from_slice(&[part as u8, tag]);
     key.encode(&mut bytes);
@@ -369,7 +377,7 @@ fn part_key<K: Key>(part: Part, tag: u8, key: &K) -> Vec<u8> {
 }
 
 /// The exclusive end of a table's keys: the prefix of the next tag.
-pub(crate) fn table_end(part: Part, tag: u8) -> Vec<u8> {
+pub(crate) fn table_end(part: EntityRowType, tag: u8) -> Vec<u8> {
     prefix_end(&[part as u8, tag])
 }
 

@@ -200,7 +200,7 @@ macro_rules! standard {
         impl$(<$($parameter)+>)? $crate::data::Data for $type
         where
             Self: Clone + std::fmt::Debug + Eq + Send + Sync + 'static,
-            Self: $crate::data::Readable + $crate::data::Writable + $crate::storable::Storable,
+            Self: $crate::data::RkyvReadable + $crate::data::RkyvWritable + $crate::storable::Storable,
         {
             const VERSION: u16 = 1;
             const RELEASE: $crate::data::Release = $crate::data::Release(1);
@@ -233,18 +233,18 @@ standard! { Option<T> where [T], (A, B, C) where [A, B, C], [T; N] where [T, con
 standard! { BTreeMap<K, V> where [K, V], BTreeSet<T> where [T], Vec<T> where [T], VecDeque<T> where [T] }
 
 /// The bounds for serializing a type with rkyv.
-pub trait Writable:
-    for<'a, 'b> Serialize<HighSerializer<Out<'a>, ArenaHandle<'b>, Failure>>
+pub trait RkyvWritable:
+    for<'a, 'b> Serialize<HighSerializer<RkyvOutput<'a>, ArenaHandle<'b>, Failure>>
 {
 }
 
-impl<T> Writable for T where
-    T: for<'a, 'b> Serialize<HighSerializer<Out<'a>, ArenaHandle<'b>, Failure>>
+impl<T> RkyvWritable for T where
+    T: for<'a, 'b> Serialize<HighSerializer<RkyvOutput<'a>, ArenaHandle<'b>, Failure>>
 {
 }
 
 /// The bounds for deserializing a type with rkyv: its archived form can be checked.
-pub trait Readable:
+pub trait RkyvReadable:
     Sized
     + Archive<
         Archived: for<'a> CheckBytes<HighValidator<'a, Failure>>
@@ -253,7 +253,7 @@ pub trait Readable:
 {
 }
 
-impl<T> Readable for T where
+impl<T> RkyvReadable for T where
     T: Archive<
         Archived: for<'a> CheckBytes<HighValidator<'a, Failure>>
                       + Deserialize<T, HighDeserializer<Failure>>,
@@ -262,18 +262,18 @@ impl<T> Readable for T where
 }
 
 /// The output buffer of rkyv.
-pub type Out<'a> = &'a mut Vec<u8>;
+pub type RkyvOutput<'a> = &'a mut Vec<u8>;
 
 /// Appends the rkyv layout of `value`.
-pub fn write<T: Writable>(value: &T, to: &mut Vec<u8>) {
+pub fn write<T: RkyvWritable>(value: &T, to: &mut Vec<u8>) {
     with_serializer(to, &|serializer| value.serialize_unsized(serializer));
 }
 
-type Serializing<'a> =
-    dyn Fn(&mut HighSerializer<Out<'_>, ArenaHandle<'_>, Failure>) -> Result<usize, Failure> + 'a;
+type SerializeFn<'a> = dyn Fn(&mut HighSerializer<RkyvOutput<'_>, ArenaHandle<'_>, Failure>) -> Result<usize, Failure>
+    + 'a;
 
 /// Does what `rkyv::api::high::to_bytes_in` does, without being instantiated for each of a thousand types.
-fn with_serializer(to: &mut Vec<u8>, serialize: &Serializing<'_>) {
+fn with_serializer(to: &mut Vec<u8>, serialize: &SerializeFn<'_>) {
     let written = with_arena(|arena| {
         serialize(Strategy::wrap(&mut Serializer::new(to, arena.acquire(), Share::new())))
     });
@@ -308,7 +308,7 @@ fn copy_scratch(scratch: Vec<u8>) -> Bytes {
 /// # Errors
 ///
 /// [`DataError::Invalid`] when validation fails.
-pub fn read<T: Readable>(bytes: &[u8]) -> Result<T, DataError> {
+pub fn read<T: RkyvReadable>(bytes: &[u8]) -> Result<T, DataError> {
     rkyv::from_bytes::<T, Failure>(bytes).or(Err(DataError::Invalid))
 }
 

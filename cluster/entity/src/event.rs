@@ -15,8 +15,8 @@ use std::sync::Arc;
 
 use crate::kind::{JsonType, Kind, application_tag_of, tag_of};
 #[cfg(feature = "simulated")]
-use crate::layout::Layout;
-use crate::registry::{Show, show};
+use crate::layout::TypeLayout;
+use crate::registry::{ToJsonFn, show};
 use crate::transaction::Transaction;
 use crate::{Command, Data, Key, MaybeNew};
 
@@ -56,7 +56,7 @@ macro_rules! event {
 
 /// The events that a node knows, and the subscriptions of entities to them.
 #[derive(Debug, Default)]
-pub struct Events {
+pub struct EventRegistry {
     types: BTreeMap<u16, EventType>,
     /// By the event's tag, in the order in which the services were added.
     subscriptions: BTreeMap<u16, Vec<Subscription>>,
@@ -70,10 +70,10 @@ pub struct EventType {
     /// [`Event::TAG`]
     pub tag: u16,
     /// Converts an encoded event to JSON.
-    pub show: Show,
+    pub show: ToJsonFn,
     /// Its stored layout.
     #[cfg(feature = "simulated")]
-    pub layout: Layout,
+    pub layout: TypeLayout,
 }
 
 impl EventType {
@@ -84,15 +84,15 @@ impl EventType {
             tag: V::TAG,
             show: show::<V>,
             #[cfg(feature = "simulated")]
-            layout: Layout::of::<V>(),
+            layout: TypeLayout::of::<V>(),
         }
     }
 }
 
 /// Commands to entities, by the key of each.
-pub type Commands<C> = Vec<(<<C as Command>::Kind as Kind>::Key, C)>;
+pub type AddressedCommands<C> = Vec<(<<C as Command>::Kind as Kind>::Key, C)>;
 
-type Deliver = dyn Fn(&dyn Any, &mut Transaction<'_>) + Send + Sync;
+type DeliverEventFn = dyn Fn(&dyn Any, &mut Transaction<'_>) + Send + Sync;
 
 /// Subscription of a kind of entities to an event.
 #[derive(Clone)]
@@ -100,12 +100,12 @@ pub struct Subscription {
     pub(crate) event: EventType,
     /// Whether its command is [new](MaybeNew).
     is_new: bool,
-    deliver: Arc<Deliver>,
+    deliver: Arc<DeliverEventFn>,
 }
 
 impl Subscription {
     /// Sends the commands that `receivers` makes of each event `V`.
-    pub fn of<V: Event, C: Command>(receivers: fn(&V) -> Commands<C>) -> Self {
+    pub fn of<V: Event, C: Command>(receivers: fn(&V) -> AddressedCommands<C>) -> Self {
         let deliver = move |event: &dyn Any, transaction: &mut Transaction<'_>| {
             let event = event.downcast_ref().expect("subscriptions are found by the event's tag");
             for (key, command) in receivers(event) {
@@ -130,7 +130,7 @@ impl fmt::Debug for Subscription {
     }
 }
 
-impl Events {
+impl EventRegistry {
     /// Adds an event. Adding it again changes nothing.
     ///
     /// # Panics

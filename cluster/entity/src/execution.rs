@@ -7,9 +7,9 @@ use std::task::{Context, Poll, Waker};
 use futures::channel::{mpsc, oneshot};
 use futures::future::BoxFuture;
 
-use crate::gather::Gathered;
+use crate::gather::MergedCommand;
 use crate::operation::{RequestContext, STEPS_MAX, not_finalized};
-use crate::step::{Done, Step, StepPort};
+use crate::step::{OperationStep, StepPort, StepResponse};
 use crate::{Caller, Problem, ProblemClass, Release};
 
 /// The problem of an internal error.
@@ -23,9 +23,9 @@ pub struct Execution<'a, T> {
 
 /// The state in which an [`Execution`] returns to its driver.
 #[derive(Debug, Eq, PartialEq)]
-pub enum Progress<T> {
+pub enum ExecutionProgress<T> {
     /// The operation awaits a step, whose result goes to [`Execution::complete`].
-    Step(Step),
+    Step(OperationStep),
     /// The operation has replied or refused.
     Finished(Result<T, Problem>),
 }
@@ -43,7 +43,7 @@ impl<'a, T> Execution<'a, T> {
 
     /// Runs the operation until it awaits a step or ends. Joined queries are one step, and other joined steps come in
     /// the order in which they were awaited.
-    pub fn resume(&mut self) -> Progress<T> {
+    pub fn resume(&mut self) -> ExecutionProgress<T> {
         let polled = self.operation.as_mut().poll(&mut Context::from_waker(Waker::noop()));
         // The answer may be that of a command which has taken effect, so the outcome is unknown.
         if let Some(problem) = self.steps.cx.unreadable() {
@@ -53,52 +53,56 @@ impl<'a, T> Execution<'a, T> {
             Poll::Ready(result) if self.steps.hides_unsupported(result.is_ok()) => {
                 self.abort(not_finalized())
             }
-            Poll::Ready(result) => Progress::Finished(result),
+            Poll::Ready(result) => ExecutionProgress::Finished(result),
             Poll::Pending => match self.steps.next() {
-                Ok(step) => Progress::Step(step),
+                Ok(step) => ExecutionProgress::Step(step),
                 Err(problem) => self.abort(problem),
             },
         }
     }
 
     /// Ends the operation with a problem other than its own refusal, and discards its gathered commands.
-    fn abort(&mut self, problem: Problem) -> Progress<T> {
+    fn abort(&mut self, problem: Problem) -> ExecutionProgress<T> {
         drop(self.gathered());
-        Progress::Finished(Err(problem))
+        ExecutionProgress::Finished(Err(problem))
     }
 
     /// Supplies the result of the step that [`Execution::resume`] has returned.
-    pub fn complete(&mut self, done: Done) {
+    pub fn complete(&mut self, done: StepResponse) {
         self.steps.complete(done);
     }
 
     /// Takes the mergeable commands that the operation has gathered. Send them only if it has finished.
-    pub fn gathered(&mut self) -> Vec<Gathered> {
+    pub fn gathered(&mut self) -> Vec<MergedCommand> {
         std::iter::from_fn(|| self.steps.gathered.try_recv().ok()).collect()
     }
 
     /// Runs the operation to its end, for drivers whose steps complete synchronously. An error of `perform` ends it early.
     pub fn run<E>(
         &mut self,
-        mut perform: impl FnMut(Step) -> Result<Done, E>,
+        mut perform: impl FnMut(OperationStep) -> Result<StepResponse, E>,
     ) -> Result<Result<T, Problem>, E> {
         loop {
             match self.resume() {
-                Progress::Step(step) => self.complete(perform(step)?),
-                Progress::Finished(result) => return Ok(result),
+                ExecutionProgress::Step(step) => self.complete(perform(step)?),
+                ExecutionProgress::Finished(result) => return Ok(result),
             }
         }
     }
 }
 
-type QueuedStep = (Step, oneshot::Sender<Done>);
+type QueuedStep = (OperationStep, oneshot::Sender<StepResponse>);
 
 /// The port of an operation, which sends each step to the [`StepQueue`].
 #[derive(Debug)]
 struct StepSender(mpsc::UnboundedSender<QueuedStep>);
 
 impl StepPort for StepSender {
-    fn perform<'a>(&'a self, _: &'a Caller, step: Step) -> BoxFuture<'a, Result<Done, Problem>> {
+    fn perform<'a>(
+        &'a self,
+        _: &'a Caller,
+        step: OperationStep,
+    ) -> BoxFuture<'a, Result<StepResponse, Problem>> {
         let (sender, done) = oneshot::channel();
         let queued = self.0.unbounded_send((step, sender));
         Box::pin(async move {
@@ -114,8 +118,8 @@ struct StepQueue {
     sent: mpsc::UnboundedReceiver<QueuedStep>,
     queued: Vec<QueuedStep>,
     /// The receivers of the current step's result, each with the number of its queries.
-    awaiting: Vec<(usize, oneshot::Sender<Done>)>,
-    gathered: mpsc::UnboundedReceiver<Gathered>,
+    awaiting: Vec<(usize, oneshot::Sender<StepResponse>)>,
+    gathered: mpsc::UnboundedReceiver<MergedCommand>,
     step_count: usize,
     is_last_unsupported: bool,
 }
@@ -135,7 +139,7 @@ impl StepQueue {
         self.cx.is_unsupported() && (has_replied || self.is_last_unsupported)
     }
 
-    fn next(&mut self) -> Result<Step, Problem> {
+    fn next(&mut self) -> Result<OperationStep, Problem> {
         assert!(self.awaiting.is_empty(), "a driver completes each step before it resumes");
         self.queued.extend(std::iter::from_fn(|| self.sent.try_recv().ok()));
         // A join that has failed drops its other steps.
@@ -161,14 +165,14 @@ impl StepQueue {
         Ok(step)
     }
 
-    fn complete(&mut self, mut done: Done) {
-        self.is_last_unsupported = done == Done::Unsupported;
+    fn complete(&mut self, mut done: StepResponse) {
+        self.is_last_unsupported = done == StepResponse::Unsupported;
         while let Some((count, sender)) = self.awaiting.pop() {
             if self.awaiting.is_empty() {
                 return drop(sender.send(done));
             }
-            let own = if let Done::Answers(all) = &mut done {
-                Done::Answers(all.split_off(all.len() - count))
+            let own = if let StepResponse::Answers(all) = &mut done {
+                StepResponse::Answers(all.split_off(all.len() - count))
             } else {
                 done.clone()
             };

@@ -6,7 +6,7 @@ use std::fmt::Debug;
 pub use entity_derive::{application_json, application_refusal, data};
 pub use {rkyv, schemars, serde};
 
-use crate::data::Readable;
+use crate::data::RkyvReadable;
 pub use crate::data::{read, view, write};
 use crate::kind::JsonType;
 pub use crate::storable::{hash, opaque};
@@ -54,7 +54,7 @@ pub fn limit(value: &dyn Debug) -> String {
 }
 
 /// Orders stored forms as their values are ordered.
-pub fn compare<T: Readable + Ord>(one: &T::Archived, other: &T::Archived) -> Ordering {
+pub fn compare<T: RkyvReadable + Ord>(one: &T::Archived, other: &T::Archived) -> Ordering {
     let value = |it: &T::Archived| rkyv::deserialize::<T, rkyv::rancor::Failure>(it).ok();
     value(one).cmp(&value(other))
 }

@@ -6,8 +6,8 @@ use std::fmt;
 use bytes::Bytes;
 
 use crate::kind::Kind;
-use crate::operation::Request;
-use crate::{Address, Command, Key, Release};
+use crate::operation::StepRequest;
+use crate::{Command, EntityAddress, Key, Release};
 
 /// A command of which several to the same entity can be merged. It is not acknowledged: a node that is killed loses
 /// those of the last second.
@@ -17,8 +17,8 @@ pub trait Gather: Command {
 }
 
 /// A buffered command that later ones can be merged into.
-pub struct Gathered {
-    to: Address,
+pub struct MergedCommand {
+    to: EntityAddress,
     tag: u16,
     command: Box<dyn AnyGather>,
 }
@@ -43,15 +43,15 @@ impl<C: Gather> AnyGather for C {
     }
 }
 
-impl Gathered {
+impl MergedCommand {
     /// A command to an entity.
     pub fn new<C: Gather>(to: &<C::Kind as Kind>::Key, command: C) -> Self {
-        let to = Address { kind: C::Kind::TAG, key: to.to_bytes() };
+        let to = EntityAddress { kind: C::Kind::TAG, key: to.to_bytes() };
         Self { to, tag: C::TAG, command: Box::new(command) }
     }
 
     /// The receiver and the tag. Commands can be merged only if these are equal.
-    pub fn place(&self) -> (Address, u16) {
+    pub fn place(&self) -> (EntityAddress, u16) {
         (self.to.clone(), self.tag)
     }
 
@@ -65,12 +65,12 @@ impl Gathered {
     }
 
     /// The merged command, encoded.
-    pub fn request(&self) -> Request {
-        Request { to: self.to.clone(), tag: self.tag, body: self.command.encoded() }
+    pub fn request(&self) -> StepRequest {
+        StepRequest { to: self.to.clone(), tag: self.tag, body: self.command.encoded() }
     }
 }
 
-impl fmt::Debug for Gathered {
+impl fmt::Debug for MergedCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Gathered({:?}, {})", self.to, self.tag)
     }

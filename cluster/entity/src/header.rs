@@ -3,7 +3,7 @@
 //! | bytes | field                                    |
 //! |-------|------------------------------------------|
 //! | 2     | magic                                    |
-//! | 2     | what follows, a [`Content`]              |
+//! | 2     | what follows, a [`PayloadType`]              |
 //! | 2     | version of its layout                    |
 //! | 2     | flags, zero                              |
 //! | 4     | length of what follows, in bytes         |
@@ -22,7 +22,7 @@ const CHECKED_BYTES: usize = 12;
 /// The type of the payload behind a header.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u16)]
-pub enum Content {
+pub enum PayloadType {
     /// Effects to commit to one shard.
     Record = 1,
     /// Messages from one shard to another.
@@ -62,7 +62,7 @@ impl fmt::Display for HeaderError {
 impl std::error::Error for HeaderError {}
 
 /// Puts the header in front of `payload`.
-pub fn seal(content: Content, version: u16, payload: &[u8]) -> Vec<u8> {
+pub fn seal(content: PayloadType, version: u16, payload: &[u8]) -> Vec<u8> {
     let length = u32::try_from(payload.len()).expect("bounded far below 4 GiB by its limits");
     let mut bytes = Vec::with_capacity(HEADER_BYTES + payload.len());
     bytes.extend_from_slice(&MAGIC.to_le_bytes());
@@ -81,7 +81,7 @@ pub fn seal(content: Content, version: u16, payload: &[u8]) -> Vec<u8> {
 /// # Errors
 ///
 /// A [`HeaderError`], before any of the payload is interpreted.
-pub fn open(content: Content, bytes: &[u8]) -> Result<(u16, &[u8]), HeaderError> {
+pub fn open(content: PayloadType, bytes: &[u8]) -> Result<(u16, &[u8]), HeaderError> {
     let (header, payload) = bytes.split_first_chunk::<HEADER_BYTES>().ok_or(HeaderError::Short)?;
     if short(header, 0) != MAGIC || short(header, 6) != 0 {
         return Err(HeaderError::Foreign);
@@ -116,20 +116,20 @@ mod tests {
 
     #[test]
     fn every_single_byte_flip_is_found() {
-        let sealed = seal(Content::Record, 3, b"payload");
-        assert_eq!(open(Content::Record, &sealed), Ok((3, &b"payload"[..])));
+        let sealed = seal(PayloadType::Record, 3, b"payload");
+        assert_eq!(open(PayloadType::Record, &sealed), Ok((3, &b"payload"[..])));
         for at in 0..sealed.len() {
             let mut damaged = sealed.clone();
             damaged[at] ^= 0x10;
-            assert!(open(Content::Record, &damaged).is_err(), "byte {at}");
+            assert!(open(PayloadType::Record, &damaged).is_err(), "byte {at}");
         }
     }
 
     #[test]
     fn arbitrary_input_is_sealed_by_us_or_refused() {
-        let seeds = [seal(Content::Record, 1, b"payload"), seal(Content::Envelope, 9, b"")];
+        let seeds = [seal(PayloadType::Record, 1, b"payload"), seal(PayloadType::Envelope, 9, b"")];
         fuzz::target("header").seeds(seeds).run(|bytes| {
-            for content in [Content::Record, Content::Envelope] {
+            for content in [PayloadType::Record, PayloadType::Envelope] {
                 if let Ok((version, payload)) = open(content, bytes) {
                     assert_eq!(seal(content, version, payload), bytes);
                 }
@@ -140,13 +140,13 @@ mod tests {
 
     #[test]
     fn every_cut_is_found() {
-        let sealed = seal(Content::Envelope, 1, b"payload");
+        let sealed = seal(PayloadType::Envelope, 1, b"payload");
         for length in 0..sealed.len() {
-            assert_eq!(open(Content::Envelope, &sealed[..length]), Err(HeaderError::Short));
+            assert_eq!(open(PayloadType::Envelope, &sealed[..length]), Err(HeaderError::Short));
         }
         let longer = [&sealed[..], b"!"].concat();
-        assert_eq!(open(Content::Envelope, &longer), Err(HeaderError::Long));
-        let found = Content::Envelope as u16;
-        assert_eq!(open(Content::Record, &sealed), Err(HeaderError::Content { found }));
+        assert_eq!(open(PayloadType::Envelope, &longer), Err(HeaderError::Long));
+        let found = PayloadType::Envelope as u16;
+        assert_eq!(open(PayloadType::Record, &sealed), Err(HeaderError::Content { found }));
     }
 }

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use crate::context::table_end;
 use crate::kind::JsonType;
-use crate::registry::Show;
-use crate::transaction::{Order, Part, Range};
+use crate::registry::ToJsonFn;
+use crate::transaction::{EntityRowType, Range, ScanOrder};
 use crate::{Data, DataError, Release, Table};
 
 /// The placeholder for a redacted value.
@@ -42,18 +42,18 @@ pub type Encode = fn(&Value) -> Result<Bytes, String>;
 
 /// The JSON forms of a command or query.
 #[derive(Clone, Copy, Debug)]
-pub struct Callable {
+pub struct RequestJsonCodec {
     /// Encodes the request from JSON, or returns a validation error.
     pub encode: Encode,
     /// Shows the reply; pass it to [`redacted`].
-    pub reply: Show,
+    pub reply: ToJsonFn,
 }
 
 /// The readable forms of the state of a kind.
 #[derive(Clone, Debug)]
 pub struct StateFormat {
     /// Shows the head; pass it to [`redacted`].
-    pub head: Show,
+    pub head: ToJsonFn,
     /// Its tables and streams.
     pub tables: Vec<TableFormat>,
 }
@@ -65,18 +65,18 @@ pub struct TableFormat {
     pub tag: u8,
     /// Its name.
     pub name: &'static str,
-    pub(crate) part: Part,
+    pub(crate) part: EntityRowType,
     /// The text of a key.
     pub key: fn(&[u8]) -> String,
     /// Shows a row; pass it to [`redacted`].
-    pub row: Show,
+    pub row: ToJsonFn,
 }
 
 impl TableFormat {
     /// The rows from an encoded key on.
     pub fn range(&self, from: &[u8], limit: usize) -> Range {
         let from = [&[self.part as u8, self.tag][..], from].concat();
-        Range { from, to: table_end(self.part, self.tag), order: Order::Up, limit }
+        Range { from, to: table_end(self.part, self.tag), order: ScanOrder::Up, limit }
     }
 }
 
@@ -86,7 +86,7 @@ thread_local! {
 }
 
 /// The JSON of an encoded value, without `#[data(secret)]` values and fields that are named like credentials.
-pub fn redacted(show: Show, bytes: &[u8]) -> Value {
+pub fn redacted(show: ToJsonFn, bytes: &[u8]) -> Value {
     /// Ends the redaction, also after a panic.
     struct Restore(bool);
     impl Drop for Restore {

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use crate::inspection::Inspection;
 use crate::registry::{Handler, TableSet};
-use crate::sealing::Credentials;
+use crate::sealing::CredentialVisitor;
 use crate::{Context, Data, Key, Refusal};
 
 /// An entity type: its names and its key. `#[actor]` implements it for the state.
@@ -133,7 +133,7 @@ pub trait Table: 'static {
     /// The fields that are sealed when a row is written, and opened when it is read. A field that no key opens stays
     /// sealed, so check [`is_sealed`](crate::sealing::is_sealed) before using one. A sealed field takes a third more,
     /// and 51 bytes.
-    const CREDENTIALS: Credentials<Self::Row> = None;
+    const CREDENTIALS: CredentialVisitor<Self::Row> = None;
 
     /// For a table whose older rows have a credential as their key: moves the credential into the row, and returns
     /// the new key.

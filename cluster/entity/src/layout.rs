@@ -11,12 +11,12 @@ use serde_json::Value;
 use crate::data::APPLICATION_RELEASE_MAX;
 use crate::kind::JsonOutput;
 use crate::names::type_name;
-use crate::registry::{KindDescriptor, Outcome, Show, show};
+use crate::registry::{EncodedOutcome, KindDescriptor, ToJsonFn, show};
 use crate::{Data, Refusal, Release};
 
 /// A type that is stored or sent by itself.
 #[derive(Clone, Copy, Debug)]
-pub struct Layout {
+pub struct TypeLayout {
     /// Name of the type.
     pub name: &'static str,
     /// [`Data::VERSION`]
@@ -24,12 +24,12 @@ pub struct Layout {
     /// Its JSON form.
     pub schema: fn(&mut SchemaGenerator) -> Schema,
     /// The JSON of encoded bytes, in this layout or any before it.
-    pub show: Show,
+    pub show: ToJsonFn,
     /// Takes a value, not a text: routes have instantiated that deserializer already.
     encode: fn(&Value) -> serde_json::Result<Bytes>,
 }
 
-impl Layout {
+impl TypeLayout {
     /// The layout of a type.
     pub fn of<D: Data + JsonOutput>() -> Self {
         Self {
@@ -72,36 +72,36 @@ fn page_name(path: &str) -> &'static str {
 
 /// The layouts of a command or query.
 #[derive(Clone, Copy, Debug)]
-pub struct Layouts {
+pub struct RequestLayouts {
     /// The command or query itself.
-    pub request: Layout,
+    pub request: TypeLayout,
     /// Its reply.
-    pub reply: Layout,
+    pub reply: TypeLayout,
     /// Its refusal.
-    pub refusal: Layout,
+    pub refusal: TypeLayout,
 }
 
-impl Layouts {
+impl RequestLayouts {
     pub(crate) fn of<R: Data + JsonOutput, Reply: Data + JsonOutput, Error: Refusal>() -> Self {
         Self {
-            request: Layout::of::<R>(),
-            reply: Layout::of::<Reply>(),
-            refusal: Layout::of::<Error>(),
+            request: TypeLayout::of::<R>(),
+            reply: TypeLayout::of::<Reply>(),
+            refusal: TypeLayout::of::<Error>(),
         }
     }
 
     /// An encoded outcome as text.
-    pub fn show_outcome(&self, outcome: &Outcome) -> String {
+    pub fn show_outcome(&self, outcome: &EncodedOutcome) -> String {
         match outcome {
-            Outcome::Reply(bytes) => format!("ok {}", self.reply.text(bytes)),
-            Outcome::Refusal(bytes) => format!("refused {}", self.refusal.text(bytes)),
+            EncodedOutcome::Reply(bytes) => format!("ok {}", self.reply.text(bytes)),
+            EncodedOutcome::Refusal(bytes) => format!("refused {}", self.refusal.text(bytes)),
         }
     }
 }
 
 impl KindDescriptor {
     /// The layouts of all types that this kind stores or sends, without duplicates, ordered by name.
-    pub fn layouts(&self) -> Vec<Layout> {
+    pub fn layouts(&self) -> Vec<TypeLayout> {
         let entries = self.commands.iter().chain(&self.queries).map(|it| it.layouts);
         let sent = entries.flat_map(|it| [it.request, it.reply, it.refusal]);
         let all = sent.chain([self.head]).chain(self.tables.iter().map(|it| it.row));

@@ -59,13 +59,13 @@ pub mod time;
 pub mod transaction;
 
 pub use backoff::Backoff;
-pub use caller::{Address, Caller};
+pub use caller::{Caller, EntityAddress};
 pub use channel::{Channel, ChannelType};
 pub use context::Context;
 pub use data::{Data, DataError, Never, Release, Upgrade};
 pub use entity_derive::{actor, data, handlers, json, operation};
 pub use event::Event;
-pub use execution::{Execution, Progress};
+pub use execution::{Execution, ExecutionProgress};
 pub use gather::Gather;
 pub use id::Id;
 pub use inspection::Inspection;

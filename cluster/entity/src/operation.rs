@@ -18,13 +18,13 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::gather::{Gather, Gathered};
+use crate::gather::{Gather, MergedCommand};
 use crate::kind::Kind;
-use crate::registry::Outcome;
+use crate::registry::EncodedOutcome;
 use crate::release::encoded_request;
-pub use crate::step::{ASKED_MAX, Done, Request, Step, StepPort};
+pub use crate::step::{ASKED_MAX, OperationStep, StepPort, StepRequest, StepResponse};
 use crate::{
-    Address, Caller, Command, Data, Id, Key, MaybeNew, Problem, ProblemClass, Query, Refusal,
+    Caller, Command, Data, EntityAddress, Id, Key, MaybeNew, Problem, ProblemClass, Query, Refusal,
     Release,
 };
 
@@ -56,12 +56,12 @@ pub trait Operation: Clone + DeserializeOwned + JsonSchema + Send + Sync + 'stat
 }
 
 /// The results of one query to many entities.
-pub type Answers<Q> = Vec<Result<<Q as Query>::Reply, <Q as Query>::Error>>;
+pub type QueryResults<Q> = Vec<Result<<Q as Query>::Reply, <Q as Query>::Error>>;
 
 /// Answers of many entities, with `None` for each that timed out.
 pub type ReachableAnswers<Q> = Vec<Option<Result<<Q as Query>::Reply, <Q as Query>::Error>>>;
 
-type KeyOf<K> = <K as Kind>::Key;
+type KindKey<K> = <K as Kind>::Key;
 
 /// The handle through which operations and workers reach entities. Clones share state.
 ///
@@ -74,7 +74,7 @@ struct ContextState {
     caller: Caller,
     release: Release,
     port: Box<dyn StepPort>,
-    gathered: Option<UnboundedSender<Gathered>>,
+    gathered: Option<UnboundedSender<MergedCommand>>,
     asks_as: OnceLock<Id>,
     /// Whether a step was unsupported, and [`RequestContext::if_supported`] has not handled that yet.
     is_unsupported: AtomicBool,
@@ -86,8 +86,8 @@ struct ContextState {
 #[must_use = "a step does nothing until it is awaited"]
 pub struct PendingStep<'a, T> {
     cx: &'a RequestContext,
-    done: BoxFuture<'a, Result<Done, Problem>>,
-    decode: fn(Done) -> Result<T, Problem>,
+    done: BoxFuture<'a, Result<StepResponse, Problem>>,
+    decode: fn(StepResponse) -> Result<T, Problem>,
 }
 
 impl<T> Future for PendingStep<'_, T> {
@@ -118,7 +118,7 @@ impl RequestContext {
         caller: Caller,
         release: Release,
         port: Box<dyn StepPort>,
-        gathered: Option<UnboundedSender<Gathered>>,
+        gathered: Option<UnboundedSender<MergedCommand>>,
     ) -> Self {
         let (asks_as, is_unsupported, unreadable) = Default::default();
         Self(Arc::new(ContextState {
@@ -149,14 +149,18 @@ impl RequestContext {
 
     /// Sends a command to one entity, whose refusal becomes the error. A repeat of the request under the same
     /// `Idempotency-Key` does not repeat its effect.
-    pub fn call<C: Command>(&self, to: &KeyOf<C::Kind>, command: &C) -> PendingStep<'_, C::Reply> {
+    pub fn call<C: Command>(
+        &self,
+        to: &KindKey<C::Kind>,
+        command: &C,
+    ) -> PendingStep<'_, C::Reply> {
         self.call_with(to, command, reply::<C::Reply, C::Error>)
     }
 
     /// As [`RequestContext::call`], with the entity's refusal as the inner result.
     pub fn try_call<C: Command>(
         &self,
-        to: &KeyOf<C::Kind>,
+        to: &KindKey<C::Kind>,
         command: &C,
     ) -> PendingStep<'_, Result<C::Reply, C::Error>> {
         self.call_with(to, command, reply_or_refusal)
@@ -164,29 +168,29 @@ impl RequestContext {
 
     pub(crate) fn call_with<C: Command, T>(
         &self,
-        to: &KeyOf<C::Kind>,
+        to: &KindKey<C::Kind>,
         command: &C,
-        decode: fn(Done) -> Result<T, Problem>,
+        decode: fn(StepResponse) -> Result<T, Problem>,
     ) -> PendingStep<'_, T> {
-        let step = Step::Call(request::<C::Kind, _>(to, C::TAG, command));
+        let step = OperationStep::Call(request::<C::Kind, _>(to, C::TAG, command));
         PendingStep { cx: self, done: self.perform(step, C::IS_NEW), decode }
     }
 
     /// Sends a command that is encoded already.
-    pub fn call_encoded(&self, request: Request) -> PendingStep<'_, Outcome> {
-        self.step(Step::Call(request), |done| Ok(outcome(done)))
+    pub fn call_encoded(&self, request: StepRequest) -> PendingStep<'_, EncodedOutcome> {
+        self.step(OperationStep::Call(request), |done| Ok(outcome(done)))
     }
 
     /// Queries one entity, whose refusal becomes the error. To see what has changed since an earlier query,
     /// [pause](Self::pause) in between.
-    pub fn ask<Q: Query>(&self, of: &KeyOf<Q::Kind>, query: &Q) -> PendingStep<'_, Q::Reply> {
+    pub fn ask<Q: Query>(&self, of: &KindKey<Q::Kind>, query: &Q) -> PendingStep<'_, Q::Reply> {
         self.ask_with(of, query, reply::<Q::Reply, Q::Error>)
     }
 
     /// As [`RequestContext::ask`], with the entity's refusal as the inner result.
     pub fn try_ask<Q: Query>(
         &self,
-        of: &KeyOf<Q::Kind>,
+        of: &KindKey<Q::Kind>,
         query: &Q,
     ) -> PendingStep<'_, Result<Q::Reply, Q::Error>> {
         self.ask_with(of, query, reply_or_refusal)
@@ -194,28 +198,28 @@ impl RequestContext {
 
     pub(crate) fn ask_with<Q: Query, T>(
         &self,
-        of: &KeyOf<Q::Kind>,
+        of: &KindKey<Q::Kind>,
         query: &Q,
-        decode: fn(Done) -> Result<T, Problem>,
+        decode: fn(StepResponse) -> Result<T, Problem>,
     ) -> PendingStep<'_, T> {
         let asked = vec![request::<Q::Kind, _>(of, Q::TAG, query)];
-        PendingStep { cx: self, done: self.query(asked, Step::Ask, Q::IS_NEW), decode }
+        PendingStep { cx: self, done: self.query(asked, OperationStep::Ask, Q::IS_NEW), decode }
     }
 
     /// Sends a query that is encoded already.
-    pub fn ask_encoded(&self, request: Request) -> PendingStep<'_, Outcome> {
-        let done = self.query(vec![request], Step::Ask, false);
+    pub fn ask_encoded(&self, request: StepRequest) -> PendingStep<'_, EncodedOutcome> {
+        let done = self.query(vec![request], OperationStep::Ask, false);
         PendingStep { cx: self, done, decode: |done| Ok(outcome(done)) }
     }
 
     /// Queries up to [`ASKED_MAX`] entities at once, with one message for each shard among them.
     pub fn ask_many<Q: Query>(
         &self,
-        questions: impl IntoIterator<Item = (KeyOf<Q::Kind>, Q)>,
-    ) -> PendingStep<'_, Answers<Q>> {
+        questions: impl IntoIterator<Item = (KindKey<Q::Kind>, Q)>,
+    ) -> PendingStep<'_, QueryResults<Q>> {
         PendingStep {
             cx: self,
-            done: self.query(requests(questions), Step::Ask, Q::IS_NEW),
+            done: self.query(requests(questions), OperationStep::Ask, Q::IS_NEW),
             decode: answers,
         }
     }
@@ -224,19 +228,19 @@ impl RequestContext {
     /// free. All callers share the cache, so the entities see [`Caller::Anyone`].
     pub fn ask_many_recent<Q: Query>(
         &self,
-        questions: impl IntoIterator<Item = (KeyOf<Q::Kind>, Q)>,
-    ) -> PendingStep<'_, Answers<Q>> {
-        let done = self.query(requests(questions), Step::AskRecent, Q::IS_NEW);
+        questions: impl IntoIterator<Item = (KindKey<Q::Kind>, Q)>,
+    ) -> PendingStep<'_, QueryResults<Q>> {
+        let done = self.query(requests(questions), OperationStep::AskRecent, Q::IS_NEW);
         PendingStep { cx: self, done, decode: answers }
     }
 
     /// Queries through the read cache, for an answer that depends on the caller. It is cached per caller.
     pub fn ask_recent_as_caller<Q: Query>(
         &self,
-        of: KeyOf<Q::Kind>,
+        of: KindKey<Q::Kind>,
         query: Q,
     ) -> PendingStep<'_, Result<Q::Reply, Q::Error>> {
-        let done = self.query(requests([(of, query)]), Step::AskRecentAsCaller, Q::IS_NEW);
+        let done = self.query(requests([(of, query)]), OperationStep::AskRecentAsCaller, Q::IS_NEW);
         PendingStep { cx: self, done, decode: reply_or_refusal }
     }
 
@@ -244,16 +248,16 @@ impl RequestContext {
     /// shard has no leader, is `None`, and does not end the operation.
     pub fn ask_reachable<Q: Query>(
         &self,
-        questions: impl IntoIterator<Item = (KeyOf<Q::Kind>, Q)>,
+        questions: impl IntoIterator<Item = (KindKey<Q::Kind>, Q)>,
     ) -> PendingStep<'_, ReachableAnswers<Q>> {
         let decode = |done| {
             // An empty request took no step.
-            let Done::Reached(all) = done else { return Ok(Vec::new()) };
+            let StepResponse::Reached(all) = done else { return Ok(Vec::new()) };
             all.iter().map(|it| it.as_ref().map(decode).transpose()).collect()
         };
         PendingStep {
             cx: self,
-            done: self.query(requests(questions), Step::AskReachable, Q::IS_NEW),
+            done: self.query(requests(questions), OperationStep::AskReachable, Q::IS_NEW),
             decode,
         }
     }
@@ -265,8 +269,8 @@ impl RequestContext {
         view: &'static str,
         question: &Q,
     ) -> PendingStep<'_, Option<A>> {
-        self.step(Step::AskView(view, question.encoded(Release::NEWEST)), |done| {
-            let Done::Viewed(answer) = done else { unreachable!("{WRONG_RESULT}") };
+        self.step(OperationStep::AskView(view, question.encoded(Release::NEWEST)), |done| {
+            let StepResponse::Viewed(answer) = done else { unreachable!("{WRONG_RESULT}") };
             let answer = answer.filter(|it| !it.is_empty());
             Ok(answer.map(|it| A::decode(&it).expect("encoded by this program")))
         })
@@ -285,26 +289,28 @@ impl RequestContext {
 
     /// Sends a command within a second, merged with others to the same entity. There is no answer, and a crash of
     /// the node may lose it. It is sent even if the operation then refuses. Workers cannot gather.
-    pub fn gather<C: Gather>(&self, to: &KeyOf<C::Kind>, command: C) {
+    pub fn gather<C: Gather>(&self, to: &KindKey<C::Kind>, command: C) {
         if self.0.release.supports(C::IS_NEW) {
             let gathered = self.0.gathered.as_ref().expect("only operations gather");
-            gathered.unbounded_send(Gathered::new(to, command)).expect("its execution is running");
+            gathered
+                .unbounded_send(MergedCommand::new(to, command))
+                .expect("its execution is running");
         }
     }
 
     /// An id for something new. A repeat under the same `Idempotency-Key` gets the same one, with the
     /// time of the first attempt in it.
     pub fn request(&self) -> PendingStep<'_, Id> {
-        self.step(Step::Request, |done| {
-            let Done::Request(id) = done else { unreachable!("{WRONG_RESULT}") };
+        self.step(OperationStep::Request, |done| {
+            let StepResponse::Request(id) = done else { unreachable!("{WRONG_RESULT}") };
             Ok(id)
         })
     }
 
     /// Hashes a password with argon2id and a new salt.
     pub fn hash_password(&self, password: &str) -> PendingStep<'_, String> {
-        self.step(Step::HashPassword(password.to_owned()), |done| {
-            let Done::Hash(hash) = done else { unreachable!("{WRONG_RESULT}") };
+        self.step(OperationStep::HashPassword(password.to_owned()), |done| {
+            let StepResponse::Hash(hash) = done else { unreachable!("{WRONG_RESULT}") };
             Ok(hash)
         })
     }
@@ -312,16 +318,16 @@ impl RequestContext {
     /// Whether `password` matches `hash`. Without a hash it returns false, and takes the same time.
     pub fn verify_password(&self, password: &str, hash: Option<&str>) -> PendingStep<'_, bool> {
         let (password, hash) = (password.to_owned(), hash.map(ToOwned::to_owned));
-        self.step(Step::VerifyPassword { password, hash }, |done| {
-            let Done::Verified(is_verified) = done else { unreachable!("{WRONG_RESULT}") };
+        self.step(OperationStep::VerifyPassword { password, hash }, |done| {
+            let StepResponse::Verified(is_verified) = done else { unreachable!("{WRONG_RESULT}") };
             Ok(is_verified)
         })
     }
 
     /// 32 bytes that cannot be guessed.
     pub fn secret(&self) -> PendingStep<'_, [u8; 32]> {
-        self.step(Step::Secret, |done| {
-            let Done::Secret(secret) = done else { unreachable!("{WRONG_RESULT}") };
+        self.step(OperationStep::Secret, |done| {
+            let StepResponse::Secret(secret) = done else { unreachable!("{WRONG_RESULT}") };
             Ok(secret)
         })
     }
@@ -329,15 +335,15 @@ impl RequestContext {
     /// Signs a text, such as a URL that expires. Only the nodes of the cluster can make or verify the signature. It is
     /// deterministic, and consists of letters and digits.
     pub fn sign(&self, text: &str) -> PendingStep<'_, String> {
-        self.step(Step::Sign(text.to_owned()), |done| {
-            let Done::Signature(signature) = done else { unreachable!("{WRONG_RESULT}") };
+        self.step(OperationStep::Sign(text.to_owned()), |done| {
+            let StepResponse::Signature(signature) = done else { unreachable!("{WRONG_RESULT}") };
             Ok(signature)
         })
     }
 
     /// Sleeps for a duration.
     pub fn pause(&self, duration: Duration) -> PendingStep<'_, ()> {
-        self.step(Step::Pause(duration), |_| Ok(()))
+        self.step(OperationStep::Pause(duration), |_| Ok(()))
     }
 
     /// Runs steps whose queries or commands are new in this release. On `None` the operation does what the previous
@@ -390,32 +396,42 @@ impl RequestContext {
         not_finalized()
     }
 
-    fn step<T>(&self, step: Step, decode: fn(Done) -> Result<T, Problem>) -> PendingStep<'_, T> {
+    fn step<T>(
+        &self,
+        step: OperationStep,
+        decode: fn(StepResponse) -> Result<T, Problem>,
+    ) -> PendingStep<'_, T> {
         PendingStep { cx: self, done: self.perform(step, false), decode }
     }
 
     /// An empty list takes no step.
     fn query(
         &self,
-        asked: Vec<Request>,
-        step: fn(Vec<Request>) -> Step,
+        asked: Vec<StepRequest>,
+        step: fn(Vec<StepRequest>) -> OperationStep,
         is_new: bool,
-    ) -> BoxFuture<'_, Result<Done, Problem>> {
+    ) -> BoxFuture<'_, Result<StepResponse, Problem>> {
         assert!(asked.len() <= ASKED_MAX, "{} questions in one step", asked.len());
         if asked.is_empty() {
-            return Box::pin(std::future::ready(Ok(Done::Answers(Vec::new()))));
+            return Box::pin(std::future::ready(Ok(StepResponse::Answers(Vec::new()))));
         }
         match (step(asked), self.0.asks_as.get()) {
-            (Step::Ask(asked), Some(account)) => self.perform(Step::AskAs(*account, asked), is_new),
+            (OperationStep::Ask(asked), Some(account)) => {
+                self.perform(OperationStep::AskAs(*account, asked), is_new)
+            }
             (step, _) => self.perform(step, is_new),
         }
     }
 
-    fn perform(&self, step: Step, is_new: bool) -> BoxFuture<'_, Result<Done, Problem>> {
+    fn perform(
+        &self,
+        step: OperationStep,
+        is_new: bool,
+    ) -> BoxFuture<'_, Result<StepResponse, Problem>> {
         Box::pin(async move {
             self.check_supported(is_new)?;
             let done = self.0.port.perform(&self.0.caller, step).await?;
-            if done == Done::Unsupported { Err(self.unsupported()) } else { Ok(done) }
+            if done == StepResponse::Unsupported { Err(self.unsupported()) } else { Ok(done) }
         })
     }
 }
@@ -427,7 +443,9 @@ pub fn not_finalized() -> Problem {
     )
 }
 
-fn requests<Q: Query>(questions: impl IntoIterator<Item = (KeyOf<Q::Kind>, Q)>) -> Vec<Request> {
+fn requests<Q: Query>(
+    questions: impl IntoIterator<Item = (KindKey<Q::Kind>, Q)>,
+) -> Vec<StepRequest> {
     // Not `collect`, which would instantiate hundreds of lines for every caller.
     let questions = questions.into_iter();
     let mut asked = Vec::with_capacity(questions.size_hint().0);
@@ -437,33 +455,33 @@ fn requests<Q: Query>(questions: impl IntoIterator<Item = (KeyOf<Q::Kind>, Q)>) 
     asked
 }
 
-fn request<K: Kind, D: Data>(to: &K::Key, tag: u16, request: &D) -> Request {
+fn request<K: Kind, D: Data>(to: &K::Key, tag: u16, request: &D) -> StepRequest {
     let body = encoded_request(request);
-    Request { to: Address { kind: K::TAG, key: to.to_bytes() }, tag, body }
+    StepRequest { to: EntityAddress { kind: K::TAG, key: to.to_bytes() }, tag, body }
 }
 
 /// The outcome of a command, or of a single query.
-fn outcome(done: Done) -> Outcome {
-    if let Done::Outcome(outcome) = done {
+fn outcome(done: StepResponse) -> EncodedOutcome {
+    if let StepResponse::Outcome(outcome) = done {
         return outcome;
     }
     outcomes(done).pop().expect("one answer for each question")
 }
 
-fn outcomes(done: Done) -> Vec<Outcome> {
-    let Done::Answers(outcomes) = done else { unreachable!("{WRONG_RESULT}") };
+fn outcomes(done: StepResponse) -> Vec<EncodedOutcome> {
+    let StepResponse::Answers(outcomes) = done else { unreachable!("{WRONG_RESULT}") };
     outcomes
 }
 
-pub(crate) fn reply<R: Data, E: Refusal>(done: Done) -> Result<R, Problem> {
+pub(crate) fn reply<R: Data, E: Refusal>(done: StepResponse) -> Result<R, Problem> {
     Ok(reply_or_refusal::<R, E>(done)??)
 }
 
-fn reply_or_refusal<R: Data, E: Data>(done: Done) -> Result<Result<R, E>, Problem> {
+fn reply_or_refusal<R: Data, E: Data>(done: StepResponse) -> Result<Result<R, E>, Problem> {
     decode(&outcome(done))
 }
 
-fn answers<R: Data, E: Data>(done: Done) -> Result<Vec<Result<R, E>>, Problem> {
+fn answers<R: Data, E: Data>(done: StepResponse) -> Result<Vec<Result<R, E>>, Problem> {
     let outcomes = outcomes(done);
     let mut answers = Vec::with_capacity(outcomes.len());
     for outcome in &outcomes {
@@ -472,17 +490,17 @@ fn answers<R: Data, E: Data>(done: Done) -> Result<Vec<Result<R, E>>, Problem> {
     Ok(answers)
 }
 
-fn decode<R: Data, E: Data>(outcome: &Outcome) -> Result<Result<R, E>, Problem> {
+fn decode<R: Data, E: Data>(outcome: &EncodedOutcome) -> Result<Result<R, E>, Problem> {
     let decoded = match outcome {
-        Outcome::Reply(bytes) => R::decode(bytes).map(Ok),
-        Outcome::Refusal(bytes) => E::decode(bytes).map(Err),
+        EncodedOutcome::Reply(bytes) => R::decode(bytes).map(Ok),
+        EncodedOutcome::Refusal(bytes) => E::decode(bytes).map(Err),
     };
     decoded.map_err(|_layout| undecodable(outcome, E::IS_APPLICATION))
 }
 
 /// The refusals of an application can gain cases without a version, so the leader may know one that this node does not.
-fn undecodable(outcome: &Outcome, is_application: bool) -> Problem {
-    if is_application && matches!(outcome, Outcome::Refusal(_)) {
+fn undecodable(outcome: &EncodedOutcome, is_application: bool) -> Problem {
+    if is_application && matches!(outcome, EncodedOutcome::Refusal(_)) {
         return NOT_FINALIZED.because(
             "The request was refused for a reason that only another version of the program knows. Upgrade all nodes.",
         );

@@ -5,34 +5,34 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::application::{ApplicationError, Catalog, Versions, versions};
-use crate::event::Events;
-use crate::inspection::{self, Callable, Inspection, StateFormat, TableFormat};
+use crate::application::{ApplicationCatalog, ApplicationError, VersionFingerprints, versions};
+use crate::event::EventRegistry;
+use crate::inspection::{self, Inspection, RequestJsonCodec, StateFormat, TableFormat};
 use crate::kind::{
     APPLICATION_TAGS, Answer, Command, Durability, Entity, Handle, JsonOutput, Query,
 };
 #[cfg(feature = "simulated")]
-use crate::layout::{Layout, Layouts};
+use crate::layout::{RequestLayouts, TypeLayout};
 use crate::names::type_name;
 use crate::release::encoded_reply;
 use crate::search::Searchable;
-use crate::setting::Settings;
+use crate::setting::SettingValues;
 pub use crate::tables::{Items, Rows, TableEntry, TableLike, TableSet};
-use crate::transaction::{Effects, Limit, RowRequest, TransactionScope};
+use crate::transaction::{HandlerEffects, RowRequest, TransactionLimit, TransactionScope};
 use crate::{Context, Data, DataError, Key, MaybeNew, Problem, Refusal, Release};
 
 /// Every kind that a node can run, by [`Kind::TAG`](crate::Kind::TAG).
 #[derive(Debug, Default)]
 pub struct Registry {
     kinds: BTreeMap<u16, KindDescriptor>,
-    pub(crate) catalog: Option<Catalog>,
-    pub(crate) event_versions: Vec<(String, Versions)>,
+    pub(crate) catalog: Option<ApplicationCatalog>,
+    pub(crate) event_versions: Vec<(String, VersionFingerprints)>,
     /// The event types and their subscriptions.
-    pub events: Events,
+    pub events: EventRegistry,
     /// The sources of the search index.
     pub searchables: Vec<Searchable>,
     /// The configured values of settings.
-    pub settings: Settings,
+    pub settings: SettingValues,
     /// Set only by tests.
     pub interceptor: Option<Box<dyn Interceptor>>,
 }
@@ -61,7 +61,8 @@ impl Registry {
         if let Some(owner) = self.kind(id) {
             return Err(ApplicationError::IdReused { kind, id, owner: owner.name.into() });
         }
-        let tags = |entries: &[Entry]| entries.iter().map(|it| (it.tag, it.name)).collect();
+        let tags =
+            |entries: &[RequestDescriptor]| entries.iter().map(|it| (it.tag, it.name)).collect();
         let tables: Vec<_> = family.tables.iter().map(|it| (u16::from(it.tag), it.name)).collect();
         for tags in [tables, tags(&family.commands), tags(&family.queries)] {
             let mut names = BTreeMap::new();
@@ -115,14 +116,14 @@ pub struct KindDescriptor {
     /// [`Entity::is_volatile`]
     pub is_volatile: fn(&[u8]) -> bool,
     /// The commands of the contract.
-    pub commands: Vec<Entry>,
+    pub commands: Vec<RequestDescriptor>,
     /// The queries of the contract.
-    pub queries: Vec<Entry>,
+    pub queries: Vec<RequestDescriptor>,
     /// Tables and streams.
     pub tables: Vec<TableEntry>,
     is_application: bool,
     pub(crate) key_fingerprint: u32,
-    pub(crate) versions: fn() -> Versions,
+    pub(crate) versions: fn() -> VersionFingerprints,
     /// Whether bytes are a key of this kind.
     pub is_key: fn(&[u8]) -> bool,
     /// Formats an encoded key as text.
@@ -130,22 +131,22 @@ pub struct KindDescriptor {
     /// Parses the text of a key, and encodes it.
     pub key_of: fn(&str) -> Option<Vec<u8>>,
     /// Loads an entity from its committed head, or from `Default` if it has none.
-    pub load: Load,
+    pub load: LoadEntityFn,
     /// [`Entity::INSPECTION`]
     pub inspection: Inspection,
     /// How operators see its state, unless it is hidden.
     pub format: Option<StateFormat>,
     /// The stored layout of the state.
     #[cfg(feature = "simulated")]
-    pub head: Layout,
+    pub head: TypeLayout,
 }
 
 /// Brings an entity into memory.
-pub type Load = fn(Option<&[u8]>) -> Result<Box<dyn EntityActivation>, DataError>;
+pub type LoadEntityFn = fn(Option<&[u8]>) -> Result<Box<dyn EntityActivation>, DataError>;
 
 /// The type-erased descriptor of a command or query.
 #[derive(Debug)]
-pub struct Entry {
+pub struct RequestDescriptor {
     /// Its tag.
     pub tag: u16,
     /// Name of its type.
@@ -154,24 +155,24 @@ pub struct Entry {
     pub frees_space: bool,
     is_new: bool,
     /// Its JSON forms, unless its kind is hidden.
-    pub callable: Option<Callable>,
+    pub callable: Option<RequestJsonCodec>,
     /// Converts an encoded refusal to an error response.
     pub problem: fn(&[u8]) -> Result<Problem, DataError>,
     /// The layouts of the request, its reply and its refusal.
     #[cfg(feature = "simulated")]
-    pub layouts: Layouts,
-    show: Show,
+    pub layouts: RequestLayouts,
+    show: ToJsonFn,
     /// The versions of the request and of the reply.
-    pub(crate) versions: [fn() -> Versions; 2],
+    pub(crate) versions: [fn() -> VersionFingerprints; 2],
 }
 
-impl Entry {
+impl RequestDescriptor {
     /// The JSON of an encoded request, as [`inspection::redacted`] gives it.
     pub fn redacted(&self, body: &[u8]) -> serde_json::Value {
         inspection::redacted(self.show, body)
     }
 
-    /// As [`Entry::show`], without credentials. A request that has none keeps its exact text.
+    /// As [`RequestDescriptor::show`], without credentials. A request that has none keeps its exact text.
     pub fn show_redacted(&self, body: &[u8]) -> String {
         let (text, redacted) = (self.show(body), self.redacted(body));
         let is_whole = text.parse::<serde_json::Value>().is_ok_and(|it| it == redacted);
@@ -185,18 +186,18 @@ impl Entry {
 }
 
 /// Turns an encoded value into its JSON.
-pub type Show = fn(&[u8]) -> Result<String, DataError>;
+pub type ToJsonFn = fn(&[u8]) -> Result<String, DataError>;
 
 /// The result of a command or query, encoded.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Outcome {
+pub enum EncodedOutcome {
     /// The reply.
     Reply(Bytes),
     /// The refusal.
     Refusal(Bytes),
 }
 
-impl Outcome {
+impl EncodedOutcome {
     /// The reply or the refusal.
     pub fn bytes(&self) -> &Bytes {
         match self {
@@ -211,7 +212,7 @@ pub trait EntityActivation: Send {
     fn run(
         &self,
         scope: &TransactionScope<'_>,
-        effects: &mut Effects,
+        effects: &mut HandlerEffects,
         command: u16,
         body: &[u8],
     ) -> HandlerResult;
@@ -234,14 +235,14 @@ pub enum HandlerResult {
     /// The handler returned.
     Done {
         /// Its return value.
-        outcome: Outcome,
+        outcome: EncodedOutcome,
         /// The new state of the entity, if its encoded head has changed.
         changed: Option<ChangedState>,
     },
     /// It needs rows that are not in memory.
     Miss(RowRequest),
     /// It reached a limit.
-    Limit(Limit),
+    Limit(TransactionLimit),
     /// It panicked with this message.
     Panicked(String),
     /// The body does not match its tag, the tag is unknown, the key of a row is invalid, or a value needs a release
@@ -259,20 +260,20 @@ pub struct ChangedState {
 
 /// The tag is unknown, or the body is not a value of the type that has it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct NotInContract;
+pub struct UndecodableRequest;
 
 /// The handler of one command or query of `E`. The macros list them in [`Entity::HANDLERS`].
 pub struct Handler<E> {
     tag: u16,
-    entry: fn() -> Entry,
+    entry: fn() -> RequestDescriptor,
     run: RunHandler<E>,
 }
 
-type Handled = Result<Outcome, NotInContract>;
+type DispatchResult = Result<EncodedOutcome, UndecodableRequest>;
 
 enum RunHandler<E> {
-    Command(fn(&mut E, &mut Context<'_, E>, &[u8]) -> Handled),
-    Query(fn(&E, &Context<'_, E>, &[u8]) -> Handled),
+    Command(fn(&mut E, &mut Context<'_, E>, &[u8]) -> DispatchResult),
+    Query(fn(&E, &Context<'_, E>, &[u8]) -> DispatchResult),
 }
 
 impl<E: Entity> Handler<E> {
@@ -285,7 +286,7 @@ impl<E: Entity> Handler<E> {
             tag: C::TAG,
             entry: || entry::<E, C, C::Reply, C::Error>(C::TAG, C::FREES_SPACE),
             run: RunHandler::Command(|state, cx, body| {
-                let Ok(command) = C::decode(body) else { return Err(NotInContract) };
+                let Ok(command) = C::decode(body) else { return Err(UndecodableRequest) };
                 Ok(encoded(state.handle(command, cx), cx.release()))
             }),
         }
@@ -300,13 +301,18 @@ impl<E: Entity> Handler<E> {
             tag: Q::TAG,
             entry: || entry::<E, Q, Q::Reply, Q::Error>(Q::TAG, true),
             run: RunHandler::Query(|state, cx, body| {
-                let Ok(query) = Q::decode(body) else { return Err(NotInContract) };
+                let Ok(query) = Q::decode(body) else { return Err(UndecodableRequest) };
                 Ok(encoded(state.answer(query, cx), cx.release()))
             }),
         }
     }
 
-    pub(crate) fn handle(state: &mut E, cx: &mut Context<'_, E>, tag: u16, body: &[u8]) -> Handled {
+    pub(crate) fn handle(
+        state: &mut E,
+        cx: &mut Context<'_, E>,
+        tag: u16,
+        body: &[u8],
+    ) -> DispatchResult {
         for block in E::HANDLERS {
             for handler in *block {
                 if let (true, RunHandler::Command(run)) = (handler.tag == tag, &handler.run) {
@@ -314,10 +320,10 @@ impl<E: Entity> Handler<E> {
                 }
             }
         }
-        Err(NotInContract)
+        Err(UndecodableRequest)
     }
 
-    pub(crate) fn answer(state: &E, cx: &Context<'_, E>, tag: u16, body: &[u8]) -> Handled {
+    pub(crate) fn answer(state: &E, cx: &Context<'_, E>, tag: u16, body: &[u8]) -> DispatchResult {
         for block in E::HANDLERS {
             for handler in *block {
                 if let (true, RunHandler::Query(run)) = (handler.tag == tag, &handler.run) {
@@ -325,11 +331,11 @@ impl<E: Entity> Handler<E> {
                 }
             }
         }
-        Err(NotInContract)
+        Err(UndecodableRequest)
     }
 
     /// Describes the commands or the queries, in the order of their tags.
-    fn entries(of_queries: bool) -> Vec<Entry> {
+    fn entries(of_queries: bool) -> Vec<RequestDescriptor> {
         let mut entries = Vec::new();
         for block in E::HANDLERS {
             for handler in *block {
@@ -342,7 +348,7 @@ impl<E: Entity> Handler<E> {
     }
 }
 
-fn by_tag(mut entries: Vec<Entry>) -> Vec<Entry> {
+fn by_tag(mut entries: Vec<RequestDescriptor>) -> Vec<RequestDescriptor> {
     entries.sort_by_key(|it| it.tag);
     entries
 }
@@ -376,10 +382,10 @@ macro_rules! all_sets {
 }
 all_sets!([] A B C D F G H I J K L M N O P Q R S T U V W X Y Z A2 B2 C2 D2 F2 G2 H2 I2 J2 K2 L2 M2 N2 O2 P2 Q2 R2 S2 T2 U2 V2 W2 X2);
 
-fn encoded<R: Data, F: Data>(result: Result<R, F>, release: Release) -> Outcome {
+fn encoded<R: Data, F: Data>(result: Result<R, F>, release: Release) -> EncodedOutcome {
     match result {
-        Ok(reply) => Outcome::Reply(encoded_reply(&reply, release)),
-        Err(refusal) => Outcome::Refusal(refusal.encoded(release)),
+        Ok(reply) => EncodedOutcome::Reply(encoded_reply(&reply, release)),
+        Err(refusal) => EncodedOutcome::Refusal(refusal.encoded(release)),
     }
 }
 
@@ -413,7 +419,7 @@ impl KindDescriptor {
             key_fingerprint: E::Key::KEY_FINGERPRINT,
             versions: versions::<E>,
             #[cfg(feature = "simulated")]
-            head: Layout::of::<E>(),
+            head: TypeLayout::of::<E>(),
         }
     }
 
@@ -432,17 +438,17 @@ impl KindDescriptor {
         self.is_application && (self.has_credentials() || !self.inspection.shows_values())
     }
 
-    fn entry(&self, tag: u16, is_query: bool) -> Option<&Entry> {
+    fn entry(&self, tag: u16, is_query: bool) -> Option<&RequestDescriptor> {
         if is_query { self.query(tag) } else { self.command(tag) }
     }
 
     /// Finds a command by its tag.
-    pub fn command(&self, tag: u16) -> Option<&Entry> {
+    pub fn command(&self, tag: u16) -> Option<&RequestDescriptor> {
         self.commands.iter().find(|it| it.tag == tag)
     }
 
     /// Finds a query by its tag.
-    pub fn query(&self, tag: u16) -> Option<&Entry> {
+    pub fn query(&self, tag: u16) -> Option<&RequestDescriptor> {
         self.queries.iter().find(|it| it.tag == tag)
     }
 }
@@ -450,8 +456,8 @@ impl KindDescriptor {
 fn entry<E: Entity, R: Data + JsonOutput, Reply: Data + JsonOutput, Error: Refusal>(
     tag: u16,
     frees_space: bool,
-) -> Entry {
-    Entry {
+) -> RequestDescriptor {
+    RequestDescriptor {
         tag,
         name: type_name::<R>(),
         frees_space,
@@ -459,13 +465,13 @@ fn entry<E: Entity, R: Data + JsonOutput, Reply: Data + JsonOutput, Error: Refus
         callable: if const { E::INSPECTION.shows_values() } {
             let encode = R::FROM_JSON
                 .expect("the requests of a kind that operators can call are marked `json`");
-            Some(Callable { encode, reply: show::<Reply> })
+            Some(RequestJsonCodec { encode, reply: show::<Reply> })
         } else {
             None
         },
         problem: |bytes| Error::decode(bytes).map(|error| error.problem()),
         #[cfg(feature = "simulated")]
-        layouts: Layouts::of::<R, Reply, Error>(),
+        layouts: RequestLayouts::of::<R, Reply, Error>(),
         show: show::<R>,
         versions: if const { E::IS_APPLICATION } {
             [versions::<R>, versions::<Reply>]

@@ -6,7 +6,7 @@ use std::panic::resume_unwind;
 use bytes::Bytes;
 
 use crate::Data;
-use crate::registry::NotInContract;
+use crate::registry::UndecodableRequest;
 
 /// The version of a cluster: the release whose layouts all its nodes can read. Raised by an explicit command after a
 /// rolling upgrade, never by a restart.
@@ -107,7 +107,7 @@ pub(crate) fn downgraded<D: Data>(value: &D, release: Release) -> Option<D::Prev
     };
     let is_lossless = again == *value || bytes(&again) == bytes(value);
     if is_known && !is_lossless {
-        resume_unwind(Box::new(NotInContract));
+        resume_unwind(Box::new(UndecodableRequest));
     }
     is_lossless.then_some(before)
 }

@@ -17,7 +17,7 @@ use serde_json::{Map, Value};
 
 use crate::kind::{JsonType, Kind};
 use crate::names::{folder_name, type_name};
-use crate::operation::{Done, NOT_FINALIZED, Operation, RequestContext, reply};
+use crate::operation::{NOT_FINALIZED, Operation, RequestContext, StepResponse, reply};
 use crate::reply::{Content, Redirect, Reply, ReplyForm};
 use crate::{Caller, Command, Data, MaybeNew, Permission, Problem, ProblemClass, Query, Refusal};
 
@@ -78,17 +78,18 @@ pub enum Of {
 
 /// The parameters of a request: parts of the path, and the fields of query string or body.
 #[derive(Clone, Debug, Default)]
-pub struct Input {
+pub struct RouteInput {
     /// Parts of the path by name.
     pub path: BTreeMap<String, String>,
     /// All other fields.
     pub fields: Map<String, Value>,
 }
 
-type Running<'a> = BoxFuture<'a, Result<Reply, Problem>>;
+type RouteFuture<'a> = BoxFuture<'a, Result<Reply, Problem>>;
 
 /// Parses the input of a route, and prepares its steps.
-type Start = for<'a> fn(&Route, &Input, &'a RequestContext) -> Result<Running<'a>, Problem>;
+type StartRouteFn =
+    for<'a> fn(&Route, &RouteInput, &'a RequestContext) -> Result<RouteFuture<'a>, Problem>;
 
 /// One route.
 pub struct Route {
@@ -127,7 +128,7 @@ pub struct Route {
     /// The tag and name of the target kind, and how its entity is chosen. An operation has none.
     pub(crate) target: Option<(u16, &'static str, Of)>,
     is_new: bool,
-    start: Start,
+    start: StartRouteFn,
 }
 
 impl fmt::Debug for Route {
@@ -149,7 +150,7 @@ impl Route {
         path: &'static str,
         of: Of,
     ) -> Self {
-        let start: Start = |route, input, cx| {
+        let start: StartRouteFn = |route, input, cx| {
             let (key, command) = parse::<<C::Kind as Kind>::Key, C>(route, input, cx)?;
             Ok(Box::pin(cx.call_with(&key, &command, reply_json::<C::Reply, C::Error>)))
         };
@@ -160,7 +161,7 @@ impl Route {
 
     /// A route that sends one query to one entity.
     pub fn query<Q: Query<Reply: JsonSchema> + JsonType>(path: &'static str, of: Of) -> Self {
-        let start: Start = |route, input, cx| {
+        let start: StartRouteFn = |route, input, cx| {
             let (key, query) = parse::<<Q::Kind as Kind>::Key, Q>(route, input, cx)?;
             Ok(Box::pin(cx.ask_with(&key, &query, reply_json::<Q::Reply, Q::Error>)))
         };
@@ -171,20 +172,20 @@ impl Route {
 
     /// A route to an operation. Parts of the path are fields of the operation.
     pub fn operation<O: Operation>(method: Method, path: &'static str) -> Self {
-        let start: Start = |_, input, cx| operate::<O>(input, cx, |it| json(&it));
+        let start: StartRouteFn = |_, input, cx| operate::<O>(input, cx, |it| json(&it));
         Self::new::<O, O::Reply>(method, path, O::problems(), start)
     }
 
     /// A route that redirects.
     pub fn redirect<O: Operation<Reply = Redirect>>(path: &'static str) -> Self {
-        let start: Start = |_, input, cx| operate::<O>(input, cx, Reply::Redirect);
+        let start: StartRouteFn = |_, input, cx| operate::<O>(input, cx, Reply::Redirect);
         let route = Self::new::<O, Redirect>(Method::Get, path, O::problems(), start);
         Self { form: ReplyForm::Redirect, ..route }
     }
 
     /// A route that answers with bytes of a type, such as `image/svg+xml`.
     pub fn content<O: Operation<Reply = Content>>(path: &'static str, of: &'static str) -> Self {
-        let start: Start = |_, input, cx| operate::<O>(input, cx, Reply::Content);
+        let start: StartRouteFn = |_, input, cx| operate::<O>(input, cx, Reply::Content);
         let route = Self::new::<O, Content>(Method::Get, path, O::problems(), start);
         Self { form: ReplyForm::Content(of), ..route }
     }
@@ -193,7 +194,7 @@ impl Route {
         method: Method,
         path: &'static str,
         problems: Vec<ProblemClass>,
-        start: Start,
+        start: StartRouteFn,
     ) -> Self {
         Self {
             method,
@@ -305,28 +306,28 @@ impl Route {
     }
 
     /// Runs its command, query or operation.
-    pub async fn run(&self, input: &Input, cx: &RequestContext) -> Result<Reply, Problem> {
+    pub async fn run(&self, input: &RouteInput, cx: &RequestContext) -> Result<Reply, Problem> {
         cx.check_supported(self.is_new)?;
         (self.start)(self, input, cx)?.await
     }
 }
 
 fn operate<'a, O: Operation>(
-    input: &Input,
+    input: &RouteInput,
     cx: &'a RequestContext,
     reply: fn(O::Reply) -> Reply,
-) -> Result<Running<'a>, Problem> {
+) -> Result<RouteFuture<'a>, Problem> {
     let operation = fields::<O>(input, None)?;
     Ok(Box::pin(async move { operation.run(cx).await.map(reply) }))
 }
 
-fn reply_json<R: Data + Serialize, E: Refusal>(done: Done) -> Result<Reply, Problem> {
+fn reply_json<R: Data + Serialize, E: Refusal>(done: StepResponse) -> Result<Reply, Problem> {
     Ok(json(&reply::<R, E>(done)?))
 }
 
 fn parse<K: FromStr, F: DeserializeOwned>(
     route: &Route,
-    input: &Input,
+    input: &RouteInput,
     cx: &RequestContext,
 ) -> Result<(K, F), Problem> {
     let (name, text) = key_text(route, input, cx)?;
@@ -337,7 +338,7 @@ fn parse<K: FromStr, F: DeserializeOwned>(
 /// The name and the text of the entity's key in a request.
 fn key_text(
     route: &Route,
-    input: &Input,
+    input: &RouteInput,
     cx: &RequestContext,
 ) -> Result<(&'static str, String), Problem> {
     Ok(match route.target.expect("the route leads to an entity").2 {
@@ -352,12 +353,12 @@ fn not_found(name: &str, text: &str) -> Problem {
 }
 
 /// Deserializes the fields of a request. It is instantiated for every route: keep it small.
-fn fields<F: DeserializeOwned>(input: &Input, but: Option<&str>) -> Result<F, Problem> {
+fn fields<F: DeserializeOwned>(input: &RouteInput, but: Option<&str>) -> Result<F, Problem> {
     serde_path_to_error::deserialize(&*merged(input, but)).map_err(invalid)
 }
 
 /// All fields, with the parts of the path among them, except the part `but`.
-fn merged<'a>(input: &'a Input, but: Option<&str>) -> Cow<'a, Map<String, Value>> {
+fn merged<'a>(input: &'a RouteInput, but: Option<&str>) -> Cow<'a, Map<String, Value>> {
     let mut fields = Cow::Borrowed(&input.fields);
     for (name, text) in input.path.iter().filter(|(name, _)| Some(&name[..]) != but) {
         fields.to_mut().insert(name.clone(), Value::String(text.clone()));

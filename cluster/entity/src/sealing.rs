@@ -19,10 +19,11 @@ pub const LOCKED: ProblemClass = ProblemClass { status: 503, code: "credential_l
 const PREFIX: &str = "roost-sealed:";
 
 /// Visits each field of a row that holds a credential, with its name for operators. See [`Table::CREDENTIALS`].
-pub type Credentials<Row> = Option<fn(&mut Row, &mut dyn FnMut(&str, &mut dyn Field))>;
+pub type CredentialVisitor<Row> =
+    Option<fn(&mut Row, &mut dyn FnMut(&str, &mut dyn CredentialField))>;
 
 /// A field that can hold a credential, open or sealed.
-pub trait Field: AsRef<[u8]> {
+pub trait CredentialField: AsRef<[u8]> {
     /// Replaces its content.
     fn set(&mut self, bytes: Vec<u8>);
 }
@@ -80,7 +81,7 @@ impl Sealer {
     }
 
     /// Seals a field as text, unless it is sealed already.
-    pub fn seal_field(&self, purpose: &[u8], field: &mut dyn Field) {
+    pub fn seal_field(&self, purpose: &[u8], field: &mut dyn CredentialField) {
         if !is_sealed(field)
             && let Some(sealed) = self.seal(purpose, (*field).as_ref())
         {
@@ -89,7 +90,7 @@ impl Sealer {
     }
 
     /// Opens a field. One that is not sealed, or that no key opens, stays as it is.
-    pub fn open_field(&self, purpose: &[u8], field: &mut dyn Field) {
+    pub fn open_field(&self, purpose: &[u8], field: &mut dyn CredentialField) {
         let text = (*field).as_ref().strip_prefix(PREFIX.as_bytes());
         let sealed = text.and_then(|it| BASE64URL_NOPAD.decode(it).ok());
         if let Some(value) = sealed.and_then(|it| self.open(purpose, &it)) {
@@ -104,11 +105,11 @@ pub fn purpose_of(kind: u16, key: &[u8]) -> Vec<u8> {
 }
 
 /// Seals a stored row under the current key, given its purpose, key and bytes. None if they are no row of the table.
-pub type ResealRow = fn(&Sealer, Release, &[u8], &[u8], &[u8]) -> Option<Resealed>;
+pub type ResealRow = fn(&Sealer, Release, &[u8], &[u8], &[u8]) -> Option<ResealedRow>;
 
 /// A row as it is to be stored.
 #[derive(Debug)]
-pub struct Resealed {
+pub struct ResealedRow {
     /// Its encoded key.
     pub key: Vec<u8>,
     /// Its key for operators.
@@ -125,7 +126,7 @@ pub(crate) fn reseal_row<T: Table>(
     purpose: &[u8],
     key: &[u8],
     row: &[u8],
-) -> Option<Resealed> {
+) -> Option<ResealedRow> {
     let (mut row, mut locked) = (T::Row::decode(row).ok()?, Vec::new());
     let key = T::conceal_key(T::Key::from_bytes(key)?, &mut row);
     T::CREDENTIALS?(&mut row, &mut |name, field| {
@@ -136,16 +137,16 @@ pub(crate) fn reseal_row<T: Table>(
         sealer.seal_field(purpose, field);
     });
     let row = row.encoded(release);
-    Some(Resealed { key: key.to_bytes(), key_text: format!("{key:?}"), row, locked })
+    Some(ResealedRow { key: key.to_bytes(), key_text: format!("{key:?}"), row, locked })
 }
 
-impl Field for Vec<u8> {
+impl CredentialField for Vec<u8> {
     fn set(&mut self, bytes: Vec<u8>) {
         *self = bytes;
     }
 }
 
-impl Field for String {
+impl CredentialField for String {
     fn set(&mut self, bytes: Vec<u8>) {
         *self = Self::from_utf8_lossy(&bytes).into_owned();
     }

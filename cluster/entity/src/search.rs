@@ -18,7 +18,7 @@ pub struct Document {
     /// Its author. Blocks and mutes go by this account.
     pub author: Option<Id>,
     /// The readers that may find it; none if everyone may.
-    pub audience: Option<Vec<Readers>>,
+    pub audience: Option<Vec<DocumentReaders>>,
     /// The text that is searched. The first line of a `page`, a `file` or a `drive` is its title.
     pub text: String,
     /// Names for prefix suggestions.
@@ -31,7 +31,7 @@ pub struct Document {
 
 /// Accounts that may find a document.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Readers {
+pub enum DocumentReaders {
     /// One account.
     Account(Id),
     /// The followers of an account.
@@ -42,9 +42,9 @@ pub enum Readers {
 
 /// The last row of each table that a [`Searchable`] [reads](Searchable::reads): tag, key and row.
 #[derive(Clone, Debug, Default)]
-pub struct Related(pub Vec<(u8, Bytes, Bytes)>);
+pub struct RelatedRows(pub Vec<(u8, Bytes, Bytes)>);
 
-impl Related {
+impl RelatedRows {
     /// The last row of a table of the same entity, or its only one.
     pub fn last<T: Table>(&self) -> Option<(T::Key, T::Row)> {
         let (_, key, row) = self.0.iter().find(|it| it.0 == T::TAG)?;
@@ -54,7 +54,7 @@ impl Related {
 
 /// The source of a document, encoded.
 #[derive(Clone, Copy, Debug)]
-pub struct Source<'a> {
+pub struct DocumentSource<'a> {
     /// The key of the entity.
     pub entity: &'a [u8],
     /// The key of the row; empty for an entity.
@@ -62,10 +62,11 @@ pub struct Source<'a> {
     /// The row, or the head of the entity; none if it is not there.
     pub value: Option<&'a [u8]>,
     /// Rows of other tables.
-    pub related: &'a Related,
+    pub related: &'a RelatedRows,
 }
 
-type Mapping = dyn Fn(Source<'_>) -> Result<Option<Document>, DataError> + Send + Sync;
+type DocumentMapper =
+    dyn Fn(DocumentSource<'_>) -> Result<Option<Document>, DataError> + Send + Sync;
 
 /// Makes a document of each row of a table, or of each entity of a kind.
 #[derive(Clone)]
@@ -74,24 +75,24 @@ pub struct Searchable {
     pub kind: u16,
     /// [`Table::TAG`]; none if the entities themselves are the documents.
     pub table: Option<u8>,
-    /// The tables in [`Related`]. A change in one of them renews all documents of the entity.
+    /// The tables in [`RelatedRows`]. A change in one of them renews all documents of the entity.
     pub related: Vec<u8>,
     /// The table in which long texts are [continued](Searchable::continued_in).
     pub continuation: Option<u8>,
-    mapping: Arc<Mapping>,
+    mapping: Arc<DocumentMapper>,
 }
 
 /// Maps a row with its keys.
 pub type MapRow<K, T> =
-    fn(<K as Kind>::Key, <T as Table>::Key, <T as Table>::Row, &Related) -> Option<Document>;
+    fn(<K as Kind>::Key, <T as Table>::Key, <T as Table>::Row, &RelatedRows) -> Option<Document>;
 
 /// Maps an entity with its key.
-pub type MapEntity<E> = fn(<E as Kind>::Key, E, &Related) -> Option<Document>;
+pub type MapEntity<E> = fn(<E as Kind>::Key, E, &RelatedRows) -> Option<Document>;
 
 impl Searchable {
     /// Indexes the rows of a table. Rows for which `document` returns nothing are left out.
     pub fn rows<K: Kind, T: Table>(document: MapRow<K, T>) -> Self {
-        let mapping = move |it: Source<'_>| {
+        let mapping = move |it: DocumentSource<'_>| {
             let Some(row) = it.value else { return Ok(None) };
             Ok(document(key(it.entity)?, key(it.key)?, T::Row::decode(row)?, it.related))
         };
@@ -106,7 +107,7 @@ impl Searchable {
 
     /// Indexes the entities of a kind.
     pub fn entities<E: Entity>(document: MapEntity<E>) -> Self {
-        let mapping = move |it: Source<'_>| {
+        let mapping = move |it: DocumentSource<'_>| {
             let head = it.value.map(E::decode).transpose()?.unwrap_or_default();
             Ok(document(key(it.entity)?, head, it.related))
         };
@@ -140,7 +141,7 @@ impl Searchable {
     /// # Errors
     ///
     /// A key or the value is not of its type.
-    pub fn document(&self, source: Source<'_>) -> Result<Option<Document>, DataError> {
+    pub fn document(&self, source: DocumentSource<'_>) -> Result<Option<Document>, DataError> {
         (self.mapping)(source)
     }
 }

@@ -4,9 +4,9 @@ use std::panic::Location;
 
 use schemars::JsonSchema;
 
-use crate::application::{ApplicationError, Versions, versions};
-use crate::channel::{Audience, Verbatim};
-use crate::event::{Commands, Event, EventType, Subscription};
+use crate::application::{ApplicationError, VersionFingerprints, versions};
+use crate::channel::{Audience, VerbatimChannel};
+use crate::event::{AddressedCommands, Event, EventType, Subscription};
 use crate::kind::{APPLICATION_TAGS, Entity, Kind, Stream};
 use crate::registry::{KindDescriptor, Registry};
 use crate::route::Of;
@@ -30,7 +30,7 @@ pub struct Service {
     entities: Vec<fn() -> KindDescriptor>,
     /// Events that it publishes.
     pub events: Vec<EventType>,
-    event_versions: Vec<(String, Versions)>,
+    event_versions: Vec<(String, VersionFingerprints)>,
     /// Events of any service that its entities receive.
     subscriptions: Vec<Subscription>,
     /// Rows that search finds.
@@ -95,7 +95,7 @@ impl Service {
     /// Subscribes to an event: `receivers` turns each one into commands, sent as messages of the record that publishes
     /// it. Must be a pure function: it runs as often as the publishing handler.
     #[must_use]
-    pub fn on<V: Event, C: Command>(mut self, receivers: fn(&V) -> Commands<C>) -> Self {
+    pub fn on<V: Event, C: Command>(mut self, receivers: fn(&V) -> AddressedCommands<C>) -> Self {
         self.subscriptions.push(Subscription::of::<V, C>(receivers));
         self.needed_kinds.push((C::Kind::TAG, C::Kind::NAME));
         self
@@ -131,7 +131,7 @@ impl Service {
         name: &'static str,
         audience: Audience,
     ) -> Self {
-        let mut service = self.channel::<Verbatim<K, S>>();
+        let mut service = self.channel::<VerbatimChannel<K, S>>();
         let channel = service.channels.last_mut().expect("it was just added");
         (channel.name, channel.service, channel.audience) = (name, service.name, audience);
         service

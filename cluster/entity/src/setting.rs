@@ -22,13 +22,13 @@ pub trait Setting {
 
 /// The values that differ from their defaults, by [`Setting::NAME`].
 #[derive(Clone, Debug, Default)]
-pub struct Settings {
+pub struct SettingValues {
     changed: BTreeMap<&'static str, u64>,
     /// The keys of stored credentials.
     pub sealer: Sealer,
 }
 
-impl Settings {
+impl SettingValues {
     /// Reads a setting.
     pub fn get<S: Setting>(&self) -> u64 {
         self.changed.get(S::NAME).copied().unwrap_or(S::DEFAULT)
@@ -56,13 +56,13 @@ pub struct SettingType {
     pub name: &'static str,
     /// [`Setting::DEFAULT`]
     pub default: u64,
-    /// Changes it; see [`Settings::set`].
-    pub set: fn(&mut Settings, u64) -> Result<(), RangeInclusive<u64>>,
+    /// Changes it; see [`SettingValues::set`].
+    pub set: fn(&mut SettingValues, u64) -> Result<(), RangeInclusive<u64>>,
 }
 
 impl SettingType {
     /// The descriptor of a setting.
     pub fn of<S: Setting>() -> Self {
-        Self { name: S::NAME, default: S::DEFAULT, set: Settings::set::<S> }
+        Self { name: S::NAME, default: S::DEFAULT, set: SettingValues::set::<S> }
     }
 }

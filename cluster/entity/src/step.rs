@@ -6,8 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
-use crate::registry::Outcome;
-use crate::{Address, Caller, Id, Problem};
+use crate::registry::EncodedOutcome;
+use crate::{Caller, EntityAddress, Id, Problem};
 
 /// Most entities queried in one step.
 pub const ASKED_MAX: usize = 1_000;
@@ -19,15 +19,15 @@ pub trait StepPort: Debug + Send + Sync {
     fn perform<'a>(
         &'a self,
         caller: &'a Caller,
-        step: Step,
-    ) -> BoxFuture<'a, Result<Done, Problem>>;
+        step: OperationStep,
+    ) -> BoxFuture<'a, Result<StepResponse, Problem>>;
 }
 
 /// A request to one entity, encoded.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Request {
+pub struct StepRequest {
     /// The receiver.
-    pub to: Address,
+    pub to: EntityAddress,
     /// Tag of the command or query.
     pub tag: u16,
     /// The encoded command or query.
@@ -36,21 +36,21 @@ pub struct Request {
 
 /// The next request of an operation.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Step {
+pub enum OperationStep {
     /// Answers to queries, in this order.
-    Ask(Vec<Request>),
+    Ask(Vec<StepRequest>),
     /// Answers to queries of an account that is not the caller.
-    AskAs(Id, Vec<Request>),
+    AskAs(Id, Vec<StepRequest>),
     /// Answers to queries of [`Caller::Anyone`], each at most a second old.
-    AskRecent(Vec<Request>),
+    AskRecent(Vec<StepRequest>),
     /// Answers to queries of the caller, each at most a second old.
-    AskRecentAsCaller(Vec<Request>),
+    AskRecentAsCaller(Vec<StepRequest>),
     /// Answers to queries, without those that time out.
-    AskReachable(Vec<Request>),
+    AskReachable(Vec<StepRequest>),
     /// The answer of a view of the node, such as the search index: its name, and the encoded query.
     AskView(&'static str, Bytes),
     /// The outcome of a command.
-    Call(Request),
+    Call(StepRequest),
     /// A salted hash of a password.
     HashPassword(String),
     /// Whether a password matches a hash. Takes as long when there is no hash.
@@ -70,7 +70,7 @@ pub enum Step {
     Pause(Duration),
 }
 
-impl Step {
+impl OperationStep {
     /// Appends the queries of `other` if one step can run both, and returns whether it did.
     pub(crate) fn merge(&mut self, other: &mut Self) -> bool {
         let (asked, more) = match (self, other) {
@@ -88,7 +88,7 @@ impl Step {
     }
 
     /// Its queries; none if it is another step.
-    pub fn queries(&self) -> &[Request] {
+    pub fn queries(&self) -> &[StepRequest] {
         match self {
             Self::Ask(asked)
             | Self::AskAs(_, asked)
@@ -107,28 +107,28 @@ impl Step {
     }
 }
 
-/// The result of a [`Step`].
+/// The result of a [`OperationStep`].
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Done {
-    /// The result of [`Step::Ask`], [`Step::AskAs`], [`Step::AskRecent`] and [`Step::AskRecentAsCaller`].
-    Answers(Vec<Outcome>),
-    /// The result of [`Step::AskReachable`].
-    Reached(Vec<Option<Outcome>>),
-    /// The result of [`Step::AskView`]; none if the view has not answered.
+pub enum StepResponse {
+    /// The result of [`OperationStep::Ask`], [`OperationStep::AskAs`], [`OperationStep::AskRecent`] and [`OperationStep::AskRecentAsCaller`].
+    Answers(Vec<EncodedOutcome>),
+    /// The result of [`OperationStep::AskReachable`].
+    Reached(Vec<Option<EncodedOutcome>>),
+    /// The result of [`OperationStep::AskView`]; none if the view has not answered.
     Viewed(Option<Bytes>),
-    /// The result of [`Step::Call`].
-    Outcome(Outcome),
-    /// The result of [`Step::HashPassword`].
+    /// The result of [`OperationStep::Call`].
+    Outcome(EncodedOutcome),
+    /// The result of [`OperationStep::HashPassword`].
     Hash(String),
-    /// The result of [`Step::VerifyPassword`].
+    /// The result of [`OperationStep::VerifyPassword`].
     Verified(bool),
-    /// The result of [`Step::Secret`].
+    /// The result of [`OperationStep::Secret`].
     Secret([u8; 32]),
-    /// The result of [`Step::Request`].
+    /// The result of [`OperationStep::Request`].
     Request(Id),
-    /// The result of [`Step::Sign`].
+    /// The result of [`OperationStep::Sign`].
     Signature(String),
-    /// The result of [`Step::Pause`].
+    /// The result of [`OperationStep::Pause`].
     Paused,
     /// The result of any step, during an upgrade: a node of the previous release does not know its query or command.
     Unsupported,

@@ -2,12 +2,12 @@
 
 use std::any::TypeId;
 
-use crate::application::{Versions, versions};
+use crate::application::{VersionFingerprints, versions};
 use crate::inspection::{HIDDEN, TableFormat, show_key, show_row};
 #[cfg(feature = "simulated")]
-use crate::layout::Layout;
+use crate::layout::TypeLayout;
 use crate::sealing::{ResealRow, reseal_row};
-use crate::transaction::Part;
+use crate::transaction::EntityRowType;
 use crate::{Key, Stream, Table};
 
 /// A table or a stream.
@@ -22,12 +22,12 @@ pub struct TableEntry {
     pub show_key: fn(&[u8]) -> String,
     /// The stored layout of a row.
     #[cfg(feature = "simulated")]
-    pub row: Layout,
+    pub row: TypeLayout,
     /// Reseals a row, if the table has credentials.
     pub reseal: Option<ResealRow>,
     pub(crate) element: TypeId,
     pub(crate) key_fingerprint: u32,
-    pub(crate) versions: fn() -> Versions,
+    pub(crate) versions: fn() -> VersionFingerprints,
 }
 
 /// Tables and streams of an entity. Implemented for tuples of [`Rows`] and [`Items`].
@@ -65,7 +65,13 @@ impl<T: Table> TableLike for Rows<T> {
         let key = |key: &[u8]| {
             if T::CREDENTIALS.is_some() { HIDDEN.to_owned() } else { show_key::<T::Key>(key) }
         };
-        TableFormat { tag: T::TAG, name: T::NAME, part: Part::Row, key, row: show_row::<T> }
+        TableFormat {
+            tag: T::TAG,
+            name: T::NAME,
+            part: EntityRowType::Row,
+            key,
+            row: show_row::<T>,
+        }
     }
 
     fn entry() -> TableEntry {
@@ -75,7 +81,7 @@ impl<T: Table> TableLike for Rows<T> {
             #[cfg(feature = "simulated")]
             show_key: show_key::<T::Key>,
             #[cfg(feature = "simulated")]
-            row: Layout::of::<T::Row>(),
+            row: TypeLayout::of::<T::Row>(),
             reseal: if const { T::CREDENTIALS.is_some() } { Some(reseal_row::<T>) } else { None },
             element: TypeId::of::<T>(),
             key_fingerprint: T::Key::KEY_FINGERPRINT,
@@ -87,7 +93,7 @@ impl<T: Table> TableLike for Rows<T> {
 impl<S: Stream> TableLike for Items<S> {
     fn format() -> TableFormat {
         let (key, row) = (show_key::<u64>, crate::registry::show::<S::Item>);
-        TableFormat { tag: S::TAG, name: S::NAME, part: Part::Item, key, row }
+        TableFormat { tag: S::TAG, name: S::NAME, part: EntityRowType::Item, key, row }
     }
 
     fn entry() -> TableEntry {
@@ -97,7 +103,7 @@ impl<S: Stream> TableLike for Items<S> {
             #[cfg(feature = "simulated")]
             show_key: show_key::<crate::Offset>,
             #[cfg(feature = "simulated")]
-            row: Layout::of::<S::Item>(),
+            row: TypeLayout::of::<S::Item>(),
             reseal: None,
             element: TypeId::of::<S>(),
             key_fingerprint: 0,

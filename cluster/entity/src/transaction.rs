@@ -8,7 +8,7 @@ use std::panic::resume_unwind;
 
 use bytes::Bytes;
 
-use crate::event::Events;
+use crate::event::EventRegistry;
 use crate::key::Key;
 use crate::kind::Offset;
 use crate::limits::{
@@ -17,13 +17,13 @@ use crate::limits::{
     SCAN_ROWS_MAX, WAKE_UPS_MAX,
 };
 use crate::sealing::Sealer;
-use crate::setting::Settings;
+use crate::setting::SettingValues;
 use crate::{Caller, Durability, Id, ProblemClass, Release, Time};
 
 /// First byte of a key within an entity, which gives the type of the row.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
-pub enum Part {
+pub enum EntityRowType {
     /// The head; nothing follows.
     Head = 0,
     /// A row: table tag, key.
@@ -35,12 +35,12 @@ pub enum Part {
     Item = 3,
 }
 
-/// The rows of one entity, as they are before the transaction. Keys begin with a [`Part`].
+/// The rows of one entity, as they are before the transaction. Keys begin with a [`EntityRowType`].
 pub trait RowSource {
     /// Reads one row.
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>>;
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>>;
     /// Reads the rows of a range.
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>>;
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>>;
     /// Hints that rows will be read.
     fn prefetch(&self, _keys: &mut dyn Iterator<Item = Vec<u8>>) {}
     /// Notes that the result depends on the time.
@@ -53,7 +53,7 @@ pub trait RowSource {
 
 /// The result of a read.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Read<T> {
+pub enum RowReadResult<T> {
     /// The value, which was in memory.
     Ready(T),
     /// It is not in memory: fetch it, then run again.
@@ -68,14 +68,14 @@ pub struct Range {
     /// Before this key.
     pub to: Vec<u8>,
     /// The direction of the scan.
-    pub order: Order,
+    pub order: ScanOrder,
     /// Most rows.
     pub limit: usize,
 }
 
 /// The direction of a scan.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Order {
+pub enum ScanOrder {
     /// Smallest key first.
     Up,
     /// Largest key first.
@@ -88,10 +88,10 @@ pub enum UnwindReason {
     /// These rows are not in memory.
     Miss(RowRequest),
     /// A limit was reached.
-    Limit(Limit),
+    Limit(TransactionLimit),
 }
 
-/// The rows to fetch. Keys begin with a [`Part`].
+/// The rows to fetch. Keys begin with a [`EntityRowType`].
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum RowRequest {
     /// One row.
@@ -102,7 +102,7 @@ pub enum RowRequest {
 
 /// A limit of [`crate::limits`] that one command reached. It changes nothing.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Limit {
+pub enum TransactionLimit {
     /// [`crate::limits::HEAD_BYTES_MAX`]
     HeadBytes,
     /// [`ROW_BYTES_MAX`]
@@ -127,7 +127,7 @@ pub enum Limit {
     Ephemeral,
 }
 
-impl Limit {
+impl TransactionLimit {
     /// The status and code of the error response.
     pub fn class(self) -> ProblemClass {
         let code = match self {
@@ -163,22 +163,22 @@ pub struct TransactionScope<'a> {
     /// The finalized release, whose layouts may be written.
     pub release: Release,
     /// The configured values of settings.
-    pub settings: &'a Settings,
+    pub settings: &'a SettingValues,
     /// Events and subscriptions.
-    pub events: &'a Events,
+    pub events: &'a EventRegistry,
     /// The rows before the transaction.
     pub state: &'a dyn RowSource,
 }
 
 /// The side effects of a handler, besides the change of its own state.
 #[derive(Clone, Debug, Default)]
-pub struct Effects {
-    /// Rows written, and `None` for those removed. Keys begin with a [`Part`].
+pub struct HandlerEffects {
+    /// Rows written, and `None` for those removed. Keys begin with a [`EntityRowType`].
     pub rows: BTreeMap<Vec<u8>, Option<Bytes>>,
     /// Messages in the order of sending.
-    pub messages: Vec<Message>,
+    pub messages: Vec<EntityMessage>,
     /// Wake-ups in the order of setting.
-    pub wake_ups: Vec<WakeUp>,
+    pub wake_ups: Vec<ScheduledWakeUp>,
     /// Events in the order of publishing: tag, encoded event.
     pub events: Vec<(u16, Bytes)>,
     /// Stream items appended: stream tag, offset, item as followers get it.
@@ -199,7 +199,7 @@ pub struct Effects {
 
 /// One command to one or many entities of a kind.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Message {
+pub struct EntityMessage {
     /// Kind of the receivers.
     pub kind: u16,
     /// Tag of the command.
@@ -214,7 +214,7 @@ pub struct Message {
 
 /// A timer: a command from an entity to itself.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct WakeUp {
+pub struct ScheduledWakeUp {
     /// The due time.
     pub at: Time,
     /// Tag of the command.
@@ -226,14 +226,14 @@ pub struct WakeUp {
 /// One run of a handler.
 pub struct Transaction<'a> {
     scope: &'a TransactionScope<'a>,
-    effects: &'a mut Effects,
+    effects: &'a mut HandlerEffects,
     /// Reads and bulk writes of single rows until the next one that is a yield point.
     accesses_left: Cell<u8>,
 }
 
 impl<'a> Transaction<'a> {
     /// Begins a run that notes in `effects` what it does.
-    pub fn new(scope: &'a TransactionScope<'a>, effects: &'a mut Effects) -> Self {
+    pub fn new(scope: &'a TransactionScope<'a>, effects: &'a mut HandlerEffects) -> Self {
         Self { scope, effects, accesses_left: Cell::new(0) }
     }
 
@@ -254,7 +254,7 @@ impl<'a> Transaction<'a> {
         self.scope.release
     }
 
-    pub(crate) fn settings(&self) -> &Settings {
+    pub(crate) fn settings(&self) -> &SettingValues {
         self.scope.settings
     }
 
@@ -308,8 +308,8 @@ impl<'a> Transaction<'a> {
             return written.clone();
         }
         match self.scope.state.get(key) {
-            Read::Ready(row) => row,
-            Read::Miss => halt(UnwindReason::Miss(RowRequest::Row(key.to_vec()))),
+            RowReadResult::Ready(row) => row,
+            RowReadResult::Miss => halt(UnwindReason::Miss(RowRequest::Row(key.to_vec()))),
         }
     }
 
@@ -318,16 +318,20 @@ impl<'a> Transaction<'a> {
     }
 
     pub(crate) fn put(&mut self, key: Vec<u8>, row: Option<Bytes>) {
-        stop_above(ROW_KEY_BYTES_MAX, key.len() - 2, Limit::RowKeyBytes);
-        stop_above(ROW_BYTES_MAX, row.as_ref().map_or(0, Bytes::len), Limit::RowBytes);
+        stop_above(ROW_KEY_BYTES_MAX, key.len() - 2, TransactionLimit::RowKeyBytes);
+        stop_above(ROW_BYTES_MAX, row.as_ref().map_or(0, Bytes::len), TransactionLimit::RowBytes);
         if self.effects.is_bulk {
             self.count_access();
         } else {
-            stop_above(ROWS_WRITTEN_MAX, self.effects.rows.len() + 1, Limit::RowsWritten);
+            stop_above(
+                ROWS_WRITTEN_MAX,
+                self.effects.rows.len() + 1,
+                TransactionLimit::RowsWritten,
+            );
         }
         let key_bytes = self.scope.key.len() + key.len();
         let bytes = |row: &Option<Bytes>| key_bytes + row.as_ref().map_or(0, Bytes::len);
-        let (added, is_of_table) = (bytes(&row), key[0] == Part::Row as u8);
+        let (added, is_of_table) = (bytes(&row), key[0] == EntityRowType::Row as u8);
         if row.is_some() {
             self.effects.gaps.split_at(&key);
         }
@@ -344,7 +348,7 @@ impl<'a> Transaction<'a> {
         &self,
         from: Vec<u8>,
         to: Vec<u8>,
-        order: Order,
+        order: ScanOrder,
         limit: usize,
     ) -> Vec<(Bytes, Bytes)> {
         self.yield_point();
@@ -354,7 +358,7 @@ impl<'a> Transaction<'a> {
     }
 
     pub(crate) fn last(&self, stream: u8) -> Offset {
-        let bytes = self.get(&[Part::Stream as u8, stream]);
+        let bytes = self.get(&[EntityRowType::Stream as u8, stream]);
         bytes.map_or(Offset(0), |bytes| {
             Offset::from_bytes(&bytes).expect("written by `append`, nobody else")
         })
@@ -369,11 +373,11 @@ impl<'a> Transaction<'a> {
     ) -> Offset {
         self.stop_if_ephemeral();
         if let Some(enriched) = &enriched {
-            stop_above(ROW_BYTES_MAX, enriched.len(), Limit::RowBytes);
+            stop_above(ROW_BYTES_MAX, enriched.len(), TransactionLimit::RowBytes);
             self.charge(enriched.len());
         }
         let offset = Offset(self.last(stream).0 + 1);
-        self.put(vec![Part::Stream as u8, stream], Some(offset.to_bytes().into()));
+        self.put(vec![EntityRowType::Stream as u8, stream], Some(offset.to_bytes().into()));
         self.put(item_key(stream, offset), Some(item.clone()));
         if let Some(oldest) = offset.0.checked_sub(items_max).filter(|oldest| *oldest > 0) {
             self.put(item_key(stream, Offset(oldest)), None);
@@ -390,15 +394,15 @@ impl<'a> Transaction<'a> {
         targets: &mut dyn Iterator<Item = Vec<u8>>,
         refused: Option<(u16, Bytes)>,
     ) {
-        stop_above(BODY_BYTES_MAX, body.len(), Limit::BodyBytes);
+        stop_above(BODY_BYTES_MAX, body.len(), TransactionLimit::BodyBytes);
         let mut sent: usize = self.effects.messages.iter().map(|it| it.targets.len()).sum();
         // The body is copied for each target shard, and their number is not known here.
         let bytes = body.len() + refused.as_ref().map_or(0, |(_, body)| body.len());
-        let mut message = Message { kind, command, body, targets: Vec::new(), refused };
+        let mut message = EntityMessage { kind, command, body, targets: Vec::new(), refused };
         for target in targets {
             sent += 1;
-            stop_above(MESSAGES_MAX, sent, Limit::Messages);
-            stop_above(ENTITY_KEY_BYTES_MAX, target.len(), Limit::EntityKeyBytes);
+            stop_above(MESSAGES_MAX, sent, TransactionLimit::Messages);
+            stop_above(ENTITY_KEY_BYTES_MAX, target.len(), TransactionLimit::EntityKeyBytes);
             self.charge(target.len() + bytes);
             message.targets.push(target);
         }
@@ -410,8 +414,8 @@ impl<'a> Transaction<'a> {
     pub(crate) fn publish(&mut self, tag: u16, body: Bytes, event: &dyn Any) {
         let events = self.scope.events;
         assert!(events.get(tag).is_some(), "an event has to be declared by its service");
-        stop_above(BODY_BYTES_MAX, body.len(), Limit::BodyBytes);
-        stop_above(ROWS_WRITTEN_MAX, self.effects.events.len() + 1, Limit::RowsWritten);
+        stop_above(BODY_BYTES_MAX, body.len(), TransactionLimit::BodyBytes);
+        stop_above(ROWS_WRITTEN_MAX, self.effects.events.len() + 1, TransactionLimit::RowsWritten);
         for subscription in events.subscriptions(tag) {
             subscription.deliver(event, self);
         }
@@ -421,23 +425,23 @@ impl<'a> Transaction<'a> {
 
     pub(crate) fn wake_at(&mut self, at: Time, command: u16, body: Bytes) {
         self.stop_if_ephemeral();
-        stop_above(BODY_BYTES_MAX, body.len(), Limit::BodyBytes);
-        stop_above(WAKE_UPS_MAX, self.effects.wake_ups.len() + 1, Limit::WakeUps);
+        stop_above(BODY_BYTES_MAX, body.len(), TransactionLimit::BodyBytes);
+        stop_above(WAKE_UPS_MAX, self.effects.wake_ups.len() + 1, TransactionLimit::WakeUps);
         self.charge(self.scope.key.len() + body.len());
-        self.effects.wake_ups.push(WakeUp { at, command, body });
+        self.effects.wake_ups.push(ScheduledWakeUp { at, command, body });
     }
 
     fn charge(&mut self, bytes: usize) {
         self.effects.bytes += bytes + EFFECT_BYTES;
         let max = if self.effects.is_bulk { BULK_BYTES_MAX } else { EFFECTS_BYTES_MAX };
-        stop_above(max, self.effects.bytes, Limit::EffectsBytes);
+        stop_above(max, self.effects.bytes, TransactionLimit::EffectsBytes);
         let inline_bytes = self.effects.bytes - self.effects.table_bytes;
-        stop_above(INLINE_EFFECTS_BYTES_MAX, inline_bytes, Limit::EffectsBytes);
+        stop_above(INLINE_EFFECTS_BYTES_MAX, inline_bytes, TransactionLimit::EffectsBytes);
     }
 
     fn stop_if_ephemeral(&self) {
         if self.scope.durability == Durability::Ephemeral {
-            halt(UnwindReason::Limit(Limit::Ephemeral));
+            halt(UnwindReason::Limit(TransactionLimit::Ephemeral));
         }
     }
 }
@@ -449,12 +453,12 @@ const EFFECT_BYTES: usize = 48;
 const YIELD_ACCESSES: u8 = 8;
 
 fn item_key(stream: u8, offset: Offset) -> Vec<u8> {
-    let mut key = vec![Part::Item as u8, stream];
+    let mut key = vec![EntityRowType::Item as u8, stream];
     offset.encode(&mut key);
     key
 }
 
-fn stop_above(limit: usize, value: usize, which: Limit) {
+fn stop_above(limit: usize, value: usize, which: TransactionLimit) {
     if value > limit {
         halt(UnwindReason::Limit(which));
     }
@@ -484,7 +488,7 @@ pub struct EmptyRanges(RefCell<BTreeMap<Vec<u8>, Vec<u8>>>);
 /// Reads a range, or returns the stored rows that must be fetched first.
 pub(crate) fn scan(
     state: &dyn RowSource,
-    effects: &Effects,
+    effects: &HandlerEffects,
     mut rest: Range,
 ) -> Result<Vec<(Bytes, Bytes)>, RowRequest> {
     let (mut rows, order) = (Vec::new(), rest.order);
@@ -498,16 +502,18 @@ pub(crate) fn scan(
         // Each removal in this transaction may hide a stored row, so the limit is raised by the number of writes.
         let mut window = Range { limit: limit + written.len(), ..rest };
         let next = last.map(|(key, _)| match order {
-            Order::Up => (after(key), std::mem::replace(&mut window.to, after(key))),
-            Order::Down => (std::mem::replace(&mut window.from, key.to_vec()), key.to_vec()),
+            ScanOrder::Up => (after(key), std::mem::replace(&mut window.to, after(key))),
+            ScanOrder::Down => (std::mem::replace(&mut window.from, key.to_vec()), key.to_vec()),
         });
-        let Read::Ready(stored) = state.scan(&window) else { return Err(RowRequest::Rows(window)) };
+        let RowReadResult::Ready(stored) = state.scan(&window) else {
+            return Err(RowRequest::Rows(window));
+        };
         let begins_with_removal = matches!(written.first(), Some((_, None)));
         let mut found = overlay(stored, written.into_iter(), order, limit);
         if begins_with_removal {
             match (found.first(), order) {
-                (Some((key, _)), Order::Up) => window.to = key.to_vec(),
-                (Some((key, _)), Order::Down) => window.from = after(key),
+                (Some((key, _)), ScanOrder::Up) => window.to = key.to_vec(),
+                (Some((key, _)), ScanOrder::Down) => window.from = after(key),
                 (None, _) => {}
             }
             effects.gaps.add(window.from, window.to);
@@ -519,7 +525,10 @@ pub(crate) fn scan(
     }
 }
 
-fn first_writes<'a>(effects: &'a Effects, range: &Range) -> Vec<(&'a [u8], Option<&'a Bytes>)> {
+fn first_writes<'a>(
+    effects: &'a HandlerEffects,
+    range: &Range,
+) -> Vec<(&'a [u8], Option<&'a Bytes>)> {
     let written = effects.rows.range::<Vec<u8>, _>(&range.from..&range.to);
     let written = written.map(|(key, row)| (&key[..], row.as_ref()));
     // Writes after the first `limit` written rows cannot be part of the result.
@@ -529,8 +538,8 @@ fn first_writes<'a>(effects: &'a Effects, range: &Range) -> Vec<(&'a [u8], Optio
         rows <= range.limit
     };
     match range.order {
-        Order::Up => written.take(count).take_while(is_needed).collect(),
-        Order::Down => written.rev().take(count).take_while(is_needed).collect(),
+        ScanOrder::Up => written.take(count).take_while(is_needed).collect(),
+        ScanOrder::Down => written.rev().take(count).take_while(is_needed).collect(),
     }
 }
 
@@ -564,12 +573,12 @@ impl EmptyRanges {
     fn skip(&self, range: &mut Range) {
         let gaps = self.0.borrow();
         let bound = match range.order {
-            Order::Up => Included(&range.from),
-            Order::Down => Excluded(&range.to),
+            ScanOrder::Up => Included(&range.from),
+            ScanOrder::Down => Excluded(&range.to),
         };
         match (gaps.range::<Vec<u8>, _>((Unbounded, bound)).next_back(), range.order) {
-            (Some((_, end)), Order::Up) if *end > range.from => range.from.clone_from(end),
-            (Some((first, end)), Order::Down) if *end >= range.to => range.to.clone_from(first),
+            (Some((_, end)), ScanOrder::Up) if *end > range.from => range.from.clone_from(end),
+            (Some((first, end)), ScanOrder::Down) if *end >= range.to => range.to.clone_from(first),
             _ => {}
         }
     }
@@ -579,7 +588,7 @@ impl EmptyRanges {
 pub fn overlay<'a>(
     base: Vec<(Bytes, Bytes)>,
     newer: impl Iterator<Item = (&'a [u8], Option<&'a Bytes>)>,
-    order: Order,
+    order: ScanOrder,
     limit: usize,
 ) -> Vec<(Bytes, Bytes)> {
     let mut newer = newer.peekable();
@@ -596,8 +605,8 @@ pub fn overlay<'a>(
         };
     }
     match order {
-        Order::Up => rows.into_iter().take(limit).collect(),
-        Order::Down => rows.into_iter().rev().take(limit).collect(),
+        ScanOrder::Up => rows.into_iter().take(limit).collect(),
+        ScanOrder::Down => rows.into_iter().rev().take(limit).collect(),
     }
 }
 
@@ -609,19 +618,19 @@ mod tests {
     struct Rows(BTreeMap<Bytes, Bytes>, Cell<usize>);
 
     impl RowSource for Rows {
-        fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-            Read::Ready(self.0.get(key).cloned())
+        fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
+            RowReadResult::Ready(self.0.get(key).cloned())
         }
 
-        fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
             let rows = self.0.range(Bytes::from(range.from.clone())..Bytes::from(range.to.clone()));
             let rows = rows.map(|it| (it.0.clone(), it.1.clone()));
             let rows: Vec<_> = match range.order {
-                Order::Up => rows.take(range.limit).collect(),
-                Order::Down => rows.rev().take(range.limit).collect(),
+                ScanOrder::Up => rows.take(range.limit).collect(),
+                ScanOrder::Down => rows.rev().take(range.limit).collect(),
             };
             self.1.update(|it| it + rows.len());
-            Read::Ready(rows)
+            RowReadResult::Ready(rows)
         }
     }
 
@@ -635,7 +644,7 @@ mod tests {
 
     #[test]
     fn scans_see_the_writes_of_their_transaction() {
-        let (stored, mut model, mut effects) = (rows(256), rows(256), Effects::default());
+        let (stored, mut model, mut effects) = (rows(256), rows(256), HandlerEffects::default());
         for step in 0..10_000 {
             let [at, from, count, limit, choice, ..] =
                 crate::digest::sha256(&key(step)).map(usize::from);
@@ -646,16 +655,19 @@ mod tests {
                 model.0.insert(at.clone().into(), row.clone());
             }
             effects.rows.insert(at, row);
-            let order = [Order::Up, Order::Down][choice % 2];
+            let order = [ScanOrder::Up, ScanOrder::Down][choice % 2];
             let range = Range { from: key(from), to: key(from + count), order, limit: limit % 9 };
-            assert_eq!(Ok(model.scan(&range)), scan(&stored, &effects, range).map(Read::Ready));
+            assert_eq!(
+                Ok(model.scan(&range)),
+                scan(&stored, &effects, range).map(RowReadResult::Ready)
+            );
         }
     }
 
     #[test]
     fn removing_the_first_row_in_a_loop_takes_linear_time() {
-        for order in [Order::Up, Order::Down] {
-            let (stored, mut effects) = (rows(1_000), Effects::default());
+        for order in [ScanOrder::Up, ScanOrder::Down] {
+            let (stored, mut effects) = (rows(1_000), HandlerEffects::default());
             let range = Range { from: key(0), to: key(usize::MAX), order, limit: 1 };
             while let Some((key, _)) = scan(&stored, &effects, range.clone()).unwrap().pop() {
                 effects.rows.insert(key.into(), None);

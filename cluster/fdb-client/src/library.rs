@@ -20,9 +20,9 @@ static FUNCTIONS: OnceLock<Functions> = OnceLock::new();
 /// The thread of the library, which has to end before the process does.
 static NETWORK: Shared<Option<NetworkAutoStop>> = Shared::new(None);
 
-type Future = *mut sys::FDBFuture;
-type Database = *mut sys::FDBDatabase;
-type Transaction = *mut sys::FDBTransaction;
+type RawFdbFuture = *mut sys::FDBFuture;
+type RawFdbDatabase = *mut sys::FDBDatabase;
+type RawFdbTransaction = *mut sys::FDBTransaction;
 
 macro_rules! forward {
     ($(fn $name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
@@ -60,28 +60,28 @@ forward! {
     fn fdb_setup_network() -> c_int;
     fn fdb_run_network() -> c_int;
     fn fdb_stop_network() -> c_int;
-    fn fdb_future_destroy(future: Future);
-    fn fdb_future_is_ready(future: Future) -> c_int;
-    fn fdb_future_set_callback(future: Future, callback: sys::FDBCallback, argument: *mut c_void) -> c_int;
-    fn fdb_future_get_error(future: Future) -> c_int;
-    fn fdb_future_get_keyvalue_array(future: Future, rows: *mut *const sys::FDBKeyValue, count: *mut c_int, more: *mut c_int) -> c_int;
-    fn fdb_create_database(file: *const c_char, database: *mut Database) -> c_int;
-    fn fdb_database_destroy(database: Database);
-    fn fdb_database_create_transaction(database: Database, it: *mut Transaction) -> c_int;
-    fn fdb_transaction_destroy(it: Transaction);
-    fn fdb_transaction_set_option(it: Transaction, option: sys::FDBTransactionOption, value: *const u8, bytes: c_int) -> c_int;
+    fn fdb_future_destroy(future: RawFdbFuture);
+    fn fdb_future_is_ready(future: RawFdbFuture) -> c_int;
+    fn fdb_future_set_callback(future: RawFdbFuture, callback: sys::FDBCallback, argument: *mut c_void) -> c_int;
+    fn fdb_future_get_error(future: RawFdbFuture) -> c_int;
+    fn fdb_future_get_keyvalue_array(future: RawFdbFuture, rows: *mut *const sys::FDBKeyValue, count: *mut c_int, more: *mut c_int) -> c_int;
+    fn fdb_create_database(file: *const c_char, database: *mut RawFdbDatabase) -> c_int;
+    fn fdb_database_destroy(database: RawFdbDatabase);
+    fn fdb_database_create_transaction(database: RawFdbDatabase, it: *mut RawFdbTransaction) -> c_int;
+    fn fdb_transaction_destroy(it: RawFdbTransaction);
+    fn fdb_transaction_set_option(it: RawFdbTransaction, option: sys::FDBTransactionOption, value: *const u8, bytes: c_int) -> c_int;
     fn fdb_transaction_get_range(
-        it: Transaction, from: *const u8, from_bytes: c_int, from_or_equal: c_int, from_offset: c_int,
+        it: RawFdbTransaction, from: *const u8, from_bytes: c_int, from_or_equal: c_int, from_offset: c_int,
         to: *const u8, to_bytes: c_int, to_or_equal: c_int, to_offset: c_int,
         limit: c_int, bytes: c_int, mode: sys::FDBStreamingMode, iteration: c_int, snapshot: c_int, reverse: c_int
-    ) -> Future;
-    fn fdb_transaction_set(it: Transaction, key: *const u8, key_bytes: c_int, value: *const u8, bytes: c_int);
-    fn fdb_transaction_clear(it: Transaction, key: *const u8, key_bytes: c_int);
-    fn fdb_transaction_clear_range(it: Transaction, from: *const u8, from_bytes: c_int, to: *const u8, to_bytes: c_int);
+    ) -> RawFdbFuture;
+    fn fdb_transaction_set(it: RawFdbTransaction, key: *const u8, key_bytes: c_int, value: *const u8, bytes: c_int);
+    fn fdb_transaction_clear(it: RawFdbTransaction, key: *const u8, key_bytes: c_int);
+    fn fdb_transaction_clear_range(it: RawFdbTransaction, from: *const u8, from_bytes: c_int, to: *const u8, to_bytes: c_int);
     fn fdb_transaction_add_conflict_range(
-        it: Transaction, from: *const u8, from_bytes: c_int, to: *const u8, to_bytes: c_int, kind: sys::FDBConflictRangeType
+        it: RawFdbTransaction, from: *const u8, from_bytes: c_int, to: *const u8, to_bytes: c_int, kind: sys::FDBConflictRangeType
     ) -> c_int;
-    fn fdb_transaction_commit(it: Transaction) -> Future;
+    fn fdb_transaction_commit(it: RawFdbTransaction) -> RawFdbFuture;
 }
 
 /// Loads the library and starts its thread, once for the process.

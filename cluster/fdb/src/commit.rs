@@ -1,8 +1,8 @@
 //! Claims and commits. Each is one transaction that reads the fence and writes it, so of several attempts at most one
 //! takes effect, however late it lands.
 
-use cluster::backup::Position;
-use cluster::ledger::Completion;
+use cluster::backup::LogPosition;
+use cluster::ledger::LedgerCompletion;
 use cluster::record::{Fence, Record};
 use cluster::slots::ShardId;
 use futures::future::try_join;
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::layout::{FdbShardHead, ShardKeys};
 use crate::log;
-use crate::port::{Error, Isolation, Mutation};
+use crate::port::{FdbErrorCode, FdbMutation, ReadIsolation};
 use crate::store::{Fdb, read_head};
 
 /// Records are committed together up to this many bytes. A larger one is committed alone.
@@ -33,21 +33,21 @@ impl Fdb {
     /// # Errors
     ///
     /// The last error, after ten seconds of attempts.
-    pub async fn claim(&self, shard: ShardId, token: u64) -> Result<Position, Error> {
+    pub async fn claim(&self, shard: ShardId, token: u64) -> Result<LogPosition, FdbErrorCode> {
         self.seed_jitter(token);
         let (keys, mut retry) = (self.keys(shard), self.retry());
         loop {
             let attempt = async {
                 let transaction = self.begin()?;
-                let read = read_head(&*transaction, &keys, Isolation::Serializable);
+                let read = read_head(&*transaction, &keys, ReadIsolation::Serializable);
                 let ((head, _), ()) = try_join(read, self.check_identity(&*transaction)).await?;
                 if head.token == token && head.position.fence.activation > 0 {
                     return Ok(head.position);
                 }
                 let fence = Fence { activation: head.position.fence.activation + 1, sequence: 0 };
-                let head = FdbShardHead { position: Position { fence, ..head.position }, token };
+                let head = FdbShardHead { position: LogPosition { fence, ..head.position }, token };
                 transaction
-                    .commit(vec![Mutation::Set(keys.head(), head.encode())], keys.head())
+                    .commit(vec![FdbMutation::Set(keys.head(), head.encode())], keys.head())
                     .await?;
                 Ok(head.position)
             };
@@ -59,7 +59,7 @@ impl Fdb {
     }
 
     /// Commits records for as long as each directly follows the last. Returns the completion of each.
-    pub async fn commit(&self, shard: ShardId, records: &[Record]) -> Vec<Completion> {
+    pub async fn commit(&self, shard: ShardId, records: &[Record]) -> Vec<LedgerCompletion> {
         let (keys, mut retry) = (self.keys(shard), self.retry());
         let mut commit =
             CommitAttempts { fdb: self, keys, records, is_in_doubt: false, is_logged: false };
@@ -79,12 +79,12 @@ impl Fdb {
 
 impl CommitAttempts<'_> {
     /// Returns none if it has only written the log.
-    async fn attempt(&mut self) -> Result<Option<Vec<Completion>>, Error> {
+    async fn attempt(&mut self) -> Result<Option<Vec<LedgerCompletion>>, FdbErrorCode> {
         let (began, transaction, keys) = (Instant::now(), self.fdb.begin()?, &self.keys);
         let isolation = if probe::mutant!(FenceReadAsSnapshot) {
-            Isolation::Snapshot
+            ReadIsolation::Snapshot
         } else {
-            Isolation::Serializable
+            ReadIsolation::Serializable
         };
         let (mut head, holds) = read_head(&*transaction, keys, isolation).await?;
         let before = head.position.index;
@@ -107,7 +107,7 @@ impl CommitAttempts<'_> {
             }
         }
         accepted.iter().flat_map(|it| &it.writes).for_each(|it| keys.write(it, &mut mutations));
-        mutations.push(Mutation::Set(keys.head(), head.encode()));
+        mutations.push(FdbMutation::Set(keys.head(), head.encode()));
         let committed = transaction.commit(mutations, keys.head()).await;
         self.is_in_doubt |= committed.is_err_and(|it| !it.is_without_effect());
         committed?;
@@ -118,17 +118,17 @@ impl CommitAttempts<'_> {
     }
 
     /// Decides the outcome of a record, and whether this attempt has to write it. If so, it advances the position.
-    fn judge(&self, record: &Record, at: &mut Position) -> (Completion, bool) {
+    fn judge(&self, record: &Record, at: &mut LogPosition) -> (LedgerCompletion, bool) {
         let Record { fence, time, .. } = *record;
         let is_ours = fence.activation == at.fence.activation;
         let is_next = is_ours && fence.sequence == at.fence.sequence + 1 && time > at.time;
         if is_next {
-            *at = Position { index: at.index + 1, fence, time };
+            *at = LogPosition { index: at.index + 1, fence, time };
         }
         let has_landed = self.is_in_doubt && is_ours && fence.sequence <= at.fence.sequence;
         (
             if is_next || has_landed {
-                Completion::Committed { fence }
+                LedgerCompletion::Committed { fence }
             } else {
                 self.failed(fence)
             },
@@ -136,11 +136,11 @@ impl CommitAttempts<'_> {
         )
     }
 
-    fn failed(&self, fence: Fence) -> Completion {
+    fn failed(&self, fence: Fence) -> LedgerCompletion {
         if self.is_in_doubt && !probe::mutant!(DoubtCountedAsLost) {
-            Completion::Unknown { fence }
+            LedgerCompletion::Unknown { fence }
         } else {
-            Completion::Lost { fence }
+            LedgerCompletion::Lost { fence }
         }
     }
 }

@@ -4,20 +4,20 @@
 //! |------------------------------------------|-------------------------------------------------------------------|
 //! | `c`                                      | version of this layout, id and name of the cluster, as text       |
 //! | `s`, shard, `f`                          | [`FdbShardHead`]: the fence                                       |
-//! | `s`, shard, `f`, digest of a target      | [`Hold`]. Beside the fence, so that a commit reads both at once   |
+//! | `s`, shard, `f`, digest of a target      | [`BackupHold`]. Beside the fence, so that a commit reads both at once   |
 //! | `s`, shard, `l`, index, number           | a part of a sealed record, while there is a hold                  |
 //! | `s`, shard, `p`, key length, key, number | a part of a long row                                              |
 //! | `s`, shard, `r`, key                     | 0 and the row; or 1, for a long row                               |
 
-use cluster::backup::Position;
-use cluster::record::{Fence, Write};
+use cluster::backup::LogPosition;
+use cluster::record::{Fence, RowWrite};
 use cluster::slots::ShardId;
-use cluster::storage::{self, Class};
+use cluster::storage::{self, RowClass};
 use entity::Time;
 use entity::digest::sha256;
-use entity::transaction::{Order, Range};
+use entity::transaction::{Range, ScanOrder};
 
-use crate::port::{Error, Mutation};
+use crate::port::{FdbErrorCode, FdbMutation};
 
 /// Version of this layout.
 pub(crate) const VERSION: u32 = 1;
@@ -36,14 +36,14 @@ pub(crate) struct ShardKeys(Vec<u8>);
 /// The committed position of a shard. The index counts its records.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct FdbShardHead {
-    pub(crate) position: Position,
+    pub(crate) position: LogPosition,
     /// Random, so that a claim in doubt can recognize its own activation.
     pub(crate) token: u64,
 }
 
 /// A backup's hold on the records after an index, until a time.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Hold {
+pub(crate) struct BackupHold {
     pub(crate) read: u64,
     pub(crate) until: Time,
 }
@@ -55,7 +55,7 @@ pub(crate) fn cluster_key(prefix: &str) -> Vec<u8> {
 /// All keys with a prefix. No key has the byte 255 right after it.
 pub(crate) fn prefixed(prefix: Vec<u8>) -> Range {
     let to = [&prefix[..], &[u8::MAX]].concat();
-    Range { from: prefix, to, order: Order::Up, limit: usize::MAX }
+    Range { from: prefix, to, order: ScanOrder::Up, limit: usize::MAX }
 }
 
 impl ShardKeys {
@@ -85,59 +85,59 @@ impl ShardKeys {
     }
 
     /// Adds the mutations for a write.
-    pub(crate) fn write(&self, Write { key, value }: &Write, to: &mut Vec<Mutation>) {
+    pub(crate) fn write(&self, RowWrite { key, value }: &RowWrite, to: &mut Vec<FdbMutation>) {
         let long = value.as_ref().filter(|it| it.len() > PART_BYTES);
         // Only these classes can be long enough to have parts that must be cleared.
-        let may_be_long = [Class::Outbox, Class::RepliesInside, Class::WakeUp]
+        let may_be_long = [RowClass::Outbox, RowClass::RepliesInside, RowClass::WakeUp]
             .iter()
             .any(|it| storage::class_of(key) == Some(*it as u8));
         if may_be_long || long.is_some() {
             let parts = self.parts(key);
-            to.push(Mutation::ClearRange(parts.from.clone(), parts.to));
+            to.push(FdbMutation::ClearRange(parts.from.clone(), parts.to));
             to.extend(long.into_iter().flat_map(|it| in_parts(&parts.from, it)));
         }
         to.push(match value {
-            Some(_) if long.is_some() => Mutation::Set(self.row(key), vec![IN_PARTS]),
-            Some(row) => Mutation::Set(self.row(key), [&[WHOLE], &row[..]].concat()),
-            None => Mutation::Clear(self.row(key)),
+            Some(_) if long.is_some() => FdbMutation::Set(self.row(key), vec![IN_PARTS]),
+            Some(row) => FdbMutation::Set(self.row(key), [&[WHOLE], &row[..]].concat()),
+            None => FdbMutation::Clear(self.row(key)),
         });
     }
 }
 
 /// Writes some bytes as the numbered parts of a key.
-pub(crate) fn in_parts(key: &[u8], bytes: &[u8]) -> impl Iterator<Item = Mutation> {
+pub(crate) fn in_parts(key: &[u8], bytes: &[u8]) -> impl Iterator<Item = FdbMutation> {
     let parts = (0..u16::MAX).zip(bytes.chunks(PART_BYTES));
     parts.map(move |(number, part)| {
-        Mutation::Set([key, &number.to_be_bytes()].concat(), part.to_vec())
+        FdbMutation::Set([key, &number.to_be_bytes()].concat(), part.to_vec())
     })
 }
 
 impl FdbShardHead {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let Position { index, fence, time } = self.position;
+        let LogPosition { index, fence, time } = self.position;
         [index, fence.activation, fence.sequence, time.0, self.token].map(u64::to_be_bytes).concat()
     }
 
-    pub(crate) fn decode(value: &[u8]) -> Result<Self, Error> {
+    pub(crate) fn decode(value: &[u8]) -> Result<Self, FdbErrorCode> {
         let [index, activation, sequence, time, token] = numbers(value)?;
         let fence = Fence { activation, sequence };
-        Ok(Self { position: Position { index, fence, time: Time(time) }, token })
+        Ok(Self { position: LogPosition { index, fence, time: Time(time) }, token })
     }
 }
 
-impl Hold {
+impl BackupHold {
     pub(crate) fn encode(&self) -> Vec<u8> {
         [self.read, self.until.0].map(u64::to_be_bytes).concat()
     }
 
-    pub(crate) fn decode(value: &[u8]) -> Result<Self, Error> {
+    pub(crate) fn decode(value: &[u8]) -> Result<Self, FdbErrorCode> {
         numbers(value).map(|[read, until]| Self { read, until: Time(until) })
     }
 }
 
-fn numbers<const N: usize>(value: &[u8]) -> Result<[u64; N], Error> {
-    let (words, []) = value.as_chunks() else { return Err(Error::MALFORMED) };
-    let words = <[[u8; 8]; N]>::try_from(words).or(Err(Error::MALFORMED))?;
+fn numbers<const N: usize>(value: &[u8]) -> Result<[u64; N], FdbErrorCode> {
+    let (words, []) = value.as_chunks() else { return Err(FdbErrorCode::MALFORMED) };
+    let words = <[[u8; 8]; N]>::try_from(words).or(Err(FdbErrorCode::MALFORMED))?;
     Ok(words.map(u64::from_be_bytes))
 }
 
@@ -156,7 +156,7 @@ mod tests {
         let stored = [1_u64, 2, 3, 4, 5].map(u64::to_be_bytes).concat();
         let head = FdbShardHead::decode(&stored).unwrap();
         let fence = Fence { activation: 2, sequence: 3 };
-        assert_eq!(head.position, Position { index: 1, fence, time: Time(4) });
+        assert_eq!(head.position, LogPosition { index: 1, fence, time: Time(4) });
         assert_eq!(head.encode(), stored);
         assert!(
             FdbShardHead::decode(&stored[1..]).is_err()

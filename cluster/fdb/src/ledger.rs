@@ -6,18 +6,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::ledger::{Completion, FetchResult, Ledger};
+use cluster::ledger::{FetchResult, Ledger, LedgerCompletion};
 use cluster::record::{Fence, Record};
 use cluster::slots::ShardId;
-use entity::transaction::{self, Order, Range, Read, RowRequest, RowSource as _};
+use entity::transaction::{self, Range, RowReadResult, RowRequest, RowSource as _, ScanOrder};
 use futures::future::{try_join, try_join_all};
-use tasks::{NodeContext, Offload, Shared};
+use tasks::{BlockingPool, NodeContext, Shared};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinHandle;
 
 use crate::cache::FdbRowCache;
 use crate::commit::BATCH_BYTES;
-use crate::port::{Error, Isolation, Page, Row};
+use crate::port::{FdbErrorCode, FdbRangePage, FdbRow, ReadIsolation};
 use crate::store::{END, Fdb, PAGE_BYTES, read_head, read_rows, rest};
 
 /// Interval at which [`FdbLedger::with_heartbeat`] reads the fence.
@@ -64,8 +64,8 @@ pub(crate) struct FdbShardState {
     pub(crate) cache: FdbRowCache,
     /// The records that have committed since a round of reads began, while there is one: its pages may lack them.
     pub(crate) missed: Option<Vec<Record>>,
-    completions: VecDeque<Completion>,
-    /// The share of this cache in [`crate::store::Health::cache_bytes`].
+    completions: VecDeque<LedgerCompletion>,
+    /// The share of this cache in [`crate::store::FdbHealth::cache_bytes`].
     counted_bytes: usize,
 }
 
@@ -107,13 +107,16 @@ impl FdbLedger {
 
     /// Its committed rows, for other threads. In a pool a read waits for the database, because a handler that starts again
     /// after each miss takes quadratic time.
-    pub fn rows(&self, threads: &Offload) -> impl transaction::RowSource + Send + Sync + use<> {
+    pub fn rows(
+        &self,
+        threads: &BlockingPool,
+    ) -> impl transaction::RowSource + Send + Sync + use<> {
         CachedRows { waits: threads.is_pool(), ..self.rows.clone() }
     }
 
     fn order(&self, order: FdbWriteRequest) {
         if self.orders.send(order).is_err() {
-            self.rows.shard.complete([Completion::Unreadable]);
+            self.rows.shard.complete([LedgerCompletion::Unreadable]);
         }
     }
 }
@@ -129,35 +132,35 @@ impl CachedRows {
     fn ask(&self, job: FdbReadJob) {
         let activation = self.shard.state.with(|it| it.fence.activation);
         if self.jobs.send((activation, job)).is_err() {
-            self.shard.complete([Completion::Unreadable]);
+            self.shard.complete([LedgerCompletion::Unreadable]);
         }
     }
 }
 
 impl transaction::RowSource for CachedRows {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         let cached = self.shard.state.with(|it| it.cache.get(key));
-        if cached == Read::Miss
+        if cached == RowReadResult::Miss
             && let Some(FetchResult::Row(row)) = self.wait_for(|| RowRequest::Row(key.into()))
         {
-            return Read::Ready(row);
+            return RowReadResult::Ready(row);
         }
         cached
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         let cached = self.shard.state.with(|it| it.cache.scan(range));
-        if cached == Read::Miss
+        if cached == RowReadResult::Miss
             && let Some(FetchResult::Rows(rows)) = self.wait_for(|| RowRequest::Rows(range.clone()))
         {
-            return Read::Ready(rows);
+            return RowReadResult::Ready(rows);
         }
         cached
     }
 
     fn prefetch(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
         let is_missing =
-            |key: &Vec<u8>| self.shard.state.with(|it| it.cache.get(key)) == Read::Miss;
+            |key: &Vec<u8>| self.shard.state.with(|it| it.cache.get(key)) == RowReadResult::Miss;
         for key in keys.filter(is_missing).take(PREFETCHED_MAX) {
             self.ask(FdbReadJob::Fetch(PendingFetch::new(
                 FetchReceiver::Cache,
@@ -169,7 +172,7 @@ impl transaction::RowSource for CachedRows {
 
 impl FdbShard {
     /// Hands completions to the executor, and keeps the cache within its share of the budget.
-    fn complete(&self, completions: impl IntoIterator<Item = Completion>) {
+    fn complete(&self, completions: impl IntoIterator<Item = LedgerCompletion>) {
         self.state.with(|state| {
             state.completions.extend(completions);
             state.cache.trim(self.fdb.cache_bytes_max() / self.fdb.note(|it| it.ledgers).max(1));
@@ -181,10 +184,10 @@ impl FdbShard {
 
     async fn claim(&self, token: u64) {
         let claimed = self.fdb.claim(self.id, token).await;
-        self.complete([claimed.map_or(Completion::NotClaimed, |at| {
+        self.complete([claimed.map_or(LedgerCompletion::NotClaimed, |at| {
             let activation = at.fence.activation;
             self.state.with(|it| (it.fence, it.cache) = (at.fence, FdbRowCache::default()));
-            Completion::Claimed { activation, time: at.time }
+            LedgerCompletion::Claimed { activation, time: at.time }
         })]);
     }
 
@@ -192,7 +195,7 @@ impl FdbShard {
         let ends = self.fdb.commit(self.id, &records).await;
         self.state.with(|state| {
             for (record, end) in records.into_iter().zip(&ends) {
-                if matches!(end, Completion::Committed { .. }) {
+                if matches!(end, LedgerCompletion::Committed { .. }) {
                     state.fence = state.fence.max(record.fence);
                     state.cache.apply(&record);
                     state.missed.as_mut().map_or_default(|it| it.push(record));
@@ -255,11 +258,11 @@ impl Ledger for FdbLedger {
         self.rows.ask(FdbReadJob::Barrier(ticket));
     }
 
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         self.rows.get(key)
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         self.rows.scan(range)
     }
 
@@ -271,7 +274,7 @@ impl Ledger for FdbLedger {
         self.rows.prefetch(&mut keys.map(Vec::from));
     }
 
-    fn poll(&mut self) -> Option<Completion> {
+    fn poll(&mut self) -> Option<LedgerCompletion> {
         self.rows.shard.state.with(|it| it.completions.pop_front())
     }
 }
@@ -316,10 +319,10 @@ pub(crate) enum FetchReceiver {
 }
 
 impl FetchReceiver {
-    fn give(self, rows: FetchResult) -> Option<Completion> {
+    fn give(self, rows: FetchResult) -> Option<LedgerCompletion> {
         match self {
             Self::Cache => {}
-            Self::Executor(ticket) => return Some(Completion::Fetched { ticket, rows }),
+            Self::Executor(ticket) => return Some(LedgerCompletion::Fetched { ticket, rows }),
             Self::Thread(sender) => drop(sender.send(rows)),
         }
         None
@@ -332,7 +335,7 @@ pub(crate) struct PendingFetch {
     key: Option<Vec<u8>>,
     /// The range still to be read.
     rest: Range,
-    rows: Vec<Row>,
+    rows: Vec<FdbRow>,
 }
 
 impl PendingFetch {
@@ -340,7 +343,7 @@ impl PendingFetch {
         let (key, rest) = match want {
             RowRequest::Row(key) => (
                 Some(key.clone()),
-                Range { from: key, to: END.to_vec(), order: Order::Up, limit: 1 },
+                Range { from: key, to: END.to_vec(), order: ScanOrder::Up, limit: 1 },
             ),
             RowRequest::Rows(range) => (None, range),
         };
@@ -348,20 +351,20 @@ impl PendingFetch {
     }
 
     /// Adds a page. Returns whether it was the last.
-    fn take(&mut self, mut page: Page, state: &mut FdbShardState) -> bool {
+    fn take(&mut self, mut page: FdbRangePage, state: &mut FdbShardState) -> bool {
         page.has_more &= !probe::mutant!(ShortPageEndsRange);
         let (Range { from, to, order, limit }, unread) = (&self.rest, rest(&self.rest, &page.rows));
         match (page.has_more, order) {
             (false, _) => state.cache.fill(from, to, &page.rows),
-            (true, Order::Up) => state.cache.fill(from, &unread.from, &page.rows),
-            (true, Order::Down) => state.cache.fill(&unread.to, to, &page.rows),
+            (true, ScanOrder::Up) => state.cache.fill(from, &unread.from, &page.rows),
+            (true, ScanOrder::Down) => state.cache.fill(&unread.to, to, &page.rows),
         }
         self.rows.extend(page.rows.into_iter().take(*limit));
         self.rest = unread;
         !page.has_more || self.rest.limit == 0
     }
 
-    fn end(self) -> Option<Completion> {
+    fn end(self) -> Option<LedgerCompletion> {
         let rows = match self.key {
             Some(key) => {
                 FetchResult::Row(self.rows.into_iter().find(|it| it.0 == key).map(|it| it.1))
@@ -410,7 +413,7 @@ pub(crate) async fn run(
                 if retry.get_or_insert_with(|| shard.fdb.retry()).pause(error).await.is_err() {
                     tracing::warn!(shard = shard.id.0, %error, "reads given up");
                     (waiting, retry) = (VecDeque::new(), None);
-                    shard.complete([Completion::Unreadable]);
+                    shard.complete([LedgerCompletion::Unreadable]);
                 }
             }
         }
@@ -431,10 +434,12 @@ fn begin(
             match job {
                 (_, FdbReadJob::Fetch(fetch)) => {
                     match fetch.key.as_ref().map(|it| state.cache.get(it)) {
-                        Some(Read::Ready(row)) => {
+                        Some(RowReadResult::Ready(row)) => {
                             ends.extend(fetch.reader.give(FetchResult::Row(row)));
                         }
-                        Some(Read::Miss) | None => round.push((job.0, FdbReadJob::Fetch(fetch))),
+                        Some(RowReadResult::Miss) | None => {
+                            round.push((job.0, FdbReadJob::Fetch(fetch)))
+                        }
                     }
                 }
                 (_, FdbReadJob::Barrier(_) | FdbReadJob::Heartbeat) => round.push(job),
@@ -449,7 +454,10 @@ fn begin(
 }
 
 /// The fence, and a page for each fetch.
-async fn read(shard: &FdbShard, round: &[(u64, FdbReadJob)]) -> Result<(Fence, Vec<Page>), Error> {
+async fn read(
+    shard: &FdbShard,
+    round: &[(u64, FdbReadJob)],
+) -> Result<(Fence, Vec<FdbRangePage>), FdbErrorCode> {
     let committed = shard.state.with(|it| it.fence);
     let (transaction, keys) = (shard.fdb.begin()?, shard.fdb.keys(shard.id));
     let mut ranges = Vec::new();
@@ -465,7 +473,7 @@ async fn read(shard: &FdbShard, round: &[(u64, FdbReadJob)]) -> Result<(Fence, V
     }
     let pages: Vec<_> =
         ranges.iter().map(|it| read_rows(&*transaction, &keys, &it.0, it.1)).collect();
-    let head = read_head(&*transaction, &keys, Isolation::Snapshot);
+    let head = read_head(&*transaction, &keys, ReadIsolation::Snapshot);
     let ((head, _), pages) = try_join(head, try_join_all(pages)).await?;
     if head.position.fence < committed {
         tracing::error!(
@@ -483,20 +491,20 @@ async fn read(shard: &FdbShard, round: &[(u64, FdbReadJob)]) -> Result<(Fence, V
 fn end(
     state: &mut FdbShardState,
     round: Vec<(u64, FdbReadJob)>,
-    (fence, pages): (Fence, Vec<Page>),
+    (fence, pages): (Fence, Vec<FdbRangePage>),
     waiting: &mut VecDeque<(u64, FdbReadJob)>,
-) -> Vec<Completion> {
+) -> Vec<LedgerCompletion> {
     let (has_pages, mut pages, mut ends) = (!pages.is_empty(), pages.into_iter(), Vec::new());
     for (activation, job) in round {
         let holds = activation == fence.activation && activation == state.fence.activation;
         match job {
-            FdbReadJob::Barrier(ticket) => ends.push(Completion::Barrier { ticket, holds }),
-            FdbReadJob::Heartbeat => ends.extend((!holds).then_some(Completion::Unreadable)),
+            FdbReadJob::Barrier(ticket) => ends.push(LedgerCompletion::Barrier { ticket, holds }),
+            FdbReadJob::Heartbeat => ends.extend((!holds).then_some(LedgerCompletion::Unreadable)),
             FdbReadJob::Fetch(mut fetch) => {
                 match pages.next().filter(|_| holds).map(|it| fetch.take(it, state)) {
                     Some(true) => ends.extend(fetch.end()),
                     Some(false) => waiting.push_back((activation, FdbReadJob::Fetch(fetch))),
-                    None => ends.push(Completion::Unreadable),
+                    None => ends.push(LedgerCompletion::Unreadable),
                 }
             }
         }

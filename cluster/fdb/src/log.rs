@@ -4,14 +4,14 @@
 //! since the hold bring all of them to one moment.
 
 use bytes::Bytes;
-use cluster::backup::Position;
+use cluster::backup::LogPosition;
 use cluster::record::Record;
 use cluster::slots::ShardId;
 use entity::Time;
-use entity::transaction::{Order, Range};
+use entity::transaction::{Range, ScanOrder};
 
-use crate::layout::{Hold, ShardKeys, in_parts, prefixed};
-use crate::port::{Error, Isolation, Mutation, Row};
+use crate::layout::{BackupHold, ShardKeys, in_parts, prefixed};
+use crate::port::{FdbErrorCode, FdbMutation, FdbRow, ReadIsolation};
 use crate::store::{Fdb, PAGE_BYTES, join, read_all, read_head, rest};
 
 /// Bytes of the number of a part, at the end of its key.
@@ -30,12 +30,12 @@ impl Fdb {
         target: &str,
         read: u64,
         until: Time,
-    ) -> Result<Position, Error> {
+    ) -> Result<LogPosition, FdbErrorCode> {
         let (keys, mut retry) = (self.keys(shard), self.retry());
         loop {
             let attempt = async {
                 // It reads nothing, or it would conflict with every commit of a busy shard.
-                let set = Mutation::Set(keys.hold(target), Hold { read, until }.encode());
+                let set = FdbMutation::Set(keys.hold(target), BackupHold { read, until }.encode());
                 self.begin()?.commit(vec![set], keys.hold(target)).await?;
                 self.position(shard).await
             };
@@ -51,59 +51,59 @@ impl Fdb {
     pub async fn records(
         &self,
         shard: ShardId,
-        after: Position,
-    ) -> Result<Option<(Vec<Bytes>, Position)>, Error> {
+        after: LogPosition,
+    ) -> Result<Option<(Vec<Bytes>, LogPosition)>, FdbErrorCode> {
         let (keys, transaction) = (self.keys(shard), self.begin()?);
-        let last = read_head(&*transaction, &keys, Isolation::Snapshot).await?.0.position.index;
+        let last = read_head(&*transaction, &keys, ReadIsolation::Snapshot).await?.0.position.index;
         if last <= after.index {
             return Ok(Some((Vec::new(), after)));
         }
         let (from, to) = (keys.log(after.index + 1), keys.log(last + 1));
-        let range = Range { from, to, order: Order::Up, limit: usize::MAX };
-        let mut parts = transaction.read(&range, PAGE_BYTES, Isolation::Snapshot).await?.rows;
+        let range = Range { from, to, order: ScanOrder::Up, limit: usize::MAX };
+        let mut parts = transaction.read(&range, PAGE_BYTES, ReadIsolation::Snapshot).await?.rows;
         // The page may end within a record.
         let open = parts.last().map_or(&range.from[..], entry);
         let open = Range { to: prefixed(open.to_vec()).to, ..rest(&range, &parts) };
-        parts.extend(read_all(&*transaction, &open, Isolation::Snapshot).await?);
+        parts.extend(read_all(&*transaction, &open, ReadIsolation::Snapshot).await?);
         if parts.first().is_none_or(|it| entry(it) != range.from) {
             return Ok(None);
         }
         let sealed = sealed(&parts);
         let newest =
-            sealed.last().and_then(|it| Record::decode(it).ok()).ok_or(Error::MALFORMED)?;
+            sealed.last().and_then(|it| Record::decode(it).ok()).ok_or(FdbErrorCode::MALFORMED)?;
         let index = after.index + sealed.len() as u64;
-        Ok(Some((sealed, Position { index, fence: newest.fence, time: newest.time })))
+        Ok(Some((sealed, LogPosition { index, fence: newest.fence, time: newest.time })))
     }
 }
 
-fn entry(part: &Row) -> &[u8] {
+fn entry(part: &FdbRow) -> &[u8] {
     &part.0[..part.0.len() - NUMBER_BYTES]
 }
 
 /// The records of some parts.
-pub(crate) fn sealed(parts: &[Row]) -> Vec<Bytes> {
+pub(crate) fn sealed(parts: &[FdbRow]) -> Vec<Bytes> {
     parts.chunk_by(|one, other| entry(one) == entry(other)).map(join).collect()
 }
 
 /// Removes expired holds, and the records that no other hold needs. Returns whether a hold is left.
 pub(crate) fn trim(
     keys: &ShardKeys,
-    holds: Vec<(Bytes, Hold)>,
+    holds: Vec<(Bytes, BackupHold)>,
     now: Time,
-) -> (Vec<Mutation>, bool) {
+) -> (Vec<FdbMutation>, bool) {
     if holds.is_empty() {
         return (Vec::new(), false);
     }
     let (live, over): (Vec<_>, Vec<_>) =
         holds.into_iter().partition(|it| it.1.until > now && it.1.read < u64::MAX);
     let kept = live.iter().map(|it| it.1.read + 1).min().unwrap_or(u64::MAX);
-    let over = over.into_iter().map(|it| Mutation::Clear(it.0.into()));
-    (over.chain([Mutation::ClearRange(keys.log(0), keys.log(kept))]).collect(), !live.is_empty())
+    let over = over.into_iter().map(|it| FdbMutation::Clear(it.0.into()));
+    (over.chain([FdbMutation::ClearRange(keys.log(0), keys.log(kept))]).collect(), !live.is_empty())
 }
 
 /// Adds records from an index on, replacing any that an earlier activation has left there.
-pub(crate) fn append(keys: &ShardKeys, first: u64, records: &[&Record], to: &mut Vec<Mutation>) {
-    to.push(Mutation::ClearRange(keys.log(first), keys.log(u64::MAX)));
+pub(crate) fn append(keys: &ShardKeys, first: u64, records: &[&Record], to: &mut Vec<FdbMutation>) {
+    to.push(FdbMutation::ClearRange(keys.log(first), keys.log(u64::MAX)));
     for (index, record) in (first..).zip(records) {
         to.extend(in_parts(&keys.log(index), &record.encode()));
     }

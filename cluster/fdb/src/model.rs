@@ -9,7 +9,7 @@ use bytes::Bytes;
 use cluster::record::Record;
 use cluster::slots::ShardId;
 use entity::Time;
-use entity::transaction::{Order, Range};
+use entity::transaction::{Range, ScanOrder};
 use futures::future::BoxFuture;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
@@ -17,9 +17,12 @@ use tasks::Shared;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
 
-use crate::layout::{FdbShardHead, Hold, ShardKeys};
+use crate::layout::{BackupHold, FdbShardHead, ShardKeys};
 use crate::log;
-use crate::port::{Database, Error, Isolation, Mutation, Page, Priority, Row, Transaction};
+use crate::port::{
+    FdbDatabasePort, FdbErrorCode, FdbMutation, FdbRangePage, FdbRow, FdbTransactionPort,
+    ReadIsolation, ReadVersionPriority,
+};
 
 /// Most bytes of a transaction, a key and a value.
 const BYTES_MAX: [usize; 3] = [10_000_000, 10_000, 100_000];
@@ -42,15 +45,15 @@ pub struct FdbFaults {
     /// Most rows of a page, if they are short.
     pub page_rows: Option<usize>,
     /// The error of all calls: the database is locked, throttled or unreachable.
-    pub outage: Option<Error>,
+    pub outage: Option<FdbErrorCode>,
 }
 
 /// A database. Clones share state.
 #[derive(Clone)]
-pub struct Model(Arc<Shared<FdbModelState>>);
+pub struct FdbModel(Arc<Shared<FdbModelState>>);
 
 /// Callback with the shard, the activation and the records of each claim and commit.
-type Watcher = Box<dyn Fn(ShardId, u64, Vec<Record>) + Send>;
+type CommitObserver = Box<dyn Fn(ShardId, u64, Vec<Record>) + Send>;
 
 struct FdbModelState {
     faults: FdbFaults,
@@ -64,14 +67,14 @@ struct FdbModelState {
     guards: BTreeMap<Vec<u8>, u64>,
     /// Commits by when they land.
     under_way: Vec<(Instant, ModelCommit)>,
-    watched: Option<(Vec<ShardKeys>, Watcher)>,
+    watched: Option<(Vec<ShardKeys>, CommitObserver)>,
 }
 
 struct ModelCommit {
     read: ModelReadState,
-    mutations: Vec<Mutation>,
+    mutations: Vec<FdbMutation>,
     guard: Vec<u8>,
-    result: oneshot::Sender<Result<(), Error>>,
+    result: oneshot::Sender<Result<(), FdbErrorCode>>,
 }
 
 #[derive(Default)]
@@ -81,14 +84,14 @@ struct ModelReadState {
 }
 
 struct ModelTransaction {
-    model: Model,
+    model: FdbModel,
     /// When it gets a read version.
     admitted_at: Instant,
     deadline: Instant,
     read: Shared<ModelReadState>,
 }
 
-impl Model {
+impl FdbModel {
     pub fn new(seed: u64, faults: FdbFaults) -> Self {
         let (delay, values, guards, under_way, watched) = Default::default();
         let chance = SmallRng::seed_from_u64(seed);
@@ -107,9 +110,9 @@ impl Model {
     }
 
     /// Reports the claims and records of shards when they land, whatever their node learns of that. It holds their logs.
-    pub fn watch(&self, prefix: &str, shards: u32, watcher: Watcher) {
+    pub fn watch(&self, prefix: &str, shards: u32, watcher: CommitObserver) {
         let all: Vec<_> = (0..shards).map(|it| ShardKeys::new(prefix, ShardId(it))).collect();
-        let hold = Bytes::from(Hold { read: 0, until: Time::MAX }.encode());
+        let hold = Bytes::from(BackupHold { read: 0, until: Time::MAX }.encode());
         self.0.with(|state| {
             let holds = all.iter().map(|it| (it.hold("").into(), vec![(0, Some(hold.clone()))]));
             state.values.extend(holds);
@@ -137,20 +140,21 @@ impl FdbModelState {
         self.chance.random_range(0..1_000) < self.faults.failures
     }
 
-    fn refusal(&mut self) -> Error {
-        Error::THROTTLED[self.chance.random_range(0..Error::THROTTLED.len())]
+    fn refusal(&mut self) -> FdbErrorCode {
+        FdbErrorCode::THROTTLED[self.chance.random_range(0..FdbErrorCode::THROTTLED.len())]
     }
 
-    fn page(&mut self, range: &Range, bytes_max: usize, version: u64) -> Page {
+    fn page(&mut self, range: &Range, bytes_max: usize, version: u64) -> FdbRangePage {
         let short = self.faults.page_rows.map_or(usize::MAX, |it| self.chance.random_range(1..=it));
         let keys =
             Bytes::from(range.from.clone())..Bytes::from(range.to.clone().max(range.from.clone()));
         let mut rows = self.values.range(keys).filter_map(|(key, values)| {
             Some((key.clone(), values.iter().rfind(|it| it.0 <= version)?.1.clone()?))
         });
-        let (mut page, mut bytes) = (Page::default(), 0);
+        let (mut page, mut bytes) = (FdbRangePage::default(), 0);
         while !page.has_more
-            && let Some(row) = if range.order == Order::Up { rows.next() } else { rows.next_back() }
+            && let Some(row) =
+                if range.order == ScanOrder::Up { rows.next() } else { rows.next_back() }
         {
             bytes += row.0.len() + row.1.len();
             page.rows.push(row);
@@ -163,32 +167,32 @@ impl FdbModelState {
         &mut self,
         at: Instant,
         ModelCommit { read, mutations, guard, .. }: &ModelCommit,
-    ) -> Result<(), Error> {
+    ) -> Result<(), FdbErrorCode> {
         if let Some((version, since)) = read.version {
             let mut guards = read
                 .conflicts
                 .iter()
                 .flat_map(|it| self.guards.range(it.from.clone()..it.to.clone()));
             if at > since + VERSION_AGE_MAX {
-                return Err(Error::TOO_OLD);
+                return Err(FdbErrorCode::TOO_OLD);
             } else if guards.any(|it| *it.1 > version) {
-                return Err(Error::CONFLICT);
+                return Err(FdbErrorCode::CONFLICT);
             }
         }
         self.version += 1;
         self.guards.insert(guard.clone(), self.version);
         for mutation in mutations.iter().cloned() {
             match mutation {
-                Mutation::Set(key, value) => {
+                FdbMutation::Set(key, value) => {
                     self.values
                         .entry(key.into())
                         .or_default()
                         .push((self.version, Some(value.into())));
                 }
-                Mutation::Clear(key) => {
+                FdbMutation::Clear(key) => {
                     self.values.entry(key.into()).or_default().push((self.version, None));
                 }
-                Mutation::ClearRange(from, to) => {
+                FdbMutation::ClearRange(from, to) => {
                     let all = self.values.range_mut(Bytes::from(from)..Bytes::from(to));
                     all.for_each(|it| it.1.push((self.version, None)));
                 }
@@ -198,17 +202,17 @@ impl FdbModelState {
         Ok(())
     }
 
-    fn report(&self, mutations: &[Mutation], guard: &[u8]) -> Option<()> {
+    fn report(&self, mutations: &[FdbMutation], guard: &[u8]) -> Option<()> {
         let (all, watcher) = self.watched.as_ref()?;
         let (shard, keys) = (0..).zip(all).find(|it| it.1.head() == guard)?;
-        let Mutation::Set(_, head) = mutations.last()? else { return None };
-        let part = |mutation: &Mutation| match mutation {
-            Mutation::Set(key, part) if (keys.log(0)..keys.log(u64::MAX)).contains(key) => {
+        let FdbMutation::Set(_, head) = mutations.last()? else { return None };
+        let part = |mutation: &FdbMutation| match mutation {
+            FdbMutation::Set(key, part) if (keys.log(0)..keys.log(u64::MAX)).contains(key) => {
                 Some((key.clone().into(), part.clone().into()))
             }
-            Mutation::Set(..) | Mutation::Clear(_) | Mutation::ClearRange(..) => None,
+            FdbMutation::Set(..) | FdbMutation::Clear(_) | FdbMutation::ClearRange(..) => None,
         };
-        let parts: Vec<Row> = mutations.iter().filter_map(part).collect();
+        let parts: Vec<FdbRow> = mutations.iter().filter_map(part).collect();
         let records =
             log::sealed(&parts).iter().map(|it| Record::decode(it).ok()).collect::<Option<_>>()?;
         watcher(
@@ -220,11 +224,15 @@ impl FdbModelState {
     }
 }
 
-impl Database for Model {
-    fn begin(&self, priority: Priority, timeout: Duration) -> Result<Box<dyn Transaction>, Error> {
+impl FdbDatabasePort for FdbModel {
+    fn begin(
+        &self,
+        priority: ReadVersionPriority,
+        timeout: Duration,
+    ) -> Result<Box<dyn FdbTransactionPort>, FdbErrorCode> {
         let delay = self.0.with(|it| it.delay);
-        if priority == Priority::Batch && !delay.is_zero() {
-            return Err(Error::BATCH_THROTTLED);
+        if priority == ReadVersionPriority::Batch && !delay.is_zero() {
+            return Err(FdbErrorCode::BATCH_THROTTLED);
         }
         Ok(Box::new(ModelTransaction {
             model: self.clone(),
@@ -237,21 +245,25 @@ impl Database for Model {
 
 impl ModelTransaction {
     /// Returns a result after some time, unless the transaction times out first.
-    async fn after<T>(&self, time: Duration, result: Result<T, Error>) -> Result<T, Error> {
-        let is_away = result.as_ref().is_err_and(|it| *it == Error::TIMED_OUT);
+    async fn after<T>(
+        &self,
+        time: Duration,
+        result: Result<T, FdbErrorCode>,
+    ) -> Result<T, FdbErrorCode> {
+        let is_away = result.as_ref().is_err_and(|it| *it == FdbErrorCode::TIMED_OUT);
         let at = if is_away { self.deadline } else { self.deadline.min(Instant::now() + time) };
         sleep_until(at).await;
-        if at < self.deadline { result } else { Err(Error::TIMED_OUT) }
+        if at < self.deadline { result } else { Err(FdbErrorCode::TIMED_OUT) }
     }
 }
 
-impl Transaction for ModelTransaction {
+impl FdbTransactionPort for ModelTransaction {
     fn read(
         &self,
         range: &Range,
         bytes: usize,
-        isolation: Isolation,
-    ) -> BoxFuture<'_, Result<Page, Error>> {
+        isolation: ReadIsolation,
+    ) -> BoxFuture<'_, Result<FdbRangePage, FdbErrorCode>> {
         let wait = self.admitted_at.saturating_duration_since(Instant::now());
         if !wait.is_zero() {
             let range = range.clone();
@@ -263,7 +275,7 @@ impl Transaction for ModelTransaction {
         let (time, page) = self.model.now(|state| {
             let (version, since) = self.read.with(|read| {
                 read.conflicts
-                    .extend((isolation == Isolation::Serializable).then(|| range.clone()));
+                    .extend((isolation == ReadIsolation::Serializable).then(|| range.clone()));
                 *read.version.get_or_insert((state.version, Instant::now()))
             });
             let waits = if state.fails() { 20 } else { 1 + u32::from(since == Instant::now()) };
@@ -278,9 +290,9 @@ impl Transaction for ModelTransaction {
 
     fn commit(
         self: Box<Self>,
-        mutations: Vec<Mutation>,
+        mutations: Vec<FdbMutation>,
         guard: Vec<u8>,
-    ) -> BoxFuture<'static, Result<(), Error>> {
+    ) -> BoxFuture<'static, Result<(), FdbErrorCode>> {
         let ((result, mut landed), too_large) = (oneshot::channel(), too_large(&mutations));
         let commit = ModelCommit { read: self.read.with(std::mem::take), mutations, guard, result };
         let (time, told) = self.model.now(|state| {
@@ -291,10 +303,11 @@ impl Transaction for ModelTransaction {
                 (Some(error), _) => (None, Err(error)),
                 (None, 0) => (Some(usual / 2), Ok(())),
                 (None, 1) => (None, Err(state.refusal())),
-                (None, 2) => {
-                    (state.chance.random_bool(0.5).then_some(usual / 2), Err(Error::UNKNOWN_RESULT))
-                }
-                (None, _) => (Some(late), Err(Error::TIMED_OUT)),
+                (None, 2) => (
+                    state.chance.random_bool(0.5).then_some(usual / 2),
+                    Err(FdbErrorCode::UNKNOWN_RESULT),
+                ),
+                (None, _) => (Some(late), Err(FdbErrorCode::TIMED_OUT)),
             };
             state.under_way.extend(lands.map(|it| (Instant::now() + it, commit)));
             (usual, told)
@@ -306,16 +319,16 @@ impl Transaction for ModelTransaction {
     }
 }
 
-fn too_large(mutations: &[Mutation]) -> Option<Error> {
+fn too_large(mutations: &[FdbMutation]) -> Option<FdbErrorCode> {
     let mut sizes = [0; 3];
     for mutation in mutations {
         let (key, value) = match mutation {
-            Mutation::Set(key, value) | Mutation::ClearRange(key, value) => {
+            FdbMutation::Set(key, value) | FdbMutation::ClearRange(key, value) => {
                 (key.len(), value.len())
             }
-            Mutation::Clear(key) => (key.len(), key.len() + 1),
+            FdbMutation::Clear(key) => (key.len(), key.len() + 1),
         };
         sizes = [sizes[0] + MUTATION_BYTES + key + value, sizes[1].max(key), sizes[2].max(value)];
     }
-    (0..3).find(|it| sizes[*it] > BYTES_MAX[*it]).map(|it| Error::TOO_LARGE[it])
+    (0..3).find(|it| sizes[*it] > BYTES_MAX[*it]).map(|it| FdbErrorCode::TOO_LARGE[it])
 }

@@ -7,22 +7,26 @@ use entity::transaction::Range;
 use futures::future::BoxFuture;
 
 /// A key and its value.
-pub type Row = (Bytes, Bytes);
+pub type FdbRow = (Bytes, Bytes);
 
 /// A database.
-pub trait Database: Send + Sync {
+pub trait FdbDatabasePort: Send + Sync {
     /// Begins a transaction. It reads at a version that has all commits from before its first read. After
-    /// `timeout`, which includes the wait for that version, all its calls fail with [`Error::TIMED_OUT`].
+    /// `timeout`, which includes the wait for that version, all its calls fail with [`FdbErrorCode::TIMED_OUT`].
     ///
     /// # Errors
     ///
     /// When the client is shutting down.
-    fn begin(&self, priority: Priority, timeout: Duration) -> Result<Box<dyn Transaction>, Error>;
+    fn begin(
+        &self,
+        priority: ReadVersionPriority,
+        timeout: Duration,
+    ) -> Result<Box<dyn FdbTransactionPort>, FdbErrorCode>;
 }
 
 /// The order in which a loaded database gives out read versions.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Priority {
+pub enum ReadVersionPriority {
     /// For requests.
     Default,
     /// For scans. It is throttled first, and may be cut off while a machine of the database is down.
@@ -30,27 +34,27 @@ pub enum Priority {
 }
 
 /// A transaction. One that is dropped during its commit may still take effect.
-pub trait Transaction: Send + Sync {
+pub trait FdbTransactionPort: Send + Sync {
     /// Reads the first rows of a range: about `bytes` at most, and maybe fewer than there are.
     fn read(
         &self,
         range: &Range,
         bytes: usize,
-        isolation: Isolation,
-    ) -> BoxFuture<'_, Result<Page, Error>>;
+        isolation: ReadIsolation,
+    ) -> BoxFuture<'_, Result<FdbRangePage, FdbErrorCode>>;
 
     /// Applies mutations in order, unless a key that was read has changed. Others conflict with it only if they have
     /// read `guard`: conflict ranges for all keys would triple their share of the limit of a transaction.
     fn commit(
         self: Box<Self>,
-        mutations: Vec<Mutation>,
+        mutations: Vec<FdbMutation>,
         guard: Vec<u8>,
-    ) -> BoxFuture<'static, Result<(), Error>>;
+    ) -> BoxFuture<'static, Result<(), FdbErrorCode>>;
 }
 
 /// Whether a read makes the commit conflict with later writes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Isolation {
+pub enum ReadIsolation {
     /// It conflicts with them.
     Serializable,
     /// It adds no conflict range.
@@ -59,15 +63,15 @@ pub enum Isolation {
 
 /// The beginning of a range.
 #[derive(Clone, Debug, Default)]
-pub struct Page {
+pub struct FdbRangePage {
     /// In the requested order.
-    pub rows: Vec<Row>,
+    pub rows: Vec<FdbRow>,
     /// Whether rows may follow.
     pub has_more: bool,
 }
 
 #[derive(Clone, Debug)]
-pub enum Mutation {
+pub enum FdbMutation {
     Set(Vec<u8>, Vec<u8>),
     Clear(Vec<u8>),
     /// Removes a half-open range of keys.
@@ -77,9 +81,9 @@ pub enum Mutation {
 /// An error code of `FoundationDB`, or a negative one of ours.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("{} (error {})", self.meaning(), self.0)]
-pub struct Error(pub i32);
+pub struct FdbErrorCode(pub i32);
 
-impl Error {
+impl FdbErrorCode {
     /// A value was not written by roost.
     pub const MALFORMED: Self = Self(-1);
     /// The prefix is not that of this cluster.

@@ -6,19 +6,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::backup::Position;
+use cluster::backup::LogPosition;
 use cluster::slots::ShardId;
 use entity::Backoff;
-use entity::transaction::{Order, Range};
+use entity::transaction::{Range, ScanOrder};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use tasks::Shared;
 use tokio::time::{Instant, sleep};
 
 use crate::layout::{
-    FdbShardHead, Hold, IN_PARTS, ShardKeys, VERSION, WHOLE, cluster_key, prefixed,
+    BackupHold, FdbShardHead, IN_PARTS, ShardKeys, VERSION, WHOLE, cluster_key, prefixed,
 };
-use crate::port::{Database, Error, Isolation, Mutation, Page, Priority, Row, Transaction};
+use crate::port::{
+    FdbDatabasePort, FdbErrorCode, FdbMutation, FdbRangePage, FdbRow, FdbTransactionPort,
+    ReadIsolation, ReadVersionPriority,
+};
 
 /// Timeout of a transaction, besides the wait for its read version.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -43,12 +46,12 @@ pub(crate) const END: [u8; 3] = [u8::MAX; 3];
 pub struct Fdb(Arc<FdbInner>);
 
 struct FdbInner {
-    database: Arc<dyn Database>,
+    database: Arc<dyn FdbDatabasePort>,
     prefix: String,
     /// The value of the cluster's key.
     identity: String,
     cache_bytes_max: usize,
-    health: Shared<Health>,
+    health: Shared<FdbHealth>,
     jitter: Shared<SmallRng>,
 }
 
@@ -59,7 +62,7 @@ pub enum RegisterError {
     #[error(
         "ledger_unavailable: {0}. Check the cluster file of `ledger` with `fdbcli -C FILE --exec status`."
     )]
-    Unavailable(Error),
+    Unavailable(FdbErrorCode),
     /// The prefix holds other data.
     #[error(
         "ledger_prefix_foreign: the prefix in FoundationDB has other data ({0}). Name the cluster file and the \
@@ -85,7 +88,7 @@ impl Fdb {
     /// The shards below a prefix. `id` is random, and the same on all nodes of the cluster. The caches of all ledgers
     /// together take `cache_bytes_max`.
     pub fn new(
-        database: Arc<dyn Database>,
+        database: Arc<dyn FdbDatabasePort>,
         prefix: &str,
         (id, name): (&str, &str),
         cache_bytes_max: usize,
@@ -103,7 +106,7 @@ impl Fdb {
         loop {
             let attempt = async {
                 let transaction = self.begin()?;
-                let first = read_all(&*transaction, &all, Isolation::Serializable).await?.pop();
+                let first = read_all(&*transaction, &all, ReadIsolation::Serializable).await?.pop();
                 Ok(match first {
                     Some((_, value)) if value == self.0.identity => Ok(()),
                     Some((first, value)) if first == key => Err(RegisterError::Foreign(
@@ -111,7 +114,7 @@ impl Fdb {
                     )),
                     Some(_) => Err(RegisterError::Foreign("not of roost".to_owned())),
                     None if is_founder => {
-                        let set = Mutation::Set(key.clone(), self.0.identity.clone().into());
+                        let set = FdbMutation::Set(key.clone(), self.0.identity.clone().into());
                         Ok(transaction.commit(vec![set], key.clone()).await?)
                     }
                     None => Err(RegisterError::Empty),
@@ -129,11 +132,11 @@ impl Fdb {
     /// # Errors
     ///
     /// The last error, after ten seconds of attempts.
-    pub async fn rows(&self, shard: ShardId, range: &Range) -> Result<Vec<Row>, Error> {
+    pub async fn rows(&self, shard: ShardId, range: &Range) -> Result<Vec<FdbRow>, FdbErrorCode> {
         let (keys, mut retry) = (self.keys(shard), self.retry());
         loop {
             let transaction = if retry.began.elapsed() < BATCH_PERIOD {
-                self.begin_with(Priority::Batch, BATCH_PERIOD)
+                self.begin_with(ReadVersionPriority::Batch, BATCH_PERIOD)
             } else {
                 self.begin()
             };
@@ -146,26 +149,30 @@ impl Fdb {
     }
 
     /// As [`Fdb::rows`], from a key to the end of the shard.
-    pub async fn rows_from(&self, shard: ShardId, from: Vec<u8>) -> Result<Vec<Row>, Error> {
-        self.rows(shard, &Range { from, to: END.to_vec(), order: Order::Up, limit: usize::MAX })
+    pub async fn rows_from(
+        &self,
+        shard: ShardId,
+        from: Vec<u8>,
+    ) -> Result<Vec<FdbRow>, FdbErrorCode> {
+        self.rows(shard, &Range { from, to: END.to_vec(), order: ScanOrder::Up, limit: usize::MAX })
             .await
     }
 
     /// The position of the last record of a shard.
-    pub async fn position(&self, shard: ShardId) -> Result<Position, Error> {
-        Ok(read_head(&*self.begin()?, &self.keys(shard), Isolation::Snapshot).await?.0.position)
+    pub async fn position(&self, shard: ShardId) -> Result<LogPosition, FdbErrorCode> {
+        Ok(read_head(&*self.begin()?, &self.keys(shard), ReadIsolation::Snapshot).await?.0.position)
     }
 
     /// Allows twice the wait that the probes have seen. An attempt that gives up loses its place in the queue.
-    pub(crate) fn begin(&self) -> Result<Box<dyn Transaction>, Error> {
-        self.begin_with(Priority::Default, TIMEOUT + 2 * self.health().delay)
+    pub(crate) fn begin(&self) -> Result<Box<dyn FdbTransactionPort>, FdbErrorCode> {
+        self.begin_with(ReadVersionPriority::Default, TIMEOUT + 2 * self.health().delay)
     }
 
     fn begin_with(
         &self,
-        priority: Priority,
+        priority: ReadVersionPriority,
         timeout: Duration,
-    ) -> Result<Box<dyn Transaction>, Error> {
+    ) -> Result<Box<dyn FdbTransactionPort>, FdbErrorCode> {
         self.0.database.begin(priority, timeout)
     }
 
@@ -182,7 +189,7 @@ impl Fdb {
         TransactionRetry { fdb: self, began: Instant::now(), retries: 0 }
     }
 
-    pub(crate) fn note<T>(&self, note: impl FnOnce(&mut Health) -> T) -> T {
+    pub(crate) fn note<T>(&self, note: impl FnOnce(&mut FdbHealth) -> T) -> T {
         self.0.health.with(note)
     }
 
@@ -191,13 +198,16 @@ impl Fdb {
     }
 
     /// Fails unless the prefix is still that of this cluster: the database may have been emptied or replaced.
-    pub(crate) async fn check_identity(&self, transaction: &dyn Transaction) -> Result<(), Error> {
+    pub(crate) async fn check_identity(
+        &self,
+        transaction: &dyn FdbTransactionPort,
+    ) -> Result<(), FdbErrorCode> {
         let key = prefixed(cluster_key(&self.0.prefix));
-        let found = read_all(transaction, &key, Isolation::Snapshot).await?;
+        let found = read_all(transaction, &key, ReadIsolation::Snapshot).await?;
         if found.first().is_some_and(|it| it.1 == self.0.identity) {
             Ok(())
         } else {
-            Err(Error::FOREIGN)
+            Err(FdbErrorCode::FOREIGN)
         }
     }
 }
@@ -210,9 +220,9 @@ impl fmt::Debug for Fdb {
 
 impl TransactionRetry<'_> {
     /// Counts an error, and backs off before the next attempt. Returns the error if there is to be no retry.
-    pub(crate) async fn pause(&mut self, error: Error) -> Result<(), Error> {
+    pub(crate) async fn pause(&mut self, error: FdbErrorCode) -> Result<(), FdbErrorCode> {
         self.fdb.note(|it| it.count(error));
-        if self.began.elapsed() >= RETRY_TIMEOUT || Error::TOO_LARGE.contains(&error) {
+        if self.began.elapsed() >= RETRY_TIMEOUT || FdbErrorCode::TOO_LARGE.contains(&error) {
             return Err(error);
         }
         let bits = self.fdb.0.jitter.with(RngExt::random::<u64>);
@@ -223,11 +233,11 @@ impl TransactionRetry<'_> {
 }
 
 /// The remainder of a range after its first rows.
-pub(crate) fn rest(range: &Range, rows: &[Row]) -> Range {
+pub(crate) fn rest(range: &Range, rows: &[FdbRow]) -> Range {
     let mut rest = Range { limit: range.limit.saturating_sub(rows.len()), ..range.clone() };
     match (rows.last(), range.order) {
-        (Some((last, _)), Order::Up) => rest.from = [&last[..], &[0]].concat(),
-        (Some((last, _)), Order::Down) => rest.to = last.to_vec(),
+        (Some((last, _)), ScanOrder::Up) => rest.from = [&last[..], &[0]].concat(),
+        (Some((last, _)), ScanOrder::Down) => rest.to = last.to_vec(),
         (None, _) => {}
     }
     rest
@@ -235,10 +245,10 @@ pub(crate) fn rest(range: &Range, rows: &[Row]) -> Range {
 
 /// Reads a short range of the database to its end, or its limit.
 pub(crate) async fn read_all(
-    transaction: &dyn Transaction,
+    transaction: &dyn FdbTransactionPort,
     range: &Range,
-    isolation: Isolation,
-) -> Result<Vec<Row>, Error> {
+    isolation: ReadIsolation,
+) -> Result<Vec<FdbRow>, FdbErrorCode> {
     let mut rows = Vec::new();
     loop {
         let page = transaction.read(&rest(range, &rows), PAGE_BYTES, isolation).await?;
@@ -251,16 +261,16 @@ pub(crate) async fn read_all(
 
 /// The head of a shard, and its holds with their keys.
 pub(crate) async fn read_head(
-    transaction: &dyn Transaction,
+    transaction: &dyn FdbTransactionPort,
     keys: &ShardKeys,
-    isolation: Isolation,
-) -> Result<(FdbShardHead, Vec<(Bytes, Hold)>), Error> {
+    isolation: ReadIsolation,
+) -> Result<(FdbShardHead, Vec<(Bytes, BackupHold)>), FdbErrorCode> {
     let (range, mut head, mut holds) = (prefixed(keys.head()), FdbShardHead::default(), Vec::new());
     for (key, value) in read_all(transaction, &range, isolation).await? {
         if key == range.from {
             head = FdbShardHead::decode(&value)?;
         } else {
-            holds.push((key, Hold::decode(&value)?));
+            holds.push((key, BackupHold::decode(&value)?));
         }
     }
     Ok((head, holds))
@@ -268,16 +278,16 @@ pub(crate) async fn read_head(
 
 /// A page of the rows of a shard, by their own keys, and each of them whole.
 pub(crate) async fn read_rows(
-    transaction: &dyn Transaction,
+    transaction: &dyn FdbTransactionPort,
     keys: &ShardKeys,
     range: &Range,
     bytes: usize,
-) -> Result<Page, Error> {
+) -> Result<FdbRangePage, FdbErrorCode> {
     if range.from >= range.to || range.limit == 0 {
-        return Ok(Page::default());
+        return Ok(FdbRangePage::default());
     }
     let stored = Range { from: keys.row(&range.from), to: keys.row(&range.to), ..*range };
-    let mut page = transaction.read(&stored, bytes, Isolation::Snapshot).await?;
+    let mut page = transaction.read(&stored, bytes, ReadIsolation::Snapshot).await?;
     let (mut whole, mut whole_bytes) = (0, 0);
     for (key, value) in &mut page.rows {
         *key = key.slice(stored.from.len() - range.from.len()..);
@@ -285,9 +295,9 @@ pub(crate) async fn read_rows(
             Some(&WHOLE) => value.slice(1..),
             Some(&IN_PARTS) if whole_bytes > bytes => break,
             Some(&IN_PARTS) => {
-                join(&read_all(transaction, &keys.parts(key), Isolation::Snapshot).await?)
+                join(&read_all(transaction, &keys.parts(key), ReadIsolation::Snapshot).await?)
             }
-            Some(_) | None => return Err(Error::MALFORMED),
+            Some(_) | None => return Err(FdbErrorCode::MALFORMED),
         };
         (whole, whole_bytes) = (whole + 1, whole_bytes + value.len());
     }
@@ -297,7 +307,7 @@ pub(crate) async fn read_rows(
 }
 
 /// Concatenates the values of parts.
-pub(crate) fn join(parts: &[Row]) -> Bytes {
+pub(crate) fn join(parts: &[FdbRow]) -> Bytes {
     parts.iter().map(|it| &it.1[..]).collect::<Vec<_>>().concat().into()
 }
 
@@ -311,9 +321,9 @@ const THROTTLED_ABOVE: Duration = Duration::from_millis(250);
 
 /// Health of the database. Counters start with the node.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Health {
+pub struct FdbHealth {
     /// Why the database is unavailable: it is locked or foreign, or probes have failed for ten seconds.
-    pub failure: Option<Error>,
+    pub failure: Option<FdbErrorCode>,
     /// How long the last probe took: a read version and one read.
     pub latency: Duration,
     /// Transactions that have committed records.
@@ -338,30 +348,32 @@ pub struct Health {
     pub(crate) ledgers: usize,
 }
 
-impl Health {
+impl FdbHealth {
     /// `available`, `throttled`, `locked`, `foreign` or `unreachable`.
     pub fn state(&self) -> &'static str {
         match self.failure {
             None if self.latency <= THROTTLED_ABOVE => "available",
-            Some(Error::LOCKED) => "locked",
-            Some(Error::FOREIGN) => "foreign",
-            Some(error) if !Error::THROTTLED.contains(&error) => "unreachable",
+            Some(FdbErrorCode::LOCKED) => "locked",
+            Some(FdbErrorCode::FOREIGN) => "foreign",
+            Some(error) if !FdbErrorCode::THROTTLED.contains(&error) => "unreachable",
             None | Some(_) => "throttled",
         }
     }
 
-    fn count(&mut self, error: Error) {
+    fn count(&mut self, error: FdbErrorCode) {
         *match error {
-            Error::CONFLICT => &mut self.conflicts,
-            Error::TIMED_OUT | Error::UNKNOWN_RESULT | Error::UPGRADED => &mut self.timeouts,
-            _ if Error::THROTTLED.contains(&error) => &mut self.throttled,
+            FdbErrorCode::CONFLICT => &mut self.conflicts,
+            FdbErrorCode::TIMED_OUT | FdbErrorCode::UNKNOWN_RESULT | FdbErrorCode::UPGRADED => {
+                &mut self.timeouts
+            }
+            _ if FdbErrorCode::THROTTLED.contains(&error) => &mut self.throttled,
             _ => &mut self.errors,
         } += 1;
     }
 }
 
 impl Fdb {
-    pub fn health(&self) -> Health {
+    pub fn health(&self) -> FdbHealth {
         self.note(|it| *it)
     }
 
@@ -370,7 +382,7 @@ impl Fdb {
         let mut failing_since: Option<Instant> = None;
         loop {
             let began = Instant::now();
-            let transaction = self.begin_with(Priority::Default, RETRY_TIMEOUT);
+            let transaction = self.begin_with(ReadVersionPriority::Default, RETRY_TIMEOUT);
             let error = async { self.check_identity(&*transaction?).await }.await.err();
             if error.is_none() {
                 self.note(|it| it.delay = began.elapsed().max(it.delay / 2));
@@ -378,8 +390,9 @@ impl Fdb {
             // Shards outlast a shorter failure, which would take all nodes out of the load balancer at once.
             failing_since = error.map(|_| failing_since.unwrap_or(began));
             let has_lasted = failing_since.is_some_and(|it| it.elapsed() >= RETRY_TIMEOUT);
-            let failure =
-                error.filter(|it| has_lasted || [Error::LOCKED, Error::FOREIGN].contains(it));
+            let failure = error.filter(|it| {
+                has_lasted || [FdbErrorCode::LOCKED, FdbErrorCode::FOREIGN].contains(it)
+            });
             match (self.health().failure, failure) {
                 (None, Some(error)) => tracing::error!(%error, "the ledger is unavailable"),
                 (Some(_), None) => tracing::info!("the ledger is available again"),

@@ -166,30 +166,30 @@ impl Knob {
 }
 
 /// A type that a knob can have.
-pub trait Value {
+pub trait KnobValue {
     /// Converts a number, which is in microseconds for a duration.
     fn of(number: u64) -> Self;
 }
 
-impl Value for u32 {
+impl KnobValue for u32 {
     fn of(number: u64) -> Self {
         Self::try_from(number).unwrap_or(Self::MAX)
     }
 }
 
-impl Value for u64 {
+impl KnobValue for u64 {
     fn of(number: u64) -> Self {
         number
     }
 }
 
-impl Value for usize {
+impl KnobValue for usize {
     fn of(number: u64) -> Self {
         Self::try_from(number).unwrap_or(Self::MAX)
     }
 }
 
-impl Value for Duration {
+impl KnobValue for Duration {
     fn of(number: u64) -> Self {
         Self::from_micros(number)
     }

@@ -4,7 +4,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
-use crate::knob::{Knob, Value};
+use crate::knob::{Knob, KnobValue};
 use crate::mutant::Mutant;
 use crate::point::Point;
 use crate::rare::Rare;
@@ -175,13 +175,13 @@ pub fn fires(point: Point) -> bool {
 }
 
 /// The value of a knob.
-pub fn value<T: Value>(knob: Knob, usual: T) -> T {
+pub fn value<T: KnobValue>(knob: Knob, usual: T) -> T {
     let set = HERE.with(|here| here.knobs[knob as usize].get());
     if set == USUAL { usual } else { T::of(set) }
 }
 
 /// Records the fill level of a bounded resource.
-pub fn filled(what: &str, filled: impl Count, max: impl Count) {
+pub fn filled(what: &str, filled: impl KnobCount, max: impl KnobCount) {
     let (filled, max) = (filled.count(), max.count());
     if filled > max {
         HERE.with(|here| {
@@ -194,17 +194,17 @@ pub fn filled(what: &str, filled: impl Count, max: impl Count) {
 }
 
 /// A count, as `u64` or `usize`.
-pub trait Count {
+pub trait KnobCount {
     fn count(self) -> u64;
 }
 
-impl Count for u64 {
+impl KnobCount for u64 {
     fn count(self) -> u64 {
         self
     }
 }
 
-impl Count for usize {
+impl KnobCount for usize {
     fn count(self) -> u64 {
         self as u64
     }

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
-use cluster::transport::{Class, Lane, MESSAGE_BYTES_MAX, NodeId, Transport};
+use cluster::transport::{MESSAGE_BYTES_MAX, MessageClass, NodeId, Transport, TransportLane};
 use entity::Backoff;
 use futures::StreamExt;
 use futures::future::BoxFuture;
@@ -25,7 +25,7 @@ use tasks::{Moment, NodeContext, Shared};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use crate::identity::{Identity, UNASSIGNED, any_name, name, named, proved};
+use crate::identity::{NodeIdentity, UNASSIGNED, any_name, name, named, proved};
 use crate::limits::{
     DATAGRAM_BYTES_MAX, DOUBLE_MAX, HELLO_MAX, IDLE_MAX, KEEP_ALIVE, PAUSE_MAX, PAUSE_MIN,
     QUESTION_BYTES_MAX, QUESTION_MAX, SOCKET_BYTES, STRANGERS_MAX, STRANGERS_TRUSTED,
@@ -35,30 +35,31 @@ use crate::tls::{TlsError, configs};
 
 pub struct QuicSetup {
     pub context: NodeContext,
-    pub identity: Identity,
+    pub identity: NodeIdentity,
     /// The random id of this node's disk, which distinguishes it from the node of its number in another cluster.
     pub disk: u128,
     /// Checks the peers that messages are exchanged with.
-    pub is_member: IsMember,
+    pub is_member: MembershipCheck,
     /// The socket that peers connect to.
-    pub socket: Socket,
+    pub socket: DatagramSocket,
     /// Looks up the addresses of peers, as `host:port`.
-    pub addresses: Addresses,
+    pub addresses: AddressLookup,
     /// Called with every message and its sender. Must not block.
-    pub deliver: Deliver,
+    pub deliver: MessageCallback,
     /// Handles one-off requests.
     pub answer: OneOffHandler,
 }
 
 /// A datagram socket: [`system_socket`], or a simulated one.
-pub type Socket = Arc<dyn AsyncUdpSocket>;
+pub type DatagramSocket = Arc<dyn AsyncUdpSocket>;
 
 /// Handles a one-off request from any node or program that has the secret.
-pub type OneOffHandler = Arc<dyn Fn(Requester, Bytes) -> BoxFuture<'static, Bytes> + Send + Sync>;
+pub type OneOffHandler =
+    Arc<dyn Fn(OneOffRequester, Bytes) -> BoxFuture<'static, Bytes> + Send + Sync>;
 
 /// Sender of a one-off request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Requester {
+pub struct OneOffRequester {
     /// Node id from its certificate.
     pub node: NodeId,
     /// Address of another live process that claims the same node id.
@@ -66,17 +67,17 @@ pub struct Requester {
 }
 
 /// Looks up the address of a node.
-pub type Addresses = Arc<dyn Fn(NodeId) -> Option<String> + Send + Sync>;
+pub type AddressLookup = Arc<dyn Fn(NodeId) -> Option<String> + Send + Sync>;
 
 /// Whether a node on this disk may be a member of the cluster. Programs before release 5 name no disk.
-pub type IsMember = Arc<dyn Fn(NodeId, Option<u128>) -> bool + Send + Sync>;
+pub type MembershipCheck = Arc<dyn Fn(NodeId, Option<u128>) -> bool + Send + Sync>;
 
 /// Callback for incoming messages.
-pub type Deliver = Arc<dyn Fn(NodeId, Bytes) + Send + Sync>;
+pub type MessageCallback = Arc<dyn Fn(NodeId, Bytes) + Send + Sync>;
 
 /// A socket of the system, in which [`SOCKET_BYTES`] may wait if the system lets them. Call it inside a
 /// tokio runtime.
-pub fn system_socket(socket: UdpSocket) -> io::Result<Socket> {
+pub fn system_socket(socket: UdpSocket) -> io::Result<DatagramSocket> {
     sockopt::set_socket_recv_buffer_size(&socket, SOCKET_BYTES)?;
     // Linux reports twice the requested size, and silently caps a request that is too large.
     let bytes = sockopt::socket_recv_buffer_size(&socket)?;
@@ -103,9 +104,9 @@ pub(crate) struct QuicInner {
     /// Whether this is the endpoint of peer discovery, whose node has no id yet.
     pub(crate) is_unassigned: bool,
     pub(crate) disk: u128,
-    pub(crate) is_member: IsMember,
-    pub(crate) addresses: Addresses,
-    pub(crate) deliver: Deliver,
+    pub(crate) is_member: MembershipCheck,
+    pub(crate) addresses: AddressLookup,
+    pub(crate) deliver: MessageCallback,
     pub(crate) answer: OneOffHandler,
     /// Random at each start: a new value shows peers that this node has restarted.
     pub(crate) life: u64,
@@ -119,14 +120,14 @@ pub(crate) struct QuicInner {
 
 /// Why the endpoint cannot start.
 #[derive(Debug)]
-pub enum StartError {
+pub enum QuicStartError {
     Io(io::Error),
     Tls(TlsError),
 }
 
 impl Quic {
     /// Starts the endpoint. Call it in a task of the node. After an error nothing is open.
-    pub fn start(setup: QuicSetup) -> Result<Self, StartError> {
+    pub fn start(setup: QuicSetup) -> Result<Self, QuicStartError> {
         let QuicSetup { context, identity, disk, is_member, socket, addresses, deliver, answer } =
             setup;
         let (server, client) = configs(&identity)?;
@@ -173,7 +174,7 @@ impl Quic {
 
     /// Uses another certificate for new connections. Existing ones stay open. After an error the previous identity
     /// stays.
-    pub fn renew(&self, identity: &Identity) -> Result<(), TlsError> {
+    pub fn renew(&self, identity: &NodeIdentity) -> Result<(), TlsError> {
         let (server, client) = configs(identity)?;
         self.0.endpoint.set_server_config(Some(server));
         self.0.client.with(|it| *it = client);
@@ -202,7 +203,7 @@ impl Quic {
 }
 
 impl Transport for Quic {
-    fn send(&self, to: NodeId, lane: Lane, message: Bytes) {
+    fn send(&self, to: NodeId, lane: TransportLane, message: Bytes) {
         if message.len() > MESSAGE_BYTES_MAX {
             tracing::error!(to = to.0, bytes = message.len(), "message too long; dropped");
             return;
@@ -242,7 +243,7 @@ impl Runtime for NodeRuntime {
         drop(self.0.spawn(future));
     }
 
-    fn wrap_udp_socket(&self, socket: UdpSocket) -> io::Result<Socket> {
+    fn wrap_udp_socket(&self, socket: UdpSocket) -> io::Result<DatagramSocket> {
         system_socket(socket)
     }
 
@@ -358,7 +359,7 @@ impl fmt::Debug for Quic {
     }
 }
 
-impl fmt::Display for StartError {
+impl fmt::Display for QuicStartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Io(error) => error.fmt(f),
@@ -367,15 +368,15 @@ impl fmt::Display for StartError {
     }
 }
 
-impl std::error::Error for StartError {}
+impl std::error::Error for QuicStartError {}
 
-impl From<io::Error> for StartError {
+impl From<io::Error> for QuicStartError {
     fn from(error: io::Error) -> Self {
         Self::Io(error)
     }
 }
 
-impl From<TlsError> for StartError {
+impl From<TlsError> for QuicStartError {
     fn from(error: TlsError) -> Self {
         Self::Tls(error)
     }
@@ -402,7 +403,7 @@ const WELCOME_BYTES: usize = 10;
 
 /// First message of the dialing side.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct Hello {
+pub(crate) struct HandshakeRequest {
     /// Oldest and newest version that it supports.
     pub(crate) versions: (u16, u16),
     /// Random for each start of the node.
@@ -412,10 +413,10 @@ pub(crate) struct Hello {
 
 /// The accepting side's handshake reply.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-struct Welcome {
+struct HandshakeResponse {
     /// The version that both support from now on.
     version: u16,
-    /// As in [`Hello`].
+    /// As in [`HandshakeRequest`].
     life: u64,
 }
 
@@ -480,7 +481,7 @@ impl CloseReason {
     }
 }
 
-impl Hello {
+impl HandshakeRequest {
     pub(crate) fn encode(self) -> [u8; HELLO_BYTES] {
         let mut bytes = [0; HELLO_BYTES];
         let mut rest = &mut bytes[..];
@@ -508,7 +509,7 @@ impl Hello {
     }
 }
 
-impl Welcome {
+impl HandshakeResponse {
     fn encode(self) -> [u8; WELCOME_BYTES] {
         let mut bytes = [0; WELCOME_BYTES];
         let mut rest = &mut bytes[..];
@@ -532,11 +533,11 @@ pub(crate) async fn say(
     send: &mut SendStream,
     receive: &mut RecvStream,
 ) -> Result<u64, HelloError> {
-    let hello = Hello { versions: VERSIONS, life: inner.life, purpose };
+    let hello = HandshakeRequest { versions: VERSIONS, life: inner.life, purpose };
     send.write_all(&[&hello.encode()[..], &inner.disk.to_le_bytes()].concat()).await?;
     let mut bytes = [0; WELCOME_BYTES];
     receive.read_exact(&mut bytes).await?;
-    let welcome = Welcome::decode(bytes).ok_or(HelloError::Malformed)?;
+    let welcome = HandshakeResponse::decode(bytes).ok_or(HelloError::Malformed)?;
     check_member(inner, peer, purpose, welcome.version, receive).await?;
     Ok(welcome.life)
 }
@@ -547,13 +548,13 @@ pub(crate) async fn hear(
     peer: NodeId,
     send: &mut SendStream,
     receive: &mut RecvStream,
-) -> Result<Hello, HelloError> {
+) -> Result<HandshakeRequest, HelloError> {
     let mut bytes = [0; HELLO_BYTES];
     receive.read_exact(&mut bytes).await?;
-    let hello = Hello::decode(bytes).ok_or(HelloError::Malformed)?;
+    let hello = HandshakeRequest::decode(bytes).ok_or(HelloError::Malformed)?;
     let version = hello.version().ok_or(HelloError::Version { theirs: hello.versions })?;
     check_member(inner, peer, hello.purpose, version, receive).await?;
-    let mut welcome = Welcome { version, life: inner.life }.encode().to_vec();
+    let mut welcome = HandshakeResponse { version, life: inner.life }.encode().to_vec();
     if version >= DISKS_SINCE {
         welcome.extend(inner.disk.to_le_bytes());
     }
@@ -640,7 +641,7 @@ const ADDRESS_STAGGER: Duration = Duration::from_millis(250);
 /// The send queues of a peer, by class.
 #[derive(Default)]
 pub(crate) struct PeerSendQueues {
-    queues: [StreamSendQueue; Class::ALL.len()],
+    queues: [StreamSendQueue; MessageClass::ALL.len()],
     /// The start number with which the peer last connected.
     life: AtomicU64,
     /// Signals that the peer has restarted.
@@ -656,7 +657,7 @@ enum ConnectionEnd {
 }
 
 impl PeerSendQueues {
-    pub(crate) fn queue(&self, class: Class) -> &StreamSendQueue {
+    pub(crate) fn queue(&self, class: MessageClass) -> &StreamSendQueue {
         &self.queues[class as usize]
     }
 
@@ -697,7 +698,7 @@ async fn keep(inner: Arc<QuicInner>, peer: NodeId, outbox: Arc<PeerSendQueues>) 
             Err(why) => ConnectionEnd::Lost(why),
         };
         // Messages queued while the peer was unreachable would be stale when it returns.
-        let dropped: u64 = Class::ALL.iter().map(|class| outbox.queue(*class).clear()).sum();
+        let dropped: u64 = MessageClass::ALL.iter().map(|class| outbox.queue(*class).clear()).sum();
         match over {
             ConnectionEnd::PeerRestarted => {
                 attempt = 0;
@@ -731,7 +732,7 @@ async fn keep(inner: Arc<QuicInner>, peer: NodeId, outbox: Arc<PeerSendQueues>) 
 }
 
 async fn wait_for_any(outbox: &PeerSendQueues) {
-    let [control, usual, bulk] = Class::ALL.map(|class| outbox.queue(class).wait());
+    let [control, usual, bulk] = MessageClass::ALL.map(|class| outbox.queue(class).wait());
     tokio::select! {
         biased;
         () = control => {}
@@ -864,7 +865,7 @@ async fn serve(
     life: u64,
     outbox: &PeerSendQueues,
 ) -> ConnectionEnd {
-    let [control, usual, bulk] = Class::ALL.map(|class| write(connection, outbox, class));
+    let [control, usual, bulk] = MessageClass::ALL.map(|class| write(connection, outbox, class));
     let why = tokio::select! {
         biased;
         () = peer_restarted(outbox, life) => return ConnectionEnd::PeerRestarted,
@@ -907,7 +908,7 @@ async fn sign(connection: &Connection) -> Option<()> {
     stream.stopped().await.ok().map(drop)
 }
 
-async fn write(connection: &Connection, outbox: &PeerSendQueues, class: Class) -> String {
+async fn write(connection: &Connection, outbox: &PeerSendQueues, class: MessageClass) -> String {
     match write_all(connection, outbox.queue(class), class).await {
         Ok(never) => match never {},
         Err(why) => why,
@@ -917,16 +918,16 @@ async fn write(connection: &Connection, outbox: &PeerSendQueues, class: Class) -
 async fn write_all(
     connection: &Connection,
     queue: &StreamSendQueue,
-    class: Class,
+    class: MessageClass,
 ) -> Result<std::convert::Infallible, String> {
     let describe = |error: ConnectionError| error.to_string();
     // A stream opens with its first message.
     queue.wait().await;
     let mut stream: SendStream = connection.open_uni().await.map_err(describe)?;
     let priority = match class {
-        Class::Control => 2,
-        Class::Usual => 1,
-        Class::Bulk => 0,
+        MessageClass::Control => 2,
+        MessageClass::Usual => 1,
+        MessageClass::Bulk => 0,
     };
     stream.set_priority(priority).map_err(|error| error.to_string())?;
     loop {
@@ -983,14 +984,18 @@ async fn meet(inner: Arc<QuicInner>, incoming: Incoming, stranger: PendingHandsh
     let met = timeout(inner.context.true_time(HELLO_MAX), introduce(&inner, incoming)).await;
     drop(stranger);
     match met {
-        Ok(Ok((connection, node, Hello { purpose: ConnectionPurpose::Question, life, .. }))) => {
+        Ok(Ok((
+            connection,
+            node,
+            HandshakeRequest { purpose: ConnectionPurpose::Question, life, .. },
+        ))) => {
             answer(&inner, &connection, node, life).await;
         }
         Ok(Ok((connection, UNASSIGNED, _))) => {
             connection.close(CloseReason::Stranger.code(), CloseReason::Stranger.reason());
             inner.refusals.refused(address, "a node without an id sent messages", &inner.context);
         }
-        Ok(Ok((connection, node, Hello { life, .. }))) => {
+        Ok(Ok((connection, node, HandshakeRequest { life, .. }))) => {
             tracing::info!(peer = node.0, %address, "peer connected");
             inner.arrived(node, life, &connection);
             listen(&inner, &connection, node).await;
@@ -1008,7 +1013,7 @@ async fn meet(inner: Arc<QuicInner>, incoming: Incoming, stranger: PendingHandsh
 async fn introduce(
     inner: &QuicInner,
     incoming: Incoming,
-) -> Result<(Connection, NodeId, Hello), String> {
+) -> Result<(Connection, NodeId, HandshakeRequest), String> {
     let connection = incoming.await.map_err(|error| error.to_string())?;
     let Some(node) = proved(connection.peer_identity(), &inner.label) else {
         connection.close(CloseReason::Stranger.code(), CloseReason::Stranger.reason());
@@ -1112,7 +1117,7 @@ async fn reply(
         // A dropped stream would look like a complete response.
         return send.reset(CloseReason::Malformed.code()).ok();
     };
-    let requester = Requester { node, double: double(inner, node, life).await };
+    let requester = OneOffRequester { node, double: double(inner, node, life).await };
     let answer = (inner.answer)(requester, question.into()).await;
     send.write_all(&answer).await.ok()?;
     send.finish().ok()
@@ -1178,26 +1183,28 @@ mod tests {
 
     #[test]
     fn what_is_said_is_heard() {
-        let hello = Hello { versions: (1, 3), life: 7, purpose: ConnectionPurpose::Question };
-        assert_eq!(Hello::decode(hello.encode()), Some(hello));
+        let hello =
+            HandshakeRequest { versions: (1, 3), life: 7, purpose: ConnectionPurpose::Question };
+        assert_eq!(HandshakeRequest::decode(hello.encode()), Some(hello));
         let mut other = hello.encode();
         other[0] = b'R';
-        assert_eq!(Hello::decode(other), None);
+        assert_eq!(HandshakeRequest::decode(other), None);
         let mut later = hello.encode();
         later[18] = 9;
-        assert_eq!(Hello::decode(later), None, "a purpose of a later release");
-        let welcome = Welcome { version: VERSIONS.1, life: 7 };
-        assert_eq!(Welcome::decode(welcome.encode()), Some(welcome));
-        let unknown = Welcome { version: VERSIONS.1 + 1, life: 7 };
-        assert_eq!(Welcome::decode(unknown.encode()), None);
+        assert_eq!(HandshakeRequest::decode(later), None, "a purpose of a later release");
+        let welcome = HandshakeResponse { version: VERSIONS.1, life: 7 };
+        assert_eq!(HandshakeResponse::decode(welcome.encode()), Some(welcome));
+        let unknown = HandshakeResponse { version: VERSIONS.1 + 1, life: 7 };
+        assert_eq!(HandshakeResponse::decode(unknown.encode()), None);
     }
 
     #[test]
     fn arbitrary_input_is_a_hello_or_none() {
-        let hello = Hello { versions: (1, 3), life: 7, purpose: ConnectionPurpose::Question };
+        let hello =
+            HandshakeRequest { versions: (1, 3), life: 7, purpose: ConnectionPurpose::Question };
         fuzz::target("hello").seeds([hello.encode()]).run(|bytes| {
             let Some(bytes) = bytes.first_chunk::<HELLO_BYTES>() else { return };
-            if let Some(hello) = Hello::decode(*bytes) {
+            if let Some(hello) = HandshakeRequest::decode(*bytes) {
                 assert_eq!(hello.encode(), *bytes);
                 assert!(hello.version().is_none_or(|it| (VERSIONS.0..=VERSIONS.1).contains(&it)));
             }
@@ -1206,7 +1213,8 @@ mod tests {
 
     #[test]
     fn the_newest_common_version_is_spoken() {
-        let hello = |versions| Hello { versions, life: 0, purpose: ConnectionPurpose::Messages };
+        let hello =
+            |versions| HandshakeRequest { versions, life: 0, purpose: ConnectionPurpose::Messages };
         let version = |versions| hello(versions).version();
         assert_eq!(version((1, 1)), Some(1));
         assert_eq!(version((1, 9)), Some(2));

@@ -26,7 +26,7 @@ pub const UNASSIGNED: NodeId = NodeId(0);
 pub const SECRET_BYTES_MIN: usize = 16;
 
 /// Certificate authority for the nodes of a cluster.
-pub struct Authority {
+pub struct ClusterAuthority {
     label: String,
     reset: [u8; DIGEST_BYTES],
     issuer: Issuer<'static, KeyPair>,
@@ -35,7 +35,7 @@ pub struct Authority {
 }
 
 /// Certificate and keys with which a node authenticates.
-pub struct Identity {
+pub struct NodeIdentity {
     pub node: NodeId,
     pub(crate) label: String,
     pub(crate) certificate: CertificateDer<'static>,
@@ -58,7 +58,7 @@ pub enum IdentityError {
     Certificate(rcgen::Error),
 }
 
-impl Authority {
+impl ClusterAuthority {
     /// The authority of a cluster, from its name and secret.
     pub fn of(cluster: &str, secret: &[u8]) -> Result<Self, IdentityError> {
         if secret.len() < SECRET_BYTES_MIN {
@@ -84,28 +84,28 @@ impl Authority {
     /// # Errors
     ///
     /// When the system's random number generator fails.
-    pub fn issue(&self, node: NodeId, now: SystemTime) -> Result<Identity, IdentityError> {
+    pub fn issue(&self, node: NodeId, now: SystemTime) -> Result<NodeIdentity, IdentityError> {
         self.issue_for(node, now, CERTIFICATE_TTL)
     }
 
-    /// Like [`Authority::issue`], but the certificate is valid for `ttl`.
+    /// Like [`ClusterAuthority::issue`], but the certificate is valid for `ttl`.
     pub fn issue_for(
         &self,
         node: NodeId,
         now: SystemTime,
         ttl: Duration,
-    ) -> Result<Identity, IdentityError> {
+    ) -> Result<NodeIdentity, IdentityError> {
         self.issue_for_key(node, &KeyPair::generate_for(&PKCS_ED25519)?, now, ttl)
     }
 
-    /// Like [`Authority::issue_for`], for a key that the node has already.
+    /// Like [`ClusterAuthority::issue_for`], for a key that the node has already.
     pub(crate) fn issue_for_key(
         &self,
         node: NodeId,
         key: &KeyPair,
         now: SystemTime,
         ttl: Duration,
-    ) -> Result<Identity, IdentityError> {
+    ) -> Result<NodeIdentity, IdentityError> {
         let names = vec![name(node, &self.label), any_name(&self.label)];
         let mut params = CertificateParams::new(names)?;
         params.distinguished_name.push(DnType::CommonName, format!("roost node {}", node.0));
@@ -115,7 +115,7 @@ impl Authority {
         params.not_before = (now - CLOCK_SKEW_MAX).into();
         params.not_after = (now + ttl).into();
         let certificate = params.signed_by(key, &self.issuer)?.der().clone();
-        Ok(Identity {
+        Ok(NodeIdentity {
             node,
             label: self.label.clone(),
             certificate,
@@ -171,13 +171,13 @@ fn node_of(name: &str, label: &str) -> Option<NodeId> {
     number.strip_prefix('n')?.parse().ok().map(NodeId)
 }
 
-impl fmt::Debug for Authority {
+impl fmt::Debug for ClusterAuthority {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Authority of {}", self.label)
     }
 }
 
-impl fmt::Debug for Identity {
+impl fmt::Debug for NodeIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Identity {}", name(self.node, &self.label))
     }
@@ -232,7 +232,7 @@ mod tests {
     /// Certificates have been verified before; still nothing may panic here.
     #[test]
     fn arbitrary_input_is_the_certificate_of_a_node_or_of_nobody() {
-        let authority = Authority::of("here", b"long enough for it").unwrap();
+        let authority = ClusterAuthority::of("here", b"long enough for it").unwrap();
         let identity = authority.issue(NodeId(7), SystemTime::UNIX_EPOCH).unwrap();
         let node = |bytes: &[u8], label: &str| {
             proved(Some(Box::new(vec![CertificateDer::from(bytes.to_vec())])), label)
@@ -250,8 +250,8 @@ mod tests {
 
     #[test]
     fn short_secrets_are_refused() {
-        let error = Authority::of("here", b"too short").unwrap_err();
+        let error = ClusterAuthority::of("here", b"too short").unwrap_err();
         assert!(error.to_string().contains("at least 16"), "{error}");
-        assert!(Authority::of("here", b"long enough for it").is_ok());
+        assert!(ClusterAuthority::of("here", b"long enough for it").is_ok());
     }
 }

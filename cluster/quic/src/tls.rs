@@ -18,7 +18,7 @@ use rustls::crypto::CryptoProvider;
 use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
 use rustls::version::TLS13;
 
-use crate::identity::Identity;
+use crate::identity::NodeIdentity;
 use crate::limits::{
     DATAGRAM_BYTES_MAX, IDLE_MAX, KEEP_ALIVE, PACKETS_UNACKNOWLEDGED_MAX, STREAM_WINDOW_BYTES,
     WINDOW_BYTES_FIRST,
@@ -45,7 +45,7 @@ pub enum TlsError {
 }
 
 /// The server and client configurations of a node.
-pub(crate) fn configs(identity: &Identity) -> Result<(ServerConfig, ClientConfig), TlsError> {
+pub(crate) fn configs(identity: &NodeIdentity) -> Result<(ServerConfig, ClientConfig), TlsError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut roots = RootCertStore::empty();
     for authority in &identity.trusted {
@@ -61,7 +61,7 @@ pub(crate) fn configs(identity: &Identity) -> Result<(ServerConfig, ClientConfig
 }
 
 fn server(
-    identity: &Identity,
+    identity: &NodeIdentity,
     provider: &Arc<CryptoProvider>,
     roots: &Arc<RootCertStore>,
 ) -> Result<QuicServerConfig, TlsError> {
@@ -76,7 +76,7 @@ fn server(
 }
 
 fn client(
-    identity: &Identity,
+    identity: &NodeIdentity,
     provider: Arc<CryptoProvider>,
     roots: Arc<RootCertStore>,
 ) -> Result<QuicClientConfig, TlsError> {
@@ -92,7 +92,7 @@ fn client(
 
 /// TLS settings of a client without a certificate.
 #[cfg(test)]
-pub(crate) fn without_certificate(other: &Identity) -> ClientConfig {
+pub(crate) fn without_certificate(other: &NodeIdentity) -> ClientConfig {
     let mut roots = RootCertStore::empty();
     roots.add(other.trusted[0].clone()).expect("an authority");
     let provider = Arc::new(rustls::crypto::ring::default_provider());

@@ -13,19 +13,19 @@ use raft::shared_log::SharedLog;
 use tokio::runtime::Runtime;
 use wal::memory::MemoryFolder;
 
-use crate::rig::{GROUP, Network, Node, members, runtime, until};
+use crate::rig::{GROUP, TestNetwork, TestRaftNode, members, runtime, until};
 
 /// Two executors on the leader of a group.
 struct LeaderFixture<'a> {
     runtime: &'a Runtime,
     ledgers: [Box<dyn Ledger>; 2],
-    _nodes: Vec<Node>,
+    _nodes: Vec<TestRaftNode>,
 }
 
 impl<'a> LeaderFixture<'a> {
     fn of(runtime: &'a Runtime, nodes: u32, group: u32) -> Self {
         let (nodes, ledgers) = runtime.block_on(async {
-            let (network, mut started) = (Network::default(), Vec::new());
+            let (network, mut started) = (TestNetwork::default(), Vec::new());
             for member in members(1..=nodes) {
                 let (folder, disk) = (MemoryFolder::default(), MemoryDisk::default());
                 started.push(network.start_in(group, member, &folder, &disk).await);

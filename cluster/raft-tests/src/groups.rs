@@ -4,30 +4,30 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::record::{Fence, Record, Write};
+use cluster::record::{Fence, Record, RowWrite};
 use engine::MemoryDisk;
 use entity::Time;
 use probe::{Mutant, assert_kills};
-use raft::group::{Group, GroupError, ProposalOutcome};
-use raft::type_config::Member;
+use raft::group::{GroupError, ProposalOutcome, RaftGroup};
+use raft::type_config::RaftMember;
 use tasks::{ClockDrift, NodeContext};
 use tokio::sync::oneshot;
-use wal::Options;
+use wal::WalOptions;
 use wal::folder::Folder;
 use wal::memory::MemoryFolder;
 
-use crate::rig::{GROUP, Network, Node, members, runtime, until};
+use crate::rig::{GROUP, TestNetwork, TestRaftNode, members, runtime, until};
 
-struct Cluster {
-    network: Network,
+struct TestGroupCluster {
+    network: TestNetwork,
     disks: Vec<(MemoryFolder, MemoryDisk)>,
-    nodes: Vec<Node>,
+    nodes: Vec<TestRaftNode>,
 }
 
-impl Cluster {
+impl TestGroupCluster {
     async fn of(nodes: u32) -> Self {
         let mut cluster =
-            Self { network: Network::default(), disks: Vec::new(), nodes: Vec::new() };
+            Self { network: TestNetwork::default(), disks: Vec::new(), nodes: Vec::new() };
         for member in members(1..=nodes) {
             cluster.add(member).await;
         }
@@ -38,13 +38,13 @@ impl Cluster {
         cluster
     }
 
-    async fn add(&mut self, member: Member) {
+    async fn add(&mut self, member: RaftMember) {
         let (folder, disk) = (MemoryFolder::default(), MemoryDisk::default());
         self.nodes.push(self.network.start(member, &folder, &disk).await);
         self.disks.push((folder, disk));
     }
 
-    async fn leader(&self) -> Group {
+    async fn leader(&self) -> RaftGroup {
         let leader = || self.nodes.iter().find(|it| it.group.believes_to_lead());
         until("there is a leader", || async { leader().is_some() }).await;
         leader().unwrap().group.clone()
@@ -52,7 +52,7 @@ impl Cluster {
 }
 
 fn record(activation: u64, sequence: u64, text: &str) -> Bytes {
-    let write = Write {
+    let write = RowWrite {
         key: Bytes::copy_from_slice(format!("{sequence:08}").as_bytes()),
         value: Some(Bytes::copy_from_slice(text.as_bytes())),
     };
@@ -61,7 +61,7 @@ fn record(activation: u64, sequence: u64, text: &str) -> Bytes {
     Record { fence, time, writes: vec![write] }.encode().into()
 }
 
-async fn propose(group: &Group, record: Bytes) -> ProposalOutcome {
+async fn propose(group: &RaftGroup, record: Bytes) -> ProposalOutcome {
     let (sender, receiver) = oneshot::channel();
     group.propose(record, move |outcome| sender.send(outcome).unwrap()).await;
     receiver.await.unwrap()
@@ -70,7 +70,7 @@ async fn propose(group: &Group, record: Bytes) -> ProposalOutcome {
 #[test]
 fn a_member_far_behind_gets_a_snapshot() {
     runtime().block_on(async {
-        let cluster = Cluster::of(3).await;
+        let cluster = TestGroupCluster::of(3).await;
         let leader = cluster.leader().await;
         let behind = cluster.nodes.iter().find(|it| it.group.member() != leader.member()).unwrap();
         let (activation, _) = leader.claim(|| true).await.unwrap();
@@ -80,7 +80,7 @@ fn a_member_far_behind_gets_a_snapshot() {
         until("it has the first row", || async { has_row(key) }).await;
         cluster.network.cut(behind.group.member().node, true);
         let mut removal = Record::decode(&record(activation, 2, "")).unwrap();
-        removal.writes = vec![Write { key: Bytes::from_static(key), value: None }];
+        removal.writes = vec![RowWrite { key: Bytes::from_static(key), value: None }];
         propose(&leader, removal.encode().into()).await;
         for sequence in 3..=400 {
             let outcome = propose(&leader, record(activation, sequence, "value")).await;
@@ -102,7 +102,7 @@ fn a_member_far_behind_gets_a_snapshot() {
         assert!(has_row(b"00000250"), "the mark is ahead of the rows");
         let applied = leader.status().applied;
         until("it catches up", || async { behind.group.status().applied >= applied }).await;
-        let rows = |group: &Group| {
+        let rows = |group: &RaftGroup| {
             let mut view = group.engine().snapshot(group.id()).unwrap();
             let mut rows = Vec::new();
             while let Some(chunk) = view.next_chunk(1_000).unwrap() {
@@ -117,7 +117,7 @@ fn a_member_far_behind_gets_a_snapshot() {
 
 /// The time that a snapshot of 32 parts takes at a round trip of 100 ms.
 async fn snapshot_time(is_upgrading: bool) -> Duration {
-    let mut cluster = Cluster::of(1).await;
+    let mut cluster = TestGroupCluster::of(1).await;
     cluster.network.set_upgrading(is_upgrading);
     cluster.network.delay(Duration::from_millis(50));
     let leader = cluster.leader().await;
@@ -129,7 +129,7 @@ async fn snapshot_time(is_upgrading: bool) -> Duration {
     leader.compact().await;
     until("there is a snapshot", || async { leader.status().snapshot >= last }).await;
     leader.purge(last).await;
-    let joining = Member { node: 2, life: 1 };
+    let joining = RaftMember { node: 2, life: 1 };
     cluster.add(joining).await;
     let (joined, began) = (&cluster.nodes[1].group, tokio::time::Instant::now());
     leader.add_learner(joining).await.unwrap();
@@ -149,7 +149,7 @@ fn a_snapshot_has_several_parts_in_flight_once_all_nodes_take_them() {
 #[test]
 fn entries_are_not_sent_again_to_a_member_that_answers_late() {
     runtime().block_on(async {
-        let cluster = Cluster::of(3).await;
+        let cluster = TestGroupCluster::of(3).await;
         let leader = cluster.leader().await;
         let (activation, _) = leader.claim(|| true).await.unwrap();
         let slow = cluster.nodes.iter().find(|it| it.group.member() != leader.member()).unwrap();
@@ -166,7 +166,7 @@ fn entries_are_not_sent_again_to_a_member_that_answers_late() {
 #[test]
 fn leadership_is_handed_over_and_old_activations_are_refused() {
     runtime().block_on(async {
-        let cluster = Cluster::of(3).await;
+        let cluster = TestGroupCluster::of(3).await;
         let leader = cluster.leader().await;
         let (old, _) = leader.claim(|| true).await.unwrap();
         propose(&leader, record(old, 1, "a")).await;
@@ -187,11 +187,11 @@ fn leadership_is_handed_over_and_old_activations_are_refused() {
 #[test]
 fn members_are_replaced_one_by_one() {
     runtime().block_on(async {
-        let mut cluster = Cluster::of(3).await;
+        let mut cluster = TestGroupCluster::of(3).await;
         let leader = cluster.leader().await;
         let leaving = members(1..=3).into_iter().find(|it| *it != leader.member()).unwrap();
-        cluster.add(Member { node: 4, life: 9 }).await;
-        let joining = Member { node: 4, life: 9 };
+        cluster.add(RaftMember { node: 4, life: 9 }).await;
+        let joining = RaftMember { node: 4, life: 9 };
         leader.claim(|| true).await.unwrap();
         leader.add_learner(joining).await.unwrap();
         let mut voters = members(1..=3);
@@ -208,7 +208,7 @@ fn members_are_replaced_one_by_one() {
 #[test]
 fn acknowledged_writes_survive_a_crash_of_all_nodes() {
     runtime().block_on(async {
-        let mut cluster = Cluster::of(3).await;
+        let mut cluster = TestGroupCluster::of(3).await;
         let leader = cluster.leader().await;
         let (activation, _) = leader.claim(|| true).await.unwrap();
         for sequence in 1..=120 {
@@ -248,10 +248,10 @@ fn a_member_starts_when_what_it_finds_is_durable() {
         let (folder, context) =
             (MemoryFolder::default(), NodeContext::new(1, ClockDrift::default()));
         let opened: Arc<dyn Folder> = Arc::new(folder.clone());
-        let (appender, mut writer, _) = wal::open(&opened, &Options::new(0), || {}).unwrap();
-        let (network, disk) = (Network::default(), MemoryDisk::default());
+        let (appender, mut writer, _) = wal::open(&opened, &WalOptions::new(0), || {}).unwrap();
+        let (network, disk) = (TestNetwork::default(), MemoryDisk::default());
         let start = || {
-            let left = wal::Write::Label(Bytes::from_static(b"left by the member before"));
+            let left = wal::WalWrite::Label(Bytes::from_static(b"left by the member before"));
             let submitted = appender.submit(vec![(GROUP, left)], Box::new(drop));
             let member = members([1]).pop_first().unwrap();
             (submitted, network.setup(GROUP, member, &context, appender.clone(), &disk))
@@ -259,7 +259,7 @@ fn a_member_starts_when_what_it_finds_is_durable() {
 
         let (submitted, setup) = start();
         submitted.unwrap();
-        let starting = context.spawn(Group::start(setup));
+        let starting = context.spawn(RaftGroup::start(setup));
         tokio::time::sleep(Duration::from_mins(1)).await;
         assert!(!starting.is_finished());
         assert!(writer.write().unwrap());
@@ -271,7 +271,7 @@ fn a_member_starts_when_what_it_finds_is_durable() {
         folder.fail_syncs(1);
         assert!(writer.write().unwrap());
         writer.sync().unwrap_err();
-        let started = context.scope(Group::start(setup)).await;
+        let started = context.scope(RaftGroup::start(setup)).await;
         assert!(matches!(started, Err(GroupError::Log(_))), "what it finds will never be durable");
     });
 }
@@ -279,7 +279,7 @@ fn a_member_starts_when_what_it_finds_is_durable() {
 #[test]
 fn nothing_commits_without_a_quorum() {
     runtime().block_on(async {
-        let cluster = Cluster::of(3).await;
+        let cluster = TestGroupCluster::of(3).await;
         let leader = cluster.leader().await;
         let (activation, _) = leader.claim(|| true).await.unwrap();
         cluster.network.cut(leader.member().node, true);
@@ -293,7 +293,7 @@ fn nothing_commits_without_a_quorum() {
 #[test]
 fn acknowledged_writes_survive_the_loss_of_all_unsynced_data() {
     runtime().block_on(async {
-        let mut cluster = Cluster::of(1).await;
+        let mut cluster = TestGroupCluster::of(1).await;
         let leader = cluster.leader().await;
         let (activation, _) = leader.claim(|| true).await.unwrap();
         for sequence in 1..=10 {
@@ -324,7 +324,7 @@ fn answers_from_before_a_read_do_not_confirm_it() {
 
 async fn deposed_leader_confirms(schedule: u64) -> bool {
     let pass = |millis| tokio::time::sleep(Duration::from_millis(millis));
-    let cluster = Cluster::of(3).await;
+    let cluster = TestGroupCluster::of(3).await;
     let leader = cluster.leader().await;
     let (activation, _) = leader.claim(|| true).await.unwrap();
     pass(10).await;
@@ -334,7 +334,7 @@ async fn deposed_leader_confirms(schedule: u64) -> bool {
     pass(10).await;
     cluster.network.cut(leader.member().node, true);
     let is_successor =
-        |it: &Node| it.group.member() != leader.member() && it.group.believes_to_lead();
+        |it: &TestRaftNode| it.group.member() != leader.member() && it.group.believes_to_lead();
     until("another member leads", || async { cluster.nodes.iter().any(is_successor) }).await;
 
     let order = NodeContext::new(schedule, ClockDrift::default());

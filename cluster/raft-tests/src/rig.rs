@@ -6,20 +6,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::transport::{Lane, NodeId, Transport};
+use cluster::transport::{NodeId, Transport, TransportLane};
 use engine::MemoryDisk;
 use entity::Release;
-use raft::group::{Group, GroupSetup};
-use raft::peers::{Peers, Topic};
+use raft::group::{GroupSetup, RaftGroup};
+use raft::peers::{PeerTopic, Peers};
 use raft::storage::GroupLogStorage;
-use raft::timing::Timing;
-use raft::type_config::Member;
-use tasks::{ClockDrift, NodeContext, Offload, Shared};
+use raft::timing::RaftTiming;
+use raft::type_config::RaftMember;
+use tasks::{BlockingPool, ClockDrift, NodeContext, Shared};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Notify;
 use wal::folder::Folder;
 use wal::memory::MemoryFolder;
-use wal::{Appender, Options};
+use wal::{Appender, WalOptions};
 
 pub(crate) const GROUP: u32 = 7;
 
@@ -33,7 +33,7 @@ pub(crate) fn open_log(context: &NodeContext, folder: &MemoryFolder) -> Appender
     let folder: Arc<dyn Folder> = Arc::new(folder.clone());
     let submitted = Arc::new(Notify::new());
     let notify = Arc::clone(&submitted);
-    let options = Options { segment_bytes: 100_000, tail_bytes: 20_000, salt: 0 };
+    let options = WalOptions { segment_bytes: 100_000, tail_bytes: 20_000, salt: 0 };
     let (appender, mut writer, recovered) =
         wal::open(&folder, &options, move || notify.notify_one()).unwrap();
     assert_eq!(recovered.damage, []);
@@ -51,11 +51,11 @@ pub(crate) fn open_log(context: &NodeContext, folder: &MemoryFolder) -> Appender
 
 /// The network of all nodes. Clones share state.
 #[derive(Clone, Default)]
-pub(crate) struct Network(Arc<Shared<Inner>>);
+pub(crate) struct TestNetwork(Arc<Shared<TestNetworkState>>);
 
 #[derive(Default)]
-struct Inner {
-    nodes: BTreeMap<NodeId, (Peers, BTreeMap<Member, Group>)>,
+struct TestNetworkState {
+    nodes: BTreeMap<NodeId, (Peers, BTreeMap<RaftMember, RaftGroup>)>,
     cut: BTreeSet<NodeId>,
     /// Extra latency of every message.
     delay: Duration,
@@ -67,12 +67,12 @@ struct Inner {
 
 struct TestTransport {
     from: NodeId,
-    network: Network,
+    network: TestNetwork,
     context: NodeContext,
 }
 
 impl Transport for TestTransport {
-    fn send(&self, to: NodeId, _: Lane, message: Bytes) {
+    fn send(&self, to: NodeId, _: TransportLane, message: Bytes) {
         let (network, from) = (self.network.clone(), self.from);
         let delay = network.0.with(|inner| {
             *inner.sent.entry(to).or_default() += message.len();
@@ -85,7 +85,7 @@ impl Transport for TestTransport {
     }
 }
 
-impl Network {
+impl TestNetwork {
     fn arrive(&self, from: NodeId, to: NodeId, message: Bytes) {
         let found = self.0.with(|inner| {
             let is_cut = inner.cut.contains(&from) || inner.cut.contains(&to);
@@ -93,7 +93,7 @@ impl Network {
         });
         let Some((peers, groups)) = found else { return };
         let Some(mut incoming) = peers.receive(from, message) else { return };
-        if incoming.topic != Topic::Raft {
+        if incoming.topic != PeerTopic::Raft {
             return peers.answer(incoming.question.unwrap(), &[]);
         }
         let (id, member) = raft::address(&mut incoming.body).unwrap();
@@ -128,34 +128,34 @@ impl Network {
     /// Starts a member on a node of its own.
     pub(crate) async fn start(
         &self,
-        member: Member,
+        member: RaftMember,
         folder: &MemoryFolder,
         disk: &MemoryDisk,
-    ) -> Node {
+    ) -> TestRaftNode {
         self.start_in(GROUP, member, folder, disk).await
     }
 
     pub(crate) async fn start_in(
         &self,
         group: u32,
-        member: Member,
+        member: RaftMember,
         folder: &MemoryFolder,
         disk: &MemoryDisk,
-    ) -> Node {
+    ) -> TestRaftNode {
         let context = NodeContext::new(u64::from(member.node), ClockDrift::default());
         let setup = self.setup(group, member, &context, open_log(&context, folder), disk);
         let peers = setup.peers.clone();
-        let group = context.scope(Group::start(setup)).await.unwrap();
+        let group = context.scope(RaftGroup::start(setup)).await.unwrap();
         let groups = BTreeMap::from([(member, group.clone())]);
         self.0.with(|inner| inner.nodes.insert(NodeId(member.node), (peers, groups)));
-        Node { group, context }
+        TestRaftNode { group, context }
     }
 
     /// The setup of a node's member.
     pub(crate) fn setup(
         &self,
         group: u32,
-        member: Member,
+        member: RaftMember,
         context: &NodeContext,
         appender: Appender,
         disk: &MemoryDisk,
@@ -170,8 +170,8 @@ impl Network {
             peers: Peers::new(node, context.clone(), Arc::new(wire)),
             storage: GroupLogStorage::new(group, appender.group(group), appender),
             engine: Arc::new(disk.open()),
-            offload: Offload::inline(),
-            timing: Timing { snapshot_entries: 50, kept_entries: 5, ..Timing::default() },
+            offload: BlockingPool::inline(),
+            timing: RaftTiming { snapshot_entries: 50, kept_entries: 5, ..RaftTiming::default() },
             watch: Arc::new(|_| {}),
             release: Arc::new(release),
         }
@@ -182,13 +182,13 @@ impl Network {
     }
 }
 
-pub(crate) struct Node {
-    pub group: Group,
+pub(crate) struct TestRaftNode {
+    pub group: RaftGroup,
     pub context: NodeContext,
 }
 
-pub(crate) fn members(nodes: impl IntoIterator<Item = u32>) -> BTreeSet<Member> {
-    nodes.into_iter().map(|node| Member { node, life: 1 }).collect()
+pub(crate) fn members(nodes: impl IntoIterator<Item = u32>) -> BTreeSet<RaftMember> {
+    nodes.into_iter().map(|node| RaftMember { node, life: 1 }).collect()
 }
 
 /// Waits until a condition holds.

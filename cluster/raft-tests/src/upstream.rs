@@ -8,14 +8,14 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use raft::machine::GroupStateMachine;
 use raft::storage::GroupLogStorage;
 use raft::type_config::OpenraftTypes;
-use tasks::{NodeContext, Offload};
+use tasks::{BlockingPool, NodeContext};
 use wal::memory::MemoryFolder;
 
 use crate::rig::{GROUP, open_log};
 
-struct Builder;
+struct TestStoreBuilder;
 
-impl StoreBuilder<OpenraftTypes, GroupLogStorage, GroupStateMachine> for Builder {
+impl StoreBuilder<OpenraftTypes, GroupLogStorage, GroupStateMachine> for TestStoreBuilder {
     async fn build(
         &self,
     ) -> Result<((), GroupLogStorage, GroupStateMachine), StorageError<OpenraftTypes>> {
@@ -23,7 +23,7 @@ impl StoreBuilder<OpenraftTypes, GroupLogStorage, GroupStateMachine> for Builder
         let storage = GroupLogStorage::new(GROUP, appender.group(GROUP), appender);
         let engine = Arc::new(MemoryDisk::default().open());
         let machine =
-            GroupStateMachine::new(GROUP, engine, Offload::inline(), None, Arc::new(|_| {}));
+            GroupStateMachine::new(GROUP, engine, BlockingPool::inline(), None, Arc::new(|_| {}));
         Ok(((), storage, machine.unwrap()))
     }
 }
@@ -31,5 +31,5 @@ impl StoreBuilder<OpenraftTypes, GroupLogStorage, GroupStateMachine> for Builder
 #[test]
 fn openrafts_own_suite_passes() {
     use openraft::async_runtime::AsyncRuntime;
-    raft::scheduler::RaftAsyncRuntime::run(Suite::test_all(Builder)).unwrap();
+    raft::scheduler::RaftAsyncRuntime::run(Suite::test_all(TestStoreBuilder)).unwrap();
 }

@@ -8,17 +8,17 @@ use std::time::Duration;
 
 use tasks::{Moment, Shared};
 
-use crate::type_config::{LogId, Members, Vote};
+use crate::type_config::{LogId, RaftMembership, RaftVote};
 
 /// Acknowledgements that this leader has received from the members of its group. Clones share
 /// state.
 #[derive(Clone, Default)]
-pub(crate) struct Acks(Arc<Shared<AcksState>>);
+pub(crate) struct MemberAcks(Arc<Shared<AcksState>>);
 
 #[derive(Default)]
 struct AcksState {
     /// The vote under which this member leads, or has led last.
-    vote: Option<Vote>,
+    vote: Option<RaftVote>,
     /// The acknowledgements of each member under that vote.
     members: BTreeMap<u64, MemberAck>,
     /// The index of the last snapshot for each member that has not caught up since.
@@ -41,9 +41,9 @@ struct MemberAck {
 /// A member that has accepted nothing for this long may be down: three heartbeats.
 const RECENT: Duration = Duration::from_millis(900);
 
-impl Acks {
+impl MemberAcks {
     /// Records that an append is sent to a member under a vote. Returns its last known matching entry.
-    pub(crate) fn append(&self, member: u64, vote: Vote) -> Option<LogId> {
+    pub(crate) fn append(&self, member: u64, vote: RaftVote) -> Option<LogId> {
         self.0.with(|state| {
             if state.vote.is_none_or(|before| before < vote) {
                 (state.vote, state.members) = (Some(vote), BTreeMap::new());
@@ -66,7 +66,13 @@ impl Acks {
     }
 
     /// A member has accepted an append that was sent under `vote`. It has the log up to `matched`.
-    pub(crate) fn accepted(&self, member: u64, vote: Vote, matched: Option<LogId>, now: Moment) {
+    pub(crate) fn accepted(
+        &self,
+        member: u64,
+        vote: RaftVote,
+        matched: Option<LogId>,
+        now: Moment,
+    ) {
         self.0.with(|state| {
             if state.vote == Some(vote) {
                 let known = state.members.entry(member).or_insert(MemberAck { at: now, matched });
@@ -100,7 +106,13 @@ impl Acks {
 
     /// Whether the members that have acknowledged recently, and have as much of the log as this member, form a quorum
     /// without it. The log counts because a member whose disk hangs still answers heartbeats.
-    pub(crate) fn can_miss(&self, member: u64, me: u64, members: &Members, now: Moment) -> bool {
+    pub(crate) fn can_miss(
+        &self,
+        member: u64,
+        me: u64,
+        members: &RaftMembership,
+        now: Moment,
+    ) -> bool {
         self.0.with(|state| {
             let had = state.members.get(&member).and_then(|it| it.matched);
             let keeps_up = |it: &MemberAck| now - it.at < RECENT && it.matched >= had;
@@ -111,7 +123,7 @@ impl Acks {
 }
 
 /// Whether some voters are a quorum: in the middle of a change of members, of both sets.
-pub(crate) fn is_quorum(members: &Members, is_in: impl Fn(u64) -> bool) -> bool {
+pub(crate) fn is_quorum(members: &RaftMembership, is_in: impl Fn(u64) -> bool) -> bool {
     let is_most = |set: &BTreeSet<u64>| 2 * set.iter().filter(|it| is_in(**it)).count() > set.len();
     members.get_joint_config().iter().all(is_most)
 }
@@ -124,19 +136,19 @@ mod tests {
     use super::*;
     use crate::type_config::LeaderId;
 
-    fn vote(term: u64) -> Vote {
-        Vote { leader_id: LeaderId { term, node_id: 1 }, committed: true }
+    fn vote(term: u64) -> RaftVote {
+        RaftVote { leader_id: LeaderId { term, node_id: 1 }, committed: true }
     }
 
-    fn members(voters: &[u64]) -> Members {
+    fn members(voters: &[u64]) -> RaftMembership {
         let voters: BTreeSet<u64> = voters.iter().copied().collect();
-        Members::new(vec![voters.clone()], voters).unwrap()
+        RaftMembership::new(vec![voters.clone()], voters).unwrap()
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_member_is_missed_when_the_others_are_no_quorum() {
         let context = NodeContext::new(1, ClockDrift::default());
-        let (acks, three) = (Acks::default(), members(&[1, 2, 3]));
+        let (acks, three) = (MemberAcks::default(), members(&[1, 2, 3]));
         let id = RaftLogId::new(LeaderId { term: 1, node_id: 1 }, 7);
         assert_eq!(acks.append(2, vote(1)), None);
         acks.accepted(2, vote(1), Some(id), context.now());

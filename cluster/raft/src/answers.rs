@@ -5,22 +5,22 @@ use std::error::Error;
 use bytes::Bytes;
 use openraft::raft::{AppendEntriesRequest, AppendError, VoteRequest};
 
-use crate::group::Group;
+use crate::group::RaftGroup;
 use crate::type_config::OpenraftTypes;
 use crate::wire::{AppendOutcome, RaftRequest, RaftResponse};
 
-type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
+type BoxedResult<T> = Result<T, Box<dyn Error + Send + Sync>>;
 
 const BEING_CHECKED: &str = "the log of this member is being checked";
 
-impl Group {
+impl RaftGroup {
     /// Handles a Raft request from another member.
     pub async fn answer(&self, question: Bytes) -> Bytes {
         let answered = self.answer_to(question).await;
         answered.unwrap_or_else(|error| RaftResponse::Failed(error.to_string())).encode()
     }
 
-    async fn answer_to(&self, question: Bytes) -> Result<RaftResponse> {
+    async fn answer_to(&self, question: Bytes) -> BoxedResult<RaftResponse> {
         let (question, raft, receiver) =
             (RaftRequest::decode(question)?, self.raft(), self.receiver());
         if let RaftRequest::Transfer(_) = question {
@@ -63,7 +63,7 @@ impl Group {
     async fn answer_append(
         &self,
         append: AppendEntriesRequest<OpenraftTypes>,
-    ) -> Result<AppendOutcome> {
+    ) -> BoxedResult<AppendOutcome> {
         let is_presence_check = crate::group::is_check(&append);
         Ok(match self.raft().append_entries(append).await? {
             Ok(_) => {
@@ -79,7 +79,10 @@ impl Group {
     }
 
     /// openraft ignores the lease only for a request that names the voter's own vote, which a candidate cannot know.
-    async fn answer_vote(&self, mut request: VoteRequest<OpenraftTypes>) -> Result<RaftResponse> {
+    async fn answer_vote(
+        &self,
+        mut request: VoteRequest<OpenraftTypes>,
+    ) -> BoxedResult<RaftResponse> {
         if let Some(from) = &mut request.leadership_transfer_from {
             *from = self.raft().with_raft_state(|it| *it.vote_ref()).await?;
         }

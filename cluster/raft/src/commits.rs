@@ -24,7 +24,7 @@ use tasks::{NodeContext, Shared};
 /// entries under load, and too short to notice on followers.
 const DELAY: Duration = Duration::from_millis(20);
 
-type Append = AppendEntriesRequest<OpenraftTypes>;
+type RaftAppendRequest = AppendEntriesRequest<OpenraftTypes>;
 
 /// The index up to which each other node waits for commits. Clones share state.
 #[derive(Clone, Default)]
@@ -46,9 +46,9 @@ pub(crate) fn gathered<S>(
     appends: S,
     awaited: watch::Receiver<u64>,
     context: NodeContext,
-) -> impl Stream<Item = Append> + Unpin
+) -> impl Stream<Item = RaftAppendRequest> + Unpin
 where
-    S: Stream<Item = Append> + Unpin,
+    S: Stream<Item = RaftAppendRequest> + Unpin,
 {
     let timer = Box::pin(context.sleep(DELAY));
     let gathering = CommitBatching {
@@ -77,8 +77,8 @@ struct CommitBatching<S> {
     sent: Option<LogId>,
 }
 
-impl<S: Stream<Item = Append> + Unpin> CommitBatching<S> {
-    async fn next(&mut self) -> Option<Append> {
+impl<S: Stream<Item = RaftAppendRequest> + Unpin> CommitBatching<S> {
+    async fn next(&mut self) -> Option<RaftAppendRequest> {
         let mut append = self.appends.next().await?;
         if self.is_news_only(&append) {
             self.timer.as_mut().reset(self.context.instant(self.context.now() + DELAY));
@@ -101,7 +101,7 @@ impl<S: Stream<Item = Append> + Unpin> CommitBatching<S> {
 
     /// Whether an append carries only a commit notification. The very first append probes the
     /// follower's log.
-    fn is_news_only(&self, append: &Append) -> bool {
+    fn is_news_only(&self, append: &RaftAppendRequest) -> bool {
         append.entries.is_empty() && self.sent.is_some() && append.prev_log_id == self.sent
     }
 }
@@ -113,16 +113,16 @@ mod tests {
     use tokio::time::Instant;
 
     use super::*;
-    use crate::type_config::{Entry, LeaderId, Vote};
+    use crate::type_config::{LeaderId, RaftEntry, RaftVote};
     use tasks::ClockDrift;
 
     /// An append of `count` entries after the index `behind`, with a commit index.
-    fn append(behind: u64, count: u64, committed: u64) -> Append {
+    fn append(behind: u64, count: u64, committed: u64) -> RaftAppendRequest {
         let leader_id = LeaderId { term: 1, node_id: 1 };
         let id = |index| LogId::new(leader_id, index);
-        let entry = |index| Entry { log_id: id(index), payload: EntryPayload::Blank };
+        let entry = |index| RaftEntry { log_id: id(index), payload: EntryPayload::Blank };
         AppendEntriesRequest {
-            vote: Vote { leader_id, committed: true },
+            vote: RaftVote { leader_id, committed: true },
             prev_log_id: Some(id(behind)),
             entries: (behind + 1..=behind + count).map(entry).collect(),
             leader_commit: Some(id(committed)),
@@ -130,7 +130,7 @@ mod tests {
     }
 
     /// Feeds appends to the filter, each after some milliseconds. Returns when each append left it, and its position.
-    async fn sent(appends: Vec<(u64, Append)>, awaited: u64) -> Vec<(u64, usize, u64)> {
+    async fn sent(appends: Vec<(u64, RaftAppendRequest)>, awaited: u64) -> Vec<(u64, usize, u64)> {
         let (sender, mut receiver) = mpsc::unbounded_channel();
         let came = stream::poll_fn(move |context| receiver.poll_recv(context));
         let began = Instant::now();

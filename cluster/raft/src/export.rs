@@ -3,14 +3,14 @@
 use std::io;
 use std::sync::Arc;
 
-use cluster::backup::Position;
+use cluster::backup::LogPosition;
 use cluster::record::Record;
-use cluster::sharing::{self, Residence, ResidenceStage, epoch_and_index, is_shared};
+use cluster::sharing::{self, ShardGroupStage, ShardGroupState, epoch_and_index, is_shared};
 use cluster::slots::ShardId;
-use engine::{EngineError, State};
+use engine::{EngineError, EngineGroupState};
 use entity::Time;
 
-use crate::group::{Group, LogSpan};
+use crate::group::{LogSpan, RaftGroup};
 use crate::machine::AppliedState;
 use crate::rows::ShardRows;
 use crate::type_config::ApplyVerdict;
@@ -22,7 +22,7 @@ const SPANS_MAX: usize = 4;
 #[derive(Clone)]
 pub struct ShardReplica {
     /// This node's member of that group.
-    pub group: Group,
+    pub group: RaftGroup,
     pub shard: ShardId,
     /// How often the shard had migrated when it came to the group.
     pub epoch: u32,
@@ -34,7 +34,7 @@ impl ShardReplica {
     /// # Errors
     ///
     /// The replica does not have all rows of the shard: not yet, or not any more.
-    pub fn position(&self) -> io::Result<Position> {
+    pub fn position(&self) -> io::Result<LogPosition> {
         let rows = self.group.rows(self.shard);
         loop {
             let mut at = self.applied()?;
@@ -49,18 +49,18 @@ impl ShardReplica {
                 continue;
             }
             let (epoch, stage) =
-                residence.map_or((0, ResidenceStage::Serving), |it| (it.epoch, it.stage));
+                residence.map_or((0, ShardGroupStage::Serving), |it| (it.epoch, it.stage));
             return match stage {
                 _ if is_ahead || epoch != self.epoch => Err(self.incomplete()),
-                ResidenceStage::Serving => Ok(at.in_epoch(epoch)),
-                ResidenceStage::Sealed => Ok(Position::before_epoch(epoch + 1, at.time)),
-                ResidenceStage::Filling(_) | ResidenceStage::Cleared => Err(self.incomplete()),
+                ShardGroupStage::Serving => Ok(at.in_epoch(epoch)),
+                ShardGroupStage::Sealed => Ok(LogPosition::before_epoch(epoch + 1, at.time)),
+                ShardGroupStage::Filling(_) | ShardGroupStage::Cleared => Err(self.incomplete()),
             };
         }
     }
 
     /// Whether a position is after all records that the shard will ever have in this group.
-    pub fn ends_before(&self, position: Position) -> bool {
+    pub fn ends_before(&self, position: LogPosition) -> bool {
         epoch_and_index(position.index).0 > self.epoch
     }
 
@@ -71,7 +71,7 @@ impl ShardReplica {
     /// The rows cannot be read, or the replica is not that far.
     pub fn read<T>(
         &self,
-        from: Position,
+        from: LogPosition,
         read: impl FnOnce(ShardRows<'_>) -> Result<T, EngineError>,
     ) -> io::Result<T> {
         let before = self.position()?.index;
@@ -87,7 +87,7 @@ impl ShardReplica {
     /// # Errors
     ///
     /// The log is damaged, or as [`Self::position`].
-    pub fn records(&self, after: Position) -> io::Result<Option<(Vec<Record>, Position)>> {
+    pub fn records(&self, after: LogPosition) -> io::Result<Option<(Vec<Record>, LogPosition)>> {
         let (now, (epoch, index)) = (self.position()?, epoch_and_index(after.index));
         if now.index <= after.index {
             return Ok(Some((Vec::new(), after)));
@@ -98,8 +98,10 @@ impl ShardReplica {
         }
         let start = match self.group.rows(self.shard).residence().map_err(io::Error::other)? {
             _ if epoch < self.epoch => return Ok(None),
-            _ if epoch == 0 || index > 0 => Position { index, ..after },
-            Some(Residence { stage: ResidenceStage::Serving, after: arrival, .. }) => arrival,
+            _ if epoch == 0 || index > 0 => LogPosition { index, ..after },
+            Some(ShardGroupState { stage: ShardGroupStage::Serving, after: arrival, .. }) => {
+                arrival
+            }
             Some(_) | None => return Ok(None),
         };
         let Some(span) = self.group.span(start)? else { return Ok(None) };
@@ -108,22 +110,22 @@ impl ShardReplica {
             span.records.iter().filter(|it| it.0 > start.index && it.1 == self.shard)
         {
             time = time.max(record.time);
-            match Residence::in_record(record).map(|it| it.stage) {
-                Some(ResidenceStage::Sealed) => {
-                    return Ok(Some((records, Position::before_epoch(epoch + 1, time))));
+            match ShardGroupState::in_record(record).map(|it| it.stage) {
+                Some(ShardGroupStage::Sealed) => {
+                    return Ok(Some((records, LogPosition::before_epoch(epoch + 1, time))));
                 }
                 Some(_) => {}
                 None => records.push(record.clone()),
             }
         }
-        Ok(Some((records, Position { time, ..span.end }.in_epoch(epoch))))
+        Ok(Some((records, LogPosition { time, ..span.end }.in_epoch(epoch))))
     }
 
     /// The position of the group by the mark of its rows, which changes together with them.
-    fn applied(&self) -> io::Result<Position> {
+    fn applied(&self) -> io::Result<LogPosition> {
         match self.group.engine().state(self.group.id()) {
-            Some(State::Sound(mark)) => Ok(AppliedState::position_in(&mark)?),
-            Some(State::Damaged(what)) => Err(io::Error::other(what)),
+            Some(EngineGroupState::Sound(mark)) => Ok(AppliedState::position_in(&mark)?),
+            Some(EngineGroupState::Damaged(what)) => Err(io::Error::other(what)),
             None => Err(self.incomplete()),
         }
     }
@@ -133,7 +135,7 @@ impl ShardReplica {
     }
 }
 
-impl Group {
+impl RaftGroup {
     /// Completes at the next apply, or when the member has stopped.
     pub fn next_apply(&self) -> impl Future<Output = ()> + use<> {
         self.machine().next_apply()
@@ -145,7 +147,7 @@ impl Group {
     }
 
     /// Applied entries that begin behind a position, or earlier. None if they are purged.
-    fn span(&self, after: Position) -> io::Result<Option<Arc<LogSpan>>> {
+    fn span(&self, after: LogPosition) -> io::Result<Option<Arc<LogSpan>>> {
         let covers = |it: &&Arc<LogSpan>| (it.after..it.end.index).contains(&after.index);
         if let Some(span) = self.spans().0.with(|it| it.iter().find(covers).cloned()) {
             return Ok(Some(span));

@@ -7,11 +7,11 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
-use cluster::backup::Position;
+use cluster::backup::LogPosition;
 use cluster::record::Record;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
-use engine::{Engine, EngineError, GroupId, State};
+use engine::{Engine, EngineError, EngineGroupId, EngineGroupState};
 use entity::Time;
 use futures::FutureExt;
 use openraft::alias::WatchReceiverOf;
@@ -24,34 +24,35 @@ use openraft::metrics::RaftServerMetrics;
 use openraft::raft::linearizable_read::Linearizer;
 use openraft::raft::{AppendEntriesRequest, ClientWriteResult, ReadPolicy};
 use openraft::{ChangeMembers, RaftMetrics, ServerState};
-use tasks::{Moment, NodeContext, Offload, Shared};
+use tasks::{BlockingPool, Moment, NodeContext, Shared};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use crate::acks::Acks;
-use crate::codec::Malformed;
+use crate::acks::MemberAcks;
+use crate::codec::MalformedBytes;
 use crate::commits::AwaitedCommits;
 use crate::machine::{AppliedState, ApplyCallback, GroupStateMachine};
 use crate::network::{MemberClient, MemberClients, SnapshotReceiver};
 use crate::peers::Peers;
 use crate::storage::GroupLogStorage;
-use crate::timing::Timing;
+use crate::timing::RaftTiming;
 use crate::type_config::{
-    ApplyVerdict, ClusterRelease, LogId, Member, OpenraftTypes, Proposal, ProposalCallback, Vote,
+    ApplyVerdict, ClusterRelease, LogId, OpenraftTypes, Proposal, ProposalCallback, RaftMember,
+    RaftVote,
 };
 use crate::wire::{AppendOutcome, RaftRequest, RaftResponse};
 
 pub struct GroupSetup {
-    pub group: GroupId,
-    pub member: Member,
+    pub group: EngineGroupId,
+    pub member: RaftMember,
     pub peers: Peers,
     /// The part of the group in the log of the node.
     pub storage: GroupLogStorage,
     /// The rows of the node.
     pub engine: Arc<dyn Engine>,
-    pub offload: Offload,
+    pub offload: BlockingPool,
     /// Timeouts and log retention.
-    pub timing: Timing,
+    pub timing: RaftTiming,
     /// Called on every change.
     pub watch: ApplyCallback,
     pub release: ClusterRelease,
@@ -91,14 +92,14 @@ pub(crate) const LEASE_PAUSE: Duration = Duration::from_millis(10);
 
 /// A member of a group. Clones share state.
 #[derive(Clone)]
-pub struct Group(Arc<GroupInner>);
+pub struct RaftGroup(Arc<GroupInner>);
 
 struct GroupInner {
-    group: GroupId,
-    member: Member,
+    group: EngineGroupId,
+    member: RaftMember,
     context: NodeContext,
     engine: Arc<dyn Engine>,
-    offload: Offload,
+    offload: BlockingPool,
     machine: GroupStateMachine,
     receiver: SnapshotReceiver,
     storage: GroupLogStorage,
@@ -111,15 +112,15 @@ struct GroupInner {
     began: Moment,
 }
 
-impl Group {
+impl RaftGroup {
     /// Starts a member from its stored log and rows. Call it in a task of the node. After an error nothing runs.
     pub async fn start(setup: GroupSetup) -> Result<Self, GroupError> {
         let GroupSetup { group, member, peers, storage, engine, offload, timing, watch, release } =
             setup;
         storage.settle().await.map_err(GroupError::Log)?;
         let mark = match engine.state(group) {
-            Some(State::Damaged(what)) => return Err(GroupError::Damaged(what)),
-            Some(State::Sound(mark)) => Some(mark),
+            Some(EngineGroupState::Damaged(what)) => return Err(GroupError::Damaged(what)),
+            Some(EngineGroupState::Sound(mark)) => Some(mark),
             None => None,
         };
         let machine = GroupStateMachine::new(
@@ -141,7 +142,7 @@ impl Group {
             group,
             peers,
             release,
-            acks: Acks::default(),
+            acks: MemberAcks::default(),
             awaited: AwaitedCommits::default(),
         };
         let (network, machine_here) = (clients.clone(), machine.clone());
@@ -175,7 +176,7 @@ impl Group {
     /// # Errors
     ///
     /// This member is not among them, or has stopped.
-    pub async fn found(&self, voters: &BTreeSet<Member>) -> Result<(), GroupError> {
+    pub async fn found(&self, voters: &BTreeSet<RaftMember>) -> Result<(), GroupError> {
         let voters: BTreeSet<u64> = voters.iter().map(|it| it.id()).collect();
         let raft = &self.0.raft;
         let failed = |error: &dyn fmt::Display| GroupError::Raft(error.to_string());
@@ -233,7 +234,7 @@ impl Group {
             let metrics = self.0.raft.metrics();
             let known = metrics.borrow_watched();
             let all = known.membership_config.membership().nodes().map(|(id, _)| *id);
-            all.filter(|id| Member::of(*id).node == node.0).collect()
+            all.filter(|id| RaftMember::of(*id).node == node.0).collect()
         };
         if !members.is_empty() {
             let greeted = self.0.raft.trigger().reset_backoff(members).await;
@@ -253,7 +254,7 @@ impl Group {
     }
 
     fn can_purge(&self, kept_entries: u64) -> Option<u64> {
-        let Status { snapshot, purged, .. } = self.status();
+        let RaftGroupStatus { snapshot, purged, .. } = self.status();
         Some(snapshot.saturating_sub(kept_entries)).filter(|upto| *upto > purged)
     }
 
@@ -293,11 +294,11 @@ impl Group {
         self.0.machine.close().await;
     }
 
-    pub fn id(&self) -> GroupId {
+    pub fn id(&self) -> EngineGroupId {
         self.0.group
     }
 
-    pub fn member(&self) -> Member {
+    pub fn member(&self) -> RaftMember {
         self.0.member
     }
 
@@ -309,7 +310,7 @@ impl Group {
         &self.0.engine
     }
 
-    pub fn offload(&self) -> &Offload {
+    pub fn offload(&self) -> &BlockingPool {
         &self.0.offload
     }
 
@@ -344,12 +345,12 @@ impl Group {
     }
 
     /// A client for another member.
-    pub(crate) fn client(&self, to: Member) -> MemberClient {
+    pub(crate) fn client(&self, to: RaftMember) -> MemberClient {
         self.0.clients.client(to)
     }
 
     /// The other members' acknowledgements to this one.
-    pub(crate) fn acks(&self) -> &Acks {
+    pub(crate) fn acks(&self) -> &MemberAcks {
         &self.0.clients.acks
     }
 
@@ -378,9 +379,9 @@ impl Group {
         self.0.began
     }
 
-    pub fn status(&self) -> Status {
+    pub fn status(&self) -> RaftGroupStatus {
         let metrics = self.0.raft.metrics();
-        Status::of(self.0.group, self.0.member, &metrics.borrow_watched())
+        RaftGroupStatus::of(self.0.group, self.0.member, &metrics.borrow_watched())
     }
 }
 
@@ -439,8 +440,8 @@ fn outcome(result: &ClientWriteResult<OpenraftTypes>) -> ProposalOutcome {
     }
 }
 
-impl From<Malformed> for GroupError {
-    fn from(malformed: Malformed) -> Self {
+impl From<MalformedBytes> for GroupError {
+    fn from(malformed: MalformedBytes) -> Self {
         Self::Damaged(malformed.to_string())
     }
 }
@@ -473,7 +474,7 @@ const PERIOD: Duration = Duration::from_millis(500);
 /// Consecutive polls that must agree: a node that was suspended has also had no response from any member.
 const POLLS: u32 = 4;
 
-impl Group {
+impl RaftGroup {
     /// Whether this member leads, as far as it knows. Never serve a read on this alone: no quorum confirms it.
     pub fn believes_to_lead(&self) -> bool {
         self.leading_term().is_some()
@@ -527,7 +528,7 @@ impl Group {
     }
 
     /// How the log of another member compares with the one here. None if it does not answer.
-    pub async fn compare_log(&self, other: Member) -> Option<Ordering> {
+    pub async fn compare_log(&self, other: RaftMember) -> Option<Ordering> {
         // A report about the member itself: one about this member could make a new leader resend entries.
         let report = self.client(other).ask_report(other.id(), None).await?;
         Some(report.last.cmp(&self.last_log_id().ok()?))
@@ -535,7 +536,7 @@ impl Group {
 
     /// Hands leadership to another voter. The caller has seen that it is alive and has the whole log,
     /// and that nothing is in flight: the group has no leader until the election ends.
-    pub async fn transfer(&self, to: Member) {
+    pub async fn transfer(&self, to: RaftMember) {
         self.activate().await;
         let handed = self.raft().trigger().transfer_leader(to.id()).await;
         self.log_end(handed.map_err(|it| it.to_string()));
@@ -560,8 +561,8 @@ impl Group {
     }
 
     /// The leader, as far as this member knows.
-    pub fn leader(&self) -> Option<Member> {
-        self.raft().server_metrics().borrow_watched().current_leader.map(Member::of)
+    pub fn leader(&self) -> Option<RaftMember> {
+        self.raft().server_metrics().borrow_watched().current_leader.map(RaftMember::of)
     }
 
     /// The node of the leader, as far as this member knows.
@@ -573,11 +574,11 @@ impl Group {
 /// A member that lacks at most this many entries has caught up.
 const CAUGHT_UP_ENTRIES: u64 = 64;
 
-impl Group {
+impl RaftGroup {
     /// For a leader: the members that catch up from a snapshot, and the index behind which each needs the log.
-    pub fn catching_up(&self) -> Vec<(Member, u64)> {
+    pub fn catching_up(&self) -> Vec<(RaftMember, u64)> {
         let status = self.status();
-        let of = |(member, matched): &(Member, u64)| {
+        let of = |(member, matched): &(RaftMember, u64)| {
             let has_caught_up =
                 *matched >= status.purged && matched + CAUGHT_UP_ENTRIES >= status.last;
             Some((*member, self.acks().snapshot_of(member.id(), has_caught_up)?.max(*matched)))
@@ -590,7 +591,7 @@ impl Group {
     /// # Errors
     ///
     /// When this member does not lead, or another change is under way.
-    pub async fn add_learner(&self, member: Member) -> Result<(), GroupError> {
+    pub async fn add_learner(&self, member: RaftMember) -> Result<(), GroupError> {
         let added = self.raft().add_learner(member.id(), EmptyNode {}, false).await;
         added.map(drop).map_err(|error| GroupError::Raft(error.to_string()))
     }
@@ -603,15 +604,15 @@ impl Group {
     /// When this member does not lead, one of them is no learner yet, or another change is under way.
     pub async fn change_voters(
         &self,
-        voters: &BTreeSet<Member>,
-        learners: &BTreeSet<Member>,
+        voters: &BTreeSet<RaftMember>,
+        learners: &BTreeSet<RaftMember>,
     ) -> Result<(), GroupError> {
         let ids: BTreeSet<u64> = voters.iter().map(|it| it.id()).collect();
         let failed = |error: &dyn fmt::Display| GroupError::Raft(error.to_string());
         let changed = self.raft().change_membership(ids, true).await;
         changed.map_err(|error| failed(&error))?;
         let status = self.status();
-        let is_left = |it: &&Member| !voters.contains(it) && !learners.contains(it);
+        let is_left = |it: &&RaftMember| !voters.contains(it) && !learners.contains(it);
         let gone: BTreeSet<u64> =
             status.learners.iter().filter(is_left).map(|it| it.id()).collect();
         if gone.is_empty() {
@@ -627,10 +628,10 @@ impl Group {
 /// Timeout for a member's answer: its log may be waiting for an fsync.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 
-impl Group {
+impl RaftGroup {
     /// Whether a member follows this leader now, and its log is durable. It sends an empty append, because a node may
     /// answer probes while its replica is stuck.
-    pub async fn is_followed_by(&self, member: Member) -> bool {
+    pub async fn is_followed_by(&self, member: RaftMember) -> bool {
         let vote = self.raft().metrics().borrow_watched().vote;
         let (prev_log_id, entries, leader_commit) = (None, Vec::new(), None);
         let nothing = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
@@ -642,7 +643,7 @@ impl Group {
     }
 }
 
-/// Whether an append is that of [`Group::is_followed_by`].
+/// Whether an append is that of [`RaftGroup::is_followed_by`].
 pub(crate) fn is_check(append: &AppendEntriesRequest<OpenraftTypes>) -> bool {
     append.prev_log_id.is_none() && append.entries.is_empty() && append.leader_commit.is_none()
 }
@@ -654,7 +655,7 @@ type ReadIndex = Result<
     RaftError<OpenraftTypes, LinearizableReadError<OpenraftTypes>>,
 >;
 
-impl Group {
+impl RaftGroup {
     /// Whether no activation after `activation` had begun when this was called, as a quorum confirms. Waits while the
     /// quorum cannot be reached and this member still leads, and as long as `is_wanted` returns true.
     pub async fn confirm(&self, activation: u64, is_wanted: impl Fn() -> bool) -> bool {
@@ -704,7 +705,7 @@ enum QuiescenceState {
     Following(Moment),
 }
 
-impl Group {
+impl RaftGroup {
     /// Stops the heartbeats of a leader whose followers do not expect any.
     pub fn quiesce_leader(&self) {
         probe::sometimes!(GroupQuiesced);
@@ -758,7 +759,7 @@ impl Group {
         *self.quiescence().0.borrow() == QuiescenceState::Leading
     }
 
-    /// Starts or stops the election timer after the [gate](Group::gate) has changed.
+    /// Starts or stops the election timer after the [gate](RaftGroup::gate) has changed.
     pub(crate) fn update_timers(&self) {
         let state = self.quiescence().0.borrow();
         self.switch_timers(*state);
@@ -788,12 +789,12 @@ impl Group {
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Status {
-    pub group: GroupId,
-    pub member: Member,
+pub struct RaftGroupStatus {
+    pub group: EngineGroupId,
+    pub member: RaftMember,
     pub leads: bool,
     /// The leader, as far as this member knows.
-    pub leader: Option<Member>,
+    pub leader: Option<RaftMember>,
     pub term: u64,
     /// Its vote as stored on disk: term, candidate, and whether a quorum has elected that candidate.
     pub vote: Ballot,
@@ -808,24 +809,28 @@ pub struct Status {
     /// Index up to which the log is purged.
     pub purged: u64,
     /// The voters; in the middle of a change those before and those after it.
-    pub voters: BTreeSet<Member>,
+    pub voters: BTreeSet<RaftMember>,
     /// The voters once the change that is under way has ended.
-    pub goal: BTreeSet<Member>,
-    pub learners: BTreeSet<Member>,
+    pub goal: BTreeSet<RaftMember>,
+    pub learners: BTreeSet<RaftMember>,
     /// Whether a change of members is under way.
     pub is_changing: bool,
     /// For a leader: up to which index each other member has the log.
-    pub matched: Vec<(Member, u64)>,
+    pub matched: Vec<(RaftMember, u64)>,
     /// The fatal error that has stopped it.
     pub failure: Option<String>,
 }
 
-/// A vote, in the order in which a member may give them: a term, a member's [id](Member::id), and whether a quorum
+/// A vote, in the order in which a member may give them: a term, a member's [id](RaftMember::id), and whether a quorum
 /// has elected that one.
 pub type Ballot = (u64, u64, bool);
 
-impl Status {
-    pub(crate) fn of(group: GroupId, member: Member, metrics: &RaftMetrics<OpenraftTypes>) -> Self {
+impl RaftGroupStatus {
+    pub(crate) fn of(
+        group: EngineGroupId,
+        member: RaftMember,
+        metrics: &RaftMetrics<OpenraftTypes>,
+    ) -> Self {
         let index = |id: Option<LogId>| id.map_or(0, |it| it.index());
         let members = metrics.membership_config.membership();
         let configs = members.get_joint_config();
@@ -834,7 +839,7 @@ impl Status {
             group,
             member,
             leads: metrics.state == ServerState::Leader,
-            leader: metrics.current_leader.map(Member::of),
+            leader: metrics.current_leader.map(RaftMember::of),
             term: metrics.current_term,
             vote: ballot(&metrics.vote),
             last: metrics.last_log_index.unwrap_or(0),
@@ -842,18 +847,18 @@ impl Status {
             applied: index(metrics.last_applied),
             snapshot: index(metrics.snapshot),
             purged: index(metrics.purged),
-            voters: members.voter_ids().map(Member::of).collect(),
-            goal: configs.last().into_iter().flatten().copied().map(Member::of).collect(),
-            learners: members.non_write_voter_ids().map(Member::of).collect(),
+            voters: members.voter_ids().map(RaftMember::of).collect(),
+            goal: configs.last().into_iter().flatten().copied().map(RaftMember::of).collect(),
+            learners: members.non_write_voter_ids().map(RaftMember::of).collect(),
             is_changing: configs.len() > 1
                 || metrics.membership_config != metrics.committed_membership_config,
-            matched: matched.map(|(id, it)| (Member::of(*id), index(*it))).collect(),
+            matched: matched.map(|(id, it)| (RaftMember::of(*id), index(*it))).collect(),
             failure: metrics.running_state.as_ref().err().map(ToString::to_string),
         }
     }
 }
 
-fn ballot(vote: &Vote) -> Ballot {
+fn ballot(vote: &RaftVote) -> Ballot {
     (vote.leader_id.term, vote.leader_id.node_id, vote.committed)
 }
 
@@ -909,5 +914,5 @@ pub(crate) struct LogSpanCache(pub(crate) Shared<VecDeque<Arc<LogSpan>>>);
 pub(crate) struct LogSpan {
     pub(crate) after: u64,
     pub(crate) records: Vec<(u64, ShardId, Record)>,
-    pub(crate) end: Position,
+    pub(crate) end: LogPosition,
 }

@@ -7,14 +7,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::ledger::{Completion, FetchResult, Ledger};
+use cluster::ledger::{FetchResult, Ledger, LedgerCompletion};
 use cluster::record::{Fence, Record};
 use cluster::slots::ShardId;
 use entity::limits::RECORD_BYTES_MAX;
-use entity::transaction::{Range, Read, RowRequest, RowSource};
+use entity::transaction::{Range, RowReadResult, RowRequest, RowSource};
 use tokio::sync::{Notify, mpsc};
 
-use crate::group::{Group, LEASE_PAUSE, ProposalOutcome};
+use crate::group::{LEASE_PAUSE, ProposalOutcome, RaftGroup};
 use crate::quorum_reads::QuorumReads;
 use tasks::Shared;
 
@@ -23,7 +23,7 @@ use tasks::Shared;
 ///
 /// It spawns a task of the node that proposes records in order, and ends when the ledger is dropped.
 pub struct RaftLedger {
-    group: Group,
+    group: RaftGroup,
     quorum_reads: Option<QuorumReads>,
     records: mpsc::UnboundedSender<Record>,
     completed: Arc<CompletionQueue>,
@@ -33,7 +33,7 @@ pub struct RaftLedger {
 /// Completions that the executor has not polled yet.
 #[derive(Default)]
 pub(crate) struct CompletionQueue {
-    completions: Shared<VecDeque<Completion>>,
+    completions: Shared<VecDeque<LedgerCompletion>>,
     news: Arc<Notify>,
     /// The ledger has been dropped.
     is_over: AtomicBool,
@@ -43,15 +43,15 @@ pub(crate) struct CompletionQueue {
 const LATE: Duration = Duration::from_millis(15);
 
 impl CompletionQueue {
-    pub(crate) fn push(&self, completion: Completion) {
+    pub(crate) fn push(&self, completion: LedgerCompletion) {
         self.completions.with(|it| it.push_back(completion));
         self.news.notify_one();
     }
 
     /// The next completion. That of a claim sets `current`.
-    pub(crate) fn pop(&self, current: &mut u64) -> Option<Completion> {
+    pub(crate) fn pop(&self, current: &mut u64) -> Option<LedgerCompletion> {
         let completion = self.completions.with(VecDeque::pop_front)?;
-        if let Completion::Claimed { activation, .. } = completion {
+        if let LedgerCompletion::Claimed { activation, .. } = completion {
             *current = activation;
         }
         Some(completion)
@@ -64,7 +64,7 @@ impl CompletionQueue {
     /// Reads rows on a thread that may wait for a disk.
     pub(crate) fn fetch(
         self: &Arc<Self>,
-        of: &Group,
+        of: &RaftGroup,
         shard: ShardId,
         ticket: u64,
         want: RowRequest,
@@ -78,16 +78,16 @@ impl CompletionQueue {
             let read = read.inspect_err(
                 |error| tracing::error!(shard = shard.0, %error, "reading rows failed"),
             );
-            completed.push(
-                read.map_or(Completion::Unreadable, |rows| Completion::Fetched { ticket, rows }),
-            );
+            completed.push(read.map_or(LedgerCompletion::Unreadable, |rows| {
+                LedgerCompletion::Fetched { ticket, rows }
+            }));
         });
     }
 }
 
 impl RaftLedger {
     /// It does not contact the group before the claim. Without `quorum_reads` every barrier takes a round of openraft.
-    pub fn new(group: Group, quorum_reads: Option<QuorumReads>) -> Self {
+    pub fn new(group: RaftGroup, quorum_reads: Option<QuorumReads>) -> Self {
         let completed = Arc::new(CompletionQueue::default());
         let (records, queue) = mpsc::unbounded_channel();
         group.context().spawn(hand_over(group.clone(), queue, Arc::clone(&completed)));
@@ -99,11 +99,11 @@ impl RaftLedger {
         self.completed.news()
     }
 
-    pub(crate) fn group(&self) -> &Group {
+    pub(crate) fn group(&self) -> &RaftGroup {
         &self.group
     }
 
-    fn start(&self, work: impl Future<Output = Completion> + Send + 'static) {
+    fn start(&self, work: impl Future<Output = LedgerCompletion> + Send + 'static) {
         let completed = Arc::clone(&self.completed);
         self.group.context().spawn(async move { completed.push(work.await) });
     }
@@ -114,7 +114,7 @@ type ProposedRecord = (Fence, Bytes);
 
 /// Proposes records in their order. Their number is bounded by the executor's records in flight.
 async fn hand_over(
-    group: Group,
+    group: RaftGroup,
     mut queue: mpsc::UnboundedReceiver<Record>,
     completed: Arc<CompletionQueue>,
 ) {
@@ -142,7 +142,7 @@ async fn hand_over(
 /// Proposes a record. It is returned for a retry if the leader has lost contact with its quorum. If a later record is
 /// appended meanwhile, the fence refuses that one.
 async fn propose(
-    group: &Group,
+    group: &RaftGroup,
     (fence, bytes): ProposedRecord,
     completed: &Arc<CompletionQueue>,
     back: &mpsc::UnboundedSender<ProposedRecord>,
@@ -157,11 +157,13 @@ async fn propose(
     let guard = ProposalGuard { completed: Arc::clone(&completed), fence: Some(fence) };
     let on_outcome = move |outcome| {
         let completion = match outcome {
-            ProposalOutcome::Accepted { .. } => Completion::Committed { fence },
+            ProposalOutcome::Accepted { .. } => LedgerCompletion::Committed { fence },
             // A record that was refused before the log, or by the fence, has no effect. Nor have later ones: the fence
             // refuses them.
-            ProposalOutcome::Refused | ProposalOutcome::Elsewhere => Completion::Lost { fence },
-            ProposalOutcome::Unknown => Completion::Unknown { fence },
+            ProposalOutcome::Refused | ProposalOutcome::Elsewhere => {
+                LedgerCompletion::Lost { fence }
+            }
+            ProposalOutcome::Unknown => LedgerCompletion::Unknown { fence },
             // When the ledger was dropped, there is no executor to take it back.
             ProposalOutcome::NotNow => {
                 guard.keep();
@@ -190,7 +192,7 @@ impl ProposalGuard {
 impl Drop for ProposalGuard {
     fn drop(&mut self) {
         if let Some(fence) = self.fence {
-            self.completed.push(Completion::Unknown { fence });
+            self.completed.push(LedgerCompletion::Unknown { fence });
         }
     }
 }
@@ -203,8 +205,8 @@ impl Ledger for RaftLedger {
                 group.context().sleep(LATE).await;
             }
             match group.claim(|| !completed.is_over.load(Ordering::Relaxed)).await {
-                Some((activation, time)) => Completion::Claimed { activation, time },
-                None => Completion::NotClaimed,
+                Some((activation, time)) => LedgerCompletion::Claimed { activation, time },
+                None => LedgerCompletion::NotClaimed,
             }
         });
     }
@@ -214,7 +216,7 @@ impl Ledger for RaftLedger {
         assert!(bytes <= RECORD_BYTES_MAX, "a record of {bytes} bytes");
         let fence = record.fence;
         if self.records.send(record).is_err() {
-            self.completed.push(Completion::Unknown { fence });
+            self.completed.push(LedgerCompletion::Unknown { fence });
         }
     }
 
@@ -228,20 +230,20 @@ impl Ledger for RaftLedger {
             if let Some(reads) = reads
                 && reads.confirm(&group, activation).await
             {
-                return Completion::Barrier { ticket, holds: true };
+                return LedgerCompletion::Barrier { ticket, holds: true };
             }
             // This round also lets a deposed leader find out that it is deposed.
             let is_wanted = || !completed.is_over.load(Ordering::Relaxed);
             let holds = Box::pin(group.confirm(activation, is_wanted)).await;
-            Completion::Barrier { ticket, holds }
+            LedgerCompletion::Barrier { ticket, holds }
         });
     }
 
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         self.group.rows(ShardId(self.group.id())).get(key)
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         self.group.rows(ShardId(self.group.id())).scan(range)
     }
 
@@ -249,7 +251,7 @@ impl Ledger for RaftLedger {
         self.completed.fetch(&self.group, ShardId(self.group.id()), ticket, want);
     }
 
-    fn poll(&mut self) -> Option<Completion> {
+    fn poll(&mut self) -> Option<LedgerCompletion> {
         self.completed.pop(&mut self.activation)
     }
 }

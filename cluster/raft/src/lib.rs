@@ -30,5 +30,5 @@ pub mod timing;
 pub mod type_config;
 mod wire;
 
-pub use codec::Malformed;
+pub use codec::MalformedBytes;
 pub use network::{address, not_here};

@@ -6,9 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::backup::Position;
-use cluster::record::{Fence, Record, Write};
-use engine::{Applied, Change, Engine, EngineError, GroupId, Mark, Pressure};
+use cluster::backup::LogPosition;
+use cluster::record::{Fence, Record, RowWrite};
+use engine::{
+    AppliedMark, ApplyBatch, Engine, EngineBackPressure, EngineError, EngineGroupId, RowChange,
+};
 use entity::Time;
 use futures::{FutureExt, Stream, StreamExt};
 use openraft::EntryPayload;
@@ -17,14 +19,14 @@ use tokio::sync::{Notify, RwLock, RwLockWriteGuard, watch};
 use tokio::task::coop::consume_budget;
 
 use crate::codec::{
-    Malformed, finish, get_log_id, get_membership, get_option, number, put_log_id, put_membership,
-    put_option,
+    MalformedBytes, finish, get_log_id, get_membership, get_option, number, put_log_id,
+    put_membership, put_option,
 };
 use crate::type_config::{
-    ApplyVerdict, Entry, LogId, Member, Membership, OpenraftTypes, Proposal, Snapshot,
-    SnapshotMeta, SnapshotRows,
+    ApplyVerdict, LogId, OpenraftTypes, Proposal, RaftEntry, RaftMember, RaftSnapshot,
+    SnapshotMeta, SnapshotRows, StoredRaftMembership,
 };
-use tasks::{NodeContext, Offload};
+use tasks::{BlockingPool, NodeContext};
 
 /// Most entries that are applied as one.
 const APPLY_ENTRIES_MAX: usize = 512;
@@ -39,7 +41,7 @@ const READ_TRIES_MAX: usize = 8;
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct AppliedState {
     pub(crate) applied: Option<LogId>,
-    pub(crate) membership: Membership,
+    pub(crate) membership: StoredRaftMembership,
     /// The current activation and its last record.
     pub fence: Fence,
     /// Time of the last record.
@@ -52,7 +54,7 @@ pub type ApplyCallback = Arc<dyn Fn(&AppliedChange<'_>) + Send + Sync>;
 /// A change of the state of a group.
 #[derive(Debug)]
 pub struct AppliedChange<'a> {
-    pub group: GroupId,
+    pub group: EngineGroupId,
     /// Index of the last entry applied.
     pub applied: u64,
     /// The applied entries, in order; none when a snapshot has replaced everything.
@@ -70,7 +72,7 @@ pub struct AppliedRaftEntry {
     /// The record that took effect, if one did.
     pub record: Option<Record>,
     /// The voters from here on, if it changes the members: two sets in the middle of a change.
-    pub voters: Vec<BTreeSet<Member>>,
+    pub voters: Vec<BTreeSet<RaftMember>>,
 }
 
 /// The state machine of one group on one node. Clones share state.
@@ -78,9 +80,9 @@ pub struct AppliedRaftEntry {
 pub struct GroupStateMachine(Arc<StateMachineInner>);
 
 struct StateMachineInner {
-    group: GroupId,
+    group: EngineGroupId,
     engine: Arc<dyn Engine>,
-    offload: Offload,
+    offload: BlockingPool,
     head: watch::Sender<AppliedState>,
     watch: ApplyCallback,
     lock: RowsLock,
@@ -154,7 +156,7 @@ impl AppliedState {
         SnapshotMeta { last_log_id: self.applied, last_membership }
     }
 
-    pub(crate) fn decode(mut from: Bytes) -> Result<Self, Malformed> {
+    pub(crate) fn decode(mut from: Bytes) -> Result<Self, MalformedBytes> {
         let from = &mut from;
         let (applied, membership) = (get_option(from, get_log_id)?, get_membership(from)?);
         let fence = Fence { activation: number(from)?, sequence: number(from)? };
@@ -164,15 +166,15 @@ impl AppliedState {
     }
 
     /// The position of the last entry.
-    pub fn position(&self) -> Position {
-        Position { index: self.index(), fence: self.fence, time: self.time }
+    pub fn position(&self) -> LogPosition {
+        LogPosition { index: self.index(), fence: self.fence, time: self.time }
     }
 
     /// The position of the head in a mark, without decoding its members.
-    pub(crate) fn position_in(mark: &Mark) -> Result<Position, Malformed> {
+    pub(crate) fn position_in(mark: &AppliedMark) -> Result<LogPosition, MalformedBytes> {
         let from = &mut mark.detail.slice(mark.detail.len().saturating_sub(3 * size_of::<u64>())..);
         let fence = Fence { activation: number(from)?, sequence: number(from)? };
-        Ok(Position { index: mark.applied, fence, time: Time(number(from)?) })
+        Ok(LogPosition { index: mark.applied, fence, time: Time(number(from)?) })
     }
 
     pub(crate) fn index(&self) -> u64 {
@@ -180,12 +182,12 @@ impl AppliedState {
     }
 
     /// Applies an entry to the head. Returns the verdict, and the record if it takes effect.
-    pub(crate) fn take(&mut self, entry: Entry) -> io::Result<(ApplyVerdict, Option<Record>)> {
+    pub(crate) fn take(&mut self, entry: RaftEntry) -> io::Result<(ApplyVerdict, Option<Record>)> {
         self.applied = Some(entry.log_id);
         match entry.payload {
             EntryPayload::Blank => Ok((ApplyVerdict::Nothing, None)),
             EntryPayload::Membership(members) => {
-                self.membership = Membership::new(Some(entry.log_id), members);
+                self.membership = StoredRaftMembership::new(Some(entry.log_id), members);
                 Ok((ApplyVerdict::Nothing, None))
             }
             EntryPayload::Normal(Proposal::Claim) => {
@@ -215,12 +217,12 @@ impl GroupStateMachine {
     ///
     /// When the mark cannot be read: the group is damaged here.
     pub fn new(
-        group: GroupId,
+        group: EngineGroupId,
         engine: Arc<dyn Engine>,
-        offload: Offload,
-        mark: Option<&Mark>,
+        offload: BlockingPool,
+        mark: Option<&AppliedMark>,
         watch: ApplyCallback,
-    ) -> Result<Self, Malformed> {
+    ) -> Result<Self, MalformedBytes> {
         let head = mark.map(|it| AppliedState::decode(it.detail.clone())).transpose()?;
         let head = watch::Sender::new(head.unwrap_or_default());
         let lock = RowsLock::new();
@@ -280,13 +282,13 @@ impl GroupStateMachine {
             steps.push(AppliedRaftEntry { index, reign, verdict, record, voters });
         }
         let writes = steps.iter().filter_map(|it| it.record.as_ref()).flat_map(|it| &it.writes);
-        let change = |it: &Write| Change { key: it.key.clone(), value: it.value.clone() };
+        let change = |it: &RowWrite| RowChange { key: it.key.clone(), value: it.value.clone() };
         let changes = writes.map(change).collect();
         let (applied, detail) = (head.index(), head.encode());
         let (group, engine) = (inner.group, Arc::clone(&inner.engine));
         // Another thread costs two context switches per record, so only applies that may block on the disk go there.
-        let may_wait = engine.pressure() != Pressure::None;
-        let apply = move || engine.apply(vec![(group, Applied { changes, applied, detail })]);
+        let may_wait = engine.pressure() != EngineBackPressure::None;
+        let apply = move || engine.apply(vec![(group, ApplyBatch { changes, applied, detail })]);
         let written = if may_wait { inner.offload.run(apply).await? } else { apply() };
         probe::sometimes!(RowsFull, matches!(written, Err(EngineError::Full)));
         written.map_err(io::Error::other)?;
@@ -298,15 +300,15 @@ impl GroupStateMachine {
 }
 
 /// The sets of voters that an entry of the write-ahead log makes, if it is sound and changes the members.
-pub fn voters_in(index: u64, stored: Bytes) -> Vec<BTreeSet<Member>> {
+pub fn voters_in(index: u64, stored: Bytes) -> Vec<BTreeSet<RaftMember>> {
     crate::codec::entry(index, stored).map_or_default(|it| voters(&it))
 }
 
 /// The sets of voters that an entry makes, if it changes the members.
-fn voters(entry: &Entry) -> Vec<BTreeSet<Member>> {
+fn voters(entry: &RaftEntry) -> Vec<BTreeSet<RaftMember>> {
     let EntryPayload::Membership(members) = &entry.payload else { return Vec::new() };
     let sets = members.get_joint_config().iter();
-    sets.map(|it| it.iter().copied().map(Member::of).collect()).collect()
+    sets.map(|it| it.iter().copied().map(RaftMember::of).collect()).collect()
 }
 
 fn send_verdicts(verdicts: Vec<(ApplyVerdict, Option<ApplyResponder<OpenraftTypes>>)>) {
@@ -337,7 +339,7 @@ where
     Ok(batch)
 }
 
-fn record_bytes(entry: &Entry) -> usize {
+fn record_bytes(entry: &RaftEntry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(Proposal::Record(bytes)) => bytes.len(),
         EntryPayload::Blank | EntryPayload::Normal(_) | EntryPayload::Membership(_) => 0,
@@ -348,7 +350,7 @@ impl RaftStateMachine<OpenraftTypes> for GroupStateMachine {
     type SnapshotData = SnapshotRows;
     type SnapshotBuilder = Self;
 
-    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, Membership)> {
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredRaftMembership)> {
         let head = self.head();
         Ok((head.applied, head.membership))
     }
@@ -382,7 +384,7 @@ impl RaftStateMachine<OpenraftTypes> for GroupStateMachine {
         let applied = head.index();
         if probe::mutant!(MarkBeforeRows) {
             let (changes, detail) = (Vec::new(), detail.clone());
-            let marked = Applied { changes, applied, detail };
+            let marked = ApplyBatch { changes, applied, detail };
             self.0.engine.apply(vec![(self.0.group, marked)]).map_err(io::Error::other)?;
             self.0.engine.flush().map_err(io::Error::other)?;
             NodeContext::current().sleep(Duration::from_millis(300)).await;
@@ -395,7 +397,7 @@ impl RaftStateMachine<OpenraftTypes> for GroupStateMachine {
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<RaftSnapshot>> {
         if self.head().applied.is_none() {
             return Ok(None);
         }
@@ -407,7 +409,10 @@ impl RaftStateMachine<OpenraftTypes> for GroupStateMachine {
 const COPY_BYTES: usize = 256 * 1024;
 
 impl GroupStateMachine {
-    fn copy(&self, view: &mut dyn engine::Snapshot) -> io::Result<Box<dyn engine::Install>> {
+    fn copy(
+        &self,
+        view: &mut dyn engine::EngineSnapshot,
+    ) -> io::Result<Box<dyn engine::SnapshotInstall>> {
         let mut install = self.0.engine.install(self.0.group).map_err(io::Error::other)?;
         while let Some(rows) = view.next_chunk(COPY_BYTES).map_err(io::Error::other)? {
             install.put(rows).map_err(io::Error::other)?;
@@ -416,7 +421,7 @@ impl GroupStateMachine {
     }
 
     /// A view of the engine. It need not be durable: openraft never purges by itself, and our purges check durability.
-    async fn take_snapshot(&self) -> io::Result<Snapshot> {
+    async fn take_snapshot(&self) -> io::Result<RaftSnapshot> {
         let (group, engine) = (self.0.group, Arc::clone(&self.0.engine));
         let rows = self.0.offload.run(move || engine.snapshot(group)).await?;
         let rows = rows.map_err(io::Error::other)?;
@@ -424,14 +429,14 @@ impl GroupStateMachine {
         // Before the first entry there is no mark.
         let head =
             if detail.is_empty() { AppliedState::default() } else { AppliedState::decode(detail)? };
-        Ok(Snapshot { meta: head.meta(), snapshot: SnapshotRows::Here(rows) })
+        Ok(RaftSnapshot { meta: head.meta(), snapshot: SnapshotRows::Here(rows) })
     }
 }
 
 impl RaftSnapshotBuilder<OpenraftTypes> for GroupStateMachine {
     type SnapshotData = SnapshotRows;
 
-    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
+    async fn build_snapshot(&mut self) -> io::Result<RaftSnapshot> {
         self.take_snapshot().await
     }
 }
@@ -471,7 +476,8 @@ mod tests {
     #[test]
     fn engines_know_the_prefixes_of_shards() {
         for shard in [0, cluster::meta::api::SHARDS_MAX].map(cluster::slots::ShardId) {
-            let prefix = cluster::sharing::Prefix::of(cluster::sharing::SHARED_ABOVE + 2, shard);
+            let prefix =
+                cluster::sharing::ShardKeyPrefix::of(cluster::sharing::SHARED_ABOVE + 2, shard);
             assert_eq!(engine::keyspace::split_prefix(prefix.bytes()).0, prefix.bytes());
         }
     }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
-use cluster::transport::{Lane, NodeId};
-use engine::{Engine, GroupId};
+use cluster::transport::{NodeId, TransportLane};
+use engine::{Engine, EngineGroupId};
 use entity::Release;
 use futures::Stream;
 use futures::future::BoxFuture;
@@ -21,15 +21,15 @@ use openraft::raft::{
     AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use tasks::{NodeContext, Offload, Shared};
+use tasks::{BlockingPool, NodeContext, Shared};
 use tokio::sync::Mutex;
 
-use crate::acks::Acks;
+use crate::acks::MemberAcks;
 use crate::commits::{self, AwaitedCommits};
 use crate::machine::AppliedState;
-use crate::peers::{NoAnswer, Peers, RequestWatchdog, Topic};
+use crate::peers::{NoAnswer, PeerTopic, Peers, RequestWatchdog};
 use crate::type_config::{
-    ClusterRelease, LogId, Member, OpenraftTypes, Snapshot, SnapshotRows, Vote,
+    ClusterRelease, LogId, OpenraftTypes, RaftMember, RaftSnapshot, RaftVote, SnapshotRows,
 };
 use crate::wire::{AppendOutcome, RaftRequest, RaftResponse, RejoinReport};
 
@@ -49,39 +49,39 @@ type RaftRpcFailure = Unreachable<OpenraftTypes>;
 /// A member's clients for all other members.
 #[derive(Clone)]
 pub(crate) struct MemberClients {
-    pub(crate) group: GroupId,
+    pub(crate) group: EngineGroupId,
     pub(crate) peers: Peers,
     pub(crate) release: ClusterRelease,
-    pub(crate) acks: Acks,
+    pub(crate) acks: MemberAcks,
     pub(crate) awaited: AwaitedCommits,
 }
 
 /// A member's client for one other member. Clones share state.
 #[derive(Clone)]
 pub(crate) struct MemberClient {
-    group: GroupId,
-    to: Member,
+    group: EngineGroupId,
+    to: RaftMember,
     peers: Peers,
     release: ClusterRelease,
-    acks: Acks,
+    acks: MemberAcks,
     awaited: AwaitedCommits,
     /// The lane of its appends.
-    lane: Lane,
+    lane: TransportLane,
     watchdog: RequestWatchdog,
     /// The vote and the end of the last append with entries, until that is answered.
-    unanswered: Arc<Shared<Option<(Vote, LogId)>>>,
+    unanswered: Arc<Shared<Option<(RaftVote, LogId)>>>,
 }
 
 /// Length of a request's prefix: the target group and member.
 pub(crate) const ADDRESS_BYTES: usize = 12;
 
 /// Splits the target group and member off a request.
-pub fn address(body: &mut Bytes) -> Option<(GroupId, Member)> {
+pub fn address(body: &mut Bytes) -> Option<(EngineGroupId, RaftMember)> {
     if body.len() < ADDRESS_BYTES {
         return None;
     }
     let group = body.get_u32_le();
-    Some((group, Member::of(body.get_u64_le())))
+    Some((group, RaftMember::of(body.get_u64_le())))
 }
 
 /// The error response for a member that is not on this node, perhaps not yet. It spares the sender a timeout.
@@ -90,10 +90,10 @@ pub fn not_here() -> Bytes {
 }
 
 impl MemberClients {
-    pub(crate) fn client(&self, to: Member) -> MemberClient {
+    pub(crate) fn client(&self, to: RaftMember) -> MemberClient {
         let Self { group, peers, release, acks, awaited } = self.clone();
         let (lane, watchdog, unanswered) =
-            (Lane::usual(group), RequestWatchdog::default(), Arc::default());
+            (TransportLane::usual(group), RequestWatchdog::default(), Arc::default());
         MemberClient { group, to, peers, release, acks, awaited, lane, watchdog, unanswered }
     }
 }
@@ -136,7 +136,7 @@ impl MemberClient {
         body.put_u64_le(self.to.id());
         question.put(&mut body);
         let (node, lane) = (NodeId(self.to.node), self.lane(question));
-        let asked = self.peers.begin(node, lane, Topic::Raft, &body);
+        let asked = self.peers.begin(node, lane, PeerTopic::Raft, &body);
         drop(body);
         let answer = tokio::select! {
             biased;
@@ -149,16 +149,16 @@ impl MemberClient {
     }
 
     /// Picks the lane, so that snapshot parts delay only each other, and small requests do not queue behind entries.
-    fn lane(&self, question: &RaftRequest) -> Lane {
+    fn lane(&self, question: &RaftRequest) -> TransportLane {
         match question {
             RaftRequest::Begin { .. } | RaftRequest::Rows { .. } | RaftRequest::End { .. } => {
-                Lane::bulk(self.group)
+                TransportLane::bulk(self.group)
             }
             RaftRequest::Append(_) => self.lane,
             RaftRequest::Vote(_)
             | RaftRequest::PreVote(_)
             | RaftRequest::Transfer(_)
-            | RaftRequest::Return { .. } => Lane::CONTROL,
+            | RaftRequest::Return { .. } => TransportLane::CONTROL,
         }
     }
 
@@ -173,7 +173,7 @@ impl MemberClient {
 
     fn append_timeout(&self) -> Duration {
         // The next heartbeat is not sent before this one has ended.
-        let is_heartbeat = self.lane == Lane::CONTROL;
+        let is_heartbeat = self.lane == TransportLane::CONTROL;
         if is_heartbeat { APPEND_TIMEOUT } else { probe::knob!(AppendPatience, APPEND_TIMEOUT) }
     }
 
@@ -280,11 +280,11 @@ impl RaftNetworkFactory<OpenraftTypes> for MemberClients {
     type Network = MemberClient;
 
     async fn new_client(&mut self, to: u64, _: &EmptyNode) -> MemberClient {
-        self.client(Member::of(to))
+        self.client(RaftMember::of(to))
     }
 
     async fn new_heartbeat_client(&mut self, to: u64, _: &EmptyNode) -> MemberClient {
-        MemberClient { lane: Lane::CONTROL, ..self.client(Member::of(to)) }
+        MemberClient { lane: TransportLane::CONTROL, ..self.client(RaftMember::of(to)) }
     }
 }
 
@@ -351,8 +351,8 @@ impl RaftNetworkV2<OpenraftTypes> for MemberClient {
 
     async fn full_snapshot(
         &mut self,
-        vote: Vote,
-        snapshot: Snapshot,
+        vote: RaftVote,
+        snapshot: RaftSnapshot,
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<OpenraftTypes>, StreamingError<OpenraftTypes>> {
@@ -404,8 +404,8 @@ const QUEUEING_MAX: Duration = Duration::from_millis(50);
 /// Sends a snapshot. Returns the vote that the member has after it.
 async fn send_snapshot(
     client: &MemberClient,
-    vote: Vote,
-    snapshot: Snapshot,
+    vote: RaftVote,
+    snapshot: RaftSnapshot,
     limit: Duration,
 ) -> Result<SnapshotResponse<OpenraftTypes>, StreamingError<OpenraftTypes>> {
     let SnapshotRows::Here(mut rows) = snapshot.snapshot else {
@@ -424,7 +424,7 @@ async fn send_snapshot(
 async fn send_parts(
     client: &MemberClient,
     transfer: u64,
-    rows: &mut dyn engine::Snapshot,
+    rows: &mut dyn engine::EngineSnapshot,
     limit: Duration,
 ) -> Result<u64, StreamingError<OpenraftTypes>> {
     let mut window = SnapshotWindow::new(client.release());
@@ -509,7 +509,7 @@ async fn ask(
     client: &MemberClient,
     question: &RaftRequest,
     limit: Duration,
-) -> Result<Vote, StreamingError<OpenraftTypes>> {
+) -> Result<RaftVote, StreamingError<OpenraftTypes>> {
     let mut attempt = 1;
     loop {
         match client.ask(question, limit).await {
@@ -520,35 +520,39 @@ async fn ask(
     }
 }
 
-fn vote_of(answer: &RaftResponse) -> Result<Vote, StreamingError<OpenraftTypes>> {
+fn vote_of(answer: &RaftResponse) -> Result<RaftVote, StreamingError<OpenraftTypes>> {
     let RaftResponse::Snapshot(vote) = answer else { return Err(strange().into()) };
     Ok(*vote)
 }
 
 /// The snapshot that a member is receiving: at most one, the newest.
 pub(crate) struct SnapshotReceiver {
-    group: GroupId,
+    group: EngineGroupId,
     engine: Arc<dyn Engine>,
-    offload: Offload,
+    offload: BlockingPool,
     /// The lock is fair, so parts are stored in the order in which they arrive.
     current: Mutex<Option<SnapshotTransfer>>,
 }
 
 struct SnapshotTransfer {
     id: u64,
-    vote: Vote,
+    vote: RaftVote,
     detail: Bytes,
     parts: u64,
-    install: Box<dyn engine::Install>,
+    install: Box<dyn engine::SnapshotInstall>,
 }
 
 impl SnapshotReceiver {
-    pub(crate) fn new(group: GroupId, engine: Arc<dyn Engine>, offload: Offload) -> Self {
+    pub(crate) fn new(
+        group: EngineGroupId,
+        engine: Arc<dyn Engine>,
+        offload: BlockingPool,
+    ) -> Self {
         Self { group, engine, offload, current: Mutex::default() }
     }
 
     /// Starts to receive a snapshot, and drops an unfinished earlier one.
-    pub(crate) async fn begin(&self, id: u64, vote: Vote, detail: Bytes) -> io::Result<()> {
+    pub(crate) async fn begin(&self, id: u64, vote: RaftVote, detail: Bytes) -> io::Result<()> {
         let mut current = self.current.lock().await;
         if current.as_ref().is_none_or(|it| it.id != id) {
             let mut install = self.engine.install(self.group).map_err(io::Error::other)?;
@@ -572,7 +576,7 @@ impl SnapshotReceiver {
         id: u64,
         number: u64,
         rows: Vec<(Bytes, Bytes)>,
-    ) -> io::Result<Vote> {
+    ) -> io::Result<RaftVote> {
         let mut current = self.current.lock().await;
         let mut transfer = take(&mut current, id)?;
         if probe::buggify!(SnapshotDropped) {
@@ -598,14 +602,17 @@ impl SnapshotReceiver {
     }
 
     /// Completes the transfer, and returns the snapshot for openraft to install.
-    pub(crate) async fn end(&self, id: u64, parts: u64) -> io::Result<(Vote, Snapshot)> {
+    pub(crate) async fn end(&self, id: u64, parts: u64) -> io::Result<(RaftVote, RaftSnapshot)> {
         let transfer = take(&mut *self.current.lock().await, id)?;
         if parts != transfer.parts {
             return Err(io::Error::other("the snapshot was cut short"));
         }
         let (install, detail) = (transfer.install, transfer.detail);
         let meta = AppliedState::decode(detail.clone())?.meta();
-        Ok((transfer.vote, Snapshot { meta, snapshot: SnapshotRows::Received { install, detail } }))
+        Ok((
+            transfer.vote,
+            RaftSnapshot { meta, snapshot: SnapshotRows::Received { install, detail } },
+        ))
     }
 }
 

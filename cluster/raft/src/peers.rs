@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
-use cluster::transport::{Class, Lane, NodeId, Transport};
+use cluster::transport::{MessageClass, NodeId, Transport, TransportLane};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tasks::{NodeContext, Shared};
@@ -16,7 +16,7 @@ use tokio::time::timeout;
 /// Topic of a message: selects its handler at the receiver.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
-pub enum Topic {
+pub enum PeerTopic {
     /// The replication of a group.
     Raft = 1,
     /// Messages between the runtimes of nodes.
@@ -50,7 +50,7 @@ struct PendingPeerCalls {
 
 struct PendingPeerCall {
     to: NodeId,
-    topic: Topic,
+    topic: PeerTopic,
     answer: oneshot::Sender<Bytes>,
     /// Whether the other node has confirmed, since the last inquiry, that it is handling the request.
     is_in_progress: bool,
@@ -62,9 +62,9 @@ pub struct NoAnswer;
 
 /// An incoming message that is not an answer.
 #[derive(Debug)]
-pub struct Incoming {
+pub struct IncomingPeerMessage {
     pub from: NodeId,
-    pub topic: Topic,
+    pub topic: PeerTopic,
     pub body: Bytes,
     /// The destination of the response, if one is expected.
     pub question: Option<PeerRequest>,
@@ -74,15 +74,15 @@ pub struct Incoming {
 #[derive(Clone, Copy, Debug)]
 pub struct PeerRequest {
     from: NodeId,
-    lane: Lane,
+    lane: TransportLane,
     number: u64,
 }
 
 /// An encoded message that has not been [transmitted](Peers::transmit) yet.
 #[derive(Debug)]
-pub struct OutgoingMessage {
+pub struct OutgoingPeerMessage {
     to: NodeId,
-    lane: Lane,
+    lane: TransportLane,
     bytes: Bytes,
 }
 
@@ -125,7 +125,7 @@ impl Peers {
     }
 
     /// Sends without expecting an answer.
-    pub fn notify(&self, to: NodeId, lane: Lane, topic: Topic, body: &[u8]) {
+    pub fn notify(&self, to: NodeId, lane: TransportLane, topic: PeerTopic, body: &[u8]) {
         self.send(
             to,
             lane,
@@ -139,16 +139,22 @@ impl Peers {
     pub async fn ask(
         &self,
         to: NodeId,
-        lane: Lane,
+        lane: TransportLane,
         limit: Duration,
-        topic: Topic,
+        topic: PeerTopic,
         body: &[u8],
     ) -> Result<Bytes, NoAnswer> {
         self.begin(to, lane, topic, body).within(limit).await.ok_or(NoAnswer)?
     }
 
     /// Sends a request, whose response can be awaited in several steps.
-    pub fn begin(&self, to: NodeId, lane: Lane, topic: Topic, body: &[u8]) -> PeerCallGuard<'_> {
+    pub fn begin(
+        &self,
+        to: NodeId,
+        lane: TransportLane,
+        topic: PeerTopic,
+        body: &[u8],
+    ) -> PeerCallGuard<'_> {
         let (call, message) = self.prepare(to, lane, topic, body);
         self.transmit(message);
         call
@@ -158,10 +164,10 @@ impl Peers {
     pub fn prepare(
         &self,
         to: NodeId,
-        lane: Lane,
-        topic: Topic,
+        lane: TransportLane,
+        topic: PeerTopic,
         body: &[u8],
-    ) -> (PeerCallGuard<'_>, OutgoingMessage) {
+    ) -> (PeerCallGuard<'_>, OutgoingPeerMessage) {
         let (answer, receiver) = oneshot::channel();
         let number = self.0.calls.with(|calls| {
             calls.last += 1;
@@ -172,25 +178,25 @@ impl Peers {
         });
         let head = PeerMessageHeader { kind: ASK, topic: topic as u8, number };
         let call = PeerCallGuard { peers: self, to, lane, number, receiver };
-        (call, OutgoingMessage::new(to, lane, head, body))
+        (call, OutgoingPeerMessage::new(to, lane, head, body))
     }
 
     /// Passes a message to the transport, unless this node has [fallen silent](Peers::fall_silent).
-    pub fn transmit(&self, OutgoingMessage { to, lane, bytes }: OutgoingMessage) {
+    pub fn transmit(&self, OutgoingPeerMessage { to, lane, bytes }: OutgoingPeerMessage) {
         if bytes.first() == Some(&CALL) || !self.0.is_alone.load(Ordering::Relaxed) {
             self.0.transport.send(to, lane, bytes);
         }
     }
 
     /// Sends a request that the other node answers at once: a quorum read of no groups.
-    fn ping(&self, to: NodeId, lane: Lane) -> PeerCallGuard<'_> {
-        self.begin(to, lane, Topic::LogEnds, &[])
+    fn ping(&self, to: NodeId, lane: TransportLane) -> PeerCallGuard<'_> {
+        self.begin(to, lane, PeerTopic::LogEnds, &[])
     }
 
     /// Registers a request as in progress, so that its sender can tell a slow response from a lost one.
-    pub fn work_on(&self, question: PeerRequest) -> InProgress {
+    pub fn work_on(&self, question: PeerRequest) -> InboundRequestGuard {
         self.0.calls.with(|calls| calls.in_progress.insert((question.from, question.number)));
-        InProgress { peers: self.clone(), question }
+        InboundRequestGuard { peers: self.clone(), question }
     }
 
     /// Sends the response to a request.
@@ -200,7 +206,7 @@ impl Peers {
     }
 
     /// Fails all requests about `topic` that wait for an answer of a node. Returns whether there were any.
-    pub fn give_up(&self, node: NodeId, topic: Topic) -> bool {
+    pub fn give_up(&self, node: NodeId, topic: PeerTopic) -> bool {
         let is_in_vain = |call: &PendingPeerCall| call.to == node && call.topic == topic;
         self.0.calls.with(|calls| {
             let before = calls.waiting.len();
@@ -224,8 +230,8 @@ impl Peers {
     pub fn call(&self, to: NodeId) {
         self.send(
             to,
-            Lane::CONTROL,
-            PeerMessageHeader { kind: CALL, topic: Topic::Node as u8, number: 0 },
+            TransportLane::CONTROL,
+            PeerMessageHeader { kind: CALL, topic: PeerTopic::Node as u8, number: 0 },
             &[],
         );
     }
@@ -237,20 +243,21 @@ impl Peers {
     }
 
     /// Handles a message from `from`. A malformed one is dropped.
-    pub fn receive(&self, from: NodeId, mut message: Bytes) -> Option<Incoming> {
+    pub fn receive(&self, from: NodeId, mut message: Bytes) -> Option<IncomingPeerMessage> {
         if message.len() < HEAD_BYTES {
             return None;
         }
         let (kind, topic, number) = (message.get_u8(), message.get_u8(), message.get_u64_le());
         let (class, lane) = (message.get_u8(), message.get_u32_le());
-        let lane = Lane { class: *Class::ALL.get(usize::from(class))?, number: lane };
+        let lane =
+            TransportLane { class: *MessageClass::ALL.get(usize::from(class))?, number: lane };
         match kind {
             NOTIFY | ASK => {
-                let topic = [Topic::Raft, Topic::Node, Topic::Rpc, Topic::LogEnds]
+                let topic = [PeerTopic::Raft, PeerTopic::Node, PeerTopic::Rpc, PeerTopic::LogEnds]
                     .into_iter()
                     .find(|it| *it as u8 == topic)?;
                 let question = (kind == ASK).then_some(PeerRequest { from, lane, number });
-                return Some(Incoming { from, topic, body: message, question });
+                return Some(IncomingPeerMessage { from, topic, body: message, question });
             }
             ANSWER => self.settle(from, number, message),
             INQUIRY if self.0.calls.with(|it| it.in_progress.contains(&(from, number))) => {
@@ -282,13 +289,13 @@ impl Peers {
         }
     }
 
-    fn send(&self, to: NodeId, lane: Lane, head: PeerMessageHeader, body: &[u8]) {
-        self.transmit(OutgoingMessage::new(to, lane, head, body));
+    fn send(&self, to: NodeId, lane: TransportLane, head: PeerMessageHeader, body: &[u8]) {
+        self.transmit(OutgoingPeerMessage::new(to, lane, head, body));
     }
 }
 
-impl OutgoingMessage {
-    fn new(to: NodeId, lane: Lane, head: PeerMessageHeader, body: &[u8]) -> Self {
+impl OutgoingPeerMessage {
+    fn new(to: NodeId, lane: TransportLane, head: PeerMessageHeader, body: &[u8]) -> Self {
         let PeerMessageHeader { kind, topic, number } = head;
         let mut message = Vec::with_capacity(HEAD_BYTES + body.len());
         message.put_u8(kind);
@@ -314,7 +321,7 @@ struct PeerMessageHeader {
 pub struct PeerCallGuard<'a> {
     peers: &'a Peers,
     to: NodeId,
-    lane: Lane,
+    lane: TransportLane,
     number: u64,
     receiver: oneshot::Receiver<Bytes>,
 }
@@ -364,12 +371,12 @@ impl Drop for PeerCallGuard<'_> {
 }
 
 /// A request that this node is handling. Inquiries about it are confirmed until this is dropped.
-pub struct InProgress {
+pub struct InboundRequestGuard {
     peers: Peers,
     question: PeerRequest,
 }
 
-impl InProgress {
+impl InboundRequestGuard {
     /// Sends the response, unless this node has stopped.
     pub fn answer(self, body: &[u8]) {
         if !self.peers.context().is_over() {
@@ -378,7 +385,7 @@ impl InProgress {
     }
 }
 
-impl Drop for InProgress {
+impl Drop for InboundRequestGuard {
     fn drop(&mut self) {
         let PeerRequest { from, number, .. } = self.question;
         self.peers.0.calls.with(|calls| calls.in_progress.remove(&(from, number)));
@@ -401,9 +408,15 @@ pub(crate) struct RequestWatchdog {
 impl RequestWatchdog {
     /// Waits until a request that was just sent is overdue: it has arrived or is lost, and is not answered within half of
     /// `limit`; or the node answers nothing for `limit`.
-    pub(crate) async fn overdue(&self, peers: &Peers, to: NodeId, lane: Lane, limit: Duration) {
+    pub(crate) async fn overdue(
+        &self,
+        peers: &Peers,
+        to: NodeId,
+        lane: TransportLane,
+        limit: Duration,
+    ) {
         let context = peers.context();
-        if lane == Lane::CONTROL || probe::mutant!(AppendTimeoutFixed) {
+        if lane == TransportLane::CONTROL || probe::mutant!(AppendTimeoutFixed) {
             return context.sleep(limit).await;
         }
         context.sleep(limit / 2).await;
@@ -416,7 +429,7 @@ impl RequestWatchdog {
 }
 
 /// Waits until all that was sent on a lane has arrived or is lost. Returns false if the node stops answering before.
-async fn await_delivery(peers: &Peers, to: NodeId, lane: Lane, limit: Duration) -> bool {
+async fn await_delivery(peers: &Peers, to: NodeId, lane: TransportLane, limit: Duration) -> bool {
     let (mut pings, mut round) = (FuturesUnordered::new(), 0_u64);
     loop {
         round += 1;
@@ -424,7 +437,7 @@ async fn await_delivery(peers: &Peers, to: NodeId, lane: Lane, limit: Duration) 
         if round.is_power_of_two() {
             pings.push(peers.ping(to, lane).answer());
         }
-        let mut liveness = peers.ping(to, Lane::CONTROL);
+        let mut liveness = peers.ping(to, TransportLane::CONTROL);
         let period =
             async { tokio::join!(liveness.within(limit), peers.context().sleep(limit / 2)).0 };
         tokio::select! {
@@ -448,7 +461,7 @@ mod tests {
     struct Last(Shared<Bytes>);
 
     impl Transport for Last {
-        fn send(&self, _: NodeId, _: Lane, message: Bytes) {
+        fn send(&self, _: NodeId, _: TransportLane, message: Bytes) {
             self.0.with(|it| *it = message);
         }
     }
@@ -461,7 +474,7 @@ mod tests {
             Arc::new(Last::default()),
         );
         let (context, began) = (peers.context().clone(), peers.context().now());
-        let lane = Lane::usual(7);
+        let lane = TransportLane::usual(7);
         let limit = Duration::from_secs(1);
         let ask = async |node, topic| {
             let answer = peers.ask(NodeId(node), lane, limit, topic, b"body").await;
@@ -470,10 +483,14 @@ mod tests {
         };
         let back = async {
             context.sleep(limit / 10).await;
-            assert!(peers.give_up(NodeId(2), Topic::Raft));
+            assert!(peers.give_up(NodeId(2), PeerTopic::Raft));
         };
-        let (asked, other, request, ()) =
-            tokio::join!(ask(2, Topic::Raft), ask(3, Topic::Raft), ask(2, Topic::Node), back);
+        let (asked, other, request, ()) = tokio::join!(
+            ask(2, PeerTopic::Raft),
+            ask(3, PeerTopic::Raft),
+            ask(2, PeerTopic::Node),
+            back
+        );
         assert!(asked < limit / 5 && other >= limit && request >= limit);
     }
 
@@ -485,7 +502,7 @@ mod tests {
             Peers::new(NodeId(it), context, Arc::clone(&last) as Arc<dyn Transport>)
         });
         let sent = || last.0.with(std::mem::take);
-        let mut asked = one.begin(NodeId(2), Lane::usual(7), Topic::Node, b"body");
+        let mut asked = one.begin(NodeId(2), TransportLane::usual(7), PeerTopic::Node, b"body");
         let question = two.receive(NodeId(1), sent()).unwrap().question.unwrap();
         let is_confirmed = |asked: &PeerCallGuard<'_>| {
             asked.inquire();
@@ -509,7 +526,7 @@ mod tests {
         let last = Arc::new(Last::default());
         let transport = Arc::clone(&last) as Arc<dyn Transport>;
         let peers = Peers::new(NodeId(1), NodeContext::new(1, ClockDrift::default()), transport);
-        peers.notify(NodeId(2), Lane::bulk(7), Topic::Raft, b"body");
+        peers.notify(NodeId(2), TransportLane::bulk(7), PeerTopic::Raft, b"body");
         let seed = last.0.with(|it| it.clone());
         fuzz::target("peers").seeds([seed]).run(|bytes| {
             let message = Bytes::copy_from_slice(bytes);

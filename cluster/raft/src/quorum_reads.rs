@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes};
-use cluster::transport::{Lane, NodeId};
-use engine::GroupId;
+use cluster::transport::{NodeId, TransportLane};
+use engine::EngineGroupId;
 use entity::Time;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -26,10 +26,10 @@ use tokio::time::timeout;
 
 use crate::acks::is_quorum;
 use crate::codec::{get_log_id, get_option, number, put_log_id, put_option};
-use crate::group::Group;
+use crate::group::RaftGroup;
 use crate::network::address;
-use crate::peers::{Peers, Topic};
-use crate::type_config::{LogId, Member, Members};
+use crate::peers::{PeerTopic, Peers};
+use crate::type_config::{LogId, RaftMember, RaftMembership};
 
 /// Timeout for an answer, beyond the round trips.
 const TIMEOUT: Duration = Duration::from_millis(250);
@@ -39,7 +39,7 @@ const TIMEOUT: Duration = Duration::from_millis(250);
 const HEDGE: Duration = Duration::from_millis(20);
 
 /// The round trip to a node, unless it counts as down.
-pub type Distance = Box<dyn Fn(NodeId) -> Option<Duration> + Send + Sync>;
+pub type RoundTripFn = Box<dyn Fn(NodeId) -> Option<Duration> + Send + Sync>;
 
 /// Client for quorum reads. Clones share state.
 #[derive(Clone)]
@@ -47,14 +47,14 @@ pub struct QuorumReads(Arc<QuorumReadsInner>);
 
 struct QuorumReadsInner {
     peers: Peers,
-    distance: Distance,
+    distance: RoundTripFn,
     /// Runs the tasks that all readers share. A reader's own runtime may be blocked by a job.
     runtime: Handle,
     /// The next batched request to each node. A node has an entry while a task sends its requests.
     questions: Shared<BTreeMap<NodeId, LogEndRequest>>,
 }
 
-type LogEndRequest = BTreeMap<(GroupId, Member), Vec<oneshot::Sender<LogEnd>>>;
+type LogEndRequest = BTreeMap<(EngineGroupId, RaftMember), Vec<oneshot::Sender<LogEnd>>>;
 
 /// The answer of a member.
 #[derive(Clone, Copy)]
@@ -66,13 +66,13 @@ struct LogEnd {
 
 impl QuorumReads {
     /// Queries other nodes through `peers`, the nearest first. Call it inside the runtime that runs the node's groups.
-    pub fn new(peers: Peers, distance: Distance) -> Self {
+    pub fn new(peers: Peers, distance: RoundTripFn) -> Self {
         let (runtime, questions) = (Handle::current(), Shared::default());
         Self(Arc::new(QuorumReadsInner { peers, distance, runtime, questions }))
     }
 
     /// Whether it is proven that no activation after `activation`, which began on this member, had begun when this was called.
-    pub async fn confirm(&self, group: &Group, activation: u64) -> bool {
+    pub async fn confirm(&self, group: &RaftGroup, activation: u64) -> bool {
         let head = group.head();
         let is_stable = group.raft().metrics().borrow_watched().membership_config.log_id()
             == head.membership.log_id();
@@ -90,7 +90,7 @@ impl QuorumReads {
 
     /// Waits until this member has applied all that had committed when this was called. Returns the time of day that the
     /// leader had meanwhile, which is `now` if it leads itself. None without a quorum. It may wait for ever.
-    pub async fn catch_up(&self, group: &Group, now: Time) -> Option<Time> {
+    pub async fn catch_up(&self, group: &RaftGroup, now: Time) -> Option<Time> {
         let (membership, leader) = (group.head().membership, group.leader()?);
         let ends = self.ends(group, membership.membership(), leader, now).await?;
         let last = ends.values().map(|it| it.last).max()?;
@@ -103,16 +103,16 @@ impl QuorumReads {
     /// The answers of a quorum, among them this member and the leader, by their ids.
     async fn ends(
         &self,
-        group: &Group,
-        members: &Members,
-        leader: Member,
+        group: &RaftGroup,
+        members: &RaftMembership,
+        leader: RaftMember,
         time: Time,
     ) -> Option<BTreeMap<u64, LogEnd>> {
         let me = group.member();
         let mut ends =
             BTreeMap::from([(me.id(), LogEnd { last: group.log_end_for_reads()?, time })]);
         let is_enough = |has: &dyn Fn(u64) -> bool| has(leader.id()) && is_quorum(members, has);
-        let others = members.voter_ids().map(Member::of).filter(|it| *it != me);
+        let others = members.voter_ids().map(RaftMember::of).filter(|it| *it != me);
         let mut others: Vec<_> =
             others.filter_map(|it| Some((it != leader, self.distance(it)?, it))).collect();
         others.sort();
@@ -120,7 +120,7 @@ impl QuorumReads {
             is_enough(&|id| id == me.id() || others[..*count].iter().any(|it| it.2.id() == id))
         };
         let (nearest, mut rest) = others.split_at((0..=others.len()).find(suffices)?);
-        let ask = |&(_, _, member): &(bool, Duration, Member)| async move {
+        let ask = |&(_, _, member): &(bool, Duration, RaftMember)| async move {
             (member.id(), self.ask(group.id(), member).await)
         };
         let mut asked: FuturesUnordered<_> = nearest.iter().map(ask).collect();
@@ -140,12 +140,12 @@ impl QuorumReads {
         Some(ends)
     }
 
-    fn distance(&self, member: Member) -> Option<Duration> {
+    fn distance(&self, member: RaftMember) -> Option<Duration> {
         (self.0.distance)(NodeId(member.node))
     }
 
     /// Joins the next request to a member's node. One in flight may have been answered before the read began.
-    fn ask(&self, group: GroupId, member: Member) -> oneshot::Receiver<LogEnd> {
+    fn ask(&self, group: EngineGroupId, member: RaftMember) -> oneshot::Receiver<LogEnd> {
         let (node, (sender, answer)) = (NodeId(member.node), oneshot::channel());
         let is_first = self.0.questions.with(|all| {
             let is_first = !all.contains_key(&node);
@@ -181,8 +181,12 @@ impl QuorumReads {
             body.put_u64_le(member.id());
         }
         let limit = TIMEOUT + 2 * (self.0.distance)(node)?;
-        let mut answer =
-            self.0.peers.ask(node, Lane::CONTROL, limit, Topic::LogEnds, &body).await.ok()?;
+        let mut answer = self
+            .0
+            .peers
+            .ask(node, TransportLane::CONTROL, limit, PeerTopic::LogEnds, &body)
+            .await
+            .ok()?;
         let time = Time(number(&mut answer).ok()?);
         for readers in question.into_values() {
             let Some(last) = get_option(&mut answer, get_log_id).ok()? else { continue };
@@ -200,12 +204,12 @@ pub fn answer(
     from: NodeId,
     mut question: Bytes,
     now: Time,
-    find: impl Fn(GroupId) -> Option<Group>,
+    find: impl Fn(EngineGroupId) -> Option<RaftGroup>,
 ) -> Vec<u8> {
     let mut answer = now.0.to_le_bytes().to_vec();
     while let Some((group, member)) = address(&mut question) {
         let group = find(group).filter(|it| it.member() == member);
-        let last = group.as_ref().and_then(Group::log_end_for_reads);
+        let last = group.as_ref().and_then(RaftGroup::log_end_for_reads);
         if let Some((group, last)) = group.zip(last) {
             group.awaited_commits().note(from, last.index());
         }
@@ -214,7 +218,7 @@ pub fn answer(
     answer
 }
 
-impl Group {
+impl RaftGroup {
     /// None while the log may lack what this member has acknowledged.
     fn log_end_for_reads(&self) -> Option<LogId> {
         let was_open = self.gate().is_open();

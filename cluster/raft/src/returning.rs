@@ -20,9 +20,9 @@ use std::time::Duration;
 use futures::future::join_all;
 use openraft::async_runtime::WatchReceiver;
 
-use crate::group::{Group, VoteRestriction};
+use crate::group::{RaftGroup, VoteRestriction};
 use crate::network::REPORT_TIMEOUT;
-use crate::type_config::{LeaderId, LogId, Member, Members};
+use crate::type_config::{LeaderId, LogId, RaftMember, RaftMembership};
 use crate::wire::RejoinReport;
 
 /// How long a restarted member waits for enough reports before it votes without them. Longer than a node takes to restart.
@@ -45,7 +45,7 @@ enum RejoinVerdict {
     Unknown,
 }
 
-impl Group {
+impl RaftGroup {
     /// Withholds votes, unless this member has no vote and no entry yet, and starts polling the others.
     pub(crate) fn begin_check(&self) -> io::Result<()> {
         if probe::mutant!(LossForgiven) {
@@ -132,15 +132,15 @@ impl Group {
     }
 
     /// Requests a report about this member from all voters and the known leader.
-    async fn ask_others(&self, members: &Members) -> io::Result<Vec<(u64, RejoinReport)>> {
+    async fn ask_others(&self, members: &RaftMembership) -> io::Result<Vec<(u64, RejoinReport)>> {
         let (me, last) = (self.member().id(), self.last_log_id()?);
         let mut others: Vec<u64> =
-            members.voter_ids().chain(self.leader().map(Member::id)).collect();
+            members.voter_ids().chain(self.leader().map(RaftMember::id)).collect();
         others.sort_unstable();
         others.dedup();
         others.retain(|it| *it != me);
         let asked = others.into_iter().map(|id| async move {
-            self.client(Member::of(id)).ask_report(me, last).await.map(|it| (id, it))
+            self.client(RaftMember::of(id)).ask_report(me, last).await.map(|it| (id, it))
         });
         Ok(join_all(asked).await.into_iter().flatten().collect())
     }
@@ -201,7 +201,7 @@ fn log_of_leader(candidate: LeaderId, reports: &[(u64, RejoinReport)]) -> Option
 }
 
 /// Whether all other voters have answered, and none of them leads.
-fn is_leaderless(me: u64, members: &Members, reports: &[(u64, RejoinReport)]) -> bool {
+fn is_leaderless(me: u64, members: &RaftMembership, reports: &[(u64, RejoinReport)]) -> bool {
     let has_answered = |id| id == me || reports.iter().any(|(it, _)| *it == id);
     members.voter_ids().all(has_answered) && !reports.iter().any(|(_, it)| it.leads)
 }
@@ -211,7 +211,7 @@ fn judge(
     me: u64,
     last: Option<LogId>,
     goal: Option<LogId>,
-    members: &Members,
+    members: &RaftMembership,
     reports: &[(u64, RejoinReport)],
 ) -> RejoinVerdict {
     let behind = |upto: Option<LogId>| match upto.filter(|_| upto > last) {
@@ -278,7 +278,7 @@ mod tests {
         ];
         for (voters, reports, expected) in cases {
             let voters: BTreeSet<u64> = (1..=voters).collect();
-            let members = Members::new(vec![voters.clone()], voters).unwrap();
+            let members = RaftMembership::new(vec![voters.clone()], voters).unwrap();
             let goal = log_of_leader(at(5).leader_id, &reports);
             let judged = judge(1, Some(at(5)), goal, &members, &reports);
             assert_eq!(judged, expected, "{reports:?}");

@@ -1,12 +1,12 @@
 //! Rows of one shard in the engine, among those of its group.
 
 use bytes::{Buf, Bytes};
-use cluster::sharing::{GroupId, Prefix, ROWS_END, Residence, ShardHead};
+use cluster::sharing::{GroupId, ROWS_END, ShardGroupState, ShardHead, ShardKeyPrefix};
 use cluster::slots::ShardId;
 use cluster::storage;
-use engine::{Engine, EngineError, Row};
+use engine::{Engine, EngineError, EngineRow};
 use entity::Data;
-use entity::transaction::{Order, Range, Read, RowSource};
+use entity::transaction::{Range, RowReadResult, RowSource, ScanOrder};
 
 /// Rows of the first scan for a page. Each further one takes twice as many, because a row may be large.
 const FIRST_ROWS: usize = 8;
@@ -16,13 +16,13 @@ const FIRST_ROWS: usize = 8;
 pub struct ShardRows<'a> {
     engine: &'a dyn Engine,
     group: GroupId,
-    prefix: Prefix,
+    prefix: ShardKeyPrefix,
 }
 
 impl<'a> ShardRows<'a> {
     /// The rows that a group has of a shard.
     pub fn new(engine: &'a dyn Engine, group: GroupId, shard: ShardId) -> Self {
-        Self { engine, group, prefix: Prefix::of(group, shard) }
+        Self { engine, group, prefix: ShardKeyPrefix::of(group, shard) }
     }
 
     pub fn row(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
@@ -30,7 +30,7 @@ impl<'a> ShardRows<'a> {
     }
 
     /// The first rows of a range.
-    pub fn range(&self, range: &Range) -> Result<Vec<Row>, EngineError> {
+    pub fn range(&self, range: &Range) -> Result<Vec<EngineRow>, EngineError> {
         let mut rows = self.engine.scan(self.group, &self.prefix.range(range))?;
         for (key, _) in &mut rows {
             key.advance(self.prefix.bytes().len());
@@ -40,13 +40,13 @@ impl<'a> ShardRows<'a> {
 
     /// About `bytes` of rows from the key `next` on, without the residence. `next` moves behind them, to [`ROWS_END`] in
     /// the end. There is at least one row before that.
-    pub fn page(&self, next: &mut Vec<u8>, bytes: usize) -> Result<Vec<Row>, EngineError> {
+    pub fn page(&self, next: &mut Vec<u8>, bytes: usize) -> Result<Vec<EngineRow>, EngineError> {
         let (mut page, mut taken, mut limit) = (Vec::new(), 0, FIRST_ROWS);
         while *next != ROWS_END {
             let rows = self.range(&Range {
                 from: next.clone(),
                 to: ROWS_END.into(),
-                order: Order::Up,
+                order: ScanOrder::Up,
                 limit,
             })?;
             *next = rows.get(limit - 1).map_or(ROWS_END.into(), |it| [&it.0[..], &[0]].concat());
@@ -69,8 +69,8 @@ impl<'a> ShardRows<'a> {
     }
 
     /// The state of the shard in this group, if it has ever migrated to or from it.
-    pub fn residence(&self) -> Result<Option<Residence>, EngineError> {
-        self.decoded(&storage::residence(), |it| Residence::decode(it).ok())
+    pub fn residence(&self) -> Result<Option<ShardGroupState>, EngineError> {
+        self.decoded(&storage::residence(), |it| ShardGroupState::decode(it).ok())
     }
 
     fn decoded<T>(
@@ -88,14 +88,17 @@ impl<'a> ShardRows<'a> {
 
 /// A read error counts as a miss.
 impl RowSource for ShardRows<'_> {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        self.row(key).ok().filter(|_| !probe::buggify!(RowNotHere)).map_or(Read::Miss, Read::Ready)
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
+        self.row(key)
+            .ok()
+            .filter(|_| !probe::buggify!(RowNotHere))
+            .map_or(RowReadResult::Miss, RowReadResult::Ready)
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<Row>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<EngineRow>> {
         self.range(range)
             .ok()
             .filter(|_| !probe::buggify!(RowNotHere))
-            .map_or(Read::Miss, Read::Ready)
+            .map_or(RowReadResult::Miss, RowReadResult::Ready)
     }
 }

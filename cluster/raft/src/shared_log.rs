@@ -9,17 +9,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::ledger::{Completion, Ledger};
+use cluster::ledger::{Ledger, LedgerCompletion};
 use cluster::limits::{BATCH_BYTES, BATCH_BYTES_EAGER, RECORDS_IN_FLIGHT_MAX};
 use cluster::record::{Fence, Record};
-use cluster::sharing::{self, Prefix};
+use cluster::sharing::{self, ShardKeyPrefix};
 use cluster::slots::ShardId;
 use entity::Time;
-use entity::transaction::{Range, Read, RowRequest, RowSource};
+use entity::transaction::{Range, RowReadResult, RowRequest, RowSource};
 use tasks::{Moment, Shared};
 use tokio::sync::{Notify, mpsc};
 
-use crate::group::Group;
+use crate::group::RaftGroup;
 use crate::ledger::{CompletionQueue, RaftLedger};
 
 /// Longest time from one entry until the next is due. Between distant nodes several entries are in flight.
@@ -35,7 +35,7 @@ const COLLECT_MAX: Duration = Duration::from_millis(1);
 /// Handle on the log of a shared group that this node leads. Clones share state.
 #[derive(Clone)]
 pub struct SharedLog {
-    group: Group,
+    group: RaftGroup,
     gate: Arc<Shared<BatchGate>>,
     /// Bounded by what the executors have in flight.
     orders: mpsc::UnboundedSender<(SharedLogShard, SharedLogRequest)>,
@@ -59,10 +59,10 @@ struct SharedLogShard {
 enum SharedLogRequest {
     Claim { above: u64 },
     Commit(Record),
-    Barrier(Barrier),
+    Barrier(SharedLogBarrier),
 }
 
-struct Barrier {
+struct SharedLogBarrier {
     ticket: u64,
     activation: u64,
 }
@@ -107,9 +107,9 @@ struct SharedLogWriter {
     waiting: VecDeque<(SharedLogShard, Record)>,
     waiting_bytes: usize,
     /// The completions of each record in flight, by its sequence.
-    in_flight: BTreeMap<u64, Vec<(SharedLogShard, Completion)>>,
+    in_flight: BTreeMap<u64, Vec<(SharedLogShard, LedgerCompletion)>>,
     /// The barriers of shards, by the ticket of the group's barrier that proves them. That of `ticket` has not begun.
-    barriers: BTreeMap<u64, Vec<(SharedLogShard, Barrier)>>,
+    barriers: BTreeMap<u64, Vec<(SharedLogShard, SharedLogBarrier)>>,
     ticket: u64,
 }
 
@@ -122,7 +122,7 @@ impl SharedLogWriter {
         let (news, context) = (ledger.news(), ledger.group().context().clone());
         ledger.claim();
         news.notified().await;
-        let Completion::Claimed { activation, time } = ledger.poll()? else { return None };
+        let LedgerCompletion::Claimed { activation, time } = ledger.poll()? else { return None };
         let last = (Fence { activation, sequence: 0 }, time, context.now());
         let (heads, waiting, in_flight, barriers) = Default::default();
         let mut writer = Self {
@@ -192,7 +192,7 @@ impl SharedLogWriter {
                 record
             }
             SharedLogRequest::Commit(Record { fence, .. }) => {
-                seat.completed.push(Completion::Lost { fence });
+                seat.completed.push(LedgerCompletion::Lost { fence });
                 return Some(());
             }
             SharedLogRequest::Barrier(barrier) => {
@@ -241,11 +241,15 @@ impl SharedLogWriter {
             bytes += more;
             let completion = match record.fence {
                 Fence { activation, sequence: 0 } => {
-                    Completion::Claimed { activation, time: record.time }
+                    LedgerCompletion::Claimed { activation, time: record.time }
                 }
-                fence => Completion::Committed { fence },
+                fence => LedgerCompletion::Committed { fence },
             };
-            sharing::join(&mut joined, Prefix::of(self.ledger.group().id(), seat.shard), record);
+            sharing::join(
+                &mut joined,
+                ShardKeyPrefix::of(self.ledger.group().id(), seat.shard),
+                record,
+            );
             completions.push((seat, completion));
         }
         probe::sometimes!(EntryShared, completions.len() > 1);
@@ -258,8 +262,8 @@ impl SharedLogWriter {
     }
 
     /// None if the group may be lost.
-    fn complete(&mut self, completion: &Completion, now: Moment) -> Option<()> {
-        if let Completion::Committed { fence } = completion {
+    fn complete(&mut self, completion: &LedgerCompletion, now: Moment) -> Option<()> {
+        if let LedgerCompletion::Committed { fence } = completion {
             // Start the wait before the completions are delivered, so that no client's next command arrives uncounted.
             if let NextEntryPhase::Gathering { until, commands } = &mut self.phase
                 && *fence == self.last.0
@@ -275,10 +279,10 @@ impl SharedLogWriter {
             committed.flat_map(|it| it.1).for_each(|(seat, it)| seat.completed.push(it));
             return Some(());
         }
-        let Completion::Barrier { ticket, holds: true } = completion else { return None };
-        for (seat, Barrier { ticket, activation }) in self.barriers.remove(ticket)? {
+        let LedgerCompletion::Barrier { ticket, holds: true } = completion else { return None };
+        for (seat, SharedLogBarrier { ticket, activation }) in self.barriers.remove(ticket)? {
             let holds = self.heads.get(&seat.shard).is_some_and(|it| it.0.activation == activation);
-            seat.completed.push(Completion::Barrier { ticket, holds });
+            seat.completed.push(LedgerCompletion::Barrier { ticket, holds });
         }
         Some(())
     }
@@ -297,7 +301,7 @@ impl SharedLedger {
         self.seat.completed.news()
     }
 
-    fn order(&self, order: SharedLogRequest, refusal: Completion) {
+    fn order(&self, order: SharedLogRequest, refusal: LedgerCompletion) {
         if self.log.orders.send((self.seat.clone(), order)).is_err() {
             self.seat.completed.push(refusal);
         }
@@ -306,7 +310,10 @@ impl SharedLedger {
 
 impl Ledger for SharedLedger {
     fn claim(&mut self) {
-        self.order(SharedLogRequest::Claim { above: self.activation }, Completion::NotClaimed);
+        self.order(
+            SharedLogRequest::Claim { above: self.activation },
+            LedgerCompletion::NotClaimed,
+        );
     }
 
     fn is_gathering(&mut self, commands: usize) -> bool {
@@ -316,22 +323,22 @@ impl Ledger for SharedLedger {
     fn commit(&mut self, record: Record) {
         self.log.gate.with(|gate| self.waiter.leave(gate));
         let fence = record.fence;
-        self.order(SharedLogRequest::Commit(record), Completion::Lost { fence });
+        self.order(SharedLogRequest::Commit(record), LedgerCompletion::Lost { fence });
     }
 
     fn barrier(&mut self, ticket: u64) {
-        let barrier = Barrier { ticket, activation: self.activation };
+        let barrier = SharedLogBarrier { ticket, activation: self.activation };
         self.order(
             SharedLogRequest::Barrier(barrier),
-            Completion::Barrier { ticket, holds: false },
+            LedgerCompletion::Barrier { ticket, holds: false },
         );
     }
 
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         self.log.group.rows(self.seat.shard).get(key)
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         self.log.group.rows(self.seat.shard).scan(range)
     }
 
@@ -339,7 +346,7 @@ impl Ledger for SharedLedger {
         self.seat.completed.fetch(&self.log.group, self.seat.shard, ticket, want);
     }
 
-    fn poll(&mut self) -> Option<Completion> {
+    fn poll(&mut self) -> Option<LedgerCompletion> {
         let completion = self.seat.completed.pop(&mut self.activation);
         self.waiter.note_poll(completion.as_ref());
         completion
@@ -421,9 +428,9 @@ impl BatchGateWaiter {
     }
 
     /// Notes the result of a poll. An executor polls until nothing is left, both before and after it offers its record.
-    fn note_poll(&mut self, completion: Option<&Completion>) {
+    fn note_poll(&mut self, completion: Option<&LedgerCompletion>) {
         if let Some(completion) = completion {
-            self.has_committed |= matches!(completion, Completion::Committed { .. });
+            self.has_committed |= matches!(completion, LedgerCompletion::Committed { .. });
         } else {
             self.is_backlog = std::mem::take(&mut self.has_committed);
         }
@@ -486,7 +493,7 @@ mod tests {
         gate.close();
         assert!(idle.waits(&mut gate, 10));
         gate.await_clients(8);
-        answered.note_poll(Some(&Completion::Committed { fence: Fence::default() }));
+        answered.note_poll(Some(&LedgerCompletion::Committed { fence: Fence::default() }));
         answered.note_poll(None);
         assert!(answered.waits(&mut gate, 10));
         answered.note_poll(None);

@@ -5,11 +5,11 @@
 
 use std::io;
 
-use cluster::record::{Record, Write};
-use cluster::sharing::{self, Residence, ResidenceStage, is_shared};
+use cluster::record::{Record, RowWrite};
+use cluster::sharing::{self, ShardGroupStage, ShardGroupState, is_shared};
 use cluster::slots::ShardId;
 use cluster::storage;
-use engine::{Engine, EngineError, GroupId, State};
+use engine::{Engine, EngineError, EngineGroupId, EngineGroupState};
 use entity::Time;
 use openraft::EntryPayload;
 use wal::GroupLog;
@@ -17,14 +17,14 @@ use wal::GroupLog;
 use crate::codec::entry;
 use crate::machine::AppliedState;
 use crate::rows::ShardRows;
-use crate::type_config::{Entry, LogId, Proposal};
+use crate::type_config::{LogId, Proposal, RaftEntry};
 
 /// Rows that are read at once, in bytes.
 const ROWS_BYTES: usize = 1 << 20;
 
 /// The replica of a shard on the disk of a node that does not run.
 pub struct StoppedReplica<'a> {
-    group: GroupId,
+    group: EngineGroupId,
     shard: ShardId,
     /// The shard's epoch in this group. None in a shared group that has no record of it.
     epoch: Option<u32>,
@@ -39,18 +39,18 @@ pub struct StoppedReplica<'a> {
 
 /// How up to date a replica is. As in an election, the greater one has all committed entries of the other.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-pub struct Recency(Option<u32>, Option<LogId>);
+pub struct ReplicaRecency(Option<u32>, Option<LogId>);
 
 impl<'a> StoppedReplica<'a> {
     /// The rows of a shard with the log of its group, if they are sound, and no migration is filling or clearing them.
     /// Without an engine it is the log alone, if that is complete.
     pub fn open(
-        (group, shard): (GroupId, ShardId),
+        (group, shard): (EngineGroupId, ShardId),
         engine: Option<&'a dyn Engine>,
         log: Option<&'a GroupLog>,
     ) -> Option<Self> {
         let head = match engine.map(|it| it.state(group)) {
-            Some(Some(State::Sound(mark))) => AppliedState::decode(mark.detail).ok()?,
+            Some(Some(EngineGroupState::Sound(mark))) => AppliedState::decode(mark.detail).ok()?,
             None if log?.first_index() == Some(0) => AppliedState::default(),
             Some(_) | None => return None,
         };
@@ -64,11 +64,11 @@ impl<'a> StoppedReplica<'a> {
         }
         let mut has_records = replica.time > Time(0);
         for record in replica.replay().map_while(Result::ok) {
-            (residence, has_records) = (Residence::in_record(&record).or(residence), true);
+            (residence, has_records) = (ShardGroupState::in_record(&record).or(residence), true);
         }
         replica.epoch = match residence {
-            Some(Residence {
-                stage: ResidenceStage::Serving | ResidenceStage::Sealed,
+            Some(ShardGroupState {
+                stage: ShardGroupStage::Serving | ShardGroupStage::Sealed,
                 epoch,
                 ..
             }) => Some(epoch),
@@ -93,10 +93,10 @@ impl<'a> StoppedReplica<'a> {
     }
 
     /// How up to date it is. An unreadable entry does not count.
-    pub fn recency(&self) -> Recency {
+    pub fn recency(&self) -> ReplicaRecency {
         let last = self.tail().next().and(self.log).and_then(GroupLog::last_index);
         let last = last.and_then(|it| self.entries(it).next()?.ok());
-        Recency(self.epoch, self.head.applied.max(last.map(|it| it.log_id)))
+        ReplicaRecency(self.epoch, self.head.applied.max(last.map(|it| it.log_id)))
     }
 
     /// Its rows in the order of their keys, as records.
@@ -107,7 +107,7 @@ impl<'a> StoppedReplica<'a> {
             let rows =
                 Some(stored?.page(&mut next, ROWS_BYTES)).filter(|it| *it != Ok(Vec::new()))?;
             Some(rows.map_err(unread).map(|rows| {
-                let writes = rows.into_iter().map(|(key, row)| Write { key, value: Some(row) });
+                let writes = rows.into_iter().map(|(key, row)| RowWrite { key, value: Some(row) });
                 Record { fence, time, writes: writes.collect() }
             }))
         })
@@ -142,7 +142,7 @@ impl<'a> StoppedReplica<'a> {
     /// All records that its log still has, but for those of deposed activations.
     pub fn history(&self) -> impl Iterator<Item = io::Result<Record>> + use<'a> {
         let mut activation = 0;
-        let mut take = move |entry: Entry| {
+        let mut take = move |entry: RaftEntry| {
             let EntryPayload::Normal(proposal) = entry.payload else { return Ok(None) };
             let Proposal::Record(bytes) = proposal else {
                 activation = entry.log_id.index();
@@ -158,13 +158,13 @@ impl<'a> StoppedReplica<'a> {
     }
 
     /// The entries behind the rows. Those of an earlier term were overruled by an installed snapshot.
-    fn tail(&self) -> impl Iterator<Item = io::Result<Entry>> + use<'a> {
+    fn tail(&self) -> impl Iterator<Item = io::Result<RaftEntry>> + use<'a> {
         let applied = self.head.applied;
         let entries = self.entries(applied.map_or(0, |it| it.index() + 1));
         entries.take_while(move |it| !it.as_ref().is_ok_and(|it| Some(it.log_id) < applied))
     }
 
-    fn entries(&self, first: u64) -> impl Iterator<Item = io::Result<Entry>> + use<'a> {
+    fn entries(&self, first: u64) -> impl Iterator<Item = io::Result<RaftEntry>> + use<'a> {
         let log = self.log;
         (first..u64::MAX).map_while(move |index| {
             let read = log?.read(index..index + 1, 1).map(|mut it| it.pop()).transpose()?;

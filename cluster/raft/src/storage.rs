@@ -8,12 +8,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use tokio::sync::oneshot;
-use wal::{Appender, GroupId, GroupLog, Write};
+use wal::{Appender, GroupLog, WalGroupId, WalWrite};
 
 use crate::codec::{
-    Malformed, entry, entry_bytes, entry_log_id, finish, get_log_id, get_vote, put_log_id, put_vote,
+    MalformedBytes, entry, entry_bytes, entry_log_id, finish, get_log_id, get_vote, put_log_id,
+    put_vote,
 };
-use crate::type_config::{Entry, LogId, OpenraftTypes, Vote};
+use crate::type_config::{LogId, OpenraftTypes, RaftEntry, RaftVote};
 use tasks::Shared;
 
 /// Approximate limit on the bytes of one read. It returns at least one entry.
@@ -22,7 +23,7 @@ const READ_BYTES: usize = 1 << 20;
 /// The log of one group on one node. Clones share state.
 #[derive(Clone)]
 pub struct GroupLogStorage {
-    group: GroupId,
+    group: WalGroupId,
     log: GroupLog,
     appender: Appender,
     /// The committed log id, if it is not written yet. It is written after the next entries.
@@ -30,23 +31,23 @@ pub struct GroupLogStorage {
 }
 
 impl GroupLogStorage {
-    pub fn new(group: GroupId, log: GroupLog, appender: Appender) -> Self {
+    pub fn new(group: WalGroupId, log: GroupLog, appender: Appender) -> Self {
         Self { group, log, appender, committed: Arc::default() }
     }
 
     fn submit(
         &self,
-        write: Write,
+        write: WalWrite,
         done: impl FnOnce(io::Result<()>) + Send + 'static,
     ) -> io::Result<()> {
         let committed = self.committed.with(Option::take);
-        let committed = committed.map(|id| Write::Committed(log_id_bytes(&id)));
+        let committed = committed.map(|id| WalWrite::Committed(log_id_bytes(&id)));
         let writes = [Some(write), committed].into_iter().flatten();
         self.appender.submit(writes.map(|it| (self.group, it)).collect(), Box::new(done))
     }
 
     /// Submits, and waits until it is durable.
-    async fn write(&self, write: Write) -> io::Result<()> {
+    async fn write(&self, write: WalWrite) -> io::Result<()> {
         let (sender, receiver) = oneshot::channel();
         self.submit(write, move |done| drop(sender.send(done)))?;
         receiver.await.map_err(going_down)?
@@ -71,7 +72,7 @@ impl GroupLogStorage {
 
     /// Marks the log as having lost data: it counts as damaged until the node rejoins under a new member id.
     pub(crate) fn condemn(&self) -> io::Result<()> {
-        self.submit(Write::Condemn, drop)
+        self.submit(WalWrite::Condemn, drop)
     }
 
     pub(crate) fn last_log_id(&self) -> io::Result<Option<LogId>> {
@@ -87,7 +88,7 @@ impl GroupLogStorage {
     }
 
     /// The first entries of a range, as many as fit into one message.
-    pub(crate) fn entries(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
+    pub(crate) fn entries(&self, range: Range<u64>) -> io::Result<Vec<RaftEntry>> {
         let bytes_max = if probe::buggify!(ReadShort) { 1 } else { READ_BYTES };
         let read = self.log.read(range, probe::knob!(ReadBytes, bytes_max))?;
         read.into_iter().map(|(index, bytes)| Ok(entry(index, bytes)?)).collect()
@@ -104,8 +105,8 @@ fn going_down(_: oneshot::error::RecvError) -> io::Error {
 
 fn whole<T>(
     mut bytes: Bytes,
-    get: impl FnOnce(&mut Bytes) -> Result<T, Malformed>,
-) -> Result<T, Malformed> {
+    get: impl FnOnce(&mut Bytes) -> Result<T, MalformedBytes>,
+) -> Result<T, MalformedBytes> {
     let value = get(&mut bytes)?;
     finish(&bytes)?;
     Ok(value)
@@ -118,7 +119,7 @@ fn log_id_bytes(id: &LogId) -> Bytes {
 }
 
 impl RaftLogReader<OpenraftTypes> for GroupLogStorage {
-    async fn try_get_log_entries<R>(&mut self, range: R) -> io::Result<Vec<Entry>>
+    async fn try_get_log_entries<R>(&mut self, range: R) -> io::Result<Vec<RaftEntry>>
     where
         R: RangeBounds<u64> + Clone + Debug + Send,
     {
@@ -147,11 +148,15 @@ impl RaftLogReader<OpenraftTypes> for GroupLogStorage {
     }
 
     /// Limited to one message, so that a follower far behind is sent no more than that at once.
-    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+    async fn limited_get_log_entries(
+        &mut self,
+        start: u64,
+        end: u64,
+    ) -> io::Result<Vec<RaftEntry>> {
         self.entries(start..end)
     }
 
-    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+    async fn read_vote(&mut self) -> io::Result<Option<RaftVote>> {
         Ok(self.log.vote().map(|bytes| whole(bytes, get_vote)).transpose()?)
     }
 }
@@ -169,10 +174,10 @@ impl RaftLogStorage<OpenraftTypes> for GroupLogStorage {
     }
 
     /// Returns once the vote is durable: a vote that a crash can undo elects two leaders.
-    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+    async fn save_vote(&mut self, vote: &RaftVote) -> io::Result<()> {
         let mut bytes = Vec::new();
         put_vote(&mut bytes, vote);
-        self.write(Write::Vote(bytes.into())).await
+        self.write(WalWrite::Vote(bytes.into())).await
     }
 
     /// Stored in the same file as the entries that it names, after them, so a log never ends before its committed
@@ -190,7 +195,7 @@ impl RaftLogStorage<OpenraftTypes> for GroupLogStorage {
     /// before.
     async fn append<I>(&mut self, entries: I, flushed: IOFlushed<OpenraftTypes>) -> io::Result<()>
     where
-        I: IntoIterator<Item = Entry> + Send,
+        I: IntoIterator<Item = RaftEntry> + Send,
         I::IntoIter: Send,
     {
         let mut entries = entries.into_iter().peekable();
@@ -201,19 +206,19 @@ impl RaftLogStorage<OpenraftTypes> for GroupLogStorage {
         let entries = entries.map(|it| entry_bytes(&it)).collect();
         if probe::mutant!(SyncUnwaited) {
             flushed.io_completed(Ok(()));
-            return self.submit(Write::Append { first, entries }, drop);
+            return self.submit(WalWrite::Append { first, entries }, drop);
         }
-        self.submit(Write::Append { first, entries }, |done| flushed.io_completed(done))
+        self.submit(WalWrite::Append { first, entries }, |done| flushed.io_completed(done))
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
         let is_cut = self.log.last_index() > last.map(|it| it.index());
         probe::sometimes!(ConflictCut, is_cut);
-        self.write(Write::Truncate { after: last.map(|it| it.index()) }).await
+        self.write(WalWrite::Truncate { after: last.map(|it| it.index()) }).await
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
         let mark = log_id_bytes(&upto);
-        self.submit(Write::Purge { upto: upto.index(), mark }, drop)
+        self.submit(WalWrite::Purge { upto: upto.index(), mark }, drop)
     }
 }

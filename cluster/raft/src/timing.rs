@@ -6,12 +6,12 @@ use openraft::{Config, SnapshotPolicy};
 
 /// Timeouts and log retention of a group. Times are by the clock of the node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Timing {
+pub struct RaftTiming {
     /// Heartbeat interval of a leader.
     pub heartbeat: Duration,
     /// Shortest time without a leader before an election. A leader's lease is the longest one.
     pub election_min: Duration,
-    /// See [`Timing::election_min`].
+    /// See [`RaftTiming::election_min`].
     pub election_max: Duration,
     /// Entries after which a snapshot is taken.
     pub snapshot_entries: u64,
@@ -21,7 +21,7 @@ pub struct Timing {
     pub append_entries: u64,
 }
 
-impl Default for Timing {
+impl Default for RaftTiming {
     fn default() -> Self {
         Self {
             // Long, so that an idle group costs little. Failover does not wait for it: the node's failure detector
@@ -36,7 +36,7 @@ impl Default for Timing {
     }
 }
 
-impl Timing {
+impl RaftTiming {
     /// Converts this to openraft's configuration.
     pub(crate) fn config(&self) -> Result<Config, String> {
         let millis = |it: Duration| u64::try_from(it.as_millis()).unwrap_or(u64::MAX);

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
-pub use cluster::meta::Member;
+pub use cluster::meta::RaftMember;
 use entity::Release;
 use openraft::impls::{BoxedErrorSource, EmptyNode, InlineBatch, leader_id_adv};
 use openraft::raft::responder::Responder;
@@ -41,10 +41,10 @@ pub enum ApplyVerdict {
 /// The rows of a snapshot.
 pub enum SnapshotRows {
     /// In our engine, at one moment.
-    Here(Box<dyn engine::Snapshot>),
+    Here(Box<dyn engine::EngineSnapshot>),
     /// In a generation of our engine that readers do not see yet.
     Received {
-        install: Box<dyn engine::Install>,
+        install: Box<dyn engine::SnapshotInstall>,
         /// The detail for its mark.
         detail: Bytes,
     },
@@ -96,10 +96,10 @@ impl fmt::Display for Proposal {
 }
 
 pub(crate) type LeaderId = leader_id_adv::LeaderId<u64, u64>;
-pub(crate) type Vote = alias::VoteOf<OpenraftTypes>;
+pub(crate) type RaftVote = alias::VoteOf<OpenraftTypes>;
 pub(crate) type LogId = alias::LogIdOf<OpenraftTypes>;
-pub(crate) type Entry = alias::EntryOf<OpenraftTypes>;
-pub(crate) type Members = openraft::Membership<u64, EmptyNode>;
-pub(crate) type Membership = alias::StoredMembershipOf<OpenraftTypes>;
+pub(crate) type RaftEntry = alias::EntryOf<OpenraftTypes>;
+pub(crate) type RaftMembership = openraft::Membership<u64, EmptyNode>;
+pub(crate) type StoredRaftMembership = alias::StoredMembershipOf<OpenraftTypes>;
 pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<OpenraftTypes>;
-pub(crate) type Snapshot = alias::SnapshotOf<OpenraftTypes, SnapshotRows>;
+pub(crate) type RaftSnapshot = alias::SnapshotOf<OpenraftTypes, SnapshotRows>;

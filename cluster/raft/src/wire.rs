@@ -4,12 +4,13 @@ use bytes::{BufMut, Bytes};
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest, VoteResponse};
 
 use crate::codec::{
-    Malformed, byte, entry, entry_bytes_most, finish, get_bytes, get_flag, get_log_id, get_option,
-    get_vote, number, put_bytes, put_entry, put_log_id, put_option, put_sized, put_vote,
+    MalformedBytes, byte, entry, entry_bytes_most, finish, get_bytes, get_flag, get_log_id,
+    get_option, get_vote, number, put_bytes, put_entry, put_log_id, put_option, put_sized,
+    put_vote,
 };
-use crate::type_config::{Entry, LogId, OpenraftTypes, Vote};
+use crate::type_config::{LogId, OpenraftTypes, RaftEntry, RaftVote};
 
-type Result<T> = std::result::Result<T, Malformed>;
+type WireResult<T> = Result<T, MalformedBytes>;
 
 /// A request to another member of a group.
 pub(crate) enum RaftRequest {
@@ -21,7 +22,7 @@ pub(crate) enum RaftRequest {
     /// A snapshot begins. `transfer` names it in what follows.
     Begin {
         transfer: u64,
-        vote: Vote,
+        vote: RaftVote,
         detail: Bytes,
     },
     /// Its next rows, by their number from 0.
@@ -47,7 +48,7 @@ pub(crate) enum RaftResponse {
     Append(AppendOutcome),
     Vote(VoteResponse<OpenraftTypes>),
     /// The other's vote, after a part of a snapshot or all of it.
-    Snapshot(Vote),
+    Snapshot(RaftVote),
     Done,
     /// The request failed, with the reason.
     Failed(String),
@@ -62,11 +63,11 @@ pub(crate) enum AppendOutcome {
     Success,
     /// It lacks the entry before the append.
     Conflict,
-    HigherVote(Vote),
+    HigherVote(RaftVote),
 }
 
 /// The decoding error for a request that only later releases know.
-const LATER_QUESTION: Malformed = Malformed("question: of a later release?");
+const LATER_QUESTION: MalformedBytes = MalformedBytes("question: of a later release?");
 
 /// Most entries of one append that the decoder accepts.
 const ENTRIES_MAX: u64 = 1 << 16;
@@ -129,7 +130,7 @@ impl RaftRequest {
         }
     }
 
-    pub(crate) fn decode(mut from: Bytes) -> Result<Self> {
+    pub(crate) fn decode(mut from: Bytes) -> WireResult<Self> {
         let from = &mut from;
         let question = match byte(from)? {
             1 => Self::Append(get_append(from)?),
@@ -147,7 +148,7 @@ impl RaftRequest {
                 let (transfer, part) = (number(from)?, number(from)?);
                 let count = below(number(from)?, ROWS_MAX)?;
                 let row = |_| Ok((get_bytes(from)?, get_bytes(from)?));
-                let rows = (0..count).map(row).collect::<Result<_>>()?;
+                let rows = (0..count).map(row).collect::<WireResult<_>>()?;
                 Self::Rows { transfer, number: part, rows }
             }
             7 => Self::End { transfer: number(from)?, parts: number(from)? },
@@ -198,7 +199,7 @@ impl RaftResponse {
         to.into()
     }
 
-    pub(crate) fn decode(mut from: Bytes) -> Result<Self> {
+    pub(crate) fn decode(mut from: Bytes) -> WireResult<Self> {
         let from = &mut from;
         let answer = match byte(from)? {
             1 => Self::Append(AppendOutcome::Success),
@@ -220,7 +221,7 @@ impl RaftResponse {
                 let (had, last) = (get_place(from)?, get_place(from)?);
                 Self::Return(RejoinReport { leads, can_miss, had, last })
             }
-            _ => return Err(Malformed("answer: of a later release?")),
+            _ => return Err(MalformedBytes("answer: of a later release?")),
         };
         finish(from)?;
         Ok(answer)
@@ -231,7 +232,7 @@ fn put_place(to: &mut Vec<u8>, place: Option<&LogId>) {
     put_option(to, place, put_log_id);
 }
 
-fn get_place(from: &mut Bytes) -> Result<Option<LogId>> {
+fn get_place(from: &mut Bytes) -> WireResult<Option<LogId>> {
     get_option(from, get_log_id)
 }
 
@@ -248,17 +249,17 @@ fn put_append(to: &mut Vec<u8>, append: &AppendEntriesRequest<OpenraftTypes>) {
     }
 }
 
-fn get_append(from: &mut Bytes) -> Result<AppendEntriesRequest<OpenraftTypes>> {
+fn get_append(from: &mut Bytes) -> WireResult<AppendEntriesRequest<OpenraftTypes>> {
     let (vote, prev_log_id, leader_commit) = (get_vote(from)?, get_place(from)?, get_place(from)?);
     let count = below(number(from)?, ENTRIES_MAX)?;
     let one = |_| entry(number(from)?, get_bytes(from)?);
-    let entries: Vec<Entry> = (0..count).map(one).collect::<Result<_>>()?;
+    let entries: Vec<RaftEntry> = (0..count).map(one).collect::<WireResult<_>>()?;
     // Entries that are not consecutive, or do not follow `prev_log_id`, would leave a hole in the log.
     let first = prev_log_id.map_or(0, |it| it.index().saturating_add(1));
     let is_whole =
         entries.iter().map(|it| it.log_id.index()).eq(first..first.saturating_add(count));
     if !is_whole {
-        return Err(Malformed("append: gap between entries"));
+        return Err(MalformedBytes("append: gap between entries"));
     }
     Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
 }
@@ -270,14 +271,14 @@ fn put_ballot(to: &mut Vec<u8>, kind: u8, ballot: &VoteRequest<OpenraftTypes>) {
     to.put_u8(u8::from(ballot.leadership_transfer_from.is_some()));
 }
 
-fn get_ballot(from: &mut Bytes) -> Result<VoteRequest<OpenraftTypes>> {
+fn get_ballot(from: &mut Bytes) -> WireResult<VoteRequest<OpenraftTypes>> {
     let mut ballot = VoteRequest::new(get_vote(from)?, get_place(from)?);
     ballot.leadership_transfer_from = get_flag(from)?.then_some(ballot.vote);
     Ok(ballot)
 }
 
-fn below(count: u64, max: u64) -> Result<u64> {
-    if count <= max { Ok(count) } else { Err(Malformed("count: more than there can be")) }
+fn below(count: u64, max: u64) -> WireResult<u64> {
+    if count <= max { Ok(count) } else { Err(MalformedBytes("count: more than there can be")) }
 }
 
 #[cfg(test)]
@@ -287,21 +288,21 @@ mod tests {
     use openraft::EntryPayload;
 
     use super::*;
-    use crate::type_config::{LeaderId, Members, Proposal};
+    use crate::type_config::{LeaderId, Proposal, RaftMembership};
 
-    fn vote() -> Vote {
-        Vote { leader_id: LeaderId { term: 3, node_id: 1 << 32 }, committed: true }
+    fn vote() -> RaftVote {
+        RaftVote { leader_id: LeaderId { term: 3, node_id: 1 << 32 }, committed: true }
     }
 
     fn append() -> AppendEntriesRequest<OpenraftTypes> {
         let id = |index| LogId::new(LeaderId { term: 3, node_id: 1 }, index);
-        let members = Members::new(vec![BTreeSet::from([1, 2])], BTreeSet::from([1, 2, 3]));
+        let members = RaftMembership::new(vec![BTreeSet::from([1, 2])], BTreeSet::from([1, 2, 3]));
         let payloads = [
             EntryPayload::Normal(Proposal::Record(Bytes::from_static(b"record"))),
             members.map_or(EntryPayload::Blank, EntryPayload::Membership),
         ];
         let entries = (8..).zip(payloads);
-        let entries = entries.map(|(index, payload)| Entry { log_id: id(index), payload });
+        let entries = entries.map(|(index, payload)| RaftEntry { log_id: id(index), payload });
         AppendEntriesRequest {
             vote: vote(),
             prev_log_id: Some(id(7)),

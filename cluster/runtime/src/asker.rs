@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::request::{Answer, Failure, Trace};
+use cluster::request::{ShardFailure, ShardResponse, Trace};
 use cluster::slots::ShardId;
 use entity::Time;
 use tasks::Shared;
@@ -13,7 +13,7 @@ use tasks::Shared;
 const SLOW: Duration = Duration::from_secs(1);
 
 /// Receives the answers, in order, and the time of the shard.
-type Callback = Box<dyn FnOnce(Vec<Answer>, Time) + Send>;
+type AnswersCallback = Box<dyn FnOnce(Vec<ShardResponse>, Time) + Send>;
 
 /// Receives the answer to one request. If it is dropped without one, the outcome of the request is unknown.
 pub struct ReplyHandle {
@@ -24,24 +24,24 @@ pub struct ReplyHandle {
 
 /// Collects the answers to a batch of requests.
 struct RequestBatchReplies {
-    answers: Vec<Answer>,
+    answers: Vec<ShardResponse>,
     unanswered: usize,
     time: Time,
-    callback: Option<Callback>,
+    callback: Option<AnswersCallback>,
 }
 
 impl ReplyHandle {
     /// Makes a handle for each of `count` requests. Calls `callback` once, when all are answered.
     pub fn all(
         count: usize,
-        callback: impl FnOnce(Vec<Answer>, Time) + Send + 'static,
+        callback: impl FnOnce(Vec<ShardResponse>, Time) + Send + 'static,
     ) -> impl Iterator<Item = Self> {
         if count == 0 {
             callback(Vec::new(), Time::default());
             return None.into_iter().flatten();
         }
-        let answers = vec![Answer::Failure(Failure::Unknown); count];
-        let (time, callback) = (Time::default(), Some(Box::new(callback) as Callback));
+        let answers = vec![ShardResponse::Failure(ShardFailure::Unknown); count];
+        let (time, callback) = (Time::default(), Some(Box::new(callback) as AnswersCallback));
         let together = Arc::new(Shared::new(RequestBatchReplies {
             answers,
             unanswered: count,
@@ -54,11 +54,11 @@ impl ReplyHandle {
     }
 
     /// Sends the answer to the request.
-    pub fn send(mut self, answer: Answer, time: Time) {
+    pub fn send(mut self, answer: ShardResponse, time: Time) {
         self.settle(answer, time);
     }
 
-    fn settle(&mut self, answer: Answer, time: Time) {
+    fn settle(&mut self, answer: ShardResponse, time: Time) {
         self.has_replied = true;
         let last = self.together.with(|it| {
             it.answers[self.at] = answer;
@@ -76,24 +76,26 @@ impl ReplyHandle {
 impl Drop for ReplyHandle {
     fn drop(&mut self) {
         if !self.has_replied {
-            self.settle(Answer::Failure(Failure::Unknown), Time::default());
+            self.settle(ShardResponse::Failure(ShardFailure::Unknown), Time::default());
         }
     }
 }
 
 /// Logs the outcome of every request, on the leader of its shard. Only slow ones, and failures that concern operators,
 /// are above the debug level.
-pub(crate) fn log(shard: ShardId, trace: Trace, answer: &Answer, took: Duration) {
+pub(crate) fn log(shard: ShardId, trace: Trace, answer: &ShardResponse, took: Duration) {
     let shard = shard.0;
     match answer {
-        Answer::Failure(failure) if failure.is_for_people() => {
+        ShardResponse::Failure(failure) if failure.is_for_people() => {
             tracing::warn!(%trace, shard, ?took, %failure, "request failed");
         }
-        Answer::Failure(failure) => {
+        ShardResponse::Failure(failure) => {
             tracing::debug!(%trace, shard, ?took, %failure, "request not answered");
         }
-        Answer::Outcome(_) if took >= SLOW => tracing::info!(%trace, shard, ?took, "slow request"),
-        Answer::Outcome(_) => tracing::debug!(%trace, shard, ?took, "request answered"),
+        ShardResponse::Outcome(_) if took >= SLOW => {
+            tracing::info!(%trace, shard, ?took, "slow request")
+        }
+        ShardResponse::Outcome(_) => tracing::debug!(%trace, shard, ?took, "request answered"),
     }
 }
 
@@ -111,7 +113,8 @@ mod tests {
         let mut reply_handles = ReplyHandle::all(3, callback(&received));
         let (first, second) = (reply_handles.next().unwrap(), reply_handles.next().unwrap());
         let [moved, full, unknown] =
-            [Failure::Moved, Failure::Overloaded, Failure::Unknown].map(Answer::Failure);
+            [ShardFailure::Moved, ShardFailure::Overloaded, ShardFailure::Unknown]
+                .map(ShardResponse::Failure);
         second.send(full.clone(), Time(7));
         first.send(moved.clone(), Time(5));
         assert!(received.with(|it| it.is_empty()));

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster::executor::Load;
+use cluster::executor::ShardLoadSample;
 use cluster::meta::ClusterMetadata;
 use cluster::meta::groups::{NeedGroups, PreferLeader};
 use cluster::meta::splits::SplitAbovePerSecond;
@@ -33,13 +33,13 @@ const PEAK_PERCENT_MAX: u64 = 80;
 
 /// The shards that a node leads.
 #[data]
-struct LedShardLoads(Vec<(ShardId, Load)>);
+struct LedShardLoads(Vec<(ShardId, ShardLoadSample)>);
 
 /// The leader and the load of each shard.
-pub type Loads = BTreeMap<ShardId, (NodeId, Load)>;
+pub type LoadsByShard = BTreeMap<ShardId, (NodeId, ShardLoadSample)>;
 
 /// Collects the load of each shard from its leader. The shards of an unresponsive node are missing.
-pub async fn loads(rpc: &Rpc) -> Loads {
+pub async fn loads(rpc: &Rpc) -> LoadsByShard {
     let nodes = rpc.gather::<LedShardLoads>(SERVICE).await.into_iter();
     let of_node = |(node, led): (NodeId, Option<LedShardLoads>)| {
         led.into_iter().flat_map(|it| it.0).map(move |(shard, load)| (shard, (node, load)))
@@ -106,15 +106,16 @@ impl BalancerStep {
 }
 
 /// The busiest shard above a limit, unless one entity has most of its load: that could not be divided.
-fn too_busy(loads: &Loads, per_second_max: u64) -> Option<ShardId> {
-    let is_divisible = |it: &Load| it.hot.iter().all(|hot| 2 * hot.per_second < it.per_second);
+fn too_busy(loads: &LoadsByShard, per_second_max: u64) -> Option<ShardId> {
+    let is_divisible =
+        |it: &ShardLoadSample| it.hot.iter().all(|hot| 2 * hot.per_second < it.per_second);
     let busy =
         loads.iter().filter(|(_, (_, it))| it.per_second > per_second_max && is_divisible(it));
     busy.max_by_key(|(_, (_, it))| it.per_second).map(|it| *it.0).filter(|_| per_second_max > 0)
 }
 
 /// The busiest shard of each group, and the load of the whole group.
-fn of_groups(roster: &ClusterMetadata, loads: &Loads) -> BTreeMap<GroupId, (ShardId, u64)> {
+fn of_groups(roster: &ClusterMetadata, loads: &LoadsByShard) -> BTreeMap<GroupId, (ShardId, u64)> {
     let mut groups = BTreeMap::new();
     for (shard, (_, load)) in loads {
         let (busiest, sum) = groups.entry(roster.group_of(*shard)).or_insert((*shard, 0));
@@ -127,7 +128,7 @@ fn of_groups(roster: &ClusterMetadata, loads: &Loads) -> BTreeMap<GroupId, (Shar
 }
 
 /// Requests another group if one is too busy, while some node leads none.
-fn crowded(roster: &ClusterMetadata, loads: &Loads) -> Option<BalancerStep> {
+fn crowded(roster: &ClusterMetadata, loads: &LoadsByShard) -> Option<BalancerStep> {
     let groups = of_groups(roster, loads);
     let may_grow = (roster.groups_wanted(0)..roster.nodes.len()).contains(&groups.len());
     let is_crowded =
@@ -142,7 +143,7 @@ fn crowded(roster: &ClusterMetadata, loads: &Loads) -> Option<BalancerStep> {
 /// The leadership transfer that relieves the busiest node most, by load per weight.
 fn next_transfer(
     roster: &ClusterMetadata,
-    loads: &Loads,
+    loads: &LoadsByShard,
     is_up: impl Fn(NodeId) -> bool,
 ) -> Option<BalancerStep> {
     let mut totals = BTreeMap::<NodeId, u64>::new();
@@ -171,14 +172,14 @@ fn next_transfer(
 
 #[cfg(test)]
 mod tests {
-    use cluster::executor::HotEntity;
-    use cluster::meta::{Assignment, Member, NodeRecord};
+    use cluster::executor::HotEntitySample;
+    use cluster::meta::{NodeRecord, RaftMember, ReplicaAssignment};
 
     use super::*;
 
-    fn loads(of_shards: &[(u32, u64)]) -> Loads {
+    fn loads(of_shards: &[(u32, u64)]) -> LoadsByShard {
         let one = |(node, per_second): &(u32, u64)| {
-            (NodeId(*node), Load { per_second: *per_second, hot: Vec::new() })
+            (NodeId(*node), ShardLoadSample { per_second: *per_second, hot: Vec::new() })
         };
         (0..).map(ShardId).zip(of_shards.iter().map(one)).collect()
     }
@@ -190,8 +191,8 @@ mod tests {
             let (name, zone, address) = Default::default();
             let record = NodeRecord { name, disk: 0, zone, weight: 100, address, release: 3 };
             roster.nodes.insert(NodeId(number), record);
-            let members = [1, 2, 3].map(|node| Member { node, life: 1 }).into();
-            roster.assignments.insert(number, Assignment { version: 1, members });
+            let members = [1, 2, 3].map(|node| RaftMember { node, life: 1 }).into();
+            roster.assignments.insert(number, ReplicaAssignment { version: 1, members });
         }
         let cases = [
             ([(1, 5_000), (1, 4_000), (2, 500), (3, 900)], Some((1, 2))),
@@ -227,7 +228,7 @@ mod tests {
             [0, 1_000, 2_000].map(|it| too_busy(&loads, it)),
             [None, Some(ShardId(1)), None]
         );
-        let hot = HotEntity { entity: String::new(), per_second: 1_200 };
+        let hot = HotEntitySample { entity: String::new(), per_second: 1_200 };
         loads.get_mut(&ShardId(1)).unwrap().1.hot.push(hot);
         assert_eq!(too_busy(&loads, 1_000), Some(ShardId(2)));
     }

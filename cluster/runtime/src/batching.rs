@@ -28,7 +28,7 @@ use tokio::time::timeout;
 const BATCH_ITEMS_MAX: usize = 256;
 
 /// Batches requests of type `T`, and the wake-ups of their callers.
-pub(crate) struct Batcher<T> {
+pub(crate) struct RequestBatcher<T> {
     context: NodeContext,
     requests: Arc<BatchQueue<T>>,
     /// A queue for each runtime that has callers. It ends with its task.
@@ -38,12 +38,12 @@ pub(crate) struct Batcher<T> {
 
 /// A request that counts as in flight until this is dropped.
 pub(crate) struct BatchedCall<'a, T> {
-    batcher: &'a Batcher<T>,
+    batcher: &'a RequestBatcher<T>,
     /// None if no other request was in flight: it has nothing to share a batch with.
     wake_ups: Option<Arc<BatchQueue<Waker>>>,
 }
 
-impl<T: Send + 'static> Batcher<T> {
+impl<T: Send + 'static> RequestBatcher<T> {
     /// Call it inside the node's runtime. `deliver` must neither block nor send a request.
     pub(crate) fn new(context: NodeContext, deliver: impl Fn(T) + Send + Sync + 'static) -> Self {
         let requests = BatchQueue::start(&context, Box::new(deliver));
@@ -212,11 +212,11 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     /// A batcher whose tasks have begun, and a function that takes what it has delivered.
-    async fn batcher() -> (Batcher<usize>, impl Fn() -> Vec<usize>) {
+    async fn batcher() -> (RequestBatcher<usize>, impl Fn() -> Vec<usize>) {
         let context = NodeContext::new(1, ClockDrift::default());
         let delivered = Arc::new(Shared::new(Vec::new()));
         let sink = Arc::clone(&delivered);
-        let batcher = Batcher::new(context, move |item| sink.with(|it| it.push(item)));
+        let batcher = RequestBatcher::new(context, move |item| sink.with(|it| it.push(item)));
         batcher.wake_ups();
         batcher.context.sleep(SECOND).await;
         (batcher, move || delivered.with(take))

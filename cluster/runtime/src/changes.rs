@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::backup::Position;
+use cluster::backup::LogPosition;
 use cluster::operator::ReadState;
 use cluster::record::Record;
 use cluster::sharing::epoch_and_index;
@@ -13,7 +13,7 @@ use entity::Time;
 use entity::transaction::Range;
 use futures::stream::{FuturesUnordered, StreamExt};
 use raft::export::ShardReplica;
-use raft::group::Group;
+use raft::group::RaftGroup;
 
 use crate::node::Node;
 
@@ -23,7 +23,7 @@ pub const HOLD_TTL: Duration = Duration::from_mins(10);
 /// Completes when a replica on this node next applies an entry; at once if the node has no replica.
 pub fn next_change(node: &Node) -> impl Future<Output = ()> + use<> {
     let mut all: FuturesUnordered<_> =
-        node.router().groups().iter().map(Group::next_apply).collect();
+        node.router().groups().iter().map(RaftGroup::next_apply).collect();
     async move { all.next().await.unwrap_or_default() }
 }
 
@@ -52,7 +52,7 @@ impl ChangeFeed {
     /// # Errors
     ///
     /// `FoundationDB` does not answer.
-    pub async fn hold(&self, read: u64) -> io::Result<Position> {
+    pub async fn hold(&self, read: u64) -> io::Result<LogPosition> {
         if let Some(fdb) = self.node.fdb() {
             let held = fdb.hold(self.shard(), &self.holder, read, self.node.now() + HOLD_TTL);
             return held.await.map_err(io::Error::other);
@@ -63,8 +63,8 @@ impl ChangeFeed {
     }
 
     /// The position whose time a reader has to reach to be up to date. With `FoundationDB` it only has the time of day.
-    pub fn end(&self) -> Position {
-        let at = |time| Position { time, ..Position::default() };
+    pub fn end(&self) -> LogPosition {
+        let at = |time| LogPosition { time, ..LogPosition::default() };
         if self.node.fdb().is_some() {
             at(self.node.now())
         } else {
@@ -85,7 +85,7 @@ impl ChangeFeed {
     pub async fn rows(&self, range: &Range) -> io::Result<Vec<(Bytes, Bytes)>> {
         match self.node.fdb() {
             Some(fdb) => fdb.rows(self.shard(), range).await.map_err(io::Error::other),
-            None => self.replica.read(Position::default(), |it| it.range(range)),
+            None => self.replica.read(LogPosition::default(), |it| it.range(range)),
         }
     }
 
@@ -95,7 +95,10 @@ impl ChangeFeed {
     /// # Errors
     ///
     /// The log cannot be read.
-    pub async fn records(&self, after: Position) -> io::Result<Option<(Vec<Record>, Position)>> {
+    pub async fn records(
+        &self,
+        after: LogPosition,
+    ) -> io::Result<Option<(Vec<Record>, LogPosition)>> {
         if let Some(fdb) = self.node.fdb() {
             let read = fdb.records(self.shard(), after).await.map_err(io::Error::other)?;
             let Some((sealed, end)) = read else { return Ok(None) };

@@ -7,26 +7,26 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::limits::{COMMAND_AGE_MAX, SKEW_MAX};
-use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
+use cluster::request::{EntityRequest, RequestId, RequestKind, ShardFailure, ShardResponse, Trace};
 use cluster::sender::{CommandIdAllocator, PendingCommandId};
 use cluster::slots::ShardId;
 use cluster::stream::ChangeMark;
 use cluster::trace::SpanKind;
 use entity::execution::INTERNAL;
-use entity::operation::{self, Done, Step, StepPort};
-use entity::registry::Outcome;
+use entity::operation::{self, OperationStep, StepPort, StepResponse};
+use entity::registry::EncodedOutcome;
 use entity::sparse::{SparseQuery, UnusualIds};
-use entity::{Address, Caller, Id, Key, Kind, Problem, ProblemClass, RequestContext, Time};
+use entity::{Caller, EntityAddress, Id, Key, Kind, Problem, ProblemClass, RequestContext, Time};
 use futures::future::BoxFuture;
 use tasks::{Moment, Shared};
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
-use crate::clock::Clock;
-use crate::follow::follower::{CachedQueryLookup, Follower};
+use crate::clock::WallClock;
+use crate::follow::follower::{CachedQueryLookup, ShardFollower};
 use crate::meta;
 use crate::node::Node;
-use crate::reads::{CaughtUp, Reads};
+use crate::reads::{CaughtUpReplica, ReadSession};
 use crate::router::Router;
 use crate::supervisor::Supervisor;
 use crate::tracer::Tracer;
@@ -49,7 +49,7 @@ pub struct Client {
 struct EntityClientInner {
     node: Node,
     router: Router,
-    clock: Arc<dyn Clock>,
+    clock: Arc<dyn WallClock>,
     /// Empty until the meta group has given it an incarnation.
     sender: OnceCell<Shared<CommandIdAllocator>>,
     /// For commands that may take long: one that is unanswered holds up the window of its sender, and the next
@@ -72,7 +72,7 @@ impl Drop for NamedCommandGuard<'_> {
 
 impl Client {
     /// Creates a client for this run of the node. It obtains an incarnation when it first needs a command id.
-    pub fn new(node: &Node, clock: Arc<dyn Clock>) -> Self {
+    pub fn new(node: &Node, clock: Arc<dyn WallClock>) -> Self {
         let (node, router) = (node.clone(), node.router().clone());
         let (sender, patient_senders) = Default::default();
         let inner = Arc::new(EntityClientInner { node, router, clock, sender, patient_senders });
@@ -85,7 +85,7 @@ impl Client {
     }
 
     /// The typed API for a caller. Its steps are queries, commands and pauses. A step that gets no answer fails with
-    /// the [problem](Failure::problem) of its failure.
+    /// the [problem](ShardFailure::problem) of its failure.
     pub fn context_as(&self, caller: Caller) -> RequestContext {
         RequestContext::new(caller, Box::new(self.clone()))
     }
@@ -122,7 +122,7 @@ impl Client {
         self.inner.node.supervisor()
     }
 
-    pub fn follower(&self) -> &Follower {
+    pub fn follower(&self) -> &ShardFollower {
         self.inner.node.follower()
     }
 
@@ -149,22 +149,22 @@ impl Client {
         &self,
         caller: Caller,
         key: Option<RequestId>,
-        request: operation::Request,
-    ) -> Answer {
+        request: operation::StepRequest,
+    ) -> ShardResponse {
         let (router, deadline) = (&self.inner.router, self.deadline());
         let shard = match self.shard_for(&request, deadline).await {
             Ok(shard) => shard,
-            Err(failure) => return Answer::Failure(failure),
+            Err(failure) => return ShardResponse::Failure(failure),
         };
         // A new kind gets no data while a node that lacks it may still lead.
         let kind = request.to.kind;
         let is_new_kind = entity::kind::APPLICATION_TAGS.contains(&kind)
             && router.roster().catalog.as_ref().is_some_and(|it| !it.kinds.contains_key(&kind));
         if is_new_kind || self.is_unsupported(&request, false) {
-            return Answer::Failure(Failure::Malformed);
+            return ShardResponse::Failure(ShardFailure::Malformed);
         }
         if let Some(key) = key {
-            let request = self.with(caller, Verb::Command(key), request);
+            let request = self.with(caller, RequestKind::Command(key), request);
             return self.send(shard, request, deadline).await;
         }
         for cell in self.senders() {
@@ -176,19 +176,19 @@ impl Client {
                 Ok(sender) => sender,
                 Err(why) => {
                     tracing::warn!(why, "allocating a command id failed");
-                    return Answer::Failure(Failure::Moved);
+                    return ShardResponse::Failure(ShardFailure::Moved);
                 }
             };
             let mut birth = self.inner.clock.now().max(router.time(shard));
             while let Some((sent, id)) = sender.with(|sender| sender.name(shard, birth)) {
                 let asked = NamedCommandGuard { sender, sent };
-                let named = self.with(caller.clone(), Verb::Command(id), request.clone());
+                let named = self.with(caller.clone(), RequestKind::Command(id), request.clone());
                 let answer = self.send(shard, named, deadline).await;
                 drop(asked);
                 let shard_time = router.time(shard);
                 let is_in_time =
                     (shard_time - COMMAND_AGE_MAX..=shard_time + SKEW_MAX).contains(&birth);
-                if answer != Answer::Failure(Failure::Expired) || is_in_time {
+                if answer != ShardResponse::Failure(ShardFailure::Expired) || is_in_time {
                     return answer;
                 }
                 // The shard has another time than this node, and has refused the command for it. An attempt in
@@ -196,10 +196,15 @@ impl Client {
                 birth = shard_time;
             }
         }
-        Answer::Failure(Failure::Overloaded)
+        ShardResponse::Failure(ShardFailure::Overloaded)
     }
 
-    async fn send(&self, shard: ShardId, request: Request, deadline: Moment) -> Answer {
+    async fn send(
+        &self,
+        shard: ShardId,
+        request: EntityRequest,
+        deadline: Moment,
+    ) -> ShardResponse {
         let mark = ChangeMark::of(&request.to);
         let answer = one(self.route(shard, vec![request], deadline).await);
         // Read your writes: drop the cached answers before the shard's notification arrives.
@@ -208,7 +213,12 @@ impl Client {
     }
 
     /// Sends requests to their shard. If they fail or are slow, a span names the shard.
-    async fn route(&self, shard: ShardId, requests: Vec<Request>, deadline: Moment) -> Vec<Answer> {
+    async fn route(
+        &self,
+        shard: ShardId,
+        requests: Vec<EntityRequest>,
+        deadline: Moment,
+    ) -> Vec<ShardResponse> {
         let mut span = CallSpan::begin(self, shard, &requests);
         let wanted_until = match self.wanted_until {
             Some(it) if self.retried_until.is_some() => it,
@@ -249,17 +259,21 @@ impl Client {
     }
 
     /// Queries many entities at once, one message for each shard among them. Answers in order.
-    pub async fn ask(&self, caller: Caller, requests: Vec<operation::Request>) -> Vec<Answer> {
-        self.ask_after(&CaughtUp::default(), caller, requests).await
+    pub async fn ask(
+        &self,
+        caller: Caller,
+        requests: Vec<operation::StepRequest>,
+    ) -> Vec<ShardResponse> {
+        self.ask_after(&CaughtUpReplica::default(), caller, requests).await
     }
 
     /// Like [`Client::ask`], as one of several steps. The answers reflect every commit from before the first step.
     pub async fn ask_after(
         &self,
-        caught_up: &CaughtUp,
+        caught_up: &CaughtUpReplica,
         caller: Caller,
-        requests: Vec<operation::Request>,
-    ) -> Vec<Answer> {
+        requests: Vec<operation::StepRequest>,
+    ) -> Vec<ShardResponse> {
         self.ask_unless(caught_up, caller, requests, self.deadline(), |_, _, _| None).await
     }
 
@@ -267,32 +281,33 @@ impl Client {
     pub async fn ask_within(
         &self,
         caller: Caller,
-        requests: Vec<operation::Request>,
+        requests: Vec<operation::StepRequest>,
         time_limit: Duration,
-    ) -> Vec<Answer> {
+    ) -> Vec<ShardResponse> {
         let deadline = self.inner.router.peers().context().now() + time_limit;
-        self.ask_unless(&CaughtUp::default(), caller, requests, deadline, |_, _, _| None).await
+        self.ask_unless(&CaughtUpReplica::default(), caller, requests, deadline, |_, _, _| None)
+            .await
     }
 
     /// Like [`Client::ask`], but answers may come from the cache and be up to one second old, unless the request has
-    /// chosen its [consistency](Reads).
+    /// chosen its [consistency](ReadSession).
     pub async fn ask_recent(
         &self,
         caller: Caller,
-        requests: Vec<operation::Request>,
-    ) -> Vec<Answer> {
-        if Reads::current().is_some() {
+        requests: Vec<operation::StepRequest>,
+    ) -> Vec<ShardResponse> {
+        if ReadSession::current().is_some() {
             return self.ask(caller, requests).await;
         }
         let (deadline, mut asked, mut coming) = (self.deadline(), Vec::new(), Vec::new());
-        let known = |index: usize, shard: ShardId, request: &Request| match self
+        let known = |index: usize, shard: ShardId, request: &EntityRequest| match self
             .follower()
             .kept(shard, request)
         {
             CachedQueryLookup::Answer(answer) => Some(answer),
             CachedQueryLookup::Coming(answer) => {
                 coming.push((index, shard, request.clone(), answer));
-                Some(Answer::Failure(Failure::Moved))
+                Some(ShardResponse::Failure(ShardFailure::Moved))
             }
             CachedQueryLookup::Asked(asking) => {
                 asked.push((index, asking));
@@ -301,14 +316,14 @@ impl Client {
             CachedQueryLookup::Nothing => None,
         };
         let mut answers =
-            self.ask_unless(&CaughtUp::default(), caller, requests, deadline, known).await;
+            self.ask_unless(&CaughtUpReplica::default(), caller, requests, deadline, known).await;
         // Other callers may wait for these answers: publish them before waiting for anything here.
         for (index, asking) in asked {
             asking.answered(answers[index].clone());
         }
         let coming = coming.into_iter().map(|(index, shard, request, answer)| async move {
             let answer = match answer.await {
-                Ok(outcome) => Answer::Outcome(outcome),
+                Ok(outcome) => ShardResponse::Outcome(outcome),
                 Err(_not_kept) => one(self.route(shard, vec![request], deadline).await),
             };
             (index, answer)
@@ -322,7 +337,7 @@ impl Client {
     /// Leaves out the entities that give the usual answer, as [`Client::ask_recent`] would have it. Those that fail to
     /// answer stay.
     pub async fn ask_sparse(&self, query: SparseQuery) -> UnusualIds {
-        let may_cache = Reads::current().is_none();
+        let may_cache = ReadSession::current().is_none();
         let Some(lookup) = may_cache.then(|| self.follower().look_up_sparse(&query)).flatten()
         else {
             return UnusualIds { ids: query.ids };
@@ -334,15 +349,15 @@ impl Client {
         let (kind, tag, usual) = (query.question.kind, query.question.tag, query.question.usual);
         let body = Bytes::from(query.question.body);
         let request = |id: &Id| {
-            let to = Address { kind, key: id.to_bytes() };
-            operation::Request { to, tag, body: body.clone() }
+            let to = EntityAddress { kind, key: id.to_bytes() };
+            operation::StepRequest { to, tag, body: body.clone() }
         };
         let requests = lookup.missing.iter().map(request).collect();
         let answers = self.ask_recent(Caller::Anyone, requests).await;
-        let is_usual = |answer: &Answer| match answer {
-            Answer::Outcome(Outcome::Reply(reply)) => Some(*reply == usual),
-            Answer::Outcome(Outcome::Refusal(_)) => Some(false),
-            Answer::Failure(_) => None,
+        let is_usual = |answer: &ShardResponse| match answer {
+            ShardResponse::Outcome(EncodedOutcome::Reply(reply)) => Some(*reply == usual),
+            ShardResponse::Outcome(EncodedOutcome::Refusal(_)) => Some(false),
+            ShardResponse::Failure(_) => None,
         };
         let are_usual: Vec<_> = answers.iter().map(is_usual).collect();
         self.follower().fill_sparse(&lookup, &are_usual);
@@ -355,27 +370,27 @@ impl Client {
     /// Sends the queries whose answers are not `known`. Returns all answers in order.
     async fn ask_unless(
         &self,
-        caught_up: &CaughtUp,
+        caught_up: &CaughtUpReplica,
         caller: Caller,
-        requests: Vec<operation::Request>,
+        requests: Vec<operation::StepRequest>,
         deadline: Moment,
-        mut known: impl FnMut(usize, ShardId, &Request) -> Option<Answer>,
-    ) -> Vec<Answer> {
+        mut known: impl FnMut(usize, ShardId, &EntityRequest) -> Option<ShardResponse>,
+    ) -> Vec<ShardResponse> {
         let mut all = Vec::with_capacity(requests.len());
-        let mut groups: BTreeMap<ShardId, (Vec<usize>, Vec<Request>)> = BTreeMap::new();
+        let mut groups: BTreeMap<ShardId, (Vec<usize>, Vec<EntityRequest>)> = BTreeMap::new();
         for (index, request) in requests.into_iter().enumerate() {
             let shard = match self.shard_for(&request, deadline).await {
                 Ok(shard) => shard,
                 Err(failure) => {
-                    all.push(Answer::Failure(failure));
+                    all.push(ShardResponse::Failure(failure));
                     continue;
                 }
             };
             if self.is_unsupported(&request, true) {
-                all.push(Answer::Failure(Failure::Malformed));
+                all.push(ShardResponse::Failure(ShardFailure::Malformed));
                 continue;
             }
-            let request = self.with(caller.clone(), Verb::Query, request);
+            let request = self.with(caller.clone(), RequestKind::Query, request);
             if let Some(answer) = known(index, shard, &request) {
                 all.push(answer);
                 continue;
@@ -383,10 +398,10 @@ impl Client {
             let (indices, requests) = groups.entry(shard).or_default();
             indices.push(index);
             requests.push(request);
-            all.push(Answer::Failure(Failure::Moved));
+            all.push(ShardResponse::Failure(ShardFailure::Moved));
         }
         // Only executors make spans.
-        if Reads::current().is_none() && !self.trace.is_sampled() {
+        if ReadSession::current().is_none() && !self.trace.is_sampled() {
             let asked: Vec<_> = groups.iter().map(|(shard, it)| (*shard, &it.1[..])).collect();
             if let Some(answers) = caught_up.ask(self.inner.node.parts(), &asked).await {
                 let indices = groups.into_values().flat_map(|it| it.0);
@@ -395,7 +410,7 @@ impl Client {
             }
         }
         let asked = groups.into_iter().map(|(shard, (indices, requests))| async move {
-            let Some(reads) = Reads::current() else {
+            let Some(reads) = ReadSession::current() else {
                 return (indices, self.route(shard, requests, deadline).await);
             };
             let parts = self.inner.node.parts();
@@ -415,7 +430,7 @@ impl Client {
     }
 
     /// Whether a request is new in this release, and the cluster is not finalized. It fails as at a leader that lacks it.
-    fn is_unsupported(&self, request: &operation::Request, is_query: bool) -> bool {
+    fn is_unsupported(&self, request: &operation::StepRequest, is_query: bool) -> bool {
         let (registry, release) =
             (self.inner.node.registry(), self.inner.router.roster().release());
         registry.is_unsupported(release, request.to.kind, request.tag, is_query)
@@ -424,18 +439,18 @@ impl Client {
     /// The shard of a request. A node that has just started waits until it knows the cluster.
     async fn shard_for(
         &self,
-        request: &operation::Request,
+        request: &operation::StepRequest,
         deadline: Moment,
-    ) -> Result<ShardId, Failure> {
+    ) -> Result<ShardId, ShardFailure> {
         let (router, context) = (&self.inner.router, self.inner.router.peers().context());
         let known = router.shard_for(&request.to);
-        if known != Err(Failure::Moved) {
+        if known != Err(ShardFailure::Moved) {
             return known;
         }
         let mut rosters = router.rosters();
         loop {
             let found = rosters.borrow_and_update().shard_for(&request.to);
-            if found != Err(Failure::Moved) {
+            if found != Err(ShardFailure::Moved) {
                 return found;
             }
             tokio::select! {
@@ -446,9 +461,14 @@ impl Client {
         }
     }
 
-    fn with(&self, caller: Caller, verb: Verb, request: operation::Request) -> Request {
-        let operation::Request { to, tag, body } = request;
-        Request { to, caller, verb, tag, body, trace: self.trace }
+    fn with(
+        &self,
+        caller: Caller,
+        verb: RequestKind,
+        request: operation::StepRequest,
+    ) -> EntityRequest {
+        let operation::StepRequest { to, tag, body } = request;
+        EntityRequest { to, caller, verb, tag, body, trace: self.trace }
     }
 
     fn deadline(&self) -> Moment {
@@ -461,35 +481,39 @@ impl StepPort for Client {
     fn perform<'a>(
         &'a self,
         caller: &'a Caller,
-        step: Step,
-    ) -> BoxFuture<'a, Result<Done, Problem>> {
+        step: OperationStep,
+    ) -> BoxFuture<'a, Result<StepResponse, Problem>> {
         Box::pin(async move {
             let answers = match step {
-                Step::Ask(asked) => self.ask(caller.clone(), asked).await,
-                Step::AskAs(account, asked) => self.ask(Caller::Account(account), asked).await,
-                Step::AskRecent(asked) => self.ask_recent(Caller::Anyone, asked).await,
-                Step::AskRecentAsCaller(asked) => self.ask_recent(caller.clone(), asked).await,
-                Step::Call(request) => {
+                OperationStep::Ask(asked) => self.ask(caller.clone(), asked).await,
+                OperationStep::AskAs(account, asked) => {
+                    self.ask(Caller::Account(account), asked).await
+                }
+                OperationStep::AskRecent(asked) => self.ask_recent(Caller::Anyone, asked).await,
+                OperationStep::AskRecentAsCaller(asked) => {
+                    self.ask_recent(caller.clone(), asked).await
+                }
+                OperationStep::Call(request) => {
                     let answer = self.command(caller.clone(), None, request).await;
-                    return outcome(answer).map(Done::Outcome);
+                    return outcome(answer).map(StepResponse::Outcome);
                 }
-                Step::Pause(duration) => {
+                OperationStep::Pause(duration) => {
                     self.router().peers().context().sleep(duration).await;
-                    return Ok(Done::Paused);
+                    return Ok(StepResponse::Paused);
                 }
-                Step::AskReachable(_)
-                | Step::AskView(..)
-                | Step::HashPassword(_)
-                | Step::VerifyPassword { .. }
-                | Step::Secret
-                | Step::Request
-                | Step::Sign(_) => {
+                OperationStep::AskReachable(_)
+                | OperationStep::AskView(..)
+                | OperationStep::HashPassword(_)
+                | OperationStep::VerifyPassword { .. }
+                | OperationStep::Secret
+                | OperationStep::Request
+                | OperationStep::Sign(_) => {
                     return Err(
                         INTERNAL.because("Only an operation can take this step. Report it.")
                     );
                 }
             };
-            answers.into_iter().map(outcome).collect::<Result<_, _>>().map(Done::Answers)
+            answers.into_iter().map(outcome).collect::<Result<_, _>>().map(StepResponse::Answers)
         })
     }
 }
@@ -502,19 +526,19 @@ impl fmt::Debug for Client {
     }
 }
 
-pub fn address<K: Kind>(key: &K::Key) -> Address {
-    Address { kind: K::TAG, key: key.to_bytes() }
+pub fn address<K: Kind>(key: &K::Key) -> EntityAddress {
+    EntityAddress { kind: K::TAG, key: key.to_bytes() }
 }
 
-fn outcome(answer: Answer) -> Result<Outcome, Problem> {
+fn outcome(answer: ShardResponse) -> Result<EncodedOutcome, Problem> {
     match answer {
-        Answer::Outcome(outcome) => Ok(outcome),
-        Answer::Failure(failure) => Err(failure.problem()),
+        ShardResponse::Outcome(outcome) => Ok(outcome),
+        ShardResponse::Failure(failure) => Err(failure.problem()),
     }
 }
 
-fn one(mut answers: Vec<Answer>) -> Answer {
-    answers.pop().unwrap_or(Answer::Failure(Failure::Unknown))
+fn one(mut answers: Vec<ShardResponse>) -> ShardResponse {
+    answers.pop().unwrap_or(ShardResponse::Failure(ShardFailure::Unknown))
 }
 
 // Span of a call to a shard. It is recorded only if the call fails or is slow, also when its caller gives up.
@@ -532,18 +556,22 @@ pub(crate) struct CallSpan<'a> {
 
 impl<'a> CallSpan<'a> {
     /// None outside of a trace.
-    pub(crate) fn begin(client: &'a Client, shard: ShardId, requests: &[Request]) -> Option<Self> {
+    pub(crate) fn begin(
+        client: &'a Client,
+        shard: ShardId,
+        requests: &[EntityRequest],
+    ) -> Option<Self> {
         let first = requests.first().filter(|_| client.trace().id != 0)?;
-        let operation = (first.to.kind, first.tag, first.verb == Verb::Query);
+        let operation = (first.to.kind, first.tag, first.verb == RequestKind::Query);
         let began = client.router().peers().context().now();
         Some(Self { client, shard, operation, began, is_answered: false, failure: None })
     }
 
-    pub(crate) fn answered(&mut self, answers: &[Answer]) {
+    pub(crate) fn answered(&mut self, answers: &[ShardResponse]) {
         self.is_answered = true;
         self.failure = answers.iter().find_map(|it| match it {
-            Answer::Outcome(_) | Answer::Failure(Failure::Repeated(_)) => None,
-            Answer::Failure(failure) => Some(failure.class()),
+            ShardResponse::Outcome(_) | ShardResponse::Failure(ShardFailure::Repeated(_)) => None,
+            ShardResponse::Failure(failure) => Some(failure.class()),
         });
     }
 }

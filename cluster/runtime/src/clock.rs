@@ -16,14 +16,14 @@ pub(crate) const OFFSET_MAX: Duration = Duration::from_millis(500);
 const SHARD_LEAD_MAX: Duration = Duration::from_secs(2);
 
 /// A source of the time of day. It may be wrong, stand still or jump: callers that need monotonic time enforce it.
-pub trait Clock: Send + Sync {
+pub trait WallClock: Send + Sync {
     fn now(&self) -> Time;
 }
 
 /// The cluster time on one node: the system clock, unless that has jumped and most nodes have not confirmed the jump.
 /// The time then follows the monotonic clock.
 pub struct ClusterClock {
-    system: Arc<dyn Clock>,
+    system: Arc<dyn WallClock>,
     context: NodeContext,
     started_at: Moment,
     /// The cluster time at `started_at`, in microseconds. Zero while the system clock is taken unchecked.
@@ -35,7 +35,7 @@ pub struct ClusterClock {
 }
 
 impl ClusterClock {
-    pub(crate) fn new(system: Arc<dyn Clock>, context: NodeContext) -> Self {
+    pub(crate) fn new(system: Arc<dyn WallClock>, context: NodeContext) -> Self {
         let started_at = context.now();
         let (origin_micros, is_confirmed, is_system_confirmed, jump) = Default::default();
         Self { system, context, started_at, origin_micros, is_confirmed, is_system_confirmed, jump }
@@ -110,7 +110,7 @@ impl ClusterClock {
     }
 }
 
-impl Clock for ClusterClock {
+impl WallClock for ClusterClock {
     fn now(&self) -> Time {
         self.now()
     }
@@ -119,17 +119,17 @@ impl Clock for ClusterClock {
 /// Gradual correction for a shard whose records are from the future, after most clocks were wrong. Its time cannot
 /// fall, and nothing would expire if it stood still. So it runs at half speed until the cluster time has caught up.
 #[derive(Debug, Default)]
-pub(crate) struct Slew {
+pub(crate) struct ClockSlew {
     start: Option<(Time, Moment)>,
 }
 
-impl Slew {
+impl ClockSlew {
     /// The time for the executor at `moment`, given the cluster time.
     pub(crate) fn now(&self, cluster_time: Time, moment: Moment) -> Time {
         self.start.map_or(cluster_time, |(time, at)| cluster_time.max(time + (moment - at) / 2))
     }
 
-    /// Continues from the time of the shard, if that is well ahead of [`Slew::now`]. Returns whether it is.
+    /// Continues from the time of the shard, if that is well ahead of [`ClockSlew::now`]. Returns whether it is.
     pub(crate) fn follow(&mut self, shard_time: Time, now: Time, moment: Moment) -> bool {
         let is_ahead = shard_time > now + SHARD_LEAD_MAX;
         if is_ahead {

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster::meta::Member;
+use cluster::meta::RaftMember;
 use cluster::sharing::{GroupId, is_shared};
 use cluster::transport::NodeId;
-use raft::group::Group;
+use raft::group::RaftGroup;
 
-use crate::host::Host;
+use crate::host::ShardHost;
 
 /// Poll interval for log compaction. Both a flush and a purge take a while.
 const PERIOD: Duration = Duration::from_secs(5);
@@ -39,7 +39,7 @@ enum LogPurgeReason {
 /// Trims the log of each group, as long as the node lives. To free a segment, all groups have to purge: one that is
 /// hardly written to could keep it for ever. A member that is behind by more than what is left gets a snapshot, and so
 /// does a backup.
-pub(crate) async fn keep_short(host: &Host) {
+pub(crate) async fn keep_short(host: &ShardHost) {
     let context = host.router().peers().context();
     // The applied index of each group when the current period of age began.
     let mut old = BTreeMap::new();
@@ -97,13 +97,13 @@ pub(crate) async fn keep_short(host: &Host) {
 
 /// Up to where the log of a group is to be purged, if any further.
 fn purgeable(
-    host: &Host,
-    group: &Group,
+    host: &ShardHost,
+    group: &RaftGroup,
     reason: LogPurgeReason,
     old: &BTreeMap<GroupId, u64>,
 ) -> Option<u64> {
     let (parts, status) = (&host.0, group.status());
-    let is_up = |member: &Member| !parts.router.is_down(NodeId(member.node));
+    let is_up = |member: &RaftMember| !parts.router.is_down(NodeId(member.node));
     let has_room =
         !parts.disk.is_full() && parts.appender.bytes() / CATCH_UP_FACTOR < parts.log_bytes_max;
     let mut needed = group.catching_up();

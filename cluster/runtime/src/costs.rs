@@ -12,9 +12,9 @@ use cluster::limits::STEP_TIME;
 use cluster::slots::ShardId;
 use entity::registry::Registry;
 use entity::transaction::RowSource;
-use entity::{Address, Caller, Data, Release, data};
-use raft::group::Group;
-use tasks::{Moment, Offload, Shared, Stopwatch};
+use entity::{Caller, Data, EntityAddress, Release, data};
+use raft::group::RaftGroup;
+use tasks::{BlockingPool, Moment, Shared, Stopwatch};
 use tokio::sync::mpsc;
 
 use crate::host::HostParts;
@@ -34,7 +34,7 @@ type CostSums = [BTreeMap<String, u64>; 3];
 
 /// A class of work, the most urgent first.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Class {
+pub enum WorkClass {
     /// Replication, elections and heartbeats.
     Consensus,
     /// Requests that a person waits for.
@@ -43,7 +43,7 @@ pub enum Class {
     Bulk,
 }
 
-impl Class {
+impl WorkClass {
     /// The names of all classes, in the order of [`QueueWaits`].
     pub const NAMES: [&str; 3] = ["consensus", "interactive", "bulk"];
 }
@@ -53,11 +53,11 @@ pub type QueueWaits = [u64; 3];
 
 /// Systematic sampling: the work that completes a millisecond is charged with all of it. So cheap work needs no name.
 #[derive(Debug, Default)]
-pub struct Sampler(Duration);
+pub struct CostSampler(Duration);
 
 /// The samples of a node.
 #[derive(Debug, Default)]
-pub struct Costs(Shared<CostSamples>);
+pub struct CostProfile(Shared<CostSamples>);
 
 #[derive(Default)]
 struct CostSamples {
@@ -69,7 +69,7 @@ struct CostSamples {
     running: BTreeMap<u64, DetachedHandlerRun>,
     last_ticket: u64,
     /// Samples the time that is left to charge when a run ends.
-    remainders: Sampler,
+    remainders: CostSampler,
 }
 
 /// The names that a handler's time is charged to.
@@ -96,7 +96,7 @@ pub struct CostReport {
     pub waits: [u64; 3],
 }
 
-impl Sampler {
+impl CostSampler {
     /// Adds the time of some work. Returns the milliseconds to charge it with, if any.
     pub fn add(&mut self, took: Duration) -> Option<u64> {
         self.0 += took;
@@ -106,7 +106,7 @@ impl Sampler {
     }
 }
 
-impl Costs {
+impl CostProfile {
     pub fn add(
         &self,
         now: Moment,
@@ -144,7 +144,7 @@ impl Costs {
     /// Charges the running handlers up to now. A node calls it several times a second.
     pub fn charge_running(&self, now: Moment) {
         let sample = |run: &mut DetachedHandlerRun| {
-            let millis = Sampler::default().add(now - (run.began + run.charged))?;
+            let millis = CostSampler::default().add(now - (run.began + run.charged))?;
             run.charged += Duration::from_millis(millis);
             Some((run.labels.clone(), millis))
         };
@@ -166,7 +166,7 @@ impl Costs {
     }
 
     /// Notes how long some work has waited for its turn.
-    pub fn note_wait(&self, now: Moment, class: Class, waited: Duration) {
+    pub fn note_wait(&self, now: Moment, class: WorkClass, waited: Duration) {
         let Ok(millis @ 1..) = u64::try_from(waited.as_millis()) else { return };
         self.0.with(|it| {
             let longest = &mut this_second(&mut it.waits, now)[class as usize];
@@ -249,16 +249,16 @@ const LATE: Duration = Duration::from_millis(15);
 /// The workers of one activation.
 pub(crate) struct ShardWorkers {
     pub(crate) shard: ShardId,
-    pub(crate) group: Group,
+    pub(crate) group: RaftGroup,
     /// The committed rows, unless they are those of the group.
     pub(crate) rows: Option<Arc<dyn RowSource + Send + Sync>>,
-    pub(crate) threads: Offload,
+    pub(crate) threads: BlockingPool,
     /// Bounded by the executor's queue.
     pub(crate) finished: mpsc::UnboundedSender<(FinishedRun, Duration)>,
     pub(crate) began: Moment,
     pub(crate) registry: Arc<Registry>,
-    pub(crate) costs: Arc<Costs>,
-    pub(crate) sampler: Sampler,
+    pub(crate) costs: Arc<CostProfile>,
+    pub(crate) sampler: CostSampler,
     pub(crate) step: Stopwatch,
 }
 
@@ -311,11 +311,11 @@ impl Workers for ShardWorkers {
 
     fn note_wait(&self, waited: Duration) {
         if waited >= STEP_TIME {
-            self.costs.note_wait(self.group.context().now(), Class::Interactive, waited);
+            self.costs.note_wait(self.group.context().now(), WorkClass::Interactive, waited);
         }
     }
 
-    fn charge(&mut self, to: &Address, caller: &Caller, took: Duration) {
+    fn charge(&mut self, to: &EntityAddress, caller: &Caller, took: Duration) {
         let Some(millis) = self.sampler.add(took) else { return };
         if let Some(labels) = labels_of(&self.registry, to, caller) {
             self.costs.charge(self.group.context().now(), labels, millis);
@@ -323,7 +323,7 @@ impl Workers for ShardWorkers {
     }
 }
 
-fn labels_of(registry: &Registry, to: &Address, caller: &Caller) -> Option<CostLabels> {
+fn labels_of(registry: &Registry, to: &EntityAddress, caller: &Caller) -> Option<CostLabels> {
     let descriptor = registry.kind(to.kind)?;
     let system = descriptor.name.split_once('.').map_or(descriptor.name, |it| it.0);
     let entity = format!("{} {}", descriptor.name, (descriptor.show_key)(&to.key));
@@ -344,7 +344,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_rare_costly_caller_ranks_above_a_frequent_cheap_one_and_is_forgotten() {
-        let (costs, mut sampler) = (Costs::default(), Sampler::default());
+        let (costs, mut sampler) = (CostProfile::default(), CostSampler::default());
         let began = NodeContext::new(1, ClockDrift::default()).now();
         let at = |millis| began + Duration::from_millis(millis);
         for now in 0..8_000 {
@@ -363,7 +363,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_long_handler_is_charged_while_it_runs_and_only_once() {
-        let (costs, began) = (Costs::default(), NodeContext::new(1, ClockDrift::default()).now());
+        let (costs, began) =
+            (CostProfile::default(), NodeContext::new(1, ClockDrift::default()).now());
         let at = |millis| began + Duration::from_millis(millis);
         let labels =
             CostLabels { system: "chat", caller: "operator".into(), entity: "room".into() };
@@ -382,13 +383,14 @@ mod tests {
 
     #[tokio::test]
     async fn the_longest_wait_of_a_class_counts_until_it_is_old() {
-        let (costs, began) = (Costs::default(), NodeContext::new(1, ClockDrift::default()).now());
+        let (costs, began) =
+            (CostProfile::default(), NodeContext::new(1, ClockDrift::default()).now());
         let at = |seconds| began + Duration::from_secs(seconds);
         for (second, class, millis) in [
-            (0, Class::Bulk, 90),
-            (0, Class::Bulk, 5),
-            (3, Class::Bulk, 7),
-            (3, Class::Consensus, 2),
+            (0, WorkClass::Bulk, 90),
+            (0, WorkClass::Bulk, 5),
+            (3, WorkClass::Bulk, 7),
+            (3, WorkClass::Consensus, 2),
         ] {
             costs.note_wait(at(second), class, Duration::from_millis(millis));
         }

@@ -6,14 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::meta::Member;
+use cluster::meta::RaftMember;
 use cluster::slots::ShardId;
-use cluster::transport::{Lane, NodeId};
+use cluster::transport::{NodeId, TransportLane};
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
-use raft::group::Group;
-use raft::peers::Topic;
+use raft::group::RaftGroup;
+use raft::peers::PeerTopic;
 use tasks::{Moment, Shared};
 use tokio::time::timeout;
 
@@ -21,7 +21,7 @@ use crate::progress::ProgressMonitor;
 use crate::readiness::Readiness;
 use crate::router::Router;
 use crate::skew::ClockVote;
-use crate::wire::Message;
+use crate::wire::NodeMessage;
 
 /// Interval between the heartbeats that a node sends.
 const PERIOD: Duration = Duration::from_millis(200);
@@ -144,13 +144,13 @@ impl FailureDetector {
 /// Sends heartbeats and checks those of other nodes, as long as the node lives.
 pub(crate) async fn watch(shards: &Router, health: &Arc<NodeHealth>) {
     let (context, me) = (shards.peers().context().clone(), shards.peers().me());
-    let sign = Message::Probe.encode();
+    let sign = NodeMessage::Probe.encode();
     loop {
         context.tick(probe::knob!(SignPeriod, PERIOD)).await;
         let roster = shards.roster();
         let others: Vec<_> = roster.nodes.keys().copied().filter(|it| *it != me).collect();
         for node in &others {
-            shards.peers().notify(*node, Lane::CONTROL, Topic::Node, &sign);
+            shards.peers().notify(*node, TransportLane::CONTROL, PeerTopic::Node, &sign);
         }
         if probe::buggify!(ElectionCalled) {
             for group in shards.groups() {
@@ -199,7 +199,7 @@ pub(crate) fn heard(shards: &Router, health: &NodeHealth, node: NodeId) {
         return;
     }
     // Requests sent while it was down will not be answered.
-    shards.peers().give_up(node, Topic::Raft);
+    shards.peers().give_up(node, PeerTopic::Raft);
     let groups = shards.groups();
     context.spawn(async move {
         for group in groups {
@@ -240,14 +240,14 @@ fn fail_over(
         }
         // This node may not know the new leader yet, and an election would depose it.
         let grace = heir.map_or(Duration::ZERO, |_| STAGGER + shards.round_trip_max(group.id()));
-        Election::new(shards, health, group, node).begin(grace);
+        LeaderElection::new(shards, health, group, node).begin(grace);
     }
 }
 
 /// Fails the pending requests to a node. They may still have taken effect.
 fn give_up(shards: &Router, node: NodeId) {
-    shards.peers().give_up(node, Topic::Rpc);
-    let were_waiting = shards.peers().give_up(node, Topic::Node);
+    shards.peers().give_up(node, PeerTopic::Rpc);
+    let were_waiting = shards.peers().give_up(node, PeerTopic::Node);
     probe::sometimes!(FellWhileAsked, were_waiting);
 }
 
@@ -271,20 +271,20 @@ const CALL_PAUSE: Duration = Duration::from_millis(80);
 const ROUNDS: usize = 3;
 
 /// This node's part in electing a new leader for a group.
-pub(crate) struct Election {
+pub(crate) struct LeaderElection {
     router: Router,
     health: Arc<NodeHealth>,
-    group: Group,
+    group: RaftGroup,
     /// The node that may have led the group, and counts as down.
     down: NodeId,
 }
 
-impl Election {
+impl LeaderElection {
     /// An election in a group that the node `down` may have led.
     pub(crate) fn new(
         router: &Router,
         health: &Arc<NodeHealth>,
-        group: Group,
+        group: RaftGroup,
         down: NodeId,
     ) -> Self {
         Self { router: router.clone(), health: Arc::clone(health), group, down }
@@ -350,10 +350,10 @@ impl Election {
 
     /// How many of the `heirs` have their turn before this one, which is at `place`. Longer logs come first, because a
     /// shorter one may get no votes. The assignment orders equal logs, and those that are not known in time.
-    async fn rank(&self, heirs: &[Member], place: usize) -> usize {
+    async fn rank(&self, heirs: &[RaftMember], place: usize) -> usize {
         let (Self { router, group, .. }, voters) = (self, self.group.status().voters);
         let limit = group.context().true_time(ANSWER_MAX + router.round_trip_max(group.id()));
-        let can_stand = |it: &Member| voters.contains(it) && !router.is_down(NodeId(it.node));
+        let can_stand = |it: &RaftMember| voters.contains(it) && !router.is_down(NodeId(it.node));
         let rivals = heirs.iter().enumerate().filter(|(at, it)| *at != place && can_stand(it));
         let orders = rivals.map(|(at, rival)| async move {
             let by_log = timeout(limit, group.compare_log(*rival)).await.ok().flatten();
@@ -363,12 +363,13 @@ impl Election {
     }
 
     /// Whether enough members answer to elect this one.
-    async fn is_quorum_there(&self, members: &[Member]) -> bool {
-        let (probe, me) = (Message::Probe.encode(), self.group.member());
+    async fn is_quorum_there(&self, members: &[RaftMember]) -> bool {
+        let (probe, me) = (NodeMessage::Probe.encode(), self.group.member());
         let others = members.iter().filter(|it| **it != me);
-        let (peers, lane) = (self.router.peers(), Lane::CONTROL);
+        let (peers, lane) = (self.router.peers(), TransportLane::CONTROL);
         let limit = ANSWER_MAX + self.router.round_trip_max(self.group.id());
-        let ask = |it: &Member| peers.ask(NodeId(it.node), lane, limit, Topic::Node, &probe);
+        let ask =
+            |it: &RaftMember| peers.ask(NodeId(it.node), lane, limit, PeerTopic::Node, &probe);
         let mut asked: FuturesUnordered<_> = others.map(ask).collect();
         let mut there = 1;
         while there * 2 <= members.len()

@@ -24,7 +24,7 @@ pub struct SyncTimes {
 
 /// Usage and health of a node's disk.
 #[derive(Debug, Default)]
-pub struct Disk {
+pub struct DiskMonitor {
     is_full: AtomicBool,
     is_stalled: AtomicBool,
     sync_times: Shared<SyncTimes>,
@@ -34,7 +34,7 @@ pub struct Disk {
     reserve_bytes: AtomicU64,
 }
 
-impl Disk {
+impl DiskMonitor {
     /// Whether it is nearly full. Only commands that free space are accepted then.
     pub fn is_full(&self) -> bool {
         self.is_full.load(Ordering::Relaxed)

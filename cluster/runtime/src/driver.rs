@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster::meta::api::{Assign, Retire};
-use cluster::meta::{ClusterMetadata, Member};
+use cluster::meta::{ClusterMetadata, RaftMember};
 use cluster::sharing::GroupId;
 use cluster::transport::NodeId;
 
@@ -13,7 +13,7 @@ use crate::host::HostParts;
 use crate::meta;
 use crate::migration::planner::MigrationPlanner;
 use crate::router::Router;
-use crate::wire::Members;
+use crate::wire::GroupMembers;
 
 /// Poll interval for the placement of groups.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -117,7 +117,7 @@ enum MoveState {
     /// Every group has the members that it should have.
     Clear,
     /// The group is moving to a node that is gone or drained. Lists its current voters.
-    Lost(GroupId, Vec<Member>),
+    Lost(GroupId, Vec<RaftMember>),
     /// A move is in progress: one group moves at a time.
     Busy,
 }
@@ -145,15 +145,15 @@ async fn under_way(
 }
 
 /// Whether a move waits for a new voter whose node is gone, with no membership change under way.
-fn is_lost(wanted: &BTreeSet<Member>, members: &Members, gone: &BTreeSet<NodeId>) -> bool {
+fn is_lost(wanted: &BTreeSet<RaftMember>, members: &GroupMembers, gone: &BTreeSet<NodeId>) -> bool {
     let mut missing = wanted.difference(&members.voters);
     !members.is_changing && missing.any(|it| gone.contains(&NodeId(it.node)))
 }
 
 #[cfg(test)]
 mod tests {
-    use cluster::meta::api::Drain;
-    use cluster::meta::{Assignment, Cluster, Member, NodeRecord};
+    use cluster::meta::api::NodeDrain;
+    use cluster::meta::{ClusterRecord, NodeRecord, RaftMember, ReplicaAssignment};
     use probe::{Mutant, assert_kills};
 
     use super::*;
@@ -170,7 +170,7 @@ mod tests {
             };
             (NodeId(number), record)
         };
-        let cluster = Cluster { copies: 3, shards: 8, ..Cluster::default() };
+        let cluster = ClusterRecord { copies: 3, shards: 8, ..ClusterRecord::default() };
         let mut roster = ClusterMetadata::default();
         (roster.cluster, roster.nodes) = (cluster, (1..=nodes).map(node).collect());
         roster
@@ -181,9 +181,9 @@ mod tests {
         let mut moves = 0;
         while let Some(Assign { shard, after, nodes, .. }) = next_move(roster, gone, |_| true, None)
         {
-            let member = |node: NodeId| Member { node: node.0, life: 1 };
+            let member = |node: NodeId| RaftMember { node: node.0, life: 1 };
             let members = nodes.into_iter().map(member).collect();
-            roster.assignments.insert(shard, Assignment { version: after + 1, members });
+            roster.assignments.insert(shard, ReplicaAssignment { version: after + 1, members });
             moves += 1;
             assert!(moves < 1_000, "it never ends");
         }
@@ -199,7 +199,7 @@ mod tests {
     fn shards_follow_nodes_and_rest() {
         let mut cluster = roster(3, |_| 100);
         for shard in 0..8 {
-            cluster.assignments.insert(shard, Assignment { version: 0, members: vec![] });
+            cluster.assignments.insert(shard, ReplicaAssignment { version: 0, members: vec![] });
         }
         settle(&mut cluster, &BTreeSet::new());
         assert_eq!(next_move(&cluster, &BTreeSet::new(), |_| true, None), None);
@@ -217,11 +217,11 @@ mod tests {
     #[test]
     fn a_drain_leaves_fewer_replicas_where_no_node_takes_them() {
         let mut cluster = roster(3, |_| 100);
-        cluster.assignments.insert(0, Assignment { version: 0, members: vec![] });
+        cluster.assignments.insert(0, ReplicaAssignment { version: 0, members: vec![] });
         settle(&mut cluster, &BTreeSet::new());
         cluster.nodes = roster(3, |node| if node == 2 { 0 } else { 100 }).nodes;
         assert_eq!(settle(&mut cluster, &BTreeSet::new()), 0);
-        cluster.drains.insert(NodeId(2), Drain::default());
+        cluster.drains.insert(NodeId(2), NodeDrain::default());
         assert_eq!(settle(&mut cluster, &BTreeSet::from([NodeId(3)])), 0);
         settle(&mut cluster, &BTreeSet::new());
         assert_eq!([1, 2, 3].map(|it| holds(&cluster, it)), [1, 0, 1]);
@@ -231,7 +231,7 @@ mod tests {
     fn replicas_of_a_lost_node_are_replaced() {
         let mut cluster = roster(4, |_| 100);
         for shard in 0..8 {
-            cluster.assignments.insert(shard, Assignment { version: 0, members: vec![] });
+            cluster.assignments.insert(shard, ReplicaAssignment { version: 0, members: vec![] });
         }
         settle(&mut cluster, &BTreeSet::new());
         settle(&mut cluster, &BTreeSet::from([NodeId(1)]));
@@ -244,7 +244,7 @@ mod tests {
     fn nothing_moves_to_a_node_that_does_not_answer() {
         let mut cluster = roster(3, |_| 100);
         for shard in 0..8 {
-            cluster.assignments.insert(shard, Assignment { version: 0, members: vec![] });
+            cluster.assignments.insert(shard, ReplicaAssignment { version: 0, members: vec![] });
         }
         settle(&mut cluster, &BTreeSet::new());
         cluster.nodes = roster(5, |_| 100).nodes;
@@ -256,21 +256,24 @@ mod tests {
 
     #[test]
     fn a_shard_on_its_way_to_a_lost_node_goes_somewhere_else() {
-        let member = |node: u32| Member { node, life: 1 };
+        let member = |node: u32| RaftMember { node, life: 1 };
         let (wanted, voters) =
             (BTreeSet::from([1, 2, 5].map(member)), [1, 2, 3].map(member).into());
         let learners = BTreeSet::from([member(5)]);
-        let members = Members { voters, learners, is_changing: false };
-        let lost = |members: &Members, gone: u32| {
+        let members = GroupMembers { voters, learners, is_changing: false };
+        let lost = |members: &GroupMembers, gone: u32| {
             is_lost(&wanted, members, &BTreeSet::from([NodeId(gone)]))
         };
         assert!(lost(&members, 5));
         assert!(!lost(&members, 3) && !lost(&members, 2), "nobody waits for these");
-        assert!(!lost(&Members { is_changing: true, ..members }, 5), "it cannot be taken back");
+        assert!(
+            !lost(&GroupMembers { is_changing: true, ..members }, 5),
+            "it cannot be taken back"
+        );
         let mut cluster = roster(5, |_| 100);
         for shard in 0..8 {
             let members = [1, 2, 5].map(member).into();
-            cluster.assignments.insert(shard, Assignment { version: 1, members });
+            cluster.assignments.insert(shard, ReplicaAssignment { version: 1, members });
         }
         let gone = BTreeSet::from([NodeId(5)]);
         let again = next_move(&cluster, &gone, |_| true, Some(3)).unwrap();

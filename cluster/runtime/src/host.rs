@@ -5,38 +5,38 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::executor::{ExecutorLimits, Monitor};
-use cluster::meta::{ClusterMetadata, Member};
+use cluster::executor::{ExecutorLimits, HandlerMonitor};
+use cluster::meta::{ClusterMetadata, RaftMember};
 use cluster::sharing::GroupId;
 use cluster::slots::META;
-use engine::{Engine, State};
+use engine::{Engine, EngineGroupState};
 use entity::registry::Registry;
 use fdb::Fdb;
-use raft::group::Group;
+use raft::group::RaftGroup;
 use raft::machine::ApplyCallback;
 use raft::quorum_reads::QuorumReads;
-use raft::timing::Timing;
-use tasks::{Moment, Offload, Shared};
+use raft::timing::RaftTiming;
+use tasks::{BlockingPool, Moment, Shared};
 use wal::Appender;
 
 use crate::backup::holds::LogHolds;
 use crate::clock::ClusterClock;
-use crate::costs::Costs;
+use crate::costs::CostProfile;
 use crate::detector::NodeHealth;
-use crate::disk::Disk;
-use crate::follow::follower::Follower;
-use crate::leave::{self, Leave};
+use crate::disk::DiskMonitor;
+use crate::follow::follower::ShardFollower;
+use crate::leave::{self, ShutdownSignal};
 use crate::reads::ReplicaReader;
 use crate::report::{self, NodeReport};
 use crate::router::Router;
 use crate::rpc::Rpc;
-use crate::traffic::Counters;
-use crate::wire::{NodeHeartbeat, Reply};
+use crate::traffic::TrafficCounters;
+use crate::wire::{NodeHeartbeat, NodeReply};
 use crate::{member_id, membership, replica};
 
 /// The parts that all shards of a node share. Clones share state.
 #[derive(Clone)]
-pub struct Host(pub(crate) Arc<HostParts>);
+pub struct ShardHost(pub(crate) Arc<HostParts>);
 
 pub struct HostParts {
     pub router: Router,
@@ -53,8 +53,8 @@ pub struct HostParts {
     /// With a log that has been damaged: the numbers of groups that are known to be younger than the start of the node.
     pub(crate) new_groups: Shared<Vec<std::ops::Range<GroupId>>>,
     /// State of the graceful shutdown.
-    pub(crate) leave: Leave,
-    pub follower: Follower,
+    pub(crate) leave: ShutdownSignal,
+    pub follower: ShardFollower,
     /// The log of the node.
     pub appender: Appender,
     /// Whether the log has ever been damaged.
@@ -64,22 +64,22 @@ pub struct HostParts {
     /// `FoundationDB`, if the rows of all shards but the meta group are there.
     pub fdb: Option<Fdb>,
     /// Runs blocking disk work.
-    pub offload: Offload,
+    pub offload: BlockingPool,
     /// Runs slow handlers.
-    pub(crate) handlers: Offload,
+    pub(crate) handlers: BlockingPool,
     /// Detects handlers that crash or hang.
-    pub(crate) monitor: Option<Arc<dyn Monitor>>,
+    pub(crate) monitor: Option<Arc<dyn HandlerMonitor>>,
     /// The time that handlers and operations take.
-    pub(crate) costs: Arc<Costs>,
+    pub(crate) costs: Arc<CostProfile>,
     pub clock: Arc<ClusterClock>,
     pub registry: Arc<Registry>,
     pub knobs: ExecutorLimits,
     /// Timeouts and log retention of the groups.
-    pub timing: Timing,
+    pub timing: RaftTiming,
     /// Silence after which a node's replicas are reassigned.
     pub replace_after: Duration,
     /// While the disk is nearly full, only commands that free space are accepted.
-    pub disk: Arc<Disk>,
+    pub disk: Arc<DiskMonitor>,
     /// Log size above which the node flushes its rows and purges the entries that they cover.
     pub log_bytes_max: u64,
     /// Entries that backups have not read yet.
@@ -87,19 +87,19 @@ pub struct HostParts {
     /// Called on every change of rows.
     pub watch: ApplyCallback,
     /// The members that begin the meta group, on the nodes that found a cluster.
-    pub founders: Vec<Member>,
+    pub founders: Vec<RaftMember>,
     /// This node's member of the meta group, unless the roster has a newer one.
-    pub meta: Shared<Member>,
+    pub meta: Shared<RaftMember>,
     /// When the node began.
     pub begun: Moment,
     /// Counters of client traffic.
-    pub counters: Arc<Counters>,
+    pub counters: Arc<TrafficCounters>,
 }
 
 /// Poll interval for whether the rows are still usable.
 const ROWS_PERIOD: Duration = Duration::from_secs(1);
 
-impl Host {
+impl ShardHost {
     pub fn new(parts: HostParts) -> Self {
         Self(Arc::new(parts))
     }
@@ -108,11 +108,11 @@ impl Host {
         &self.0.router
     }
 
-    pub fn follower(&self) -> &Follower {
+    pub fn follower(&self) -> &ShardFollower {
         &self.0.follower
     }
 
-    pub(crate) fn counters(&self) -> &Arc<Counters> {
+    pub(crate) fn counters(&self) -> &Arc<TrafficCounters> {
         &self.0.counters
     }
 
@@ -144,7 +144,7 @@ impl Host {
     }
 
     /// The response to a liveness probe.
-    pub(crate) fn sign(&self) -> Reply {
+    pub(crate) fn sign(&self) -> NodeReply {
         let parts = &self.0;
         let sign = if parts.leave.is_begun() {
             NodeHeartbeat::Leaving
@@ -153,7 +153,7 @@ impl Host {
         } else {
             NodeHeartbeat::Unfit
         };
-        Reply::Here(sign, parts.clock.system())
+        NodeReply::Here(sign, parts.clock.system())
     }
 
     /// Whether the log is longer than it should be.
@@ -206,13 +206,13 @@ impl HostParts {
     /// Describes the damage to the rows of a group, if there is any.
     pub(crate) fn row_damage(&self, group: GroupId) -> Option<String> {
         match self.engine.state(group)? {
-            State::Damaged(what) => Some(what),
-            State::Sound(_) => None,
+            EngineGroupState::Damaged(what) => Some(what),
+            EngineGroupState::Sound(_) => None,
         }
     }
 
     /// Waits until some read has found damage in the rows of a group.
-    pub(crate) async fn rows_damaged(&self, group: &Group) {
+    pub(crate) async fn rows_damaged(&self, group: &RaftGroup) {
         while self.row_damage(group.id()).is_none() {
             group.active().await;
             self.router.peers().context().tick(probe::knob!(RowsPeriod, ROWS_PERIOD)).await;

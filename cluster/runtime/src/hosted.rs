@@ -8,11 +8,11 @@ use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use entity::Release;
 use raft::export::ShardReplica;
-use raft::group::Group;
+use raft::group::RaftGroup;
 use raft::peers::PeerRequest;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::ledgers::Ledgers;
+use crate::ledgers::GroupLedgers;
 use crate::router::Router;
 use crate::shard::{ShardInbox, ShardInput};
 
@@ -20,7 +20,7 @@ use crate::shard::{ShardInbox, ShardInput};
 #[derive(Clone, Default)]
 pub struct HostedShard {
     /// Its member of the shard's group, once it runs.
-    pub group: Option<Group>,
+    pub group: Option<RaftGroup>,
     /// The shard's input queue, while this node leads it.
     pub inbox: Option<ShardInbox>,
     /// The release whose layouts the shard writes, while this node leads it.
@@ -29,7 +29,7 @@ pub struct HostedShard {
 
 /// A running member of a group.
 pub(crate) struct HostedGroup {
-    pub(crate) group: Group,
+    pub(crate) group: RaftGroup,
     /// Queue of Raft requests from other members.
     pub(crate) questions: mpsc::Sender<(PeerRequest, Bytes)>,
     /// While it leads and takes requests.
@@ -38,7 +38,7 @@ pub(crate) struct HostedGroup {
 
 /// A group that this node leads.
 pub(crate) struct LedGroup {
-    pub(crate) ledgers: Ledgers,
+    pub(crate) ledgers: GroupLedgers,
     pub(crate) release: Release,
     pub(crate) inboxes: BTreeMap<ShardId, ShardInbox>,
 }
@@ -63,17 +63,17 @@ impl Router {
     }
 
     /// Forgets this node's member of a group.
-    pub fn unhost(&self, group: GroupId) -> Option<Group> {
+    pub fn unhost(&self, group: GroupId) -> Option<RaftGroup> {
         self.hosted_groups().with(|all| all.remove(&group)).map(|it| it.group)
     }
 
     /// This node's member of a group.
-    pub fn group(&self, group: GroupId) -> Option<Group> {
+    pub fn group(&self, group: GroupId) -> Option<RaftGroup> {
         self.with_group(group, |it| it.group.clone())
     }
 
     /// This node's members of all groups.
-    pub fn groups(&self) -> Vec<Group> {
+    pub fn groups(&self) -> Vec<RaftGroup> {
         self.hosted_groups().with(|all| all.values().map(|it| it.group.clone()).collect())
     }
 

@@ -12,15 +12,15 @@ use std::time::Duration;
 use cluster::executor::{ExecutorInput, ExecutorOutput, ExecutorSetup};
 use cluster::meta::backups::RestoreStage;
 use cluster::meta::groups::ShardGroupPlacement;
-use cluster::meta::{ClusterMetadata, Member};
+use cluster::meta::{ClusterMetadata, RaftMember};
 use cluster::sharing::{GroupId, is_shared};
-use cluster::slots::{Directory, META, ShardId};
+use cluster::slots::{META, ShardId, SlotDirectory};
 use entity::Release;
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use raft::export::ShardReplica;
-use raft::group::Group;
+use raft::group::RaftGroup;
 use raft::ledger::RaftLedger;
 use raft::shared_log::SharedLog;
 use tokio::sync::mpsc;
@@ -29,20 +29,20 @@ use tokio::time::timeout;
 
 use crate::host::HostParts;
 use crate::hosted::LedGroup;
-use crate::ledgers::Ledgers;
+use crate::ledgers::GroupLedgers;
 use crate::migration::pull;
 use crate::replica::LIFE_PAUSE;
 use crate::router::Router;
 use crate::shard::{
     ActivationEnd, ShardActivation, ShardInbox, ShardInput, ShardOutput, reject_all,
 };
-use crate::wire::Message;
+use crate::wire::NodeMessage;
 use crate::{balancer, driver, leave, membership, splitter};
 
 /// A term in which this node leads a group.
-pub(crate) struct Leadership<'a> {
+pub(crate) struct LeaderTerm<'a> {
     pub(crate) parts: &'a Arc<HostParts>,
-    pub(crate) group: &'a Group,
+    pub(crate) group: &'a RaftGroup,
     pub(crate) term: u64,
     /// Signals to the shards that their activations are about to end.
     pub(crate) is_winding_down: Arc<AtomicBool>,
@@ -61,8 +61,8 @@ impl Drop for SharedGroupTasks {
     }
 }
 
-impl Leadership<'_> {
-    /// Runs the shards of the group until this node loses it. `quorum_lost` is [`Group::quorum_lost`], which has to
+impl LeaderTerm<'_> {
+    /// Runs the shards of the group until this node loses it. `quorum_lost` is [`RaftGroup::quorum_lost`], which has to
     /// outlast this call: that future needs two seconds, and while proposals fail each call ends sooner.
     pub(crate) async fn run(
         &self,
@@ -74,11 +74,11 @@ impl Leadership<'_> {
         let ledgers = if is_shared(group.id()) {
             let (log, writing) = SharedLog::open(RaftLedger::new(group.clone(), Some(reads)));
             tasks.0.push(group.context().spawn(writing));
-            Ledgers::Shared(log)
+            GroupLedgers::Shared(log)
         } else if let Some(fdb) = parts.fdb.clone().filter(|_| group.id() != META.0) {
-            Ledgers::FoundationDb(fdb, group.context().clone(), parts.handlers.clone())
+            GroupLedgers::FoundationDb(fdb, group.context().clone(), parts.handlers.clone())
         } else {
-            Ledgers::Dedicated(group.clone(), reads)
+            GroupLedgers::Dedicated(group.clone(), reads)
         };
         self.set_led(Some(LedGroup {
             ledgers: ledgers.clone(),
@@ -100,9 +100,9 @@ impl Leadership<'_> {
     }
 
     /// Runs the shard of a dedicated group, or a task for each shard that a shared one may have rows of.
-    async fn run_shards(&self, ledgers: Ledgers, tasks: &mut SharedGroupTasks) {
+    async fn run_shards(&self, ledgers: GroupLedgers, tasks: &mut SharedGroupTasks) {
         let Self { parts, group, term, .. } = *self;
-        let tenant = |shard| Tenant {
+        let tenant = |shard| ShardInGroup {
             parts: Arc::clone(parts),
             group: group.clone(),
             term,
@@ -166,7 +166,7 @@ impl Leadership<'_> {
         &self,
         release: Release,
         quorum_lost: impl Future<Output = ()>,
-    ) -> Result<Option<Vec<Member>>, QuorumLost> {
+    ) -> Result<Option<Vec<RaftMember>>, QuorumLost> {
         let Self { parts, group, term, .. } = *self;
         let HostParts { router, health, disk, .. } = &**parts;
         let planned = async {
@@ -192,7 +192,7 @@ impl Leadership<'_> {
 
     /// Saves the volatile entities, stops the journals, and lets a successor catch up with what they have written.
     /// Requests are still admitted meanwhile.
-    async fn wind_down(&self, heirs: &[Member]) {
+    async fn wind_down(&self, heirs: &[RaftMember]) {
         let Self { parts, group, .. } = *self;
         let prolong = || parts.leave.prolong(group.context().now());
         tokio::select! {
@@ -210,7 +210,7 @@ impl Leadership<'_> {
 }
 
 /// Restarts a shard of a shared group whenever it ends. The others keep running meanwhile.
-async fn keep_running(tenant: Tenant) {
+async fn keep_running(tenant: ShardInGroup) {
     loop {
         tenant.run().await;
         tenant.group.context().sleep(probe::knob!(LifePause, LIFE_PAUSE)).await;
@@ -230,7 +230,7 @@ async fn lead_cluster(parts: &HostParts) {
 }
 
 /// Waits until the group is dissolved, or the cluster is finalized for a later release: an activation writes only one.
-async fn outdated(router: &Router, group: &Group, release: Release) {
+async fn outdated(router: &Router, group: &RaftGroup, release: Release) {
     let is_later = |it: Release| it > release && release != Release::NEWEST;
     router.wait_for(|it| is_later(it.releases()) || it.is_dissolved(group.id())).await;
 }
@@ -239,18 +239,18 @@ async fn outdated(router: &Router, group: &Group, release: Release) {
 // roster says.
 
 /// A shard, and a group that may have rows of it.
-pub(crate) struct Tenant {
+pub(crate) struct ShardInGroup {
     pub(crate) parts: Arc<HostParts>,
-    pub(crate) group: Group,
+    pub(crate) group: RaftGroup,
     pub(crate) term: u64,
     pub(crate) shard: ShardId,
-    pub(crate) ledgers: Ledgers,
+    pub(crate) ledgers: GroupLedgers,
     pub(crate) is_winding_down: Arc<AtomicBool>,
 }
 
 /// The role of a group's leader for one shard.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum TenantRole {
+enum ShardInGroupRole {
     Serve,
     Seal,
     Fill { source: GroupId },
@@ -258,7 +258,7 @@ enum TenantRole {
     Wait,
 }
 
-impl Tenant {
+impl ShardInGroup {
     /// Follows the roster. Returns when the node may have lost the shard.
     pub(crate) async fn run(&self) {
         let router = &self.parts.router;
@@ -266,11 +266,13 @@ impl Tenant {
             let (role, epoch) = self.role(&router.roster());
             let playing = async {
                 match role {
-                    TenantRole::Serve => self.serve().await?,
-                    TenantRole::Seal => Box::pin(self.seal(epoch)).await?,
-                    TenantRole::Fill { source } => Box::pin(self.fill(source, epoch + 1)).await?,
-                    TenantRole::Clear => Box::pin(self.clear(epoch)).await?,
-                    TenantRole::Wait => {}
+                    ShardInGroupRole::Serve => self.serve().await?,
+                    ShardInGroupRole::Seal => Box::pin(self.seal(epoch)).await?,
+                    ShardInGroupRole::Fill { source } => {
+                        Box::pin(self.fill(source, epoch + 1)).await?
+                    }
+                    ShardInGroupRole::Clear => Box::pin(self.clear(epoch)).await?,
+                    ShardInGroupRole::Wait => {}
                 }
                 pending::<Option<()>>().await
             };
@@ -289,17 +291,19 @@ impl Tenant {
     }
 
     /// The role, and the epoch of the shard's home.
-    fn role(&self, roster: &ClusterMetadata) -> (TenantRole, u32) {
+    fn role(&self, roster: &ClusterMetadata) -> (ShardInGroupRole, u32) {
         let (ShardGroupPlacement { group, epoch, former, migration }, own) =
             (roster.home(self.shard), self.group.id());
         let role = match migration {
-            _ if self.shard != META && roster.restore == RestoreStage::Rows => TenantRole::Wait,
-            Some(it) if it.to == own => TenantRole::Fill { source: group },
-            Some(it) if it.is_sealing && group == own => TenantRole::Seal,
-            _ if group == own => TenantRole::Serve,
+            _ if self.shard != META && roster.restore == RestoreStage::Rows => {
+                ShardInGroupRole::Wait
+            }
+            Some(it) if it.to == own => ShardInGroupRole::Fill { source: group },
+            Some(it) if it.is_sealing && group == own => ShardInGroupRole::Seal,
+            _ if group == own => ShardInGroupRole::Serve,
             // A dedicated group is removed as a whole.
-            _ if !is_shared(own) || former.is_some_and(|it| it.0 == own) => TenantRole::Wait,
-            _ => TenantRole::Clear,
+            _ if !is_shared(own) || former.is_some_and(|it| it.0 == own) => ShardInGroupRole::Wait,
+            _ => ShardInGroupRole::Clear,
         };
         (role, epoch)
     }
@@ -334,7 +338,7 @@ impl Tenant {
             incarnation: roster.incarnation(),
             registry: Arc::clone(&parts.registry),
             // Before the cluster is founded there is only the meta group, which sends to no other shard.
-            directory: roster.directory().unwrap_or_else(|| Arc::new(Directory::even(1))),
+            directory: roster.directory().unwrap_or_else(|| Arc::new(SlotDirectory::even(1))),
             release: roster.releases(),
             chance: self.group.context().seed(),
             knobs: parts.knobs.clone(),
@@ -365,7 +369,7 @@ impl Tenant {
 
 /// The input queue of a serving shard. On drop it is unregistered from the router, and its inputs are refused.
 struct OpenInbox<'a> {
-    tenant: &'a Tenant,
+    tenant: &'a ShardInGroup,
     items: mpsc::Receiver<ShardInput>,
 }
 
@@ -381,12 +385,18 @@ fn pass_on(router: &Router, from: ShardId, output: ExecutorOutput) {
     match output {
         ExecutorOutput::Envelope { to, envelope } => {
             let message = envelope.clone();
-            router.hand(to, ExecutorInput::Envelope(envelope), || Message::Envelope(to, message));
+            router
+                .hand(to, ExecutorInput::Envelope(envelope), || NodeMessage::Envelope(to, message));
         }
         ExecutorOutput::Acknowledge { to, number } => {
             let incarnation = router.roster().incarnation();
             let input = ExecutorInput::Acknowledged { incarnation, by: from, number };
-            router.hand(to, input, || Message::Acknowledged { to, by: from, incarnation, number });
+            router.hand(to, input, || NodeMessage::Acknowledged {
+                to,
+                by: from,
+                incarnation,
+                number,
+            });
         }
         ExecutorOutput::Published(_)
         | ExecutorOutput::Changed(_)
@@ -405,7 +415,7 @@ const PERIOD: Duration = Duration::from_millis(10);
 
 /// Waits until the shards of a group have saved their volatile entities. Calls `on_unsaved` whenever one reports that it
 /// has not.
-pub(crate) async fn suspend(router: &Router, group: &Group, on_unsaved: impl Fn()) {
+pub(crate) async fn suspend(router: &Router, group: &RaftGroup, on_unsaved: impl Fn()) {
     let pending = move |has_saved_all: bool| {
         if has_saved_all {
             return None;
@@ -418,8 +428,8 @@ pub(crate) async fn suspend(router: &Router, group: &Group, on_unsaved: impl Fn(
 
 /// Waits until a shard has saved them, and the target of its migration has copied that. Behind the seal, all other entities
 /// would wait for the copy too.
-async fn suspend_for_migration(tenant: &Tenant, epoch: u32) {
-    let (Tenant { parts, group, shard, .. }, mut last_index) = (tenant, 0);
+async fn suspend_for_migration(tenant: &ShardInGroup, epoch: u32) {
+    let (ShardInGroup { parts, group, shard, .. }, mut last_index) = (tenant, 0);
     let replica = ShardReplica { group: group.clone(), shard: *shard, epoch };
     let pending = |has_saved_all: bool| {
         if has_saved_all {
@@ -435,7 +445,7 @@ async fn suspend_for_migration(tenant: &Tenant, epoch: u32) {
 /// and returns the progress of whatever else it waits for.
 async fn keep_suspended(
     router: &Router,
-    group: &Group,
+    group: &RaftGroup,
     only: Option<ShardId>,
     mut pending: impl FnMut(bool) -> Option<u64>,
 ) {
@@ -458,13 +468,13 @@ async fn keep_suspended(
 }
 
 /// Calls [`ShardInbox::suspend`] on the shards of a group, or only on one.
-async fn renew(router: &Router, group: &Group, only: Option<ShardId>) -> Vec<(bool, u64)> {
+async fn renew(router: &Router, group: &RaftGroup, only: Option<ShardId>) -> Vec<(bool, u64)> {
     let led = router.with_group(group.id(), |it| Some(it.led.as_ref()?.inboxes.clone()));
     let mut inboxes = led.flatten().unwrap_or_default();
     inboxes.retain(|shard, _| *shard != META && only.is_none_or(|it| it == *shard));
     join_all(inboxes.values().map(ShardInbox::suspend)).await.into_iter().flatten().collect()
 }
 
-fn warn_of_loss(group: &Group) {
+fn warn_of_loss(group: &RaftGroup) {
     tracing::warn!(group = group.id(), "saving volatile entities timed out; some will start empty");
 }

@@ -4,19 +4,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster::meta::Member;
+use cluster::meta::RaftMember;
 use cluster::slots::ShardId;
-use cluster::transport::{Lane, NodeId};
+use cluster::transport::{NodeId, TransportLane};
 use futures::future::join_all;
-use raft::group::Group;
-use raft::peers::Topic;
+use raft::group::RaftGroup;
+use raft::peers::PeerTopic;
 use tasks::Moment;
 use tokio::sync::watch;
 
 use crate::detector::FailureDetector;
 use crate::membership;
 use crate::router::Router;
-use crate::wire::{Message, NodeHeartbeat, Reply};
+use crate::wire::{NodeHeartbeat, NodeMessage, NodeReply};
 
 /// Timeout for transferring all leaderships, once volatile entities are saved. The remaining groups hold elections, as
 /// after a crash.
@@ -40,7 +40,7 @@ const FAREWELL: Duration = Duration::from_millis(50);
 
 /// Signals the graceful shutdown of this node.
 #[derive(Debug, Default)]
-pub(crate) struct Leave(watch::Sender<Option<ShutdownState>>);
+pub(crate) struct ShutdownSignal(watch::Sender<Option<ShutdownState>>);
 
 #[derive(Clone, Copy, Debug)]
 struct ShutdownState {
@@ -48,7 +48,7 @@ struct ShutdownState {
     deadline: Moment,
 }
 
-impl Leave {
+impl ShutdownSignal {
     /// Marks the node as leaving.
     fn begin(&self, now: Moment) {
         self.0.send_replace(Some(ShutdownState { began_at: now, deadline: now + LEAVE_MAX }));
@@ -82,7 +82,7 @@ impl Leave {
 
 /// Hands over every shard that this node leads, as long as another node stays, then sends a shutdown notice
 /// that names the new leaders. Its votes are needed until it knows them.
-pub(crate) async fn leave(shards: &Router, leave: &Leave, detector: &FailureDetector) {
+pub(crate) async fn leave(shards: &Router, leave: &ShutdownSignal, detector: &FailureDetector) {
     let context = shards.peers().context();
     leave.begin(context.now());
     while is_needed(shards)
@@ -91,16 +91,16 @@ pub(crate) async fn leave(shards: &Router, leave: &Leave, detector: &FailureDete
     {
         context.sleep(PERIOD).await;
     }
-    let farewell = Message::Ending(leaders(shards)).encode();
+    let farewell = NodeMessage::Ending(leaders(shards)).encode();
     for node in others(shards) {
-        shards.peers().notify(node, Lane::CONTROL, Topic::Node, &farewell);
+        shards.peers().notify(node, TransportLane::CONTROL, PeerTopic::Node, &farewell);
     }
     // A lane keeps its order, so a node that answers a probe has the notice.
     let delivered = |node| async move {
         let deadline = context.now() + NOTICE_TIMEOUT;
         while !detector.is_down(node)
             && context.now() < deadline
-            && sign_of(shards, node, Lane::CONTROL).await.is_none()
+            && sign_of(shards, node, TransportLane::CONTROL).await.is_none()
         {
             context.sleep(PERIOD).await;
         }
@@ -110,13 +110,17 @@ pub(crate) async fn leave(shards: &Router, leave: &Leave, detector: &FailureDete
 }
 
 /// Waits for the shutdown to begin, and then for successors to lead a group.
-pub(crate) async fn successors(shards: &Router, leave: &Leave, group: &Group) -> Vec<Member> {
+pub(crate) async fn successors(
+    shards: &Router,
+    leave: &ShutdownSignal,
+    group: &RaftGroup,
+) -> Vec<RaftMember> {
     leave.begun().await;
     heirs(shards, group).await
 }
 
 /// Waits until a shutdown has only just enough time left to transfer leadership.
-pub(crate) async fn hurry(leave: &Leave, group: &Group) {
+pub(crate) async fn hurry(leave: &ShutdownSignal, group: &RaftGroup) {
     leave.begun().await;
     loop {
         group.context().sleep(PERIOD).await;
@@ -128,9 +132,9 @@ pub(crate) async fn hurry(leave: &Leave, group: &Group) {
 
 /// Waits until this replica is assigned a new member id, and then for successors. Leadership has to move first: the new
 /// member cannot start while this one leads, and the group would not remove this one before the new one runs.
-pub(crate) async fn superseded(shards: &Router, group: &Group) -> Vec<Member> {
+pub(crate) async fn superseded(shards: &Router, group: &RaftGroup) -> Vec<RaftMember> {
     let member = group.member();
-    let is_later = |it: &Member| {
+    let is_later = |it: &RaftMember| {
         it.node == member.node && it.life > member.life && !probe::mutant!(SupersededLeaderStays)
     };
     shards.wait_for(|it| it.group_members(group.id()).iter().any(is_later)).await;
@@ -140,7 +144,7 @@ pub(crate) async fn superseded(shards: &Router, group: &Group) -> Vec<Member> {
 
 /// Waits for members that can take over leadership. Healthy ones come first, and among them those that stay in the
 /// group. An unhealthy leader is better than none.
-async fn heirs(shards: &Router, group: &Group) -> Vec<Member> {
+async fn heirs(shards: &Router, group: &RaftGroup) -> Vec<RaftMember> {
     loop {
         let status = group.status();
         let voters = membership::voters(&shards.roster().group_members(group.id()), &status);
@@ -157,18 +161,22 @@ async fn heirs(shards: &Router, group: &Group) -> Vec<Member> {
 }
 
 /// Sends a liveness probe to a node.
-pub(crate) async fn sign_of(shards: &Router, node: NodeId, lane: Lane) -> Option<NodeHeartbeat> {
-    let probe = Message::Probe.encode();
+pub(crate) async fn sign_of(
+    shards: &Router,
+    node: NodeId,
+    lane: TransportLane,
+) -> Option<NodeHeartbeat> {
+    let probe = NodeMessage::Probe.encode();
     let limit = probe::knob!(HeirPatience, ALIVE) + shards.round_trip(node);
-    let asked = shards.peers().ask(node, lane, limit, Topic::Node, &probe).await;
-    match Reply::decode(&asked.ok()?) {
-        Ok(Reply::Here(sign, _)) => Some(sign),
+    let asked = shards.peers().ask(node, lane, limit, PeerTopic::Node, &probe).await;
+    match NodeReply::decode(&asked.ok()?) {
+        Ok(NodeReply::Here(sign, _)) => Some(sign),
         Ok(_) | Err(_) => None,
     }
 }
 
 /// Whether a node is up, and not shutting down.
-pub(crate) async fn stays(shards: &Router, node: NodeId, lane: Lane) -> bool {
+pub(crate) async fn stays(shards: &Router, node: NodeId, lane: TransportLane) -> bool {
     matches!(sign_of(shards, node, lane).await, Some(NodeHeartbeat::Fit | NodeHeartbeat::Unfit))
 }
 
@@ -188,7 +196,7 @@ fn leaders(shards: &Router) -> BTreeMap<ShardId, NodeId> {
 /// not answer at once counts until it is found to be down, since either machine may be busy for a moment.
 async fn may_any_stay(shards: &Router, detector: &FailureDetector) -> bool {
     let may_stay = |node| async move {
-        match sign_of(shards, node, Lane::CONTROL).await {
+        match sign_of(shards, node, TransportLane::CONTROL).await {
             Some(sign) => matches!(sign, NodeHeartbeat::Fit | NodeHeartbeat::Unfit),
             None => !detector.is_down(node),
         }

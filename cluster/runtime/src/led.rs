@@ -12,9 +12,9 @@ use cluster::events::{
 use cluster::operator::ListQuarantined;
 use cluster::slots::{META, SLOTS, ShardId};
 use cluster::storage::entity_of;
-use entity::transaction::{Order, Part, Range};
-use entity::{Address, Key, Kind, Offset, Problem, Time};
-use raft::group::Group;
+use entity::transaction::{EntityRowType, Range, ScanOrder};
+use entity::{EntityAddress, Key, Kind, Offset, Problem, Time};
+use raft::group::RaftGroup;
 
 use crate::client::Client;
 
@@ -61,14 +61,14 @@ where
 
 /// A consumer of the event log of one shard.
 #[derive(Clone, Copy, Debug)]
-pub struct Consumer<'a> {
+pub struct EventLogConsumer<'a> {
     pub client: &'a Client,
     pub shard: ShardId,
     /// Its name among the consumers of the shard.
     pub name: &'a str,
 }
 
-impl Consumer<'_> {
+impl EventLogConsumer<'_> {
     /// Handles up to `pages_max` pages of events, stores the position after them, and returns whether there are more. A
     /// new consumer begins with the events from `since` on. Without `since` it is turned off, and its position is
     /// removed.
@@ -134,7 +134,7 @@ impl Consumer<'_> {
 
 /// A scan of a shard that this node leads. The shard serves meanwhile, so the rows are not of one instant.
 #[derive(Debug)]
-pub struct Scan<'a> {
+pub struct LeaderShardScan<'a> {
     client: &'a Client,
     shard: ShardId,
     kinds: &'a [u16],
@@ -146,9 +146,9 @@ pub struct Scan<'a> {
 
 /// A head, or a row of a table.
 #[derive(Debug)]
-pub struct Row {
+pub struct ScannedRow {
     /// Its entity.
-    pub of: Address,
+    pub of: EntityAddress,
     /// Its key in the table; empty for a head.
     pub key: Bytes,
     /// Its encoded value.
@@ -169,14 +169,14 @@ pub enum ScanError {
     Unanswered(#[from] Problem),
 }
 
-impl Row {
+impl ScannedRow {
     /// The key of its entity, if that is of kind `K`.
     pub fn entity<K: Kind>(&self) -> Option<K::Key> {
         K::Key::from_bytes(&self.of.key).filter(|_| self.of.kind == K::TAG)
     }
 }
 
-impl<'a> Scan<'a> {
+impl<'a> LeaderShardScan<'a> {
     /// Rows of one read. Few, because those after the last wanted one are discarded.
     const ROWS_MAX: usize = 64;
 
@@ -190,14 +190,18 @@ impl<'a> Scan<'a> {
     ) -> Result<Self, ScanError> {
         // A leader answers only when it has applied everything that was committed before.
         client.context().ask(&shard, &ListQuarantined {}).await?;
-        let part = table.map_or_else(|| vec![Part::Head as u8], |it| vec![Part::Row as u8, it]);
+        let part = table.map_or_else(
+            || vec![EntityRowType::Head as u8],
+            |it| vec![EntityRowType::Row as u8, it],
+        );
         Ok(Self { client, shard, kinds, part, from: Some(slot.to_bytes()) })
     }
 
     /// The wanted ones among the next rows, which may be none. Returns `None` at the end of the shard.
-    pub async fn read(&mut self) -> Result<Option<Vec<Row>>, ScanError> {
+    pub async fn read(&mut self) -> Result<Option<Vec<ScannedRow>>, ScanError> {
         let Some(from) = self.from.clone() else { return Ok(None) };
-        let range = Range { from, to: SLOTS.to_bytes(), order: Order::Up, limit: Self::ROWS_MAX };
+        let range =
+            Range { from, to: SLOTS.to_bytes(), order: ScanOrder::Up, limit: Self::ROWS_MAX };
         let rows = if let Some(fdb) = self.client.node().fdb() {
             fdb.rows(self.shard, &range).await.map_err(io::Error::other)?
         } else {
@@ -213,7 +217,7 @@ impl<'a> Scan<'a> {
             let (_, kind, entity, rest) =
                 entity_of(&key).filter(|it| self.kinds.contains(&it.1))?;
             let key = key.slice_ref(rest.strip_prefix(self.part.as_slice())?);
-            Some(Row { of: Address { kind, key: entity.to_vec() }, key, value })
+            Some(ScannedRow { of: EntityAddress { kind, key: entity.to_vec() }, key, value })
         });
         Ok(Some(wanted.collect()))
     }
@@ -223,7 +227,7 @@ impl<'a> Scan<'a> {
         self.from.as_deref().and_then(|it| u16::from_bytes(&it[..2]))
     }
 
-    fn group(&self) -> Result<Group, ScanError> {
+    fn group(&self) -> Result<RaftGroup, ScanError> {
         let led = self.client.router().hosted(self.shard).filter(|it| it.inbox.is_some());
         led.and_then(|it| it.group).ok_or(ScanError::NotLeader)
     }

@@ -2,26 +2,26 @@
 
 use std::sync::Arc;
 
-use cluster::ledger::{Completion, Ledger};
+use cluster::ledger::{Ledger, LedgerCompletion};
 use cluster::record::{Fence, Record};
 use cluster::slots::ShardId;
 use entity::Time;
 use entity::transaction::RowSource;
 use fdb::{Fdb, FdbLedger};
-use raft::group::Group;
+use raft::group::RaftGroup;
 use raft::ledger::RaftLedger;
 use raft::quorum_reads::QuorumReads;
 use raft::shared_log::SharedLog;
-use tasks::{NodeContext, Offload};
+use tasks::{BlockingPool, NodeContext};
 use tokio::sync::Notify;
 
 /// Where the shards of a group commit.
 #[derive(Clone)]
-pub(crate) enum Ledgers {
-    Dedicated(Group, QuorumReads),
+pub(crate) enum GroupLedgers {
+    Dedicated(RaftGroup, QuorumReads),
     Shared(SharedLog),
     /// With the threads of detached runs.
-    FoundationDb(Fdb, NodeContext, Offload),
+    FoundationDb(Fdb, NodeContext, BlockingPool),
 }
 
 /// The ledger of one activation.
@@ -33,7 +33,7 @@ pub(crate) struct OpenLedger {
     pub(crate) rows: Option<Arc<dyn RowSource + Send + Sync>>,
 }
 
-impl Ledgers {
+impl GroupLedgers {
     /// A new ledger. In a shared group its activation will be greater than `above`.
     pub(crate) fn open(&self, shard: ShardId, above: u64) -> OpenLedger {
         match self {
@@ -58,7 +58,9 @@ impl OpenLedger {
     /// Claims the shard. Returns its fence and time.
     pub(crate) async fn claim(&mut self) -> Option<(Fence, Time)> {
         self.ledger.claim();
-        let Completion::Claimed { activation, time } = self.completion().await else { return None };
+        let LedgerCompletion::Claimed { activation, time } = self.completion().await else {
+            return None;
+        };
         Some((Fence { activation, sequence: 0 }, time))
     }
 
@@ -66,7 +68,7 @@ impl OpenLedger {
     pub(crate) async fn commit(&mut self, record: Record) -> Option<(Fence, Time)> {
         let Record { fence, time, .. } = record;
         self.ledger.commit(record);
-        (self.completion().await == Completion::Committed { fence }).then_some((fence, time))
+        (self.completion().await == LedgerCompletion::Committed { fence }).then_some((fence, time))
     }
 
     /// Waits until this node has applied all that earlier leaders have committed.
@@ -75,7 +77,7 @@ impl OpenLedger {
         self.completion().await;
     }
 
-    async fn completion(&mut self) -> Completion {
+    async fn completion(&mut self) -> LedgerCompletion {
         loop {
             if let Some(completion) = self.ledger.poll() {
                 return completion;

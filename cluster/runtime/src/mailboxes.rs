@@ -26,7 +26,7 @@ pub struct Mailbox {
 /// Outcome of sending a message.
 #[data(json)]
 #[derive(Copy)]
-pub enum Delivery {
+pub enum MailboxSendOutcome {
     /// It is in its mailbox.
     Done,
     /// There is no mailbox of this name, or not any more.
@@ -44,11 +44,14 @@ impl Mailboxes {
     }
 
     /// Puts a message into a mailbox, once there is room.
-    pub(crate) async fn put(&self, name: &str, message: Bytes) -> Delivery {
+    pub(crate) async fn put(&self, name: &str, message: Bytes) -> MailboxSendOutcome {
         let Some(mailbox) = self.0.with(|all| all.get(name).cloned()) else {
-            return Delivery::Closed;
+            return MailboxSendOutcome::Closed;
         };
-        mailbox.send(message).await.map_or(Delivery::Closed, |()| Delivery::Done)
+        mailbox
+            .send(message)
+            .await
+            .map_or(MailboxSendOutcome::Closed, |()| MailboxSendOutcome::Done)
     }
 }
 
@@ -77,13 +80,13 @@ mod tests {
         let all = Mailboxes::default();
         let mut mailbox = all.open("a".to_owned());
         for number in 0..WAITING_MAX {
-            assert_eq!(all.put("a", number.to_string().into()).await, Delivery::Done);
+            assert_eq!(all.put("a", number.to_string().into()).await, MailboxSendOutcome::Done);
         }
         assert_eq!(all.put("a", Bytes::new()).now_or_never(), None);
         assert_eq!(mailbox.next().await, "0");
-        assert_eq!(all.put("a", Bytes::new()).now_or_never(), Some(Delivery::Done));
+        assert_eq!(all.put("a", Bytes::new()).now_or_never(), Some(MailboxSendOutcome::Done));
         drop(mailbox);
-        assert_eq!(all.put("a", Bytes::new()).await, Delivery::Closed);
-        assert_eq!(all.put("b", Bytes::new()).await, Delivery::Closed);
+        assert_eq!(all.put("a", Bytes::new()).await, MailboxSendOutcome::Closed);
+        assert_eq!(all.put("b", Bytes::new()).await, MailboxSendOutcome::Closed);
     }
 }

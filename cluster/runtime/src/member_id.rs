@@ -3,13 +3,13 @@
 
 use bytes::Bytes;
 use cluster::meta::api::{BeginLife, CountLives, Describe, LifeError};
-use cluster::meta::{Member, MetaKey};
+use cluster::meta::{MetaKey, RaftMember};
 use cluster::sharing::{GroupId, SHARED_ABOVE};
 use cluster::slots::META;
-use engine::State;
+use engine::EngineGroupState;
 use entity::Key;
 use tokio::sync::oneshot;
-use wal::Write;
+use wal::WalWrite;
 
 use crate::host::HostParts;
 use crate::meta::{self, MetaError};
@@ -24,8 +24,8 @@ use crate::router::ATTEMPT_TIMEOUT;
 pub(crate) async fn prepare(
     parts: &HostParts,
     group: GroupId,
-    wanted: Member,
-) -> Result<Option<Member>, String> {
+    wanted: RaftMember,
+) -> Result<Option<RaftMember>, String> {
     let owner = owner(parts, group)?;
     if let Some(LogOwner::Former(before)) = owner
         && wanted.life <= before.life
@@ -60,7 +60,7 @@ pub(crate) async fn prepare(
 
 /// A member that has left never returns under the same id, since its votes are forgotten. If the roster still has the
 /// old id, it is stale or was written before the member left: then the node joins under a new one.
-async fn again(parts: &HostParts, group: GroupId) -> Result<Option<Member>, String> {
+async fn again(parts: &HostParts, group: GroupId) -> Result<Option<RaftMember>, String> {
     match begin(parts, group).await {
         Ok(member) => reset(parts, group, member).await.map(|()| Some(member)),
         Err(MetaError::Refused(LifeError::Unknown)) => Ok(None),
@@ -72,34 +72,34 @@ async fn again(parts: &HostParts, group: GroupId) -> Result<Option<Member>, Stri
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum LogOwner {
     /// The log belongs to this member.
-    Present(Member),
+    Present(RaftMember),
     /// This member has left, and its data is deleted.
-    Former(Member),
+    Former(RaftMember),
 }
 
 impl LogOwner {
     /// Follows the member id in the label once the member has left.
     const LEFT: u8 = 1;
 
-    pub(crate) fn present(self) -> Option<Member> {
+    pub(crate) fn present(self) -> Option<RaftMember> {
         match self {
             Self::Present(member) => Some(member),
             Self::Former(_) => None,
         }
     }
 
-    fn label(self) -> Write {
+    fn label(self) -> WalWrite {
         let (member, rest) = match self {
             Self::Present(member) => (member, &[][..]),
             Self::Former(member) => (member, &[Self::LEFT][..]),
         };
-        Write::Label([&member.id().to_bytes()[..], rest].concat().into())
+        WalWrite::Label([&member.id().to_bytes()[..], rest].concat().into())
     }
 
     fn of(label: &[u8]) -> Option<Self> {
         match label.strip_suffix(&[Self::LEFT]).and_then(u64::from_bytes) {
-            Some(id) => Some(Self::Former(Member::of(id))),
-            None => u64::from_bytes(label).map(|id| Self::Present(Member::of(id))),
+            Some(id) => Some(Self::Former(RaftMember::of(id))),
+            None => u64::from_bytes(label).map(|id| Self::Present(RaftMember::of(id))),
         }
     }
 }
@@ -136,8 +136,8 @@ fn damage(parts: &HostParts, group: GroupId, owner: Option<LogOwner>) -> Option<
         }
     }
     let applied = match parts.engine.state(group) {
-        Some(State::Damaged(what)) => return Some(what),
-        Some(State::Sound(mark)) => Some(mark.applied),
+        Some(EngineGroupState::Damaged(what)) => return Some(what),
+        Some(EngineGroupState::Sound(mark)) => Some(mark.applied),
         None => None,
     };
     let purged = log.purged().map(|(index, _)| index);
@@ -168,7 +168,7 @@ pub(crate) async fn find_new_groups(parts: &HostParts) {
 }
 
 /// Requests an unused member id from the meta group: the replica may have lost the one that it had.
-async fn begin(parts: &HostParts, group: GroupId) -> Result<Member, MetaError<LifeError>> {
+async fn begin(parts: &HostParts, group: GroupId) -> Result<RaftMember, MetaError<LifeError>> {
     let node = parts.router.peers().me();
     let begin = BeginLife { group, node };
     if probe::mutant!(MemberIdRepeated) {
@@ -178,7 +178,7 @@ async fn begin(parts: &HostParts, group: GroupId) -> Result<Member, MetaError<Li
 }
 
 /// Removes a damaged replica that is no longer assigned here, once its group has dropped it.
-async fn leave(parts: &HostParts, group: GroupId) -> Result<Option<Member>, String> {
+async fn leave(parts: &HostParts, group: GroupId) -> Result<Option<RaftMember>, String> {
     let me = parts.router.peers().me();
     let members = parts.router.members(group).await;
     if !members.is_some_and(|it| it.lack_all_of(me)) {
@@ -188,15 +188,15 @@ async fn leave(parts: &HostParts, group: GroupId) -> Result<Option<Member>, Stri
 }
 
 /// Deletes the node's data of a group, and labels the log with another member id.
-async fn reset(parts: &HostParts, group: GroupId, member: Member) -> Result<(), String> {
+async fn reset(parts: &HostParts, group: GroupId, member: RaftMember) -> Result<(), String> {
     let label = LogOwner::Present(member).label();
-    remove(parts, group, vec![(group, Write::Reset), (group, label)]).await
+    remove(parts, group, vec![(group, WalWrite::Reset), (group, label)]).await
 }
 
 async fn remove(
     parts: &HostParts,
     group: GroupId,
-    writes: Vec<(u32, Write)>,
+    writes: Vec<(u32, WalWrite)>,
 ) -> Result<(), String> {
     let engine = parts.engine.clone();
     let removed = parts.offload.run(move || engine.remove(group)).await;
@@ -215,6 +215,6 @@ async fn remove(
 pub(crate) async fn forget(parts: &HostParts, group: GroupId) -> Result<(), String> {
     let member = owner(parts, group)?.map(|(LogOwner::Present(it) | LogOwner::Former(it))| it);
     let label = member.map(|it| (group, LogOwner::Former(it).label()));
-    let writes = [(group, Write::Reset)].into_iter().chain(label);
+    let writes = [(group, WalWrite::Reset)].into_iter().chain(label);
     remove(parts, group, writes.collect()).await
 }

@@ -4,14 +4,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cluster::meta::Member;
+use cluster::meta::RaftMember;
 use cluster::slots::META;
-use cluster::transport::{Lane, NodeId};
+use cluster::transport::{NodeId, TransportLane};
 use futures::future::join_all;
-use raft::group::{Group, GroupError, Status};
+use raft::group::{GroupError, RaftGroup, RaftGroupStatus};
 
 use crate::detector::NodeHealth;
-use crate::disk::Disk;
+use crate::disk::DiskMonitor;
 use crate::leave;
 use crate::router::Router;
 use crate::wire::NodeHeartbeat;
@@ -39,9 +39,9 @@ const CATCH_UP_STALL_MAX: Duration = Duration::from_millis(500);
 pub(crate) async fn keep(
     shards: &Router,
     health: &NodeHealth,
-    group: &Group,
-    disk: &Disk,
-) -> Member {
+    group: &RaftGroup,
+    disk: &DiskMonitor,
+) -> RaftMember {
     let context = group.context();
     let part = u32::try_from(context.seed() % 1_024).expect("small");
     let delay = probe::knob!(PreferAfter, PREFER_AFTER) + PREFER_WITHIN * part / 1_024;
@@ -79,7 +79,7 @@ pub(crate) async fn keep(
 
 /// Waits until one of the heirs has the log as it is now, for as long as they make progress. Records commit without the
 /// slowest voter, so after a journal it may lack more than it can get within [`DRAIN`].
-pub(crate) async fn catch_up(group: &Group, heirs: &[Member]) {
+pub(crate) async fn catch_up(group: &RaftGroup, heirs: &[RaftMember]) {
     let (context, last) = (group.context(), group.status().last);
     let furthest = || {
         let status = group.status();
@@ -98,7 +98,7 @@ pub(crate) async fn catch_up(group: &Group, heirs: &[Member]) {
 
 /// Transfers leadership once nothing is in flight and a successor has the whole log: one that lacks entries would not
 /// call an election, and the group would wait. If the transfer still fails, any other leader will do.
-pub(crate) async fn hand_over(shards: &Router, group: &Group, term: u64, heirs: &[Member]) {
+pub(crate) async fn hand_over(shards: &Router, group: &RaftGroup, term: u64, heirs: &[RaftMember]) {
     let context = group.context();
     probe::sometimes!(HandedOver);
     let distance = 2 * shards.round_trip_max(group.id());
@@ -127,19 +127,23 @@ pub(crate) async fn hand_over(shards: &Router, group: &Group, term: u64, heirs: 
 }
 
 /// Makes at most one membership change. Returns whether the members already match the assignment.
-async fn step(shards: &Router, group: &Group, status: &Status) -> Result<bool, GroupError> {
+async fn step(
+    shards: &Router,
+    group: &RaftGroup,
+    status: &RaftGroupStatus,
+) -> Result<bool, GroupError> {
     let roster = shards.roster();
     let wanted = roster.group_members(group.id());
-    let voters: BTreeSet<Member> = wanted.iter().copied().collect();
+    let voters: BTreeSet<RaftMember> = wanted.iter().copied().collect();
     if voters.is_empty() {
         return Ok(false);
     }
     let learners = if group.id() == META.0 { watchers(shards, &voters) } else { BTreeSet::new() };
-    let here: BTreeSet<Member> = status.voters.union(&status.learners).copied().collect();
+    let here: BTreeSet<RaftMember> = status.voters.union(&status.learners).copied().collect();
     if let Some(member) = voters.union(&learners).find(|it| !here.contains(it)) {
         return group.add_learner(*member).await.map(|()| false);
     }
-    let is_asked = |it: &Member| voters.contains(it) || learners.contains(it);
+    let is_asked = |it: &RaftMember| voters.contains(it) || learners.contains(it);
     let has_others = !status.learners.iter().all(is_asked);
     if voters == status.voters && !has_others && !status.is_changing {
         return Ok(true);
@@ -177,7 +181,7 @@ async fn step(shards: &Router, group: &Group, status: &Status) -> Result<bool, G
 ///
 /// A change counts as soon as it is in a log. If it needed two new voters and both failed, the only member that has it could not be
 /// elected, and restarted members would vote for no shorter log.
-fn next_voters(wanted: &BTreeSet<Member>, status: &Status) -> BTreeSet<Member> {
+fn next_voters(wanted: &BTreeSet<RaftMember>, status: &RaftGroupStatus) -> BTreeSet<RaftMember> {
     let mut next = status.voters.clone();
     let ready: Vec<_> =
         wanted.difference(&next).copied().filter(|it| is_close(status, *it)).collect();
@@ -186,7 +190,7 @@ fn next_voters(wanted: &BTreeSet<Member>, status: &Status) -> BTreeSet<Member> {
     }
     let mut going: Vec<_> = next.difference(wanted).copied().collect();
     // The member with most of the log is the most likely to be up; one that was replaced under a new id is not.
-    let is_past = |it: &Member| wanted.iter().any(|other| other.node == it.node);
+    let is_past = |it: &RaftMember| wanted.iter().any(|other| other.node == it.node);
     going.sort_by_key(|it| {
         (is_past(it), *it != status.member, lag(status, *it).unwrap_or(u64::MAX))
     });
@@ -202,7 +206,7 @@ fn next_voters(wanted: &BTreeSet<Member>, status: &Status) -> BTreeSet<Member> {
 }
 
 /// Every node follows the meta group, voter or not.
-fn watchers(shards: &Router, voters: &BTreeSet<Member>) -> BTreeSet<Member> {
+fn watchers(shards: &Router, voters: &BTreeSet<RaftMember>) -> BTreeSet<RaftMember> {
     let roster = shards.roster();
     let is_voter = |node: NodeId| voters.iter().any(|it| it.node == node.0);
     let nodes = roster.nodes.keys().filter(|it| !is_voter(**it));
@@ -211,8 +215,8 @@ fn watchers(shards: &Router, voters: &BTreeSet<Member>) -> BTreeSet<Member> {
 
 /// Whether a quorum of the future voters is up and follows this leader. A change cannot be rolled back: without them
 /// the group would have no leader, even if all former voters are up.
-async fn are_there(shards: &Router, group: &Group, voters: &BTreeSet<Member>) -> bool {
-    let (me, lane) = (group.member(), Lane::usual(group.id()));
+async fn are_there(shards: &Router, group: &RaftGroup, voters: &BTreeSet<RaftMember>) -> bool {
+    let (me, lane) = (group.member(), TransportLane::usual(group.id()));
     let others = voters.iter().filter(|it| **it != me);
     let asked = others.map(async |it| {
         leave::stays(shards, NodeId(it.node), lane).await
@@ -222,32 +226,40 @@ async fn are_there(shards: &Router, group: &Group, voters: &BTreeSet<Member>) ->
     (there + usize::from(voters.contains(&me))) * 2 > voters.len()
 }
 
-fn is_close(status: &Status, member: Member) -> bool {
+fn is_close(status: &RaftGroupStatus, member: RaftMember) -> bool {
     lag(status, member).is_some_and(|it| it <= probe::knob!(LagMax, LAG_MAX))
 }
 
 /// How many entries a member lacks, as far as the leader knows. None if it has acknowledged nothing: it may be down, or
 /// have left.
-fn lag(status: &Status, member: Member) -> Option<u64> {
+fn lag(status: &RaftGroupStatus, member: RaftMember) -> Option<u64> {
     let matched = status.matched.iter().find(|(it, _)| *it == member);
     let matched = matched.filter(|(_, index)| *index > 0 || probe::mutant!(SilentLearnerPromoted));
     matched.map(|(_, index)| status.last.saturating_sub(*index))
 }
 
 /// Whether this node should lead: not while its disk is nearly full or stalled, its clock is wrong, or it is drained.
-pub(crate) fn is_fit(shards: &Router, health: &NodeHealth, disk: &Disk) -> bool {
+pub(crate) fn is_fit(shards: &Router, health: &NodeHealth, disk: &DiskMonitor) -> bool {
     !disk.is_full() && !disk.is_stalled() && !health.skew.is_wrong() && !shards.is_drained()
 }
 
 /// The preferred leader, which is first in the assignment, if it is another member and can lead.
-async fn first_member(shards: &Router, group: &Group, status: &Status) -> Option<Member> {
+async fn first_member(
+    shards: &Router,
+    group: &RaftGroup,
+    status: &RaftGroupStatus,
+) -> Option<RaftMember> {
     let first = shards.roster().group_members(group.id()).into_iter().next()?;
     let (sign, heir) = sign_of_heir(shards, group, status, first).await?;
     (sign == NodeHeartbeat::Fit).then_some(heir)
 }
 
 /// Any voter that can lead, whether the members are as they should be or not: those that stay come first.
-async fn fit_voter(shards: &Router, group: &Group, status: &Status) -> Option<Member> {
+async fn fit_voter(
+    shards: &Router,
+    group: &RaftGroup,
+    status: &RaftGroupStatus,
+) -> Option<RaftMember> {
     for voter in voters(&shards.roster().group_members(group.id()), status) {
         if let Some((NodeHeartbeat::Fit, heir)) = sign_of_heir(shards, group, status, voter).await {
             return Some(heir);
@@ -257,7 +269,7 @@ async fn fit_voter(shards: &Router, group: &Group, status: &Status) -> Option<Me
 }
 
 /// The voters of a group, those first that are to stay in it.
-pub(crate) fn voters(members: &[Member], status: &Status) -> Vec<Member> {
+pub(crate) fn voters(members: &[RaftMember], status: &RaftGroupStatus) -> Vec<RaftMember> {
     let stay = members.iter().filter(|it| status.voters.contains(it));
     let go = status.voters.iter().filter(|it| !members.contains(it));
     stay.chain(go).copied().collect()
@@ -266,14 +278,14 @@ pub(crate) fn voters(members: &[Member], status: &Status) -> Vec<Member> {
 /// The member and its node's probe response, if it is another member, has nearly the whole log, and is up.
 pub(crate) async fn sign_of_heir(
     shards: &Router,
-    group: &Group,
-    status: &Status,
-    member: Member,
-) -> Option<(NodeHeartbeat, Member)> {
+    group: &RaftGroup,
+    status: &RaftGroupStatus,
+    member: RaftMember,
+) -> Option<(NodeHeartbeat, RaftMember)> {
     if member == status.member || !is_close(status, member) {
         return None;
     }
-    let (node, lane) = (NodeId(member.node), Lane::usual(group.id()));
+    let (node, lane) = (NodeId(member.node), TransportLane::usual(group.id()));
     Some((leave::sign_of(shards, node, lane).await?, member))
 }
 
@@ -283,20 +295,20 @@ mod tests {
 
     use super::*;
 
-    fn member(node: u32) -> Member {
-        Member { node, life: 1 }
+    fn member(node: u32) -> RaftMember {
+        RaftMember { node, life: 1 }
     }
 
-    fn members<const N: usize>(nodes: [u32; N]) -> BTreeSet<Member> {
+    fn members<const N: usize>(nodes: [u32; N]) -> BTreeSet<RaftMember> {
         nodes.map(member).into()
     }
 
     /// Voters that have the whole log, except for those in `matched`.
-    fn status(voters: &BTreeSet<Member>, matched: &[(u32, u64)]) -> Status {
+    fn status(voters: &BTreeSet<RaftMember>, matched: &[(u32, u64)]) -> RaftGroupStatus {
         let usual = voters.iter().map(|it| (it.node, 1_000));
         let matched: BTreeMap<_, _> = usual.chain(matched.iter().copied()).collect();
         let matched = matched.into_iter().map(|(node, index)| (member(node), index)).collect();
-        Status {
+        RaftGroupStatus {
             group: 0,
             member: member(1),
             leads: true,
@@ -329,8 +341,8 @@ mod tests {
 
     /// The voters after each change, until there is none. The learners `ready` have caught up.
     fn changes(
-        mut voters: BTreeSet<Member>,
-        wanted: &BTreeSet<Member>,
+        mut voters: BTreeSet<RaftMember>,
+        wanted: &BTreeSet<RaftMember>,
         ready: &[u32],
     ) -> Vec<Vec<u32>> {
         let matched: Vec<_> = ready.iter().map(|it| (*it, 1_000)).collect();

@@ -4,14 +4,14 @@ use std::fmt::{self, Debug, Display, Formatter};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::meta::api::{Describe, Description, TakeIncarnations};
+use cluster::meta::api::{ClusterDescription, Describe, TakeIncarnations};
 use cluster::meta::application::FinalizeApplication;
-use cluster::meta::{Cluster, Meta, MetaKey};
-use cluster::request::{Answer, Request, RequestId, Trace, Verb};
+use cluster::meta::{ClusterRecord, MetaEntity, MetaKey};
+use cluster::request::{EntityRequest, RequestId, RequestKind, ShardResponse, Trace};
 use cluster::slots::META;
 use entity::digest::sha256;
-use entity::registry::Outcome;
-use entity::{Address, Caller, Command, Data, Id, Key, Kind, Never, Query, Release};
+use entity::registry::EncodedOutcome;
+use entity::{Caller, Command, Data, EntityAddress, Id, Key, Kind, Never, Query, Release};
 
 use crate::router::Router;
 
@@ -59,9 +59,10 @@ fn writes_below(router: &Router, release: u16) -> bool {
 }
 
 /// The cluster-wide state as the leader of the meta group has it, whereas a roster may be stale. None without an answer.
-pub async fn cluster(router: &Router) -> Option<Cluster> {
+pub async fn cluster(router: &Router) -> Option<ClusterRecord> {
     let body = Describe {}.encoded(Release::NEWEST);
-    let described = send::<Description, Never>(router, Verb::Query, Describe::TAG, body).await;
+    let described =
+        send::<ClusterDescription, Never>(router, RequestKind::Query, Describe::TAG, body).await;
     Some(described.ok()?.cluster)
 }
 
@@ -81,7 +82,7 @@ pub async fn once<C>(
     command: &C,
 ) -> Result<C::Reply, MetaError<C::Error>>
 where
-    C: Command<Kind = Meta, Error: Debug>,
+    C: Command<Kind = MetaEntity, Error: Debug>,
 {
     let context = router.peers().context();
     let key = format!("{what} {:016x}{:016x}", context.seed(), context.seed());
@@ -96,33 +97,33 @@ pub async fn command<C>(
     command: &C,
 ) -> Result<C::Reply, MetaError<C::Error>>
 where
-    C: Command<Kind = Meta, Error: Debug>,
+    C: Command<Kind = MetaEntity, Error: Debug>,
 {
     let body = command.encoded(Release::NEWEST);
     let name = RequestId::outside(Id(0), key, sha256(&body));
-    send(router, Verb::Command(name), C::TAG, body).await
+    send(router, RequestKind::Command(name), C::TAG, body).await
 }
 
 async fn send<R: Data, E: Data>(
     router: &Router,
-    verb: Verb,
+    verb: RequestKind,
     tag: u16,
     body: Bytes,
 ) -> Result<R, MetaError<E>> {
-    let to = Address { kind: Meta::TAG, key: MetaKey.to_bytes() };
+    let to = EntityAddress { kind: MetaEntity::TAG, key: MetaKey.to_bytes() };
     let request =
-        Request { to, caller: Caller::Operator, verb, tag, body, trace: Trace::default() };
+        EntityRequest { to, caller: Caller::Operator, verb, tag, body, trace: Trace::default() };
     let deadline = router.peers().context().now() + TIMEOUT;
     let mut answers = router.ask(META, vec![request], deadline).await;
     let failed = |error: &dyn Display| MetaError::Failed(error.to_string());
     match answers.pop() {
-        Some(Answer::Outcome(Outcome::Reply(bytes))) => {
+        Some(ShardResponse::Outcome(EncodedOutcome::Reply(bytes))) => {
             R::decode(&bytes).map_err(|error| failed(&error))
         }
-        Some(Answer::Outcome(Outcome::Refusal(bytes))) => {
+        Some(ShardResponse::Outcome(EncodedOutcome::Refusal(bytes))) => {
             Err(E::decode(&bytes).map_or_else(|error| failed(&error), MetaError::Refused))
         }
-        Some(Answer::Failure(failure)) => {
+        Some(ShardResponse::Failure(failure)) => {
             Err(router.lost_quorum(META..).map_or_else(|| failed(&failure), MetaError::Failed))
         }
         None => Err(failed(&"no answer")),

@@ -7,57 +7,57 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::executor::{ExecutorInput, ExecutorLimits, Monitor};
-use cluster::meta::{ClusterMetadata, Member};
+use cluster::executor::{ExecutorInput, ExecutorLimits, HandlerMonitor};
+use cluster::meta::{ClusterMetadata, RaftMember};
 use cluster::sharing::{GroupId, is_shared};
 use cluster::slots::{META, ShardId};
-use cluster::transport::{Lane, NodeId, Transport};
+use cluster::transport::{NodeId, Transport, TransportLane};
 use engine::Engine;
 use entity::registry::Registry;
-use entity::transaction::{Order, Range};
+use entity::transaction::{Range, ScanOrder};
 use entity::{Release, Time};
 use fdb::Fdb;
 use futures::future::join_all;
-use raft::group::Group;
+use raft::group::RaftGroup;
 use raft::machine::{AppliedChange, ApplyCallback};
-use raft::peers::{Incoming, PeerRequest, Peers, Topic};
+use raft::peers::{IncomingPeerMessage, PeerRequest, PeerTopic, Peers};
 use raft::quorum_reads::{self, QuorumReads};
-use raft::timing::Timing;
-use tasks::{Moment, NodeContext, Offload, Shared};
+use raft::timing::RaftTiming;
+use tasks::{BlockingPool, Moment, NodeContext, Shared};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use wal::Appender;
 
 use crate::backup::holds::LogHolds;
-use crate::clock::{Clock, ClusterClock};
-use crate::costs::Costs;
+use crate::clock::{ClusterClock, WallClock};
+use crate::costs::CostProfile;
 use crate::detector::{self, NodeHealth};
-use crate::disk::Disk;
-use crate::follow::follower::Follower;
-use crate::host::{Host, HostParts};
-use crate::leave::Leave;
-use crate::mailboxes::{Delivery, Mailboxes};
+use crate::disk::DiskMonitor;
+use crate::follow::follower::ShardFollower;
+use crate::host::{HostParts, ShardHost};
+use crate::leave::ShutdownSignal;
+use crate::mailboxes::{MailboxSendOutcome, Mailboxes};
 use crate::reads::{self, ReplicaReader};
 use crate::report::NodeReport;
 use crate::router::{ATTEMPT_TIMEOUT, Router};
 use crate::rpc::Rpc;
 use crate::shard::ShardInput;
-use crate::supervisor::{Child, Supervisor};
-use crate::traffic::Counters;
-use crate::wire::{Message, Reply};
+use crate::supervisor::{SupervisedTaskSpec, Supervisor};
+use crate::traffic::TrafficCounters;
+use crate::wire::{NodeMessage, NodeReply};
 use crate::{balancer, compactor, floor, member_id, migration, progress, quiescence, readiness};
 
-pub struct Setup {
+pub struct NodeSetup {
     pub node: NodeId,
     /// Its member of the meta group.
-    pub meta: Member,
+    pub meta: RaftMember,
     /// The members that found the meta group, when the cluster is founded. Empty for a node that
     /// joins.
-    pub founders: Vec<Member>,
+    pub founders: Vec<RaftMember>,
     pub context: NodeContext,
     pub transport: Arc<dyn Transport>,
     /// The system clock.
-    pub clock: Arc<dyn Clock>,
+    pub clock: Arc<dyn WallClock>,
     pub appender: Appender,
     /// Whether the log has ever been damaged: a group that is missing from it may have been lost.
     pub is_log_broken: bool,
@@ -65,20 +65,20 @@ pub struct Setup {
     /// `FoundationDB`, if the rows of all shards but the meta group are there.
     pub fdb: Option<Fdb>,
     /// Runs blocking disk work.
-    pub offload: Offload,
+    pub offload: BlockingPool,
     /// Runs slow handlers.
-    pub handlers: Offload,
+    pub handlers: BlockingPool,
     /// Detects handlers that crash or hang.
-    pub monitor: Option<Arc<dyn Monitor>>,
+    pub monitor: Option<Arc<dyn HandlerMonitor>>,
     pub registry: Arc<Registry>,
     pub knobs: ExecutorLimits,
     /// Timeouts and log retention of the groups.
-    pub timing: Timing,
+    pub timing: RaftTiming,
     /// Silence after which a node's replicas are reassigned to other nodes.
     pub replace_after: Duration,
     /// Usage of the disk, as the server measures it. While it is nearly full, only commands that free space are
     /// accepted.
-    pub disk: Arc<Disk>,
+    pub disk: Arc<DiskMonitor>,
     /// Log size above which the node flushes its rows and purges the entries that they cover.
     pub log_bytes_max: u64,
     /// Called on every change of rows.
@@ -88,7 +88,7 @@ pub struct Setup {
 /// A running node. Clones share state.
 #[derive(Clone)]
 pub struct Node {
-    host: Host,
+    host: ShardHost,
     context: NodeContext,
     top: Supervisor,
     mailboxes: Mailboxes,
@@ -102,7 +102,7 @@ impl Node {
     ///
     /// When the runtime is going down.
     pub async fn start(
-        setup: Setup,
+        setup: NodeSetup,
         on_failure: impl FnOnce() + Send + 'static,
     ) -> Result<Self, String> {
         let context = setup.context.clone();
@@ -130,15 +130,15 @@ impl Node {
             move |it| (!known.detector.is_down(it)).then(|| known.progress.round_trip(it));
         let quorum_reads = QuorumReads::new(peers.clone(), Box::new(distance));
         let shards = Router::new(peers, roster, seeds, Arc::clone(&health));
-        let host = Host::new(HostParts {
+        let host = ShardHost::new(HostParts {
             rpc: Rpc::new(shards.clone(), Arc::clone(&health)),
             replica_reader: ReplicaReader::default(),
             quorum_reads,
             life: context.seed(),
             new_groups: Shared::default(),
             health,
-            leave: Leave::default(),
-            follower: Follower::new(shards.clone()),
+            leave: ShutdownSignal::default(),
+            follower: ShardFollower::new(shards.clone()),
             router: shards,
             appender: setup.appender,
             engine: setup.engine,
@@ -172,7 +172,7 @@ impl Node {
     }
 
     /// The streams and entities that this node follows.
-    pub fn follower(&self) -> &Follower {
+    pub fn follower(&self) -> &ShardFollower {
         self.host.follower()
     }
 
@@ -204,7 +204,7 @@ impl Node {
     }
 
     /// The cluster time, which all parts of the node use.
-    pub fn clock(&self) -> Arc<dyn Clock> {
+    pub fn clock(&self) -> Arc<dyn WallClock> {
         self.host.0.clock.clone()
     }
 
@@ -222,7 +222,7 @@ impl Node {
     }
 
     /// The time that its handlers and operations take.
-    pub fn costs(&self) -> &Arc<Costs> {
+    pub fn costs(&self) -> &Arc<CostProfile> {
         &self.host.0.costs
     }
 
@@ -234,7 +234,7 @@ impl Node {
         holders
     }
 
-    pub fn disk(&self) -> &Arc<Disk> {
+    pub fn disk(&self) -> &Arc<DiskMonitor> {
         &self.host.0.disk
     }
 
@@ -244,17 +244,24 @@ impl Node {
     }
 
     /// Puts a message into a mailbox of any node, within a second.
-    pub async fn send_mail(&self, node: NodeId, to: &str, message: Bytes) -> Delivery {
+    pub async fn send_mail(&self, node: NodeId, to: &str, message: Bytes) -> MailboxSendOutcome {
         if node != self.router().peers().me() {
-            let reply = self.router().ask_node(node, Message::Mail(to.to_owned(), message)).await;
-            return if let Some(Reply::Delivery(it)) = reply { it } else { Delivery::Unknown };
+            let reply =
+                self.router().ask_node(node, NodeMessage::Mail(to.to_owned(), message)).await;
+            return if let Some(NodeReply::Delivery(it)) = reply {
+                it
+            } else {
+                MailboxSendOutcome::Unknown
+            };
         }
         self.put(to, message).await
     }
 
-    async fn put(&self, to: &str, message: Bytes) -> Delivery {
+    async fn put(&self, to: &str, message: Bytes) -> MailboxSendOutcome {
         let time_limit = self.context.true_time(ATTEMPT_TIMEOUT);
-        timeout(time_limit, self.mailboxes.put(to, message)).await.unwrap_or(Delivery::Unknown)
+        timeout(time_limit, self.mailboxes.put(to, message))
+            .await
+            .unwrap_or(MailboxSendOutcome::Unknown)
     }
 
     /// Status reports of all known nodes; none for a node that is down, or does not answer within a second.
@@ -266,8 +273,8 @@ impl Node {
                 let time_limit = self.context.true_time(ATTEMPT_TIMEOUT);
                 return (node, timeout(time_limit, self.host.report()).await.ok());
             }
-            let reply = router.ask_node(node, Message::Report).await;
-            (node, if let Some(Reply::Report(report)) = reply { Some(report) } else { None })
+            let reply = router.ask_node(node, NodeMessage::Report).await;
+            (node, if let Some(NodeReply::Report(report)) = reply { Some(report) } else { None })
         });
         join_all(asked).await.into_iter().collect()
     }
@@ -279,7 +286,7 @@ impl Node {
         let mut others = roster.nodes.keys().filter(|it| **it != me).peekable();
         // While a group moves, its assignment is ahead of its voters.
         let has_other_voters =
-            |group: &Group| group.status().voters.iter().any(|it| it.node != me.0);
+            |group: &RaftGroup| group.status().voters.iter().any(|it| it.node != me.0);
         !probe::mutant!(IsolationUnnoticed)
             && others.peek().is_some()
             && others.all(|it| self.host.health().progress.is_unresponsive(*it))
@@ -292,7 +299,7 @@ impl Node {
     }
 
     /// Traffic of clients, counted by the gateway that serves them.
-    pub fn counters(&self) -> &Arc<Counters> {
+    pub fn counters(&self) -> &Arc<TrafficCounters> {
         self.host.counters()
     }
 
@@ -308,16 +315,21 @@ impl Node {
             return;
         }
         if peers.hear(&message) {
-            peers.notify(from, Lane::CONTROL, Topic::Node, &Message::Probe.encode());
+            peers.notify(
+                from,
+                TransportLane::CONTROL,
+                PeerTopic::Node,
+                &NodeMessage::Probe.encode(),
+            );
             return;
         }
         detector::heard(self.router(), self.host.health(), from);
         let Some(incoming) = peers.receive(from, message) else { return };
         match incoming.topic {
-            Topic::Raft => self.replicate(incoming),
-            Topic::Node => self.take(incoming),
-            Topic::Rpc => self.rpc().receive(incoming),
-            Topic::LogEnds => {
+            PeerTopic::Raft => self.replicate(incoming),
+            PeerTopic::Node => self.take(incoming),
+            PeerTopic::Rpc => self.rpc().receive(incoming),
+            PeerTopic::LogEnds => {
                 let ends = quorum_reads::answer(from, incoming.body, self.now(), |it| {
                     self.router().group(it)
                 });
@@ -327,8 +339,10 @@ impl Node {
     }
 
     /// Dispatches a Raft request to its member. If that member is not here, the node sends an error response.
-    fn replicate(&self, incoming: Incoming) {
-        let Incoming { mut body, question: Some(question), .. } = incoming else { return };
+    fn replicate(&self, incoming: IncomingPeerMessage) {
+        let IncomingPeerMessage { mut body, question: Some(question), .. } = incoming else {
+            return;
+        };
         let Some((group, member)) = raft::address(&mut body) else { return };
         if probe::buggify!(QuestionDropped) {
             return;
@@ -345,11 +359,11 @@ impl Node {
         }
     }
 
-    fn take(&self, incoming: Incoming) {
-        let Incoming { from, body, question, .. } = incoming;
+    fn take(&self, incoming: IncomingPeerMessage) {
+        let IncomingPeerMessage { from, body, question, .. } = incoming;
         let router = self.router().clone();
-        match (Message::decode(&body), question) {
-            (Ok(Message::Requests(shard, requests, time_left)), Some(question)) => {
+        match (NodeMessage::decode(&body), question) {
+            (Ok(NodeMessage::Requests(shard, requests, time_left)), Some(question)) => {
                 if probe::buggify!(AnswerLate) {
                     self.context.spawn(async move {
                         router.peers().context().sleep(LATE).await;
@@ -359,46 +373,49 @@ impl Node {
                     router.answer(shard, requests, time_left, question);
                 }
             }
-            (Ok(Message::Members(ShardId(group))), Some(question)) => {
+            (Ok(NodeMessage::Members(ShardId(group))), Some(question)) => {
                 self.answer(question, async move { router.members_here(group).await });
             }
-            (Ok(Message::Report), Some(question)) => {
+            (Ok(NodeMessage::Report), Some(question)) => {
                 let host = self.host.clone();
-                self.answer(question, async move { Reply::Report(host.report().await) });
+                self.answer(question, async move { NodeReply::Report(host.report().await) });
             }
-            (Ok(Message::Mail(to, message)), Some(question)) => {
+            (Ok(NodeMessage::Mail(to, message)), Some(question)) => {
                 let node = self.clone();
-                self.answer(question, async move { Reply::Delivery(node.put(&to, message).await) });
+                self.answer(
+                    question,
+                    async move { NodeReply::Delivery(node.put(&to, message).await) },
+                );
             }
-            (Ok(Message::Probe), Some(question)) => {
+            (Ok(NodeMessage::Probe), Some(question)) => {
                 router.peers().answer(question, &self.host.sign().encode());
             }
-            (Ok(Message::Envelope(shard, envelope)), _) => {
+            (Ok(NodeMessage::Envelope(shard, envelope)), _) => {
                 router.take(from, shard, ExecutorInput::Envelope(envelope));
             }
-            (Ok(Message::Acknowledged { to, by, incarnation, number }), _) => {
+            (Ok(NodeMessage::Acknowledged { to, by, incarnation, number }), _) => {
                 router.learn(by, Some(from));
                 router.take(from, to, ExecutorInput::Acknowledged { incarnation, by, number });
             }
-            (Ok(Message::Watch(shard, watch)), Some(question)) => {
+            (Ok(NodeMessage::Watch(shard, watch)), Some(question)) => {
                 self.answer(question, async move { router.watch_here(shard, from, watch).await });
             }
-            (Ok(Message::Part(part)), _) => router.send_part(part, question),
-            (Ok(Message::Frame(shard, frame)), _) => self.follower().take(shard, frame),
-            (Ok(Message::Ending(heirs)), _) => {
+            (Ok(NodeMessage::Part(part)), _) => router.send_part(part, question),
+            (Ok(NodeMessage::Frame(shard, frame)), _) => self.follower().take(shard, frame),
+            (Ok(NodeMessage::Ending(heirs)), _) => {
                 detector::ends(&router, self.host.health(), from, &heirs);
             }
-            (Ok(Message::Elsewhere(shard, leader)), _) => {
+            (Ok(NodeMessage::Elsewhere(shard, leader)), _) => {
                 self.redirect(shard, leader.filter(|it| *it != from));
             }
             (
                 Ok(
-                    Message::Requests(..)
-                    | Message::Members(_)
-                    | Message::Watch(..)
-                    | Message::Mail(..)
-                    | Message::Probe
-                    | Message::Report,
+                    NodeMessage::Requests(..)
+                    | NodeMessage::Members(_)
+                    | NodeMessage::Watch(..)
+                    | NodeMessage::Mail(..)
+                    | NodeMessage::Probe
+                    | NodeMessage::Report,
                 ),
                 None,
             ) => {}
@@ -407,7 +424,11 @@ impl Node {
     }
 
     /// Sends the response to a request once it is ready.
-    fn answer(&self, question: PeerRequest, reply: impl Future<Output = Reply> + Send + 'static) {
+    fn answer(
+        &self,
+        question: PeerRequest,
+        reply: impl Future<Output = NodeReply> + Send + 'static,
+    ) {
         let peers = self.router().peers().clone();
         self.context.spawn(async move { peers.answer(question, &reply.await.encode()) });
     }
@@ -473,7 +494,7 @@ fn first_roster(engine: &dyn Engine) -> Result<ClusterMetadata, String> {
 /// The roster, as far as it has been applied here; none if it cannot be read.
 fn read_roster(engine: &dyn Engine) -> Option<ClusterMetadata> {
     let (from, to) = ClusterMetadata::rows();
-    let range = Range { from, to, order: Order::Up, limit: ClusterMetadata::ROWS_MAX };
+    let range = Range { from, to, order: ScanOrder::Up, limit: ClusterMetadata::ROWS_MAX };
     let rows = engine.scan(META.0, &range);
     rows.map(ClusterMetadata::read)
         .inspect_err(|error| tracing::error!(%error, "reading the roster failed"))
@@ -483,7 +504,7 @@ fn read_roster(engine: &dyn Engine) -> Option<ClusterMetadata> {
 // Supervised tasks that run for as long as a node does.
 
 /// Starts the background tasks of a node.
-pub(crate) fn start(top: &Supervisor, host: &Host) {
+pub(crate) fn start(top: &Supervisor, host: &ShardHost) {
     if host.0.appender.groups().is_empty() {
         host.health().readiness.start_empty();
     }
@@ -545,23 +566,23 @@ pub(crate) fn start(top: &Supervisor, host: &Host) {
 }
 
 /// Runs `work` under supervision for as long as the node lives.
-fn keep<W, F>(top: &Supervisor, name: &str, host: &Host, work: W)
+fn keep<W, F>(top: &Supervisor, name: &str, host: &ShardHost, work: W)
 where
-    W: Fn(Host) -> F + Send + Sync + 'static,
+    W: Fn(ShardHost) -> F + Send + Sync + 'static,
     F: Future<Output = Result<(), String>> + Send + 'static,
 {
     let host = host.clone();
-    top.run(Child::permanent(name, move || work(host.clone())));
+    top.run(SupervisedTaskSpec::permanent(name, move || work(host.clone())));
 }
 
 /// Poll interval for the replicas that this node holds, even if the roster has not changed.
 const PERIOD: Duration = Duration::from_secs(5);
 
 /// Hosts the meta group, and every group that is assigned to this node, from now on.
-fn host_all(host: &Host, branch: &Supervisor) {
+fn host_all(host: &ShardHost, branch: &Supervisor) {
     run(branch, host, META.0);
     let (all, host) = (branch.clone(), host.clone());
-    branch.run(Child::permanent("hosting", move || {
+    branch.run(SupervisedTaskSpec::permanent("hosting", move || {
         let (host, all) = (host.clone(), all.clone());
         async move {
             let (mut roster, context) = (host.router().rosters(), host.router().peers().context());
@@ -592,10 +613,10 @@ fn host_all(host: &Host, branch: &Supervisor) {
 }
 
 /// Hosts a group, unless a child of this name does already.
-fn run(branch: &Supervisor, host: &Host, group: GroupId) {
+fn run(branch: &Supervisor, host: &ShardHost, group: GroupId) {
     let host = host.clone();
     let kind = if is_shared(group) { "group" } else { "shard" };
-    branch.run(Child::transient(format!("{kind} {group}"), move || {
+    branch.run(SupervisedTaskSpec::transient(format!("{kind} {group}"), move || {
         let host = host.clone();
         async move { host.host(group).await }
     }));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cluster::slots::ShardId;
 use entity::Backoff;
-use raft::group::Group;
+use raft::group::RaftGroup;
 use tasks::NodeContext;
 
 use crate::router::Router;
@@ -48,7 +48,7 @@ pub(crate) async fn or_news(pause: Duration, router: &Router, shard: ShardId) ->
 }
 
 /// Returns none if there is no member on this node, or it has ended.
-async fn has_new_leader(group: Option<Group>) -> Option<()> {
+async fn has_new_leader(group: Option<RaftGroup>) -> Option<()> {
     let group = group?;
     let mut changes = group.changes();
     let mut before = group.leader_node();

@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster::sharing::GroupId;
-use cluster::transport::{Lane, NodeId};
+use cluster::transport::{NodeId, TransportLane};
 use futures::future::join_all;
-use raft::group::Status;
-use raft::peers::Topic;
+use raft::group::RaftGroupStatus;
+use raft::peers::PeerTopic;
 use tasks::{Moment, Shared};
 use wal::Appender;
 
 use crate::host::HostParts;
 use crate::skew::{self, ClockReading};
-use crate::wire::{Message, Reply};
+use crate::wire::{NodeMessage, NodeReply};
 
 /// Poll interval for progress, and the timeout for the answers of other nodes.
 const PERIOD: Duration = Duration::from_millis(500);
@@ -62,7 +62,7 @@ impl ProgressMonitor {
     }
 
     /// Whether the voters that have answered lately are a majority, together with this replica.
-    pub(crate) fn is_quorum_near(&self, status: &Status, now: Moment) -> bool {
+    pub(crate) fn is_quorum_near(&self, status: &RaftGroupStatus, now: Moment) -> bool {
         let nodes = status.voters.iter().map(|it| it.node);
         let near =
             nodes.filter(|it| *it == status.member.node || self.is_reachable(NodeId(*it), now));
@@ -119,7 +119,7 @@ impl ProgressMonitor {
 }
 
 /// The index up to which a replica has both synced and applied its log. A follower applies what others have synced.
-pub(crate) fn settled_index(log: &Appender, status: &Status) -> u64 {
+pub(crate) fn settled_index(log: &Appender, status: &RaftGroupStatus) -> u64 {
     status.applied.min(status.last.saturating_sub(log.group(status.group).unsynced_count()))
 }
 
@@ -133,7 +133,7 @@ pub(crate) async fn watch_storage(parts: &HostParts) {
         context.tick(PERIOD).await;
         let groups = router.groups();
         health.progress.keep(|id| groups.iter().any(|it| it.id() == id));
-        for status in groups.iter().map(raft::group::Group::status) {
+        for status in groups.iter().map(raft::group::RaftGroup::status) {
             let settled = settled_index(appender, &status);
             health.progress.seen(status.group, settled, status.last, context.now());
         }
@@ -171,11 +171,12 @@ async fn ask(parts: &HostParts, node: NodeId, node_count: usize) {
         return;
     }
     let context = router.peers().context();
-    let (probe, asked) = (Message::Probe.encode(), context.now());
-    let answer = router.peers().ask(node, Lane::CONTROL, PERIOD, Topic::Node, &probe).await;
-    let answer = answer.map(|it| Reply::decode(&it));
+    let (probe, asked) = (NodeMessage::Probe.encode(), context.now());
+    let answer =
+        router.peers().ask(node, TransportLane::CONTROL, PERIOD, PeerTopic::Node, &probe).await;
+    let answer = answer.map(|it| NodeReply::decode(&it));
     health.progress.record(node, asked, answer.is_ok().then(|| context.now() - asked));
-    let Ok(Ok(Reply::Here(_, theirs))) = answer else { return };
+    let Ok(Ok(NodeReply::Here(_, theirs))) = answer else { return };
     health.skew.record(clock, node, ClockReading::new(theirs, asked, context.now()), node_count);
 }
 

@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::meta::{ClusterMetadata, Member};
+use cluster::meta::{ClusterMetadata, RaftMember};
 use cluster::sharing::GroupId;
 use cluster::slots::META;
 use cluster::transport::NodeId;
 use entity::{Data, Release, data};
 use futures::future::join_all;
-use raft::group::{Group, Status};
+use raft::group::{RaftGroup, RaftGroupStatus};
 use tokio::time::timeout;
 
 use crate::host::HostParts;
@@ -41,14 +41,14 @@ struct IdleGroups(Vec<IdleGroup>);
 #[derive(Copy, Ord, PartialOrd)]
 struct IdleGroup {
     group: GroupId,
-    leader: Member,
+    leader: RaftMember,
     term: u64,
     /// Index of its last entry, which is applied.
     last: u64,
 }
 
 impl IdleGroup {
-    fn of(status: &Status) -> Option<Self> {
+    fn of(status: &RaftGroupStatus) -> Option<Self> {
         let (group, leader, term, last) = (status.group, status.leader?, status.term, status.last);
         (status.applied == last).then_some(Self { group, leader, term, last })
     }
@@ -73,7 +73,7 @@ async fn announce(parts: &HostParts, before: &BTreeSet<IdleGroup>) -> BTreeSet<I
     let may_rest = is_fit(&parts.router, &parts.health, &parts.disk);
     let context = parts.router.peers().context();
     let groups = parts.router.groups().into_iter();
-    let look = async |group: Group| {
+    let look = async |group: RaftGroup| {
         let state = may_rest.then(|| settled_state(parts, &roster, &group)).flatten();
         // A leader whose transfer has failed confirms nothing, and waits for the timers of its followers.
         let confirming = || timeout(context.true_time(TIMEOUT), Box::pin(group.is_confirmed()));
@@ -113,7 +113,11 @@ async fn announce(parts: &HostParts, before: &BTreeSet<IdleGroup>) -> BTreeSet<I
 }
 
 /// The state of a group that this node leads, if the group has no pending work.
-fn settled_state(parts: &HostParts, roster: &ClusterMetadata, group: &Group) -> Option<IdleGroup> {
+fn settled_state(
+    parts: &HostParts,
+    roster: &ClusterMetadata,
+    group: &RaftGroup,
+) -> Option<IdleGroup> {
     if group.id() == META.0 || !group.believes_to_lead() || parts.row_damage(group.id()).is_some() {
         return None;
     }

@@ -10,12 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster::meta::backups::RestoreStage;
-use cluster::meta::{ClusterMetadata, Member};
+use cluster::meta::{ClusterMetadata, RaftMember};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use futures::future::join_all;
-use raft::group::Group;
+use raft::group::RaftGroup;
 use tasks::Shared;
 use tokio::time::timeout;
 
@@ -36,7 +36,7 @@ const CURRENT_WITHIN: Duration = Duration::from_secs(3);
 
 /// Why a replica does not count for the quorum of its group.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Unready {
+pub enum ReplicaUnreadyReason {
     /// It is not running.
     NotStarted,
     /// It knows no leader that responds.
@@ -53,7 +53,7 @@ pub enum Unready {
 
 /// Why a node is not ready.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum NotReady {
+pub enum NodeUnreadyReason {
     /// It does not know yet that it is in a cluster.
     NoCluster,
     /// The release of the cluster is too old, and is raised once all nodes run this program.
@@ -63,7 +63,7 @@ pub enum NotReady {
     /// Its disk does not complete writes.
     DiskStalled,
     /// Its replicas of these shards do not count.
-    Shards(BTreeMap<Unready, Vec<ShardId>>),
+    Shards(BTreeMap<ReplicaUnreadyReason, Vec<ShardId>>),
     /// The earlier node of its name is still in the cluster, so some group may still count on that one's vote.
     Replacing(NodeId),
 }
@@ -76,9 +76,9 @@ pub(crate) struct Readiness(Shared<ReadinessState>);
 struct ReadinessState {
     phase: ReadinessPhase,
     /// The replicas that are current.
-    current: BTreeMap<GroupId, Member>,
+    current: BTreeMap<GroupId, RaftMember>,
     /// For each group that is assigned to this node: the last of its members that has been a current voter.
-    voted: BTreeMap<GroupId, Member>,
+    voted: BTreeMap<GroupId, RaftMember>,
     /// Whether the node has seen its cluster below the floor, or being restored.
     has_old_data: bool,
     is_migrating: bool,
@@ -98,10 +98,10 @@ enum ReadinessPhase {
 
 impl Node {
     /// Whether this node counts for the quorum of each of its groups. It does not block, or contact another node.
-    pub fn readiness(&self) -> Result<(), NotReady> {
+    pub fn readiness(&self) -> Result<(), NodeUnreadyReason> {
         assess(self.parts())?;
         let is_migrating = self.parts().health.readiness.0.with(|it| it.is_migrating);
-        if is_migrating { Err(NotReady::DataMigration) } else { Ok(()) }
+        if is_migrating { Err(NodeUnreadyReason::DataMigration) } else { Ok(()) }
     }
 
     /// Keeps the node from being ready, if its cluster was raised to the floor or restored since its start. Returns
@@ -142,7 +142,7 @@ pub(crate) async fn watch(parts: &HostParts) {
     }
 }
 
-async fn check(parts: &HostParts, group: &Group) {
+async fn check(parts: &HostParts, group: &RaftGroup) {
     let (state, id, member) = (&parts.health.readiness.0, group.id(), group.member());
     let was_current = state.with(|it| it.current.get(&id) == Some(&member));
     let limit = group.context().true_time(if was_current { BEHIND_AFTER } else { CURRENT_WITHIN });
@@ -174,13 +174,13 @@ async fn pass_barrier(parts: &HostParts, id: GroupId) -> bool {
     false
 }
 
-fn assess(parts: &HostParts) -> Result<(), NotReady> {
+fn assess(parts: &HostParts) -> Result<(), NodeUnreadyReason> {
     let (roster, me) = (parts.router.roster(), parts.router.peers().me());
     if roster.cluster.incarnation == 0 || !roster.nodes.contains_key(&me) {
-        return Err(NotReady::NoCluster);
+        return Err(NodeUnreadyReason::NoCluster);
     }
     if roster.is_below_floor() {
-        return Err(NotReady::BelowFloor);
+        return Err(NodeUnreadyReason::BelowFloor);
     }
     let (assigned, predecessor) = (roster.hosted(me), predecessor(&roster, me));
     let is_drained = roster.drains.contains_key(&me);
@@ -196,7 +196,7 @@ fn assess(parts: &HostParts) -> Result<(), NotReady> {
             state.phase = ReadinessPhase::Joining;
         }
         if parts.disk.is_stalled() {
-            return Err(NotReady::DiskStalled);
+            return Err(NodeUnreadyReason::DiskStalled);
         }
         state.voted.retain(|group, _| assigned.contains_key(group));
         let required = state.required_votes(parts, &roster, &assigned);
@@ -214,7 +214,7 @@ fn assess(parts: &HostParts) -> Result<(), NotReady> {
             };
             let why = match current_member(parts, group, &mut state.current) {
                 Ok(member) if has_vote(member) => continue,
-                Ok(_) => Unready::NotVoter,
+                Ok(_) => ReplicaUnreadyReason::NotVoter,
                 Err(why) => why,
             };
             unready.entry(why).or_default().extend(roster.shards_of(group));
@@ -222,10 +222,10 @@ fn assess(parts: &HostParts) -> Result<(), NotReady> {
         // A group without shards is about to get its first, or to be dissolved.
         unready.retain(|_, shards| !shards.is_empty());
         if !unready.is_empty() {
-            return Err(NotReady::Shards(unready));
+            return Err(NodeUnreadyReason::Shards(unready));
         }
         if let Some(node) = predecessor {
-            return Err(NotReady::Replacing(node));
+            return Err(NodeUnreadyReason::Replacing(node));
         }
         if !is_drained {
             state.phase = ReadinessPhase::Serving;
@@ -240,7 +240,7 @@ impl ReadinessState {
         &self,
         parts: &HostParts,
         roster: &ClusterMetadata,
-        assigned: &BTreeMap<GroupId, Member>,
+        assigned: &BTreeMap<GroupId, RaftMember>,
     ) -> BTreeSet<GroupId> {
         let (me, assigned) = (parts.router.peers().me(), assigned.keys().copied());
         match self.phase {
@@ -262,21 +262,21 @@ impl ReadinessState {
 fn current_member(
     parts: &HostParts,
     group: GroupId,
-    current: &mut BTreeMap<GroupId, Member>,
-) -> Result<Member, Unready> {
-    let status = parts.router.group(group).ok_or(Unready::NotStarted)?.status();
+    current: &mut BTreeMap<GroupId, RaftMember>,
+) -> Result<RaftMember, ReplicaUnreadyReason> {
+    let status = parts.router.group(group).ok_or(ReplicaUnreadyReason::NotStarted)?.status();
     let (progress, now) = (&parts.health.progress, parts.router.peers().context().now());
     if !status.voters.is_empty() && !progress.is_quorum_near(&status, now) {
         current.remove(&group);
-        Err(Unready::NoQuorum)
+        Err(ReplicaUnreadyReason::NoQuorum)
     } else if current.get(&group) == Some(&status.member) {
         Ok(status.member)
     } else if status.leader.is_none_or(|it| progress.is_unresponsive(NodeId(it.node))) {
-        Err(Unready::NoLeader)
+        Err(ReplicaUnreadyReason::NoLeader)
     } else if progress.still(group, now) >= CURRENT_WITHIN {
-        Err(Unready::Stalled)
+        Err(ReplicaUnreadyReason::Stalled)
     } else {
-        Err(Unready::Behind)
+        Err(ReplicaUnreadyReason::Behind)
     }
 }
 
@@ -286,7 +286,7 @@ fn predecessor(roster: &ClusterMetadata, me: NodeId) -> Option<NodeId> {
     roster.nodes.range(..me).find(|(_, it)| it.name == *name).map(|(node, _)| *node)
 }
 
-impl Unready {
+impl ReplicaUnreadyReason {
     pub fn why(self) -> &'static str {
         match self {
             Self::NotStarted => "replica not started yet",

@@ -9,16 +9,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::executor::{Monitor, ReplicaSnapshot};
+use cluster::executor::{HandlerMonitor, ReplicaSnapshot};
 use cluster::meta::backups::RestoreStage;
 use cluster::operator::ReadState;
-use cluster::request::{Answer, Failure, Request};
+use cluster::request::{EntityRequest, ShardFailure, ShardResponse};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::{Durability, Time};
 use raft::export::ShardReplica;
-use raft::group::Group;
+use raft::group::RaftGroup;
 use tasks::{Moment, NodeContext, Shared, Stopwatch};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
@@ -27,12 +27,12 @@ use tokio::time::timeout;
 use crate::host::HostParts;
 use crate::node::Node;
 use crate::router::Router;
-use crate::wire::{Message, Reply};
+use crate::wire::{NodeMessage, NodeReply};
 
 // The consistency of one request: its level, and what its session has seen.
 
 tokio::task_local! {
-    static READS: Option<Reads>;
+    static READS: Option<ReadSession>;
 }
 
 /// A weaker consistency level for the reads of a request. Without one they are linearizable.
@@ -55,9 +55,9 @@ pub struct SessionStamp {
 
 /// The reads of one request, whichever code makes them. Clones share state.
 #[derive(Clone)]
-pub struct Reads(Arc<ReadsInner>);
+pub struct ReadSession(Arc<ReadSessionInner>);
 
-struct ReadsInner {
+struct ReadSessionInner {
     consistency: Consistency,
     life: u64,
     begun: Moment,
@@ -73,7 +73,7 @@ struct ObservedReads {
     uses_replicas: bool,
 }
 
-impl Reads {
+impl ReadSession {
     /// A request that has read nothing yet. It reads from leaders, without a cache, until it [allows
     /// replicas](Self::allow_replicas).
     pub fn new(node: &Node, consistency: Consistency) -> Self {
@@ -87,7 +87,7 @@ impl Reads {
             Consistency::Session(None) | Consistency::Eventual(_) => begun,
         };
         let seen = Shared::new(ObservedReads { until, age: Duration::ZERO, uses_replicas: false });
-        Self(Arc::new(ReadsInner { consistency, life, begun, seen }))
+        Self(Arc::new(ReadSessionInner { consistency, life, begun, seen }))
     }
 
     /// Runs `work` with this request's consistency.
@@ -159,7 +159,7 @@ pub(crate) struct ReplicaReader {
 
 /// The answer of a replica.
 struct ReplicaReadResult {
-    answers: Vec<Answer>,
+    answers: Vec<ShardResponse>,
     /// Time of its last record.
     time: Time,
 }
@@ -169,10 +169,10 @@ impl ReplicaReader {
     pub(crate) async fn ask(
         &self,
         parts: &HostParts,
-        reads: &Reads,
-        (shard, requests): (ShardId, Vec<Request>),
+        reads: &ReadSession,
+        (shard, requests): (ShardId, Vec<EntityRequest>),
         deadline: Moment,
-    ) -> Vec<Answer> {
+    ) -> Vec<ShardResponse> {
         let (router, seen) = (&parts.router, reads.seen());
         if !seen.uses_replicas || shard == META || parts.fdb.is_some() {
             return router.ask(shard, requests, deadline).await;
@@ -215,12 +215,12 @@ impl ReplicaReader {
         if age_max <= FRESH_AGE_MAX {
             return router.ask(shard, requests, deadline).await;
         }
-        let mut answers = vec![Answer::Failure(Failure::Moved); requests.len()];
+        let mut answers = vec![ShardResponse::Failure(ShardFailure::Moved); requests.len()];
         if !self.freshness.of(router, shard, |it| it.is_leaderless) {
             answers =
                 router.ask(shard, requests.clone(), deadline.min(began + LEADER_TIMEOUT)).await;
         }
-        if answers.contains(&Answer::Failure(Failure::Moved))
+        if answers.contains(&ShardResponse::Failure(ShardFailure::Moved))
             && let Some(found) = ask_nearest(parts, shard, &requests).await
             && let age = age(found.time)
             && age <= age_max
@@ -234,7 +234,7 @@ impl ReplicaReader {
 async fn ask_nearest(
     parts: &HostParts,
     shard: ShardId,
-    requests: &[Request],
+    requests: &[EntityRequest],
 ) -> Option<ReplicaReadResult> {
     let (router, me) = (&parts.router, parts.router.peers().me());
     let nodes = router.roster().members(shard).into_iter().map(|it| NodeId(it.node));
@@ -243,21 +243,21 @@ async fn ask_nearest(
     if node == me {
         return read(parts, shard, requests).await;
     }
-    let body = Message::Requests(shard, requests.to_vec(), None).encode();
+    let body = NodeMessage::Requests(shard, requests.to_vec(), None).encode();
     let reply = parts.rpc.call(node, SERVICE, body, REPLICA_TIMEOUT).await.ok()?;
-    let Ok(Reply::Answers(answers, time)) = Reply::decode(&reply) else { return None };
+    let Ok(NodeReply::Answers(answers, time)) = NodeReply::decode(&reply) else { return None };
     (answers.len() == requests.len()).then_some(ReplicaReadResult { answers, time })
 }
 
 /// Answers the queries of other nodes to the replicas of this one.
 pub(crate) async fn serve(parts: &HostParts) {
     let answer = async |body: Bytes| {
-        let found = match Message::decode(&body) {
-            Ok(Message::Requests(shard, requests, _)) => read(parts, shard, &requests).await,
+        let found = match NodeMessage::decode(&body) {
+            Ok(NodeMessage::Requests(shard, requests, _)) => read(parts, shard, &requests).await,
             Ok(_) | Err(_) => None,
         };
         found
-            .map_or(Reply::NotHere(None), |it| Reply::Answers(it.answers, it.time))
+            .map_or(NodeReply::NotHere(None), |it| NodeReply::Answers(it.answers, it.time))
             .encode()
             .to_vec()
     };
@@ -268,7 +268,7 @@ pub(crate) async fn serve(parts: &HostParts) {
 async fn read(
     parts: &HostParts,
     shard: ShardId,
-    requests: &[Request],
+    requests: &[EntityRequest],
 ) -> Option<ReplicaReadResult> {
     read_group(parts, &parts.router.hosted(shard)?.group?, (shard, requests), None).await
 }
@@ -284,14 +284,14 @@ struct StrongRead {
 /// Queries a member's rows of a shard, if the shard runs in its group.
 async fn read_group(
     parts: &HostParts,
-    group: &Group,
-    (shard, requests): (ShardId, &[Request]),
+    group: &RaftGroup,
+    (shard, requests): (ShardId, &[EntityRequest]),
     strong: Option<StrongRead>,
 ) -> Option<ReplicaReadResult> {
     let (slow, leader_time) = (&parts.replica_reader.slow, strong.map(|it| it.leader_time));
     let (roster, monitor) = (parts.router.roster(), parts.monitor.as_deref());
     // The rows may not have the quarantine yet.
-    let faults = monitor.map_or_default(Monitor::faults);
+    let faults = monitor.map_or_default(HandlerMonitor::faults);
     if faults.iter().any(|fault| requests.iter().any(|it| it.to == fault.entity)) {
         return None;
     }
@@ -328,7 +328,7 @@ async fn read_group(
             let (began, outcome) = (context.now(), replica.ask(request));
             let took = stopwatch.own_time(context.now() - began);
             slow.note(request, began, took, outcome.is_some());
-            outcome.map(Answer::Outcome)
+            outcome.map(ShardResponse::Outcome)
         });
         Some(ReplicaReadResult { answers: answers.collect::<Option<_>>()?, time })
     };
@@ -352,7 +352,7 @@ const READS_BUSY: u32 = 20;
 const LOAD_PERIOD: Duration = Duration::from_millis(10);
 
 /// A member that has caught up, and its leader's time of day.
-type CaughtUpMember = (Group, Time);
+type CaughtUpMember = (RaftGroup, Time);
 
 /// Brings the members of this node up to date for strong reads.
 #[derive(Default)]
@@ -481,9 +481,9 @@ impl<T: Clone + Send + 'static> ReadBatches<T> {
 /// Its log orders all that its shards do, so further steps can read them without another round. That ends when the operation
 /// learns anything from elsewhere: it might see an effect there, and miss the cause here.
 #[derive(Default)]
-pub struct CaughtUp(Shared<Option<CaughtUpMember>>);
+pub struct CaughtUpReplica(Shared<Option<CaughtUpMember>>);
 
-impl CaughtUp {
+impl CaughtUpReplica {
     /// The next read has to catch up again.
     pub fn forget(&self) {
         self.0.with(Option::take);
@@ -493,8 +493,8 @@ impl CaughtUp {
     pub(crate) async fn ask(
         &self,
         parts: &HostParts,
-        asked: &[(ShardId, &[Request])],
-    ) -> Option<Vec<Vec<Answer>>> {
+        asked: &[(ShardId, &[EntityRequest])],
+    ) -> Option<Vec<Vec<ShardResponse>>> {
         let (known, roster) = (self.0.with(Option::take), parts.router.roster());
         let id = roster.group_of(asked.first()?.0);
         let known = known.filter(|it| it.0.id() == id);
@@ -506,11 +506,11 @@ impl CaughtUp {
         // quorum read.
         let is_single = known.is_none() && asked.len() == 1;
         let is_open = parts.fdb.is_none() && roster.restore != RestoreStage::Rows;
-        let is_stored = |Request { to, .. }: &Request| {
+        let is_stored = |EntityRequest { to, .. }: &EntityRequest| {
             let descriptor = parts.registry.kind(to.kind).filter(|it| (it.is_key)(&to.key));
             descriptor.is_some_and(|it| it.durability(&to.key) == Durability::Durable)
         };
-        let is_here = |(shard, requests): &(ShardId, &[Request])| {
+        let is_here = |(shard, requests): &(ShardId, &[EntityRequest])| {
             roster.group_of(*shard) == id
                 && requests.len() <= QUERIES_MAX
                 && requests.iter().all(is_stored)
@@ -542,9 +542,9 @@ impl CaughtUp {
         &self,
         parts: &HostParts,
         (group, now): CaughtUpMember,
-        asked: &[(ShardId, &[Request])],
+        asked: &[(ShardId, &[EntityRequest])],
         is_single: bool,
-    ) -> Option<Vec<Vec<Answer>>> {
+    ) -> Option<Vec<Vec<ShardResponse>>> {
         let strong = Some(StrongRead { leader_time: now, is_single });
         let mut answers = Vec::with_capacity(asked.len());
         for (shard, requests) in asked {
@@ -592,7 +592,7 @@ struct QueryHistory {
 
 impl SlowQueries {
     /// Notes a run on a replica of this node.
-    fn note(&self, query: &Request, began: Moment, took: Duration, is_answered: bool) {
+    fn note(&self, query: &EntityRequest, began: Moment, took: Duration, is_answered: bool) {
         let pause = |time: Duration| Some(began + PAUSE_MAX.min(PAUSE_FACTOR * time));
         let cost = if is_answered { took } else { took + FALLBACK_COST };
         self.0.with(|all| {
@@ -609,19 +609,19 @@ impl SlowQueries {
     }
 
     /// Whether a replica may run the queries of a strong read.
-    fn allows(&self, queries: &[Request], now: Moment, is_single: bool) -> bool {
+    fn allows(&self, queries: &[EntityRequest], now: Moment, is_single: bool) -> bool {
         !self.has_any(queries, now) && (!is_single || self.are_cheap(queries, now))
     }
 
-    fn has_any(&self, queries: &[Request], now: Moment) -> bool {
+    fn has_any(&self, queries: &[EntityRequest], now: Moment) -> bool {
         self.any(queries, |it| it.slow_until > Some(now))
     }
 
-    fn are_cheap(&self, queries: &[Request], now: Moment) -> bool {
+    fn are_cheap(&self, queries: &[EntityRequest], now: Moment) -> bool {
         !self.any(queries, |it| it.costly_until > Some(now))
     }
 
-    fn any(&self, queries: &[Request], is_true: impl Fn(&QueryHistory) -> bool) -> bool {
+    fn any(&self, queries: &[EntityRequest], is_true: impl Fn(&QueryHistory) -> bool) -> bool {
         self.0.with(|all| {
             queries.iter().any(|it| all.get(&(it.to.kind, it.tag)).is_some_and(&is_true))
         })
@@ -684,7 +684,7 @@ impl FreshnessPoller {
     async fn is_last_record(&self, router: &Router, shard: ShardId, time: Time) -> bool {
         let is_quiet =
             |it: &ShardFreshness| it.answers.back().is_some_and(|last| last.time == time);
-        let asking = Reads::outside(router.query(&shard, &ReadState {}));
+        let asking = ReadSession::outside(router.query(&shard, &ReadState {}));
         self.of(router, shard, is_quiet) && asking.await.is_some_and(|it| it.time == time)
     }
 
@@ -734,16 +734,16 @@ impl ShardFreshness {
 
 #[cfg(test)]
 mod tests {
-    use cluster::request::Verb;
-    use entity::{Address, Caller};
+    use cluster::request::RequestKind;
+    use entity::{Caller, EntityAddress};
     use tasks::ClockDrift;
 
     use super::*;
 
-    fn query(tag: u16) -> Request {
+    fn query(tag: u16) -> EntityRequest {
         let (key, body, trace) = Default::default();
-        let to = Address { kind: 7, key };
-        Request { to, caller: Caller::Anyone, verb: Verb::Query, tag, body, trace }
+        let to = EntityAddress { kind: 7, key };
+        EntityRequest { to, caller: Caller::Anyone, verb: RequestKind::Query, tag, body, trace }
     }
 
     fn context() -> NodeContext {

@@ -7,20 +7,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::meta::{Assignment, Member};
+use cluster::meta::{RaftMember, ReplicaAssignment};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use raft::group::{Group, GroupSetup};
+use raft::group::{GroupSetup, RaftGroup};
 use raft::peers::{PeerRequest, Peers};
 use raft::storage::GroupLogStorage;
 use tokio::sync::mpsc;
 
 use crate::host::HostParts;
 use crate::hosted::HostedGroup;
-use crate::leadership::{Leadership, QuorumLost};
+use crate::leadership::{LeaderTerm, QuorumLost};
 use crate::member_id::{self, LogOwner};
 use crate::router::Router;
 
@@ -37,7 +37,7 @@ pub(crate) const LIFE_PAUSE: Duration = Duration::from_millis(20);
 struct Replica<'a> {
     parts: &'a Arc<HostParts>,
     id: GroupId,
-    group: &'a Group,
+    group: &'a RaftGroup,
 }
 
 /// Why a member has stopped without a failure.
@@ -96,7 +96,7 @@ async fn run_member(parts: &Arc<HostParts>, id: GroupId) -> Result<ReplicaExit, 
 }
 
 /// The member id under which this node is in a group: from the roster, or from leftover local data.
-fn wanted(parts: &HostParts, id: GroupId) -> Option<Member> {
+fn wanted(parts: &HostParts, id: GroupId) -> Option<RaftMember> {
     let (roster, me) = (parts.router.roster(), parts.router.peers().me());
     if id == META.0 {
         let known = roster.nodes.contains_key(&me).then(|| roster.follower(me));
@@ -107,7 +107,7 @@ fn wanted(parts: &HostParts, id: GroupId) -> Option<Member> {
 }
 
 /// Starts the member, once the one before it has ended.
-async fn join(parts: &HostParts, id: GroupId, member: Member) -> Result<Group, String> {
+async fn join(parts: &HostParts, id: GroupId, member: RaftMember) -> Result<RaftGroup, String> {
     let rosters = parts.router.rosters();
     let setup = GroupSetup {
         group: id,
@@ -122,7 +122,7 @@ async fn join(parts: &HostParts, id: GroupId, member: Member) -> Result<Group, S
     };
     let peers = parts.router.peers();
     let context = peers.context();
-    let group = context.scope(Group::start(setup)).await.map_err(|error| error.to_string())?;
+    let group = context.scope(RaftGroup::start(setup)).await.map_err(|error| error.to_string())?;
     let (sender, questions) = mpsc::channel(probe::knob!(Questions, QUESTIONS_MAX));
     context.spawn(answer(group.clone(), peers.clone(), questions));
     let hosted = HostedGroup { group: group.clone(), questions: sender, led: None };
@@ -159,7 +159,7 @@ impl Replica<'_> {
             }
             if let Some(term) = group.leading_term() {
                 probe::sometimes!(JointInherited, group.status().is_changing);
-                let leadership = Leadership { parts, group, term, is_winding_down: Arc::default() };
+                let leadership = LeaderTerm { parts, group, term, is_winding_down: Arc::default() };
                 if let Err(QuorumLost) = leadership.run(&mut quorum_lost).await {
                     return Ok(ReplicaExit::SteppedDown);
                 }
@@ -192,12 +192,12 @@ impl Replica<'_> {
             .find(|it| !it.is_empty()));
         let members = match (founders, roster.assignments.get(&self.id)) {
             (Some(founders), _) => founders,
-            (_, Some(Assignment { version: 1, members, .. })) => members,
+            (_, Some(ReplicaAssignment { version: 1, members, .. })) => members,
             (_, None) if self.id == META.0 => &self.parts.founders,
             (_, Some(_)) => return Ok(true),
             (_, None) => return Ok(false),
         };
-        let members: BTreeSet<Member> = members.iter().copied().collect();
+        let members: BTreeSet<RaftMember> = members.iter().copied().collect();
         if !members.contains(&self.group.member()) {
             return Ok(true);
         }
@@ -210,7 +210,7 @@ impl Replica<'_> {
     async fn has_left(&self) -> bool {
         let (id, member) = (self.id, self.group.member());
         let roster = self.parts.router.roster();
-        let is_named = |it: &Assignment| it.members.contains(&member);
+        let is_named = |it: &ReplicaAssignment| it.members.contains(&member);
         let is_older = roster.last_life < member.life && !probe::mutant!(RosterBelieved);
         if id == META.0 || is_older || roster.assignments.get(&id).is_none_or(is_named) {
             return roster.is_dissolved(id);
@@ -235,7 +235,11 @@ impl Replica<'_> {
 }
 
 /// Handles the Raft requests of other members concurrently, starting each in the order of arrival.
-async fn answer(group: Group, peers: Peers, mut questions: mpsc::Receiver<(PeerRequest, Bytes)>) {
+async fn answer(
+    group: RaftGroup,
+    peers: Peers,
+    mut questions: mpsc::Receiver<(PeerRequest, Bytes)>,
+) {
     let mut under_way: FuturesUnordered<BoxFuture<'static, (PeerRequest, Bytes)>> =
         FuturesUnordered::new();
     loop {

@@ -3,12 +3,12 @@
 use cluster::executor::ExecutorStatus as Executing;
 use cluster::slots::ShardId;
 use entity::{Id, data};
-use raft::group::Status as Replicating;
+use raft::group::RaftGroupStatus;
 
 use crate::host::HostParts;
 use crate::progress::settled_index;
 use crate::router::HostedShard;
-use crate::traffic::Traffic;
+use crate::traffic::ClientTraffic;
 
 /// How a node is doing.
 #[data(json)]
@@ -18,7 +18,7 @@ pub struct NodeReport {
     /// For how long it has been running, in milliseconds.
     pub up_ms: u64,
     /// What clients have had of it.
-    pub traffic: Traffic,
+    pub traffic: ClientTraffic,
     /// Bytes of its log.
     pub log_bytes: u64,
     /// Whether its disk is nearly full: it takes only what makes room.
@@ -146,7 +146,7 @@ async fn copy(
     parts: &HostParts,
     shard: ShardId,
     hosted: &HostedShard,
-    status: &Replicating,
+    status: &RaftGroupStatus,
 ) -> CopyReport {
     let (progress, now) = (&parts.health.progress, parts.router.peers().context().now());
     let still = progress.still(status.group, now);
@@ -167,7 +167,7 @@ async fn copy(
 }
 
 impl LedReport {
-    fn of(executing: &Executing, status: &Replicating) -> Self {
+    fn of(executing: &Executing, status: &RaftGroupStatus) -> Self {
         let lags = status.matched.iter().map(|(_, matched)| status.last.saturating_sub(*matched));
         Self {
             is_serving: executing.serving,

@@ -11,32 +11,32 @@ use bytes::Bytes;
 use cluster::executor::ExecutorInput;
 use cluster::meta::ClusterMetadata;
 use cluster::recovery::ADVICE;
-use cluster::request::{Answer, Failure, Request, Trace, Verb};
+use cluster::request::{EntityRequest, RequestKind, ShardFailure, ShardResponse, Trace};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
-use cluster::transport::{Lane, NodeId};
+use cluster::transport::{NodeId, TransportLane};
 use entity::limits::ANSWER_BYTES_MAX;
-use entity::registry::Outcome;
-use entity::{Address, Caller, Data, Key, Kind, Never, Query, Release, Time, data};
+use entity::registry::EncodedOutcome;
+use entity::{Caller, Data, EntityAddress, Key, Kind, Never, Query, Release, Time, data};
 use futures::{StreamExt, TryStreamExt, stream};
-use raft::group::{Group, Status};
-use raft::peers::{NoAnswer, OutgoingMessage, PeerRequest, Peers, Topic};
+use raft::group::{RaftGroup, RaftGroupStatus};
+use raft::peers::{NoAnswer, OutgoingPeerMessage, PeerRequest, PeerTopic, Peers};
 use tasks::{Moment, NodeContext, Shared};
 use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 
 use crate::asker::{self, ReplyHandle};
-use crate::batching::Batcher;
+use crate::batching::RequestBatcher;
 use crate::client::REQUEST_DEADLINE;
 use crate::detector::{NodeHealth, SILENCE_MAX};
-use crate::follow::subscribers::{Frame, Watch, Watched};
+use crate::follow::subscribers::{ShardUpdateFrame, SubscriberPoll, SubscriberPollResponse};
 use crate::hosted::HostedGroup;
 pub use crate::hosted::HostedShard;
 use crate::pause;
-use crate::reads::Reads;
+use crate::reads::ReadSession;
 use crate::shard::{ShardInbox, ShardInput};
 use crate::tracer::Tracer;
-use crate::wire::{Members, Message, Reply};
+use crate::wire::{GroupMembers, NodeMessage, NodeReply};
 
 /// Timeout of an attempt without a sign of progress, after which the next node is tried.
 pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -47,7 +47,7 @@ const REDIRECTS_MAX: u32 = 3;
 
 /// The lane of the router's requests and messages. Its number is far above every group's, so it shares no lane with
 /// replication.
-const LANE: Lane = Lane::usual(1 << 31);
+const LANE: TransportLane = TransportLane::usual(1 << 31);
 
 /// Routes requests and messages to the leader of any shard. Clones share state.
 #[derive(Clone)]
@@ -64,8 +64,8 @@ struct RouterInner {
     /// Messages handed to shards whose leader was unknown.
     guesses: Shared<u32>,
     tracer: Arc<Tracer>,
-    held: HeldAnswers,
-    batcher: Batcher<OutgoingAttempt>,
+    held: BufferedAnswers,
+    batcher: RequestBatcher<OutgoingAttempt>,
 }
 
 #[derive(Debug)]
@@ -88,7 +88,7 @@ impl Router {
         let (leaders, tracer) = (LeaderCache::default(), Arc::default());
         let sender = peers.clone();
         let deliver = move |attempt: OutgoingAttempt| attempt.deliver(&sender);
-        let batcher = Batcher::new(peers.context().clone(), deliver);
+        let batcher = RequestBatcher::new(peers.context().clone(), deliver);
         Self(Arc::new(RouterInner {
             peers,
             roster,
@@ -109,7 +109,7 @@ impl Router {
     }
 
     /// The shard of an address, by this node's roster.
-    pub(crate) fn shard_for(&self, to: &Address) -> Result<ShardId, Failure> {
+    pub(crate) fn shard_for(&self, to: &EntityAddress) -> Result<ShardId, ShardFailure> {
         self.0.roster.borrow().shard_for(to)
     }
 
@@ -159,7 +159,7 @@ impl Router {
         members.map(|it| self.round_trip(NodeId(it.node))).max().unwrap_or_default()
     }
 
-    fn held_answers(&self) -> &HeldAnswers {
+    fn held_answers(&self) -> &BufferedAnswers {
         &self.0.held
     }
 
@@ -195,9 +195,9 @@ impl Router {
     pub async fn ask(
         &self,
         shard: ShardId,
-        requests: Vec<Request>,
+        requests: Vec<EntityRequest>,
         deadline: Moment,
-    ) -> Vec<Answer> {
+    ) -> Vec<ShardResponse> {
         self.ask_until(shard, requests, deadline, deadline).await
     }
 
@@ -208,14 +208,14 @@ impl Router {
         of: &<Q::Kind as Kind>::Key,
         query: &Q,
     ) -> Option<Q::Reply> {
-        let to = Address { kind: <Q::Kind as Kind>::TAG, key: of.to_bytes() };
+        let to = EntityAddress { kind: <Q::Kind as Kind>::TAG, key: of.to_bytes() };
         let (shard, body) = (self.shard_for(&to).ok()?, query.encoded(Release::NEWEST));
-        let (caller, verb, trace) = (Caller::Operator, Verb::Query, Trace::default());
-        let request = Request { to, caller, verb, tag: Q::TAG, body, trace };
+        let (caller, verb, trace) = (Caller::Operator, RequestKind::Query, Trace::default());
+        let request = EntityRequest { to, caller, verb, tag: Q::TAG, body, trace };
         let deadline = self.peers().context().now() + ATTEMPT_TIMEOUT;
         match self.ask(shard, vec![request], deadline).await.pop()? {
-            Answer::Outcome(Outcome::Reply(bytes)) => Q::Reply::decode(&bytes).ok(),
-            Answer::Outcome(Outcome::Refusal(_)) | Answer::Failure(_) => None,
+            ShardResponse::Outcome(EncodedOutcome::Reply(bytes)) => Q::Reply::decode(&bytes).ok(),
+            ShardResponse::Outcome(EncodedOutcome::Refusal(_)) | ShardResponse::Failure(_) => None,
         }
     }
 
@@ -223,10 +223,10 @@ impl Router {
     pub(crate) async fn ask_until(
         &self,
         shard: ShardId,
-        requests: Vec<Request>,
+        requests: Vec<EntityRequest>,
         mut deadline: Moment,
         wanted_until: Moment,
-    ) -> Vec<Answer> {
+    ) -> Vec<ShardResponse> {
         let (context, mut attempt) = (self.0.peers.context(), 0);
         let mut open = PendingRequests::new(shard, requests);
         loop {
@@ -256,7 +256,7 @@ impl Router {
                 attempt = 0;
             }
         }
-        Reads::current().inspect(|it| it.saw(context.now(), Duration::ZERO));
+        ReadSession::current().inspect(|it| it.saw(context.now(), Duration::ZERO));
         open.end()
     }
 
@@ -306,7 +306,7 @@ impl Router {
     }
 
     /// The members of a group, if its leader is found and a quorum confirms it.
-    pub async fn members(&self, group: GroupId) -> Option<Members> {
+    pub async fn members(&self, group: GroupId) -> Option<GroupMembers> {
         if probe::buggify!(MembersUnsaid) {
             return None;
         }
@@ -316,10 +316,10 @@ impl Router {
                 Ok(self.members_here(group).await)
             } else {
                 let node = self.leader_of(group, first.wrapping_add(attempt))?;
-                self.ask_leader(group, node, Message::Members(ShardId(group)), ATTEMPT_TIMEOUT)
+                self.ask_leader(group, node, NodeMessage::Members(ShardId(group)), ATTEMPT_TIMEOUT)
                     .await
             };
-            if let Ok(Reply::Members(members)) = reply {
+            if let Ok(NodeReply::Members(members)) = reply {
                 return Some(members);
             }
         }
@@ -330,8 +330,8 @@ impl Router {
     pub(crate) async fn watch(
         &self,
         shard: ShardId,
-        watch: Watch,
-    ) -> Result<Option<Watched>, NoAnswer> {
+        watch: SubscriberPoll,
+    ) -> Result<Option<SubscriberPollResponse>, NoAnswer> {
         let (context, me) = (self.0.peers.context(), self.0.peers.me());
         let reply = match self.target(shard, self.guess()) {
             RouteTarget::Here(_) => {
@@ -343,28 +343,33 @@ impl Router {
                 self.ask_leader(
                     self.group_of(shard),
                     node,
-                    Message::Watch(shard, watch),
+                    NodeMessage::Watch(shard, watch),
                     ATTEMPT_TIMEOUT,
                 )
                 .await?
             }
             RouteTarget::Nowhere => return Err(NoAnswer),
         };
-        if let Reply::Watched(watched) = reply { Ok(watched) } else { Err(NoAnswer) }
+        if let NodeReply::Watched(watched) = reply { Ok(watched) } else { Err(NoAnswer) }
     }
 
     /// Handles a subscription poll for a shard that this node may lead.
-    pub(crate) async fn watch_here(&self, shard: ShardId, from: NodeId, watch: Watch) -> Reply {
+    pub(crate) async fn watch_here(
+        &self,
+        shard: ShardId,
+        from: NodeId,
+        watch: SubscriberPoll,
+    ) -> NodeReply {
         let hosted = self.hosted(shard).unwrap_or_default();
         if let Some(inbox) = hosted.inbox.filter(|_| !probe::buggify!(WatchUnanswered)) {
             let (sender, receiver) = oneshot::channel();
             let is_sent = inbox.send(ShardInput::Watch(from, watch, sender)).is_ok();
             // An activation that ends without answering has not confirmed its leadership.
             if is_sent && let Ok(watched) = receiver.await {
-                return Reply::Watched(watched);
+                return NodeReply::Watched(watched);
             }
         }
-        Reply::NotHere(hosted.group.and_then(|it| it.leader_node()))
+        NodeReply::NotHere(hosted.group.and_then(|it| it.leader_node()))
     }
 
     /// Sends a request to a node that may lead a group.
@@ -372,10 +377,10 @@ impl Router {
         &self,
         group: GroupId,
         node: NodeId,
-        message: Message,
+        message: NodeMessage,
         limit: Duration,
-    ) -> Result<Reply, NoAnswer> {
-        let asked = self.0.peers.ask(node, LANE, limit, Topic::Node, &message.encode()).await;
+    ) -> Result<NodeReply, NoAnswer> {
+        let asked = self.0.peers.ask(node, LANE, limit, PeerTopic::Node, &message.encode()).await;
         self.reply_of_leader(group, node, asked)
     }
 
@@ -385,9 +390,9 @@ impl Router {
         group: GroupId,
         node: NodeId,
         asked: Result<Bytes, NoAnswer>,
-    ) -> Result<Reply, NoAnswer> {
-        let reply = asked.and_then(|bytes| Reply::decode(&bytes).map_err(|_layout| NoAnswer));
-        if let Ok(Reply::NotHere(leader)) = &reply {
+    ) -> Result<NodeReply, NoAnswer> {
+        let reply = asked.and_then(|bytes| NodeReply::decode(&bytes).map_err(|_layout| NoAnswer));
+        if let Ok(NodeReply::NotHere(leader)) = &reply {
             probe::sometimes!(Redirected, leader.is_some());
             self.learn_of_group(group, leader.filter(|it| *it != node));
         } else if reply.is_err() {
@@ -397,35 +402,35 @@ impl Router {
     }
 
     /// Sends a message to another node. None if it counts as down, or does not respond in time.
-    pub(crate) async fn ask_node(&self, node: NodeId, message: Message) -> Option<Reply> {
+    pub(crate) async fn ask_node(&self, node: NodeId, message: NodeMessage) -> Option<NodeReply> {
         if self.0.health.detector.is_down(node) {
             return None;
         }
         let reply =
-            self.0.peers.ask(node, LANE, ATTEMPT_TIMEOUT, Topic::Node, &message.encode()).await;
-        Reply::decode(&reply.ok()?).ok()
+            self.0.peers.ask(node, LANE, ATTEMPT_TIMEOUT, PeerTopic::Node, &message.encode()).await;
+        NodeReply::decode(&reply.ok()?).ok()
     }
 
     /// Sends a frame of a shard's changes to a subscriber.
-    pub(crate) fn send_frame(&self, to: NodeId, shard: ShardId, frame: Frame) {
-        let body = Message::Frame(shard, frame).encode();
+    pub(crate) fn send_frame(&self, to: NodeId, shard: ShardId, frame: ShardUpdateFrame) {
+        let body = NodeMessage::Frame(shard, frame).encode();
         for _ in 0..=u8::from(probe::buggify!(FrameTwice)) {
-            self.0.peers.notify(to, LANE, Topic::Node, &body);
+            self.0.peers.notify(to, LANE, PeerTopic::Node, &body);
         }
     }
 
     /// Answers with the members of a group, if this node leads it.
-    pub(crate) async fn members_here(&self, group: GroupId) -> Reply {
+    pub(crate) async fn members_here(&self, group: GroupId) -> NodeReply {
         let group = self.group(group);
-        let leader = group.as_ref().and_then(Group::leader_node);
+        let leader = group.as_ref().and_then(RaftGroup::leader_node);
         if let Some(group) = group
             && (group.leading_term().is_some() && group.is_confirmed().await
                 || probe::mutant!(MembersUnconfirmed))
         {
-            let Status { voters, learners, is_changing, .. } = group.status();
-            return Reply::Members(Members { voters, learners, is_changing });
+            let RaftGroupStatus { voters, learners, is_changing, .. } = group.status();
+            return NodeReply::Members(GroupMembers { voters, learners, is_changing });
         }
-        Reply::NotHere(leader.filter(|it| *it != self.0.peers.me()))
+        NodeReply::NotHere(leader.filter(|it| *it != self.0.peers.me()))
     }
 
     /// Counts the messages sent to shards, so that a retry picks another member.
@@ -438,7 +443,12 @@ impl Router {
 
     /// Passes input to a shard, if its leader is found. There is no confirmation: senders resend what
     /// matters.
-    pub fn hand(&self, shard: ShardId, input: ExecutorInput, message: impl FnOnce() -> Message) {
+    pub fn hand(
+        &self,
+        shard: ShardId,
+        input: ExecutorInput,
+        message: impl FnOnce() -> NodeMessage,
+    ) {
         let target = self.target(shard, self.guess());
         tracing::trace!(shard = shard.0, ?target, ?input);
         match target {
@@ -449,7 +459,7 @@ impl Router {
             }
             RouteTarget::There(node) => {
                 let body = message().encode();
-                self.0.peers.notify(node, LANE, Topic::Node, &body);
+                self.0.peers.notify(node, LANE, PeerTopic::Node, &body);
             }
             RouteTarget::Nowhere => {}
         }
@@ -462,8 +472,8 @@ impl Router {
         tracing::trace!(shard = shard.0, from = from.0, is_here = hosted.inbox.is_some(), ?input);
         let Some(inbox) = hosted.inbox else {
             let leader = hosted.group.and_then(|it| it.leader_node()).filter(|it| *it != from);
-            let body = Message::Elsewhere(shard, leader).encode();
-            return self.0.peers.notify(from, LANE, Topic::Node, &body);
+            let body = NodeMessage::Elsewhere(shard, leader).encode();
+            return self.0.peers.notify(from, LANE, PeerTopic::Node, &body);
         };
         if inbox.send(ShardInput::Input(input)).is_err() {
             tracing::debug!(shard = shard.0, "shard queue full");
@@ -481,14 +491,14 @@ const QUORUM_PERIOD: Duration = Duration::from_millis(200);
 
 /// An attempt on its way to the node's runtime.
 enum OutgoingAttempt {
-    Here(ShardInbox, ShardRequests, oneshot::Sender<(Vec<Answer>, Time)>),
-    There(OutgoingMessage),
+    Here(ShardInbox, ShardRequests, oneshot::Sender<(Vec<ShardResponse>, Time)>),
+    There(OutgoingPeerMessage),
 }
 
 /// Requests of one caller to a shard that this node leads.
 struct ShardRequests {
     shard: ShardId,
-    requests: Vec<Request>,
+    requests: Vec<EntityRequest>,
     began: Moment,
     /// How long the caller waits, counted from `began`.
     time_left: Duration,
@@ -499,14 +509,16 @@ impl Router {
     pub(crate) async fn attempt(
         &self,
         shard: ShardId,
-        requests: Vec<Request>,
+        requests: Vec<EntityRequest>,
         attempt: u32,
         deadline: Moment,
-    ) -> Result<Vec<Answer>, NoAnswer> {
+    ) -> Result<Vec<ShardResponse>, NoAnswer> {
         match self.target(shard, attempt) {
             RouteTarget::Here(inbox) => self.ask_here(shard, &inbox, requests, deadline).await,
             RouteTarget::There(node) => self.ask_there(shard, node, requests, deadline).await,
-            RouteTarget::Nowhere => Ok(vec![Answer::Failure(Failure::Moved); requests.len()]),
+            RouteTarget::Nowhere => {
+                Ok(vec![ShardResponse::Failure(ShardFailure::Moved); requests.len()])
+            }
         }
     }
 
@@ -515,10 +527,10 @@ impl Router {
     async fn await_long(
         &self,
         shard: ShardId,
-        attempt: impl Future<Output = Result<Vec<Answer>, NoAnswer>>,
+        attempt: impl Future<Output = Result<Vec<ShardResponse>, NoAnswer>>,
         deadline: &mut Moment,
         wanted_until: Moment,
-    ) -> Result<Vec<Answer>, NoAnswer> {
+    ) -> Result<Vec<ShardResponse>, NoAnswer> {
         let context = self.peers().context();
         let (began, mut attempt) = (context.now(), pin!(attempt));
         loop {
@@ -546,9 +558,9 @@ impl Router {
         &self,
         shard: ShardId,
         inbox: &ShardInbox,
-        requests: Vec<Request>,
+        requests: Vec<EntityRequest>,
         deadline: Moment,
-    ) -> Result<Vec<Answer>, NoAnswer> {
+    ) -> Result<Vec<ShardResponse>, NoAnswer> {
         let (context, (sender, mut reply)) = (self.peers().context(), oneshot::channel());
         let began = context.now();
         let requests = ShardRequests { shard, requests, began, time_left: deadline - began };
@@ -570,21 +582,21 @@ impl Router {
         &self,
         shard: ShardId,
         node: NodeId,
-        requests: Vec<Request>,
+        requests: Vec<EntityRequest>,
         deadline: Moment,
-    ) -> Result<Vec<Answer>, NoAnswer> {
+    ) -> Result<Vec<ShardResponse>, NoAnswer> {
         let (count, group) = (requests.len(), self.group_of(shard));
         let time_left = Some(deadline - self.peers().context().now());
-        let message = Message::Requests(shard, requests, time_left).encode();
+        let message = NodeMessage::Requests(shard, requests, time_left).encode();
         let asked = self.exchange(group, node, message, deadline).await;
         let mut reply = self.reply_of_leader(group, node, asked)?;
-        if let Reply::Held(answers, time, held) = reply {
-            reply = Reply::Answers(Box::pin(self.pull(node, answers, held)).await?, time);
+        if let NodeReply::Held(answers, time, held) = reply {
+            reply = NodeReply::Answers(Box::pin(self.pull(node, answers, held)).await?, time);
         }
-        if let Reply::NotHere(_) = reply {
-            return Ok(vec![Answer::Failure(Failure::Moved); count]);
+        if let NodeReply::NotHere(_) = reply {
+            return Ok(vec![ShardResponse::Failure(ShardFailure::Moved); count]);
         }
-        if let Reply::Answers(answers, time) = reply
+        if let NodeReply::Answers(answers, time) = reply
             && answers.len() == count
         {
             self.learn_time(shard, time);
@@ -604,7 +616,7 @@ impl Router {
         message: Bytes,
         deadline: Moment,
     ) -> Result<Bytes, NoAnswer> {
-        let (mut asked, outgoing) = self.peers().prepare(node, LANE, Topic::Node, &message);
+        let (mut asked, outgoing) = self.peers().prepare(node, LANE, PeerTopic::Node, &message);
         drop(message);
         let call = self.0.batcher.send(OutgoingAttempt::There(outgoing));
         let half = || (attempt_timeout() / 2).min(deadline - self.peers().context().now());
@@ -636,14 +648,14 @@ impl Router {
     pub(crate) fn answer(
         &self,
         shard: ShardId,
-        requests: Vec<Request>,
+        requests: Vec<EntityRequest>,
         time_left: Option<Duration>,
         question: PeerRequest,
     ) {
         let in_progress = self.peers().work_on(question);
         let Some(inbox) = self.inbox(shard) else {
             let group = self.hosted(shard).and_then(|it| it.group);
-            let reply = Reply::NotHere(group.and_then(|it| it.leader_node()));
+            let reply = NodeReply::NotHere(group.and_then(|it| it.leader_node()));
             return in_progress.answer(&reply.encode());
         };
         let router = self.clone();
@@ -673,7 +685,7 @@ impl ShardRequests {
         self,
         inbox: &ShardInbox,
         context: NodeContext,
-        respond: impl FnOnce(Vec<Answer>, Time) + Send + 'static,
+        respond: impl FnOnce(Vec<ShardResponse>, Time) + Send + 'static,
     ) {
         let Self { shard, requests, began, time_left } = self;
         let trace = requests.first().map_or_default(|it| it.trace);
@@ -703,16 +715,16 @@ fn attempt_timeout() -> Duration {
 pub(crate) struct PendingRequests(Vec<PendingRequestEntry>);
 
 struct PendingRequestEntry {
-    request: Request,
+    request: EntityRequest,
     /// The shard of its entity, and the one to which a split is moving it. Without a split they are the same.
     homes: [ShardId; 2],
-    answer: Option<Answer>,
+    answer: Option<ShardResponse>,
     /// Whether an attempt may still have an effect, or has had one without an answer.
     in_doubt: bool,
 }
 
 impl PendingRequests {
-    pub(crate) fn new(shard: ShardId, requests: Vec<Request>) -> Self {
+    pub(crate) fn new(shard: ShardId, requests: Vec<EntityRequest>) -> Self {
         let homes = [shard; 2];
         let entry = |request| PendingRequestEntry { request, homes, answer: None, in_doubt: false };
         Self(requests.into_iter().map(entry).collect())
@@ -736,7 +748,7 @@ impl PendingRequests {
         self.unsettled().flat_map(|it| it.homes).filter(|it| Some(*it) > asked).min()
     }
 
-    fn requests_for(&self, shard: ShardId) -> Vec<Request> {
+    fn requests_for(&self, shard: ShardId) -> Vec<EntityRequest> {
         // A vector that grew would have room for at least four.
         let mut requests = Vec::with_capacity(self.0.len());
         let asked = self.unsettled().filter(|it| it.homes.contains(&shard));
@@ -751,7 +763,7 @@ impl PendingRequests {
 
     /// Records the answers to the [requests for](Self::requests_for) a shard, in order. None if the outcome of the
     /// attempt is unknown.
-    fn answered(&mut self, shard: ShardId, answers: Option<Vec<Answer>>) {
+    fn answered(&mut self, shard: ShardId, answers: Option<Vec<ShardResponse>>) {
         let open = self.0.iter_mut().filter(|it| !it.is_settled() && it.homes.contains(&shard));
         match answers {
             Some(answers) => open.zip(answers).for_each(|(entry, answer)| entry.answered(answer)),
@@ -760,37 +772,39 @@ impl PendingRequests {
     }
 
     /// Returns the final answers, in order.
-    pub(crate) fn end(self) -> Vec<Answer> {
+    pub(crate) fn end(self) -> Vec<ShardResponse> {
         probe::sometimes!(TimeUp, !self.is_settled());
         self.0.into_iter().map(PendingRequestEntry::end).collect()
     }
 }
 
 impl PendingRequestEntry {
-    fn answered(&mut self, answer: Answer) {
-        self.in_doubt |= answer == Answer::Failure(Failure::Unknown);
+    fn answered(&mut self, answer: ShardResponse) {
+        self.in_doubt |= answer == ShardResponse::Failure(ShardFailure::Unknown);
         self.answer = Some(answer);
     }
 
     /// Whether another attempt could not change the result.
     fn is_settled(&self) -> bool {
         match &self.answer {
-            None | Some(Answer::Failure(Failure::Moved | Failure::Unknown)) => false,
+            None | Some(ShardResponse::Failure(ShardFailure::Moved | ShardFailure::Unknown)) => {
+                false
+            }
             // An earlier attempt may still be queued on a node that accepted it.
-            Some(Answer::Failure(Failure::Overloaded)) => !self.in_doubt,
-            Some(Answer::Outcome(_) | Answer::Failure(_)) => true,
+            Some(ShardResponse::Failure(ShardFailure::Overloaded)) => !self.in_doubt,
+            Some(ShardResponse::Outcome(_) | ShardResponse::Failure(_)) => true,
         }
     }
 
-    fn end(self) -> Answer {
-        let is_command = matches!(self.request.verb, Verb::Command(_));
-        let answer = self.answer.unwrap_or(Answer::Failure(Failure::Moved));
-        let Answer::Failure(failure) = answer else { return answer };
-        Answer::Failure(if self.in_doubt && is_command && !is_always_so(&failure) {
+    fn end(self) -> ShardResponse {
+        let is_command = matches!(self.request.verb, RequestKind::Command(_));
+        let answer = self.answer.unwrap_or(ShardResponse::Failure(ShardFailure::Moved));
+        let ShardResponse::Failure(failure) = answer else { return answer };
+        ShardResponse::Failure(if self.in_doubt && is_command && !is_always_so(&failure) {
             // An earlier attempt may have succeeded, or may still succeed.
-            Failure::Unknown
-        } else if failure == Failure::Unknown {
-            Failure::Moved
+            ShardFailure::Unknown
+        } else if failure == ShardFailure::Unknown {
+            ShardFailure::Moved
         } else {
             failure
         })
@@ -798,23 +812,23 @@ impl PendingRequestEntry {
 }
 
 /// Whether a failure is deterministic, so that every attempt would get it.
-fn is_always_so(failure: &Failure) -> bool {
+fn is_always_so(failure: &ShardFailure) -> bool {
     match failure {
-        Failure::NoSuchShard
-        | Failure::Malformed
-        | Failure::KeyReused
-        | Failure::Repeated(_)
-        | Failure::TooLong { .. } => true,
-        Failure::Moved
-        | Failure::Overloaded
-        | Failure::Unknown
-        | Failure::Expired
-        | Failure::TooManyKeys
-        | Failure::Limit(_)
-        | Failure::Unreadable
-        | Failure::Panicked
-        | Failure::Quarantined
-        | Failure::StorageFull => false,
+        ShardFailure::NoSuchShard
+        | ShardFailure::Malformed
+        | ShardFailure::KeyReused
+        | ShardFailure::Repeated(_)
+        | ShardFailure::TooLong { .. } => true,
+        ShardFailure::Moved
+        | ShardFailure::Overloaded
+        | ShardFailure::Unknown
+        | ShardFailure::Expired
+        | ShardFailure::TooManyKeys
+        | ShardFailure::Limit(_)
+        | ShardFailure::Unreadable
+        | ShardFailure::Panicked
+        | ShardFailure::Quarantined
+        | ShardFailure::StorageFull => false,
     }
 }
 
@@ -885,10 +899,10 @@ const PARTS_AT_ONCE: usize = 4;
 const PART_TIMEOUT: Duration = Duration::from_secs(2);
 const PART_ATTEMPTS: u32 = 3;
 
-const ANSWER_PART_LANE: Lane = Lane::bulk(0);
+const ANSWER_PART_LANE: TransportLane = TransportLane::bulk(0);
 
 /// Buffered answers by [`LongAnswerHandle::id`], and whether a part was requested recently.
-pub(crate) type HeldAnswers = Shared<BTreeMap<u64, (Vec<Bytes>, bool)>>;
+pub(crate) type BufferedAnswers = Shared<BTreeMap<u64, (Vec<Bytes>, bool)>>;
 
 /// Handle of answers that the leader buffers for pulling.
 #[data(json)]
@@ -909,10 +923,10 @@ pub struct AnswerPart {
 
 impl Router {
     /// The reply that carries answers to another node.
-    fn reply_with(&self, mut answers: Vec<Answer>, time: Time) -> Reply {
+    fn reply_with(&self, mut answers: Vec<ShardResponse>, time: Time) -> NodeReply {
         let bytes: usize = outcomes(&mut answers).map(|it| it.len()).sum();
         if bytes <= INLINE_BYTES_MAX {
-            return Reply::Answers(answers, time);
+            return NodeReply::Answers(answers, time);
         }
         let (router, id) = (self.clone(), self.peers().context().seed());
         let held: Vec<_> = outcomes(&mut answers).map(|it| it.slice(..)).collect();
@@ -927,7 +941,7 @@ impl Router {
         });
         if !is_held {
             drop_longest(&mut answers);
-            return Reply::Answers(answers, time);
+            return NodeReply::Answers(answers, time);
         }
         outcomes(&mut answers).for_each(Bytes::clear);
         // The other node may have gone.
@@ -940,10 +954,10 @@ impl Router {
             }
             router.held_answers().with(|all| all.remove(&id));
         });
-        Reply::Held(answers, time, LongAnswerHandle { id, lengths })
+        NodeReply::Held(answers, time, LongAnswerHandle { id, lengths })
     }
 
-    /// Answers a [`Message::Part`]. The response is empty if the answers are no longer buffered.
+    /// Answers a [`NodeMessage::Part`]. The response is empty if the answers are no longer buffered.
     pub(crate) fn send_part(&self, part: AnswerPart, question: Option<PeerRequest>) {
         let Some(question) = question else {
             return drop(self.held_answers().with(|all| all.remove(&part.id)));
@@ -962,9 +976,9 @@ impl Router {
     pub(crate) async fn pull(
         &self,
         node: NodeId,
-        mut answers: Vec<Answer>,
+        mut answers: Vec<ShardResponse>,
         LongAnswerHandle { id, lengths }: LongAnswerHandle,
-    ) -> Result<Vec<Answer>, NoAnswer> {
+    ) -> Result<Vec<ShardResponse>, NoAnswer> {
         let mut wanted = Vec::new();
         for (outcome, length) in (0..).zip(&lengths) {
             wanted.extend((0..*length).step_by(PART_BYTES).map(|offset| AnswerPart {
@@ -980,18 +994,18 @@ impl Router {
             .map_ok(|(outcome, bytes)| pulled[outcome as usize].extend_from_slice(&bytes))
             .try_collect::<()>()
             .await;
-        let done = Message::Part(AnswerPart { id, outcome: 0, offset: 0 });
-        self.peers().notify(node, ANSWER_PART_LANE, Topic::Node, &done.encode());
+        let done = NodeMessage::Part(AnswerPart { id, outcome: 0, offset: 0 });
+        self.peers().notify(node, ANSWER_PART_LANE, PeerTopic::Node, &done.encode());
         outcomes(&mut answers).zip(pulled).for_each(|(to, bytes)| *to = bytes.into());
         ended.map(|()| answers)
     }
 
     async fn pull_part(&self, node: NodeId, part: AnswerPart) -> Result<(u32, Bytes), NoAnswer> {
-        let message = Message::Part(part).encode();
+        let message = NodeMessage::Part(part).encode();
         for _ in 0..PART_ATTEMPTS {
             match self
                 .peers()
-                .ask(node, ANSWER_PART_LANE, PART_TIMEOUT, Topic::Node, &message)
+                .ask(node, ANSWER_PART_LANE, PART_TIMEOUT, PeerTopic::Node, &message)
                 .await
             {
                 Ok(bytes) if !bytes.is_empty() => return Ok((part.outcome, bytes)),
@@ -1004,10 +1018,10 @@ impl Router {
 }
 
 /// Keeps the shortest answers that fit into a message. The asking node retries the others.
-fn drop_longest(answers: &mut [Answer]) {
-    let length = |answer: &Answer| match answer {
-        Answer::Outcome(outcome) => outcome.bytes().len(),
-        Answer::Failure(_) => 0,
+fn drop_longest(answers: &mut [ShardResponse]) {
+    let length = |answer: &ShardResponse| match answer {
+        ShardResponse::Outcome(outcome) => outcome.bytes().len(),
+        ShardResponse::Failure(_) => 0,
     };
     let mut by_length: Vec<_> = answers.iter_mut().map(|it| (length(it), it)).collect();
     by_length.sort_by_key(|it| it.0);
@@ -1016,15 +1030,17 @@ fn drop_longest(answers: &mut [Answer]) {
         total += bytes;
         if total > INLINE_BYTES_MAX {
             // A command has committed, and `Overloaded` would say that nothing has happened.
-            *answer = Answer::Failure(Failure::Unknown);
+            *answer = ShardResponse::Failure(ShardFailure::Unknown);
         }
     }
 }
 
-fn outcomes(answers: &mut [Answer]) -> impl Iterator<Item = &mut Bytes> {
+fn outcomes(answers: &mut [ShardResponse]) -> impl Iterator<Item = &mut Bytes> {
     answers.iter_mut().filter_map(|it| match it {
-        Answer::Outcome(Outcome::Reply(bytes) | Outcome::Refusal(bytes)) => Some(bytes),
-        Answer::Failure(_) => None,
+        ShardResponse::Outcome(EncodedOutcome::Reply(bytes) | EncodedOutcome::Refusal(bytes)) => {
+            Some(bytes)
+        }
+        ShardResponse::Failure(_) => None,
     })
 }
 
@@ -1065,23 +1081,23 @@ mod tests {
 
     const SHARD: ShardId = ShardId(0);
 
-    fn command() -> Request {
+    fn command() -> EntityRequest {
         let id = RequestId::Inside { sender: 1, number: 1, birth: Time(1), acknowledged: 0 };
-        Request {
-            to: Address { kind: 1, key: Vec::new() },
+        EntityRequest {
+            to: EntityAddress { kind: 1, key: Vec::new() },
             caller: Caller::Anyone,
-            verb: Verb::Command(id),
+            verb: RequestKind::Command(id),
             tag: 1,
             body: Bytes::new(),
             trace: Trace::default(),
         }
     }
 
-    fn end(attempts: Vec<Option<Failure>>) -> (bool, Answer) {
+    fn end(attempts: Vec<Option<ShardFailure>>) -> (bool, ShardResponse) {
         let mut open = PendingRequests::new(SHARD, vec![command()]);
         for attempt in attempts {
             assert!(!open.is_settled(), "another attempt makes no sense");
-            open.answered(SHARD, attempt.map(|it| vec![Answer::Failure(it)]));
+            open.answered(SHARD, attempt.map(|it| vec![ShardResponse::Failure(it)]));
         }
         let is_settled = open.is_settled();
         (is_settled, open.end().remove(0))
@@ -1089,47 +1105,49 @@ mod tests {
 
     #[test]
     fn a_request_that_never_arrived_is_safe_to_retry() {
-        let moved = Answer::Failure(Failure::Moved);
+        let moved = ShardResponse::Failure(ShardFailure::Moved);
         assert_eq!(end(vec![]), (false, moved.clone()));
-        assert_eq!(end(vec![Some(Failure::Moved)]), (false, moved));
+        assert_eq!(end(vec![Some(ShardFailure::Moved)]), (false, moved));
         assert_eq!(
-            end(vec![Some(Failure::Moved), Some(Failure::Overloaded)]),
-            (true, Answer::Failure(Failure::Overloaded))
+            end(vec![Some(ShardFailure::Moved), Some(ShardFailure::Overloaded)]),
+            (true, ShardResponse::Failure(ShardFailure::Overloaded))
         );
     }
 
     #[test]
     fn a_request_that_may_have_arrived_has_an_unknown_outcome() {
-        let unknown = Answer::Failure(Failure::Unknown);
-        for last in [Failure::Moved, Failure::Overloaded, Failure::Unknown] {
+        let unknown = ShardResponse::Failure(ShardFailure::Unknown);
+        for last in [ShardFailure::Moved, ShardFailure::Overloaded, ShardFailure::Unknown] {
             assert_eq!(end(vec![None, Some(last)]), (false, unknown.clone()));
         }
-        for last in [Failure::TooManyKeys, Failure::Panicked, Failure::Expired] {
+        for last in [ShardFailure::TooManyKeys, ShardFailure::Panicked, ShardFailure::Expired] {
             assert_eq!(end(vec![None, Some(last.clone())]), (true, unknown.clone()));
-            assert_eq!(end(vec![Some(Failure::Unknown), Some(last)]), (true, unknown.clone()));
+            assert_eq!(end(vec![Some(ShardFailure::Unknown), Some(last)]), (true, unknown.clone()));
         }
     }
 
     #[test]
     fn what_is_always_so_is_said_even_in_doubt() {
-        let malformed = Answer::Failure(Failure::Malformed);
-        assert_eq!(end(vec![None, Some(Failure::Malformed)]), (true, malformed));
+        let malformed = ShardResponse::Failure(ShardFailure::Malformed);
+        assert_eq!(end(vec![None, Some(ShardFailure::Malformed)]), (true, malformed));
     }
 
     #[test]
     fn an_outcome_settles_it() {
         let mut open = PendingRequests::new(SHARD, vec![command(), command()]);
         open.answered(SHARD, None);
-        let done = Answer::Outcome(Outcome::Reply(Bytes::new()));
-        open.answered(SHARD, Some(vec![done.clone(), Answer::Failure(Failure::Moved)]));
+        let done = ShardResponse::Outcome(EncodedOutcome::Reply(Bytes::new()));
+        open.answered(SHARD, Some(vec![done.clone(), ShardResponse::Failure(ShardFailure::Moved)]));
         assert_eq!(open.unsettled().count(), 1);
-        assert_eq!(open.end(), [done, Answer::Failure(Failure::Unknown)]);
+        assert_eq!(open.end(), [done, ShardResponse::Failure(ShardFailure::Unknown)]);
     }
 
     #[test]
     fn a_full_node_drops_only_the_answers_that_do_not_fit() {
-        let reply = |bytes: usize| Answer::Outcome(Outcome::Reply(vec![0_u8; bytes].into()));
-        let [moved, unknown] = [Failure::Moved, Failure::Unknown].map(Answer::Failure);
+        let reply =
+            |bytes: usize| ShardResponse::Outcome(EncodedOutcome::Reply(vec![0_u8; bytes].into()));
+        let [moved, unknown] =
+            [ShardFailure::Moved, ShardFailure::Unknown].map(ShardResponse::Failure);
         let mut answers =
             [reply(INLINE_BYTES_MAX), reply(2), moved.clone(), reply(ANSWER_BYTES_MAX)];
         drop_longest(&mut answers);

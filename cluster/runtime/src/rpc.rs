@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::transport::{Lane, NodeId};
+use cluster::transport::{NodeId, TransportLane};
 use entity::Data;
 use futures::future::join_all;
 use futures::stream::FuturesOrdered;
 use futures::{StreamExt, stream};
-use raft::peers::{Incoming, NoAnswer, Topic};
+use raft::peers::{IncomingPeerMessage, NoAnswer, PeerTopic};
 use tasks::Shared;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
@@ -84,7 +84,8 @@ impl Rpc {
         }
         let length = u8::try_from(service.len()).expect("names of services are short");
         let request = [&[length], service.as_bytes(), &body].concat();
-        let response = peers.ask(node, Lane::bulk(0), limit, Topic::Rpc, &request).await?;
+        let response =
+            peers.ask(node, TransportLane::bulk(0), limit, PeerTopic::Rpc, &request).await?;
         Ok(response.slice(..response.len().checked_sub(1).ok_or(NoAnswer)?))
     }
 
@@ -145,8 +146,8 @@ impl Rpc {
     }
 
     /// Handles a call from another node.
-    pub(crate) fn receive(&self, incoming: Incoming) {
-        let Incoming { body, question: Some(question), .. } = incoming else { return };
+    pub(crate) fn receive(&self, incoming: IncomingPeerMessage) {
+        let IncomingPeerMessage { body, question: Some(question), .. } = incoming else { return };
         let peers = self.router.peers().clone();
         let respond = Box::new(move |mut response: Vec<u8>| {
             response.push(1);

@@ -8,26 +8,29 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cluster::executor::{
-    Admission, Executor, ExecutorInput, ExecutorOutput, ExecutorSetup, ExecutorStatus, Monitor,
+    CommandAdmission, Executor, ExecutorInput, ExecutorOutput, ExecutorSetup, ExecutorStatus,
+    HandlerMonitor,
 };
 use cluster::ledger::Ledger;
 use cluster::meta::ClusterMetadata;
-use cluster::request::{Answer, Failure, Request, Trace, Verb};
+use cluster::request::{EntityRequest, RequestKind, ShardFailure, ShardResponse, Trace};
 use cluster::slots::{ShardId, Shards};
-use cluster::stream::{Lengths, Positions, StreamId};
+use cluster::stream::{Positions, StreamId, StreamLengths};
 use cluster::transport::NodeId;
-use engine::Pressure;
-use entity::registry::Outcome;
-use entity::{Address, Caller, Data, Key, Kind, Query, Release, Time};
-use raft::group::Group;
-use tasks::{Moment, Offload, Stopwatch};
+use engine::EngineBackPressure;
+use entity::registry::EncodedOutcome;
+use entity::{Caller, Data, EntityAddress, Key, Kind, Query, Release, Time};
+use raft::group::RaftGroup;
+use tasks::{BlockingPool, Moment, Stopwatch};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::asker::ReplyHandle;
-use crate::clock::{Clock, Slew};
-use crate::costs::{Costs, Sampler, ShardWorkers};
-use crate::disk::Disk;
-use crate::follow::subscribers::{Frame, Subscribers, Watch, Watched};
+use crate::clock::{ClockSlew, WallClock};
+use crate::costs::{CostProfile, CostSampler, ShardWorkers};
+use crate::disk::DiskMonitor;
+use crate::follow::subscribers::{
+    ShardSubscribers, ShardUpdateFrame, SubscriberPoll, SubscriberPollResponse,
+};
 use crate::ledgers::OpenLedger;
 use crate::tracer::Tracer;
 
@@ -49,7 +52,7 @@ const OPENING_MAX: Duration = Duration::from_millis(100);
 
 pub enum ShardInput {
     /// A request, the handle for its answer, and the deadline for starting it.
-    Request(Request, ReplyHandle, Moment),
+    Request(EntityRequest, ReplyHandle, Moment),
     /// Input from another shard, or a change of subscriptions.
     Input(ExecutorInput),
     /// Requests the status of the executor.
@@ -57,7 +60,7 @@ pub enum ShardInput {
     /// See [`Executor::suspend`] and [`Executor::saving_steps`].
     Suspend(oneshot::Sender<(bool, u64)>),
     /// A subscriber's poll. The response is none if the session is unknown.
-    Watch(NodeId, Watch, oneshot::Sender<Option<Watched>>),
+    Watch(NodeId, SubscriberPoll, oneshot::Sender<Option<SubscriberPollResponse>>),
 }
 
 /// Sender of a leader shard's input queue. Clones share state.
@@ -68,7 +71,7 @@ pub enum ShardOutput {
     /// To another shard.
     Output(ExecutorOutput),
     /// To a subscribed node.
-    Frame(NodeId, Frame),
+    Frame(NodeId, ShardUpdateFrame),
 }
 
 /// Receives the output of a shard.
@@ -79,18 +82,18 @@ pub struct ShardActivation {
     pub setup: ExecutorSetup,
     /// The roster, for its splits and its pause.
     pub rosters: watch::Receiver<Arc<ClusterMetadata>>,
-    pub group: Group,
-    pub clock: Arc<dyn Clock>,
+    pub group: RaftGroup,
+    pub clock: Arc<dyn WallClock>,
     pub outlet: OutputSink,
-    pub disk: Arc<Disk>,
+    pub disk: Arc<DiskMonitor>,
     /// Takes the shard's spans.
     pub tracer: Arc<Tracer>,
     /// Runs slow handlers.
-    pub handlers: Offload,
+    pub handlers: BlockingPool,
     /// Detects handlers that crash or hang.
-    pub monitor: Option<Arc<dyn Monitor>>,
+    pub monitor: Option<Arc<dyn HandlerMonitor>>,
     /// Takes the time of all handlers.
-    pub costs: Arc<Costs>,
+    pub costs: Arc<CostProfile>,
     /// See [`Executor::wind_down`].
     pub is_winding_down: Arc<AtomicBool>,
 }
@@ -123,16 +126,16 @@ impl ShardInbox {
     /// # Errors
     ///
     /// `Overloaded` if the queue is full, `Moved` if the shard has left this node.
-    pub fn send(&self, item: ShardInput) -> Result<(), Failure> {
+    pub fn send(&self, item: ShardInput) -> Result<(), ShardFailure> {
         if probe::buggify!(InboxRefuses) {
-            return Err(refused(item, Failure::Overloaded));
+            return Err(refused(item, ShardFailure::Overloaded));
         }
         self.0.try_send(item).map_err(|error| match error {
             mpsc::error::TrySendError::Full(item) => {
                 probe::sometimes!(InboxFull);
-                refused(item, Failure::Overloaded)
+                refused(item, ShardFailure::Overloaded)
             }
-            mpsc::error::TrySendError::Closed(item) => refused(item, Failure::Moved),
+            mpsc::error::TrySendError::Closed(item) => refused(item, ShardFailure::Moved),
         })
     }
 }
@@ -144,9 +147,9 @@ impl PartialEq for ShardInbox {
 }
 
 /// Refuses an item, which has had no effect.
-fn refused(item: ShardInput, failure: Failure) -> Failure {
+fn refused(item: ShardInput, failure: ShardFailure) -> ShardFailure {
     if let ShardInput::Request(_, reply_handle, _) = item {
-        reply_handle.send(Answer::Failure(failure.clone()), Time::default());
+        reply_handle.send(ShardResponse::Failure(failure.clone()), Time::default());
     }
     failure
 }
@@ -155,7 +158,7 @@ fn refused(item: ShardInput, failure: Failure) -> Failure {
 pub(crate) fn reject_all(items: &mut mpsc::Receiver<ShardInput>) {
     items.close();
     while let Ok(item) = items.try_recv() {
-        refused(item, Failure::Moved);
+        refused(item, ShardFailure::Moved);
     }
 }
 
@@ -164,9 +167,9 @@ struct ShardEventLoop {
     life: ShardActivation,
     executor: Executor,
     waiting: PendingReplyHandles,
-    audience: Subscribers,
+    audience: ShardSubscribers,
     began: Moment,
-    slew: Slew,
+    slew: ClockSlew,
 }
 
 /// Reply handles of unanswered requests.
@@ -181,7 +184,7 @@ struct PendingReplyHandles {
 struct PositionsWaiter {
     node: NodeId,
     session: u64,
-    sender: oneshot::Sender<Option<Watched>>,
+    sender: oneshot::Sender<Option<SubscriberPollResponse>>,
 }
 
 impl ShardActivation {
@@ -208,7 +211,7 @@ impl ShardActivation {
             began,
             registry: Arc::clone(&self.setup.registry),
             costs: Arc::clone(&self.costs),
-            sampler: Sampler::default(),
+            sampler: CostSampler::default(),
             step: Stopwatch::start(),
         }));
         let (waiting, audience, slew) = Default::default();
@@ -258,13 +261,13 @@ impl ShardActivation {
         }
     }
 
-    fn admission(&self) -> Admission {
+    fn admission(&self) -> CommandAdmission {
         if self.disk.is_full() {
-            Admission::Freeing
-        } else if self.group.engine().pressure() == Pressure::None {
-            Admission::All
+            CommandAdmission::Freeing
+        } else if self.group.engine().pressure() == EngineBackPressure::None {
+            CommandAdmission::All
         } else {
-            Admission::None
+            CommandAdmission::None
         }
     }
 }
@@ -374,7 +377,12 @@ impl ShardEventLoop {
 
     /// Handles a subscriber's poll. Reads the offsets through the executor's queue, so that earlier publications are
     /// sent first.
-    fn watch(&mut self, node: NodeId, watch: Watch, sender: oneshot::Sender<Option<Watched>>) {
+    fn watch(
+        &mut self,
+        node: NodeId,
+        watch: SubscriberPoll,
+        sender: oneshot::Sender<Option<SubscriberPollResponse>>,
+    ) {
         let now = self.life.group.context().now();
         let Some(inputs) = self.audience.watch(node, &watch, now) else {
             // The caller may have gone.
@@ -391,7 +399,7 @@ impl ShardEventLoop {
         self.executor.input(ExecutorInput::Request { ticket, request });
     }
 
-    fn answer(&mut self, ticket: u64, answer: Answer) {
+    fn answer(&mut self, ticket: u64, answer: ShardResponse) {
         tracing::trace!(ticket, ?answer);
         if let Some(reply_handle) = self.waiting.reply_handles.remove(&ticket) {
             if !probe::buggify!(AnswerLost) {
@@ -406,16 +414,18 @@ impl ShardEventLoop {
     fn confirm(
         &mut self,
         PositionsWaiter { node, session, sender }: PositionsWaiter,
-        answer: Answer,
+        answer: ShardResponse,
     ) {
         let lasts = match answer {
-            Answer::Outcome(Outcome::Reply(bytes)) => Lengths::decode(&bytes).ok(),
-            Answer::Outcome(Outcome::Refusal(_)) | Answer::Failure(_) => None,
+            ShardResponse::Outcome(EncodedOutcome::Reply(bytes)) => {
+                StreamLengths::decode(&bytes).ok()
+            }
+            ShardResponse::Outcome(EncodedOutcome::Refusal(_)) | ShardResponse::Failure(_) => None,
         };
         // Without an answer nothing was confirmed, and the subscriber polls again.
-        if let Some(Lengths { lasts }) = lasts {
+        if let Some(StreamLengths { lasts }) = lasts {
             let sent = self.audience.close(node, session);
-            sender.send(sent.map(|sent| Watched { sent, lasts })).ok();
+            sender.send(sent.map(|sent| SubscriberPollResponse { sent, lasts })).ok();
         }
     }
 }
@@ -428,9 +438,9 @@ impl PendingReplyHandles {
 }
 
 /// Builds the query for the last offsets of some streams.
-fn positions(shard: ShardId, streams: Vec<StreamId>) -> Request {
+fn positions(shard: ShardId, streams: Vec<StreamId>) -> EntityRequest {
     let body = Positions { streams }.encoded(Release::NEWEST);
-    let to = Address { kind: Shards::TAG, key: shard.to_bytes() };
-    let (caller, verb, tag) = (Caller::Operator, Verb::Query, Positions::TAG);
-    Request { to, caller, verb, tag, body, trace: Trace::default() }
+    let to = EntityAddress { kind: Shards::TAG, key: shard.to_bytes() };
+    let (caller, verb, tag) = (Caller::Operator, RequestKind::Query, Positions::TAG);
+    EntityRequest { to, caller, verb, tag, body, trace: Trace::default() }
 }

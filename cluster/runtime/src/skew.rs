@@ -9,7 +9,7 @@ use bytes::Bytes;
 use cluster::transport::NodeId;
 use entity::{Data, Release, Time};
 use futures::future::join_all;
-use raft::group::Group;
+use raft::group::RaftGroup;
 use tasks::{Moment, Shared};
 
 use crate::clock::{ClusterClock, OFFSET_MAX, distance};
@@ -231,7 +231,7 @@ pub(crate) async fn jumped(parts: &HostParts) {
 
 /// Waits until the time is confirmed, for at most [`CONFIRMATION_TIMEOUT`]. The leader of a `group` with other voters
 /// also waits until it has compared its clock with another one, since its records would keep a wrong time.
-pub(crate) async fn confirmation(parts: &HostParts, group: Option<&Group>) {
+pub(crate) async fn confirmation(parts: &HostParts, group: Option<&RaftGroup>) {
     let context = parts.router.peers().context();
     let began = context.now();
     let deadline = began + CONFIRMATION_TIMEOUT;
@@ -293,7 +293,7 @@ mod tests {
     use tasks::{ClockDrift, NodeContext};
 
     use super::*;
-    use crate::clock::Clock;
+    use crate::clock::WallClock;
 
     const START: Time = Time(1_000_000_000);
 
@@ -311,7 +311,7 @@ mod tests {
         }
     }
 
-    impl Clock for SystemClock {
+    impl WallClock for SystemClock {
         fn now(&self) -> Time {
             self.off_by(self.ahead_ms.load(Ordering::Relaxed))
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cluster::meta::backups::RestoreStage;
 use cluster::meta::splits::{BeginSplit, EndSplit, SplitAboveMib};
-use cluster::operator::{MeasureSlot, Measured, ReadState};
+use cluster::operator::{MeasureSlot, ReadState, RowSizeMeasurement};
 use cluster::slots::ShardId;
 use entity::Key;
 
@@ -116,7 +116,9 @@ async fn next_slot(
 ) -> Option<Option<(u16, u64)>> {
     let (mut measure, mut found) =
         (MeasureSlot { from: slots.start.to_bytes(), end: slots.end }, None);
-    while let Measured { slot: Some(slot), bytes, next } = router.query(&shard, &measure).await? {
+    while let RowSizeMeasurement { slot: Some(slot), bytes, next } =
+        router.query(&shard, &measure).await?
+    {
         let size = bytes_max.min(bytes + found.map_or(0, |(_, before)| before));
         found = Some((slot, size));
         let Some(from) = next.filter(|_| size < bytes_max) else { break };

@@ -23,7 +23,7 @@ use tokio::task::AbortHandle;
 // default stops the parent with the child.
 
 /// Creates the future of a child. An error is a failure, and so is a panic.
-pub type ChildWork =
+pub type ChildFactory =
     Arc<dyn Fn() -> Pin<Box<dyn Future<Output = Result<(), String>> + Send>> + Send + Sync>;
 
 /// Most failures of one permanent child within [`WINDOW`]. One more, and its supervisor fails. A transient
@@ -32,16 +32,16 @@ pub const FAILURES_MAX: usize = 8;
 
 /// Specification of a supervised task.
 #[derive(Clone)]
-pub struct Child {
+pub struct SupervisedTaskSpec {
     /// Unique under its supervisor. Metrics count restarts by its first word.
     pub name: String,
     /// Called for each start.
-    pub work: ChildWork,
+    pub work: ChildFactory,
     /// Whether it is restarted when it ends without a failure.
     pub is_permanent: bool,
 }
 
-impl Child {
+impl SupervisedTaskSpec {
     /// Work that never ends by itself.
     pub fn permanent<F, W>(name: impl Into<String>, work: W) -> Self
     where
@@ -62,7 +62,7 @@ impl Child {
 }
 
 /// The supervisor actor. Its strategy is one-for-one: only the failed child is restarted.
-struct Supervision;
+struct SupervisorActor;
 
 /// A running supervisor. Clones share state.
 #[derive(Clone)]
@@ -74,7 +74,7 @@ pub struct Supervisor {
 }
 
 enum SupervisorMessage {
-    Start(Child),
+    Start(SupervisedTaskSpec),
     Restart(String),
     Stop(String),
     List(oneshot::Sender<Vec<String>>),
@@ -88,7 +88,7 @@ struct SupervisorState {
 }
 
 struct SupervisedChild {
-    child: Child,
+    child: SupervisedTaskSpec,
     running: Option<ActorRef<ChildEnded>>,
     failures: FailureTimes,
 }
@@ -112,7 +112,7 @@ impl Supervisor {
         on_failure: impl FnOnce() + Send + 'static,
     ) -> Result<Self, String> {
         // No name: ractor's names are global to the process, and there may be several nodes.
-        let (actor, ended) = Actor::spawn(None, Supervision, (context.clone(), record.clone()))
+        let (actor, ended) = Actor::spawn(None, SupervisorActor, (context.clone(), record.clone()))
             .await
             .map_err(|error| error.to_string())?;
         let watched = actor.clone();
@@ -135,7 +135,7 @@ impl Supervisor {
         F: Future<Output = ()> + Send + 'static,
     {
         let (context, record, fill) = (self.context.clone(), self.record.clone(), Arc::new(fill));
-        self.run(Child::permanent(name, move || {
+        self.run(SupervisedTaskSpec::permanent(name, move || {
             let (context, record, fill) = (context.clone(), record.of_branch(), Arc::clone(&fill));
             async move {
                 let (failed, failure) = oneshot::channel();
@@ -151,7 +151,7 @@ impl Supervisor {
     }
 
     /// Starts a child, unless one of its name is there.
-    pub fn run(&self, child: Child) {
+    pub fn run(&self, child: SupervisedTaskSpec) {
         self.order(SupervisorMessage::Start(child));
     }
 
@@ -178,7 +178,7 @@ impl Supervisor {
         let start = || {
             let group = Arc::new(TaskGroup::new(name, self.context.clone(), self.record.clone()));
             let watched = Arc::clone(&group);
-            self.run(Child::transient(name, move || Arc::clone(&watched).watch()));
+            self.run(SupervisedTaskSpec::transient(name, move || Arc::clone(&watched).watch()));
             group
         };
         self.groups.with(|groups| Arc::clone(groups.entry(name).or_insert_with(start)))
@@ -231,7 +231,7 @@ impl Drop for BranchGuard {
     }
 }
 
-impl Actor for Supervision {
+impl Actor for SupervisorActor {
     type Msg = SupervisorMessage;
     type State = SupervisorState;
     type Arguments = (NodeContext, FailureRecord);
@@ -361,7 +361,7 @@ impl Drop for ChildActorState {
 impl Actor for ChildActor {
     type Msg = ChildEnded;
     type State = ChildActorState;
-    type Arguments = (NodeContext, ChildWork);
+    type Arguments = (NodeContext, ChildFactory);
 
     async fn pre_start(
         &self,
@@ -613,9 +613,9 @@ mod tests {
     use super::*;
 
     /// Work that fails `times` times, then waits for ever.
-    fn fails(times: usize, runs: &Arc<AtomicUsize>) -> Child {
+    fn fails(times: usize, runs: &Arc<AtomicUsize>) -> SupervisedTaskSpec {
         let runs = Arc::clone(runs);
-        Child::permanent("it", move || {
+        SupervisedTaskSpec::permanent("it", move || {
             let run = runs.fetch_add(1, Ordering::Relaxed);
             async move {
                 assert!(run % 2 == 1 || run >= times, "every second failure is a panic");
@@ -697,7 +697,7 @@ mod tests {
         let context = NodeContext::new(1, ClockDrift::default());
         let top = Supervisor::start(&context, || {}).await.unwrap();
         top.branch("branch", |branch| {
-            branch.run(Child::permanent("leaf", std::future::pending));
+            branch.run(SupervisedTaskSpec::permanent("leaf", std::future::pending));
             async {}
         });
         tokio::time::sleep(Duration::from_secs(1)).await;

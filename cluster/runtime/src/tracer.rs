@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use cluster::slots::ShardId;
 use cluster::stream::StreamId;
-use cluster::trace::{Cause, Span, SpanKind, Trace, span_id};
+use cluster::trace::{SampledCommit, Span, SpanKind, Trace, span_id};
 use entity::{Offset, Time};
 use tasks::Shared;
 
@@ -24,7 +24,7 @@ const CAUSES_MAX: usize = 16_384;
 const NOTABLE_PER_SECOND: u32 = 200;
 
 #[derive(Clone, Copy, Debug)]
-pub struct Sampling {
+pub struct TraceSampling {
     /// Most traces that begin on this node each second.
     pub new_per_second: u32,
     /// Most sampled traces of clients that it continues each second.
@@ -37,7 +37,7 @@ pub struct Sampling {
 
 /// Where a trace has begun.
 #[derive(Clone, Copy, Debug)]
-pub enum Origin {
+pub enum TraceOrigin {
     /// On this node.
     New,
     /// In a client, which has sampled it.
@@ -46,14 +46,14 @@ pub enum Origin {
 
 #[derive(Default)]
 pub struct Tracer {
-    sampling: OnceLock<Sampling>,
+    sampling: OnceLock<TraceSampling>,
     count: AtomicU64,
     dropped: AtomicU64,
     new: TraceRateLimit,
     continued: TraceRateLimit,
     notable: TraceRateLimit,
     spans: Shared<Vec<Span>>,
-    causes: Shared<Causes>,
+    causes: Shared<SampledCommits>,
 }
 
 /// A rate limit without a lock: the generic cell rate algorithm, with a burst of one second.
@@ -61,23 +61,23 @@ pub struct Tracer {
 struct TraceRateLimit(AtomicU64);
 
 #[derive(Default)]
-struct Causes {
-    oldest_first: VecDeque<(ShardId, Cause)>,
+struct SampledCommits {
+    oldest_first: VecDeque<(ShardId, SampledCommit)>,
     by_time: BTreeMap<(ShardId, Time), Trace>,
     by_item: BTreeMap<(Offset, StreamId), (Trace, Time)>,
 }
 
 impl Tracer {
     /// Begins to record. Later calls change nothing.
-    pub fn start(&self, sampling: Sampling) {
+    pub fn start(&self, sampling: TraceSampling) {
         self.sampling.get_or_init(|| sampling);
     }
 
     /// Decides whether a trace is sampled.
-    pub fn samples(&self, origin: Origin, now: Time) -> bool {
+    pub fn samples(&self, origin: TraceOrigin, now: Time) -> bool {
         self.sampling.get().is_some_and(|it| match origin {
-            Origin::New => self.new.take(it.new_per_second, now),
-            Origin::Continued => self.continued.take(it.continued_per_second, now),
+            TraceOrigin::New => self.new.take(it.new_per_second, now),
+            TraceOrigin::Continued => self.continued.take(it.continued_per_second, now),
         })
     }
 
@@ -117,7 +117,7 @@ impl Tracer {
     }
 
     /// Remembers a sampled command of a followed shard.
-    pub(crate) fn learn(&self, shard: ShardId, cause: Cause) {
+    pub(crate) fn learn(&self, shard: ShardId, cause: SampledCommit) {
         self.causes.with(|causes| {
             if causes.oldest_first.len() == CAUSES_MAX
                 && let Some((shard, oldest)) = causes.oldest_first.pop_front()
@@ -169,7 +169,7 @@ mod tests {
 
     fn started() -> Tracer {
         let (tracer, slow) = (Tracer::default(), Duration::from_secs(1));
-        tracer.start(Sampling { new_per_second: 10, continued_per_second: 0, slow, seed: 1 });
+        tracer.start(TraceSampling { new_per_second: 10, continued_per_second: 0, slow, seed: 1 });
         tracer
     }
 
@@ -179,9 +179,9 @@ mod tests {
         let sampled = |origin, millis: u64| {
             (0..100).filter(|_| tracer.samples(origin, Time(millis * 1_000))).count()
         };
-        let counts = [60_000, 60_500, 90_000, 5_000].map(|at| sampled(Origin::New, at));
+        let counts = [60_000, 60_500, 90_000, 5_000].map(|at| sampled(TraceOrigin::New, at));
         assert_eq!(counts, [10, 5, 10, 10]);
-        assert_eq!(sampled(Origin::Continued, 5_000), 0);
+        assert_eq!(sampled(TraceOrigin::Continued, 5_000), 0);
     }
 
     #[test]

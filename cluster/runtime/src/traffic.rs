@@ -8,7 +8,7 @@ use entity::data;
 /// What clients have had of a node since it began.
 #[data(json)]
 #[derive(Default)]
-pub struct Traffic {
+pub struct ClientTraffic {
     /// Requests that were answered.
     pub requests: u64,
     /// Those among them that failed for no reason of the client's: statuses from 500 on.
@@ -20,7 +20,7 @@ pub struct Traffic {
 }
 
 #[derive(Debug, Default)]
-pub struct Counters {
+pub struct TrafficCounters {
     requests: AtomicU64,
     errors: AtomicU64,
     deliveries: AtomicU64,
@@ -29,9 +29,9 @@ pub struct Counters {
 
 /// Counts a socket as open until it is dropped.
 #[derive(Debug)]
-pub struct OpenSocket(Arc<Counters>);
+pub struct OpenSocket(Arc<TrafficCounters>);
 
-impl Counters {
+impl TrafficCounters {
     /// Counts a response with this HTTP status.
     pub fn answered(&self, status: u16) {
         self.requests.fetch_add(1, Ordering::Relaxed);
@@ -52,9 +52,9 @@ impl Counters {
     }
 
     /// The current totals.
-    pub fn traffic(&self) -> Traffic {
+    pub fn traffic(&self) -> ClientTraffic {
         let of = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        Traffic {
+        ClientTraffic {
             requests: of(&self.requests),
             errors: of(&self.errors),
             deliveries: of(&self.deliveries),
@@ -75,14 +75,14 @@ mod tests {
 
     #[test]
     fn errors_are_those_that_clients_can_do_nothing_about() {
-        let counters = Arc::new(Counters::default());
+        let counters = Arc::new(TrafficCounters::default());
         for status in [200, 204, 404, 499, 500, 503] {
             counters.answered(status);
         }
         let (one, _other) = (counters.opened(), counters.opened());
         drop(one);
         counters.delivered(3);
-        let expected = Traffic { requests: 6, errors: 2, deliveries: 3, sockets: 1 };
+        let expected = ClientTraffic { requests: 6, errors: 2, deliveries: 3, sockets: 1 };
         assert_eq!(counters.traffic(), expected);
     }
 }

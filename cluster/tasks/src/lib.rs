@@ -6,6 +6,6 @@ mod shared;
 mod stopwatch;
 
 pub use node_context::{ClockDrift, ExternalTaskGuard, Moment, NodeContext};
-pub use offload::{Offload, Priority, Work};
+pub use offload::{BlockingPool, BlockingTask, ThreadPriority};
 pub use shared::Shared;
 pub use stopwatch::Stopwatch;

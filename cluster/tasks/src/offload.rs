@@ -12,14 +12,14 @@ const BULK_NICENESS: i32 = 10;
 
 /// The scheduling priority of a thread.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Priority {
+pub enum ThreadPriority {
     /// A client waits for the result.
     Interactive,
     /// Background work, which yields to all other work.
     Bulk,
 }
 
-impl Priority {
+impl ThreadPriority {
     /// Applies it permanently to the current thread, and to the threads that this one starts.
     pub fn apply(self) {
         if self == Self::Bulk {
@@ -33,7 +33,7 @@ impl Priority {
 struct ThreadPool(Option<Runtime>);
 
 impl ThreadPool {
-    fn start(&self, work: Work) {
+    fn start(&self, work: BlockingTask) {
         drop(self.0.as_ref().map(|it| it.spawn_blocking(work)));
     }
 }
@@ -47,20 +47,20 @@ impl Drop for ThreadPool {
 }
 
 /// A piece of work.
-pub type Work = Box<dyn FnOnce() + Send>;
+pub type BlockingTask = Box<dyn FnOnce() + Send>;
 
 /// Runner for blocking work. Clones share state.
 ///
 /// In production it has its own threads. In simulations it runs work inline, so that results do not depend on threads.
 #[derive(Clone)]
-pub struct Offload {
-    runner: Arc<dyn Fn(Work) + Send + Sync>,
+pub struct BlockingPool {
+    runner: Arc<dyn Fn(BlockingTask) + Send + Sync>,
     is_pool: bool,
 }
 
-impl Offload {
+impl BlockingPool {
     /// Hands work to `runner`, which runs all of it, in any order.
-    pub fn to(runner: impl Fn(Work) + Send + Sync + 'static) -> Self {
+    pub fn to(runner: impl Fn(BlockingTask) + Send + Sync + 'static) -> Self {
         Self { runner: Arc::new(runner), is_pool: false }
     }
 
@@ -69,7 +69,7 @@ impl Offload {
     /// # Panics
     ///
     /// If `threads_max` is 0.
-    pub fn pool(name: &str, threads_max: usize, priority: Priority) -> Self {
+    pub fn pool(name: &str, threads_max: usize, priority: ThreadPriority) -> Self {
         let runtime = Builder::new_current_thread()
             .thread_name(name)
             .max_blocking_threads(threads_max)

@@ -5,18 +5,18 @@ use std::{fmt, io};
 
 use bytes::Bytes;
 
-pub type GroupId = u32;
+pub type WalGroupId = u32;
 
 /// Sentinel id for groups whose records were all lost to corruption. It is marked as damaged once any damage is found,
 /// and stays so across restarts. Nothing else is written to it.
-pub const LOST: GroupId = GroupId::MAX - 1;
+pub const LOST: WalGroupId = WalGroupId::MAX - 1;
 
 /// Longest entry, vote or mark, in bytes: room for the longest record of a shard.
 pub const ENTRY_BYTES_MAX: usize = 4 << 20;
 
 /// A write to the log of one group.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Write {
+pub enum WalWrite {
     /// Appends entries. In an empty log that was never purged they may start at any index.
     Append {
         /// Index of the first.
@@ -52,7 +52,7 @@ pub enum Write {
 pub type DurableCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Options {
+pub struct WalOptions {
     /// Size above which a segment is closed, in bytes.
     pub segment_bytes: u64,
     /// Approximate limit on the bytes of entries cached in memory, for all groups together.
@@ -62,7 +62,7 @@ pub struct Options {
     pub salt: u32,
 }
 
-impl Options {
+impl WalOptions {
     /// The defaults of a node, salted from a random number.
     pub fn new(chance: u64) -> Self {
         let salt = u32::try_from(chance >> 32).expect("half of it");
@@ -72,12 +72,12 @@ impl Options {
 
 /// The result of recovery.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Recovered {
+pub struct WalRecoveryReport {
     /// Groups that have lost data, or may have. They cannot be read or written until a
-    /// [`Write::Reset`].
-    pub damaged: BTreeMap<GroupId, Damage>,
+    /// [`WalWrite::Reset`].
+    pub damaged: BTreeMap<WalGroupId, WalCorruption>,
     /// All damage found, in any group.
-    pub damage: Vec<Damage>,
+    pub damage: Vec<WalCorruption>,
     /// Bytes at the end that were cut: they were never acknowledged as durable.
     pub cut_bytes: u64,
     /// Segments read.
@@ -87,7 +87,7 @@ pub struct Recovered {
     pub records: u64,
 }
 
-impl Recovered {
+impl WalRecoveryReport {
     /// Whether this log has ever been damaged. If so, a missing group may have lost all its records.
     pub fn may_lack_groups(&self) -> bool {
         self.damaged.contains_key(&LOST)
@@ -96,7 +96,7 @@ impl Recovered {
 
 /// Location and description of corrupt data.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Damage {
+pub struct WalCorruption {
     /// The segment.
     pub file: String,
     /// Byte offset in the segment.
@@ -119,7 +119,7 @@ pub enum LogError {
     Foreign(String),
 }
 
-impl Write {
+impl WalWrite {
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Append { entries, .. } => entries.iter().map(Bytes::len).sum(),
@@ -138,7 +138,7 @@ impl From<io::Error> for LogError {
     }
 }
 
-impl fmt::Display for Damage {
+impl fmt::Display for WalCorruption {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} at byte {}: {}", self.file, self.offset, self.what)
     }

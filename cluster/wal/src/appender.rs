@@ -6,11 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::folder::Folder;
-use crate::group::{GroupLog, GroupLogMeta, Tails};
+use crate::group::{GroupLog, GroupLogMeta, TailCacheBudget};
 use crate::log::{LogFiles, SubmittedWrite};
-use crate::segments::Segments;
-use crate::shared::Shared;
-use crate::{DurableCallback, GroupId, LOST, LogError, Options, Recovered, Write, recover};
+use crate::segments::SegmentSet;
+use crate::shared::CondvarShared;
+use crate::{
+    DurableCallback, LOST, LogError, WalGroupId, WalOptions, WalRecoveryReport, WalWrite, recover,
+};
 
 /// Most writes of one batch.
 pub const BATCH_WRITES_MAX: usize = 8_192;
@@ -23,10 +25,10 @@ pub const BATCH_BYTES: usize = 8 << 20;
 pub struct Appender(Arc<AppenderInner>);
 
 struct AppenderInner {
-    queue: Shared<AppendQueue>,
-    groups: Shared<BTreeMap<GroupId, GroupLog>>,
-    segments: Arc<Segments>,
-    tails: Arc<Tails>,
+    queue: CondvarShared<AppendQueue>,
+    groups: CondvarShared<BTreeMap<WalGroupId, GroupLog>>,
+    segments: Arc<SegmentSet>,
+    tails: Arc<TailCacheBudget>,
     on_submit: Box<dyn Fn() + Send + Sync>,
 }
 
@@ -43,7 +45,7 @@ struct AppendQueue {
 }
 
 /// Writes submissions in batches (group commit). Each batch is durable before the next is written.
-pub struct Writer {
+pub struct WalWriter {
     files: LogFiles,
     inner: Arc<AppenderInner>,
     /// Callbacks of the written submissions.
@@ -56,25 +58,25 @@ pub struct Writer {
 /// After an error nothing is changed.
 pub fn open(
     folder: &Arc<dyn Folder>,
-    options: &Options,
+    options: &WalOptions,
     on_submit: impl Fn() + Send + Sync + 'static,
-) -> Result<(Appender, Writer, Recovered), LogError> {
+) -> Result<(Appender, WalWriter, WalRecoveryReport), LogError> {
     let (files, groups, tails, recovered) = recover::open(folder, options)?;
     let inner = Arc::new(AppenderInner {
-        queue: Shared::default(),
-        groups: Shared::new(groups),
+        queue: CondvarShared::default(),
+        groups: CondvarShared::new(groups),
         segments: Arc::clone(&files.segments),
         tails,
         on_submit: Box::new(on_submit),
     });
     let writer =
-        Writer { files, inner: Arc::clone(&inner), written: Vec::new(), appended: Vec::new() };
+        WalWriter { files, inner: Arc::clone(&inner), written: Vec::new(), appended: Vec::new() };
     Ok((Appender(inner), writer, recovered))
 }
 
 impl Appender {
     /// The log of a group, for reading. A new one is empty.
-    pub fn group(&self, group: GroupId) -> GroupLog {
+    pub fn group(&self, group: WalGroupId) -> GroupLog {
         let inner = &self.0;
         inner.groups.with(|groups| {
             let new = || GroupLog {
@@ -88,7 +90,7 @@ impl Appender {
     }
 
     /// Every group that has a label, or is damaged, in order.
-    pub fn groups(&self) -> Vec<GroupId> {
+    pub fn groups(&self) -> Vec<WalGroupId> {
         let all = self.0.groups.with(|groups| groups.clone());
         let is_held = |log: &GroupLog| log.label().is_some() || log.damage().is_some();
         let held = all.into_iter().filter(|(group, log)| *group != LOST && is_held(log));
@@ -103,7 +105,11 @@ impl Appender {
     /// `InvalidInput` when an entry is too long or would leave a hole, or the group is [`LOST`];
     /// `InvalidData` when the group is damaged and not reset. Nothing is changed then, and `done` is dropped. When an earlier write
     /// has failed, nothing is written any more.
-    pub fn submit(&self, writes: Vec<(GroupId, Write)>, done: DurableCallback) -> io::Result<()> {
+    pub fn submit(
+        &self,
+        writes: Vec<(WalGroupId, WalWrite)>,
+        done: DurableCallback,
+    ) -> io::Result<()> {
         let logs: Vec<_> = writes.iter().map(|(group, _)| self.group(*group)).collect();
         let is_writer_asleep = self.0.queue.with(|queue| {
             if let Some(failure) = &queue.failure {
@@ -160,8 +166,8 @@ impl Appender {
 }
 
 /// Validates each write against the state that the earlier ones leave.
-fn check(writes: &[(GroupId, Write)], logs: &[GroupLog]) -> io::Result<()> {
-    let mut smalls: BTreeMap<GroupId, GroupLogMeta> = BTreeMap::new();
+fn check(writes: &[(WalGroupId, WalWrite)], logs: &[GroupLog]) -> io::Result<()> {
+    let mut smalls: BTreeMap<WalGroupId, GroupLogMeta> = BTreeMap::new();
     for ((group, write), log) in writes.iter().zip(logs) {
         if *group == LOST {
             return Err(io::Error::new(
@@ -171,7 +177,7 @@ fn check(writes: &[(GroupId, Write)], logs: &[GroupLog]) -> io::Result<()> {
         }
         let small = match smalls.get_mut(group) {
             Some(small) => small,
-            None if matches!(write, Write::Reset) => smalls.entry(*group).or_default(),
+            None if matches!(write, WalWrite::Reset) => smalls.entry(*group).or_default(),
             None => smalls.entry(*group).or_insert(log.small()?),
         };
         small.check(write)?;
@@ -180,7 +186,7 @@ fn check(writes: &[(GroupId, Write)], logs: &[GroupLog]) -> io::Result<()> {
     Ok(())
 }
 
-impl Writer {
+impl WalWriter {
     /// Waits for a submission. Returns false once the log is closed and drained.
     pub(crate) fn wait(&self) -> bool {
         self.inner.queue.wait_for(|queue| {
@@ -206,7 +212,7 @@ impl Writer {
         let writes: Vec<_> = writes.into_iter().flatten().collect();
         let written = self.files.write(&writes);
         for SubmittedWrite { log, write, .. } in writes {
-            if let Write::Append { entries, .. } = write {
+            if let WalWrite::Append { entries, .. } = write {
                 self.appended.push((log, entries.len() as u64));
             }
         }
@@ -217,7 +223,7 @@ impl Writer {
     ///
     /// # Errors
     ///
-    /// As [`Writer::write`]. After a failed fsync it is unknown what is on the disk: it is not tried
+    /// As [`WalWriter::write`]. After a failed fsync it is unknown what is on the disk: it is not tried
     /// again.
     pub fn sync(&mut self) -> io::Result<()> {
         let synced = self.files.sync();
@@ -275,10 +281,10 @@ mod tests {
     #[test]
     fn old_entries_leave_memory_once_they_are_written() {
         let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::default());
-        let (appender, mut writer, _) = open(&folder, &Options::new(0), || {}).unwrap();
+        let (appender, mut writer, _) = open(&folder, &WalOptions::new(0), || {}).unwrap();
         let entry = Bytes::from(vec![7; 100]);
         let append = |first| {
-            let write = Write::Append { first, entries: vec![entry.clone(); 3] };
+            let write = WalWrite::Append { first, entries: vec![entry.clone(); 3] };
             appender.submit(vec![(1, write)], Box::new(drop)).unwrap();
         };
         let age = || {

@@ -11,7 +11,7 @@ use std::{io, thread};
 use rustix::fs::{FallocateFlags, fallocate};
 use rustix::io::Errno;
 
-use crate::folder::{File, Folder};
+use crate::folder::{Folder, WalFile};
 use crate::log::is_full;
 
 /// Bytes that are kept for a full disk, so that a node can still shut down and delete.
@@ -73,7 +73,7 @@ impl Folder for DiskFolder {
         Ok(names)
     }
 
-    fn open(&self, name: &str) -> io::Result<Box<dyn File>> {
+    fn open(&self, name: &str) -> io::Result<Box<dyn WalFile>> {
         let mut options = OpenOptions::new();
         options.read(true).write(self.is_writable).create(self.is_writable).truncate(false);
         Ok(Box::new(DiskFile(options.open(self.path.join(name))?)))
@@ -142,7 +142,7 @@ fn close_later(file: fs::File, closing: Arc<()>) {
 
 struct DiskFile(fs::File);
 
-impl File for DiskFile {
+impl WalFile for DiskFile {
     fn length(&self) -> io::Result<u64> {
         Ok(self.0.metadata()?.len())
     }

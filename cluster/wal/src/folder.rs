@@ -8,7 +8,7 @@ pub trait Folder: Send + Sync {
     fn names(&self) -> io::Result<Vec<String>>;
 
     /// Opens a file for reading and writing. One that is not there begins empty.
-    fn open(&self, name: &str) -> io::Result<Box<dyn File>>;
+    fn open(&self, name: &str) -> io::Result<Box<dyn WalFile>>;
 
     fn remove(&self, name: &str) -> io::Result<()>;
 
@@ -23,11 +23,11 @@ pub trait Folder: Send + Sync {
     fn release_reserve(&self) -> bool;
 }
 
-pub trait File: Send + Sync {
+pub trait WalFile: Send + Sync {
     /// Its length, in bytes.
     fn length(&self) -> io::Result<u64>;
 
-    /// Writes all of `bytes` at an offset. Not durable before [`File::sync`].
+    /// Writes all of `bytes` at an offset. Not durable before [`WalFile::sync`].
     ///
     /// # Errors
     ///

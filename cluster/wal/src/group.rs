@@ -9,9 +9,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::{Buf, BufMut, Bytes};
 
 use crate::record::{self, RECORD_HEADER_BYTES};
-use crate::segments::{RecordLocation, Segments};
-use crate::shared::Shared;
-use crate::{ENTRY_BYTES_MAX, GroupId, Write};
+use crate::segments::{RecordLocation, SegmentSet};
+use crate::shared::CondvarShared;
+use crate::{ENTRY_BYTES_MAX, WalGroupId, WalWrite};
 
 /// Metadata of a group's log: everything except its entries.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -47,15 +47,15 @@ pub(crate) struct GroupLogState {
 /// The log of one group, for reading. Clones share state.
 #[derive(Clone, Debug)]
 pub struct GroupLog {
-    pub(crate) group: GroupId,
-    pub(crate) state: Arc<Shared<GroupLogState>>,
-    pub(crate) segments: Arc<Segments>,
+    pub(crate) group: WalGroupId,
+    pub(crate) state: Arc<CondvarShared<GroupLogState>>,
+    pub(crate) segments: Arc<SegmentSet>,
     /// Bytes in the tails of all groups, and how many there should be at most.
-    pub(crate) tails: Arc<Tails>,
+    pub(crate) tails: Arc<TailCacheBudget>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Tails {
+pub(crate) struct TailCacheBudget {
     pub(crate) used: AtomicUsize,
     pub(crate) max: usize,
 }
@@ -71,9 +71,9 @@ impl GroupLogMeta {
     }
 
     /// Checks that a write leaves no hole and is not too long.
-    pub(crate) fn check(&self, write: &Write) -> io::Result<()> {
+    pub(crate) fn check(&self, write: &WalWrite) -> io::Result<()> {
         match write {
-            Write::Append { first, entries } => {
+            WalWrite::Append { first, entries } => {
                 let is_next = *first == self.end() || self.count == 0 && self.purged.is_none();
                 if first.checked_add(entries.len() as u64).is_none() {
                     return Err(invalid("an entry has an index above the last there is"));
@@ -83,33 +83,33 @@ impl GroupLogMeta {
                 }
                 if is_next { Ok(()) } else { Err(invalid("entries would leave a hole")) }
             }
-            Write::Vote(bytes)
-            | Write::Label(bytes)
-            | Write::Committed(bytes)
-            | Write::Purge { mark: bytes, .. } => {
+            WalWrite::Vote(bytes)
+            | WalWrite::Label(bytes)
+            | WalWrite::Committed(bytes)
+            | WalWrite::Purge { mark: bytes, .. } => {
                 let is_short = bytes.len() <= ENTRY_BYTES_MAX;
                 if is_short { Ok(()) } else { Err(invalid("a mark is longer than 4 MiB")) }
             }
-            Write::Truncate { .. } | Write::Condemn | Write::Reset => Ok(()),
+            WalWrite::Truncate { .. } | WalWrite::Condemn | WalWrite::Reset => Ok(()),
         }
     }
 
-    pub(crate) fn apply(&mut self, write: &Write) {
+    pub(crate) fn apply(&mut self, write: &WalWrite) {
         match write {
-            Write::Append { first, entries } => {
+            WalWrite::Append { first, entries } => {
                 if self.count == 0 {
                     self.first = *first;
                 }
                 self.count += entries.len() as u64;
             }
-            Write::Label(label) => self.label = Some(label.clone()),
-            Write::Vote(vote) => self.vote = Some(vote.clone()),
-            Write::Committed(committed) => self.committed = Some(committed.clone()),
-            Write::Truncate { after } => {
+            WalWrite::Label(label) => self.label = Some(label.clone()),
+            WalWrite::Vote(vote) => self.vote = Some(vote.clone()),
+            WalWrite::Committed(committed) => self.committed = Some(committed.clone()),
+            WalWrite::Truncate { after } => {
                 let end = after.map_or(0, |it| it.saturating_add(1));
                 self.count = end.saturating_sub(self.first).min(self.count);
             }
-            Write::Purge { upto, mark } => {
+            WalWrite::Purge { upto, mark } => {
                 let next = upto.saturating_add(1);
                 self.count -= next.saturating_sub(self.first).min(self.count);
                 self.first = self.first.max(next);
@@ -117,8 +117,8 @@ impl GroupLogMeta {
                     self.purged = Some((*upto, mark.clone()));
                 }
             }
-            Write::Condemn => {}
-            Write::Reset => *self = Self::default(),
+            WalWrite::Condemn => {}
+            WalWrite::Reset => *self = Self::default(),
         }
     }
 
@@ -163,24 +163,24 @@ impl GroupLogState {
     }
 
     /// Applies a write. Returns the locations of the removed entries.
-    pub(crate) fn apply(&mut self, write: &Write) -> Vec<RecordLocation> {
+    pub(crate) fn apply(&mut self, write: &WalWrite) -> Vec<RecordLocation> {
         let (first, end) = (self.small.first, self.small.end());
         self.small.apply(write);
         match write {
-            Write::Append { entries, .. } => {
+            WalWrite::Append { entries, .. } => {
                 self.places.extend(entries.iter().map(|_| RecordLocation::default()));
                 self.tail_bytes += entries.iter().map(Bytes::len).sum::<usize>();
                 self.tail.extend(entries.iter().cloned());
                 Vec::new()
             }
-            Write::Vote(_) | Write::Label(_) | Write::Committed(_) => Vec::new(),
-            Write::Truncate { .. } => self.drop_last(end - self.small.end()),
-            Write::Purge { .. } => self.keep_last(self.small.count),
-            Write::Condemn => {
+            WalWrite::Vote(_) | WalWrite::Label(_) | WalWrite::Committed(_) => Vec::new(),
+            WalWrite::Truncate { .. } => self.drop_last(end - self.small.end()),
+            WalWrite::Purge { .. } => self.keep_last(self.small.count),
+            WalWrite::Condemn => {
                 self.damage = Some("the log lacks what it had".to_owned());
                 Vec::new()
             }
-            Write::Reset => {
+            WalWrite::Reset => {
                 self.damage = None;
                 self.drop_last(end - first)
             }
@@ -240,11 +240,11 @@ impl GroupLog {
 
     /// Makes a write visible to readers. Returns the number of truncations before it, and the locations of the entries
     /// that are obsolete once it is durable.
-    pub(crate) fn apply(&self, write: &Write) -> (u64, Vec<RecordLocation>) {
+    pub(crate) fn apply(&self, write: &WalWrite) -> (u64, Vec<RecordLocation>) {
         self.state.with(|state| {
             let before = state.tail_bytes;
             let mut gone = state.apply(write);
-            if let Write::Append { entries, .. } = write {
+            if let WalWrite::Append { entries, .. } = write {
                 state.unsynced_count += entries.len() as u64;
             }
             if probe::mutant!(SegmentFreedEarly) {
@@ -390,7 +390,7 @@ impl GroupLog {
     }
 }
 
-impl Tails {
+impl TailCacheBudget {
     fn account(&self, before: usize, after: usize) {
         if after >= before {
             self.used.fetch_add(after - before, Ordering::Relaxed);

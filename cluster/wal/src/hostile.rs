@@ -14,11 +14,12 @@ use crate::record::{
     WalRecordKind, batch, segment_header,
 };
 use crate::{
-    Appender, GroupId, GroupLog, LogError, Options, Recovered, Write, Writer, open, segments,
+    Appender, GroupLog, LogError, WalGroupId, WalOptions, WalRecoveryReport, WalWrite, WalWriter,
+    open, segments,
 };
 
 /// Small segments, and hardly anything in memory.
-const SMALL: Options = Options { segment_bytes: 300, tail_bytes: 50, salt: 0 };
+const SMALL: WalOptions = WalOptions { segment_bytes: 300, tail_bytes: 50, salt: 0 };
 
 /// The observable state of a group.
 #[derive(Debug, Eq, PartialEq)]
@@ -52,18 +53,18 @@ fn folder(of: &[&[u8]]) -> io::Result<Arc<dyn Folder>> {
     Ok(Arc::new(folder))
 }
 
-type Opened = (Appender, Writer, Recovered);
+type OpenedWal = (Appender, WalWriter, WalRecoveryReport);
 
-fn open_small(folder: &Arc<dyn Folder>) -> Result<Opened, LogError> {
+fn open_small(folder: &Arc<dyn Folder>) -> Result<OpenedWal, LogError> {
     open(folder, &SMALL, || {})
 }
 
 /// All groups that a log may know here: few, and at the edge.
-fn groups() -> impl Iterator<Item = GroupId> {
-    (0..4).chain([GroupId::MAX])
+fn groups() -> impl Iterator<Item = WalGroupId> {
+    (0..4).chain([WalGroupId::MAX])
 }
 
-fn see_all(log: &Appender) -> BTreeMap<GroupId, ObservedGroup> {
+fn see_all(log: &Appender) -> BTreeMap<WalGroupId, ObservedGroup> {
     groups().filter_map(|it| Some((it, see(&log.group(it)).ok()?))).collect()
 }
 
@@ -73,7 +74,7 @@ fn check(segments: &[&[u8]]) -> Result<(), LogError> {
     let Ok((log, mut writer, recovered)) = open_small(&folder) else { return Ok(()) };
     let before = see_all(&log);
     let votes = groups().filter(|it| !recovered.damaged.contains_key(it));
-    let votes: Vec<_> = votes.map(|it| (it, Write::Vote(Bytes::from_static(b"new")))).collect();
+    let votes: Vec<_> = votes.map(|it| (it, WalWrite::Vote(Bytes::from_static(b"new")))).collect();
     if log.submit(votes, Box::new(|_| {})).is_ok() {
         writer.write()?;
         writer.sync()?;

@@ -22,8 +22,9 @@ mod shared;
 pub mod thread;
 
 pub use api::{
-    Damage, DurableCallback, ENTRY_BYTES_MAX, GroupId, LOST, LogError, Options, Recovered, Write,
+    DurableCallback, ENTRY_BYTES_MAX, LOST, LogError, WalCorruption, WalGroupId, WalOptions,
+    WalRecoveryReport, WalWrite,
 };
-pub use appender::{Appender, Writer, open};
+pub use appender::{Appender, WalWriter, open};
 pub use group::GroupLog;
 pub use recover::salvage;

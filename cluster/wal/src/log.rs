@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::folder::File;
+use crate::folder::WalFile;
 use crate::group::{GroupLog, GroupLogMeta};
 use crate::record::{self, BATCH_HEADER_BYTES, SEGMENT_HEADER_BYTES, WalRecord, WalRecordKind};
-use crate::segments::{self, RecordLocation, SegmentId, Segments};
-use crate::{GroupId, Options, Write};
+use crate::segments::{self, RecordLocation, SegmentId, SegmentSet};
+use crate::{WalGroupId, WalOptions, WalWrite};
 
 /// Checkpoint payload of a damaged group, which stays damaged until it is reset.
 pub(crate) const DAMAGED: Bytes = Bytes::from_static(b"damaged");
@@ -33,7 +33,7 @@ const UNCLEARED_BATCHES: u32 = 16;
 /// A write with the state it was submitted in.
 pub(crate) struct SubmittedWrite {
     pub(crate) log: GroupLog,
-    pub(crate) write: Write,
+    pub(crate) write: WalWrite,
     /// Truncations of the group before it.
     pub(crate) cuts: u64,
     /// Entries that are obsolete once it is durable.
@@ -51,10 +51,10 @@ pub(crate) struct WrittenGroupState {
 
 /// Writes batches. There is one per folder.
 pub(crate) struct LogFiles {
-    pub(crate) segments: Arc<Segments>,
-    pub(crate) options: Options,
+    pub(crate) segments: Arc<SegmentSet>,
+    pub(crate) options: WalOptions,
     pub(crate) current: SegmentId,
-    pub(crate) file: Arc<dyn File>,
+    pub(crate) file: Arc<dyn WalFile>,
     /// Offset of the next batch.
     pub(crate) at: u64,
     /// End of the zeros that were written ahead.
@@ -68,7 +68,7 @@ pub(crate) struct LogFiles {
     /// Buffer of the last batch, for reuse: a new one would grow through fresh pages, which the system has to clear
     /// first.
     pub(crate) spare: Vec<u8>,
-    pub(crate) groups: BTreeMap<GroupId, WrittenGroupState>,
+    pub(crate) groups: BTreeMap<WalGroupId, WrittenGroupState>,
     /// Entries that are obsolete once the written batches are durable.
     pub(crate) gone: Vec<RecordLocation>,
     /// Whether the last batch is only a marker that all earlier ones are durable.
@@ -115,7 +115,7 @@ impl LogFiles {
         };
         let nothing = Bytes::new();
         match &submitted.write {
-            Write::Append { first, entries } => {
+            WalWrite::Append { first, entries } => {
                 for (index, entry) in (*first..).zip(entries) {
                     record(WalRecordKind::Entry, index, entry);
                 }
@@ -123,22 +123,22 @@ impl LogFiles {
                 let place = |it| (it, &submitted.log, submitted.cuts);
                 places.extend((from..records.len()).map(place));
             }
-            Write::Label(label) => record(WalRecordKind::Label, 0, label),
-            Write::Vote(vote) => record(WalRecordKind::Vote, 0, vote),
-            Write::Committed(committed) => record(WalRecordKind::Committed, 0, committed),
-            Write::Truncate { after } => {
+            WalWrite::Label(label) => record(WalRecordKind::Label, 0, label),
+            WalWrite::Vote(vote) => record(WalRecordKind::Vote, 0, vote),
+            WalWrite::Committed(committed) => record(WalRecordKind::Committed, 0, committed),
+            WalWrite::Truncate { after } => {
                 record(
                     WalRecordKind::Truncate,
                     after.map_or(0, |it| it.saturating_add(1)),
                     &nothing,
                 );
             }
-            Write::Purge { upto, mark } => record(WalRecordKind::Purge, *upto, mark),
-            Write::Condemn => {
+            WalWrite::Purge { upto, mark } => record(WalRecordKind::Purge, *upto, mark),
+            WalWrite::Condemn => {
                 record(WalRecordKind::Checkpoint, 0, &DAMAGED);
                 written.is_damaged = true;
             }
-            Write::Reset => {
+            WalWrite::Reset => {
                 record(WalRecordKind::Reset, 0, &nothing);
                 written.is_damaged = false;
             }
@@ -233,7 +233,7 @@ impl LogFiles {
     }
 
     fn open(&mut self, id: SegmentId) -> io::Result<()> {
-        let file: Arc<dyn File> = self.segments.folder.open(&segments::name(id))?.into();
+        let file: Arc<dyn WalFile> = self.segments.folder.open(&segments::name(id))?.into();
         file.truncate(0)?;
         (self.file, self.at, self.cleared) = (Arc::clone(&file), 0, 0);
         self.salt = self.options.salt;

@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use crate::folder::{File, Folder};
-use crate::shared::Shared;
+use crate::folder::{Folder, WalFile};
+use crate::shared::CondvarShared;
 
 /// The unit that a disk writes atomically.
 pub const SECTOR_BYTES: usize = 512;
 
 /// Chooses a number below its argument, which is at least 1.
-pub type Choose<'a> = &'a mut dyn FnMut(u64) -> u64;
+pub type RandomChoice<'a> = &'a mut dyn FnMut(u64) -> u64;
 
 /// A folder in memory. Clones share state.
 #[derive(Clone, Debug, Default)]
-pub struct MemoryFolder(Arc<Shared<MemoryFolderState>>);
+pub struct MemoryFolder(Arc<CondvarShared<MemoryFolderState>>);
 
 #[derive(Default)]
 struct MemoryFolderState {
@@ -107,7 +107,7 @@ impl MemoryFolder {
     /// Simulates a power cut: halts the folder, and returns what survives. Each unsynced write may be complete, lost or
     /// torn.
     #[must_use]
-    pub fn crash(&self, choose: Choose<'_>) -> Self {
+    pub fn crash(&self, choose: RandomChoice<'_>) -> Self {
         let (mut files, removed) = self.0.with(|disk| {
             disk.is_halted = true;
             (disk.files.clone(), disk.removed.clone())
@@ -121,7 +121,10 @@ impl MemoryFolder {
         for content in files.values_mut() {
             content.crash(choose);
         }
-        Self(Arc::new(Shared::new(MemoryFolderState { files, ..MemoryFolderState::default() })))
+        Self(Arc::new(CondvarShared::new(MemoryFolderState {
+            files,
+            ..MemoryFolderState::default()
+        })))
     }
 
     /// Simulates a process crash: halts the folder, and returns what the next process finds.
@@ -131,7 +134,7 @@ impl MemoryFolder {
             disk.is_halted = true;
             (disk.files.clone(), disk.removed.clone())
         });
-        Self(Arc::new(Shared::new(MemoryFolderState {
+        Self(Arc::new(CondvarShared::new(MemoryFolderState {
             files,
             removed,
             ..MemoryFolderState::default()
@@ -152,7 +155,10 @@ impl MemoryFolder {
             content.stale.clear();
             content.is_listed = true;
         }
-        Self(Arc::new(Shared::new(MemoryFolderState { files, ..MemoryFolderState::default() })))
+        Self(Arc::new(CondvarShared::new(MemoryFolderState {
+            files,
+            ..MemoryFolderState::default()
+        })))
     }
 
     /// Makes all further operations fail.
@@ -315,7 +321,7 @@ impl MemoryFileContent {
         self.stale.retain(|place, byte| self.bytes[*place] != *byte);
     }
 
-    fn crash(&mut self, choose: Choose<'_>) {
+    fn crash(&mut self, choose: RandomChoice<'_>) {
         self.is_listed = true;
         if let Some(uncut) = self.uncut.take()
             && choose(2) == 0
@@ -331,7 +337,7 @@ impl MemoryFileContent {
     }
 
     /// Each write that no fsync has covered may be there, or not, or some of its sectors.
-    fn keep_some(&mut self, choose: Choose<'_>) {
+    fn keep_some(&mut self, choose: RandomChoice<'_>) {
         let pending = std::mem::take(&mut self.pending);
         for it in pending.iter().rev() {
             self.put(it.at.min(it.length), &it.before);
@@ -361,7 +367,7 @@ impl Folder for MemoryFolder {
         Ok(self.0.with(|disk| disk.files.keys().cloned().collect()))
     }
 
-    fn open(&self, name: &str) -> io::Result<Box<dyn File>> {
+    fn open(&self, name: &str) -> io::Result<Box<dyn WalFile>> {
         self.run(
             || FolderOperation::Open(name.to_owned()),
             |disk| {
@@ -419,7 +425,7 @@ fn place(at: u64) -> usize {
     usize::try_from(at).expect("fits into memory")
 }
 
-impl File for MemoryFile {
+impl WalFile for MemoryFile {
     fn length(&self) -> io::Result<u64> {
         self.folder.0.with(|disk| disk.content(&self.name).map(|it| it.bytes.len() as u64))
     }

@@ -30,7 +30,7 @@
 
 use bytes::Bytes;
 
-use crate::GroupId;
+use crate::WalGroupId;
 use crate::segments::SegmentId;
 
 pub(crate) const SEGMENT_HEADER_BYTES: usize = 24;
@@ -66,7 +66,7 @@ pub(crate) enum WalRecordKind {
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct WalRecord {
-    pub(crate) group: GroupId,
+    pub(crate) group: WalGroupId,
     pub(crate) number: u64,
     pub(crate) kind: WalRecordKind,
     pub(crate) index: u64,
@@ -116,7 +116,7 @@ pub(crate) fn salt(segment: &[u8]) -> u32 {
 #[derive(Debug)]
 pub(crate) struct WalBatch {
     pub(crate) number: u64,
-    pub(crate) table: Vec<(GroupId, u64)>,
+    pub(crate) table: Vec<(WalGroupId, u64)>,
     /// Where its records begin and end, from the beginning of the batch.
     pub(crate) records: std::ops::Range<usize>,
 }

@@ -7,22 +7,22 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::folder::{File, Folder};
-use crate::group::{GroupLog, GroupLogMeta, GroupLogState, Tails};
+use crate::folder::{Folder, WalFile};
+use crate::group::{GroupLog, GroupLogMeta, GroupLogState, TailCacheBudget};
 use crate::log::{DAMAGED, LogFiles, WrittenGroupState, is_full};
 use crate::record::{
     self, SEGMENT_HEADER_BYTES, SegmentHeader, WalBatch, WalRecord, WalRecordKind,
 };
-use crate::segments::{self, RecordLocation, SegmentId, Segments};
-use crate::shared::Shared;
-use crate::{Damage, GroupId, LOST, LogError, Options, Recovered, Write};
+use crate::segments::{self, RecordLocation, SegmentId, SegmentSet};
+use crate::shared::CondvarShared;
+use crate::{LOST, LogError, WalCorruption, WalGroupId, WalOptions, WalRecoveryReport, WalWrite};
 
 /// State of a recovery in progress.
 pub(crate) struct WalRecovery {
-    groups: BTreeMap<GroupId, RecoveringGroup>,
+    groups: BTreeMap<WalGroupId, RecoveringGroup>,
     /// Number of the last batch.
     batch: Option<u64>,
-    recovered: Recovered,
+    recovered: WalRecoveryReport,
     is_first_segment: bool,
     /// The last segment, if it has no batch yet, and so no checkpoint of any group.
     unbegun: Option<SegmentId>,
@@ -36,8 +36,8 @@ struct RecoveringGroup {
     /// Where its last record was.
     segment: SegmentId,
     /// Damage that may affect this group: no later record has shown yet that it lost nothing.
-    suspect: Option<Damage>,
-    damage: Option<Damage>,
+    suspect: Option<WalCorruption>,
+    damage: Option<WalCorruption>,
     /// Whether its last checkpoint says that it is damaged.
     is_noted: bool,
 }
@@ -45,7 +45,7 @@ struct RecoveringGroup {
 /// The position at which appending resumes.
 struct AppendPosition {
     segment: SegmentId,
-    file: Arc<dyn File>,
+    file: Arc<dyn WalFile>,
     at: u64,
     /// Length of the segment. Zeros or a torn write follow the end of the log.
     length: u64,
@@ -83,11 +83,12 @@ impl AppendPosition {
 }
 
 /// An open log: its files, its groups, their caches, and the result of recovery.
-pub(crate) type OpenedLog = (LogFiles, BTreeMap<GroupId, GroupLog>, Arc<Tails>, Recovered);
+pub(crate) type OpenedLog =
+    (LogFiles, BTreeMap<WalGroupId, GroupLog>, Arc<TailCacheBudget>, WalRecoveryReport);
 
 /// Opens the log of a folder.
-pub(crate) fn open(folder: &Arc<dyn Folder>, options: &Options) -> Result<OpenedLog, LogError> {
-    let segments = Arc::new(Segments::new(Arc::clone(folder)));
+pub(crate) fn open(folder: &Arc<dyn Folder>, options: &WalOptions) -> Result<OpenedLog, LogError> {
+    let segments = Arc::new(SegmentSet::new(Arc::clone(folder)));
     let (recovery, end) = read(&segments)?;
     if let Some(end) = end.as_ref().filter(|_| recovery.unbegun.is_none()) {
         end.make_durable(&**folder)?;
@@ -98,28 +99,29 @@ pub(crate) fn open(folder: &Arc<dyn Folder>, options: &Options) -> Result<Opened
 /// Reads the log of a folder without changing it. A damaged group has the entries before its damage.
 pub fn salvage(
     folder: Arc<dyn Folder>,
-) -> Result<(BTreeMap<GroupId, GroupLog>, Recovered), LogError> {
-    let segments = Arc::new(Segments::new(folder));
+) -> Result<(BTreeMap<WalGroupId, GroupLog>, WalRecoveryReport), LogError> {
+    let segments = Arc::new(SegmentSet::new(folder));
     let (WalRecovery { groups, mut recovered, .. }, _) = read(&segments)?;
-    let (tails, mut logs) = (Arc::new(Tails { used: 0.into(), max: 0 }), BTreeMap::new());
+    let (tails, mut logs) = (Arc::new(TailCacheBudget { used: 0.into(), max: 0 }), BTreeMap::new());
     for (group, mut reading) in groups.into_iter().filter(|it| it.0 != LOST) {
         reading.conclude();
         recovered.damaged.extend(reading.damage.map(|it| (group, it)));
         // The first entries may be in segments that are gone.
         let (count, small) = (reading.state.places.len() as u64, &mut reading.state.small);
         (small.first, small.count) = (small.end().saturating_sub(count), count);
-        let (state, segments) = (Arc::new(Shared::new(reading.state)), Arc::clone(&segments));
+        let (state, segments) =
+            (Arc::new(CondvarShared::new(reading.state)), Arc::clone(&segments));
         logs.insert(group, GroupLog { group, state, segments, tails: Arc::clone(&tails) });
     }
     Ok((logs, recovered))
 }
 
 /// Reads all segments, and finds where the log ends.
-fn read(segments: &Segments) -> Result<(WalRecovery, Option<AppendPosition>), LogError> {
+fn read(segments: &SegmentSet) -> Result<(WalRecovery, Option<AppendPosition>), LogError> {
     let mut recovery = WalRecovery {
         groups: BTreeMap::new(),
         batch: None,
-        recovered: Recovered::default(),
+        recovered: WalRecoveryReport::default(),
         is_first_segment: true,
         unbegun: None,
     };
@@ -142,12 +144,12 @@ impl WalRecovery {
     /// Reads a segment. Returns where it ends; none if it is the last one and has no batch yet.
     fn segment(
         &mut self,
-        segments: &Segments,
+        segments: &SegmentSet,
         id: SegmentId,
         is_last: bool,
     ) -> Result<Option<AppendPosition>, LogError> {
         let name = segments::name(id);
-        let file: Arc<dyn File> = segments.folder.open(&name)?.into();
+        let file: Arc<dyn WalFile> = segments.folder.open(&name)?.into();
         let length =
             usize::try_from(file.length()?).map_err(|_large| LogError::Foreign(name.clone()))?;
         let mut bytes = vec![0; length];
@@ -282,14 +284,14 @@ impl WalRecovery {
 
     fn finish(
         mut self,
-        segments: Arc<Segments>,
+        segments: Arc<SegmentSet>,
         end: Option<AppendPosition>,
-        options: &Options,
+        options: &WalOptions,
     ) -> Result<OpenedLog, LogError> {
         if let Some(found) = self.recovered.damage.first() {
             self.groups.entry(LOST).or_default().damaged(found);
         }
-        let tails = Arc::new(Tails { used: 0.into(), max: options.tail_bytes });
+        let tails = Arc::new(TailCacheBudget { used: 0.into(), max: options.tail_bytes });
         let (mut groups, mut written) = (BTreeMap::new(), BTreeMap::new());
         let mut is_noted = true;
         for (group, mut reading) in std::mem::take(&mut self.groups) {
@@ -305,7 +307,8 @@ impl WalRecovery {
             }
             let (number, small) = (reading.number, reading.state.small.clone());
             written.insert(group, WrittenGroupState { number, small, is_damaged });
-            let (state, segments) = (Arc::new(Shared::new(reading.state)), Arc::clone(&segments));
+            let (state, segments) =
+                (Arc::new(CondvarShared::new(reading.state)), Arc::clone(&segments));
             groups.insert(group, GroupLog { group, state, segments, tails: Arc::clone(&tails) });
         }
         probe::sometimes!(TornTailCut, self.recovered.cut_bytes > 0);
@@ -357,22 +360,22 @@ impl WalRecovery {
 }
 
 impl RecoveringGroup {
-    fn damaged(&mut self, found: &Damage) {
+    fn damaged(&mut self, found: &WalCorruption) {
         self.damage.get_or_insert_with(|| found.clone());
     }
 
     fn apply(&mut self, record: WalRecord, place: RecordLocation, begins: bool) {
         let WalRecord { kind, index, payload, .. } = record;
         let write = match kind {
-            WalRecordKind::Entry => Write::Append { first: index, entries: vec![Bytes::new()] },
-            WalRecordKind::Label => Write::Label(payload),
-            WalRecordKind::Vote => Write::Vote(payload),
-            WalRecordKind::Committed => Write::Committed(payload),
-            WalRecordKind::Truncate => Write::Truncate { after: index.checked_sub(1) },
-            WalRecordKind::Purge => Write::Purge { upto: index, mark: payload },
+            WalRecordKind::Entry => WalWrite::Append { first: index, entries: vec![Bytes::new()] },
+            WalRecordKind::Label => WalWrite::Label(payload),
+            WalRecordKind::Vote => WalWrite::Vote(payload),
+            WalRecordKind::Committed => WalWrite::Committed(payload),
+            WalRecordKind::Truncate => WalWrite::Truncate { after: index.checked_sub(1) },
+            WalRecordKind::Purge => WalWrite::Purge { upto: index, mark: payload },
             WalRecordKind::Reset => {
                 (self.damage, self.is_noted) = (None, false);
-                Write::Reset
+                WalWrite::Reset
             }
             WalRecordKind::Checkpoint => return self.checkpoint(payload, place, begins),
         };
@@ -424,8 +427,8 @@ fn written(bytes: &[u8]) -> usize {
     bytes.iter().rposition(|it| *it != 0).map_or(0, |it| it + 1)
 }
 
-fn damage(id: SegmentId, at: usize, what: &str) -> Damage {
-    Damage { file: segments::name(id), offset: at as u64, what: what.to_owned() }
+fn damage(id: SegmentId, at: usize, what: &str) -> WalCorruption {
+    WalCorruption { file: segments::name(id), offset: at as u64, what: what.to_owned() }
 }
 
 /// The records of a batch and where they begin in the segment, as far as they are sound; and whether
@@ -446,7 +449,7 @@ fn read_records(bytes: &Bytes, at: usize, batch: &WalBatch) -> (Vec<(WalRecord, 
 /// Placeholder until the first segment exists.
 struct NoFile;
 
-impl File for NoFile {
+impl WalFile for NoFile {
     fn length(&self) -> io::Result<u64> {
         Ok(0)
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use crate::folder::{File, Folder};
-use crate::shared::Shared;
+use crate::folder::{Folder, WalFile};
+use crate::shared::CondvarShared;
 
 /// Number of a segment. Numbers start at 1 and are never reused.
 pub(crate) type SegmentId = u32;
@@ -19,13 +19,13 @@ pub(crate) struct RecordLocation {
 }
 
 /// The segment files, each with a count of its live entries.
-pub(crate) struct Segments {
+pub(crate) struct SegmentSet {
     pub(crate) folder: Arc<dyn Folder>,
-    all: Shared<BTreeMap<SegmentId, SegmentFile>>,
+    all: CondvarShared<BTreeMap<SegmentId, SegmentFile>>,
 }
 
 struct SegmentFile {
-    file: Arc<dyn File>,
+    file: Arc<dyn WalFile>,
     needed: u64,
     bytes: u64,
 }
@@ -39,12 +39,12 @@ pub(crate) fn id(name: &str) -> Option<SegmentId> {
     name.strip_suffix(".log").filter(|it| it.len() == 16)?.parse().ok()
 }
 
-impl Segments {
+impl SegmentSet {
     pub(crate) fn new(folder: Arc<dyn Folder>) -> Self {
-        Self { folder, all: Shared::default() }
+        Self { folder, all: CondvarShared::default() }
     }
 
-    pub(crate) fn add(&self, id: SegmentId, file: Arc<dyn File>, bytes: u64) {
+    pub(crate) fn add(&self, id: SegmentId, file: Arc<dyn WalFile>, bytes: u64) {
         self.all.with(|all| all.insert(id, SegmentFile { file, needed: 0, bytes }));
     }
 
@@ -112,7 +112,7 @@ impl Segments {
     }
 }
 
-impl std::fmt::Debug for Segments {
+impl std::fmt::Debug for SegmentSet {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Segments").field("count", &self.count()).finish_non_exhaustive()
     }

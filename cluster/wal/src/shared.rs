@@ -9,12 +9,12 @@ use std::sync::{Condvar, Mutex, PoisonError};
 
 /// A value behind a lock that is held for as long as one closure runs.
 #[derive(Default)]
-pub(crate) struct Shared<T> {
+pub(crate) struct CondvarShared<T> {
     value: Mutex<T>,
     changed: Condvar,
 }
 
-impl<T> Shared<T> {
+impl<T> CondvarShared<T> {
     pub(crate) fn new(value: T) -> Self {
         Self { value: Mutex::new(value), changed: Condvar::new() }
     }
@@ -24,7 +24,7 @@ impl<T> Shared<T> {
         work(&mut self.value.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Wakes the threads that wait in [`Shared::wait_for`].
+    /// Wakes the threads that wait in [`CondvarShared::wait_for`].
     pub(crate) fn notify(&self) {
         self.changed.notify_all();
     }
@@ -41,7 +41,7 @@ impl<T> Shared<T> {
     }
 }
 
-impl<T> fmt::Debug for Shared<T> {
+impl<T> fmt::Debug for CondvarShared<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Shared")
     }

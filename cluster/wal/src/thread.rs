@@ -4,7 +4,7 @@ use std::io;
 use std::thread::{Builder, JoinHandle};
 use std::time::{Duration, Instant};
 
-use crate::appender::{Appender, Writer};
+use crate::appender::{Appender, WalWriter};
 
 /// A running writer.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ impl WriterThread {
     ///
     /// When the thread cannot be spawned.
     pub fn start(
-        mut writer: Writer,
+        mut writer: WalWriter,
         on_sync: impl Fn(Duration) + Send + 'static,
         on_fatal: impl FnOnce(io::Error) + Send + 'static,
     ) -> io::Result<Self> {
@@ -42,7 +42,7 @@ impl WriterThread {
 }
 
 #[expect(clippy::disallowed_methods, reason = "simulations do not run this thread")]
-fn timed_sync(writer: &mut Writer) -> io::Result<Duration> {
+fn timed_sync(writer: &mut WalWriter) -> io::Result<Duration> {
     let began = Instant::now();
     writer.sync().map(|()| began.elapsed())
 }

@@ -4,17 +4,17 @@ use std::io::{self, Write};
 use std::iter::once_with;
 
 use actors::moderation::registration::{RegisterClosed, RegisterForApproval, RegisterInvited};
-use client::operate::alerts::{AlertReceivers, AlertRules, Silences};
-use client::operate::export_drive::Exports;
+use client::operate::alerts::{AlertReceivers, AlertRules, SilencesArgs};
+use client::operate::export_drive::ExportVerb;
 use config::{Config, SettingError};
 use drive_sync::SyncFolder;
 use entity::Service;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use gateway::plugin::BoxError;
 use gateway::site::{Registration, Site};
 use oidc::register_with;
 use roost::{App, Plugin};
-use roost_new::New;
+use roost_new::NewProjectArgs;
 
 use crate::sample::DEMO;
 
@@ -61,21 +61,21 @@ fn tools() -> Plugin {
     let sync = "Keeps a folder and the drive of an account the same, in both directions.";
     Plugin::new("tools")
         .command("setup", "Sets up a new site on this machine.", server::commands::setup::run)
-        .verbs("users", Exports::run)
+        .verbs("users", ExportVerb::run)
         .command("alert-rules", "Manages alerting rules.", AlertRules::run)
         .command(
             "alert-receivers",
             "Manages and tests the receivers of alerts.",
             AlertReceivers::run,
         )
-        .command("silences", "Manages the silences of alerts.", Silences::run)
-        .user_command("new", "Creates a project for actors of your own.", |it: New| {
+        .command("silences", "Manages the silences of alerts.", SilencesArgs::run)
+        .user_command("new", "Creates a project for actors of your own.", |it: NewProjectArgs| {
             std::future::ready(create(&it))
         })
         .user_command("sync", sync, SyncFolder::run)
 }
 
-fn create(project: &New) -> Result<(), BoxError> {
+fn create(project: &NewProjectArgs) -> Result<(), BoxError> {
     Ok(writeln!(io::stdout(), "{}", project.run()?)?)
 }
 
@@ -83,7 +83,7 @@ fn create(project: &New) -> Result<(), BoxError> {
 fn restrict_registration(
     config: &Config,
     services: &mut [Service],
-    _: &mut Settings,
+    _: &mut SettingValues,
 ) -> Result<(), SettingError> {
     match Site::read(config)?.registration {
         Registration::Open => {}

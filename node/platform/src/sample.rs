@@ -9,8 +9,8 @@ use actors::posts::api::PublicFeed;
 use demo::{DemoCluster, DemoScript};
 use entity::Setting;
 use gateway::part::Part;
-use gateway::plugin::DevCluster;
-use media::video::Video;
+use gateway::plugin::DevClusterSetup;
+use media::video::VideoWorkerPart;
 use roost::{Demo, DemoTarget};
 use server::commands::CommandError;
 
@@ -27,7 +27,7 @@ pub(crate) const DEMO: Demo = Demo {
 const ADDRESS_FILE: &str = "demo/address";
 
 /// Gives the firewall a rule, and lets crawls reach the demo itself.
-fn prepare(cluster: &mut DevCluster<'_>) -> Result<(), CommandError> {
+fn prepare(cluster: &mut DevClusterSetup<'_>) -> Result<(), CommandError> {
     let (firewall, address) = (cluster.data.join("demo/firewall"), cluster.data.join(ADDRESS_FILE));
     fs::create_dir_all(firewall.join("rules"))?;
     fs::write(firewall.join("crs-setup.conf"), "")?;
@@ -40,7 +40,7 @@ fn prepare(cluster: &mut DevCluster<'_>) -> Result<(), CommandError> {
 }
 
 /// Sets a path for all nodes, unless it is configured. The variable replaces an inherited one, so it has the whole section.
-fn set_default(cluster: &mut DevCluster<'_>, section: &str, name: &str, path: &Path) {
+fn set_default(cluster: &mut DevClusterSetup<'_>, section: &str, name: &str, path: &Path) {
     let mut table = cluster.config.tables.get(section).cloned().unwrap_or_default();
     if table.get(name).is_none_or(|it| it.as_str() == Some("")) {
         table.insert(name.to_owned(), path.display().to_string().into());
@@ -58,7 +58,7 @@ async fn write(
 ) -> Result<(), CommandError> {
     writeln!(io::stdout(), "Writing the demo takes some seconds.")?;
     let mut script = DemoScript::built_in();
-    if let Err(why) = Video::read(config)?.check_worker().await {
+    if let Err(why) = VideoWorkerPart::read(config)?.check_worker().await {
         writeln!(io::stdout(), "The demo leaves out its video: {why}.")?;
         script.remove_videos();
     }

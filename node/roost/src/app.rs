@@ -16,14 +16,16 @@ use entity::application::{Application, BUILTIN};
 use gateway::Plugin;
 use gateway::job_runner::Worker;
 use gateway::nouns::Noun;
-use gateway::plugin::{BoxError, CompositionError, Contents, check_unique, compose, variants};
+use gateway::plugin::{
+    BoxError, CompositionError, PluginContents, check_unique, compose, variants,
+};
 use rustix::fs::Mode;
 use rustix::process::umask;
 use server::commands::backups::OfflineBackupsArgs;
 use server::commands::demo::Demo;
-use server::commands::dev::Dev;
+use server::commands::dev::DevArgs;
 use server::commands::node::NodeArgs;
-use server::commands::recover::Recover;
+use server::commands::recover::RecoverArgs;
 use server::launch::Program;
 use tokio::runtime::{Builder, Runtime};
 
@@ -210,7 +212,7 @@ impl App {
     }
 
     /// Takes the added plugins, and combines them with the built-in ones.
-    fn compose(&mut self) -> Result<Contents, BoxError> {
+    fn compose(&mut self) -> Result<PluginContents, BoxError> {
         let mut own = std::mem::replace(&mut self.own, Plugin::new("application"));
         if !self.is_platform {
             check_name(self.application.name)?;
@@ -220,7 +222,7 @@ impl App {
         Ok(compose(all.chain(plugins::last()).collect())?)
     }
 
-    fn assemble(self, plugins: Contents) -> Result<Program, CompositionError> {
+    fn assemble(self, plugins: PluginContents) -> Result<Program, CompositionError> {
         let application = (!self.is_platform).then_some(self.application);
         let mut program = Program::new(application, self.services, plugins)?;
         if !self.has_authentication && program.services().iter().all(|it| it.name != "accounts") {
@@ -260,11 +262,11 @@ enum NodeCommand {
     /// Makes, lists and verifies backups; makes keys for their encryption.
     Backups(OfflineBackupsArgs),
     /// Starts a local development cluster.
-    Dev(Dev),
+    Dev(DevArgs),
     /// Starts a node, alone or as a member of a cluster.
     Node(Box<NodeArgs>),
     /// Makes a backup or a new cluster from data folders, after the quorum is lost.
-    Recover(Recover),
+    Recover(RecoverArgs),
 }
 
 /// Runs the worker process or the command that the command line names.
@@ -300,7 +302,7 @@ fn gateway_runtime() -> io::Result<Runtime> {
 }
 
 /// The command line as help and completions show it.
-pub(crate) fn shown(app: App, mut plugins: Contents) -> Result<Command, BoxError> {
+pub(crate) fn shown(app: App, mut plugins: PluginContents) -> Result<Command, BoxError> {
     let (root, commands, nouns) = (root(&app), define(&app, &plugins)?, take(&mut plugins.nouns));
     let verbs = take(&mut plugins.verbs);
     let program = app.assemble(plugins)?;
@@ -315,7 +317,7 @@ fn root(app: &App) -> Command {
 }
 
 /// The program with its commands, but without the nouns.
-fn define(app: &App, plugins: &Contents) -> Result<Command, CompositionError> {
+fn define(app: &App, plugins: &PluginContents) -> Result<Command, CompositionError> {
     let mut commands = variants::<NodeCommand>();
     commands.extend(plugins.commands.iter().flat_map(|it| (it.define)()));
     let reserved = plugins.processes.iter().map(|it| it.0);
@@ -336,7 +338,7 @@ fn define(app: &App, plugins: &Contents) -> Result<Command, CompositionError> {
 /// Runs a command line that the `commands` have rejected as `NOUN VERB`, or prints the help or the error.
 async fn dispatch_verb(
     app: App,
-    mut plugins: Contents,
+    mut plugins: PluginContents,
     commands: Command,
     refusal: clap::Error,
 ) -> Result<(), BoxError> {
@@ -398,7 +400,7 @@ fn suggest_verbs(mut error: clap::Error, program: &Command) -> clap::Error {
     error
 }
 
-async fn dispatch(app: App, plugins: Contents, line: ArgMatches) -> Result<(), BoxError> {
+async fn dispatch(app: App, plugins: PluginContents, line: ArgMatches) -> Result<(), BoxError> {
     let is_named = |it: &Command| line.subcommand_name() == Some(it.get_name());
     let command = plugins.commands.iter().find(|it| (it.define)().iter().any(is_named));
     if !command.is_some_and(|it| it.keeps_umask) {

@@ -13,7 +13,7 @@ use client::operate::entities::EntityVerb;
 use client::operate::finalize::FinalizeArgs;
 use client::operate::jobs::QueueVerb;
 use client::operate::keys::{AuditLogVerb, CredentialVerb, KeysArgs};
-use client::operate::login::{Login, Logout};
+use client::operate::login::{LoginArgs, LogoutArgs};
 use client::operate::moves::NodeVerb;
 use client::operate::options::TokenArgs;
 use client::operate::shards::ShardVerb;
@@ -21,10 +21,10 @@ use client::operate::splits::RegionVerb;
 use client::operate::status::StatusArgs;
 use config::{Config, SettingError};
 use entity::route::Access;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Method, Permission, Service};
 use gateway::Plugin;
-use gateway::part::{Configured, Mount, OpenError};
+use gateway::part::{ConfiguredPart, Mount, OpenError};
 use gateway::plugin::BoxError;
 use gateway::site::{Registration, SITE, Site};
 use outbound::Egress;
@@ -61,8 +61,8 @@ pub(crate) fn first() -> Plugin {
     ];
     Plugin::new("core")
         .services(services.into_iter().map(|make| make()))
-        .part::<gateway::keys::Keys>()
-        .part_with(|_| Ok(Configured::new(provide_egress)))
+        .part::<gateway::keys::ApiKeysPart>()
+        .part_with(|_| Ok(ConfiguredPart::new(provide_egress)))
 }
 
 /// The plugins that open last: the console shows the metrics of all others, over a live channel.
@@ -87,7 +87,7 @@ fn provide_egress(node: &mut Mount<'_>) -> Result<(), OpenError> {
 pub(crate) fn restrict_registration(
     config: &Config,
     services: &mut [Service],
-    _: &mut Settings,
+    _: &mut SettingValues,
 ) -> Result<(), SettingError> {
     match Site::read(config)?.registration {
         Registration::Open => return Ok(()),
@@ -128,9 +128,9 @@ enum OperatorCommand {
     /// Lists, creates and revokes keys.
     Keys(KeysArgs),
     /// Stores the address of a cluster and a key, for all later commands.
-    Login(Login),
+    Login(LoginArgs),
     /// Removes what `roost login` has stored.
-    Logout(Logout),
+    Logout(LogoutArgs),
     /// Ends the pause of a cluster that was restored with --paused.
     Resume(ResumeArgs),
     /// Shows the nodes, shards and backups of a cluster, and names what is unsafe.
@@ -145,7 +145,7 @@ impl OperatorCommand {
             Self::Finalize(finalize) => finalize.run().await?,
             Self::Keys(keys) => keys.run().await?,
             Self::Login(login) => login.run().await?,
-            Self::Logout(Logout) => Logout::run()?,
+            Self::Logout(LogoutArgs) => LogoutArgs::run()?,
             Self::Resume(resume) => resume.run().await?,
             Self::Status(status) => status.run().await?,
             Self::Token(token) => token.run()?,

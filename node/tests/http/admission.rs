@@ -10,10 +10,10 @@ use config::{Config, Section, SettingError};
 use entity::Operation;
 use entity::route::Access;
 use gateway::Gateway;
-use gateway::admission::{Credentials, Entry, Target};
-use gateway::limiter::{Scope, Visitor};
-use gateway::middleware::Arrival;
-use gateway::own_port::{Accepted, Port};
+use gateway::admission::{AdmissionRequest, Credentials, LimitTarget};
+use gateway::limiter::{LimitScope, RequestClient};
+use gateway::middleware::RequestArrival;
+use gateway::own_port::{AcceptedConnection, PortSpec};
 use gateway::part::{Mount, OpenError, Part};
 use rig::{Rig, ask, quick};
 use serde::Deserialize;
@@ -133,22 +133,23 @@ impl Part for WhoAmI {
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let gateway = Arc::clone(&node.gateway);
-        let port = Port { name: "whoami", address: self.listen, plain_refusal: Some(b"use TLS") };
+        let port =
+            PortSpec { name: "whoami", address: self.listen, plain_refusal: Some(b"use TLS") };
         let address = node.listen(port, move |it| answer(Arc::clone(&gateway), it))?;
         ADDRESS.set(address).expect("one test opens it");
         Ok(())
     }
 }
 
-async fn answer(gateway: Arc<Gateway>, client: Accepted) {
+async fn answer(gateway: Arc<Gateway>, client: AcceptedConnection) {
     let (mut stream, mut token) = (BufReader::new(client.stream), String::new());
     stream.read_line(&mut token).await.expect("the client sends a line");
-    let entry = Entry {
-        arrival: Arrival::untraced(&gateway),
-        visitor: &Visitor::of_socket(client.from.ip()),
-        target: Target { method: "GET", path: "/whoami", handle: None },
+    let entry = AdmissionRequest {
+        arrival: RequestArrival::untraced(&gateway),
+        visitor: &RequestClient::of_socket(client.from.ip()),
+        target: LimitTarget { method: "GET", path: "/whoami", handle: None },
         access: Access::Account,
-        scope: Scope::All,
+        scope: LimitScope::All,
     };
     let handle = async {
         let pass = gateway.enter(entry, Credentials::Token(token.trim())).await?;

@@ -2,10 +2,10 @@
 //!
 //! Covers: `gateway`.
 
-use rig::{Ask, ask, rig};
+use rig::{TestRequest, ask, rig};
 
 /// A description of the defect, the request, and the status and code of its answer.
-type Case = (&'static str, Ask, u16, &'static str);
+type Case = (&'static str, TestRequest, u16, &'static str);
 
 /// A body that is larger than allowed.
 fn large() -> Vec<u8> {
@@ -13,7 +13,7 @@ fn large() -> Vec<u8> {
 }
 
 /// A valid request that increments the counter.
-fn count() -> Ask {
+fn count() -> TestRequest {
     ask("POST /v2/test/count")
 }
 

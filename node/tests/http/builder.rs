@@ -9,7 +9,7 @@ use std::panic::resume_unwind;
 use std::path::Path;
 
 use actors::posts::api::PullAboveFollowers;
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use config::Config;
 use rig::{Rig, ask, quick};
 use roost::prelude::*;
@@ -215,7 +215,7 @@ fn a_path_that_is_taken_or_malformed_ends_the_start() {
         let program = tally().service(Service::new("other").route(route)).program().unwrap();
         let config = Config { data: folder(&format!("route-invalid-{at}")), ..plain() };
         let begin = StartMode { restore: None, waits: &|what| panic!("{what}") };
-        let started = ServingNode::start(&config, &Secret::random(), program, begin);
+        let started = ServingNode::start(&config, &ClusterSecret::random(), program, begin);
         let error = started.map(ServingNode::stop).expect_err(path).to_string();
         assert!(error.starts_with("route_invalid") && error.contains(path), "{error}");
     }

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use rig::{Rig, User, ask, quick, rig};
-use senders::sink::{Received, Reply, Sink};
+use senders::sink::{MockProvider, MockProviderReply, MockProviderRequest};
 use serde_json::{Value, json};
 use tasks::{ClockDrift, NodeContext, Shared};
 use testkit::{folder, matching};
@@ -19,19 +19,24 @@ const AUTH: &str = "BTBZMqHH6r4Tts7J_aSIgg";
 
 /// A node that trusts a push service, and the requests that this receives. At `/gone` there is no browser any more, and
 /// `/busy` always requests another attempt.
-async fn pushing(context: &NodeContext) -> (Rig, Sink, Arc<Shared<Vec<Received>>>) {
+async fn pushing(
+    context: &NodeContext,
+) -> (Rig, MockProvider, Arc<Shared<Vec<MockProviderRequest>>>) {
     let received = Arc::new(Shared::new(Vec::new()));
     let noted = Arc::clone(&received);
-    let answer = move |request: Received| {
+    let answer = move |request: MockProviderRequest| {
         let reply = match request.path.as_str() {
-            "/gone" => Reply::status(410),
-            "/busy" => Reply { headers: vec![("retry-after", "1")], ..Reply::status(503) },
-            _ => Reply::status(201),
+            "/gone" => MockProviderReply::status(410),
+            "/busy" => MockProviderReply {
+                headers: vec![("retry-after", "1")],
+                ..MockProviderReply::status(503)
+            },
+            _ => MockProviderReply::status(201),
         };
         noted.with(|it| it.push(request));
         Some(reply)
     };
-    let sink = Sink::start(context, answer).await.expect("there are ports");
+    let sink = MockProvider::start(context, answer).await.expect("there are ports");
     let roots = folder(&format!("push-service-{}", sink.address.port())).join("roots.pem");
     std::fs::write(&roots, &sink.certificate).expect("the folder can be written");
     let config = quick().with("notifications", "allowed_networks", "127.0.0.0/8");

@@ -3,7 +3,9 @@
 //! Covers: `maintenance`.
 
 use actors::jobs::api::{Enqueue, JobId, ListJobs, ListedJobs, NewJob, QueueId};
-use actors::notifications::api::{Category, Delivery, Language, Line, NotificationId};
+use actors::notifications::api::{
+    Category, Delivery, Language, NotificationId, NotificationSummary,
+};
 use entity::{Id, Time};
 use rig::{Rig, ask, quick, rig};
 use serde_json::{Value, json};
@@ -162,7 +164,7 @@ async fn dead_calls_with_large_events_go_with_their_account() {
 async fn dead_notifications_go_with_the_account_that_they_quote() {
     // They fail because no mail server is configured.
     check_dead_jobs("notifications.mail", |actor| {
-        let line = Line {
+        let line = NotificationSummary {
             notification: NotificationId(Id(1)),
             category: Category::new("mention"),
             actors: vec![actor.parse().unwrap()],

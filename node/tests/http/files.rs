@@ -8,7 +8,7 @@ use std::io::Cursor;
 
 use config::Config;
 use image::{DynamicImage, GenericImageView, ImageFormat, Rgb, RgbImage};
-use rig::{Answer, Rig, User, ask, quick, rig};
+use rig::{Rig, TestResponse, User, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::{matching, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -49,7 +49,7 @@ pub(crate) fn photo(width: u32, height: u32) -> Vec<u8> {
     file.into_inner()
 }
 
-pub(crate) async fn upload(rig: &Rig, user: &User, name: &str, bytes: &[u8]) -> Answer {
+pub(crate) async fn upload(rig: &Rig, user: &User, name: &str, bytes: &[u8]) -> TestResponse {
     let line = format!("POST /files/upload?name={name}");
     rig.send(ask(&line).token(&user.token).header("Content-Type: text/plain").bytes(bytes)).await
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rig::{Answer, Ask, Rig, User, ask, rig};
+use rig::{Rig, TestRequest, TestResponse, User, ask, rig};
 use serde_json::{Value, json};
 use testkit::{matching, until};
 use tokio::time::sleep;
@@ -15,11 +15,11 @@ const CHANGED_MAX: Duration = Duration::from_secs(1);
 
 const BROWSER: &str = "Mozilla/5.0 (X11; Linux x86_64) Firefox/128.0";
 
-async fn shorten(rig: &Rig, user: &User, link: Value) -> Answer {
+async fn shorten(rig: &Rig, user: &User, link: Value) -> TestResponse {
     rig.send(ask("POST /v2/me/links").token(&user.token).json(link.to_string())).await
 }
 
-fn follow(path: &str) -> Ask {
+fn follow(path: &str) -> TestRequest {
     let browser = ask(&format!("GET {path}")).header(format!("User-Agent: {BROWSER}"));
     browser.header("Referer: https://www.example.com/page")
 }

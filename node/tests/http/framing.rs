@@ -2,7 +2,7 @@
 //!
 //! Covers: `gateway`.
 
-use rig::{Answer, Rig, User, ask, quick, rig};
+use rig::{Rig, TestResponse, User, ask, quick, rig};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -35,7 +35,7 @@ async fn lengths_are_checked_before_anything_is_read() {
     for (framing, expected) in cases {
         let text =
             rig.exchange(count(&alice, &format!("{framing}Connection: close\r\n"), "")).await;
-        let answer = Answer::parse(&text).unwrap_or_else(|| panic!("{framing}: {text}"));
+        let answer = TestResponse::parse(&text).unwrap_or_else(|| panic!("{framing}: {text}"));
         assert_eq!(answer.status, expected, "{framing}: {text}");
     }
     assert_eq!(rig.count(&alice).await, 0);
@@ -69,7 +69,7 @@ async fn damaged_chunks_end_the_connection() {
     for body in ["zz\r\n", "ffffffffffffffffff\r\n", "5\r\n{\"what\r\n", "-1\r\n"] {
         let request = count(&alice, "Transfer-Encoding: chunked\r\nConnection: close\r\n", body);
         let text = rig.exchange(format!("{request}0\r\n\r\n")).await;
-        let answer = Answer::parse(&text).unwrap_or_else(|| panic!("{body:?}: {text}"));
+        let answer = TestResponse::parse(&text).unwrap_or_else(|| panic!("{body:?}: {text}"));
         assert_eq!((answer.status, &*answer.code()), (400, "body_incomplete"), "{body:?}");
     }
     assert_eq!(rig.count(&alice).await, 0);
@@ -82,7 +82,7 @@ async fn a_stream_of_chunks_is_cut_at_the_limit() {
     let request = count(&alice, "Transfer-Encoding: chunked\r\nConnection: close\r\n", "");
     let chunks = format!("4000\r\n{}\r\n", " ".repeat(0x4000)).repeat(8);
     let text = rig.exchange(format!("{request}{chunks}0\r\n\r\n")).await;
-    let answer = Answer::parse(&text).expect("it is answered");
+    let answer = TestResponse::parse(&text).expect("it is answered");
     assert_eq!((answer.status, &*answer.code()), (413, "body_too_large"));
 }
 
@@ -109,7 +109,7 @@ async fn large_heads_are_refused() {
         format!("GET /livez HTTP/1.1\r\nHost: test\r\n{}\r\n", "A: a\r\n".repeat(200)),
     ] {
         let text = rig.exchange(&head).await;
-        let status = Answer::parse(&text).map(|it| it.status);
+        let status = TestResponse::parse(&text).map(|it| it.status);
         // The server may close before the client has read, which resets the connection.
         assert!(matches!(status, None | Some(414 | 431)), "{status:?}");
     }

@@ -2,12 +2,12 @@
 //!
 //! Covers: `gateway`.
 
-use cluster::request::{Answer, RequestId};
+use cluster::request::{RequestId, ShardResponse};
 use config::Config;
 use entity::digest::{hex, sha256};
-use entity::operation::Request;
-use entity::{Address, Caller, Command, Data, Id, Key, Kind, Release};
-use rig::{Ask, Count, Probe, Rig, User, ask, quick, rig};
+use entity::operation::StepRequest;
+use entity::{Caller, Command, Data, EntityAddress, Id, Key, Kind, Release};
+use rig::{Count, Probe, Rig, TestRequest, User, ask, quick, rig};
 use serde_json::json;
 
 mod refusals;
@@ -17,7 +17,7 @@ mod routes;
 /// A key that no other caller would choose by chance.
 const UUID: &str = "8e03978e-40d5-43e8-bc93-6894a57f9324";
 
-fn count(user: &User, key: &str) -> Ask {
+fn count(user: &User, key: &str) -> TestRequest {
     ask("POST /v2/test/count").token(&user.token).key(key).json("{\"what\": \"sheep\"}")
 }
 
@@ -153,11 +153,11 @@ async fn count_under(rig: &Rig, user: &User, key: &str, said: [&str; 4]) {
     let said = said.map(|it| [&(it.len() as u64).to_be_bytes()[..], it].concat()).concat();
     let (key, fingerprint) = (format!("{}#1", hex(&sha256(key.as_bytes()))), sha256(&said));
     let body = Count { what: "sheep".into(), is_loud: None }.encoded(Release::NEWEST);
-    let to = Address { kind: Probe::TAG, key: account.to_bytes() };
+    let to = EntityAddress { kind: Probe::TAG, key: account.to_bytes() };
     let name = RequestId::outside(account, key, fingerprint);
-    let request = Request { to, tag: Count::TAG, body };
+    let request = StepRequest { to, tag: Count::TAG, body };
     let answer = rig.client.command(Caller::Account(account), Some(name), request).await;
-    assert!(matches!(answer, Answer::Outcome(_)), "{answer:?}");
+    assert!(matches!(answer, ShardResponse::Outcome(_)), "{answer:?}");
 }
 
 #[tokio::test]

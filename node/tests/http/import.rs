@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
-use bench::import::{Import, ImportError};
+use bench::import::{ImportArgs, ImportError};
 use client::api::ApiError;
 use rig::{Rig, ask, quick, rig};
 use testkit::feeds::{ExpectedFeeds, ImportedData, next, real_data, tokens};
 use testkit::{TIMEOUT, by_day_or_night, folder, matching, until_within};
 
-fn import(rig: &Rig, folder: &Path, follows: &Path, posts: &Path) -> Import {
-    Import {
+fn import(rig: &Rig, folder: &Path, follows: &Path, posts: &Path) -> ImportArgs {
+    ImportArgs {
         follows: follows.to_owned(),
         posts: posts.to_owned(),
         to: vec![rig.url()],
@@ -45,7 +45,7 @@ async fn feed(rig: &Rig, token: &str) -> BTreeMap<String, Vec<String>> {
 }
 
 /// Compares every feed with its expected content, and returns that; waits for deliveries under way.
-async fn check(rig: &Rig, import: &Import) -> ExpectedFeeds {
+async fn check(rig: &Rig, import: &ImportArgs) -> ExpectedFeeds {
     let expected = ExpectedFeeds::of(&ImportedData {
         follows: import.follows.clone(),
         posts: import.posts.clone(),
@@ -124,7 +124,7 @@ async fn real_data_arrives() {
 }
 
 /// Checks all feeds after an import, and again after a number of changes of follows.
-async fn import_and_change(rig: &Rig, import: &Import, changes: usize) {
+async fn import_and_change(rig: &Rig, import: &ImportArgs, changes: usize) {
     let summary = import.clone().import().await.expect("it is imported");
     eprintln!("{summary}");
     let mut expected = check(rig, import).await;
@@ -213,7 +213,7 @@ async fn the_operator_imports_into_a_closed_site() {
 
     let token_file = folder.join("token");
     std::fs::write(&token_file, &rig.operator).expect("the folder is ours");
-    let of_operator = Import { token_file: Some(token_file), ..anonymous };
+    let of_operator = ImportArgs { token_file: Some(token_file), ..anonymous };
     of_operator.clone().import().await.expect("the operator may");
     check(&rig, &of_operator).await;
 }

@@ -7,12 +7,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use actors::jobs::api::{
-    Backoff, CHECKPOINT_BYTES_MAX, ERROR_BYTES_MAX, PAYLOAD_BYTES_MAX, Partition, QueueId,
-    QueueOwner, QueueOwnerId, QueueSettings, Take, WorkerId,
+    CHECKPOINT_BYTES_MAX, ERROR_BYTES_MAX, JobBackoff, PAYLOAD_BYTES_MAX, QueueId, QueueOwner,
+    QueueOwnerId, QueuePartition, QueueSettings, Take, WorkerId,
 };
-use entity::{Address, Key, Kind};
-use gateway::job_runner::{Failure, Job, JobHandle, Pool, Worker};
-use rig::{Answer, Rig, ask, quick, rig};
+use entity::{EntityAddress, Key, Kind};
+use gateway::job_runner::{Failure, Job, JobHandle, Worker, WorkerPool};
+use rig::{Rig, TestResponse, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, browse, matching, until};
 use tokio::sync::Notify;
@@ -27,7 +27,7 @@ async fn get(rig: &Rig, path: &str) -> Value {
     answer.json()
 }
 
-async fn send(rig: &Rig, line: &str, body: &Value) -> Answer {
+async fn send(rig: &Rig, line: &str, body: &Value) -> TestResponse {
     let request = ask(line).token(&rig.operator);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }
@@ -98,10 +98,10 @@ async fn a_paused_queue_hands_out_nothing() {
 }
 
 /// A pool with one worker of the queue `tests.it`.
-fn pool(rig: &Rig, mut worker: Worker) -> Pool {
-    let backoff = Backoff { first_seconds: 0, max_seconds: 0 };
+fn pool(rig: &Rig, mut worker: Worker) -> WorkerPool {
+    let backoff = JobBackoff { first_seconds: 0, max_seconds: 0 };
     worker.settings = QueueSettings { backoff, attempts_max: Some(3), ..QueueSettings::default() };
-    Pool::start(&rig.client, vec![worker]).expect("there are threads")
+    WorkerPool::start(&rig.client, vec![worker]).expect("there are threads")
 }
 
 #[tokio::test]
@@ -223,10 +223,11 @@ async fn queues_are_listed_while_a_shard_does_not_answer() {
     enqueue(&rig, "jobs.probe", "{}").await;
     counts(&rig, "jobs.probe", "done", 1).await;
     let roster = rig.client.router().roster();
-    let shard_for = |kind, key| roster.shard_for(&Address { kind, key }).expect("it is known");
+    let shard_for =
+        |kind, key| roster.shard_for(&EntityAddress { kind, key }).expect("it is known");
     let owner = shard_for(QueueOwner::TAG, QueueOwnerId::SYSTEM.to_bytes());
     let queue = QueueId::system("jobs.probe");
-    let shards = queue.partitions().map(|it| shard_for(Partition::TAG, it.to_bytes()));
+    let shards = queue.partitions().map(|it| shard_for(QueuePartition::TAG, it.to_bytes()));
     let shards: Vec<_> = shards.collect();
     let away = *shards.iter().find(|it| **it != owner).expect("they are spread");
     rig.client.router().unhost(roster.group_of(away));

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use rig::{Answer, Ask, Rig, ask, quick, rig};
+use rig::{Rig, TestRequest, TestResponse, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::matching;
 use tokio::time::Instant;
@@ -25,17 +25,17 @@ async fn limited(rule: &str) -> Rig {
     Rig::start(&quick().with_table("limits", rule)).await
 }
 
-fn log_in(handle: &str, password: &str) -> Ask {
+fn log_in(handle: &str, password: &str) -> TestRequest {
     ask("POST /v2/sessions").json(json!({ "handle": handle, "password": password }).to_string())
 }
 
-fn number(answer: &Answer, name: &str) -> u64 {
+fn number(answer: &TestResponse, name: &str) -> u64 {
     let text = answer.header(name).unwrap_or_else(|| panic!("{name} in {answer:?}"));
     text.parse().unwrap_or_else(|_| panic!("{name} in {answer:?}"))
 }
 
 /// Polls until the answer has a status.
-async fn until(rig: &Rig, asked: &Ask, status: u16) -> Answer {
+async fn until(rig: &Rig, asked: &TestRequest, status: u16) -> TestResponse {
     testkit::until(&format!("{asked:?} has status {status}"), async || {
         matching(rig.send(asked.clone()).await, |it| it.status == status)
     })

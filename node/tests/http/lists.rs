@@ -2,11 +2,11 @@
 //!
 //! Covers: `feeds`.
 
-use rig::{Answer, Rig, User, ask, rig};
+use rig::{Rig, TestResponse, User, ask, rig};
 use serde_json::{Value, json};
 use testkit::{matching, until};
 
-async fn send(rig: &Rig, user: &User, line: &str, body: &Value) -> Answer {
+async fn send(rig: &Rig, user: &User, line: &str, body: &Value) -> TestResponse {
     let request = ask(line).token(&user.token);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }

@@ -4,7 +4,7 @@
 
 use data_encoding::BASE64URL_NOPAD;
 use entity::digest::sha256;
-use rig::{Answer, Rig, ask, quick};
+use rig::{Rig, TestResponse, ask, quick};
 use serde_json::{Value, json};
 use testkit::folder;
 use tokio_tungstenite::tungstenite::Message;
@@ -32,7 +32,7 @@ async fn start(name: &str) -> Rig {
         .await
 }
 
-async fn post(rig: &Rig, method: &str, body: &str) -> Answer {
+async fn post(rig: &Rig, method: &str, body: &str) -> TestResponse {
     let key = format!("X-API-Key: {}", rig.operator);
     rig.send(ask(&format!("POST /api/{method}")).header(key).json(body)).await
 }

@@ -1,15 +1,16 @@
 //! Notifications over HTTP, with a service that `notifications` does not know.
 
-use actors::accounts::api::{Secret, UserId};
+use actors::accounts::api::{TokenSecret, UserId};
 use actors::notifications::api::{
-    AddTarget, Address, Dispatcher, DispatcherId, InboxId, Notice, Notify, UnsubscribeToken,
+    AddTarget, Address, DispatcherId, InboxId, Notice, NotificationDispatcher, Notify,
+    UnsubscribeToken,
 };
-use cluster::request::Answer as Answered;
+use cluster::request::ShardResponse;
 use entity::builtin::prelude::*;
-use entity::operation::Request;
-use entity::registry::Outcome;
+use entity::operation::StepRequest;
+use entity::registry::EncodedOutcome;
 use entity::{Command, Data, Key, Kind, Release};
-use rig::{Answer, Rig, User, ask, quick, rig};
+use rig::{Rig, TestResponse, User, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::{matching, until};
 
@@ -65,7 +66,7 @@ async fn unread(rig: &Rig, user: &User, count: u64) -> Value {
     .await
 }
 
-async fn add(rig: &Rig, user: &User, address: Value) -> Answer {
+async fn add(rig: &Rig, user: &User, address: Value) -> TestResponse {
     let body = json!({ "address": address }).to_string();
     rig.send(ask("POST /v2/me/notifications/targets").token(&user.token).json(body)).await
 }
@@ -182,15 +183,18 @@ async fn devices_and_addresses_are_checked() {
 /// Registers a user with the address `ann@example.org`, and returns the token that her mails would have.
 pub(crate) async fn unsubscribe_token(rig: &Rig) -> UnsubscribeToken {
     let ann = rig.register("ann").await;
-    let (user, secret) = (UserId(ann.id.parse().expect("an id")), Secret([7; 32]));
+    let (user, secret) = (UserId(ann.id.parse().expect("an id")), TokenSecret([7; 32]));
     let address = Address::Mail { address: "ann@example.org".to_owned() };
     let target = address.target();
     let add = AddTarget { address, label: String::new(), secret: secret.clone() };
     // The secret is in the mail, which is not sent here.
-    let to = entity::Address { kind: Dispatcher::TAG, key: DispatcherId(user).to_bytes() };
-    let request = Request { to, tag: AddTarget::TAG, body: add.encoded(Release::NEWEST) };
+    let to = entity::EntityAddress {
+        kind: NotificationDispatcher::TAG,
+        key: DispatcherId(user).to_bytes(),
+    };
+    let request = StepRequest { to, tag: AddTarget::TAG, body: add.encoded(Release::NEWEST) };
     let answer = rig.client.command(Caller::Operator, None, request).await;
-    assert!(matches!(answer, Answered::Outcome(Outcome::Reply(_))), "{answer:?}");
+    assert!(matches!(answer, ShardResponse::Outcome(EncodedOutcome::Reply(_))), "{answer:?}");
 
     UnsubscribeToken { user, target, secret }
 }

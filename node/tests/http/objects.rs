@@ -10,8 +10,8 @@ use std::process::Command;
 
 use actors::accounts::api::UserId;
 use actors::objects::api::{
-    BeginUpload, Blob, BlobForm, BlobId, CompleteUpload, Condition, ContentHash, ObjectHeaders,
-    ObjectPlace, Part, PutPart, StorageId, StoredBlob, UploadId,
+    BeginUpload, BlobForm, BlobId, BlobRef, CompleteUpload, ContentHash, ObjectHeaders,
+    ObjectPlace, ObjectPrecondition, PutPart, StorageId, StoredBlob, UploadId, UploadPartContent,
 };
 use entity::Id;
 use futures::future::join_all;
@@ -186,8 +186,8 @@ async fn usage_and_keys_are_shown() {
 async fn an_upload_is_completed_while_a_later_one_has_a_thousand_parts() {
     let rig = rig().await;
     let owner = StorageId(UserId(rig.register("ann").await.id.parse().unwrap()));
-    let blob = Blob { id: BlobId(Id(1)), size: 1, form: BlobForm::Plain };
-    let part = Part {
+    let blob = BlobRef { id: BlobId(Id(1)), size: 1, form: BlobForm::Plain };
+    let part = UploadPartContent {
         stored: StoredBlob { blob, hash: ContentHash([0; 32]) },
         md5: [0; 16],
         checksum: None,
@@ -214,7 +214,7 @@ async fn an_upload_is_completed_while_a_later_one_has_a_thousand_parts() {
         parts,
         etag,
         checksum,
-        condition: Condition::Any,
+        condition: ObjectPrecondition::Any,
     };
     rig.client.context().call(&owner, &complete).await.unwrap();
 }

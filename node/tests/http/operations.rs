@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use rig::{Answer, Rig, ask, quick, rig};
+use rig::{Rig, TestResponse, ask, quick, rig};
 use testkit::TIMEOUT;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -79,7 +79,7 @@ async fn requests_in_flight_end_before_the_server_stops() {
     };
     let stopping = timeout(TIMEOUT, async { tokio::join!(rig.stop(), finish) });
     let ((), text) = stopping.await.expect("it does not wait for what is idle");
-    assert!(Answer::parse(&text).is_some_and(|it| it.status < 300), "{text}");
+    assert!(TestResponse::parse(&text).is_some_and(|it| it.status < 300), "{text}");
     TcpStream::connect(address).await.expect_err("nobody listens any more");
 }
 

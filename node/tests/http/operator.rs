@@ -1,11 +1,11 @@
 //! Operator routes: visible to operators only.
 
 use entity::Release;
-use rig::{Answer, Ask, Rig, ask, rig};
+use rig::{Rig, TestRequest, TestResponse, ask, rig};
 use serde_json::{Value, json};
 
 /// Sends a request with the operator's token.
-async fn operate(rig: &Rig, request: Ask) -> Answer {
+async fn operate(rig: &Rig, request: TestRequest) -> TestResponse {
     rig.send(request.token(&rig.operator)).await
 }
 

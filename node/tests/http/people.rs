@@ -7,9 +7,9 @@ use std::str::FromStr;
 use actors::accounts::api::UserId;
 use actors::follows::api::{FollowerId, RequestFollow};
 use actors::posts::api::{AuthorId, PublishPost};
-use cluster::request::Answer as Answered;
-use entity::operation::Request;
-use entity::registry::Outcome;
+use cluster::request::ShardResponse;
+use entity::operation::StepRequest;
+use entity::registry::EncodedOutcome;
 use entity::{Caller, Command, Data, Key, Kind, Release};
 use rig::{Rig, User, rig};
 use serde_json::{Value, json};
@@ -22,10 +22,10 @@ fn id(user: &User) -> UserId {
 
 /// Sends a command without the gateway, as another service would.
 async fn tell<C: Command>(rig: &Rig, key: &<C::Kind as Kind>::Key, command: &C) -> C::Reply {
-    let to = entity::Address { kind: C::Kind::TAG, key: key.to_bytes() };
-    let request = Request { to, tag: C::TAG, body: command.encoded(Release::NEWEST) };
+    let to = entity::EntityAddress { kind: C::Kind::TAG, key: key.to_bytes() };
+    let request = StepRequest { to, tag: C::TAG, body: command.encoded(Release::NEWEST) };
     let answer = rig.client.command(Caller::Operator, None, request).await;
-    let Answered::Outcome(Outcome::Reply(reply)) = answer else { panic!("{answer:?}") };
+    let ShardResponse::Outcome(EncodedOutcome::Reply(reply)) = answer else { panic!("{answer:?}") };
     C::Reply::decode(&reply).expect("its reply")
 }
 

@@ -4,13 +4,13 @@
 
 use entity::{Id, Time};
 use futures::future::join_all;
-use rig::{Answer, Rig, User, ask, rig};
+use rig::{Rig, TestResponse, User, ask, rig};
 use serde_json::{Value, json};
 use testkit::{matching, until};
 
 use crate::socket::Socket;
 
-pub(crate) async fn send(rig: &Rig, user: &User, line: &str, body: &Value) -> Answer {
+pub(crate) async fn send(rig: &Rig, user: &User, line: &str, body: &Value) -> TestResponse {
     let request = ask(line).token(&user.token);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }

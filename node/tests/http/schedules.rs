@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use entity::Time;
-use rig::{Answer, Rig, ask, rig};
+use rig::{Rig, TestResponse, ask, rig};
 use serde_json::{Value, json};
 use testkit::TIMEOUT;
 
@@ -11,7 +11,7 @@ use crate::jobs::counts;
 
 const PATH: &str = "/v2/operator/schedules/probe";
 
-async fn send(rig: &Rig, token: &str, line: &str, body: &Value) -> Answer {
+async fn send(rig: &Rig, token: &str, line: &str, body: &Value) -> TestResponse {
     let request = ask(line).token(token);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }

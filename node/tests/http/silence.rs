@@ -12,13 +12,13 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use std::iter::{once, repeat};
 use std::time::Duration;
 
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use centrifugo::Centrifugo;
 use config::Config;
 use futures::{SinkExt, StreamExt};
-use gateway::part::Configured;
-use gateway::{ConnectionTracker, Gateway, Ports, Remote, Responder, Setup};
-use rig::{Answer, Rig, Wire, frame, quick, rig};
+use gateway::part::ConfiguredPart;
+use gateway::{ConnectionTracker, Gateway, GatewaySetup, Ports, RemoteAddress, Responder};
+use rig::{Rig, TestResponse, Wire, frame, quick, rig};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::task::JoinSet;
@@ -56,14 +56,18 @@ impl Door {
 
     fn with(rig: &Rig, config: &Config) -> Self {
         let connections = JoinSet::new();
-        let setup = Setup {
+        let setup = GatewaySetup {
             services: actors::services(),
-            parts: vec![Configured::of(Centrifugo::default()), Configured::of(operator::Operator)],
+            parts: vec![
+                ConfiguredPart::of(Centrifugo::default()),
+                ConfiguredPart::of(operator::Operator),
+            ],
             limits: gateway::limits(config).expect("the defaults are sound"),
             client: rig.client.clone(),
             ports: Ports::machine(),
         };
-        let router = Gateway::open(setup, config, &Secret::random()).expect("it opens").router;
+        let router =
+            Gateway::open(setup, config, &ClusterSecret::random()).expect("it opens").router;
         Self { tracker: ConnectionTracker::new(config), router, connections }
     }
 
@@ -72,7 +76,7 @@ impl Door {
         let (here, there) = duplex(WINDOW_BYTES);
         let held = self.tracker.enter().await;
         let (tracker, router) = (self.tracker.clone(), self.router.clone());
-        self.connections.spawn(tracker.serve(there, Remote::LOCAL, router, held));
+        self.connections.spawn(tracker.serve(there, RemoteAddress::LOCAL, router, held));
         here
     }
 }
@@ -120,7 +124,7 @@ async fn slow_requests_time_out_as_configured() {
         let (mut wire, began, mut text) = (door.connect().await, Instant::now(), String::new());
         wire.write_all(request.as_bytes()).await.unwrap();
         timeout(TIMEOUT, wire.read_to_string(&mut text)).await.expect("it ends").unwrap();
-        let answer = Answer::parse(&text).map(|it| (it.status, it.code()));
+        let answer = TestResponse::parse(&text).map(|it| (it.status, it.code()));
         assert_eq!((began.elapsed().as_secs(), answer), (seconds, expected), "{text}");
     }
     rig.stop().await;

@@ -3,7 +3,7 @@
 //! Covers: `centrifugo`.
 
 use config::Config;
-use rig::{Answer, Rig, ask, quick, rig};
+use rig::{Rig, TestResponse, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::TIMEOUT;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
@@ -82,7 +82,7 @@ async fn connected(rig: &Rig, line: &str, token: &str) -> Stream<TcpStream> {
     Stream::connected(wire, line, token).await
 }
 
-async fn say(rig: &Rig, session: &str, commands: &str) -> Answer {
+async fn say(rig: &Rig, session: &str, commands: &str) -> TestResponse {
     let said = json!({ "session": session, "node": "n1", "data": commands });
     rig.send(ask("POST /emulation").json(said.to_string())).await
 }

@@ -8,7 +8,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Command, Stdio};
 
 use config::Config;
-use rig::{Answer, Ask, Rig, ask, quick};
+use rig::{Rig, TestRequest, TestResponse, ask, quick};
 use serde_json::json;
 use testkit::{tool, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -83,11 +83,11 @@ impl Drop for Upstream {
     }
 }
 
-fn to_upstream(line: &str) -> Ask {
+fn to_upstream(line: &str) -> TestRequest {
     ask(line).header("X-Forwarded-Host: img.example").header("X-Forwarded-For: 192.0.2.7")
 }
 
-fn status(answer: &Answer) -> &str {
+fn status(answer: &TestResponse) -> &str {
     answer.header("cache-status").unwrap_or_default()
 }
 

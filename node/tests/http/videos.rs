@@ -9,9 +9,10 @@ use actors::accounts::api::UserId;
 use actors::jobs::api::{Enqueue, JobId, NewJob};
 use actors::media::api::{BUCKET, FileId};
 use actors::objects::api::{
-    Condition, ListObjects, NewBody, ObjectHeaders, ObjectList, ObjectPlace, PutObject, StorageId,
+    ListObjects, NewBody, ObjectHeaders, ObjectList, ObjectPlace, ObjectPrecondition, PutObject,
+    StorageId,
 };
-use actors::videos::api::{TaskId, VideoId, VideoJob, Work, queue};
+use actors::videos::api::{TaskId, VideoId, VideoJob, VideoWork, queue};
 use config::Config;
 use entity::Id;
 use rig::{Rig, User, ask, quick};
@@ -141,11 +142,13 @@ async fn what_a_dead_node_has_stored_for_a_deleted_video_is_removed() {
         metadata: Vec::new(),
         tags: Vec::new(),
         checksum: None,
-        condition: Condition::Any,
+        condition: ObjectPrecondition::Any,
     };
     rig.client.context().call(&StorageId(owner), &put).await.unwrap();
-    let job =
-        NewJob::new(JobId(Id(1)), &VideoJob { owner, video, work: Work::Task(TaskId::Pictures) });
+    let job = NewJob::new(
+        JobId(Id(1)),
+        &VideoJob { owner, video, work: VideoWork::Task(TaskId::Pictures) },
+    );
     let partition = job.partition(&queue());
     rig.client.context().call(&partition, &Enqueue { jobs: vec![job] }).await.unwrap();
     until("the late object is deleted", &is_empty).await;

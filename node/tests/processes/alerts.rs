@@ -2,7 +2,7 @@
 
 use std::sync::mpsc::channel;
 
-use senders::sink::{Reply, Sink};
+use senders::sink::{MockProvider, MockProviderReply};
 use serde_json::{Value, json};
 use tasks::{ClockDrift, NodeContext};
 use testkit::http::ask;
@@ -16,8 +16,10 @@ fn a_dead_node_makes_one_alert_and_one_resolution() {
     let (runtime, (sender, posts)) = (Runtime::new().expect("a runtime"), channel());
     let hook = runtime.block_on(async {
         let context = NodeContext::new(0, ClockDrift::default());
-        Sink::start(&context, move |it| sender.send(it.body).ok().map(|()| Reply::status(200)))
-            .await
+        MockProvider::start(&context, move |it| {
+            sender.send(it.body).ok().map(|()| MockProviderReply::status(200))
+        })
+        .await
     });
     let (hook, root) = (hook.unwrap(), folder("alerts-webhook").join("root.pem"));
     std::fs::write(&root, &hook.certificate).unwrap();

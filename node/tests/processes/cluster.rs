@@ -6,7 +6,7 @@ use std::process::Command;
 use std::thread::panicking;
 
 use serde_json::Value;
-use testkit::local_cluster::{DevCluster, Pid, SMALL, Signal};
+use testkit::local_cluster::{DevClusterProcess, Pid, SMALL, Signal};
 use testkit::{folder, program, wait_until};
 
 /// The node that leads all shards of a settled cluster of three. `status` checks that.
@@ -17,7 +17,7 @@ pub(crate) const SEVERAL_LEADERS: (&str, &str) = ("SETTINGS", "shards.groups=4")
 
 /// `roost dev` with several nodes. It ends with the test, in which no node may panic.
 pub(crate) struct Cluster {
-    pub(crate) dev: DevCluster,
+    pub(crate) dev: DevClusterProcess,
 }
 
 impl Cluster {
@@ -45,7 +45,7 @@ impl Cluster {
         nodes: usize,
         configure: impl FnOnce(&mut Command),
     ) -> Self {
-        let dev = DevCluster::start(program, &folder(name), nodes, |command| {
+        let dev = DevClusterProcess::start(program, &folder(name), nodes, |command| {
             configure(command.args(["--shards", "4"]).envs(SMALL));
         });
         let mut cluster = Self { dev: dev.expect("it starts") };

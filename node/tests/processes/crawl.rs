@@ -4,7 +4,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
-use testkit::{Site, Visit, curl, program, wait_until};
+use testkit::{MockSite, MockSiteRequest, curl, program, wait_until};
 
 use crate::cluster::{Cluster, LEADER};
 
@@ -18,7 +18,7 @@ fn a_crawl_stays_polite_and_whole_across_kills() {
     let mut cluster =
         Cluster::with("crawl", 3, &[("CRAWLER", "{allowed_networks = '127.0.61.0/24'}")]);
     cluster.settle();
-    let serve = |mut visit: Visit| match visit.path[1..].parse::<u32>() {
+    let serve = |mut visit: MockSiteRequest| match visit.path[1..].parse::<u32>() {
         Ok(PAGES) => visit.respond(200, "Content-Type: application/pdf\r\n", BROKEN_PDF),
         Ok(page) => {
             let links = (1..=8).map(|it| format!("<a href=/{}></a>", (page * 8 + it).min(PAGES)));
@@ -26,7 +26,7 @@ fn a_crawl_stays_polite_and_whole_across_kills() {
         }
         Err(_) => visit.respond(404, "", ""),
     };
-    let sites = [1, 2, 3, 4].map(|host| Site::start(host, serve));
+    let sites = [1, 2, 3, 4].map(|host| MockSite::start(host, serve));
     let seeds = sites.each_ref().map(|it| format!("{}/0", it.url));
     cluster.operate(
         &[
@@ -53,7 +53,7 @@ fn a_crawl_stays_polite_and_whole_across_kills() {
 fn a_pdf_is_found_and_a_crawl_without_a_page_fails_the_command() {
     let cluster =
         Cluster::with("crawl-pdf", 1, &[("CRAWLER", "{allowed_networks = '127.0.61.0/24'}")]);
-    let site = Site::start(5, |mut visit| match &*visit.path {
+    let site = MockSite::start(5, |mut visit| match &*visit.path {
         "/bird" => visit.respond(200, "", include_bytes!("kingfisher.pdf")),
         _ => visit.respond(404, "", ""),
     });

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use testkit::http::{Answer, ask, exchange};
+use testkit::http::{TestResponse, ask, exchange};
 use testkit::{after_at_most, matching, until};
 
 use crate::cluster::Cluster;
@@ -36,16 +36,16 @@ export default {
   async scheduled({ cron }, env) { await env.KV.put('cron', cron); },
 };";
 
-async fn visit(url: &str, line: &str, body: &str) -> Answer {
+async fn visit(url: &str, line: &str, body: &str) -> TestResponse {
     let length = body.len();
     let request = format!(
         "{line} HTTP/1.1\r\nHost: hello.example\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}"
     );
     let to = url["http://".len()..].parse().expect("it is an address");
-    Answer::parse(&exchange(to, request.as_bytes()).await).expect("it answers")
+    TestResponse::parse(&exchange(to, request.as_bytes()).await).expect("it answers")
 }
 
-async fn send(cluster: &Cluster, line: &str, body: Value) -> Answer {
+async fn send(cluster: &Cluster, line: &str, body: Value) -> TestResponse {
     let to = cluster.url("n1")["http://".len()..].parse().expect("it is an address");
     ask(line).token(cluster.operator()).json(body.to_string()).send(to).await
 }

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{self, Command, Output};
 
-use boot::secret::{OperatorToken, Secret};
+use boot::secret::{ClusterSecret, OperatorToken};
 use chaos::wires;
 use serde_json::{Value, json};
 use testkit::local_cluster::{NodeFlags, OwnedProcess, SMALL, command};
@@ -153,7 +153,7 @@ impl Machines {
     }
 
     pub(crate) fn operator_token(&self) -> String {
-        let secret = Secret::read(&self.folder.join("secret")).expect("it is ours");
+        let secret = ClusterSecret::read(&self.folder.join("secret")).expect("it is ours");
         OperatorToken::of(&secret).text().to_owned()
     }
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::{Command, Output};
 
 use serde_json::{Value, json};
-use testkit::http::{Answer, Ask, ask};
+use testkit::http::{TestRequest, TestResponse, ask};
 use testkit::local_cluster::{OwnedProcess, ReservedPorts, SMALL, command};
 use testkit::{folder, program, until};
 
@@ -61,7 +61,7 @@ impl Machine {
     }
 
     /// Sends a request as the proxy does for a client on another machine.
-    async fn forward(&self, scheme: &str, request: Ask) -> Answer {
+    async fn forward(&self, scheme: &str, request: TestRequest) -> TestResponse {
         let forwarded = format!("Forwarded: for=192.0.2.1;proto={scheme}");
         request.header(forwarded).send(self.listen).await
     }
@@ -72,7 +72,7 @@ impl Machine {
     }
 }
 
-fn with_password(line: &str, handle: &str) -> Ask {
+fn with_password(line: &str, handle: &str) -> TestRequest {
     ask(line).json(json!({ "handle": handle, "password": PASSWORD }).to_string())
 }
 

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::process::Stdio;
 
 use serde_json::{Value, json};
-use testkit::http::{Answer, Ask, ask, exchange};
+use testkit::http::{TestRequest, TestResponse, ask, exchange};
 use testkit::{TIMEOUT, program, until};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::cluster::{Cluster, SEVERAL_LEADERS};
 
-async fn send(cluster: &Cluster, node: &str, request: Ask) -> Answer {
+async fn send(cluster: &Cluster, node: &str, request: TestRequest) -> TestResponse {
     request.send(address(cluster, node)).await
 }
 
@@ -99,7 +99,7 @@ async fn a_function_gets_the_context_of_its_request() {
     let echo = async |header: &str| {
         let request =
             format!("GET /a HTTP/1.1\r\nHost: hello.example\r\nConnection: close\r\n{header}\r\n");
-        Answer::parse(&exchange(address(&cluster, "n1"), request.as_bytes()).await).unwrap()
+        TestResponse::parse(&exchange(address(&cluster, "n1"), request.as_bytes()).await).unwrap()
     };
     until("the function is served", async || echo("").await.status == 200).await;
     let echoed = echo(&format!("traceparent: 00-{id}-00f067aa0ba902b7-01\r\n")).await.json();

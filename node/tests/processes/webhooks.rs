@@ -11,7 +11,7 @@ use axum::http::{HeaderMap, StatusCode, Uri};
 use futures::future::join_all;
 use futures::{SinkExt, StreamExt};
 use serde_json::{Value, json};
-use testkit::http::{Answer, ask};
+use testkit::http::{TestResponse, ask};
 use testkit::{tool, until};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -98,7 +98,7 @@ fn operate(cluster: &Cluster, line: &str) -> Value {
         .expect("it is JSON")
 }
 
-async fn send(cluster: &Cluster, token: &str, line: &str, body: Value) -> Answer {
+async fn send(cluster: &Cluster, token: &str, line: &str, body: Value) -> TestResponse {
     let to = cluster.url("n1")["http://".len()..].parse().expect("it is an address");
     let request = ask(line).token(token);
     let request = if body.is_null() { request } else { request.json(body.to_string()) };
@@ -110,7 +110,7 @@ async fn register(cluster: &Cluster) -> String {
     send(cluster, cluster.operator(), "POST /v2/operator/accounts", account).await.field("token")
 }
 
-async fn publish(cluster: &Cluster, token: &str, text: &str) -> Answer {
+async fn publish(cluster: &Cluster, token: &str, text: &str) -> TestResponse {
     send(cluster, token, "POST /v2/posts", json!({ "body": text, "custom": { "sku": 7 } })).await
 }
 

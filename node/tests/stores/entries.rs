@@ -2,11 +2,11 @@
 
 use futures::future::join_all;
 use rig::stores::Site;
-use rig::{Answer, ask};
+use rig::{TestResponse, ask};
 use serde_json::{Value, json};
 
 /// Sends a request below the store, with an access key.
-async fn send(site: &Site, secret: &str, line: &str, body: Value) -> Answer {
+async fn send(site: &Site, secret: &str, line: &str, body: Value) -> TestResponse {
     let asked =
         ask(&line.replacen(' ', " /v2/stores/a/", 1)).header(format!("X-Api-Key: {secret}"));
     site.rig.send(if body.is_null() { asked } else { asked.json(body.to_string()) }).await

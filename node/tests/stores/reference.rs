@@ -2,14 +2,14 @@
 
 use std::fs;
 
-use stores::stores::commands::dispatch::{BLOCKS, Command, GROWS, NO_SCRIPT, WRITES};
+use stores::stores::commands::dispatch::{BLOCKS, GROWS, NO_SCRIPT, RedisCommandSpec, WRITES};
 use stores::stores::commands::table::COMMANDS;
 use testkit::{ROOT, variable};
 
 /// The table is the end of its page.
 const HEAD: &str = "| command | arguments | properties |\n|---|---|---|\n";
 
-fn row(command: &Command) -> String {
+fn row(command: &RedisCommandSpec) -> String {
     let flags = [
         (WRITES, "writes"),
         (GROWS, "needs room"),

@@ -7,7 +7,7 @@ use std::process::Stdio;
 use std::{fs, thread};
 
 use redis::{Connection, FromRedisValue, cmd};
-use redis_port::transfer::{Error, ImportOptions, compare, export, import};
+use redis_port::transfer::{ImportOptions, TransferError, compare, export, import};
 use rig::stores::Site;
 use serde_json::json;
 use tokio::process::{Child, Command};
@@ -109,7 +109,7 @@ impl Pair {
 }
 
 /// The report of a transfer, with its error if it fails.
-fn outcome(run: impl FnOnce(&mut Vec<u8>) -> Result<(), Error>) -> Result<String, String> {
+fn outcome(run: impl FnOnce(&mut Vec<u8>) -> Result<(), TransferError>) -> Result<String, String> {
     let mut report = Vec::new();
     let (result, report) = (run(&mut report), String::from_utf8_lossy(&report));
     result.map(|()| report.to_string()).map_err(|it| format!("{report}{it}"))

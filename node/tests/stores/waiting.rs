@@ -8,7 +8,7 @@ use futures::FutureExt;
 use futures::future::join_all;
 use rig::stores::Site;
 use serde_json::json;
-use stores::stores::api::{CountReads, PartitionId};
+use stores::stores::api::{CountReads, StorePartitionId};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn waiting_commands_of_a_client_that_has_timed_out_do_not_run() {
@@ -27,7 +27,7 @@ async fn an_unanswered_command_holds_up_no_others_to_its_shard() {
     const AT_ONCE: u64 = 256;
     let site = Site::start().await;
     let cx = site.rig.client.clone().retried_for(Duration::from_mins(2)).context();
-    let partition = PartitionId { is_volatile: true, store: Id(1), number: 0, count: 1 };
+    let partition = StorePartitionId { is_volatile: true, store: Id(1), number: 0, count: 1 };
     let command = CountReads::default();
     let send = || cx.call(&partition, &command);
     assert_eq!(send().await, Ok(()));

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use cluster::slots::{Directory, ShardId};
+use cluster::slots::{ShardId, SlotDirectory};
 use entity::Key;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -155,7 +155,7 @@ impl ChaosClientState {
 
 /// A probe in each shard.
 fn probes(chance: &mut Rng) -> BTreeMap<ShardId, u64> {
-    let (directory, mut probes) = (Directory::even(SHARDS), BTreeMap::new());
+    let (directory, mut probes) = (SlotDirectory::even(SHARDS), BTreeMap::new());
     while probes.len() < SHARDS as usize {
         let probe = chance.draw() >> 1;
         probes.insert(directory.shard_of(&probe.to_bytes()), probe);

@@ -10,7 +10,7 @@ use tokio::net::UdpSocket;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
-use workload::chance::{Odds, Rng};
+use workload::chance::{Probability, Rng};
 
 use crate::cluster::{NODES, NodeAddresses};
 use crate::error::ChaosError;
@@ -25,23 +25,23 @@ const UNDER_WAY_MAX: usize = 4_096;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NetworkFaults {
     /// Probability that a packet is lost.
-    pub lost: Odds,
+    pub lost: Probability,
     /// Probability that a packet arrives twice.
-    pub doubled: Odds,
+    pub doubled: Probability,
     /// Probability that a bit of a packet is flipped.
-    pub damaged: Odds,
+    pub damaged: Probability,
     /// Probability that later packets overtake a packet.
-    pub overtaken: Odds,
+    pub overtaken: Probability,
     /// Least and greatest delay of a link, in microseconds.
     pub delay_micros: (u64, u64),
 }
 
 /// No faults.
 pub const FAIR: NetworkFaults = NetworkFaults {
-    lost: Odds::NEVER,
-    doubled: Odds::NEVER,
-    damaged: Odds::NEVER,
-    overtaken: Odds::NEVER,
+    lost: Probability::NEVER,
+    doubled: Probability::NEVER,
+    damaged: Probability::NEVER,
+    overtaken: Probability::NEVER,
     delay_micros: (0, 0),
 };
 
@@ -204,7 +204,7 @@ mod tests {
     use super::*;
     use crate::cluster::NetworkMode;
 
-    const ALWAYS: Odds = Odds(1_000_000);
+    const ALWAYS: Probability = Probability(1_000_000);
 
     /// Returns the packets that a link makes of one, each with its delay.
     fn carried(weather: NetworkFaults) -> Vec<(Duration, Bytes)> {

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use bytes::Bytes;
-use entity::registry::{EntityActivation, HandlerResult, KindDescriptor, Outcome, Registry};
-use entity::setting::Settings;
-use entity::transaction::{Effects, Order, Range, Read, RowSource, TransactionScope};
-use entity::{Address, Caller, Id, Release, Time};
+use entity::registry::{EncodedOutcome, EntityActivation, HandlerResult, KindDescriptor, Registry};
+use entity::setting::SettingValues;
+use entity::transaction::{
+    HandlerEffects, Range, RowReadResult, RowSource, ScanOrder, TransactionScope,
+};
+use entity::{Caller, EntityAddress, Id, Release, Time};
 
 use crate::golden::service::folder_of;
 use crate::workloads::catalogue::{self, WorldShape};
@@ -20,19 +22,19 @@ const SHAPE: WorldShape =
 struct HandlerTestRows(BTreeMap<Vec<u8>, Bytes>);
 
 impl RowSource for HandlerTestRows {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        Read::Ready(self.0.get(key).cloned())
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
+        RowReadResult::Ready(self.0.get(key).cloned())
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         if range.from >= range.to {
-            return Read::Ready(Vec::new());
+            return RowReadResult::Ready(Vec::new());
         }
         let found = self.0.range(range.from.clone()..range.to.clone());
         let found = found.map(|(key, row)| (Bytes::from(key.clone()), row.clone()));
-        Read::Ready(match range.order {
-            Order::Up => found.take(range.limit).collect(),
-            Order::Down => found.rev().take(range.limit).collect(),
+        RowReadResult::Ready(match range.order {
+            ScanOrder::Up => found.take(range.limit).collect(),
+            ScanOrder::Down => found.rev().take(range.limit).collect(),
         })
     }
 }
@@ -66,8 +68,8 @@ impl<'a> HandlerHarness<'a> {
 
     fn run(&mut self, tag: u16, is_command: bool, caller: &Caller, body: &[u8]) {
         self.now = Time(self.now.0 + 1_000_000);
-        let mut effects = Effects { chance: self.now.0, ..Effects::default() };
-        let settings = Settings::default();
+        let mut effects = HandlerEffects { chance: self.now.0, ..HandlerEffects::default() };
+        let settings = SettingValues::default();
         let scope = TransactionScope {
             key: &self.key,
             durability: self.descriptor.durability(&self.key),
@@ -86,20 +88,20 @@ impl<'a> HandlerHarness<'a> {
         };
         match ran {
             HandlerResult::Panicked(words) => panic!("{}, {tag}: {words}", self.descriptor.name),
-            HandlerResult::Done { outcome: Outcome::Reply(_), changed } => {
+            HandlerResult::Done { outcome: EncodedOutcome::Reply(_), changed } => {
                 if let Some(changed) = changed {
                     self.live = (self.descriptor.load)(Some(&changed.head)).unwrap();
                 }
                 self.keep(effects);
             }
-            HandlerResult::Done { outcome: Outcome::Refusal(_), .. }
+            HandlerResult::Done { outcome: EncodedOutcome::Refusal(_), .. }
             | HandlerResult::Miss(_)
             | HandlerResult::Limit(_)
             | HandlerResult::Malformed => {}
         }
     }
 
-    fn keep(&mut self, effects: Effects) {
+    fn keep(&mut self, effects: HandlerEffects) {
         for (key, row) in effects.rows {
             match row {
                 Some(row) => self.rows.0.insert(key, row),
@@ -122,7 +124,7 @@ fn run_all(registry: &Registry, descriptors: &[&KindDescriptor], bytes: &[u8]) {
             Caller::Account(Id(1)),
             Caller::Itself,
             Caller::Anyone,
-            Caller::Entity(Address { kind: rig.descriptor.tag, key: rig.key.clone() }),
+            Caller::Entity(EntityAddress { kind: rig.descriptor.tag, key: rig.key.clone() }),
         ];
         let (tag, is_command) = rig.entry(entry);
         rig.run(tag, is_command, &callers[usize::from(caller) % callers.len()], body);
@@ -192,7 +194,7 @@ fn arbitrary_stored_bytes_are_decoded_or_refused() {
         }
         for entry in descriptor.commands.iter().chain(&descriptor.queries) {
             entry.show(body);
-            entry.layouts.show_outcome(&Outcome::Reply(Bytes::copy_from_slice(body)));
+            entry.layouts.show_outcome(&EncodedOutcome::Reply(Bytes::copy_from_slice(body)));
             (entry.problem)(body).ok();
             if let Ok(text) = str::from_utf8(body) {
                 entry.layouts.request.encode(text).ok();

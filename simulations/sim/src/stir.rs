@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use probe::{Knob, Point, ProbeConfig};
 
-use crate::chance::{Odds, Rng};
+use crate::chance::{Probability, Rng};
 use crate::scenario::Scenario;
 
 /// How many of the points fire in a seed in which any does.
-const ACTIVE: Odds = Odds(250_000);
+const ACTIVE: Probability = Probability(250_000);
 
 /// How many of the knobs are moved in a seed in which any is.
-const MOVED: Odds = Odds(150_000);
+const MOVED: Probability = Probability(150_000);
 
 /// The points and knobs of a seed, where the scenario does not fix them.
 pub fn setting(seed: u64, scenario: &Scenario) -> ProbeConfig {

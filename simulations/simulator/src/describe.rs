@@ -3,7 +3,7 @@
 use std::any::Any;
 
 use cluster::envelope::DeadLetter;
-use entity::Address;
+use entity::EntityAddress;
 use entity::registry::Registry;
 
 /// A dead letter: its sender, receiver, command and error code.
@@ -14,7 +14,7 @@ pub fn dead_letter(registry: &Registry, letter: &DeadLetter) -> String {
 }
 
 /// An entity: its kind and key.
-pub fn address(registry: &Registry, of: &Address) -> String {
+pub fn address(registry: &Registry, of: &EntityAddress) -> String {
     registry.kind(of.kind).map_or_else(
         || format!("kind {}", of.kind),
         |descriptor| format!("{} {}", descriptor.name, (descriptor.show_key)(&of.key)),

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-pub use workload::{Under, Wrong};
+pub use workload::{Violation, ViolationContext};
 
 /// A checker of invariants.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -60,7 +60,7 @@ pub enum Oracle {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Finding {
     pub oracle: Oracle,
-    pub wrong: Wrong,
+    pub wrong: Violation,
 }
 
 impl Oracle {
@@ -98,7 +98,7 @@ impl Oracle {
     }
 
     /// Makes a finding of this oracle.
-    pub fn finds(self, wrong: impl Into<Wrong>) -> Finding {
+    pub fn finds(self, wrong: impl Into<Violation>) -> Finding {
         Finding { oracle: self, wrong: wrong.into() }
     }
 

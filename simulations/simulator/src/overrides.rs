@@ -7,7 +7,7 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use workload::chance::Odds;
+use workload::chance::Probability;
 
 /// The table `fixed` of a scenario. The strength of a class of faults counts only where the class is on.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -49,7 +49,7 @@ impl Overrides {
     }
 
     /// The probability that a command has an `Idempotency-Key`.
-    pub fn keyed(&self, drawn: Odds) -> Odds {
+    pub fn keyed(&self, drawn: Probability) -> Probability {
         self.keyed_percent.map_or(drawn, odds)
     }
 
@@ -59,7 +59,7 @@ impl Overrides {
     }
 
     /// The probability of a class of faults.
-    pub fn odds(&self, class: &str, drawn: Odds) -> Odds {
+    pub fn odds(&self, class: &str, drawn: Probability) -> Probability {
         self.percent.get(class).copied().map_or(drawn, odds)
     }
 
@@ -74,6 +74,6 @@ impl Overrides {
     }
 }
 
-fn odds(percent: u8) -> Odds {
-    Odds(10_000 * u32::from(percent))
+fn odds(percent: u8) -> Probability {
+    Probability(10_000 * u32::from(percent))
 }

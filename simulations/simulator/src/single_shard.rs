@@ -9,8 +9,8 @@ use cluster::executor::{
 };
 use cluster::memory::MemoryShard;
 use cluster::record::Record;
-use cluster::request::{Answer, Request, RequestId, Trace, Verb};
-use cluster::slots::{Directory, ShardId};
+use cluster::request::{EntityRequest, RequestId, RequestKind, ShardResponse, Trace};
+use cluster::slots::{ShardId, SlotDirectory};
 use entity::registry::Registry;
 use entity::{Release, Time};
 use workload::Call;
@@ -33,7 +33,7 @@ pub struct SingleShard {
     seat: u32,
     requests: u64,
     acknowledged: u64,
-    answers: BTreeMap<u64, Answer>,
+    answers: BTreeMap<u64, ShardResponse>,
 }
 
 impl SingleShard {
@@ -49,13 +49,13 @@ impl SingleShard {
     }
 
     /// Sends a command or a query.
-    pub fn send(&mut self, call: Call) -> Answer {
+    pub fn send(&mut self, call: Call) -> ShardResponse {
         self.requests += 1;
         let Self { requests: number, now: birth, acknowledged, .. } = *self;
         let Call { to, caller, tag, body, is_command } = call;
         let id = RequestId::Inside { sender: SENDER, number, birth, acknowledged };
-        let verb = if is_command { Verb::Command(id) } else { Verb::Query };
-        let request = Request { to, caller, verb, tag, body, trace: Trace::default() };
+        let verb = if is_command { RequestKind::Command(id) } else { RequestKind::Query };
+        let request = EntityRequest { to, caller, verb, tag, body, trace: Trace::default() };
         self.executor.input(ExecutorInput::Request { ticket: number, request });
         self.settle();
         self.answers.remove(&number).expect("a shard that has settled has answered")
@@ -132,7 +132,7 @@ fn executor(registry: &Arc<Registry>) -> Executor {
         shard: ShardId(0),
         incarnation: 1,
         registry: registry.clone(),
-        directory: Arc::new(Directory::even(1)),
+        directory: Arc::new(SlotDirectory::even(1)),
         release: Release::NEWEST,
         chance: 1,
         knobs,

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use entity::Address;
+use entity::EntityAddress;
 
 use crate::finding::Finding;
 
@@ -19,7 +19,7 @@ pub struct Timeline {
 
 /// Category of an event, shown as its colour.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Colour {
+pub enum TimelineCategory {
     /// A node or an executor is running.
     Alive,
     /// It is the leader.
@@ -36,7 +36,7 @@ pub struct TimelineSpan {
     pub from: Duration,
     /// `None` if it lasts to the end of the run.
     pub to: Option<Duration>,
-    pub colour: Colour,
+    pub colour: TimelineCategory,
     pub text: String,
 }
 
@@ -45,7 +45,7 @@ pub struct TimelineSpan {
 pub struct TimelineMark {
     pub lane: usize,
     pub at: Duration,
-    pub colour: Colour,
+    pub colour: TimelineCategory,
     pub text: String,
 }
 
@@ -54,7 +54,7 @@ pub struct TimelineMark {
 pub struct TimelineOperation {
     pub workload: &'static str,
     pub client: usize,
-    pub entity: Address,
+    pub entity: EntityAddress,
     pub from: Duration,
     /// When it was answered, if ever.
     pub to: Option<Duration>,
@@ -79,7 +79,7 @@ svg { background: #fafafa; border: 1px solid #ccc }
 pre { white-space: pre-wrap } div { overflow-x: auto }
 td { padding: 1px 8px; vertical-align: top }";
 
-impl Colour {
+impl TimelineCategory {
     fn class(self) -> &'static str {
         match self {
             Self::Alive => "alive",
@@ -110,13 +110,13 @@ impl Timeline {
     }
 
     /// Opens a span.
-    pub fn begin(&mut self, lane: &str, from: Duration, colour: Colour, text: String) {
+    pub fn begin(&mut self, lane: &str, from: Duration, colour: TimelineCategory, text: String) {
         let lane = self.lane(lane);
         self.spans.push(TimelineSpan { lane, from, to: None, colour, text });
     }
 
     /// Closes the lane's latest open span that has this colour and whose text starts with `text`.
-    pub fn end(&mut self, lane: &str, to: Duration, colour: Colour, text: &str) {
+    pub fn end(&mut self, lane: &str, to: Duration, colour: TimelineCategory, text: &str) {
         let lane = self.lane(lane);
         let is_it = |it: &&mut TimelineSpan| {
             it.lane == lane && it.to.is_none() && it.colour == colour && it.text.starts_with(text)
@@ -127,7 +127,7 @@ impl Timeline {
     }
 
     /// Adds a mark.
-    pub fn mark(&mut self, lane: &str, at: Duration, colour: Colour, text: String) {
+    pub fn mark(&mut self, lane: &str, at: Duration, colour: TimelineCategory, text: String) {
         let lane = self.lane(lane);
         self.marks.push(TimelineMark { lane, at, colour, text });
     }
@@ -204,17 +204,17 @@ impl Timeline {
             let to = it.to.unwrap_or_else(|| self.last());
             let (left, class, text) = (x(it.from), it.colour.class(), escaped(&it.text));
             let (top, tall) = match it.colour {
-                Colour::Alive => (8, 40),
-                Colour::Leads => (12, 14),
-                Colour::Fault => (40, 6),
-                Colour::Activation => (28, 8),
+                TimelineCategory::Alive => (8, 40),
+                TimelineCategory::Leads => (12, 14),
+                TimelineCategory::Fault => (40, 6),
+                TimelineCategory::Activation => (28, 8),
             };
             let (y, wide) = (it.lane * LANE + top, (x(to) - left).max(1.0));
             writeln!(
                 page,
                 "<rect class={class} x='{left:.1}' y='{y}' width='{wide:.1}' height={tall}><title>{text}</title></rect>"
             )?;
-            if it.colour == Colour::Leads {
+            if it.colour == TimelineCategory::Leads {
                 writeln!(page, "<text x='{:.1}' y='{}'>{text}</text>", left + 2.0, y + 11)?;
             }
         }
@@ -245,7 +245,7 @@ fn x(at: Duration) -> f64 {
 }
 
 /// A readable name of an entity: its kind, and its key without leading zeros.
-fn named(entity: &Address) -> String {
+fn named(entity: &EntityAddress) -> String {
     let key = entity::digest::hex(&entity.key);
     let key = key.trim_start_matches('0');
     format!("{}:{}", entity.kind, if key.is_empty() { "0" } else { key })

@@ -7,18 +7,18 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 #[derive(Clone, Debug)]
-pub struct Ask {
+pub struct TestRequest {
     line: String,
     headers: Vec<String>,
     body: Vec<u8>,
 }
 
 /// A request to a method and path: `ask("GET /livez")`.
-pub fn ask(line: &str) -> Ask {
-    Ask { line: line.to_owned(), headers: Vec::new(), body: Vec::new() }
+pub fn ask(line: &str) -> TestRequest {
+    TestRequest { line: line.to_owned(), headers: Vec::new(), body: Vec::new() }
 }
 
-impl Ask {
+impl TestRequest {
     /// With a header, `Name: value`.
     #[must_use]
     pub fn header(mut self, header: impl Into<String>) -> Self {
@@ -60,9 +60,9 @@ impl Ask {
     }
 
     /// Sends it and waits for the answer.
-    pub async fn send(&self, to: SocketAddr) -> Answer {
+    pub async fn send(&self, to: SocketAddr) -> TestResponse {
         let text = exchange(to, &self.encode()).await;
-        Answer::parse(&text).unwrap_or_else(|| panic!("{self:?}: no answer in {text:?}"))
+        TestResponse::parse(&text).unwrap_or_else(|| panic!("{self:?}: no answer in {text:?}"))
     }
 }
 
@@ -77,13 +77,13 @@ pub async fn exchange(to: SocketAddr, bytes: &[u8]) -> String {
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Answer {
+pub struct TestResponse {
     pub status: u16,
     headers: Vec<(String, String)>,
     body: String,
 }
 
-impl Answer {
+impl TestResponse {
     /// Reads the last answer of an exchange.
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.strip_prefix("HTTP/1.1 100 Continue\r\n\r\n").unwrap_or(text);

@@ -16,10 +16,10 @@ pub use browser::browse;
 pub use curl::{curl, curl_signed};
 pub use jpeg::{JpegScanLayout, flat_jpeg, jpeg_segment};
 pub use polling::{
-    Condition, POLL_INTERVAL, PYTHON_ENV, TIMEOUT, after_at_most, matching, until, until_within,
-    wait_until,
+    POLL_INTERVAL, PYTHON_ENV, PollCondition, TIMEOUT, after_at_most, matching, until,
+    until_within, wait_until,
 };
 pub use programs::{ROOT, folder, media_worker, program};
 pub use sample::{by_day_or_night, is_night};
-pub use site::{Site, Visit};
+pub use site::{MockSite, MockSiteRequest};
 pub use skips::{skip, tool, variable};

@@ -20,7 +20,7 @@ pub const PYTHON_ENV: [(&str, &str); 2] = [
 ];
 
 /// The result of checking a condition: `true`, `Some` and `Ok` end the wait.
-pub trait Condition {
+pub trait PollCondition {
     /// The value that the wait returns.
     type Value;
 
@@ -28,7 +28,7 @@ pub trait Condition {
     fn value(self) -> Result<Self::Value, impl Debug>;
 }
 
-impl Condition for bool {
+impl PollCondition for bool {
     type Value = ();
 
     fn value(self) -> Result<(), impl Debug> {
@@ -36,7 +36,7 @@ impl Condition for bool {
     }
 }
 
-impl<T> Condition for Option<T> {
+impl<T> PollCondition for Option<T> {
     type Value = T;
 
     fn value(self) -> Result<T, impl Debug> {
@@ -44,7 +44,7 @@ impl<T> Condition for Option<T> {
     }
 }
 
-impl<T, E: Debug> Condition for Result<T, E> {
+impl<T, E: Debug> PollCondition for Result<T, E> {
     type Value = T;
 
     fn value(self) -> Result<T, impl Debug> {
@@ -52,18 +52,18 @@ impl<T, E: Debug> Condition for Result<T, E> {
     }
 }
 
-/// Makes a [`Condition`] of a value and a test of it, so that the wait returns the value, or shows the last one.
+/// Makes a [`PollCondition`] of a value and a test of it, so that the wait returns the value, or shows the last one.
 pub fn matching<T>(value: T, fits: impl FnOnce(&T) -> bool) -> Result<T, T> {
     if fits(&value) { Ok(value) } else { Err(value) }
 }
 
 /// Waits until a condition holds. Panics after [`TIMEOUT`], with `what` was expected and the last result.
-pub async fn until<C: Condition>(what: &str, check: impl AsyncFnMut() -> C) -> C::Value {
+pub async fn until<C: PollCondition>(what: &str, check: impl AsyncFnMut() -> C) -> C::Value {
     until_within(TIMEOUT, what, check).await
 }
 
 /// [`until`] with another timeout, for work that takes minutes. Only the pauses between checks count.
-pub async fn until_within<C: Condition>(
+pub async fn until_within<C: PollCondition>(
     timeout: Duration,
     what: &str,
     mut check: impl AsyncFnMut() -> C,
@@ -79,7 +79,7 @@ pub async fn until_within<C: Condition>(
 
 /// Checks a promise that something takes effect within `delay`. That needs a machine with time to spare, so by day
 /// this is [`until`]. At night the condition has to hold at the first check after the delay.
-pub async fn after_at_most<C: Condition>(
+pub async fn after_at_most<C: PollCondition>(
     delay: Duration,
     what: &str,
     check: impl AsyncFnMut() -> C,
@@ -93,7 +93,7 @@ pub async fn after_at_most<C: Condition>(
 
 /// The blocking form of [`until`], for tests without a runtime.
 #[track_caller]
-pub fn wait_until<C: Condition>(what: &str, mut check: impl FnMut() -> C) -> C::Value {
+pub fn wait_until<C: PollCondition>(what: &str, mut check: impl FnMut() -> C) -> C::Value {
     let mut polls = 0;
     loop {
         if let Some(value) = poll(TIMEOUT, what, &mut polls, check()) {
@@ -104,7 +104,7 @@ pub fn wait_until<C: Condition>(what: &str, mut check: impl FnMut() -> C) -> C::
 }
 
 #[track_caller]
-fn poll<C: Condition>(
+fn poll<C: PollCondition>(
     timeout: Duration,
     what: &str,
     polls: &mut u32,

@@ -9,14 +9,14 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// A site on a loopback address of its own. It ends with the process of the test.
-pub struct Site {
+pub struct MockSite {
     /// Its origin.
     pub url: String,
     requests: watch::Receiver<Vec<(Instant, String)>>,
 }
 
-/// A request to a [`Site`].
-pub struct Visit {
+/// A request to a [`MockSite`].
+pub struct MockSiteRequest {
     /// Path and query.
     pub path: String,
     /// The lines of its head, in lower case.
@@ -26,9 +26,9 @@ pub struct Visit {
     pub stream: TcpStream,
 }
 
-impl Site {
+impl MockSite {
     /// Serves at `127.0.61.HOST`.
-    pub fn start(host: u8, serve: impl Fn(Visit) + Send + Sync + 'static) -> Self {
+    pub fn start(host: u8, serve: impl Fn(MockSiteRequest) + Send + Sync + 'static) -> Self {
         let listener =
             TcpListener::bind((Ipv4Addr::new(127, 0, 61, host), 0)).expect("a port is free");
         let url = format!("http://{}", listener.local_addr().expect("it is bound"));
@@ -40,8 +40,10 @@ impl Site {
             let Some(path) = head.split(' ').nth(1).map(str::to_owned) else { return };
             let earlier = noted.borrow().iter().filter(|it| it.1 == path).count();
             noted.send_modify(|all| all.push((Instant::now(), path.clone())));
-            let (serve, visit) =
-                (Arc::clone(&serve), Visit { path, head: head.to_lowercase(), earlier, stream });
+            let (serve, visit) = (
+                Arc::clone(&serve),
+                MockSiteRequest { path, head: head.to_lowercase(), earlier, stream },
+            );
             Builder::new().spawn(move || serve(visit)).expect("there are threads");
         };
         Builder::new()
@@ -65,7 +67,7 @@ impl Site {
     }
 }
 
-impl Visit {
+impl MockSiteRequest {
     /// Responds with a status, further lines of the head, and a body that ends with the connection.
     pub fn respond(&mut self, status: u16, head: &str, body: impl AsRef<[u8]>) {
         let head = format!("HTTP/1.1 {status} -\r\nConnection: close\r\n{head}\r\n");

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fault::Fault;
-use crate::file::File;
+use crate::file::SourceFile;
 use crate::layers::crates;
 use crate::manifest;
 
@@ -28,7 +28,7 @@ const OTHERS: &str = "age argon2 async-trait axum base64 blake3 bytes clap clap_
 const OPTIONAL: (&str, &str) = ("server", "fdb-client");
 
 /// Finds dependencies that add a crate to the closure.
-pub fn growth(files: &[File]) -> Vec<Fault> {
+pub fn growth(files: &[SourceFile]) -> Vec<Fault> {
     let mut unvisited: BTreeMap<_, _> = crates(files).map(|(_, name, file)| (name, file)).collect();
     let allowed: BTreeSet<_> = OURS.split(' ').chain(OTHERS.split(' ')).collect();
     let (mut reached, mut faults) = (vec![LIBRARY.to_owned()], Vec::new());
@@ -62,7 +62,7 @@ mod tests {
         ]
         .map(|(name, uses)| {
             let text = format!("[package]\nname = \"{name}\"\n[dependencies]\n{uses}\n");
-            File::new(&format!("{name}/Cargo.toml"), &text)
+            SourceFile::new(&format!("{name}/Cargo.toml"), &text)
         });
         let found: Vec<_> =
             growth(&files).iter().map(|it| format!("{}:{}", it.path, it.line)).collect();

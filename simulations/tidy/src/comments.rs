@@ -1,8 +1,8 @@
 //! Code that is commented out.
 
 use crate::fault::Fault;
-use crate::file::File;
-use crate::lex::Comment;
+use crate::file::SourceFile;
+use crate::lex::SourceComment;
 
 /// Words after which a line that ends in an opening brace is code.
 const BLOCKS: [&str; 13] = [
@@ -11,8 +11,8 @@ const BLOCKS: [&str; 13] = [
 ];
 
 /// Finds plain comments that are Rust.
-pub fn commented_out_code(file: &File) -> Vec<Fault> {
-    let is_plain = |it: &&Comment| it.is_alone && it.text.starts_with("//") && !it.is_doc();
+pub fn commented_out_code(file: &SourceFile) -> Vec<Fault> {
+    let is_plain = |it: &&SourceComment| it.is_alone && it.text.starts_with("//") && !it.is_doc();
     let found = file.comments.iter().filter(is_plain).filter(|it| is_code(it));
     let message = "code in a comment; delete it, git remembers";
     found.map(|it| Fault::new(&file.path, it.line, "commented-out-code", message)).collect()
@@ -20,7 +20,7 @@ pub fn commented_out_code(file: &File) -> Vec<Fault> {
 
 /// Whether a comment is a statement or the head or foot of a block. Prose that ends in a
 /// semicolon is not, even when it begins with a keyword.
-fn is_code(comment: &Comment) -> bool {
+fn is_code(comment: &SourceComment) -> bool {
     let text = comment.text.trim_start_matches('/').trim();
     if let Some(head) = text.strip_suffix('{') {
         let head = head.strip_prefix("pub ").unwrap_or(head);
@@ -70,7 +70,7 @@ mod tests {
 
     #[track_caller]
     fn check(comment: &str, expected: usize) {
-        let file = File::new("a.rs", &format!("    // {comment}\n"));
+        let file = SourceFile::new("a.rs", &format!("    // {comment}\n"));
         assert_eq!(commented_out_code(&file).len(), expected, "{comment}");
     }
 
@@ -111,7 +111,7 @@ mod tests {
         ] {
             check(comment, 0);
         }
-        let documented = File::new("a.rs", "/// let a = b;\n//! f();\nf(); // g();\n");
+        let documented = SourceFile::new("a.rs", "/// let a = b;\n//! f();\nf(); // g();\n");
         assert_eq!(commented_out_code(&documented), []);
     }
 }

@@ -1,13 +1,13 @@
 //! Tables of contents hold no code.
 
 use crate::fault::Fault;
-use crate::file::File;
-use crate::lex::{Token, after_prefix, closing};
+use crate::file::SourceFile;
+use crate::lex::{SourceToken, after_prefix, closing};
 
 const RULE: &str = "contents";
 
 /// Finds items other than modules and re-exports in a `lib.rs` or `mod.rs`.
-pub fn code_in_contents(file: &File) -> Vec<Fault> {
+pub fn code_in_contents(file: &SourceFile) -> Vec<Fault> {
     let mut faults = Vec::new();
     let mut rest = file.tokens.as_slice();
     while file.is_contents() && !rest.is_empty() {
@@ -24,7 +24,7 @@ pub fn code_in_contents(file: &File) -> Vec<Fault> {
 }
 
 /// Number of tokens up to the end of the first item: its semicolon or closing brace.
-fn item_length(tokens: &[Token]) -> usize {
+fn item_length(tokens: &[SourceToken]) -> usize {
     let mut at = after_prefix(tokens, 0);
     let is_import = tokens.get(at).is_some_and(|it| it.is("use"));
     while let Some(token) = tokens.get(at) {
@@ -41,7 +41,7 @@ fn item_length(tokens: &[Token]) -> usize {
     tokens.len()
 }
 
-fn is_entry(item: &[Token]) -> bool {
+fn is_entry(item: &[SourceToken]) -> bool {
     let start = after_prefix(item, 0);
     let is = |at: usize, text: &str| item.get(start + at).is_some_and(|it| it.is(text));
     is(0, "use")
@@ -59,7 +59,7 @@ mod tests {
 
     #[track_caller]
     fn check(path: &str, text: &str, expected: &[usize]) {
-        let faults = code_in_contents(&File::new(path, text));
+        let faults = code_in_contents(&SourceFile::new(path, text));
         let lines: Vec<usize> = faults.iter().map(|it| it.line).collect();
         assert_eq!(lines, expected);
     }

@@ -1,7 +1,7 @@
 //! Every document has a place.
 
 use crate::fault::Fault;
-use crate::file::File;
+use crate::file::SourceFile;
 
 /// Longest `ARCHITECTURE.md`, in lines: what a newcomer reads in one sitting.
 pub const ARCHITECTURE_LINES_MAX: usize = 200;
@@ -10,7 +10,7 @@ pub const ARCHITECTURE_LINES_MAX: usize = 200;
 const ALLOWED: [&str; 3] = ["ARCHITECTURE.md", "CHANGELOG.md", "README.md"];
 
 /// Finds documents without a place, and an architecture too long to read.
-pub fn documents(file: &File) -> Vec<Fault> {
+pub fn documents(file: &SourceFile) -> Vec<Fault> {
     let is_allowed = ALLOWED.contains(&file.path.as_str()) || file.path.starts_with("docs/");
     if file.has_extension("md") && !is_allowed {
         let message = "a document without a place; write it in docs/ or in the code";
@@ -30,7 +30,7 @@ mod tests {
 
     #[track_caller]
     fn check(path: &str, lines: usize, expected: usize) {
-        let faults = documents(&File::new(path, &"a\n".repeat(lines)));
+        let faults = documents(&SourceFile::new(path, &"a\n".repeat(lines)));
         assert_eq!(faults.len(), expected, "{path} with {lines} lines");
     }
 

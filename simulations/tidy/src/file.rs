@@ -4,7 +4,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use crate::lex::{self, Comment, Token};
+use crate::lex::{self, SourceComment, SourceToken};
 
 /// Paths without anything that a person wrote. `.git` is a file where a repository has several work trees.
 const SKIPPED: [&str; 7] = [
@@ -19,18 +19,18 @@ const SKIPPED: [&str; 7] = [
 
 /// A file and, when it is Rust, its tokens.
 #[derive(Clone, Debug)]
-pub struct File {
+pub struct SourceFile {
     /// Path from the workspace root, with `/` between parts.
     pub path: String,
     /// The text; bytes that are no UTF-8 are replaced.
     pub text: String,
     /// The code, without comments. Empty unless the file is Rust.
-    pub tokens: Vec<Token>,
+    pub tokens: Vec<SourceToken>,
     /// The comments, in order. Empty unless the file is Rust.
-    pub comments: Vec<Comment>,
+    pub comments: Vec<SourceComment>,
 }
 
-impl File {
+impl SourceFile {
     /// Makes a file, reading the tokens of a Rust one.
     pub fn new(path: &str, text: &str) -> Self {
         let (path, text) = (path.to_owned(), text.to_owned());
@@ -85,14 +85,14 @@ impl File {
 ///
 /// # Errors
 /// Returns the first error of the file system.
-pub fn read(root: &Path) -> io::Result<Vec<File>> {
+pub fn read(root: &Path) -> io::Result<Vec<SourceFile>> {
     let mut files = Vec::new();
     collect(root, "", &mut files)?;
     files.sort_by(|a, b| a.path.cmp(&b.path));
     Ok(files)
 }
 
-fn collect(root: &Path, folder: &str, files: &mut Vec<File>) -> io::Result<()> {
+fn collect(root: &Path, folder: &str, files: &mut Vec<SourceFile>) -> io::Result<()> {
     for entry in fs::read_dir(root.join(folder))? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
@@ -106,7 +106,7 @@ fn collect(root: &Path, folder: &str, files: &mut Vec<File>) -> io::Result<()> {
             collect(root, &path, files)?;
         } else if kind.is_file() {
             let bytes = fs::read(entry.path())?;
-            files.push(File::new(&path, &String::from_utf8_lossy(&bytes)));
+            files.push(SourceFile::new(&path, &String::from_utf8_lossy(&bytes)));
         }
     }
     Ok(())

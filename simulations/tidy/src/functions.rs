@@ -2,25 +2,25 @@
 
 use std::ops::Range;
 
-use crate::file::File;
-use crate::lex::{Token, closing};
+use crate::file::SourceFile;
+use crate::lex::{SourceToken, closing};
 
 /// A function with a body.
 #[derive(Clone, Copy, Debug)]
-pub struct Function<'a> {
+pub struct SourceFunction<'a> {
     pub name: &'a str,
     /// Line of `fn`.
     pub first_line: usize,
     /// Line of the closing brace.
     pub last_line: usize,
     /// The tokens between the braces.
-    pub body: &'a [Token],
+    pub body: &'a [SourceToken],
     /// Whether only tests run it.
     pub is_test: bool,
 }
 
 /// Finds every function with a body, nested ones too, in the order of their first lines.
-pub fn functions(file: &File) -> Vec<Function<'_>> {
+pub fn functions(file: &SourceFile) -> Vec<SourceFunction<'_>> {
     let tokens = &file.tokens;
     let tests = test_ranges(tokens);
     let mut functions = Vec::new();
@@ -31,7 +31,7 @@ pub fn functions(file: &File) -> Vec<Function<'_>> {
         }
         if let Some(open) = body_start(tokens, at) {
             let close = closing(tokens, open);
-            functions.push(Function {
+            functions.push(SourceFunction {
                 name: &pair[1].text,
                 first_line: pair[0].line,
                 last_line: tokens[close].line,
@@ -44,7 +44,7 @@ pub fn functions(file: &File) -> Vec<Function<'_>> {
 }
 
 /// Index of the brace that opens the body of the item at `at`; none when it ends in a semicolon.
-fn body_start(tokens: &[Token], mut at: usize) -> Option<usize> {
+fn body_start(tokens: &[SourceToken], mut at: usize) -> Option<usize> {
     loop {
         let token = tokens.get(at)?;
         if token.is("{") {
@@ -59,7 +59,7 @@ fn body_start(tokens: &[Token], mut at: usize) -> Option<usize> {
 }
 
 /// The tokens of each item below `#[test]` or `#[cfg(test)]`.
-pub(crate) fn test_ranges(tokens: &[Token]) -> Vec<Range<usize>> {
+pub(crate) fn test_ranges(tokens: &[SourceToken]) -> Vec<Range<usize>> {
     let is_test = |at: usize, words: &[&str]| {
         tokens.len() >= at + words.len()
             && words.iter().zip(&tokens[at..]).all(|(it, token)| token.is(it))
@@ -82,7 +82,7 @@ mod tests {
 
     #[test]
     fn functions_are_found() {
-        let file = File::new(
+        let file = SourceFile::new(
             "src/a.rs",
             "trait T { fn no(); }\nfn long<T>(\n    a: fn(u8),\n) -> [u8; 2]\nwhere\n    T: A,\n\
              {\n    fn inner() {}\n}\n\

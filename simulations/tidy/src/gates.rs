@@ -1,7 +1,7 @@
 //! Minimum versions of third-party crates: older ones have known defects.
 
 use crate::fault::Fault;
-use crate::file::File;
+use crate::file::SourceFile;
 
 /// A crate, the oldest version that may be locked, and the defect that it fixes.
 const GATES: [(&str, &str, &str); 7] = [
@@ -18,20 +18,20 @@ const GATES: [(&str, &str, &str); 7] = [
 const TOGETHER: [&str; 3] = ["openraft", "openraft-rt", "openraft-rt-tokio"];
 
 /// A crate in the lock file.
-struct Locked<'a> {
+struct LockedCrate<'a> {
     name: &'a str,
     version: &'a str,
     line: usize,
 }
 
 /// Finds crates in `Cargo.lock` below their minimum version, and crates of one release that are mixed.
-pub fn gates(file: &File) -> Vec<Fault> {
+pub fn gates(file: &SourceFile) -> Vec<Fault> {
     if file.path != "Cargo.lock" {
         return Vec::new();
     }
     let locked = locked(&file.text);
     let mut faults = Vec::new();
-    for Locked { name, version, line } in &locked {
+    for LockedCrate { name, version, line } in &locked {
         let mut fault = |what: String| faults.push(Fault::new(&file.path, *line, "gates", what));
         let gate = GATES.iter().find(|it| it.0 == *name);
         if let Some((_, oldest, mended)) = gate
@@ -39,7 +39,8 @@ pub fn gates(file: &File) -> Vec<Fault> {
         {
             fault(format!("{name} {version} is older than {oldest}, which mends: {mended}"));
         }
-        let is_other = |it: &&Locked<'_>| TOGETHER.contains(&it.name) && it.version != *version;
+        let is_other =
+            |it: &&LockedCrate<'_>| TOGETHER.contains(&it.name) && it.version != *version;
         if TOGETHER.contains(name)
             && let Some(other) = locked.iter().find(is_other)
         {
@@ -49,11 +50,11 @@ pub fn gates(file: &File) -> Vec<Fault> {
     faults
 }
 
-fn locked(text: &str) -> Vec<Locked<'_>> {
+fn locked(text: &str) -> Vec<LockedCrate<'_>> {
     let lines: Vec<&str> = text.lines().collect();
     let crates = lines.windows(2).zip(1..).filter_map(|(pair, line)| {
         let (name, version) = (value(pair[0], "name")?, value(pair[1], "version")?);
-        Some(Locked { name, version, line })
+        Some(LockedCrate { name, version, line })
     });
     crates.collect()
 }
@@ -80,7 +81,7 @@ mod tests {
             format!("[[package]]\nname = \"{name}\"\nversion = \"{version}\"\n")
         };
         let text = locked.iter().map(package).collect::<Vec<_>>().concat();
-        let faults = gates(&File::new("Cargo.lock", &text));
+        let faults = gates(&SourceFile::new("Cargo.lock", &text));
         let lines: Vec<usize> = faults.iter().map(|it| it.line).collect();
         assert_eq!(lines, expected, "{locked:?}");
     }

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fault::Fault;
-use crate::file::File;
-use crate::lex::Token;
+use crate::file::SourceFile;
+use crate::lex::SourceToken;
 use crate::manifest;
-use crate::paths::{Path, paths};
+use crate::paths::{ImportPath, paths};
 
 /// The dependencies of code that runs in a node.
 const RUNTIME: &str = "cluster config entity probe runtime tasks";
@@ -148,14 +148,14 @@ const WITH_OWN_WORK: &[&str] = &[
 ];
 
 /// The folder of each of our crates, with its name and its manifest.
-pub fn crates(files: &[File]) -> impl Iterator<Item = (&str, &str, &File)> {
+pub fn crates(files: &[SourceFile]) -> impl Iterator<Item = (&str, &str, &SourceFile)> {
     files.iter().filter_map(|file| {
         Some((file.path.strip_suffix("/Cargo.toml")?, manifest::package(&file.text)?, file))
     })
 }
 
 /// Finds dependencies that the layers do not allow. A crate without a row may use none of ours.
-pub fn edges(files: &[File]) -> Vec<Fault> {
+pub fn edges(files: &[SourceFile]) -> Vec<Fault> {
     let folders: BTreeMap<&str, &str> =
         crates(files).map(|(folder, name, _)| (name, folder)).collect();
     let mut faults = Vec::new();
@@ -194,13 +194,14 @@ fn fits(patterns: &str, package: &str, folder: &str) -> bool {
 }
 
 /// Finds plugins that bypass the gateway's admission.
-pub fn back_doors(file: &File) -> Vec<Fault> {
+pub fn back_doors(file: &SourceFile) -> Vec<Fault> {
     let within = file.path.strip_prefix("node/plugins/");
     if within.is_none_or(|path| WITH_OWN_WORK.iter().any(|it| path.starts_with(it))) {
         return Vec::new();
     }
-    let is_back_door =
-        |path: &Path| path.parts.windows(2).any(|it| BACK_DOORS.iter().any(|door| it == door));
+    let is_back_door = |path: &ImportPath| {
+        path.parts.windows(2).any(|it| BACK_DOORS.iter().any(|door| it == door))
+    };
     let message = "a protocol runs operations with the `Pass` of `Gateway::enter`";
     let named = paths(file).into_iter().filter(is_back_door).map(|it| it.line);
     let contexts = file.tokens.windows(7).filter(|it| is_worker_context(it)).map(|it| it[4].line);
@@ -208,14 +209,14 @@ pub fn back_doors(file: &File) -> Vec<Fault> {
 }
 
 /// Whether the fifth of seven tokens calls `Client::context` or `context_as`. `Peers::context` is the node's clock.
-fn is_worker_context(tokens: &[Token]) -> bool {
+fn is_worker_context(tokens: &[SourceToken]) -> bool {
     let is_of_peers = tokens[2].is("peers") || (tokens[0].is("peers") && tokens[1].is("("));
     let is_context = tokens[4].is("context") && tokens[6].is(")") && !is_of_peers;
     tokens[3].is(".") && tokens[5].is("(") && (is_context || tokens[4].is("context_as"))
 }
 
 /// Finds services that use more of another one than its `api`; workloads use each other as well.
-pub fn insides(files: &[File]) -> Vec<Fault> {
+pub fn insides(files: &[SourceFile]) -> Vec<Fault> {
     let services: BTreeSet<&str> = files.iter().filter_map(service).collect();
     // The first segment of a service's path: the name of its crate, or `crate`.
     let folders = files.iter().filter_map(|it| it.service()?.1.split('/').nth(1));
@@ -240,7 +241,7 @@ const RAFT: &str = "cluster/raft/";
 const RAFT_TESTS: &str = "cluster/raft-tests/";
 
 /// Finds files elsewhere that name openraft.
-pub fn raft_library(file: &File) -> Vec<Fault> {
+pub fn raft_library(file: &SourceFile) -> Vec<Fault> {
     if file.path.starts_with(RAFT) || file.path.starts_with(RAFT_TESTS) {
         return Vec::new();
     }
@@ -251,12 +252,12 @@ pub fn raft_library(file: &File) -> Vec<Fault> {
 }
 
 /// The service a file belongs to: the name of its folder.
-fn service(file: &File) -> Option<&str> {
+fn service(file: &SourceFile) -> Option<&str> {
     file.service().map(|(name, _)| name)
 }
 
 /// The other service whose private items `path` names.
-fn reached<'a>(path: &'a Path, user: &str, services: &BTreeSet<&str>) -> Option<&'a str> {
+fn reached<'a>(path: &'a ImportPath, user: &str, services: &BTreeSet<&str>) -> Option<&'a str> {
     let other = path.parts.get(1)?.as_str();
     let is_other = other != user && services.contains(other);
     let is_open = |it: &String| it == "api" || it == "workload";
@@ -271,7 +272,7 @@ mod tests {
     fn check_edges(folder: &str, dependencies: &str, expected: &[usize]) {
         let manifest = |folder: &str, name: &str, dependencies: &str| {
             let text = format!("[package]\nname = \"{name}\"\n[dependencies]\n{dependencies}");
-            File::new(&format!("{folder}/Cargo.toml"), &text)
+            SourceFile::new(&format!("{folder}/Cargo.toml"), &text)
         };
         let others = [
             ("actors/all", "actors"),
@@ -302,7 +303,7 @@ mod tests {
 
     #[test]
     fn back_doors_are_found() {
-        let check = |path: &str, text: &str| back_doors(&File::new(path, text)).len();
+        let check = |path: &str, text: &str| back_doors(&SourceFile::new(path, text)).len();
         let text = "const A: Caller = Caller::Operator;\nlet cx = client.context();\nclient.context_as(a);\n\
                     router.peers().context().now();\npeers.context();\n";
         assert_eq!(check("node/plugins/files/s3/src/a.rs", text), 3);
@@ -312,9 +313,9 @@ mod tests {
     #[track_caller]
     fn check_insides(text: &str, expected: &[usize]) {
         let files = [
-            File::new("actors/chat/src/chat/room.rs", text),
-            File::new("actors/social/src/feeds/mod.rs", ""),
-            File::new("actors/base/src/ids.rs", ""),
+            SourceFile::new("actors/chat/src/chat/room.rs", text),
+            SourceFile::new("actors/social/src/feeds/mod.rs", ""),
+            SourceFile::new("actors/base/src/ids.rs", ""),
         ];
         let lines: Vec<usize> = insides(&files).iter().map(|it| it.line).collect();
         assert_eq!(lines, expected, "{text}");
@@ -339,7 +340,7 @@ mod tests {
 
     #[test]
     fn users_of_openraft_are_found() {
-        let check = |path: &str, text: &str| raft_library(&File::new(path, text)).len();
+        let check = |path: &str, text: &str| raft_library(&SourceFile::new(path, text)).len();
         assert_eq!(check("cluster/raft/src/group.rs", "use openraft::Raft;\n"), 0);
         assert_eq!(check("b.rs", "// openraft::Raft\nconst A: &str = \"openraft::Raft\";\n"), 0);
         assert_eq!(check("cluster/core/src/slots.rs", "use openraft::Raft;\n"), 1);

@@ -1,7 +1,7 @@
 //! Leftovers: things that were meant to be removed before a commit.
 
 use crate::fault::Fault;
-use crate::file::File;
+use crate::file::SourceFile;
 use crate::lex::closing;
 
 /// Markers of unfinished work.
@@ -20,7 +20,7 @@ const REGISTRY_HOSTS: [&str; 5] = [
 ];
 
 /// Finds markers of unfinished work in comments, and code that is not written yet.
-pub fn markers(file: &File) -> Vec<Fault> {
+pub fn markers(file: &SourceFile) -> Vec<Fault> {
     let fault = |line: usize, what: &str| {
         Fault::new(&file.path, line, "markers", format!("{what}: finish it or write down why not"))
     };
@@ -40,7 +40,7 @@ pub fn markers(file: &File) -> Vec<Fault> {
 
 /// Finds lints that are silenced for ever and without a reason. Generated code may allow a lint with a reason, because a
 /// macro cannot know whether it will occur.
-pub fn silenced_lints(file: &File) -> Vec<Fault> {
+pub fn silenced_lints(file: &SourceFile) -> Vec<Fault> {
     let tokens = &file.tokens;
     let is_quote = |at: &usize| {
         tokens[*at].is("!") && matches!(&*tokens[at - 1].text, "quote" | "parse_quote")
@@ -64,7 +64,7 @@ pub fn silenced_lints(file: &File) -> Vec<Fault> {
 }
 
 /// Finds names of this machine's folders and of package registries' hosts, in any file.
-pub fn machine_paths(file: &File) -> Vec<Fault> {
+pub fn machine_paths(file: &SourceFile) -> Vec<Fault> {
     let mut faults = Vec::new();
     if file.name() == "Cargo.lock" {
         return faults;
@@ -106,10 +106,10 @@ mod tests {
         for text in
             ["// TODO: a", "/* a\nFIXME */", "/// XXX", "fn f() { todo!() }", "unimplemented!()"]
         {
-            assert_eq!(markers(&File::new("a.rs", text)).len(), 1, "{text}");
+            assert_eq!(markers(&SourceFile::new("a.rs", text)).len(), 1, "{text}");
         }
         for text in ["// TODOS, `TODO`", "const A: &str = \"TODO\";", "let todo = 1;"] {
-            assert_eq!(markers(&File::new("a.rs", text)), [], "{text}");
+            assert_eq!(markers(&SourceFile::new("a.rs", text)), [], "{text}");
         }
     }
 
@@ -121,7 +121,7 @@ mod tests {
             "#[ allow (a, reason = \"b\") ]",
             "quote!(#[allow(a)])",
         ] {
-            assert_eq!(silenced_lints(&File::new("a.rs", text)).len(), 1, "{text}");
+            assert_eq!(silenced_lints(&SourceFile::new("a.rs", text)).len(), 1, "{text}");
         }
         for text in [
             "#[expect(a, reason = \"b\")]",
@@ -131,7 +131,7 @@ mod tests {
             "\"#[allow(a)]\"",
             "quote!(#[allow(a, reason = \"b\")])",
         ] {
-            assert_eq!(silenced_lints(&File::new("a.rs", text)), [], "{text}");
+            assert_eq!(silenced_lints(&SourceFile::new("a.rs", text)), [], "{text}");
         }
     }
 
@@ -139,10 +139,10 @@ mod tests {
     fn machine_paths_are_found() {
         for text in MACHINE_FOLDERS.iter().chain(&REGISTRY_HOSTS) {
             let text = format!("see \"{text}\"\n");
-            assert_eq!(machine_paths(&File::new("dev", &text)).len(), 1, "{text}");
-            assert_eq!(machine_paths(&File::new("Cargo.lock", &text)), [], "{text}");
+            assert_eq!(machine_paths(&SourceFile::new("dev", &text)).len(), 1, "{text}");
+            assert_eq!(machine_paths(&SourceFile::new("Cargo.lock", &text)), [], "{text}");
         }
         let relative = format!("docs{}a and crates.io", MACHINE_FOLDERS[0]);
-        assert_eq!(machine_paths(&File::new("dev", &relative)), []);
+        assert_eq!(machine_paths(&SourceFile::new("dev", &relative)), []);
     }
 }

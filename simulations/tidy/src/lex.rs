@@ -16,7 +16,7 @@ pub enum TokenKind {
 
 /// A piece of code.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Token {
+pub struct SourceToken {
     pub kind: TokenKind,
     /// Its source text.
     pub text: String,
@@ -24,7 +24,7 @@ pub struct Token {
     pub line: usize,
 }
 
-impl Token {
+impl SourceToken {
     /// Whether this is the keyword, name or mark `text`. A literal never is.
     pub fn is(&self, text: &str) -> bool {
         self.kind != TokenKind::Literal && self.text == text
@@ -38,7 +38,7 @@ impl Token {
 
 /// A comment, with its slashes.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Comment {
+pub struct SourceComment {
     /// Its source text; a block comment may have several lines.
     pub text: String,
     /// Line on which it begins, from 1.
@@ -47,7 +47,7 @@ pub struct Comment {
     pub is_alone: bool,
 }
 
-impl Comment {
+impl SourceComment {
     /// Whether this is documentation.
     pub fn is_doc(&self) -> bool {
         let is_rule = self.text.starts_with("////");
@@ -57,18 +57,18 @@ impl Comment {
 
 /// Splits `text`. Text that is no Rust gives tokens too, but not meaningful ones.
 #[expect(clippy::wildcard_enum_match_arm, reason = "each mark has a variant")]
-pub fn lex(mut text: &str) -> (Vec<Token>, Vec<Comment>) {
-    let (mut tokens, mut comments, mut line) = (Vec::<Token>::new(), Vec::new(), 1);
+pub fn lex(mut text: &str) -> (Vec<SourceToken>, Vec<SourceComment>) {
+    let (mut tokens, mut comments, mut line) = (Vec::<SourceToken>::new(), Vec::new(), 1);
     while !text.is_empty() {
         let first = rustc_lexer::first_token(text);
         let is_pair = matches!(text.as_bytes(), [b':', b':', ..] | [b'-' | b'=', b'>', ..]);
         let (piece, rest) = text.split_at(if is_pair { 2 } else { first.len });
-        let token = |kind| Token { kind, text: piece.to_owned(), line };
+        let token = |kind| SourceToken { kind, text: piece.to_owned(), line };
         match first.kind {
             Lexed::Whitespace => {}
             Lexed::LineComment | Lexed::BlockComment { .. } => {
                 let is_alone = tokens.last().is_none_or(|it| it.line != line);
-                comments.push(Comment { text: piece.to_owned(), line, is_alone });
+                comments.push(SourceComment { text: piece.to_owned(), line, is_alone });
             }
             Lexed::Ident | Lexed::RawIdent => tokens.push(token(TokenKind::Word)),
             Lexed::Literal { .. } => tokens.push(token(TokenKind::Literal)),
@@ -81,7 +81,7 @@ pub fn lex(mut text: &str) -> (Vec<Token>, Vec<Comment>) {
 }
 
 /// Index of the bracket that closes the one at `open`; the last index when nothing does.
-pub fn closing(tokens: &[Token], open: usize) -> usize {
+pub fn closing(tokens: &[SourceToken], open: usize) -> usize {
     let mut depth = 0_usize;
     for (index, token) in tokens.iter().enumerate().skip(open) {
         if ["(", "[", "{"].iter().any(|it| token.is(it)) {
@@ -97,7 +97,7 @@ pub fn closing(tokens: &[Token], open: usize) -> usize {
 }
 
 /// Index after the attributes and the visibility that begin at `at`.
-pub fn after_prefix(tokens: &[Token], mut at: usize) -> usize {
+pub fn after_prefix(tokens: &[SourceToken], mut at: usize) -> usize {
     let is = |at: usize, text: &str| tokens.get(at).is_some_and(|it| it.is(text));
     while is(at, "#") {
         at = closing(tokens, if is(at + 1, "!") { at + 2 } else { at + 1 }) + 1;

@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::fault::Fault;
-use crate::file::File;
-use crate::lex::{Token, after_prefix, closing};
+use crate::file::SourceFile;
+use crate::lex::{SourceToken, after_prefix, closing};
 
 /// Phrases that mark a doc comment as stating a limit.
 const STATEMENTS: [&str; 4] = ["_MAX`]", "at most", "At most", "bytes"];
 
 /// Finds fields that hold a `String` or `Vec` and do not say how long it may get: those of a service's `types.rs`, of its
 /// requests, replies and events, and of the types within them. A field without a name is documented by the struct or variant it is in.
-pub fn unstated_limits(files: &[File]) -> Vec<Fault> {
+pub fn unstated_limits(files: &[SourceFile]) -> Vec<Fault> {
     let in_services = || files.iter().filter_map(|file| Some((file.service()?.1, file)));
     let (mut faults, mut exchanged) = (Vec::new(), BTreeSet::new());
     for (folder, file) in in_services() {
@@ -25,13 +25,13 @@ pub fn unstated_limits(files: &[File]) -> Vec<Fault> {
     }
     let types: Vec<_> =
         in_services().flat_map(|(folder, file)| types(file).map(move |it| (folder, it))).collect();
-    let is_root = |(folder, it): &(&str, Item<'_>)| {
+    let is_root = |(folder, it): &(&str, BoundedItem<'_>)| {
         it.file.name() == "types.rs" || exchanged.contains(&(*folder, it.name()))
     };
     let (mut checked, mut others): (Vec<_>, Vec<_>) = types.into_iter().partition(is_root);
     while let Some((folder, item)) = checked.pop() {
         let is_nested =
-            |(of, it): &mut (&str, Item<'_>)| *of == folder && item.has_field_of(it.name());
+            |(of, it): &mut (&str, BoundedItem<'_>)| *of == folder && item.has_field_of(it.name());
         checked.extend(others.extract_if(.., is_nested));
         faults.extend(item.faults());
     }
@@ -40,27 +40,28 @@ pub fn unstated_limits(files: &[File]) -> Vec<Fault> {
 }
 
 /// The structs and enums of a file, but for the `struct Old for New` of `old_layouts!`, which takes no documentation.
-fn types(file: &File) -> impl Iterator<Item = Item<'_>> {
-    let is_type = |it: &[Token]| (it[0].is("struct") || it[0].is("enum")) && it[1].is_word();
+fn types(file: &SourceFile) -> impl Iterator<Item = BoundedItem<'_>> {
+    let is_type = |it: &[SourceToken]| (it[0].is("struct") || it[0].is("enum")) && it[1].is_word();
     let found = file.tokens.windows(3).enumerate().filter(move |(_, it)| is_type(it));
-    found.filter(|(_, it)| !it[2].is("for")).map(|(at, _)| Item { file, at })
+    found.filter(|(_, it)| !it[2].is("for")).map(|(at, _)| BoundedItem { file, at })
 }
 
 /// The methods with `#[command]` or `#[query]`.
-fn handlers(file: &File) -> impl Iterator<Item = Item<'_>> {
-    let is_marker = |it: &[Token]| it[0].is("#") && (it[2].is("command") || it[2].is("query"));
+fn handlers(file: &SourceFile) -> impl Iterator<Item = BoundedItem<'_>> {
+    let is_marker =
+        |it: &[SourceToken]| it[0].is("#") && (it[2].is("command") || it[2].is("query"));
     let markers = file.tokens.windows(3).enumerate().filter(move |(_, it)| is_marker(it));
-    markers.map(|(at, _)| Item { file, at: after_prefix(&file.tokens, at) })
+    markers.map(|(at, _)| BoundedItem { file, at: after_prefix(&file.tokens, at) })
 }
 
 /// A struct, an enum or a handler; its keyword is at index `at`.
 #[derive(Clone, Copy)]
-struct Item<'a> {
-    file: &'a File,
+struct BoundedItem<'a> {
+    file: &'a SourceFile,
     at: usize,
 }
 
-impl<'a> Item<'a> {
+impl<'a> BoundedItem<'a> {
     fn faults(self) -> Vec<Fault> {
         let Some(open) = self.open() else { return Vec::new() };
         let fields = parts(self.tokens(), open);
@@ -74,7 +75,7 @@ impl<'a> Item<'a> {
         }
     }
 
-    fn tokens(self) -> &'a [Token] {
+    fn tokens(self) -> &'a [SourceToken] {
         &self.file.tokens
     }
 
@@ -88,7 +89,7 @@ impl<'a> Item<'a> {
     }
 
     /// The tokens of a handler up to its body.
-    fn signature(self) -> impl Iterator<Item = &'a Token> {
+    fn signature(self) -> impl Iterator<Item = &'a SourceToken> {
         self.tokens()[self.at..].iter().take_while(|it| !it.is("{"))
     }
 
@@ -146,7 +147,7 @@ impl<'a> Item<'a> {
         let of_type = self.tokens().get(of_type).unwrap_or_default();
         let grows = of_type.iter().any(|it| it.is("String") || it.is("Vec"));
         let is_stated = STATEMENTS.iter().any(|it| docs.contains(it));
-        let Token { text, line, .. } = &self.tokens()[name];
+        let SourceToken { text, line, .. } = &self.tokens()[name];
         (grows && !is_stated).then(|| {
             let message = format!("`{text}` can grow; its documentation must state a limit");
             Fault::new(&self.file.path, *line, "limits", message)
@@ -155,7 +156,7 @@ impl<'a> Item<'a> {
 }
 
 /// The comma-separated parts between the bracket at `open` and its partner.
-fn parts(tokens: &[Token], open: usize) -> Vec<Range<usize>> {
+fn parts(tokens: &[SourceToken], open: usize) -> Vec<Range<usize>> {
     let close = closing(tokens, open);
     let mut parts = Vec::new();
     let (mut start, mut at, mut angles) = (open + 1, open + 1, 0_usize);
@@ -184,7 +185,7 @@ mod tests {
 
     #[track_caller]
     fn check(text: &str, expected: &[usize]) {
-        let faults = unstated_limits(&[File::new("actors/chat/src/chat/types.rs", text)]);
+        let faults = unstated_limits(&[SourceFile::new("actors/chat/src/chat/types.rs", text)]);
         let lines: Vec<usize> = faults.iter().map(|it| it.line).collect();
         assert_eq!(lines, expected, "{text}");
     }
@@ -225,7 +226,7 @@ mod tests {
             &[],
         );
         check("old_layouts! { struct AV1 for A { a: String; b = 0 } }", &[]);
-        let other = File::new("actors/chat/src/chat/room.rs", "struct A { a: String }");
+        let other = SourceFile::new("actors/chat/src/chat/room.rs", "struct A { a: String }");
         assert_eq!(unstated_limits(&[other]), []);
     }
 
@@ -235,8 +236,8 @@ mod tests {
             struct D { d: String }\nstruct E { e: String }";
         let handler = "#[query(1)] fn a(&self, a: A) -> B { C } fn b() { s.publishes::<E>() }";
         let files = [
-            File::new("actors/chat/src/chat/room.rs", types),
-            File::new("actors/chat/src/chat/pins.rs", handler),
+            SourceFile::new("actors/chat/src/chat/room.rs", types),
+            SourceFile::new("actors/chat/src/chat/pins.rs", handler),
         ];
         let lines: Vec<usize> = unstated_limits(&files).iter().map(|it| it.line).collect();
         assert_eq!(lines, [1, 2, 4, 5]);

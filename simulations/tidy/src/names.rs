@@ -1,7 +1,7 @@
 //! Uninformative names.
 
 use crate::fault::Fault;
-use crate::file::File;
+use crate::file::SourceFile;
 
 const RULE: &str = "names";
 
@@ -12,7 +12,7 @@ const TYPE_SUFFIXES: [&str; 5] = ["Manager", "Util", "Utils", "Helper", "Impl"];
 const MODULES: [&str; 6] = ["common", "utils", "util", "helpers", "types", "misc"];
 
 /// Finds types named after a pattern rather than a thing.
-pub fn type_names(file: &File) -> Vec<Fault> {
+pub fn type_names(file: &SourceFile) -> Vec<Fault> {
     let mut faults = Vec::new();
     for pair in file.tokens.windows(2) {
         let (keyword, name) = (&pair[0], &pair[1].text);
@@ -26,7 +26,7 @@ pub fn type_names(file: &File) -> Vec<Fault> {
 }
 
 /// Finds modules, files and folders with a generic name. A service may have one `types.rs`, for what its files share.
-pub fn module_names(file: &File) -> Vec<Fault> {
+pub fn module_names(file: &SourceFile) -> Vec<Fault> {
     if !file.is_rust() {
         return Vec::new();
     }
@@ -59,11 +59,11 @@ mod tests {
     #[test]
     fn empty_type_names_are_found() {
         for name in ["Manager", "RoomManager", "RoomImpl", "DateUtils", "BaseRoom"] {
-            let file = File::new("a.rs", &format!("pub struct {name}<T>(T);"));
+            let file = SourceFile::new("a.rs", &format!("pub struct {name}<T>(T);"));
             assert_eq!(type_names(&file).len(), 1, "{name}");
         }
         for name in ["Room", "Managers", "Base64", "Baseline", "Implied"] {
-            let file = File::new(
+            let file = SourceFile::new(
                 "a.rs",
                 &format!("enum {name} {{}} // RoomManager\nfn f(a: RoomImpl) {{}}"),
             );
@@ -79,14 +79,14 @@ mod tests {
             ("src/a.rs", "mod types { }"),
             ("actors/chat/src/types.rs", ""),
         ] {
-            assert_eq!(module_names(&File::new(path, text)).len(), 1, "{path}");
+            assert_eq!(module_names(&SourceFile::new(path, text)).len(), 1, "{path}");
         }
         for (path, text) in [
             ("src/room.rs", "mod b;"),
             ("docs/common/a.txt", ""),
             ("actors/chat/src/chat/types.rs", ""),
         ] {
-            assert_eq!(module_names(&File::new(path, text)), [], "{path}");
+            assert_eq!(module_names(&SourceFile::new(path, text)), [], "{path}");
         }
     }
 }

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use crate::fault::Fault;
-use crate::file::File;
+use crate::file::SourceFile;
 use crate::manifest;
 
 /// Finds files below a crate's `src` that no `mod name;` of their parent names.
-pub fn orphans(files: &[File]) -> Vec<Fault> {
-    let by_path: BTreeMap<&str, &File> = files.iter().map(|it| (it.path.as_str(), it)).collect();
+pub fn orphans(files: &[SourceFile]) -> Vec<Fault> {
+    let by_path: BTreeMap<&str, &SourceFile> =
+        files.iter().map(|it| (it.path.as_str(), it)).collect();
     let mut faults = Vec::new();
     for root in files.iter().filter_map(source_root) {
         for file in files.iter().filter(|it| it.is_rust() && it.path.starts_with(&root)) {
@@ -24,7 +25,7 @@ pub fn orphans(files: &[File]) -> Vec<Fault> {
 }
 
 /// The `src` folder of the crate whose manifest `file` is, with a slash at its end.
-fn source_root(file: &File) -> Option<String> {
+fn source_root(file: &SourceFile) -> Option<String> {
     let folder = file.path.strip_suffix("Cargo.toml")?;
     manifest::package(&file.text)?;
     Some(format!("{folder}src/"))
@@ -46,7 +47,7 @@ fn place(root: &str, path: &str) -> Option<(Vec<String>, String)> {
     Some((parents, module.to_owned()))
 }
 
-fn declares(parent: &File, module: &str) -> bool {
+fn declares(parent: &SourceFile, module: &str) -> bool {
     let mut threes = parent.tokens.windows(3);
     // A module named like a keyword is written `r#enum` and lies in `enum.rs`.
     let is_name = |it: &str| it.strip_prefix("r#").unwrap_or(it) == module;
@@ -60,19 +61,19 @@ mod tests {
     #[test]
     fn orphans_are_found() {
         let files = [
-            File::new("a/Cargo.toml", "[package]\nname = \"a\"\n"),
-            File::new("a/src/bin/tool.rs", ""),
-            File::new("a/src/bin/big/main.rs", "mod part;"),
-            File::new("a/src/bin/big/part.rs", ""),
-            File::new("a/src/chat/lost.rs", ""),
-            File::new("a/src/chat/enum.rs", ""),
-            File::new("a/src/chat/mod.rs", "mod r#enum;\nmod room;\n// mod lost;\n"),
-            File::new("a/src/chat/room.rs", ""),
-            File::new("a/src/feeds.rs", "mod inbox;"),
-            File::new("a/src/feeds/inbox.rs", ""),
-            File::new("a/src/gone.rs", ""),
-            File::new("a/src/lib.rs", "pub mod chat;\npub(crate) mod feeds;\nmod gone {}\n"),
-            File::new("a/tests/a.rs", ""),
+            SourceFile::new("a/Cargo.toml", "[package]\nname = \"a\"\n"),
+            SourceFile::new("a/src/bin/tool.rs", ""),
+            SourceFile::new("a/src/bin/big/main.rs", "mod part;"),
+            SourceFile::new("a/src/bin/big/part.rs", ""),
+            SourceFile::new("a/src/chat/lost.rs", ""),
+            SourceFile::new("a/src/chat/enum.rs", ""),
+            SourceFile::new("a/src/chat/mod.rs", "mod r#enum;\nmod room;\n// mod lost;\n"),
+            SourceFile::new("a/src/chat/room.rs", ""),
+            SourceFile::new("a/src/feeds.rs", "mod inbox;"),
+            SourceFile::new("a/src/feeds/inbox.rs", ""),
+            SourceFile::new("a/src/gone.rs", ""),
+            SourceFile::new("a/src/lib.rs", "pub mod chat;\npub(crate) mod feeds;\nmod gone {}\n"),
+            SourceFile::new("a/tests/a.rs", ""),
         ];
         let faults = orphans(&files);
         let found: Vec<&str> = faults.iter().map(|it| it.path.as_str()).collect();

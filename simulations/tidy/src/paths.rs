@@ -1,11 +1,11 @@
 //! The paths (`a::b::c`) a file names.
 
-use crate::file::File;
-use crate::lex::Token;
+use crate::file::SourceFile;
+use crate::lex::SourceToken;
 
 /// A path, with the braces of an import expanded.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Path {
+pub struct ImportPath {
     /// The words between `::`; `*` for a glob.
     pub parts: Vec<String>,
     /// Line of the last part, from 1.
@@ -14,7 +14,7 @@ pub struct Path {
     pub is_import: bool,
 }
 
-impl Path {
+impl ImportPath {
     /// Whether the path begins with the words of `prefix`.
     pub fn begins(&self, prefix: &[&str]) -> bool {
         self.parts.len() >= prefix.len() && prefix.iter().zip(&self.parts).all(|(a, b)| a == b)
@@ -27,7 +27,7 @@ impl Path {
 }
 
 /// Finds every path of the code. A single name is a path too.
-pub fn paths(file: &File) -> Vec<Path> {
+pub fn paths(file: &SourceFile) -> Vec<ImportPath> {
     let tokens = &file.tokens;
     let mut paths = Vec::new();
     let mut at = 0;
@@ -44,22 +44,27 @@ pub fn paths(file: &File) -> Vec<Path> {
     paths
 }
 
-fn is(tokens: &[Token], at: usize, text: &str) -> bool {
+fn is(tokens: &[SourceToken], at: usize, text: &str) -> bool {
     tokens.get(at).is_some_and(|it| it.is(text))
 }
 
-fn read_path(tokens: &[Token], mut at: usize, paths: &mut Vec<Path>) -> usize {
+fn read_path(tokens: &[SourceToken], mut at: usize, paths: &mut Vec<ImportPath>) -> usize {
     let mut parts = vec![tokens[at].text.clone()];
-    while is(tokens, at + 1, "::") && tokens.get(at + 2).is_some_and(Token::is_word) {
+    while is(tokens, at + 1, "::") && tokens.get(at + 2).is_some_and(SourceToken::is_word) {
         at += 2;
         parts.push(tokens[at].text.clone());
     }
-    paths.push(Path { parts, line: tokens[at].line, is_import: false });
+    paths.push(ImportPath { parts, line: tokens[at].line, is_import: false });
     at + 1
 }
 
 /// Reads one branch of an import tree; returns the index of what ends it.
-fn read_import(tokens: &[Token], mut at: usize, prefix: &[String], paths: &mut Vec<Path>) -> usize {
+fn read_import(
+    tokens: &[SourceToken],
+    mut at: usize,
+    prefix: &[String],
+    paths: &mut Vec<ImportPath>,
+) -> usize {
     let mut parts = prefix.to_vec();
     while let Some(token) = tokens.get(at) {
         if token.is("{") {
@@ -77,16 +82,16 @@ fn read_import(tokens: &[Token], mut at: usize, prefix: &[String], paths: &mut V
     if let Some(last) = tokens.get(at.saturating_sub(1))
         && parts.len() > prefix.len()
     {
-        paths.push(Path { parts, line: last.line, is_import: true });
+        paths.push(ImportPath { parts, line: last.line, is_import: true });
     }
     at
 }
 
 fn read_branches(
-    tokens: &[Token],
+    tokens: &[SourceToken],
     mut at: usize,
     prefix: &[String],
-    paths: &mut Vec<Path>,
+    paths: &mut Vec<ImportPath>,
 ) -> usize {
     while is(tokens, at, "{") || is(tokens, at, ",") {
         at = read_import(tokens, at + 1, prefix, paths);
@@ -103,13 +108,13 @@ mod tests {
         let text =
             "use a::{b::{self, c as d}, e::*,};\nlet x = ::f::g::<u8>(h);\n// i::j\n\"k::l\"";
         let found: Vec<String> =
-            paths(&File::new("a.rs", text)).iter().map(|it| it.parts.join("::")).collect();
+            paths(&SourceFile::new("a.rs", text)).iter().map(|it| it.parts.join("::")).collect();
         assert_eq!(found, ["a::b::self", "a::b::c", "a::e::*", "let", "x", "f::g", "u8", "h"]);
     }
 
     #[test]
     fn parts_are_compared_whole() {
-        let path = &paths(&File::new("a.rs", "std::network::rand"))[0];
+        let path = &paths(&SourceFile::new("a.rs", "std::network::rand"))[0];
         assert!(path.begins(&["std"]) && path.contains(&["network", "rand"]));
         assert!(!path.contains(&["std", "net"]) && !path.begins(&["rand"]));
     }

@@ -1,14 +1,14 @@
 //! The pages of the manual: each is linked.
 
 use crate::fault::Fault;
-use crate::file::File;
+use crate::file::SourceFile;
 
 /// The index of the manual.
 const INDEX: &str = "docs/README.md";
 
 /// Finds pages in `docs` that the index does not link, and an index that the README does not link.
-pub fn unlinked_pages(files: &[File]) -> Vec<Fault> {
-    let is_linked = |page: &File| {
+pub fn unlinked_pages(files: &[SourceFile]) -> Vec<Fault> {
+    let is_linked = |page: &SourceFile| {
         let (from, target) = match page.path.as_str() {
             INDEX => ("README.md", INDEX),
             path => (INDEX, path.trim_start_matches("docs/")),
@@ -25,7 +25,7 @@ pub fn unlinked_pages(files: &[File]) -> Vec<Fault> {
 }
 
 /// The lines of a document with their numbers, without blocks of code and inline code.
-pub(crate) fn prose(file: &File) -> Vec<(usize, String)> {
+pub(crate) fn prose(file: &SourceFile) -> Vec<(usize, String)> {
     if !file.has_extension("md") {
         return Vec::new();
     }
@@ -46,11 +46,11 @@ mod tests {
 
     #[test]
     fn unlinked_pages_are_found() {
-        let page = |path| File::new(path, "# A\n");
-        let readme = File::new("README.md", "[Manual](docs/README.md), [d](docs/d.md)");
-        let index = File::new(INDEX, "[A](a.md), [b](b.md#c), d.md");
+        let page = |path| SourceFile::new(path, "# A\n");
+        let readme = SourceFile::new("README.md", "[Manual](docs/README.md), [d](docs/d.md)");
+        let index = SourceFile::new(INDEX, "[A](a.md), [b](b.md#c), d.md");
         let files = [readme, index, page("docs/a.md"), page("docs/b.md"), page("docs/d.md")];
-        let found = |files: &[File]| -> Vec<String> {
+        let found = |files: &[SourceFile]| -> Vec<String> {
             unlinked_pages(files).into_iter().map(|it| it.path).collect()
         };
         assert_eq!(found(&files), ["docs/d.md"]);

@@ -1,9 +1,9 @@
 //! Calls that pure code must not make.
 
 use crate::fault::Fault;
-use crate::file::File;
-use crate::lex::Token;
-use crate::paths::{Path, paths};
+use crate::file::SourceFile;
+use crate::lex::SourceToken;
+use crate::paths::{ImportPath, paths};
 
 const RULE: &str = "purity";
 
@@ -43,7 +43,7 @@ const SERVICES: &str = "actors/";
 const MODEL: &str = "cluster/entity/";
 
 /// Finds clocks, randomness, I/O, tasks and unordered collections in services and `cluster`.
-pub fn impurities(file: &File) -> Vec<Fault> {
+pub fn impurities(file: &SourceFile) -> Vec<Fault> {
     let is_program = file.path.starts_with("actors/examples/") && file.name() == "main.rs";
     let is_actors = file.path.starts_with(SERVICES) && file.name() != "build.rs" && !is_program;
     let is_driver = DRIVERS.iter().any(|it| file.path.starts_with(it));
@@ -71,18 +71,19 @@ pub fn impurities(file: &File) -> Vec<Fault> {
 
 /// Finds waits of services and `cluster` that do not fix their polling order: the winner among branches that
 /// are ready together would be random.
-pub fn unordered_waits(file: &File) -> Vec<Fault> {
+pub fn unordered_waits(file: &SourceFile) -> Vec<Fault> {
     let is_ours = file.path.starts_with("cluster/") || file.path.starts_with(SERVICES);
     if !file.is_rust() || file.is_test() || !is_ours {
         return Vec::new();
     }
-    let is_unordered = |it: &&[Token]| it[0].is("select") && it[1].is("!") && !it[3].is("biased");
+    let is_unordered =
+        |it: &&[SourceToken]| it[0].is("select") && it[1].is("!") && !it[3].is("biased");
     let found = file.tokens.windows(4).filter(is_unordered);
     let what = "select! without `biased;`: which of two is first is behaviour";
     found.map(|it| Fault::new(&file.path, it[0].line, RULE, what)).collect()
 }
 
-fn banned(path: &Path, is_actors: bool) -> Option<&'static str> {
+fn banned(path: &ImportPath, is_actors: bool) -> Option<&'static str> {
     if is_actors && path.contains(&["serde_json", "Value"]) {
         return Some("requests and replies have types");
     }
@@ -92,7 +93,7 @@ fn banned(path: &Path, is_actors: bool) -> Option<&'static str> {
     named.or(from)
 }
 
-fn banned_pair(first: &Token, second: &Token, may_await: bool) -> Option<&'static str> {
+fn banned_pair(first: &SourceToken, second: &SourceToken, may_await: bool) -> Option<&'static str> {
     if !may_await && (first.is("async") || (first.is(".") && second.is("await"))) {
         return Some("nothing here awaits");
     }
@@ -105,7 +106,7 @@ mod tests {
 
     #[track_caller]
     fn check(path: &str, text: &str, expected: usize) {
-        let faults = impurities(&File::new(path, text));
+        let faults = impurities(&SourceFile::new(path, text));
         assert_eq!(faults.len(), expected, "{text}: {faults:?}");
     }
 
@@ -149,7 +150,11 @@ mod tests {
             ("cluster/runtime/tests/a.rs", "select! { () = a => {} }", 0),
             ("node/platform/src/a.rs", "select! { () = a => {} }", 0),
         ] {
-            assert_eq!(unordered_waits(&File::new(path, text)).len(), expected, "{path}: {text}");
+            assert_eq!(
+                unordered_waits(&SourceFile::new(path, text)).len(),
+                expected,
+                "{path}: {text}"
+            );
         }
     }
 

@@ -3,18 +3,18 @@
 //! A block of the language `script` is a golden transcript without its results.
 
 use crate::fault::Fault;
-use crate::file::File;
+use crate::file::SourceFile;
 
 /// The delimiter of a code block.
 const FENCE: &str = "```";
 
 /// Finds blocks of documents that are not in the file that they name.
-pub fn quotations(files: &[File]) -> Vec<Fault> {
+pub fn quotations(files: &[SourceFile]) -> Vec<Fault> {
     let pages = files.iter().filter(|it| it.path.starts_with("docs/") && it.has_extension("md"));
     pages.flat_map(|page| misquoted(page, files)).collect()
 }
 
-fn misquoted(page: &File, files: &[File]) -> Vec<Fault> {
+fn misquoted(page: &SourceFile, files: &[SourceFile]) -> Vec<Fault> {
     let mut faults = Vec::new();
     let mut lines = page.text.lines().zip(1..);
     while let Some((line, number)) = lines.next() {
@@ -32,7 +32,7 @@ fn misquoted(page: &File, files: &[File]) -> Vec<Fault> {
 }
 
 /// The text of a file as blocks of a language quote it.
-fn shown(file: &File, language: &str) -> String {
+fn shown(file: &SourceFile, language: &str) -> String {
     let is_result = |line: &&str| language == "script" && line.starts_with("  ");
     let lines = file.text.lines().filter(|it| !is_result(it));
     lines.flat_map(|it| [it, "\n"]).collect()
@@ -44,9 +44,9 @@ mod tests {
 
     #[track_caller]
     fn check(block: &str, expected: &[usize]) {
-        let page = File::new("docs/a.md", &format!("Text.\n\n```{block}\n```\n\nMore.\n"));
-        let source = File::new("a/b.rs", "fn one() {}\n\nfn two() {}\n");
-        let script = File::new("a/c.txt", "call\n  = ok\nask\n  = refused\n");
+        let page = SourceFile::new("docs/a.md", &format!("Text.\n\n```{block}\n```\n\nMore.\n"));
+        let source = SourceFile::new("a/b.rs", "fn one() {}\n\nfn two() {}\n");
+        let script = SourceFile::new("a/c.txt", "call\n  = ok\nask\n  = refused\n");
         let lines: Vec<usize> =
             quotations(&[page, source, script]).iter().map(|it| it.line).collect();
         assert_eq!(lines, expected, "{block}");

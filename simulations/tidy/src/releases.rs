@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::fault::Fault;
-use crate::file::File;
+use crate::file::SourceFile;
 use crate::functions::test_ranges;
-use crate::lex::Token;
+use crate::lex::SourceToken;
 use crate::prose::prose;
 
 /// The crate that defines `Release`, and that of its macros.
@@ -46,13 +46,13 @@ const HISTORY: [&str; 4] = [
 const FORKS_MAX: usize = 30;
 
 /// Finds numbers of releases in code, and constants that name one.
-pub fn release_constants(file: &File) -> Vec<Fault> {
+pub fn release_constants(file: &SourceFile) -> Vec<Fault> {
     if is_in(file, &[DEFINITION]) {
         return Vec::new();
     }
     let code = shipped(file);
     let is_literal =
-        |it: &[&Token]| it[0].is("Release") && it[1].is("(") && number(it[2]).is_some();
+        |it: &[&SourceToken]| it[0].is("Release") && it[1].is("(") && number(it[2]).is_some();
     let is_constant = |at: usize| {
         let declared = code[at..].iter().take_while(|it| !it.is("=") && !it.is("("));
         let is_item = code[at].is("const") && code[at + 2].is(":");
@@ -65,7 +65,7 @@ pub fn release_constants(file: &File) -> Vec<Fault> {
 }
 
 /// Finds `<`, `<=`, `>` and `>=` beside a release. Spaces distinguish them from the brackets of generics.
-pub fn release_comparisons(file: &File) -> Vec<Fault> {
+pub fn release_comparisons(file: &SourceFile) -> Vec<Fault> {
     if is_in(file, &MECHANISM) {
         return Vec::new();
     }
@@ -87,7 +87,7 @@ pub fn release_comparisons(file: &File) -> Vec<Fault> {
 }
 
 /// Finds all places that check the release, if there are more than `FORKS_MAX`.
-pub fn forks(files: &[File]) -> Vec<Fault> {
+pub fn forks(files: &[SourceFile]) -> Vec<Fault> {
     let message = format!(
         "more than {FORKS_MAX} places ask for the release; mark what is new with `#[data(release = N)]`"
     );
@@ -102,7 +102,7 @@ pub fn forks(files: &[File]) -> Vec<Fault> {
 }
 
 /// Finds marks of what was new in an earlier release of roost, and layouts that can still be written for one.
-pub fn downgrades(files: &[File]) -> Vec<Fault> {
+pub fn downgrades(files: &[SourceFile]) -> Vec<Fault> {
     let (newest, mut faults) = (newest(files), Vec::new());
     let message =
         "only the newest release is named: remove `release`, and convert a layout through `From`";
@@ -117,7 +117,7 @@ pub fn downgrades(files: &[File]) -> Vec<Fault> {
 }
 
 /// Finds code that names an old layout, other than in an import or as `previous`.
-pub fn old_layout_uses(files: &[File]) -> Vec<Fault> {
+pub fn old_layout_uses(files: &[SourceFile]) -> Vec<Fault> {
     let (old, others): (Vec<_>, Vec<_>) = files.iter().partition(|it| it.name() == OLD_LAYOUTS);
     let pairs = old.iter().flat_map(|it| it.tokens.windows(2));
     let declared = pairs.filter(|it| it[0].is("struct") || it[0].is("enum"));
@@ -144,9 +144,9 @@ pub fn old_layout_uses(files: &[File]) -> Vec<Fault> {
 }
 
 /// Finds documents, comments and messages that name a release or version before the previous one.
-pub fn old_versions(files: &[File]) -> Vec<Fault> {
+pub fn old_versions(files: &[SourceFile]) -> Vec<Fault> {
     let (previous, mut faults) = (newest(files) - 1, Vec::new());
-    let is_exempt = |it: &File| {
+    let is_exempt = |it: &SourceFile| {
         it.is_test() || it.name() == OLD_LAYOUTS || is_in(it, &HISTORY) || is_in(it, &APPLICATIONS)
     };
     let message = "describe today's behaviour; old versions belong into the changelog";
@@ -174,7 +174,7 @@ pub fn old_versions(files: &[File]) -> Vec<Fault> {
 }
 
 /// The number of `Release::NEWEST`.
-fn newest(files: &[File]) -> u16 {
+fn newest(files: &[SourceFile]) -> u16 {
     let tokens = files.iter().filter(|it| is_in(it, &[DEFINITION])).map(|it| &it.tokens);
     let mut declared = tokens.flat_map(|it| it.windows(8));
     let declared = declared.find(|it| it[0].is("const") && it[1].is("NEWEST"));
@@ -182,7 +182,7 @@ fn newest(files: &[File]) -> u16 {
 }
 
 /// The lines of a file that people read, with their numbers.
-fn texts(file: &File) -> Vec<(usize, String)> {
+fn texts(file: &SourceFile) -> Vec<(usize, String)> {
     let numbered = |first: usize, text: &str| -> Vec<_> {
         (first..).zip(text.lines().map(str::to_owned)).collect()
     };
@@ -199,7 +199,7 @@ fn texts(file: &File) -> Vec<(usize, String)> {
 }
 
 /// The tokens of a file without those of tests.
-fn shipped(file: &File) -> Vec<&Token> {
+fn shipped(file: &SourceFile) -> Vec<&SourceToken> {
     if file.is_test() {
         return Vec::new();
     }
@@ -212,11 +212,11 @@ fn words<'a>(lines: impl Iterator<Item = (usize, &'a str)>) -> Vec<(usize, &'a s
     lines.flat_map(|(line, text)| text.split_whitespace().map(move |it| (line, it))).collect()
 }
 
-fn number(token: &Token) -> Option<u16> {
+fn number(token: &SourceToken) -> Option<u16> {
     token.text.parse().ok()
 }
 
-fn is_in(file: &File, paths: &[&str]) -> bool {
+fn is_in(file: &SourceFile, paths: &[&str]) -> bool {
     paths.iter().any(|it| file.path.starts_with(it))
 }
 
@@ -225,12 +225,12 @@ mod tests {
     use super::*;
 
     /// Counts the faults of one file, in a workspace with a newest release and an old layout.
-    fn count(check: fn(&[File]) -> Vec<Fault>, newest: u16, path: &str, text: &str) -> usize {
+    fn count(check: fn(&[SourceFile]) -> Vec<Fault>, newest: u16, path: &str, text: &str) -> usize {
         let newest = format!("pub const NEWEST: Self = Self({newest});");
         let files = [
-            File::new("cluster/entity/src/release.rs", &newest),
-            File::new("a/old_layouts.rs", "pub struct PostV1; impl From<PostV1> for Post {}"),
-            File::new(path, text),
+            SourceFile::new("cluster/entity/src/release.rs", &newest),
+            SourceFile::new("a/old_layouts.rs", "pub struct PostV1; impl From<PostV1> for Post {}"),
+            SourceFile::new(path, text),
         ];
         check(&files).len()
     }
@@ -247,7 +247,11 @@ mod tests {
             ("a/tests/a.rs", "f(Release(4))", 0),
             ("cluster/entity/src/a.rs", "f(Release(0))", 0),
         ] {
-            assert_eq!(release_constants(&File::new(path, text)).len(), expected, "{path}: {text}");
+            assert_eq!(
+                release_constants(&SourceFile::new(path, text)).len(),
+                expected,
+                "{path}: {text}"
+            );
         }
     }
 
@@ -265,7 +269,7 @@ mod tests {
             ("a.rs", "#[test] fn f() {\nrelease < 5\n}", 0),
             ("cluster/core/src/meta/a.rs", "node.release < to.release", 0),
         ] {
-            let found = release_comparisons(&File::new(path, text));
+            let found = release_comparisons(&SourceFile::new(path, text));
             assert_eq!(found.len(), expected, "{path}: {text}");
         }
     }

@@ -1,18 +1,18 @@
 //! All checks.
 
 use crate::fault::Fault;
-use crate::file::File;
+use crate::file::SourceFile;
 use crate::{
     closure, comments, contents, documents, gates, layers, leftovers, limits, names, orphans,
     prose, purity, quotes, releases, services, size, sleeps, unit_tests,
 };
 
-type OfFile = fn(&File) -> Vec<Fault>;
+type FileCheck = fn(&SourceFile) -> Vec<Fault>;
 
-type OfTree = fn(&[File]) -> Vec<Fault>;
+type TreeCheck = fn(&[SourceFile]) -> Vec<Fault>;
 
 /// Checks of one file.
-const OF_FILE: &[OfFile] = &[
+const OF_FILE: &[FileCheck] = &[
     comments::commented_out_code,
     contents::code_in_contents,
     documents::documents,
@@ -33,7 +33,7 @@ const OF_FILE: &[OfFile] = &[
 ];
 
 /// Checks of all files together.
-const OF_TREE: &[OfTree] = &[
+const OF_TREE: &[TreeCheck] = &[
     closure::growth,
     layers::edges,
     layers::insides,
@@ -53,7 +53,7 @@ const OF_TREE: &[OfTree] = &[
 ];
 
 /// Runs every check, and returns the faults in the order of path and line.
-pub fn run(files: &[File]) -> Vec<Fault> {
+pub fn run(files: &[SourceFile]) -> Vec<Fault> {
     let of_files = files.iter().flat_map(|file| OF_FILE.iter().flat_map(|check| check(file)));
     let of_tree = OF_TREE.iter().flat_map(|check| check(files));
     let mut faults: Vec<Fault> = of_files.chain(of_tree).collect();

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::fault::Fault;
-use crate::file::File;
+use crate::file::SourceFile;
 
 /// The file that documents every setting.
 const SETTINGS: &str = "config/roost.toml";
@@ -14,7 +14,7 @@ const ALL: &str = "actors/all/src/services.rs";
 const PARTS: [&str; 2] = ["mod.rs", "workload.rs"];
 
 /// Finds services without one of `PARTS`, or without a golden transcript.
-pub fn incomplete_services(files: &[File]) -> Vec<Fault> {
+pub fn incomplete_services(files: &[SourceFile]) -> Vec<Fault> {
     let paths: BTreeSet<&str> = files.iter().map(|it| it.path.as_str()).collect();
     let mut faults = Vec::new();
     for folder in folders(files) {
@@ -33,7 +33,7 @@ pub fn incomplete_services(files: &[File]) -> Vec<Fault> {
 }
 
 /// Finds services that the list of all services or that of their crate lacks. `base` has no list.
-pub fn unlisted_services(files: &[File]) -> Vec<Fault> {
+pub fn unlisted_services(files: &[SourceFile]) -> Vec<Fault> {
     let mut faults = Vec::new();
     for (source, name) in folders(files).into_iter().filter_map(|it| it.rsplit_once('/')) {
         let (own, definition) =
@@ -49,7 +49,7 @@ pub fn unlisted_services(files: &[File]) -> Vec<Fault> {
 }
 
 /// Finds settings of services that are not documented for operators.
-pub fn undocumented_settings(files: &[File]) -> Vec<Fault> {
+pub fn undocumented_settings(files: &[SourceFile]) -> Vec<Fault> {
     let documented = files.iter().find(|it| it.path == SETTINGS).map_or("", |it| &it.text);
     let mut faults = Vec::new();
     for file in files.iter().filter(|it| it.service().is_some()) {
@@ -66,8 +66,8 @@ pub fn undocumented_settings(files: &[File]) -> Vec<Fault> {
 }
 
 /// The folders of all services, as every check sees them.
-pub fn folders(files: &[File]) -> BTreeSet<&str> {
-    files.iter().filter_map(File::service).map(|(_, folder)| folder).collect()
+pub fn folders(files: &[SourceFile]) -> BTreeSet<&str> {
+    files.iter().filter_map(SourceFile::service).map(|(_, folder)| folder).collect()
 }
 
 #[cfg(test)]
@@ -83,7 +83,7 @@ mod tests {
     #[test]
     fn whole_service_passes() {
         let paths = WHOLE.iter().chain(["actors/all/src/lib.rs"].iter());
-        let files: Vec<File> = paths.map(|it| File::new(it, "")).collect();
+        let files: Vec<SourceFile> = paths.map(|it| SourceFile::new(it, "")).collect();
         assert_eq!(incomplete_services(&files), []);
     }
 
@@ -93,9 +93,9 @@ mod tests {
         let one = "crate::chat::service";
         for (all, own, expected) in [(both, one, 0), (both, "", 1), (one, one, 1), ("", one, 2)] {
             let files = [
-                File::new(WHOLE[0], ""),
-                File::new(ALL, all),
-                File::new("actors/chat/src/services.rs", own),
+                SourceFile::new(WHOLE[0], ""),
+                SourceFile::new(ALL, all),
+                SourceFile::new("actors/chat/src/services.rs", own),
             ];
             assert_eq!(unlisted_services(&files).len(), expected, "{all}; {own}");
         }
@@ -106,8 +106,10 @@ mod tests {
         let code = "impl Kind for Rooms { const NAME: &str = \"chat.room\"; }\n\
                     impl Setting for Most { const NAME: &str = \"chat.most\"; }";
         for (documented, expected) in [("\n\"chat.most\" = 7\n", 0), ("\n\"chat.room\" = 7\n", 1)] {
-            let files =
-                [File::new("actors/chat/src/chat/room.rs", code), File::new(SETTINGS, documented)];
+            let files = [
+                SourceFile::new("actors/chat/src/chat/room.rs", code),
+                SourceFile::new(SETTINGS, documented),
+            ];
             assert_eq!(undocumented_settings(&files).len(), expected, "{documented}");
         }
     }
@@ -116,7 +118,7 @@ mod tests {
     fn each_missing_part_is_found() {
         for missing in WHOLE {
             let paths = WHOLE.iter().filter(|it| **it != missing);
-            let files: Vec<File> = paths.map(|it| File::new(it, "")).collect();
+            let files: Vec<SourceFile> = paths.map(|it| SourceFile::new(it, "")).collect();
             let faults = incomplete_services(&files);
             assert_eq!(faults.len(), 1, "without {missing}");
             assert_eq!(faults[0].path, "actors/chat/src/chat");

@@ -1,10 +1,10 @@
 //! Fixed sleeps in the tests of whole nodes, whose clock is real.
 
 use crate::fault::Fault;
-use crate::file::File;
+use crate::file::SourceFile;
 
 /// Finds sleeps for a duration that has no name.
-pub fn fixed_sleeps(file: &File) -> Vec<Fault> {
+pub fn fixed_sleeps(file: &SourceFile) -> Vec<Fault> {
     if !file.path.starts_with("node/tests/") {
         return Vec::new();
     }
@@ -27,7 +27,11 @@ mod tests {
             ("node/tests/a.rs", "sleep(BODY_DELAY)", 0),
             ("node/platform/src/a.rs", "sleep(Duration::from_secs(1))", 0),
         ] {
-            assert_eq!(fixed_sleeps(&File::new(path, text)).len(), expected, "{path}: {text}");
+            assert_eq!(
+                fixed_sleeps(&SourceFile::new(path, text)).len(),
+                expected,
+                "{path}: {text}"
+            );
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Unit tests that would never run. A library without any has `test = false`, which saves compiling it twice.
 
 use crate::fault::Fault;
-use crate::file::File;
+use crate::file::SourceFile;
 use crate::layers::crates;
 
 /// Finds tests in libraries, and in the root files of programs, whose manifest turns them off.
-pub fn disabled_tests(files: &[File]) -> Vec<Fault> {
+pub fn disabled_tests(files: &[SourceFile]) -> Vec<Fault> {
     let mut sources = Vec::new();
     for (folder, _, manifest) in crates(files) {
         for target in manifest.text.split("\n[").filter(|it| it.contains("\ntest = false")) {
@@ -36,7 +36,8 @@ mod tests {
         ] {
             let manifest =
                 format!("[package]\nname = \"a\"\n{target}\ndoc = false\ntest = false\n");
-            let files = [File::new("a/Cargo.toml", &manifest), File::new(path, "#[test]")];
+            let files =
+                [SourceFile::new("a/Cargo.toml", &manifest), SourceFile::new(path, "#[test]")];
             assert_eq!(disabled_tests(&files).len(), expected, "{target} {path}");
         }
     }

@@ -3,14 +3,14 @@
 use std::fmt;
 
 use bytes::Bytes;
-use entity::operation::Request;
-use entity::{Address, Caller, Command, Data, Key, Kind, Query, Release};
+use entity::operation::StepRequest;
+use entity::{Caller, Command, Data, EntityAddress, Key, Kind, Query, Release};
 
 /// A request of a client.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Call {
     /// The addressed entity.
-    pub to: Address,
+    pub to: EntityAddress,
     pub caller: Caller,
     /// Tag of the command or query.
     pub tag: u16,
@@ -22,7 +22,7 @@ pub struct Call {
 
 /// The outcome of a call, as its client sees it.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Done {
+pub enum CallOutcome {
     /// The entity replied.
     Reply(Bytes),
     /// The entity refused: nothing has changed.
@@ -47,14 +47,14 @@ impl Call {
     }
 
     /// A request of an operation.
-    pub fn of(request: Request, caller: &Caller, is_command: bool) -> Self {
-        let Request { to, tag, body } = request;
+    pub fn of(request: StepRequest, caller: &Caller, is_command: bool) -> Self {
+        let StepRequest { to, tag, body } = request;
         Self { to, caller: caller.clone(), tag, body, is_command }
     }
 
     fn new<K: Kind>(key: &K::Key, tag: u16, body: &impl Data, is_command: bool) -> Self {
         let bytes = body.encoded(Release::NEWEST);
-        let to = Address { kind: K::TAG, key: key.to_bytes() };
+        let to = EntityAddress { kind: K::TAG, key: key.to_bytes() };
         Self { to, caller: Caller::Operator, tag, body: bytes, is_command }
     }
 }
@@ -66,7 +66,7 @@ impl fmt::Display for Call {
     }
 }
 
-impl fmt::Display for Done {
+impl fmt::Display for CallOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Reply(bytes) => write!(f, "replied {:02x?}", &bytes[..]),
@@ -76,7 +76,7 @@ impl fmt::Display for Done {
     }
 }
 
-impl Done {
+impl CallOutcome {
     /// Decodes the reply.
     ///
     /// # Panics

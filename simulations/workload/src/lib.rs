@@ -14,8 +14,8 @@ pub mod view;
 pub mod work;
 pub mod wrong;
 
-pub use crate::chance::{Odds, Rng};
-pub use call::{Call, Done};
-pub use view::{QueryBackend, View};
-pub use work::{Fate, Load, Make, PendingOperations, Workload};
-pub use wrong::{Under, Wrong, holds};
+pub use crate::chance::{Probability, Rng};
+pub use call::{Call, CallOutcome};
+pub use view::{QueryBackend, SettledWorld};
+pub use work::{OperationFate, PendingOperations, Workload, WorkloadFactory, WorkloadSpec};
+pub use wrong::{Violation, ViolationContext, holds};

@@ -10,10 +10,10 @@ use std::time::Duration;
 use entity::{Command, Data, Kind, Query};
 
 use crate::chance::Rng;
-use crate::oracles::history::{History, Observed, OperationIndex};
+use crate::oracles::history::{ObservedAnswer, OperationHistory, OperationIndex};
 use crate::oracles::linear;
 use crate::oracles::specification::Specification;
-use crate::{Call, Done, PendingOperations, View, Workload, Wrong};
+use crate::{Call, CallOutcome, PendingOperations, SettledWorld, Violation, Workload};
 
 const CLIENTS: usize = 3;
 
@@ -32,10 +32,10 @@ pub trait Model: Clone + Debug + Default + Ord + 'static {
     const RETENTION: Duration = Duration::ZERO;
 
     /// Draws a command. `self` is the likely state: that after all commands so far, in the order of their start.
-    fn command(&self, chance: &mut Rng) -> Step<Self>;
+    fn command(&self, chance: &mut Rng) -> ModelStep<Self>;
 
     /// Lists queries that show the whole state. Clients draw from them, and all are run in the end.
-    fn queries() -> Vec<Step<Self>>;
+    fn queries() -> Vec<ModelStep<Self>>;
 
     /// Lists the changes that the service makes by itself, each with its shortest delay. Each may happen before the
     /// final reads; one with a delay of five to ten minutes also once while clients are at work.
@@ -45,10 +45,10 @@ pub trait Model: Clone + Debug + Default + Ord + 'static {
 }
 
 /// A call, and what it does in the model.
-pub struct Step<M> {
+pub struct ModelStep<M> {
     call: Call,
     transition: Transition<M>,
-    observe: Box<Observe>,
+    observe: Box<ObserveFn>,
 }
 
 /// An operation of a model.
@@ -56,12 +56,12 @@ pub struct Step<M> {
 pub struct Transition<M> {
     name: String,
     is_read: bool,
-    apply: Rc<Apply<M>>,
+    apply: Rc<TransitionFn<M>>,
 }
 
 // Replies have many types, so they are compared in their `Debug` form. A secret must be unwrapped for that.
-type Apply<M> = dyn Fn(&mut M) -> Option<String>;
-type Observe = dyn Fn(&Done) -> Option<String>;
+type TransitionFn<M> = dyn Fn(&mut M) -> Option<String>;
+type ObserveFn = dyn Fn(&CallOutcome) -> Option<String>;
 
 /// Makes the workload of a model.
 pub fn workload_of<M: Model>() -> Box<dyn Workload> {
@@ -71,7 +71,7 @@ pub fn workload_of<M: Model>() -> Box<dyn Workload> {
     Box::new(calls)
 }
 
-impl<M: Model> Step<M> {
+impl<M: Model> ModelStep<M> {
     /// A command. `observe` extracts from its reply what `apply` predicts; `apply` returns `None` for a refusal,
     /// which undoes its changes.
     pub fn command<C: Command, T: Debug>(
@@ -100,7 +100,8 @@ impl<M: Model> Step<M> {
         apply: impl Fn(&mut M) -> Option<T> + 'static,
     ) -> Self {
         let apply = move |model: &mut M| apply(model).map(|it| format!("{it:?}"));
-        let observe = move |done: &Done| done.reply::<R>().map(|it| format!("{:?}", observe(it)));
+        let observe =
+            move |done: &CallOutcome| done.reply::<R>().map(|it| format!("{:?}", observe(it)));
         let transition = Transition { name, is_read: !call.is_command, apply: Rc::new(apply) };
         Self { call, transition, observe: Box::new(observe) }
     }
@@ -141,8 +142,8 @@ impl<M: Model> Specification for Transition<M> {
 }
 
 struct RandomCalls<M: Model> {
-    history: History<Transition<M>>,
-    pending: PendingOperations<(OperationIndex, Step<M>)>,
+    history: OperationHistory<Transition<M>>,
+    pending: PendingOperations<(OperationIndex, ModelStep<M>)>,
     /// Guides the choice of commands, and is no part of the check.
     likely: M,
     left: usize,
@@ -157,7 +158,7 @@ impl<M: Model> RandomCalls<M> {
         }
     }
 
-    fn begin(&mut self, client: usize, step: Step<M>) -> Call {
+    fn begin(&mut self, client: usize, step: ModelStep<M>) -> Call {
         let (place, call) =
             (self.history.begin(client, step.transition.clone()), step.call.clone());
         self.pending.begin(client, (place, step));
@@ -189,18 +190,20 @@ impl<M: Model> Workload for RandomCalls<M> {
         Some(self.begin(client, step))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let (place, step) = self.pending.end(client);
-        if *done == Done::Unknown {
+        if *done == CallOutcome::Unknown {
             self.unknown += usize::from(step.call.is_command);
         } else {
-            self.history
-                .end(place, (step.observe)(done).map_or(Observed::Refusal, Observed::Reply));
+            self.history.end(
+                place,
+                (step.observe)(done).map_or(ObservedAnswer::Refusal, ObservedAnswer::Reply),
+            );
         }
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         self.allow_wake_ups(Duration::MAX);
         for query in M::queries() {
             let done = view.answer(self.begin(CLIENTS, query))?;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use entity::execution::INTERNAL;
-use entity::gather::Gathered;
-use entity::operation::{Done, Request, Step};
-use entity::registry::Outcome;
+use entity::gather::MergedCommand;
+use entity::operation::{OperationStep, StepRequest, StepResponse};
+use entity::registry::EncodedOutcome;
 use entity::sparse::SPARSE_VIEW;
 use entity::{
     Caller, Data, Execution, Kind, Operation, Problem, Query, Release, RequestContext, Time,
@@ -23,7 +23,7 @@ pub trait QueryBackend {
     /// # Errors
     ///
     /// If it gets no answer.
-    fn answer(&mut self, call: Call) -> Result<Outcome, String>;
+    fn answer(&mut self, call: Call) -> Result<EncodedOutcome, String>;
 
     /// Whether every wake-up has fired: simulations of whole nodes do not wait for that.
     fn is_at_rest(&self) -> bool;
@@ -36,17 +36,17 @@ pub trait QueryBackend {
     /// # Errors
     ///
     /// When this world does not support it.
-    fn step(&mut self, step: Step) -> Result<Done, String> {
+    fn step(&mut self, step: OperationStep) -> Result<StepResponse, String> {
         Err(format!("it does more than asking: {step:?}"))
     }
 }
 
 /// A world in which everything has settled.
-pub struct View<'a> {
+pub struct SettledWorld<'a> {
     world: &'a mut dyn QueryBackend,
 }
 
-impl<'a> View<'a> {
+impl<'a> SettledWorld<'a> {
     pub fn of(world: &'a mut dyn QueryBackend) -> Self {
         Self { world }
     }
@@ -86,16 +86,16 @@ impl<'a> View<'a> {
     ) -> Result<Result<Q::Reply, Q::Error>, String> {
         let describe = |error| format!("{of}: {error}");
         match self.world.answer(Call::query(of, query))? {
-            Outcome::Reply(bytes) => Q::Reply::decode(&bytes).map(Ok).map_err(describe),
-            Outcome::Refusal(bytes) => Q::Error::decode(&bytes).map(Err).map_err(describe),
+            EncodedOutcome::Reply(bytes) => Q::Reply::decode(&bytes).map(Ok).map_err(describe),
+            EncodedOutcome::Refusal(bytes) => Q::Error::decode(&bytes).map(Err).map_err(describe),
         }
     }
 
     /// Runs an encoded query.
-    pub(crate) fn answer(&mut self, query: Call) -> Result<crate::Done, String> {
+    pub(crate) fn answer(&mut self, query: Call) -> Result<crate::CallOutcome, String> {
         Ok(match self.world.answer(query)? {
-            Outcome::Reply(bytes) => crate::Done::Reply(bytes),
-            Outcome::Refusal(bytes) => crate::Done::Refusal(bytes),
+            EncodedOutcome::Reply(bytes) => crate::CallOutcome::Reply(bytes),
+            EncodedOutcome::Refusal(bytes) => crate::CallOutcome::Refusal(bytes),
         })
     }
 
@@ -132,7 +132,7 @@ impl<'a> View<'a> {
         &mut self,
         caller: &Caller,
         operation: impl FnOnce(RequestContext) -> F,
-    ) -> Result<(Result<T, Problem>, Vec<Gathered>), String> {
+    ) -> Result<(Result<T, Problem>, Vec<MergedCommand>), String> {
         let mut execution = Execution::new(caller, Release::NEWEST, operation);
         match execution.run(|step| self.step(caller, step))? {
             Err(problem) if problem.class == INTERNAL => Err(problem.to_string()),
@@ -140,36 +140,38 @@ impl<'a> View<'a> {
         }
     }
 
-    fn step(&mut self, caller: &Caller, step: Step) -> Result<Done, String> {
+    fn step(&mut self, caller: &Caller, step: OperationStep) -> Result<StepResponse, String> {
         Ok(match step {
-            Step::Ask(queries) | Step::AskRecentAsCaller(queries) => {
-                Done::Answers(self.answer_all(caller, queries)?)
+            OperationStep::Ask(queries) | OperationStep::AskRecentAsCaller(queries) => {
+                StepResponse::Answers(self.answer_all(caller, queries)?)
             }
-            Step::AskAs(account, queries) => {
-                Done::Answers(self.answer_all(&Caller::Account(account), queries)?)
+            OperationStep::AskAs(account, queries) => {
+                StepResponse::Answers(self.answer_all(&Caller::Account(account), queries)?)
             }
-            Step::AskRecent(queries) => Done::Answers(self.answer_all(&Caller::Anyone, queries)?),
-            Step::AskReachable(queries) => {
-                Done::Reached(self.answer_all(caller, queries)?.into_iter().map(Some).collect())
+            OperationStep::AskRecent(queries) => {
+                StepResponse::Answers(self.answer_all(&Caller::Anyone, queries)?)
             }
+            OperationStep::AskReachable(queries) => StepResponse::Reached(
+                self.answer_all(caller, queries)?.into_iter().map(Some).collect(),
+            ),
             // Without the cache, the operation asks all entities.
-            Step::AskView(SPARSE_VIEW, _) => Done::Viewed(None),
-            Step::AskView(..)
-            | Step::Call(_)
-            | Step::HashPassword(_)
-            | Step::VerifyPassword { .. }
-            | Step::Secret
-            | Step::Request
-            | Step::Sign(_)
-            | Step::Pause(_) => self.world.step(step)?,
+            OperationStep::AskView(SPARSE_VIEW, _) => StepResponse::Viewed(None),
+            OperationStep::AskView(..)
+            | OperationStep::Call(_)
+            | OperationStep::HashPassword(_)
+            | OperationStep::VerifyPassword { .. }
+            | OperationStep::Secret
+            | OperationStep::Request
+            | OperationStep::Sign(_)
+            | OperationStep::Pause(_) => self.world.step(step)?,
         })
     }
 
     fn answer_all(
         &mut self,
         caller: &Caller,
-        queries: Vec<Request>,
-    ) -> Result<Vec<Outcome>, String> {
+        queries: Vec<StepRequest>,
+    ) -> Result<Vec<EncodedOutcome>, String> {
         queries.into_iter().map(|it| self.world.answer(Call::of(it, caller, false))).collect()
     }
 }

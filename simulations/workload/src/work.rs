@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 
 use crate::chance::Rng;
-use crate::{Call, Done, View, Wrong};
+use crate::{Call, CallOutcome, SettledWorld, Violation};
 
 /// Generates the calls of clients, and checks their outcomes.
 pub trait Workload {
@@ -26,7 +26,7 @@ pub trait Workload {
     /// # Errors
     ///
     /// A description of the violation, if the outcome is invalid.
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String>;
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String>;
 
     /// How long its service keeps things after the last call. The world of executors waits for that before the check.
     fn retention(&self) -> Duration {
@@ -34,17 +34,17 @@ pub trait Workload {
     }
 
     /// Checks the final state, once the cluster has settled.
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong>;
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation>;
 }
 
 /// Makes a workload for a world with these settings.
-pub type Make = fn(&mut Rng, &Settings) -> Box<dyn Workload>;
+pub type WorkloadFactory = fn(&mut Rng, &SettingValues) -> Box<dyn Workload>;
 
 /// The workload of a service.
 #[derive(Clone, Copy, Debug)]
-pub struct Load {
+pub struct WorkloadSpec {
     pub name: &'static str,
-    pub make: Make,
+    pub make: WorkloadFactory,
 }
 
 /// The operation that each client waits for.
@@ -82,7 +82,7 @@ impl<T> PendingOperations<T> {
 
 /// The outcome of an operation.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Fate {
+pub enum OperationFate {
     /// The call took effect.
     Done,
     /// The call was refused, and changed nothing.
@@ -91,12 +91,12 @@ pub enum Fate {
     Unknown,
 }
 
-impl Fate {
-    pub fn of(done: &Done) -> Self {
+impl OperationFate {
+    pub fn of(done: &CallOutcome) -> Self {
         match done {
-            Done::Reply(_) => Self::Done,
-            Done::Refusal(_) => Self::Refused,
-            Done::Unknown => Self::Unknown,
+            CallOutcome::Reply(_) => Self::Done,
+            CallOutcome::Refusal(_) => Self::Refused,
+            CallOutcome::Unknown => Self::Unknown,
         }
     }
 

@@ -3,19 +3,19 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use entity::{Address, Key};
+use entity::{EntityAddress, Key};
 
 /// A violation, with the entity keys involved, if known.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Wrong {
+pub struct Violation {
     what: String,
     keys: BTreeSet<Vec<u8>>,
 }
 
 /// Attaches an entity key to a violation.
-pub trait Under<T> {
+pub trait ViolationContext<T> {
     /// Adds `key` to the keys involved.
-    fn under(self, key: &impl Key) -> Result<T, Wrong>;
+    fn under(self, key: &impl Key) -> Result<T, Violation>;
 }
 
 /// Fails with the message of `otherwise` unless the condition holds.
@@ -23,9 +23,9 @@ pub fn holds(condition: bool, otherwise: impl FnOnce() -> String) -> Result<(), 
     if condition { Ok(()) } else { Err(otherwise()) }
 }
 
-impl Wrong {
+impl Violation {
     /// A violation that involves an entity.
-    pub fn with(entity: &Address, what: impl Into<String>) -> Self {
+    pub fn with(entity: &EntityAddress, what: impl Into<String>) -> Self {
         Self { what: what.into(), keys: BTreeSet::from([entity.key.clone()]) }
     }
 
@@ -36,31 +36,31 @@ impl Wrong {
     }
 
     /// Whether an entity may be involved.
-    pub fn concerns(&self, entity: &Address) -> bool {
+    pub fn concerns(&self, entity: &EntityAddress) -> bool {
         self.keys.is_empty() || self.keys.contains(&entity.key)
     }
 }
 
-impl fmt::Display for Wrong {
+impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.what)
     }
 }
 
-impl From<String> for Wrong {
+impl From<String> for Violation {
     fn from(what: String) -> Self {
         Self { what, keys: BTreeSet::new() }
     }
 }
 
-impl From<&str> for Wrong {
+impl From<&str> for Violation {
     fn from(what: &str) -> Self {
         what.to_owned().into()
     }
 }
 
-impl<T, E: Into<Wrong>> Under<T> for Result<T, E> {
-    fn under(self, key: &impl Key) -> Result<T, Wrong> {
+impl<T, E: Into<Violation>> ViolationContext<T> for Result<T, E> {
+    fn under(self, key: &impl Key) -> Result<T, Violation> {
         self.map_err(|wrong| {
             let mut wrong = wrong.into();
             wrong.keys.insert(key.to_bytes());

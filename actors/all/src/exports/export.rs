@@ -10,7 +10,7 @@ use data_encoding::HEXLOWER;
 use entity::builtin::prelude::*;
 use files::objects::api::{ListBuckets, ListObjects, StorageId};
 
-use crate::exports::section::{ExportItem, OwnObject, Section};
+use crate::exports::section::{ExportItem, ExportSection, OwnObject};
 
 /// Most items of one page.
 pub const ITEMS_MAX: PageLimit = PageLimit::MAX;
@@ -45,7 +45,7 @@ pub struct ExportPage {
 ))]
 pub struct ExportCursor {
     /// The section that the next page continues.
-    pub section: Section,
+    pub section: ExportSection,
     /// The last item read from `section`.
     pub after: Option<Id>,
     /// The position among the buckets, once all sections are read.
@@ -78,7 +78,7 @@ impl FromStr for ExportCursor {
             }
             None => (text, None),
         };
-        let section = Section::ALL.into_iter().find(|it| it.name() == section);
+        let section = ExportSection::ALL.into_iter().find(|it| it.name() == section);
         Ok(Self { section: section.ok_or(NoExportCursor)?, after, buckets: None })
     }
 }

@@ -18,7 +18,7 @@ use links::links::api::{LinkOwnerId, LinkView, ListLinks, ReadLink};
 use moderation::moderation::api::{ModerationId, OwnReport, PageOwnReports};
 use search::search::api::{ListSearches, RecentSearch, SearcherId};
 use social::blocks::api::{BarredPage, BarredUser, BlockerId, ListBlocked, ListMuted};
-use social::follows::api::{Followed, FollowerId, Following};
+use social::follows::api::{FollowedUser, FollowerId, Following};
 use social::notifications::api::{DispatcherId, ReadPreferences, SetPreferences};
 use social::polls::api::{
     PagePolls, PageVotedPolls, PollId, PollOwnerId, PollView, PollsPage, Results,
@@ -39,7 +39,7 @@ pub enum ExportItem {
     /// A like, a share or a bookmark.
     Reaction(GivenReaction),
     /// Somebody whom the user follows.
-    Following(Followed),
+    Following(FollowedUser),
     /// Somebody who follows the user.
     Follower(OwnFollower),
     /// Somebody whom the user blocks.
@@ -49,7 +49,7 @@ pub enum ExportItem {
     /// A list of users.
     List(OwnList),
     /// A poll that the user has opened.
-    Poll(OpenedPoll),
+    Poll(ExportedPoll),
     /// A short link.
     Link(LinkView),
     /// An uploaded file. Its bytes are at `/media/OWNER/FILE/upload`.
@@ -166,7 +166,7 @@ pub struct OwnList {
 
 /// A poll with its votes.
 #[json]
-pub struct OpenedPoll {
+pub struct ExportedPoll {
     /// Which one.
     pub poll: PollId,
     /// How it stands.
@@ -176,7 +176,7 @@ pub struct OpenedPoll {
 /// What an export reads.
 #[json]
 #[derive(Copy, Default)]
-pub enum Section {
+pub enum ExportSection {
     /// The account.
     #[default]
     Profile,
@@ -229,7 +229,7 @@ pub enum Section {
 /// A page of one section, with the section's cursor.
 type SectionPage = Page<ExportItem, Id>;
 
-impl Section {
+impl ExportSection {
     /// Every section, in the order of an export.
     pub const ALL: [Self; 23] = [
         Self::Profile,
@@ -464,7 +464,7 @@ async fn polls(
     let results = cx.ask_many(page.polls.iter().map(|poll| (*poll, Results {}))).await?;
     let mut items = Vec::new();
     for (poll, results) in page.polls.into_iter().zip(results) {
-        items.extend(results.ok().map(|results| ExportItem::Poll(OpenedPoll { poll, results })));
+        items.extend(results.ok().map(|results| ExportItem::Poll(ExportedPoll { poll, results })));
     }
     Ok(Page { items, next: page.next.map(|it| it.0) })
 }

@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Caller, Id};
 use social::follows::api::{Follow, FollowerId};
 use social::posts::api::{AuthorId, PostId, PostRef, Publish};
 use social::reactions::api::{React, Reaction, ReactorId};
-use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
+};
 
 use crate::exports::export::Export;
 use crate::exports::section::ExportItem;
@@ -19,7 +22,7 @@ const USERS_FROM: u128 = 12_000_000;
 /// Most pages of one export. More is a loop.
 const PAGES_MAX: usize = 1_000;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     Box::new(ExportsWorkload {
         clients: chance.within(1..=6).try_into().expect("a few"),
         users: chance.within(1..=3),
@@ -42,7 +45,7 @@ struct ExportsWorkload {
     users: u64,
     pending: PendingOperations<(UserId, ExpectedItem)>,
     /// The outcome of each creation. Each item is created once.
-    made: BTreeMap<(UserId, ExpectedItem), Fate>,
+    made: BTreeMap<(UserId, ExpectedItem), OperationFate>,
 }
 
 impl Workload for ExportsWorkload {
@@ -69,20 +72,20 @@ impl Workload for ExportsWorkload {
                 (ExpectedItem::Following(user), Call::command(&FollowerId(owner), &Follow { user }))
             }
         };
-        self.made.insert((owner, thing.clone()), Fate::Unknown);
+        self.made.insert((owner, thing.clone()), OperationFate::Unknown);
         self.pending.begin(client, (owner, thing));
         Some(call)
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let (owner, thing) = self.pending.end(client);
-        let fate = Fate::of(done);
-        holds(fate != Fate::Refused, || format!("{owner} is refused {thing:?}"))?;
+        let fate = OperationFate::of(done);
+        holds(fate != OperationFate::Refused, || format!("{owner} is refused {thing:?}"))?;
         self.made.insert((owner, thing), fate);
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for number in 0..self.users {
             let owner = UserId(Id(USERS_FROM + u128::from(number)));
             self.check_export(owner, view).under(&owner)?;
@@ -92,7 +95,7 @@ impl Workload for ExportsWorkload {
 }
 
 impl ExportsWorkload {
-    fn check_export(&self, owner: UserId, view: &mut View<'_>) -> Result<(), String> {
+    fn check_export(&self, owner: UserId, view: &mut SettledWorld<'_>) -> Result<(), String> {
         let mut found = export(owner, view)?;
         for ((_, thing), fate) in self.made.iter().filter(|((it, _), _)| *it == owner) {
             let count = found.remove(thing).unwrap_or(0);
@@ -107,7 +110,10 @@ impl ExportsWorkload {
 }
 
 /// The items of an export, each with its count.
-fn export(owner: UserId, view: &mut View<'_>) -> Result<BTreeMap<ExpectedItem, u64>, String> {
+fn export(
+    owner: UserId,
+    view: &mut SettledWorld<'_>,
+) -> Result<BTreeMap<ExpectedItem, u64>, String> {
     let (mut found, mut cursor) = (BTreeMap::new(), None);
     for _ in 0..PAGES_MAX {
         let page = view.perform(&Caller::Account(owner.0), &Export { cursor, limit: None })?;

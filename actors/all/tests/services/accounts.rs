@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use actors::accounts::api::{
-    AccountStatus, Confirm, Credentials, Digest, FindOwner, HandleOwned, Lapse, ListSessions, Open,
-    PasswordHash, Reserve, SESSIONS_MAX, StartSession, Status, TakenError, UserId, VerifySession,
+    AccountStatus, Confirm, Credentials, FindOwner, HandleOwned, Lapse, ListSessions, Open,
+    PasswordHash, Reserve, SESSIONS_MAX, StartSession, Status, TakenError, TokenDigest, UserId,
+    VerifySession,
 };
 use entity::{Caller, Id};
 use serde_json::json;
@@ -234,14 +235,14 @@ fn the_limit_of_sessions_ends_the_oldest_one() {
     let ann = UserId(Id(1));
     open(&mut world, 1, "ann");
     world.settle();
-    let start = StartSession { digest: Digest([1; 32]), label: String::new() };
+    let start = StartSession { digest: TokenDigest([1; 32]), label: String::new() };
     let started: Vec<_> =
         (0..=SESSIONS_MAX).map(|_| world.call(&ann, &start).expect("active")).collect();
     let listed = world.ask(&ann, &ListSessions {}).expect("it never refuses").sessions;
     let listed: Vec<_> = listed.into_iter().map(|it| it.session).collect();
     assert_eq!(listed, started[1..]);
     let verify = |world: &World, session| {
-        world.ask(&ann, &VerifySession { session, digest: Digest([1; 32]) }).is_ok()
+        world.ask(&ann, &VerifySession { session, digest: TokenDigest([1; 32]) }).is_ok()
     };
     assert!(!verify(&world, started[0]) && verify(&world, started[1]));
 }

@@ -12,7 +12,7 @@ use actors::chat::api::{
 use actors::chat::channel::{ActivityChannel, ActivityEvent, ConversationChannel};
 use actors::media::api::FileId;
 use actors::notifications::api::{DispatcherId, ListDeliveries};
-use entity::{Address, Caller, Channel, Id, Key, Kind, Offset};
+use entity::{Caller, Channel, EntityAddress, Id, Key, Kind, Offset};
 use serde_json::{Value, json};
 
 use crate::notifications::{add_device, listed};
@@ -47,7 +47,7 @@ fn create(world: &mut World, kind: &str) -> ConversationId {
 
 /// Leaves an invitation by the member, and all blocks so far, without these tables.
 fn invite_without_inviter(world: &mut World, chat: ConversationId) {
-    let inbox = Address { kind: ChatInbox::TAG, key: user(INVITED).to_bytes() };
+    let inbox = EntityAddress { kind: ChatInbox::TAG, key: user(INVITED).to_bytes() };
     let (member, invite) = (caller(MEMBER), Invite { user: user(INVITED) });
     // Creates the inbox, unless a block has.
     world
@@ -57,7 +57,7 @@ fn invite_without_inviter(world: &mut World, chat: ConversationId) {
     world.call_as(&member, &chat, &invite).expect("members invite");
     world.settle();
     world.remove_rows(&inbox, &LATER_OF_INBOX);
-    let conversation = Address { kind: Conversation::TAG, key: chat.to_bytes() };
+    let conversation = EntityAddress { kind: Conversation::TAG, key: chat.to_bytes() };
     world.remove_rows(&conversation, &LATER_OF_CONVERSATION);
 }
 
@@ -201,7 +201,10 @@ fn a_deleted_conversation_closes_at_once_and_leaves_no_row() {
         }
     }
     world.pass(Duration::from_mins(1));
-    assert_eq!(world.row_count(&Address { kind: Conversation::TAG, key: chat.to_bytes() }), 0);
+    assert_eq!(
+        world.row_count(&EntityAddress { kind: Conversation::TAG, key: chat.to_bytes() }),
+        0
+    );
     for by in [OWNER, INVITED, 209] {
         let listed = world.ask(&ChatInboxId(user(by)), &ListedConversations {}).unwrap();
         assert!(listed.conversations.is_empty(), "{by}");

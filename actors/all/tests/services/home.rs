@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use actors::feeds::api::{Feed, FeedId, ITEMS_MAX, MeasureGaps};
 use actors::posts::api::PostId;
-use entity::{Address, Key, Kind};
+use entity::{EntityAddress, Key, Kind};
 use serde_json::json;
 
 use crate::feeds::{
@@ -60,7 +60,7 @@ impl FeedModel {
 
 /// A feed as an earlier release has left it.
 fn age(world: &mut World, reader: u128) {
-    let feed = Address { kind: Feed::TAG, key: FeedId(user(reader)).to_bytes() };
+    let feed = EntityAddress { kind: Feed::TAG, key: FeedId(user(reader)).to_bytes() };
     world.remove_rows(&feed, &LATER_TABLES);
 }
 

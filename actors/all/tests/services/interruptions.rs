@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
-use actors::accounts::api::{Credentials, Digest, ListSessions, ReadProfile, UserId};
+use actors::accounts::api::{Credentials, ListSessions, ReadProfile, TokenDigest, UserId};
 use actors::blocks::api::{Block, BlockerId};
 use actors::identities::api::{
     AddIdentity, IdentityId, IdentityOwnerId, LinkedIdentity, ListIdentities, ReadTicket,
@@ -12,7 +12,9 @@ use actors::identities::api::{
 use actors::jobs::api::{Enqueue, JobId, NewJob, QueueId, ReadPartition, Take};
 use actors::lists::api::{AddMember, CreateList, ListOwnerId, MyLists};
 use actors::moderation::registration::{RegisterForApproval, RegisterInvited};
-use actors::notifications::api::{Address, Channel, Delivery, DispatcherId, Line, SetMailAddress};
+use actors::notifications::api::{
+    Address, Channel, Delivery, DispatcherId, NotificationSummary, SetMailAddress,
+};
 use actors::objects::api::{
     CreateBucket, DeleteBucket, DeleteBucketError, DeleteBucketWithUploads, DeleteObjects,
     DeletedKey, FindUpload, StorageId, UploadId,
@@ -74,7 +76,7 @@ pub(crate) fn register(world: &mut World, user: UserId, fields: &Value) {
 
 fn is_valid(world: &World, cookie: &str) -> bool {
     let (identity, secret) = cookie["roost_identity=".len()..].split_once('.').expect("two parts");
-    let digest = Digest(sha256(secret.as_bytes()));
+    let digest = TokenDigest(sha256(secret.as_bytes()));
     world.ask(&IdentityId(identity.parse().expect("an id")), &ReadTicket(digest)).is_ok()
 }
 
@@ -207,7 +209,7 @@ fn a_bucket_loses_its_uploads_only_when_it_is_deleted() {
     assert!(world.ask(&storage, &FindUpload { upload }).is_err());
 }
 
-fn next_mail(world: &mut World) -> Line {
+fn next_mail(world: &mut World) -> NotificationSummary {
     let take = Take { limit: 1, lease_seconds: None, worker: None, is_group_whole: false };
     let queue = Channel::Mail.queue();
     let mut jobs = queue.partitions().flat_map(|it| world.call(&it, &take).expect("a queue").jobs);

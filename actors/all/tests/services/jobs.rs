@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use actors::jobs::QueueOwner;
 use actors::jobs::api::{
-    ChangeQueue, ControlQueue, Counts, Ending, Enqueue, Finish, FinishedJob, JobId, Lease, NewJob,
-    OpenQueue, PartitionId, QueueId, QueueOwnerId, QueueSettings, ReadPartition, StartSweep, Sweep,
-    Take,
+    ChangeQueue, ControlQueue, Counts, Ending, Enqueue, Finish, FinishedJob, JobId, JobLease,
+    NewJob, OpenQueue, QueueId, QueueOwnerId, QueuePartitionId, QueueSettings, ReadPartition,
+    StartSweep, Sweep, Take,
 };
-use entity::transaction::{Limit, UnwindReason};
+use entity::transaction::{TransactionLimit, UnwindReason};
 use entity::{Caller, Id, Release};
 
 use crate::world::World;
@@ -24,7 +24,7 @@ fn settings(running_max: Option<u32>) -> QueueSettings {
     QueueSettings { running_max, ..QueueSettings::default() }
 }
 
-fn enqueue(world: &mut World, partition: &PartitionId, id: u128) {
+fn enqueue(world: &mut World, partition: &QueuePartitionId, id: u128) {
     world
         .call(partition, &Enqueue { jobs: vec![NewJob::new(JobId(Id(id)), &())] })
         .expect("a valid job");
@@ -48,7 +48,7 @@ fn change_limit(world: &mut World, running_max: Option<u32>) {
 }
 
 /// Leases all jobs that are ready now.
-fn take(world: &mut World) -> Vec<(PartitionId, Lease)> {
+fn take(world: &mut World) -> Vec<(QueuePartitionId, JobLease)> {
     let take = Take { limit: 100, lease_seconds: None, worker: None, is_group_whole: false };
     let mut leases = Vec::new();
     for partition in queue().partitions() {
@@ -58,12 +58,12 @@ fn take(world: &mut World) -> Vec<(PartitionId, Lease)> {
     leases
 }
 
-fn settle_and_take(world: &mut World) -> Vec<(PartitionId, Lease)> {
+fn settle_and_take(world: &mut World) -> Vec<(QueuePartitionId, JobLease)> {
     world.settle();
     take(world)
 }
 
-fn finish(world: &mut World, (partition, lease): (PartitionId, Lease), ending: Ending) {
+fn finish(world: &mut World, (partition, lease): (QueuePartitionId, JobLease), ending: Ending) {
     let jobs = vec![FinishedJob { lease, ending, checkpoint: None }];
     world.call(&partition, &Finish { jobs }).expect("one lease");
 }
@@ -77,7 +77,7 @@ fn counts(world: &World) -> Counts {
 #[test]
 fn a_job_that_breaks_a_limit_refuses_its_command() {
     let job = |bytes| NewJob::of_text(JobId(Id(1)), "a".repeat(bytes));
-    let refused = Err(UnwindReason::Limit(Limit::BodyBytes));
+    let refused = Err(UnwindReason::Limit(TransactionLimit::BodyBytes));
     let cases = [
         (job(50_000), Ok(1)),
         (job(50_001), refused.clone()),

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use actors::accounts::api::UserId;
 use actors::objects::api::{
-    BeginUpload, BucketOption, Condition, CreateBucket, DeleteIfError, DeleteIfUnchanged,
-    DeleteObjects, DeletedKey, Expiration, FindUpload, LifecycleFilter, LifecycleRule,
-    ListVersions, NewBody, NoncurrentExpiration, ObjectPlace, PageVersions, PutObject, ReadUsage,
+    BeginUpload, BucketOption, CreateBucket, DeleteIfError, DeleteIfUnchanged, DeleteObjects,
+    DeletedKey, Expiration, FindUpload, LifecycleFilter, LifecycleRule, ListVersions, NewBody,
+    NoncurrentExpiration, ObjectPlace, ObjectPrecondition, PageVersions, PutObject, ReadUsage,
     SetOption, StorageId, UploadId, Versioning,
 };
 use entity::Id;
@@ -44,7 +44,16 @@ pub(crate) fn begin_upload(upload: UploadId, key: &str) -> BeginUpload {
 pub(crate) fn put_object(key: &str, text: &str) -> PutObject {
     let (headers, metadata, tags, checksum) = Default::default();
     let (place, body, etag) = (place(key), NewBody::Inline(text.into()), text.into());
-    PutObject { place, body, etag, headers, metadata, tags, checksum, condition: Condition::Any }
+    PutObject {
+        place,
+        body,
+        etag,
+        headers,
+        metadata,
+        tags,
+        checksum,
+        condition: ObjectPrecondition::Any,
+    }
 }
 
 fn put(world: &mut World, key: &str, text: &str) -> Id {

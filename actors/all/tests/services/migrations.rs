@@ -6,15 +6,15 @@ use actors::chat::api::{
 };
 use actors::media::Uses;
 use actors::media::api::{
-    AddFile, BackfillUse, FileAudience, FileId, FileUse, FileUses, Library, LibraryId, ReadUses,
-    USES_MAX,
+    AddFile, BackfillUse, FileAudience, FileId, FileUse, FileUses, LibraryId, MediaLibrary,
+    ReadUses, USES_MAX,
 };
 use actors::moderation::api::{MigrationId, NoteScanProgress, ScanProgress};
 use actors::polls::api::{
     BackfillOrigin, ErasePoll, Open, OpenPoll, Origin, Poll, PollId, PollOrigin, ReadOrigin,
 };
 use actors::posts::api::{AuthorId, PageAttachments, PostId, PostRef, PublishPost, TakeDownPost};
-use entity::{Address, Caller, Id, Key, Kind, Table};
+use entity::{Caller, EntityAddress, Id, Key, Kind, Table};
 use serde_json::{from_value, json};
 
 use crate::feeds::follow;
@@ -29,7 +29,10 @@ fn with_old_file() -> (World, LibraryId) {
     let (mut world, library) = (world(0, 1..4), LibraryId(ANN));
     let (name, content_type) = ("a".to_owned(), String::new());
     world.call(&library, &AddFile { file: FILE, name, content_type, bytes: 1 }).expect("it is new");
-    world.remove_rows(&Address { kind: Library::TAG, key: library.to_bytes() }, &[Uses::TAG]);
+    world.remove_rows(
+        &EntityAddress { kind: MediaLibrary::TAG, key: library.to_bytes() },
+        &[Uses::TAG],
+    );
     (world, library)
 }
 
@@ -82,7 +85,7 @@ fn an_old_poll_learns_its_origin_unless_it_is_erased() {
     let choices = vec!["Yes".to_owned(), "No".to_owned()];
     let poll = OpenPoll { question: "Tea?".to_owned(), choices, lasting_seconds: 60 };
     world.call(&POLL, &Open { owner: ANN, poll }).unwrap();
-    world.remove_rows(&Address { kind: Poll::TAG, key: POLL.to_bytes() }, &[Origin::TAG]);
+    world.remove_rows(&EntityAddress { kind: Poll::TAG, key: POLL.to_bytes() }, &[Origin::TAG]);
     let [old, new] = [4, 5].map(|it| PostId(Id(it)));
     let found = |posts: &[PostId]| BackfillOrigin { owner: ANN, posts: posts.to_vec() };
 

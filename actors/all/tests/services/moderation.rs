@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use actors::accounts::api::UserId;
 use actors::media::api::{
-    AddFile, AnySize, DeleteFile, FileId, LibraryId, LocateFile, NoteProcessed, Outcome, Size,
+    AddFile, AnySize, DeleteFile, FileId, FileProcessingOutcome, LibraryId, LocateFile,
+    NoteProcessed, PictureSize,
 };
 use actors::moderation::api::EVIDENCE_TTL;
 use actors::videos::api::{ReadVideo, VideoId, VideoState};
@@ -21,7 +22,7 @@ const ERASE: &str = "DELETE /v2/operator/accounts/ann";
 const ACTIONS: &str = "POST /v2/moderation/actions";
 
 /// Gives ann a processed file.
-fn add_file(world: &mut World, file: FileId, name: &str, outcome: Outcome) {
+fn add_file(world: &mut World, file: FileId, name: &str, outcome: FileProcessingOutcome) {
     let add = AddFile { file, name: name.to_owned(), content_type: String::new(), bytes: 1 };
     world.call(&LibraryId(ANN), &add).expect("there is room");
     let Ok(()) = world.call(&LibraryId(ANN), &NoteProcessed { file, outcome });
@@ -43,7 +44,7 @@ impl ModeratedSite {
             register(world, user.0.0, handle);
         }
         world.request(&Caller::Operator, "PUT /v2/operator/moderators/mia", "{}").expect("known");
-        add_file(world, FILE, "a.txt", Outcome::Ready(None));
+        add_file(world, FILE, "a.txt", FileProcessingOutcome::Ready(None));
 
         let chat = site.must(ANN, &format!("PUT /v2/me/conversations/{BEN}"), &json!({}));
         let chat = chat["conversation"].as_str().expect("an id");
@@ -86,8 +87,11 @@ impl ModeratedSite {
     /// The reported text, and whether the file is still stored.
     fn kept(&mut self) -> (Value, bool) {
         let queue = self.must(MIA, "GET /v2/moderation/cases", &json!({}));
-        let locate =
-            LocateFile { file: FILE, size: AnySize::Named(Size::Original), takes_webp: false };
+        let locate = LocateFile {
+            file: FILE,
+            size: AnySize::Named(PictureSize::Original),
+            takes_webp: false,
+        };
         let text = queue["items"][0]["evidence"][0]["content"]["texts"][0].clone();
         (text, self.world.ask(&LibraryId(ANN), &locate).is_ok())
     }
@@ -227,7 +231,7 @@ fn a_conversation_that_its_owner_has_cleared_keeps_its_evidence() {
 #[test]
 fn a_file_is_for_its_owner_until_it_is_attached() {
     let (mut site, file) = (ModeratedSite::new(1), FileId(Id(5)));
-    add_file(&mut site.world, file, "a.txt", Outcome::Ready(None));
+    add_file(&mut site.world, file, "a.txt", FileProcessingOutcome::Ready(None));
     let may_fetch = |site: &mut ModeratedSite| {
         let callers = [Caller::Account(ANN.0), Caller::Account(BEN.0), Caller::Anyone];
         callers.map(|it| audience(&mut site.world, &it, file).is_some())
@@ -263,7 +267,7 @@ fn moderators_are_notified_of_open_cases_but_not_of_their_own() {
 #[test]
 fn a_reported_video_is_processed_although_its_owner_cancels_it() {
     let (mut site, file) = (ModeratedSite::new(1), FileId(Id(5)));
-    add_file(&mut site.world, file, "a.mp4", Outcome::Video);
+    add_file(&mut site.world, file, "a.mp4", FileProcessingOutcome::Video);
     site.world.settle();
     let cancel = format!("POST /v2/videos/{}/cancel", file.0);
     assert_eq!(site.must(ANN, &cancel, &json!({}))["state"], "cancelled");

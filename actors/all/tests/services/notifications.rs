@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use actors::accounts::api::{Secret, UserId};
+use actors::accounts::api::{TokenSecret, UserId};
 use actors::chat::api::{
     Append, Ban, ConversationId, CreateConversation, EditConversation, Invite, Join, NOTIFY_AFTER,
     RemoveFromConversation, Rewrite, Seq,
 };
 use actors::notifications::api::{
-    AddTarget, Address, Category, Delivery, Dispatcher, DispatcherId, Hide, ITEMS_MAX, Inbox,
-    InboxId, KEYS_MAX, Language, Line, ListDeliveries, ListNotifications, Notice, NotificationId,
-    Notify, Sendable, Subject, sendable,
+    AddTarget, Address, Category, Delivery, DispatcherId, Hide, ITEMS_MAX, InboxId, KEYS_MAX,
+    Language, ListDeliveries, ListNotifications, Notice, NotificationDispatcher, NotificationId,
+    NotificationInbox, NotificationSummary, Notify, SendDecision, Subject, sendable,
 };
 use actors::page::PageLimit;
 use actors::polls::api::{PollId, Vote};
@@ -51,7 +51,7 @@ pub(crate) fn listed(world: &mut World) -> Vec<String> {
 }
 
 /// All notifications as they are stored, the latest first.
-pub(crate) fn stored(world: &World) -> Vec<Line> {
+pub(crate) fn stored(world: &World) -> Vec<NotificationSummary> {
     let (mut lines, mut cursor) = (Vec::new(), None);
     loop {
         let list = ListNotifications { cursor, limit: PageLimit::default() };
@@ -65,17 +65,17 @@ pub(crate) fn stored(world: &World) -> Vec<Line> {
 }
 
 /// The text that a worker sends now for a job with this line; nothing if it sends none.
-fn sent(world: &mut World, line: &Line) -> Option<String> {
+fn sent(world: &mut World, line: &NotificationSummary) -> Option<String> {
     let delivery = Delivery::example(line.clone(), Language::default());
     match world.operate(&caller(READER), async |cx| sendable(&delivery, &cx).await) {
-        Sendable::Current(mut delivery, _) => delivery.lines.pop().map(|it| it.excerpt),
-        Sendable::Obsolete => None,
+        SendDecision::Current(mut delivery, _) => delivery.lines.pop().map(|it| it.excerpt),
+        SendDecision::Obsolete => None,
     }
 }
 
 /// The line that a job holds for an unlisted notice of user 2.
-fn unlisted(category: Category, key: &str) -> Line {
-    Line {
+fn unlisted(category: Category, key: &str) -> NotificationSummary {
+    NotificationSummary {
         notification: NotificationId::of(&category, key),
         category,
         actors: vec![user(2)],
@@ -89,7 +89,7 @@ fn unlisted(category: Category, key: &str) -> Line {
 
 pub(crate) fn add_device(world: &mut World) {
     let address = Address::Fcm { token: "token".to_owned() };
-    let add = AddTarget { address, label: String::new(), secret: Secret([0; 32]) };
+    let add = AddTarget { address, label: String::new(), secret: TokenSecret([0; 32]) };
     world.call(&DispatcherId(user(READER)), &add).expect("it is the first");
 }
 
@@ -100,7 +100,7 @@ fn notify(world: &mut World, actor: u128, key: impl Into<String>) {
 }
 
 fn forget_later_tables<K: Kind>(world: &mut World) {
-    let entity = entity::Address { kind: K::TAG, key: user(READER).to_bytes() };
+    let entity = entity::EntityAddress { kind: K::TAG, key: user(READER).to_bytes() };
     world.remove_rows(&entity, &LATER_TABLES);
 }
 
@@ -113,7 +113,7 @@ fn comments_follow_edits_and_deletions_in_the_list_and_in_jobs() {
         let second = comment(&mut world, 3, &post, "second");
         let job = stored(&world).remove(0);
         if is_old {
-            forget_later_tables::<Inbox>(&mut world);
+            forget_later_tables::<NotificationInbox>(&mut world);
         }
 
         edit(&mut world, 2, &first, "not the latest");
@@ -225,9 +225,10 @@ fn what_an_old_inbox_did_not_list_is_still_sent() {
     let Ok(()) = world.call(&InboxId(user(READER)), &Hide { categories: categories.to_vec() });
     let post = publish(&mut world, READER, &json!({ "body": "Hello" }));
     let answer = comment(&mut world, 2, &post, "first");
-    forget_later_tables::<Inbox>(&mut world);
+    forget_later_tables::<NotificationInbox>(&mut world);
     let subject = Subject { author: user(READER), post: post.parse().expect("an id") };
-    let jobs = categories.map(|it| Line { subject: Some(subject), ..unlisted(it, &answer) });
+    let jobs = categories
+        .map(|it| NotificationSummary { subject: Some(subject), ..unlisted(it, &answer) });
     let texts = |world: &mut World| jobs.each_ref().map(|it| sent(world, it));
 
     edit(&mut world, 2, &answer, "edited");
@@ -249,7 +250,7 @@ fn a_deleted_comment_of_an_old_notification_has_no_text() {
         .map(|(by, post)| PostRef { author: user(by), post: post.parse().expect("an id") });
     let notice = Notice { excerpt: "first".to_owned(), ..Notice::of_comment(answer, post) };
     world.call(&InboxId(user(READER)), &Notify { notice }).expect("it is within the limits");
-    forget_later_tables::<Inbox>(&mut world);
+    forget_later_tables::<NotificationInbox>(&mut world);
 
     let job = stored(&world).remove(0);
     assert_eq!(job.excerpt, "first");
@@ -358,7 +359,7 @@ fn strangers_have_a_budget_of_their_own() {
     add_device(&mut world);
     follow(&mut world, READER, 2);
     world.settle();
-    forget_later_tables::<Dispatcher>(&mut world);
+    forget_later_tables::<NotificationDispatcher>(&mut world);
 
     for key in 0..30 {
         notify(&mut world, 3, format!("one {key}"));

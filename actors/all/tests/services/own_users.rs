@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actors::identities::api::register_openly;
-use entity::route::Input;
+use entity::route::RouteInput;
 use entity::{Caller, Release, RequestContext, Route};
 use serde_json::{Value, json};
 
@@ -19,7 +19,7 @@ fn route(name: &str) -> Route {
 /// Runs a route as a node does that dies after some steps. Returns whether it has replied.
 fn interrupt(world: &mut World, name: &str, fields: &Value, steps: usize) -> bool {
     let fields = fields.as_object().expect("an object").clone();
-    let (route, input) = (route(name), Input { fields, ..Input::default() });
+    let (route, input) = (route(name), RouteInput { fields, ..RouteInput::default() });
     let operation = async |cx: RequestContext| route.run(&input, &cx).await;
     world.operate_within(steps, &Caller::Operator, operation).is_some()
 }

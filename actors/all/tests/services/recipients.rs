@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use actors::accounts::api::Standing::{Active, Suspended};
 use actors::accounts::api::{
-    Digest, EndAllSessions, EndSession, RotateSession, SESSION_TTL, SessionId, SetStanding,
-    StartSession,
+    EndAllSessions, EndSession, RotateSession, SESSION_TTL, SessionId, SetStanding, StartSession,
+    TokenDigest,
 };
 use actors::chat::api::{Append, ConversationId, CreateConversation, Invite, Join, NOTIFY_AFTER};
 use actors::follows::api::{AcceptAll, FollowerId, RequestFollow};
 use actors::notifications::api::{
     ACTORS_MAX, AddAddress, Address, Delivery, DispatcherId, InboxId, JoinAllTopic, Language,
-    ListDeliveries, ListTargets, Notice, Notify, Sendable, StrangerPushes, SubscriberId, sendable,
+    ListDeliveries, ListTargets, Notice, Notify, SendDecision, StrangerPushes, SubscriberId,
+    sendable,
 };
 use actors::posts::api::{AuthorId, SetSuspended};
 use entity::{Caller, Id, Operation, Release};
@@ -35,7 +36,7 @@ fn with_ann(finalized: Release) -> World {
 
 /// Starts a session, which registers a device.
 fn log_in(world: &mut World, label: &str) -> SessionId {
-    let start = StartSession { digest: Digest([0; 32]), label: label.to_owned() };
+    let start = StartSession { digest: TokenDigest([0; 32]), label: label.to_owned() };
     let session = world.call(&ANN, &start).expect("the account is active");
     let address = Address::Fcm { token: label.to_owned() };
     let add = AddAddress { address, label: label.to_owned(), session: Some(session) };
@@ -62,7 +63,7 @@ fn a_device_ends_with_its_session_but_not_by_expiry() {
     let mut world = with_ann(Release::NEWEST);
     let [phone, _, first] = ["phone", "laptop", "tablet"].map(|it| log_in(&mut world, it));
     let session =
-        world.call(&ANN, &RotateSession { session: phone, digest: Digest([1; 32]) }).unwrap();
+        world.call(&ANN, &RotateSession { session: phone, digest: TokenDigest([1; 32]) }).unwrap();
     assert_eq!(devices(&mut world), ["laptop", "phone", "tablet"]);
     world.call(&ANN, &EndSession { session }).unwrap();
     assert_eq!(devices(&mut world), ["laptop", "tablet"]);
@@ -86,7 +87,7 @@ fn a_waiting_delivery_is_not_sent_after_the_log_out() {
     let delivery = Delivery { user: ANN, target: address.target(), address, ..example };
     let is_sent = |world: &mut World| {
         world.pass(MINUTE);
-        world.operate(&AS_ANN, async |cx| sendable(&delivery, &cx).await) != Sendable::Obsolete
+        world.operate(&AS_ANN, async |cx| sendable(&delivery, &cx).await) != SendDecision::Obsolete
     };
     assert!(is_sent(&mut world));
     world.call(&ANN, &EndSession { session }).unwrap();

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use actors::accounts::api::{Open, PasswordHash, SetStanding, Standing};
-use actors::media::api::{AddFile, DeleteFile, FileId, LibraryId, NoteProcessed, Outcome};
+use actors::media::api::{
+    AddFile, DeleteFile, FileId, FileProcessingOutcome, LibraryId, NoteProcessed,
+};
 use actors::posts::api::{
     AttachedPicture, Attachment, AuthorId, PostId, PostRef, PublicFeed, PublishPost, Visibility,
 };
@@ -59,7 +61,7 @@ fn publish_video(world: &mut World, author: u128, body: &str) -> Post {
         .call(&library, &AddFile { file: VIDEO, name, content_type, bytes: 1 })
         .expect("it is new");
     world
-        .call(&library, &NoteProcessed { file: VIDEO, outcome: Outcome::Video })
+        .call(&library, &NoteProcessed { file: VIDEO, outcome: FileProcessingOutcome::Video })
         .expect("it waits");
     publish_as(world, author, body, with_video)
 }

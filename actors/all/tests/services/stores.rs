@@ -3,27 +3,32 @@
 use std::time::Duration;
 
 use actors::stores::api::{
-    Action, Apply, ApplyDeletion, Batch, BatchError, Blob, Change, CommandMemoryMib, Decision,
-    DropPartition, Limit, Mode, Outcome, PartitionId, ReadChunk, ReadDecision, Run, RunFreeing,
-    Unit,
+    Apply, ApplyDeletion, BatchError, BatchUnit, ChunkedBytes, CommandMemoryMib, ConditionalWrites,
+    DropPartition, KeyAction, ReadChunk, ReadDecision, Run, RunFreeing, StoreBatch,
+    StorePartitionId, StoreSizeLimit, TransactionDecision, UnitMode, UnitOutcome,
 };
 use actors::stores::coordinator_of;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Caller, Id};
-use resp::request::Call;
+use resp::request::RespCall;
 use serde_json::{Value, json};
 
 use crate::world::World;
 
-const PARTITION: PartitionId =
-    PartitionId { is_volatile: false, store: Id(1), number: 0, count: 1 };
+const PARTITION: StorePartitionId =
+    StorePartitionId { is_volatile: false, store: Id(1), number: 0, count: 1 };
 
-fn batch(words: &[&str]) -> Batch {
+fn batch(words: &[&str]) -> StoreBatch {
     let words: Vec<_> = words.iter().map(|it| it.as_bytes()).collect();
-    let calls = Blob::inline(Call::of(&words).into_bytes());
-    let unit =
-        Unit { calls, mode: Mode::Single, database: 0, is_resp3: false, is_read_only: false };
-    Batch { units: vec![unit], budget: None, seed: 0, sender: 0 }
+    let calls = ChunkedBytes::inline(RespCall::of(&words).into_bytes());
+    let unit = BatchUnit {
+        calls,
+        mode: UnitMode::Single,
+        database: 0,
+        is_resp3: false,
+        is_read_only: false,
+    };
+    StoreBatch { units: vec![unit], budget: None, seed: 0, sender: 0 }
 }
 
 #[test]
@@ -42,7 +47,10 @@ fn a_decision_lasts_as_long_as_an_idempotency_key() {
     assert_eq!(world.request_again(id, &operator, line, &fields), Ok(first));
     world.pass(Duration::from_hours(2));
     for id in [id, next] {
-        assert_eq!(world.ask(&coordinator_of(id), &ReadDecision(id)), Ok(Decision::Unknown));
+        assert_eq!(
+            world.ask(&coordinator_of(id), &ReadDecision(id)),
+            Ok(TransactionDecision::Unknown)
+        );
     }
 }
 
@@ -50,7 +58,7 @@ fn a_decision_lasts_as_long_as_an_idempotency_key() {
 fn the_memory_of_a_command_follows_the_budget() {
     let cases = [(2_048, u64::MAX, 2_048), (2_048, 1_024, 341), (100, 1_024, 100), (2_048, 1, 64)];
     for (set, budget_mib, expected) in cases {
-        let mut settings = Settings::default();
+        let mut settings = SettingValues::default();
         settings.set::<CommandMemoryMib>(set).unwrap();
         CommandMemoryMib::fit_budget(budget_mib, &mut settings);
         assert_eq!(settings.get::<CommandMemoryMib>(), expected, "{set} {budget_mib}");
@@ -61,10 +69,13 @@ fn the_memory_of_a_command_follows_the_budget() {
 fn a_script_ends_within_the_memory_of_a_command() {
     let limit = |limit| BatchError::Limit { unit: 0, limit };
     let cases = [
-        ("for i = 1, 2000 do redis.call('SET', i, ARGV[1]) end", limit(Limit::WrittenBytes)),
+        (
+            "for i = 1, 2000 do redis.call('SET', i, ARGV[1]) end",
+            limit(StoreSizeLimit::WrittenBytes),
+        ),
         (
             "redis.call('SET', 'k', ARGV[1]:rep(50)) for i = 1, 20 do redis.call('GET', 'k') end",
-            limit(Limit::LoadedBytes),
+            limit(StoreSizeLimit::LoadedBytes),
         ),
         ("return #ARGV[1]:rep(500)", BatchError::ScriptMemory { unit: 0 }),
     ];
@@ -83,8 +94,8 @@ fn a_long_value_that_is_deleted_on_a_full_disk_is_gone_within_seconds() {
         world.call(&PARTITION, &RunFreeing(batch(words))).unwrap();
     }
     let over_http: Deletion = |world| {
-        let writes = vec![("k".to_owned(), Action::Delete)];
-        let change = Change { conditions: Vec::new(), writes };
+        let writes = vec![("k".to_owned(), KeyAction::Delete)];
+        let change = ConditionalWrites { conditions: Vec::new(), writes };
         world.call(&PARTITION, &ApplyDeletion(Apply { change, budget: None })).unwrap();
     };
     // How it is deleted, and whether a reader may still need it.
@@ -101,7 +112,7 @@ fn a_long_value_that_is_deleted_on_a_full_disk_is_gone_within_seconds() {
         let push = "redis.call('RPUSH', 'k', ARGV[1]:rep(30000))";
         world.call(&PARTITION, &Run(batch(&["EVAL", push, "0", "x"]))).unwrap();
         let read = world.call(&PARTITION, &Run(batch(&["LINDEX", "k", "0"]))).unwrap();
-        let [Outcome::Reply(reply)] = &read.outcomes[..] else { panic!("{read:?}") };
+        let [UnitOutcome::Reply(reply)] = &read.outcomes[..] else { panic!("{read:?}") };
         let mut is_there_after = |seconds, delete: Deletion| {
             delete(world);
             world.pass(Duration::from_secs(seconds));

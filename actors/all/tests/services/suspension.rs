@@ -13,7 +13,7 @@ use actors::posts::api::{
 };
 use actors::search::api::{
     BlockSuggestion, BlocklistId, ForgetSearches, IsSuggested, NoteSearches, QueryCounterId,
-    Searched, SearcherId, UnblockSuggestion,
+    SearchRecord, SearcherId, UnblockSuggestion,
 };
 use entity::{Caller, Channel};
 use serde_json::{Value, json};
@@ -278,7 +278,8 @@ fn the_backfill_spreads_an_old_suspension() {
 fn a_popular_search_needs_enough_accounts_that_are_not_suspended() {
     let world = &mut world(0, 1..7);
     for by in 1..7 {
-        let searches = vec![Searched { q: "tea".to_owned(), is_counted: true, is_missed: false }];
+        let searches =
+            vec![SearchRecord { q: "tea".to_owned(), is_counted: true, is_missed: false }];
         let Ok(()) = world.call(&SearcherId(user(by)), &NoteSearches { searches });
     }
     // A search counts although it has left the history.

@@ -5,7 +5,7 @@ use actors::warehouse::api::{
     DeleteSqlReport, ListErased, ListSqlReports, NoteErased, NoteLoad, Warehouse, WarehouseId,
     WarehouseSettings,
 };
-use entity::{Address, Key, Kind};
+use entity::{EntityAddress, Key, Kind};
 use serde_json::json;
 
 use crate::users::user;
@@ -23,7 +23,7 @@ fn an_upgrade_adds_new_reports_once_and_no_deleted_ones() {
     for name in ["product-funnel", "product-retention", "funnel"] {
         world.call(only, &DeleteSqlReport { name: name.parse().unwrap() }).unwrap();
     }
-    world.remove_rows(&Address { kind: Warehouse::TAG, key: only.to_bytes() }, &[UPGRADED]);
+    world.remove_rows(&EntityAddress { kind: Warehouse::TAG, key: only.to_bytes() }, &[UPGRADED]);
     for (deleted, count) in [("latency", 8), ("product-funnel", 7)] {
         world.call(only, &DeleteSqlReport { name: deleted.parse().unwrap() }).unwrap();
         world.call(only, &NoteLoad { until: None, error: None }).unwrap();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use base::erasure::{Erasure, TextSource, deleted_by};
+use base::erasure::{EventErasure, TextSource, deleted_by};
 use edge::webhooks::api::{
     AddPayloads, ErasePayloads, ListPayloadSources, ReadPayload, RemovePayloads, WebhookPayload,
 };
@@ -52,7 +52,7 @@ fn an_erasure_takes_the_acts_of_its_account_from_every_page() {
     }
     let mut next = Some(Id::MIN);
     while let Some(from) = next {
-        let erasure = Erasure { users: vec![ann], events: vec!["posts.commented".to_owned()] };
+        let erasure = EventErasure { users: vec![ann], events: vec!["posts.commented".to_owned()] };
         next = world.call(&log, &ErasePayloads { erasure, from }).unwrap().next;
     }
     for (delivery, (_, data, is_kept)) in ids.into_iter().zip(cases.iter().cycle()) {

@@ -8,18 +8,18 @@ use std::time::Duration;
 use bytes::Bytes;
 use entity::digest::sha256;
 use entity::execution::INTERNAL;
-use entity::operation::{Done, NO_ACCOUNT, NOT_FINALIZED, Request, Step};
-use entity::registry::{HandlerResult, Outcome, Registry};
-use entity::route::{INVALID_INPUT, Input, NOT_FOUND};
+use entity::operation::{NO_ACCOUNT, NOT_FINALIZED, OperationStep, StepRequest, StepResponse};
+use entity::registry::{EncodedOutcome, HandlerResult, Registry};
+use entity::route::{INVALID_INPUT, NOT_FOUND, RouteInput};
 use entity::service::registry;
 use entity::setting::Setting;
 use entity::transaction::{
-    Effects, Message, Order, Part, Range, Read, RowSource, Transaction, TransactionScope,
-    UnwindReason,
+    EntityMessage, EntityRowType, HandlerEffects, Range, RowReadResult, RowSource, ScanOrder,
+    Transaction, TransactionScope, UnwindReason,
 };
 use entity::{
-    Address, Caller, Command, Context, Data, Durability, Entity, Execution, Id, Key, Kind, Problem,
-    Query, Release, RequestContext, Service, Time,
+    Caller, Command, Context, Data, Durability, Entity, EntityAddress, Execution, Id, Key, Kind,
+    Problem, Query, Release, RequestContext, Service, Time,
 };
 use serde_json::Value;
 
@@ -47,24 +47,24 @@ impl StoredEntity {
 }
 
 impl RowSource for StoredEntity {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        Read::Ready(self.rows.get(key).cloned())
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
+        RowReadResult::Ready(self.rows.get(key).cloned())
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         let rows = self.rows.range(range.from.clone()..range.to.clone());
         let rows = rows.map(|(key, row)| (key.clone().into(), row.clone()));
-        Read::Ready(match range.order {
-            Order::Up => rows.take(range.limit).collect(),
-            Order::Down => rows.rev().take(range.limit).collect(),
+        RowReadResult::Ready(match range.order {
+            ScanOrder::Up => rows.take(range.limit).collect(),
+            ScanOrder::Down => rows.rev().take(range.limit).collect(),
         })
     }
 }
 
 /// A message or a timer that has not been delivered.
 struct QueuedCommand {
-    from: Address,
-    to: Address,
+    from: EntityAddress,
+    to: EntityAddress,
     tag: u16,
     body: Bytes,
     refused: Option<(u16, Bytes)>,
@@ -72,7 +72,7 @@ struct QueuedCommand {
 
 pub(crate) struct World {
     registry: Registry,
-    entities: BTreeMap<Address, StoredEntity>,
+    entities: BTreeMap<EntityAddress, StoredEntity>,
     /// One queue for each pair of keys: entities of several kinds with one key live together. Within a queue order is
     /// kept, among them it is not.
     links: BTreeMap<(Vec<u8>, Vec<u8>), VecDeque<QueuedCommand>>,
@@ -155,7 +155,7 @@ impl World {
         to: &<C::Kind as Kind>::Key,
         command: &C,
     ) -> Result<C::Reply, C::Error> {
-        let to = Address { kind: C::Kind::TAG, key: to.to_bytes() };
+        let to = EntityAddress { kind: C::Kind::TAG, key: to.to_bytes() };
         decode(&self.run(&to, caller, C::TAG, &command.encoded(Release::NEWEST)))
     }
 
@@ -188,7 +188,7 @@ impl World {
         of: &<Q::Kind as Kind>::Key,
         query: &Q,
     ) -> Result<Q::Reply, Q::Error> {
-        let of = Address { kind: Q::Kind::TAG, key: of.to_bytes() };
+        let of = EntityAddress { kind: Q::Kind::TAG, key: of.to_bytes() };
         decode(&self.answer(&of, &Caller::Operator, Q::TAG, &query.encoded(Release::NEWEST)))
     }
 
@@ -196,24 +196,27 @@ impl World {
     pub(crate) fn try_handler<E: Entity>(
         &self,
         handler: impl FnOnce(&mut Context<'_, E>),
-    ) -> Result<Effects, UnwindReason> {
-        let (of, nothing) = (Address { kind: E::TAG, key: Vec::new() }, StoredEntity::default());
+    ) -> Result<HandlerEffects, UnwindReason> {
+        let (of, nothing) =
+            (EntityAddress { kind: E::TAG, key: Vec::new() }, StoredEntity::default());
         let (scope, mut effects) =
-            (self.scope(&of, &Caller::Operator, &nothing), Effects::default());
+            (self.scope(&of, &Caller::Operator, &nothing), HandlerEffects::default());
         let mut cx = Context::new(Transaction::new(&scope, &mut effects));
         let ran = catch_unwind(AssertUnwindSafe(|| handler(&mut cx)));
         ran.map(|()| effects).map_err(|it| *it.downcast().expect("it is no panic"))
     }
 
     /// Removes rows of an entity, by the tags of their tables: an earlier release did not write them.
-    pub(crate) fn remove_rows(&mut self, of: &Address, tables: &[u8]) {
+    pub(crate) fn remove_rows(&mut self, of: &EntityAddress, tables: &[u8]) {
         let stored = self.entities.get_mut(of).expect("it has rows");
-        stored.rows.retain(|key, _| key[0] != Part::Row as u8 || !tables.contains(&key[1]));
+        stored
+            .rows
+            .retain(|key, _| key[0] != EntityRowType::Row as u8 || !tables.contains(&key[1]));
     }
 
     /// How many rows the tables of an entity have.
-    pub(crate) fn row_count(&self, of: &Address) -> usize {
-        self.entities[of].rows.keys().filter(|it| it[0] == Part::Row as u8).count()
+    pub(crate) fn row_count(&self, of: &EntityAddress) -> usize {
+        self.entities[of].rows.keys().filter(|it| it[0] == EntityRowType::Row as u8).count()
     }
 
     /// Delivers one message, on a random link. Returns whether there was one.
@@ -293,13 +296,13 @@ impl World {
         if let Some((name, number)) = parts.remove_entry("seq") {
             fields.insert(name, number.parse().expect("it is a number"));
         }
-        let input = Input { path: parts, fields };
+        let input = RouteInput { path: parts, fields };
         let mut execution =
             Execution::new(caller, self.finalized, async |cx| route.run(&input, &cx).await);
         let outcome =
             execution.run(|step| self.admit(&step).map(|()| self.perform(caller, step, id)))?;
         for gathered in execution.gathered() {
-            let Request { to, tag, body } = gathered.request();
+            let StepRequest { to, tag, body } = gathered.request();
             self.run(&to, &Caller::Anyone, tag, &body);
         }
         match outcome {
@@ -317,8 +320,8 @@ impl World {
         }
     }
 
-    fn admit(&mut self, step: &Step) -> Result<(), (u16, &'static str)> {
-        let Step::Call(Request { to, tag, .. }) = step else { return Ok(()) };
+    fn admit(&mut self, step: &OperationStep) -> Result<(), (u16, &'static str)> {
+        let OperationStep::Call(StepRequest { to, tag, .. }) = step else { return Ok(()) };
         if let Some(left) = &mut self.commands_left {
             *left = left.checked_sub(1).ok_or(DIED)?;
         }
@@ -326,52 +329,61 @@ impl World {
         if self.is_disk_full && !frees_space { Err((507, "storage_full")) } else { Ok(()) }
     }
 
-    fn perform(&mut self, caller: &Caller, step: Step, id: Id) -> Done {
-        let caller = if matches!(step, Step::AskRecent(_)) { &Caller::Anyone } else { caller };
+    fn perform(&mut self, caller: &Caller, step: OperationStep, id: Id) -> StepResponse {
+        let caller =
+            if matches!(step, OperationStep::AskRecent(_)) { &Caller::Anyone } else { caller };
         match step {
-            Step::Ask(requests) | Step::AskRecent(requests) | Step::AskRecentAsCaller(requests) => {
+            OperationStep::Ask(requests)
+            | OperationStep::AskRecent(requests)
+            | OperationStep::AskRecentAsCaller(requests) => {
                 self.asked.0 += 1;
                 self.asked.1 += requests.len();
                 let answers =
                     requests.iter().map(|it| self.answer(&it.to, caller, it.tag, &it.body));
-                Done::Answers(answers.collect())
+                StepResponse::Answers(answers.collect())
             }
-            Step::AskAs(account, requests) => {
-                self.perform(&Caller::Account(account), Step::Ask(requests), id)
+            OperationStep::AskAs(account, requests) => {
+                self.perform(&Caller::Account(account), OperationStep::Ask(requests), id)
             }
-            Step::AskReachable(requests) => {
+            OperationStep::AskReachable(requests) => {
                 let answers =
                     requests.iter().map(|it| self.answer(&it.to, caller, it.tag, &it.body));
-                Done::Reached(answers.map(Some).collect())
+                StepResponse::Reached(answers.map(Some).collect())
             }
-            Step::AskView(base::outcome::DELIVERY_VIEW, _) if !self.is_stuck => {
+            OperationStep::AskView(base::outcome::DELIVERY_VIEW, _) if !self.is_stuck => {
                 self.settle();
-                Done::Viewed(Some(true.encoded(Release::NEWEST)))
+                StepResponse::Viewed(Some(true.encoded(Release::NEWEST)))
             }
-            Step::AskView(..) => Done::Viewed(None),
-            Step::Call(Request { to, tag, body }) => {
-                Done::Outcome(self.run(&to, caller, tag, &body))
+            OperationStep::AskView(..) => StepResponse::Viewed(None),
+            OperationStep::Call(StepRequest { to, tag, body }) => {
+                StepResponse::Outcome(self.run(&to, caller, tag, &body))
             }
-            Step::HashPassword(password) => Done::Hash(hash(&password, self.below(1_000))),
-            Step::VerifyPassword { password, hash } => {
+            OperationStep::HashPassword(password) => {
+                StepResponse::Hash(hash(&password, self.below(1_000)))
+            }
+            OperationStep::VerifyPassword { password, hash } => {
                 let salt = hash.as_ref().and_then(|it| it.split_once('#')?.1.parse().ok());
-                Done::Verified(salt.is_some_and(|salt| hash == Some(self::hash(&password, salt))))
+                StepResponse::Verified(
+                    salt.is_some_and(|salt| hash == Some(self::hash(&password, salt))),
+                )
             }
-            Step::Secret => Done::Secret([u8::try_from(self.below(256)).expect("below 256"); 32]),
-            Step::Request => Done::Request(id),
-            Step::Sign(text) => Done::Signature(format!("signed{}", text.len())),
-            Step::Pause(_) => {
+            OperationStep::Secret => {
+                StepResponse::Secret([u8::try_from(self.below(256)).expect("below 256"); 32])
+            }
+            OperationStep::Request => StepResponse::Request(id),
+            OperationStep::Sign(text) => StepResponse::Signature(format!("signed{}", text.len())),
+            OperationStep::Pause(_) => {
                 if !self.is_stuck {
                     for _ in 0..self.messages_per_pause {
                         self.deliver();
                     }
                 }
-                Done::Paused
+                StepResponse::Paused
             }
         }
     }
 
-    fn answer(&self, of: &Address, caller: &Caller, tag: u16, body: &[u8]) -> Outcome {
+    fn answer(&self, of: &EntityAddress, caller: &Caller, tag: u16, body: &[u8]) -> EncodedOutcome {
         let nothing = StoredEntity::default();
         let stored = self.entities.get(of).unwrap_or(&nothing);
         let live = (self.descriptor(of).load)(stored.head.as_deref()).expect("its own bytes");
@@ -386,15 +398,21 @@ impl World {
         }
     }
 
-    fn run(&mut self, to: &Address, caller: &Caller, tag: u16, body: &[u8]) -> Outcome {
+    fn run(
+        &mut self,
+        to: &EntityAddress,
+        caller: &Caller,
+        tag: u16,
+        body: &[u8],
+    ) -> EncodedOutcome {
         self.now = Time(self.now.0 + 1);
         let nothing = StoredEntity::default();
         let stored = self.entities.get(to).unwrap_or(&nothing);
         let live = (self.descriptor(to).load)(stored.head.as_deref()).expect("its own bytes");
-        let mut effects = Effects { chance: self.entropy, ..Effects::default() };
+        let mut effects = HandlerEffects { chance: self.entropy, ..HandlerEffects::default() };
         match live.run(&self.scope(to, caller, stored), &mut effects, tag, body) {
-            HandlerResult::Done { outcome: Outcome::Refusal(refusal), .. } => {
-                Outcome::Refusal(refusal)
+            HandlerResult::Done { outcome: EncodedOutcome::Refusal(refusal), .. } => {
+                EncodedOutcome::Refusal(refusal)
             }
             HandlerResult::Done { outcome, changed } => {
                 let stored = self.entities.entry(to.clone()).or_default();
@@ -416,15 +434,15 @@ impl World {
         }
     }
 
-    fn apply(&mut self, of: &Address, effects: Effects) {
+    fn apply(&mut self, of: &EntityAddress, effects: HandlerEffects) {
         let stored = self.entities.get_mut(of).expect("the caller made it");
         self.work.1 += effects.rows.len();
         stored.write(effects.rows);
         let count = effects.messages.iter().map(|it| it.targets.len()).sum();
         self.messages_max = self.messages_max.max(count);
-        for Message { kind, command, body, targets, refused } in effects.messages {
+        for EntityMessage { kind, command, body, targets, refused } in effects.messages {
             for key in targets {
-                let to = Address { kind, key };
+                let to = EntityAddress { kind, key };
                 let (from, refused) = (of.clone(), refused.clone());
                 self.send(QueuedCommand { from, to, tag: command, body: body.clone(), refused });
             }
@@ -444,7 +462,7 @@ impl World {
 
     fn receive(&mut self, sent: QueuedCommand) {
         let caller = Caller::Entity(sent.from.clone());
-        if let Outcome::Refusal(_) = self.run(&sent.to, &caller, sent.tag, &sent.body) {
+        if let EncodedOutcome::Refusal(_) = self.run(&sent.to, &caller, sent.tag, &sent.body) {
             let Some((tag, body)) = sent.refused else {
                 self.dead_letters += 1;
                 return;
@@ -458,13 +476,13 @@ impl World {
         due.min_by_key(|(_, (at, _))| *at).map(|(index, _)| index)
     }
 
-    fn descriptor(&self, of: &Address) -> &entity::registry::KindDescriptor {
+    fn descriptor(&self, of: &EntityAddress) -> &entity::registry::KindDescriptor {
         self.registry.kind(of.kind).expect("registered")
     }
 
     fn scope<'a>(
         &'a self,
-        of: &'a Address,
+        of: &'a EntityAddress,
         caller: &'a Caller,
         state: &'a StoredEntity,
     ) -> TransactionScope<'a> {
@@ -497,9 +515,9 @@ fn parts(template: &str, path: &str) -> Option<BTreeMap<String, String>> {
     fits.then(|| pairs().filter_map(|(t, p)| Some((name(t)?, (*p).to_owned()))).collect())
 }
 
-fn decode<R: Data, E: Data>(outcome: &Outcome) -> Result<R, E> {
+fn decode<R: Data, E: Data>(outcome: &EncodedOutcome) -> Result<R, E> {
     match outcome {
-        Outcome::Reply(bytes) => Ok(R::decode(bytes).expect("encoded by the entity")),
-        Outcome::Refusal(bytes) => Err(E::decode(bytes).expect("encoded by the entity")),
+        EncodedOutcome::Reply(bytes) => Ok(R::decode(bytes).expect("encoded by the entity")),
+        EncodedOutcome::Refusal(bytes) => Err(E::decode(bytes).expect("encoded by the entity")),
     }
 }

@@ -4,26 +4,27 @@
 use std::time::Duration;
 
 use entity::builtin::prelude::*;
-use entity::search::{Document, Related, Searchable};
+use entity::search::{Document, RelatedRows, Searchable};
 use entity::{Command, Kind};
 
 use crate::accounts::handle_name::HandleName;
 use crate::accounts::profile::{
-    AboutRow, Abouts, NameRow, Names, PatchProfile, ProfileLink, PutProfile, UserProfile,
+    AboutRow, Abouts, Names, PatchProfile, ProfileLink, ProfileRow, PutProfile, UserProfile,
     trimmed_text,
 };
 use crate::accounts::second_factor::{
-    CodeDigest, CodeOutcome, SecondFactor, SecondFactorView, SecondFactors, TotpKey,
+    CodeDigest, FactorCodeOutcome, SecondFactor, SecondFactorView, SecondFactors, TotpKey,
 };
-use crate::accounts::token::{Digest, Secret, Token};
+use crate::accounts::token::{Token, TokenDigest, TokenSecret};
 use crate::accounts::types::{
     AccountClosed, AccountCustomChanged, AccountNameChanged, AccountOpened, AccountProfile,
     AccountStatus, AdmissionError, ChangePassword, Close, CredentialsError, EndSessionError,
     FactorCodeError, FindOwnerError, HANDLE_CHANGES_MAX, HANDLE_KEPT, LABEL_CHARS_MAX, Open,
-    OpenError, Opened, OwnSessionError, PASSWORD_HASH_BYTES_MAX, PasswordHash, ProfileError,
-    PutProfileError, RESERVATION_TTL, RESET_ATTEMPTS_MAX, RESET_TTL, ReleaseExternalId,
-    ResetOutcome, SESSION_TTL, SESSIONS_MAX, SecondFactorError, SessionId, SessionList,
-    SessionView, StartSessionError, TakenError, UserExternalId, UserId, VerifySessionError,
+    OpenAccountOutcome, OpenError, OwnSessionError, PASSWORD_HASH_BYTES_MAX, PasswordHash,
+    ProfileError, PutProfileError, RESERVATION_TTL, RESET_ATTEMPTS_MAX, RESET_TTL,
+    ReleaseExternalId, ResetOutcome, SESSION_TTL, SESSIONS_MAX, SecondFactorError, SessionId,
+    SessionList, SessionView, StartSessionError, TakenError, UserExternalId, UserId,
+    VerifySessionError,
 };
 use crate::sagas::api::SagaId;
 use crate::version::{field, is_outdated};
@@ -78,7 +79,7 @@ event! {
 #[data]
 pub struct Session {
     /// The digest of the token's secret.
-    pub digest: Digest,
+    pub digest: TokenDigest,
     /// The name that its owner sees, at most [`LABEL_CHARS_MAX`] characters.
     pub label: String,
     pub created_at: Time,
@@ -90,7 +91,7 @@ pub struct Session {
 #[data]
 pub struct StartSession {
     /// The digest of the token's secret.
-    pub digest: Digest,
+    pub digest: TokenDigest,
     /// The name that its owner sees, at most [`LABEL_CHARS_MAX`] characters.
     pub label: String,
 }
@@ -101,9 +102,13 @@ pub struct StartSession {
 )]
 impl Account {
     #[command(1)]
-    pub(super) fn open(&mut self, open: Open, cx: &mut Context) -> Result<Opened, OpenError> {
+    pub(super) fn open(
+        &mut self,
+        open: Open,
+        cx: &mut Context,
+    ) -> Result<OpenAccountOutcome, OpenError> {
         match self.handle_name() {
-            Some(handle) if *handle == open.handle => return Ok(Opened::Before),
+            Some(handle) if *handle == open.handle => return Ok(OpenAccountOutcome::Before),
             Some(_) => return Err(OpenError::OtherHandle),
             None => open.check()?,
         }
@@ -112,7 +117,7 @@ impl Account {
         *self = Self::Opening { handle: handle.clone(), password_hash };
 
         cx.send_or(&handle, &Reserve { account: cx.key() }, &HandleTaken {});
-        Ok(Opened::Now)
+        Ok(OpenAccountOutcome::Now)
     }
 
     /// Reply to [`Reserve`]: the account confirms the reservation. A repeat changes nothing.
@@ -207,7 +212,7 @@ impl Account {
         /// The session that the token names.
         session: SessionId,
         /// The digest of the token's secret.
-        digest: Digest,
+        digest: TokenDigest,
     ) -> Result<(), VerifySessionError> {
         let session = cx.get::<Sessions>(&session);
         let proved =
@@ -230,25 +235,27 @@ impl Account {
         cx: &mut Context,
         start: StartSession,
         /// The client's credentials besides the password.
-        proof: Proof,
-    ) -> Result<Admission, StartSessionError> {
+        proof: SecondCredential,
+    ) -> Result<SessionAdmission, StartSessionError> {
         self.check(&start)?;
         if let Err(denial) = check_standing(cx) {
-            return Ok(Admission::Denied(denial));
+            return Ok(SessionAdmission::Denied(denial));
         }
 
         if has_second_factor(cx) {
             match proof {
-                Proof::None => return Ok(Admission::Denied(AdmissionError::SecondFactorRequired)),
-                Proof::Session => {}
-                Proof::Code(code) => {
+                SecondCredential::None => {
+                    return Ok(SessionAdmission::Denied(AdmissionError::SecondFactorRequired));
+                }
+                SecondCredential::Session => {}
+                SecondCredential::Code(code) => {
                     if let Err(refusal) = use_code(&code, cx) {
-                        return Ok(Admission::CodeRefused(refusal));
+                        return Ok(SessionAdmission::CodeRefused(refusal));
                     }
                 }
             }
         }
-        Ok(Admission::Started(add_session(start, cx)))
+        Ok(SessionAdmission::Started(add_session(start, cx)))
     }
 
     /// As [`AdmitSession`]. Changes nothing and returns `None` if the password hash has changed meanwhile.
@@ -260,7 +267,7 @@ impl Account {
         admit: AdmitSession,
         /// The hash that the client's password was verified against.
         password_hash: PasswordHash,
-    ) -> Result<Option<Admission>, StartSessionError> {
+    ) -> Result<Option<SessionAdmission>, StartSessionError> {
         if self.password_hash().is_some_and(|it| *it != password_hash) {
             return Ok(None);
         }
@@ -320,15 +327,15 @@ impl Account {
         cx: &mut Context,
         keeping: ChangePasswordKeeping,
         /// The digest of the new token's secret.
-        digest: Digest,
-    ) -> Result<Admission, CredentialsError> {
+        digest: TokenDigest,
+    ) -> Result<SessionAdmission, CredentialsError> {
         if let Err(denial) = check_standing(cx) {
-            return Ok(Admission::Denied(denial));
+            return Ok(SessionAdmission::Denied(denial));
         }
         let ChangePasswordKeeping { change, keep_sessions, keep_access_keys } = keeping;
         self.change_password_keeping(cx, change, keep_sessions, keep_access_keys)?;
         let start = StartSession { digest, label: String::new() };
-        Ok(Admission::Started(add_session(start, cx)))
+        Ok(SessionAdmission::Started(add_session(start, cx)))
     }
 
     /// Makes a code valid for [`RESET_TTL`]; an earlier one is void. Returns when it expires.
@@ -337,7 +344,7 @@ impl Account {
         &mut self,
         cx: &mut Context,
         /// The digest of the code.
-        digest: Digest,
+        digest: TokenDigest,
     ) -> Result<Time, ProfileError> {
         self.password_hash().ok_or(ProfileError::Unknown)?;
 
@@ -353,7 +360,7 @@ impl Account {
         &mut self,
         cx: &mut Context,
         /// The digest of the code.
-        digest: Digest,
+        digest: TokenDigest,
         /// The hash of the new password.
         to: PasswordHash,
     ) -> Result<ResetOutcome, CredentialsError> {
@@ -439,7 +446,7 @@ impl Account {
         cx: &mut Context,
         session: SessionId,
         /// The digest of the new token's secret.
-        digest: Digest,
+        digest: TokenDigest,
     ) -> Result<SessionId, OwnSessionError> {
         let old = cx.get::<Sessions>(&session).filter(|it| cx.now() < it.expires_at);
         let old = old.ok_or(OwnSessionError::Missing)?;
@@ -489,9 +496,13 @@ impl Account {
 
     /// As [`Open`], but a new account is [`Standing::Pending`]. An account that was opened before keeps its standing.
     #[command(17)]
-    fn open_pending(&mut self, cx: &mut Context, open: Open) -> Result<Opened, OpenError> {
+    fn open_pending(
+        &mut self,
+        cx: &mut Context,
+        open: Open,
+    ) -> Result<OpenAccountOutcome, OpenError> {
         let opened = self.open(open, cx)?;
-        if opened == Opened::Now {
+        if opened == OpenAccountOutcome::Now {
             cx.put::<Standings>(&(), &Standing::Pending);
         }
         Ok(opened)
@@ -525,12 +536,12 @@ impl Account {
         let PutProfile { display_name, about, avatar, links, is_locked } = put;
         let display_name = trimmed_text(display_name);
         announce_name(display_name.as_deref(), avatar, cx);
-        let NameRow { is_locked: was_locked, banner, custom, .. } =
+        let ProfileRow { is_locked: was_locked, banner, custom, .. } =
             cx.get::<Names>(&()).unwrap_or_default();
         if was_locked != is_locked {
             lock_changed(is_locked, cx);
         }
-        cx.put::<Names>(&(), &NameRow { display_name, avatar, banner, is_locked, custom });
+        cx.put::<Names>(&(), &ProfileRow { display_name, avatar, banner, is_locked, custom });
         let trim = |ProfileLink { label, url }| ProfileLink {
             label: label.trim().to_owned(),
             url: url.trim().to_owned(),
@@ -577,7 +588,7 @@ impl Account {
             if custom != names.custom {
                 cx.publish(&AccountCustomChanged { user: cx.key(), custom: custom.clone() });
             }
-            cx.put::<Names>(&(), &NameRow { banner, custom, ..names });
+            cx.put::<Names>(&(), &ProfileRow { banner, custom, ..names });
         }
         Ok(self.whole_profile(cx).expect("the account is active"))
     }
@@ -629,10 +640,10 @@ impl Account {
         /// A code of the second factor.
         code: CodeDigest,
         /// Digests of the new codes, at most `RECOVERY_CODES_MAX`.
-        digests: Vec<Digest>,
+        digests: Vec<TokenDigest>,
         /// Whether the second factor has to be on already; otherwise it has to be unconfirmed.
         is_renewal: bool,
-    ) -> Result<CodeOutcome, SecondFactorError> {
+    ) -> Result<FactorCodeOutcome, SecondFactorError> {
         let mut factor = cx.get::<SecondFactors>(&()).ok_or(SecondFactorError::Off)?;
         if factor.is_on != is_renewal {
             return Err(if factor.is_on { SecondFactorError::On } else { SecondFactorError::Off });
@@ -643,7 +654,7 @@ impl Account {
             (factor.is_on, factor.recovery_codes) = (true, digests);
         }
         cx.put::<SecondFactors>(&(), &factor);
-        Ok(used.map_or_else(CodeOutcome::Refused, |()| CodeOutcome::Accepted))
+        Ok(used.map_or_else(FactorCodeOutcome::Refused, |()| FactorCodeOutcome::Accepted))
     }
 
     /// Removes the second factor with its recovery codes. A repeat changes nothing.
@@ -744,7 +755,7 @@ fn surplus(sessions: Vec<(SessionId, Session)>, now: Time) -> Vec<SessionId> {
 
 /// A client's credentials besides the password.
 #[data]
-pub enum Proof {
+pub enum SecondCredential {
     None,
     /// A session of the account, which the new one replaces.
     Session,
@@ -755,14 +766,14 @@ pub enum Proof {
 /// The result of an [`AdmitSession`]. Failures are replies rather than refusals, so that the count of wrong codes is
 /// committed.
 #[data]
-pub enum Admission {
+pub enum SessionAdmission {
     Started(SessionId),
     /// The account or the proof does not allow a session.
     Denied(AdmissionError),
     CodeRefused(FactorCodeError),
 }
 
-impl Admission {
+impl SessionAdmission {
     pub fn session(self) -> Result<SessionId, Problem> {
         match self {
             Self::Started(session) => Ok(session),
@@ -789,9 +800,9 @@ fn is_password_enough(cx: &Cx<'_>) -> bool {
 /// Starts a session for a client that has proved the password.
 pub(super) async fn admit(
     user: UserId,
-    secret: Secret,
+    secret: TokenSecret,
     label: String,
-    proof: Proof,
+    proof: SecondCredential,
     cx: &RequestContext,
 ) -> Result<Token, Problem> {
     let start = StartSession { digest: secret.digest(), label };
@@ -816,7 +827,7 @@ pub struct PasswordChanged {
 #[data]
 pub struct ResetCodeRow {
     /// The digest of the code.
-    pub digest: Digest,
+    pub digest: TokenDigest,
     pub expires_at: Time,
     /// Failed attempts so far.
     pub failures: u32,
@@ -1026,7 +1037,7 @@ impl Account {
         let Self::Active { handle, created_at, .. } = self else {
             return Err(ProfileError::Unknown);
         };
-        let NameRow { display_name, avatar, is_locked, custom, .. } =
+        let ProfileRow { display_name, avatar, is_locked, custom, .. } =
             cx.get::<Names>(&()).unwrap_or_default();
         let (user, handle, created_at) = (cx.key(), handle.clone(), *created_at);
         Ok(AccountProfile { user, handle, created_at, display_name, avatar, is_locked, custom })
@@ -1088,12 +1099,12 @@ pub struct HandleChangeRow {
     pub to: HandleName,
     /// Until when `from` is kept for the account, and the change counts.
     pub kept_until: Time,
-    pub stage: Stage,
+    pub stage: HandleChangeStage,
 }
 
 #[data]
 #[derive(Copy)]
-pub enum Stage {
+pub enum HandleChangeStage {
     /// The account has the old handle, and may own the new one as well.
     Claiming,
     /// The account has the new handle, and may own the old one as well.
@@ -1131,7 +1142,7 @@ pub struct HandleOwner {
 /// The state of a handle.
 #[data]
 #[derive(Copy, Default)]
-pub enum Holder {
+pub enum HandleHolder {
     #[default]
     Nobody,
     /// An account is about to own it, or has given it up and may take it back.
@@ -1145,7 +1156,7 @@ pub enum Holder {
 }
 
 #[actor("accounts.handle", key = HandleName, id = 2)]
-impl Holder {
+impl HandleHolder {
     /// Reserves the handle for [`RESERVATION_TTL`] and replies with [`HandleReserved`]. A repeat by the same account
     /// restarts that time.
     #[command(1)]
@@ -1228,7 +1239,7 @@ impl Holder {
     }
 }
 
-impl Holder {
+impl HandleHolder {
     /// Refuses other accounts while the handle is held.
     fn check(&self, account: UserId, now: Time) -> Result<(), TakenError> {
         let is_free = match self {
@@ -1245,7 +1256,7 @@ pub(super) fn people() -> Searchable {
     Searchable::entities(document).reads::<Names>().reads::<Abouts>().reads::<Standings>()
 }
 
-fn document(user: UserId, account: Account, related: &Related) -> Option<Document> {
+fn document(user: UserId, account: Account, related: &RelatedRows) -> Option<Document> {
     let Account::Active { handle, created_at, .. } = account else { return None };
     if related.last::<Standings>().is_some() {
         return None;

@@ -16,13 +16,13 @@ use crate::accounts::account::{
 };
 use crate::accounts::handle_name::{ExternalId, HandleName};
 use crate::accounts::profile::{
-    NameRow, Names, PatchProfile, PutProfile, UserProfile, trimmed_text,
+    Names, PatchProfile, ProfileRow, PutProfile, UserProfile, trimmed_text,
 };
-use crate::accounts::token::{LoggedIn, Secret, Token};
+use crate::accounts::token::{LoggedIn, Token, TokenSecret};
 use crate::accounts::types::{
-    AccountStatus, AdmissionError, ExternalUserError, LABEL_CHARS_MAX, Open, Opened, PasswordHash,
-    ProfileError, PutProfileError, RegisterError, ReleaseExternalId, StartSessionError,
-    UserExternalId, UserId,
+    AccountStatus, AdmissionError, ExternalUserError, LABEL_CHARS_MAX, Open, OpenAccountOutcome,
+    PasswordHash, ProfileError, PutProfileError, RegisterError, ReleaseExternalId,
+    StartSessionError, UserExternalId, UserId,
 };
 use crate::custom::Custom;
 use crate::outcome::{PARTLY_DONE, partly_done, poll};
@@ -48,9 +48,9 @@ pub struct InitialProfile {
 
 #[data]
 #[derive(Copy)]
-pub struct Claimed {
+pub struct ExternalIdClaim {
     pub user: UserId,
-    pub opened: Opened,
+    pub opened: OpenAccountOutcome,
 }
 
 /// The account of an external id.
@@ -67,7 +67,7 @@ impl ExternalLink {
         &mut self,
         claim: ClaimExternalId,
         cx: &mut Context,
-    ) -> Result<Claimed, ExternalUserError> {
+    ) -> Result<ExternalIdClaim, ExternalUserError> {
         self.claim_with_profile(cx, claim, InitialProfile::default())
     }
 
@@ -80,9 +80,9 @@ impl ExternalLink {
         cx: &mut Context,
         claim: ClaimExternalId,
         profile: InitialProfile,
-    ) -> Result<Claimed, ExternalUserError> {
+    ) -> Result<ExternalIdClaim, ExternalUserError> {
         if let Some(user) = self.user {
-            return Ok(Claimed { user, opened: Opened::Before });
+            return Ok(ExternalIdClaim { user, opened: OpenAccountOutcome::Before });
         }
 
         let user = UserId(cx.id());
@@ -95,7 +95,7 @@ impl ExternalLink {
         } else {
             cx.send(&user, &OpenWithProfile { open, profile });
         }
-        Ok(Claimed { user, opened: Opened::Now })
+        Ok(ExternalIdClaim { user, opened: OpenAccountOutcome::Now })
     }
 
     #[command(2, frees_space)]
@@ -115,7 +115,9 @@ impl Account {
     /// As [`Open`], for an account with an external id and no password.
     #[command(32)]
     fn open_external(&mut self, cx: &mut Context, external_id: ExternalId, handle: HandleName) {
-        if self.open(Open { handle, password_hash: PasswordHash::NONE }, cx) == Ok(Opened::Now) {
+        if self.open(Open { handle, password_hash: PasswordHash::NONE }, cx)
+            == Ok(OpenAccountOutcome::Now)
+        {
             cx.put::<ExternalIdRows>(&(), &UserExternalId { external_id });
         }
     }
@@ -126,8 +128,11 @@ impl Account {
     fn open_with_profile(&mut self, cx: &mut Context, open: OpenExternal, profile: InitialProfile) {
         if *self == Self::Nobody {
             let InitialProfile { display_name, custom } = profile;
-            let names =
-                NameRow { display_name: trimmed_text(display_name), custom, ..NameRow::default() };
+            let names = ProfileRow {
+                display_name: trimmed_text(display_name),
+                custom,
+                ..ProfileRow::default()
+            };
             cx.put::<Names>(&(), &names);
         }
         self.open_external(cx, open.external_id, open.handle);
@@ -212,9 +217,10 @@ async fn put_external_user(
         {
             return Err(RegisterError::HandleReserved.into());
         }
-        let Claimed { user, opened } = external_id.open(handle.as_ref(), &profile, cx).await?;
+        let ExternalIdClaim { user, opened } =
+            external_id.open(handle.as_ref(), &profile, cx).await?;
         let account = cx.try_ask(&user, &InspectAccount {}).await?;
-        if opened == Opened::Now {
+        if opened == OpenAccountOutcome::Now {
             return Ok(ExternalUser::new(external_id, account.map_err(partly_done)?));
         }
         account?
@@ -274,7 +280,7 @@ async fn issue_user_token(
     if !(1..=seconds_max).contains(&u64::from(ttl_seconds)) {
         return Err(ExternalUserError::Ttl { seconds_max }.into());
     }
-    let secret = Secret(cx.secret().await?);
+    let secret = TokenSecret(cx.secret().await?);
     let UserProfile { user, handle, .. } = external_id.admitted(cx).await?;
 
     let start = StartSession { digest: secret.digest(), label: label.unwrap_or_default() };
@@ -330,7 +336,7 @@ impl ExternalId {
         handle: Option<&HandleName>,
         profile: &InitialProfile,
         cx: &RequestContext,
-    ) -> Result<Claimed, Problem> {
+    ) -> Result<ExternalIdClaim, Problem> {
         let claim = ClaimExternalId { handle: handle.cloned() };
         if *profile == InitialProfile::default() {
             return self.claim(&claim, cx).await;
@@ -340,7 +346,7 @@ impl ExternalId {
             return Ok(claimed);
         }
         let claimed = self.claim(&claim, cx).await?;
-        if claimed.opened == Opened::Now {
+        if claimed.opened == OpenAccountOutcome::Now {
             let (display_name, custom) =
                 (Some(profile.display_name.clone()), Some(profile.custom.clone()));
             let patch = PatchProfile { display_name, custom, ..PatchProfile::default() };
@@ -349,13 +355,13 @@ impl ExternalId {
         Ok(claimed)
     }
 
-    async fn claim<C>(&self, claim: &C, cx: &RequestContext) -> Result<Claimed, Problem>
+    async fn claim<C>(&self, claim: &C, cx: &RequestContext) -> Result<ExternalIdClaim, Problem>
     where
-        C: Command<Kind = ExternalLink, Reply = Claimed, Error = ExternalUserError>,
+        C: Command<Kind = ExternalLink, Reply = ExternalIdClaim, Error = ExternalUserError>,
     {
         // The first round may meet the account of another request, whose handle was taken.
         for _ in 0..2 {
-            let Claimed { user, opened } = cx.call(self, claim).await?;
+            let ExternalIdClaim { user, opened } = cx.call(self, claim).await?;
             let status = poll(cx, async || {
                 let status = cx.ask(&user, &Status {}).await?;
                 Ok(matches!(status, AccountStatus::Active | AccountStatus::Refused)
@@ -363,10 +369,10 @@ impl ExternalId {
             })
             .await?;
             if status.ok_or(RegisterError::Opening)? == AccountStatus::Active {
-                return Ok(Claimed { user, opened });
+                return Ok(ExternalIdClaim { user, opened });
             }
             cx.call(self, &ReleaseExternalId(user)).await?;
-            if opened == Opened::Now {
+            if opened == OpenAccountOutcome::Now {
                 break;
             }
         }

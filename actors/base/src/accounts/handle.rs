@@ -3,7 +3,8 @@
 use entity::builtin::prelude::*;
 
 use crate::accounts::account::{
-    Account, Confirm, HandleChangeRow, HandleChanges, Profile, ReleaseHandle, Stage, changes,
+    Account, Confirm, HandleChangeRow, HandleChangeStage, HandleChanges, Profile, ReleaseHandle,
+    changes,
 };
 use crate::accounts::handle_name::HandleName;
 use crate::accounts::types::{
@@ -47,7 +48,7 @@ impl Account {
             .then(&from, &ReleaseHandle { account, until: kept_until })
             .then(&account, &HandleChangeEnded {})
             .begin_or(&HandleChangeEnded {}, cx);
-        let row = HandleChangeRow { from, to, kept_until, stage: Stage::Claiming };
+        let row = HandleChangeRow { from, to, kept_until, stage: HandleChangeStage::Claiming };
         cx.put::<HandleChanges>(&saga, &row);
         Ok(HandleChange::Begun(saga))
     }
@@ -60,7 +61,7 @@ impl Account {
         };
 
         *handle = change.to.clone();
-        let row = HandleChangeRow { stage: Stage::Releasing, ..change.clone() };
+        let row = HandleChangeRow { stage: HandleChangeStage::Releasing, ..change.clone() };
         cx.put::<HandleChanges>(&saga, &row);
 
         let HandleChangeRow { from, to, .. } = change;
@@ -75,9 +76,12 @@ impl Account {
         let Some((saga, change)) = running(cx) else { return };
         match change.stage {
             // A refused change does not count towards the limit.
-            Stage::Claiming => cx.remove::<HandleChanges>(&saga),
-            Stage::Releasing | Stage::Over => {
-                cx.put::<HandleChanges>(&saga, &HandleChangeRow { stage: Stage::Over, ..change });
+            HandleChangeStage::Claiming => cx.remove::<HandleChanges>(&saga),
+            HandleChangeStage::Releasing | HandleChangeStage::Over => {
+                cx.put::<HandleChanges>(
+                    &saga,
+                    &HandleChangeRow { stage: HandleChangeStage::Over, ..change },
+                );
             }
         }
     }
@@ -85,11 +89,11 @@ impl Account {
 
 /// The change in progress. There is at most one.
 fn running(cx: &Context<'_, Account>) -> Option<(SagaId, HandleChangeRow)> {
-    changes(cx).into_iter().find(|(_, it)| it.stage != Stage::Over)
+    changes(cx).into_iter().find(|(_, it)| it.stage != HandleChangeStage::Over)
 }
 
 fn check(changes: &[(SagaId, HandleChangeRow)]) -> Result<(), ChangeHandleError> {
-    if changes.iter().any(|(_, it)| it.stage != Stage::Over) {
+    if changes.iter().any(|(_, it)| it.stage != HandleChangeStage::Over) {
         return Err(ChangeHandleError::Running);
     }
     (changes.len() < HANDLE_CHANGES_MAX).then_some(()).ok_or(ChangeHandleError::Limit)

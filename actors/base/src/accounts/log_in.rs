@@ -5,12 +5,12 @@ use entity::builtin::prelude::*;
 
 use crate::accounts::account::{
     AdmitSession, AdmitWithPassword, Credentials, EndSession, FindOwner, ListSessions, Profile,
-    Proof, ReplacePasswordHash, RotateSession, StartSession, admit,
+    ReplacePasswordHash, RotateSession, SecondCredential, StartSession, admit,
 };
 use crate::accounts::handle_name::HandleName;
 use crate::accounts::password::{Password, PasswordMatch};
 use crate::accounts::second_factor::FactorCode;
-use crate::accounts::token::{LoggedIn, Secret, Token};
+use crate::accounts::token::{LoggedIn, Token, TokenSecret};
 use crate::accounts::types::{
     AdmissionError, FactorCodeError, LABEL_CHARS_MAX, LogInError, OwnSessionError, PasswordHash,
     ProfileError, SessionId, SessionView, StartSessionError, UserId,
@@ -35,10 +35,13 @@ pub struct LogIn {
 
 #[operation(errors(LogInError, StartSessionError, AdmissionError, FactorCodeError, PARTLY_DONE))]
 async fn log_in(request: &LogIn, cx: &RequestContext) -> Result<LoggedIn, Problem> {
-    let secret = Secret(cx.secret().await?);
+    let secret = TokenSecret(cx.secret().await?);
     let AuthenticatedAccount { user, hash, replace } =
         request.prove(cx).await?.ok_or(LogInError::CredentialsWrong)?;
-    let proof = request.code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
+    let proof = request
+        .code
+        .as_ref()
+        .map_or(SecondCredential::None, |it| SecondCredential::Code(it.digest()));
     let label = request.label.clone().unwrap_or_default();
     let start = StartSession { digest: secret.digest(), label: label.clone() };
     let session = AdmitSession { start, proof: proof.clone() };
@@ -179,7 +182,7 @@ async fn refresh_session(
     cx: &RequestContext,
 ) -> Result<LoggedIn, Problem> {
     let (user, session) = (UserId(cx.account()?), request.session.ok_or(OwnSessionError::Missing)?);
-    let secret = Secret(cx.secret().await?);
+    let secret = TokenSecret(cx.secret().await?);
     let handle = cx.ask(&user, &Profile {}).await?.handle;
     let session = cx.call(&user, &RotateSession { session, digest: secret.digest() }).await?;
     Ok(LoggedIn::new(handle, Token { user, session, secret }))

@@ -46,8 +46,8 @@ use crate::accounts::types::{
 };
 use crate::accounts::users::{Me, Users};
 
-pub use account::{Account, Holder, Sessions};
-pub use profile::{NameRow, Names};
+pub use account::{Account, HandleHolder, Sessions};
+pub use profile::{Names, ProfileRow};
 
 /// The public interface, for other services and plugins.
 pub mod api {
@@ -77,7 +77,7 @@ pub fn service() -> Service {
     let [current, refresh, sessions, _] = SESSION_PATHS;
     with_external_users(with_second_factor(Service::new("accounts")))
         .entity::<Account>()
-        .entity::<Holder>()
+        .entity::<HandleHolder>()
         .entity::<ReservedList>()
         .entity::<ExternalLink>()
         .searchable(people())

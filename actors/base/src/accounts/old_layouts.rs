@@ -3,24 +3,24 @@
 use entity::builtin::prelude::*;
 
 use crate::accounts::handle_name::HandleName;
-use crate::accounts::profile::{NameRow, PatchProfile, ProfileLink, UserProfile};
+use crate::accounts::profile::{PatchProfile, ProfileLink, ProfileRow, UserProfile};
 use crate::accounts::second_factor::{SecondFactor, TotpKey};
-use crate::accounts::token::Digest;
+use crate::accounts::token::TokenDigest;
 use crate::accounts::types::UserId;
 use crate::custom::Custom;
-use crate::released::Patched;
+use crate::released::LegacyPatchField;
 
 crate::old_layouts! {
     written
     pub struct PatchProfileV1 for PatchProfile {
-        display_name: Patched<String>, about: Patched<String>, avatar: Patched<Id>, banner: Patched<Id>,
-        links: Patched<Vec<ProfileLink>>, is_locked: Patched<bool>, custom: Patched<Custom>;
+        display_name: LegacyPatchField<String>, about: LegacyPatchField<String>, avatar: LegacyPatchField<Id>, banner: LegacyPatchField<Id>,
+        links: LegacyPatchField<Vec<ProfileLink>>, is_locked: LegacyPatchField<bool>, custom: LegacyPatchField<Custom>;
         if_match = None
     }
 }
 
 crate::old_layouts! {
-    pub struct NameRowV1 for NameRow { display_name: Option<String>, avatar: Option<Id>, is_locked: bool; banner = None; custom = None }
+    pub struct NameRowV1 for ProfileRow { display_name: Option<String>, avatar: Option<Id>, is_locked: bool; banner = None; custom = None }
     pub struct UserProfileV1 for UserProfile {
         user: UserId, handle: HandleName, created_at: Time, display_name: Option<String>, about: Option<String>,
         avatar: Option<Id>, links: Vec<ProfileLink>, is_locked: bool;
@@ -33,7 +33,7 @@ crate::old_layouts! {
 pub struct SecondFactorV1 {
     key: TotpKey,
     is_on: bool,
-    recovery_codes: Vec<Digest>,
+    recovery_codes: Vec<TokenDigest>,
     used_step: u64,
     failures: u32,
     locked_until: Time,

@@ -8,13 +8,13 @@ use unicode_normalization::UnicodeNormalization;
 
 use crate::accounts::account::{
     BeginSecondFactor, ChangePasswordAndLogIn, ChangePasswordKeeping, Credentials, FindOwner,
-    IssueRecoveryCodes, OpenReset, Profile, Proof, RemoveSecondFactor, Reset, admit,
+    IssueRecoveryCodes, OpenReset, Profile, RemoveSecondFactor, Reset, SecondCredential, admit,
 };
 use crate::accounts::handle_name::HandleName;
 use crate::accounts::second_factor::{
-    CodeOutcome, FactorCode, RECOVERY_CODES_MAX, TotpKey, digest_of,
+    FactorCode, FactorCodeOutcome, RECOVERY_CODES_MAX, TotpKey, digest_of,
 };
-use crate::accounts::token::{Digest, LoggedIn, Secret, Token};
+use crate::accounts::token::{LoggedIn, Token, TokenDigest, TokenSecret};
 use crate::accounts::types::{
     AdmissionError, ChangePassword, Close, CredentialsError, FactorCodeError, FindOwnerError,
     ISSUER_CHARS_MAX, IssuerError, PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, PasswordError,
@@ -140,7 +140,7 @@ pub struct PutPassword {
 async fn put_password(request: &PutPassword, cx: &RequestContext) -> Result<LoggedIn, Problem> {
     request.new.check()?;
     let user = UserId(cx.account()?);
-    let secret = Secret(cx.secret().await?);
+    let secret = TokenSecret(cx.secret().await?);
     let from = request.old.prove(user, cx).await?;
     let to = request.new.hash(cx).await?;
     let handle = cx.ask(&user, &Profile {}).await?.handle;
@@ -159,8 +159,9 @@ async fn put_password(request: &PutPassword, cx: &RequestContext) -> Result<Logg
     } else {
         cx.call(&user, &keeping.change).await?;
     }
-    let token =
-        admit(user, secret, String::new(), Proof::Session, cx).await.map_err(partly_done)?;
+    let token = admit(user, secret, String::new(), SecondCredential::Session, cx)
+        .await
+        .map_err(partly_done)?;
     Ok(LoggedIn::new(handle, token))
 }
 
@@ -172,7 +173,7 @@ pub struct ResetCode(pub Id);
 
 /// A reset code for the owner of an account.
 #[json]
-pub struct ResetCodeMade {
+pub struct IssuedResetCode {
     /// The handle of the account.
     pub handle: HandleName,
     /// The code. It is told only once.
@@ -182,8 +183,8 @@ pub struct ResetCodeMade {
 }
 
 impl ResetCode {
-    fn digest(self) -> Digest {
-        Digest(sha256(&self.0.0.to_be_bytes()))
+    fn digest(self) -> TokenDigest {
+        TokenDigest(sha256(&self.0.0.to_be_bytes()))
     }
 }
 
@@ -193,13 +194,13 @@ async fn make_reset_code(
     cx: &RequestContext,
     /// The handle of the account.
     handle: HandleName,
-) -> Result<ResetCodeMade, Problem> {
+) -> Result<IssuedResetCode, Problem> {
     let secret = cx.secret().await?;
     let (random, _) = secret.split_first_chunk().expect("32 bytes");
     let code = ResetCode(Id(u128::from_be_bytes(*random)));
     let owner = cx.ask(&handle, &FindOwner {}).await?;
     let expires_at = cx.call(&owner.user, &OpenReset { digest: code.digest() }).await?;
-    Ok(ResetCodeMade { handle: owner.handle, code, expires_at })
+    Ok(IssuedResetCode { handle: owner.handle, code, expires_at })
 }
 
 /// Replaces a forgotten password and ends all sessions and access keys. Log in with the new password then.
@@ -357,8 +358,8 @@ async fn clear_second_factor(
 
 async fn issue(command: &IssueRecoveryCodes, cx: &RequestContext) -> Result<(), Problem> {
     match cx.call(&UserId(cx.account()?), command).await? {
-        CodeOutcome::Accepted => Ok(()),
-        CodeOutcome::Refused(refusal) => Err(refusal.into()),
+        FactorCodeOutcome::Accepted => Ok(()),
+        FactorCodeOutcome::Refused(refusal) => Err(refusal.into()),
     }
 }
 

@@ -103,7 +103,7 @@ pub struct UserProfile {
 
 tables! {
     /// The part of the profile that lists show: one row at most. Every page of a feed reads it.
-    4: pub Names "names": () => NameRow;
+    4: pub Names "names": () => ProfileRow;
     /// The rest of the profile: one row at most.
     5: pub Abouts "abouts": () => AboutRow;
 }
@@ -111,7 +111,7 @@ tables! {
 /// `AccountProfile` as far as users choose it, and the banner.
 #[data(json, version = 2, previous = NameRowV1)]
 #[derive(Default)]
-pub struct NameRow {
+pub struct ProfileRow {
     /// `AccountProfile::display_name`
     pub display_name: Option<String>,
     /// `AccountProfile::avatar`

@@ -4,17 +4,17 @@ use entity::builtin::prelude::*;
 use entity::{Command, Release};
 
 use crate::accounts::account::{
-    Account, Confirm, Credentials, OpenPending, Proof, Status, admit, check_label,
+    Account, Confirm, Credentials, OpenPending, SecondCredential, Status, admit, check_label,
 };
 use crate::accounts::handle_name::HandleName;
 use crate::accounts::password::{Password, PasswordMatch};
-use crate::accounts::token::{LoggedIn, Secret};
+use crate::accounts::token::{LoggedIn, TokenSecret};
 use crate::accounts::types::{
-    AccountStatus, LABEL_CHARS_MAX, Open, OpenError, Opened, PasswordError, PasswordHash,
-    RegisterError, StartSessionError, UserId,
+    AccountStatus, LABEL_CHARS_MAX, Open, OpenAccountOutcome, OpenError, PasswordError,
+    PasswordHash, RegisterError, StartSessionError, UserId,
 };
 use crate::outcome::{PARTLY_DONE, partly_done, poll};
-use crate::sagas::api::{ReadSaga, Saga, SagaId, SagaState, Step};
+use crate::sagas::api::{ReadSaga, Saga, SagaId, SagaState, SagaStep};
 
 /// Registers a user and logs them in.
 #[json]
@@ -38,20 +38,20 @@ pub struct ValidatedRegistration {
     pub user: UserId,
     pub open: Open,
     /// If there are any, a saga opens the account, and begins with these.
-    pub first_steps: Vec<Step>,
+    pub first_steps: Vec<SagaStep>,
     /// Requested before any other step, so that a repeat which takes other steps still gets the token of its session.
-    secret: Secret,
+    secret: TokenSecret,
 }
 
 /// Adds the saga steps that precede the opening of an account. They are compensated if it does not open.
-pub type FirstSteps<'a> = &'a (dyn Fn(&ValidatedRegistration, Saga) -> Saga + Sync);
+pub type RegistrationPreSteps<'a> = &'a (dyn Fn(&ValidatedRegistration, Saga) -> Saga + Sync);
 
 /// The operation that registers users on a site.
 pub trait RegistrationMode: Operation + From<Register> {
     /// As [`Operation::run`]. Steps need a finalized cluster. A refused step counts as [`RegisterError::HandleTaken`].
     fn run_with(
         &self,
-        first: FirstSteps<'_>,
+        first: RegistrationPreSteps<'_>,
         cx: &RequestContext,
     ) -> impl Future<Output = Result<Self::Reply, Problem>> + Send;
 }
@@ -64,7 +64,7 @@ async fn register(request: &Register, cx: &RequestContext) -> Result<LoggedIn, P
 impl RegistrationMode for Register {
     async fn run_with(
         &self,
-        first: FirstSteps<'_>,
+        first: RegistrationPreSteps<'_>,
         cx: &RequestContext,
     ) -> Result<LoggedIn, Problem> {
         let applicant = self.prepare(first, cx).await?;
@@ -105,12 +105,12 @@ impl Register {
     /// Checks the fields and hashes the password. Changes nothing.
     pub async fn prepare(
         &self,
-        first: FirstSteps<'_>,
+        first: RegistrationPreSteps<'_>,
         cx: &RequestContext,
     ) -> Result<ValidatedRegistration, Problem> {
         self.password.check()?;
         check_label(self.label.as_deref().unwrap_or_default())?;
-        let secret = Secret(cx.secret().await?);
+        let secret = TokenSecret(cx.secret().await?);
         // A repeat has the same request id, so it finds the account of the first time.
         let user = UserId(cx.request().await?);
         if self.handle.is_reserved(cx).await? && status(user, cx).await? == AccountStatus::Nobody {
@@ -149,7 +149,7 @@ impl Register {
         cx: &RequestContext,
     ) -> Result<LoggedIn, Problem> {
         let label = self.label.clone().unwrap_or_default();
-        let token = admit(applicant.user, applicant.secret, label, Proof::None, cx)
+        let token = admit(applicant.user, applicant.secret, label, SecondCredential::None, cx)
             .await
             .map_err(partly_done)?;
         Ok(LoggedIn::new(applicant.open.handle, token))
@@ -158,7 +158,7 @@ impl Register {
     async fn open_by(
         &self,
         applicant: &ValidatedRegistration,
-        open: &impl Command<Kind = Account, Reply = Opened, Error = OpenError>,
+        open: &impl Command<Kind = Account, Reply = OpenAccountOutcome, Error = OpenError>,
         cx: &RequestContext,
     ) -> Result<(), Problem> {
         let user = applicant.user;
@@ -177,9 +177,9 @@ impl Register {
         let opened = cx.call(&user, open).await?;
         await_active(user, cx).await?;
         match opened {
-            Opened::Now => Ok(()),
+            OpenAccountOutcome::Now => Ok(()),
             // The password may differ: an account that was opened before keeps its own.
-            Opened::Before => self.prove(user, cx).await,
+            OpenAccountOutcome::Before => self.prove(user, cx).await,
         }
     }
 

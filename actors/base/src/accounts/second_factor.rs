@@ -6,13 +6,13 @@ use data_encoding::BASE32_NOPAD;
 use entity::Backoff;
 use entity::builtin::prelude::*;
 use entity::digest::sha256;
-use entity::sealing::Credentials;
+use entity::sealing::CredentialVisitor;
 use hmac::{Hmac, KeyInit, Mac};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use sha1::Sha1;
 
 use crate::accounts::old_layouts::SecondFactorV1;
-use crate::accounts::token::Digest;
+use crate::accounts::token::TokenDigest;
 use crate::accounts::types::FactorCodeError;
 
 /// Recovery codes that are issued at once.
@@ -33,14 +33,14 @@ pub struct FactorCode(pub String);
 #[data(secret)]
 pub enum CodeDigest {
     /// The digest of six digits.
-    App(Digest),
+    App(TokenDigest),
     /// The digest of any other text.
-    Recovery(Digest),
+    Recovery(TokenDigest),
 }
 
 /// The result of checking a code. A wrong one is a reply rather than a refusal, so that the failure count is committed.
 #[data]
-pub enum CodeOutcome {
+pub enum FactorCodeOutcome {
     Accepted,
     /// The code was wrong, or could not be checked.
     Refused(FactorCodeError),
@@ -63,7 +63,7 @@ impl Table for SecondFactors {
     const TAG: u8 = 7;
     type Key = ();
     type Row = SecondFactor;
-    const CREDENTIALS: Credentials<SecondFactor> =
+    const CREDENTIALS: CredentialVisitor<SecondFactor> =
         Some(|row, visit| visit("second factor", &mut row.key));
 }
 
@@ -73,7 +73,7 @@ pub struct SecondFactor {
     pub(super) key: Vec<u8>,
     pub(super) is_on: bool,
     /// Digests of the unused recovery codes.
-    pub(super) recovery_codes: Vec<Digest>,
+    pub(super) recovery_codes: Vec<TokenDigest>,
     /// Time step of the last accepted code. Codes up to it are not accepted again (RFC 6238, 5.2).
     pub(super) used_step: u64,
     /// Wrong codes of the app since the last accepted code.
@@ -100,7 +100,7 @@ impl SecondFactor {
         Ok(())
     }
 
-    fn use_app_code(&mut self, digest: &Digest, now: Time) -> Result<(), FactorCodeError> {
+    fn use_app_code(&mut self, digest: &TokenDigest, now: Time) -> Result<(), FactorCodeError> {
         let key = TotpKey(self.key[..].try_into().or(Err(FactorCodeError::KeyLost))?);
         if now < self.locked_until {
             let seconds = (self.locked_until.micros() - now.micros()).div_ceil(1_000_000);
@@ -133,8 +133,8 @@ impl FactorCode {
 }
 
 /// The digest of a code, however it is written.
-pub(super) fn digest_of(code: &str) -> Digest {
-    Digest(sha256(plain(code).as_bytes()))
+pub(super) fn digest_of(code: &str) -> TokenDigest {
+    TokenDigest(sha256(plain(code).as_bytes()))
 }
 
 fn plain(code: &str) -> String {

@@ -29,28 +29,28 @@ pub struct Token {
     /// Which session.
     pub session: SessionId,
     /// The secret, which only the client has.
-    pub secret: Secret,
+    pub secret: TokenSecret,
 }
 
 impl Token {
     /// The digest of the secret, which the account stores.
-    pub fn digest(&self) -> Digest {
+    pub fn digest(&self) -> TokenDigest {
         self.secret.digest()
     }
 }
 
 /// The secret of a token, which only the client has. `Debug` does not show it.
 #[data(json, secret)]
-pub struct Secret(pub [u8; SECRET_BYTES]);
+pub struct TokenSecret(pub [u8; SECRET_BYTES]);
 
-impl Secret {
+impl TokenSecret {
     /// The digest that the account stores instead.
-    pub fn digest(&self) -> Digest {
-        Digest(sha256(&self.0))
+    pub fn digest(&self) -> TokenDigest {
+        TokenDigest(sha256(&self.0))
     }
 }
 
-/// The SHA-256 of a [`Secret`]; in JSON 64 hexadecimal digits in lower case.
+/// The SHA-256 of a [`TokenSecret`]; in JSON 64 hexadecimal digits in lower case.
 #[data(json)]
 #[derive(Copy)]
 #[serde(try_from = "String", into = "String")]
@@ -58,9 +58,9 @@ impl Secret {
     "pattern" = "^[0-9a-f]{64}$",
     "examples" = ["9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"]
 ))]
-pub struct Digest(pub [u8; DIGEST_BYTES]);
+pub struct TokenDigest(pub [u8; DIGEST_BYTES]);
 
-impl Digest {
+impl TokenDigest {
     /// Compares in constant time.
     pub fn is(&self, other: &Self) -> bool {
         same(&self.0, &other.0)
@@ -111,7 +111,7 @@ impl FromStr for Token {
         Ok(Self {
             user: UserId(id(user)?),
             session: SessionId(id(session)?),
-            secret: Secret(read_hex(secret).ok_or(NoToken)?),
+            secret: TokenSecret(read_hex(secret).ok_or(NoToken)?),
         })
     }
 }
@@ -138,7 +138,7 @@ impl fmt::Display for NoDigest {
 
 impl std::error::Error for NoDigest {}
 
-impl FromStr for Digest {
+impl FromStr for TokenDigest {
     type Err = NoDigest;
 
     fn from_str(text: &str) -> Result<Self, NoDigest> {
@@ -146,10 +146,10 @@ impl FromStr for Digest {
     }
 }
 
-impl fmt::Display for Digest {
+impl fmt::Display for TokenDigest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write_hex(&self.0, f)
     }
 }
 
-text!(Token Digest);
+text!(Token TokenDigest);

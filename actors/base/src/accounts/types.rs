@@ -170,7 +170,7 @@ pub struct Open {
 
 #[data]
 #[derive(Copy)]
-pub enum Opened {
+pub enum OpenAccountOutcome {
     /// This command has created the account.
     Now,
     /// The account existed already, perhaps with another password.

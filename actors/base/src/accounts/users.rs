@@ -17,7 +17,7 @@ pub const USERS_MAX: usize = PAGE_ITEMS_MAX as usize;
 
 /// Some accounts.
 #[data(json)]
-pub struct UserList {
+pub struct AccountProfileList {
     /// In the order asked, each once. Those that do not exist are left out.
     pub items: Vec<AccountProfile>,
 }
@@ -101,9 +101,9 @@ async fn users(
     cx: &RequestContext,
     /// 1 to 100 ids with commas between them.
     ids: UserIds,
-) -> Result<UserList, Problem> {
+) -> Result<AccountProfileList, Problem> {
     let found = cx.ask_many_recent(ids.distinct().into_iter().map(|it| (it, Profile {}))).await?;
-    Ok(UserList { items: found.into_iter().flatten().collect() })
+    Ok(AccountProfileList { items: found.into_iter().flatten().collect() })
 }
 
 /// Asks who the token's account is.

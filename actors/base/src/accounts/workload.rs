@@ -5,14 +5,15 @@ mod changes;
 use std::collections::BTreeMap;
 
 use entity::Id;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
 use crate::accounts::account::{EndSession, FindOwner, StartSession, Status, VerifySession};
 use crate::accounts::handle_name::HandleName;
-use crate::accounts::token::Digest;
+use crate::accounts::token::TokenDigest;
 use crate::accounts::types::{AccountStatus, Open, PasswordHash, SessionId, UserId};
 
 pub(crate) use changes::HandleChangesWorkload;
@@ -23,7 +24,7 @@ const USERS_FROM: u128 = 1_000;
 /// Most sessions of one account here: none may end because there are too many.
 const SESSIONS_MAX: u32 = 30;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     Box::new(AccountsWorkload::new(chance))
 }
 
@@ -33,7 +34,7 @@ struct AccountsWorkload {
     clients: usize,
     handles: u64,
     users: u128,
-    opened: BTreeMap<UserId, (HandleName, Fate)>,
+    opened: BTreeMap<UserId, (HandleName, OperationFate)>,
     sessions: BTreeMap<(UserId, SessionId), SessionModel>,
     started: BTreeMap<UserId, u32>,
     pending: PendingOperations<AccountCall>,
@@ -42,15 +43,15 @@ struct AccountsWorkload {
 #[derive(Clone, Debug)]
 enum AccountCall {
     Open(UserId, HandleName),
-    Start(UserId, Digest),
+    Start(UserId, TokenDigest),
     End(UserId, SessionId),
 }
 
 #[derive(Clone, Copy, Debug)]
 struct SessionModel {
-    digest: Digest,
+    digest: TokenDigest,
     /// The outcome of the call that ends it, if there was one.
-    ended: Option<Fate>,
+    ended: Option<OperationFate>,
 }
 
 impl AccountsWorkload {
@@ -84,7 +85,7 @@ impl AccountsWorkload {
         if *started > SESSIONS_MAX {
             return None;
         }
-        let digest = Digest([u8::try_from(chance.below(256)).expect("a byte"); 32]);
+        let digest = TokenDigest([u8::try_from(chance.below(256)).expect("a byte"); 32]);
         self.pending.begin(client, AccountCall::Start(user, digest));
         Some(Call::command(&user, &StartSession { digest, label: String::new() }))
     }
@@ -93,19 +94,21 @@ impl AccountsWorkload {
         let open = self.sessions.iter().filter(|(_, it)| it.ended.is_none());
         let open: Vec<_> = open.map(|(name, _)| *name).collect();
         let (user, session) = *open.get(chance.index(open.len().max(1)))?;
-        self.sessions.get_mut(&(user, session))?.ended = Some(Fate::Unknown);
+        self.sessions.get_mut(&(user, session))?.ended = Some(OperationFate::Unknown);
         self.pending.begin(client, AccountCall::End(user, session));
         Some(Call::command(&user, &EndSession { session }))
     }
 
-    fn check_handles(&self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check_handles(&self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let mut owners: BTreeMap<&HandleName, Vec<UserId>> = BTreeMap::new();
         for (user, (handle, fate)) in &self.opened {
             let status = view.ask(user, &Status {})?;
             let is_allowed = match fate {
-                Fate::Done => matches!(status, AccountStatus::Active | AccountStatus::Refused),
-                Fate::Refused => false,
-                Fate::Unknown => status != AccountStatus::Opening,
+                OperationFate::Done => {
+                    matches!(status, AccountStatus::Active | AccountStatus::Refused)
+                }
+                OperationFate::Refused => false,
+                OperationFate::Unknown => status != AccountStatus::Opening,
             };
             holds(is_allowed, || format!("account {user} is {status:?}, and {fate:?}"))
                 .under(user)?;
@@ -122,16 +125,16 @@ impl AccountsWorkload {
         &self,
         handle: &HandleName,
         owners: &[UserId],
-        view: &mut View<'_>,
-    ) -> Result<(), Wrong> {
+        view: &mut SettledWorld<'_>,
+    ) -> Result<(), Violation> {
         let owner = view.ask_or_refusal(handle, &FindOwner {})?.ok().map(|it| it.user);
         let wanted = self.opened.iter().filter(|(_, (it, _))| it == handle);
-        let is_wanted = wanted.clone().any(|(_, (_, fate))| *fate == Fate::Done);
+        let is_wanted = wanted.clone().any(|(_, (_, fate))| *fate == OperationFate::Done);
         let agrees = owners.iter().copied().eq(owner) && (owner.is_some() || !is_wanted);
         let checked = holds(agrees, || {
             format!("handle {handle} belongs to {owner:?}, and {owners:?} have it")
         });
-        let checked = checked.map_err(Wrong::from);
+        let checked = checked.map_err(Violation::from);
         wanted.fold(checked, |checked, (user, _)| checked.under(user))
     }
 }
@@ -144,14 +147,14 @@ impl Workload for AccountsWorkload {
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let other =
             if chance.flips() { self.start(client, chance) } else { self.end(client, chance) };
-        if chance.hits(Odds(500_000)) && other.is_some() {
+        if chance.hits(Probability(500_000)) && other.is_some() {
             return other;
         }
         Some(other.unwrap_or_else(|| self.open(client, chance)))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let fate = Fate::of(done);
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let fate = OperationFate::of(done);
         match self.pending.end(client) {
             AccountCall::Open(user, handle) => {
                 self.opened.insert(user, (handle, fate));
@@ -166,21 +169,21 @@ impl Workload for AccountsWorkload {
             AccountCall::End(user, session) => {
                 let ended = self.sessions.get_mut(&(user, session)).expect("it was started");
                 ended.ended = Some(fate);
-                holds(fate != Fate::Refused, || format!("session {session} was gone"))?;
+                holds(fate != OperationFate::Refused, || format!("session {session} was gone"))?;
             }
         }
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         self.check_handles(view)?;
         for ((user, session), SessionModel { digest, ended }) in &self.sessions {
             let verify = VerifySession { session: *session, digest: *digest };
             let is_in_force = view.ask_or_refusal(user, &verify)?.is_ok();
             let is_allowed = match ended {
                 None => is_in_force || session.expires_at() <= view.latest_time(),
-                Some(Fate::Done) => !is_in_force,
-                Some(Fate::Refused | Fate::Unknown) => true,
+                Some(OperationFate::Done) => !is_in_force,
+                Some(OperationFate::Refused | OperationFate::Unknown) => true,
             };
             holds(is_allowed, || format!("session {session}: {is_in_force}, ended {ended:?}"))
                 .under(user)?;

@@ -3,15 +3,15 @@
 use entity::builtin::prelude::*;
 use entity::digest::{hex, sha256};
 use entity::permission::ALL;
-use entity::sealing::{Credentials, is_sealed};
+use entity::sealing::{CredentialVisitor, is_sealed};
 
-use crate::accounts::api::Digest;
+use crate::accounts::api::TokenDigest;
 use crate::api_keys::types::{
     API_KEY_PREFIX, AddApiKey, AddScopedKey, ApiKey, ApiKeyError, ApiKeyPage, CLIENT_SEPARATOR,
-    ClientKey, ClientKeyPage, FindApiKey, ForgetKeyUse, KeyringChanges, KeyringError, KeyringId,
-    ListApiKeys, ListClientKeys, NAME, ReadSigningSecret, SCOPED_KEYS_MAX, SCOPED_KEYS_SHARED,
-    SCOPED_SEPARATOR, SCOPES, SCOPES_BYTES_MAX, ScopedKey, ScopedKeys, SigningSecret, SweepKeys,
-    are_scopes, is_name,
+    ClientKeyPage, ClientKeyRecord, FindApiKey, ForgetKeyUse, KeyringChanges, KeyringError,
+    KeyringId, ListApiKeys, ListClientKeys, NAME, ReadSigningSecret, SCOPED_KEYS_MAX,
+    SCOPED_KEYS_SHARED, SCOPED_SEPARATOR, SCOPES, SCOPES_BYTES_MAX, ScopedKey, ScopedKeys,
+    SigningSecret, SweepKeys, are_scopes, is_name,
 };
 
 /// The client keys that one [`SweepKeys`] reads.
@@ -32,7 +32,7 @@ tables! {
     /// The creator of each scoped key that another one has created.
     6: pub Creators "creators": Id => Id;
     /// The client keys by id.
-    7: pub ClientKeys "client_keys": Id => ClientKey;
+    7: pub ClientKeys "client_keys": Id => ClientKeyRecord;
 }
 
 /// The secrets of the keys that sign requests.
@@ -41,7 +41,7 @@ pub enum Secrets {}
 impl Table for Secrets {
     const NAME: &'static str = "secrets";
     const TAG: u8 = 4;
-    const CREDENTIALS: Credentials<Self::Row> =
+    const CREDENTIALS: CredentialVisitor<Self::Row> =
         Some(|row, visit| visit("signing secret", &mut row.0));
     type Key = Id;
     type Row = SigningSecret;
@@ -92,7 +92,7 @@ impl Keyring {
         cx: &mut Context,
         add: AddScopedKey,
         /// The digest of the secret that it has as a client key.
-        client_digest: Digest,
+        client_digest: TokenDigest,
         /// The id of the key that creates it, and with which it is deleted.
         creator: Option<Id>,
     ) -> Result<bool, KeyringError> {
@@ -107,7 +107,7 @@ impl Keyring {
             && cx.scan_all::<Scoped>(SCOPED_KEYS_SHARED).len() == SCOPED_KEYS_SHARED
         {
             check_scoped(&key, client_digest, cx)?;
-            let row = ClientKey { key, digest: client_digest, creator, is_adopted: false };
+            let row = ClientKeyRecord { key, digest: client_digest, creator, is_adopted: false };
             put_client_key(&row, cx);
             return Ok(false);
         }
@@ -213,7 +213,7 @@ impl Keyring {
         /// The store or warehouse that has held them.
         owner: Id,
         /// At most 50.
-        keys: Vec<ClientKey>,
+        keys: Vec<ClientKeyRecord>,
         /// Whether this is the last batch: no owner holds any more keys.
         is_last: bool,
     ) {
@@ -235,10 +235,10 @@ impl Keyring {
     }
 
     #[query(7)]
-    fn read_adopted(&self, read: ReadAdopted, cx: &Context) -> Adopted {
+    fn read_adopted(&self, read: ReadAdopted, cx: &Context) -> AdoptedKeys {
         let ids = cx.get::<Owners>(&read.0).unwrap_or_default();
         let keys = ids.0.iter().filter_map(|it| cx.get::<ClientKeys>(it)).collect();
-        Adopted { keys, is_complete: cx.get::<AdoptionComplete>(&()).is_some() }
+        AdoptedKeys { keys, is_complete: cx.get::<AdoptionComplete>(&()).is_some() }
     }
 
     #[query(8)]
@@ -247,12 +247,12 @@ impl Keyring {
     }
 }
 
-fn put_client_key(row: &ClientKey, cx: &mut Cx<'_>) {
+fn put_client_key(row: &ClientKeyRecord, cx: &mut Cx<'_>) {
     cx.put::<ClientKeys>(&row.key.id, row);
     cx.put::<Digests>(&row.digest.to_string(), &row.key);
 }
 
-fn remove_client_key(row: &ClientKey, cx: &mut Cx<'_>) {
+fn remove_client_key(row: &ClientKeyRecord, cx: &mut Cx<'_>) {
     cx.remove::<ClientKeys>(&row.key.id);
     cx.remove::<Digests>(&row.digest.to_string());
 }
@@ -279,7 +279,7 @@ fn remove_dependents(deleted: Id, cx: &mut Cx<'_>) {
     }
 }
 
-fn check_scoped(key: &ApiKey, digest: Digest, cx: &Cx<'_>) -> Result<(), KeyringError> {
+fn check_scoped(key: &ApiKey, digest: TokenDigest, cx: &Cx<'_>) -> Result<(), KeyringError> {
     if let Some((field, expected)) = invalid_field(key, digest, cx) {
         return Err(KeyringError::Invalid { field, expected });
     }
@@ -291,7 +291,7 @@ fn check_scoped(key: &ApiKey, digest: Digest, cx: &Cx<'_>) -> Result<(), Keyring
 }
 
 /// The first invalid field of a new key, and what is expected there.
-fn invalid_field(key: &ApiKey, digest: Digest, cx: &Cx<'_>) -> Option<(String, String)> {
+fn invalid_field(key: &ApiKey, digest: TokenDigest, cx: &Cx<'_>) -> Option<(String, String)> {
     let checks = [
         (is_name(&key.name), "name", NAME),
         (are_scopes(&key.scopes), "scopes", SCOPES),
@@ -307,7 +307,7 @@ fn exists(id: Id, cx: &Cx<'_>) -> bool {
         || cx.get::<ClientKeys>(&id).is_some()
 }
 
-fn find(digest: Digest, cx: &Cx<'_>) -> Option<ApiKey> {
+fn find(digest: TokenDigest, cx: &Cx<'_>) -> Option<ApiKey> {
     cx.get::<Digests>(&digest.to_string())
 }
 
@@ -318,9 +318,9 @@ pub struct ReadAdopted(pub Id);
 /// The keys that were adopted from one store or warehouse.
 #[data]
 #[derive(Default)]
-pub struct Adopted {
+pub struct AdoptedKeys {
     /// At most 50.
-    pub keys: Vec<ClientKey>,
+    pub keys: Vec<ClientKeyRecord>,
     /// Whether the latest [`AdoptKeys`] was the last.
     pub is_complete: bool,
 }
@@ -432,6 +432,6 @@ impl CreateKey {
     }
 }
 
-fn digest(secret: &str) -> Digest {
-    Digest(sha256(secret.as_bytes()))
+fn digest(secret: &str) -> TokenDigest {
+    TokenDigest(sha256(secret.as_bytes()))
 }

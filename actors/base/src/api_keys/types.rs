@@ -6,7 +6,7 @@
 
 use entity::builtin::prelude::*;
 
-use crate::accounts::api::Digest;
+use crate::accounts::api::TokenDigest;
 use crate::page::PageLimit;
 
 /// Prefix of every secret, so that scanners of leaked secrets find it.
@@ -70,12 +70,12 @@ pub struct ApiKey {
 pub struct AddApiKey {
     pub key: ApiKey,
     /// The digest of its secret.
-    pub digest: Digest,
+    pub digest: TokenDigest,
 }
 
 /// Reads the client key or plain API key whose secret has this digest.
 #[data]
-pub struct FindApiKey(pub Digest);
+pub struct FindApiKey(pub TokenDigest);
 
 /// Reads the plain API keys, oldest first.
 #[data]
@@ -100,7 +100,7 @@ pub struct ApiKeyPage {
 pub struct ScopedKey {
     pub key: ApiKey,
     /// The digest of its secret.
-    pub digest: Digest,
+    pub digest: TokenDigest,
 }
 
 /// The secret of a key that signs requests, at most 100 bytes. A digest cannot verify a signature.
@@ -117,11 +117,11 @@ pub struct AddScopedKey {
 
 /// A key that nodes look up.
 #[data(json)]
-pub struct ClientKey {
+pub struct ClientKeyRecord {
     /// The key.
     pub key: ApiKey,
     /// The digest by which it is found.
-    pub digest: Digest,
+    pub digest: TokenDigest,
     /// The scoped key that has created it. It works only while that exists.
     pub creator: Option<Id>,
     /// Whether the key was migrated by `AdoptKeys`.
@@ -140,7 +140,7 @@ pub struct ListClientKeys(pub ListApiKeys);
 #[derive(Default)]
 pub struct ClientKeyPage {
     /// At most 101.
-    pub keys: Vec<ClientKey>,
+    pub keys: Vec<ClientKeyRecord>,
     /// The id of each scoped key that another has created, with that of its creator. At most [`SCOPED_KEYS_MAX`].
     pub creators: Vec<(Id, Id)>,
 }

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::convert::identity;
 
 use entity::Id;
-use entity::setting::Settings;
-use workload::model::{Model, Step, workload_of};
+use entity::setting::SettingValues;
+use workload::model::{Model, ModelStep, workload_of};
 use workload::{Rng, Workload};
 
-use crate::accounts::api::Digest;
+use crate::accounts::api::TokenDigest;
 use crate::api_keys::keyring::{AddKey, DeleteApiKey, ReadScopedKeys};
 use crate::api_keys::types::{
     AddApiKey, AddScopedKey, ApiKey, ApiKeyPage, ClientKeyPage, FindApiKey, KeyringId, ListApiKeys,
@@ -23,7 +23,7 @@ const NUMBERS: [u8; 3] = [0, 1, 2];
 /// The ids and secrets of scoped keys.
 const SCOPED_NUMBERS: [u8; 3] = [3, 4, 5];
 
-pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(_chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     workload_of::<KeyringModel>()
 }
 
@@ -37,7 +37,7 @@ struct KeyringModel {
 }
 
 impl Model for KeyringModel {
-    fn command(&self, chance: &mut Rng) -> Step<Self> {
+    fn command(&self, chance: &mut Rng) -> ModelStep<Self> {
         if chance.below(3) == 0 {
             let id = *chance.pick(&SCOPED_NUMBERS);
             let creator =
@@ -52,7 +52,7 @@ impl Model for KeyringModel {
         if chance.below(5) < 2 { delete(id) } else { add(id, secret) }
     }
 
-    fn queries() -> Vec<Step<Self>> {
+    fn queries() -> Vec<ModelStep<Self>> {
         NUMBERS.into_iter().map(find).chain([list(), list_scoped(), list_creators()]).collect()
     }
 }
@@ -61,17 +61,22 @@ fn key(id: u8, secret: u8) -> ApiKey {
     ApiKey { id: Id(id.into()), name: format!("key{secret}"), scopes: Vec::new(), expires_at: None }
 }
 
-fn add(id: u8, secret: u8) -> Step<KeyringModel> {
-    let add = AddApiKey { key: key(id, secret), digest: Digest([secret; 32]) };
-    Step::command(&KeyringId::ONLY, &add, identity, move |KeyringModel { plain: keys, .. }| {
-        let is_new = keys.values().all(|it| *it != secret) && keys.insert(id, secret).is_none();
-        is_new.then(|| key(id, secret))
-    })
+fn add(id: u8, secret: u8) -> ModelStep<KeyringModel> {
+    let add = AddApiKey { key: key(id, secret), digest: TokenDigest([secret; 32]) };
+    ModelStep::command(
+        &KeyringId::ONLY,
+        &add,
+        identity,
+        move |KeyringModel { plain: keys, .. }| {
+            let is_new = keys.values().all(|it| *it != secret) && keys.insert(id, secret).is_none();
+            is_new.then(|| key(id, secret))
+        },
+    )
 }
 
-fn delete(id: u8) -> Step<KeyringModel> {
+fn delete(id: u8) -> ModelStep<KeyringModel> {
     let delete = DeleteApiKey { id: Id(id.into()) };
-    Step::command(&KeyringId::ONLY, &delete, identity, move |keys: &mut KeyringModel| {
+    ModelStep::command(&KeyringId::ONLY, &delete, identity, move |keys: &mut KeyringModel| {
         keys.plain.remove(&id);
         keys.version += u64::from(keys.scoped.remove(&id).is_some());
         for _ in SCOPED_NUMBERS {
@@ -82,10 +87,10 @@ fn delete(id: u8) -> Step<KeyringModel> {
     })
 }
 
-fn find(secret: u8) -> Step<KeyringModel> {
-    Step::query(
+fn find(secret: u8) -> ModelStep<KeyringModel> {
+    ModelStep::query(
         &KeyringId::ONLY,
-        &FindApiKey(Digest([secret; 32])),
+        &FindApiKey(TokenDigest([secret; 32])),
         identity,
         move |KeyringModel { plain: keys, .. }| {
             keys.iter().find(|it| *it.1 == secret).map(|(id, _)| key(*id, secret))
@@ -93,19 +98,19 @@ fn find(secret: u8) -> Step<KeyringModel> {
     )
 }
 
-fn list() -> Step<KeyringModel> {
+fn list() -> ModelStep<KeyringModel> {
     let list = ListApiKeys { limit: PageLimit::MAX, cursor: None };
-    Step::query(&KeyringId::ONLY, &list, identity, |KeyringModel { plain: keys, .. }| {
+    ModelStep::query(&KeyringId::ONLY, &list, identity, |KeyringModel { plain: keys, .. }| {
         let api_keys = keys.iter().map(|(id, secret)| key(*id, *secret)).collect();
         Some(ApiKeyPage { api_keys, next: None })
     })
 }
 
 fn scoped(id: u8) -> ScopedKey {
-    ScopedKey { key: key(id, id).into_scoped(), digest: Digest([id; 32]) }
+    ScopedKey { key: key(id, id).into_scoped(), digest: TokenDigest([id; 32]) }
 }
 
-fn add_scoped(id: u8, creator: Option<u8>) -> Step<KeyringModel> {
+fn add_scoped(id: u8, creator: Option<u8>) -> ModelStep<KeyringModel> {
     let add = AddScopedKey { scoped: scoped(id), secret: None };
     let apply = move |keys: &mut KeyringModel| {
         let is_valid = !keys.scoped.contains_key(&id)
@@ -117,25 +122,25 @@ fn add_scoped(id: u8, creator: Option<u8>) -> Step<KeyringModel> {
     };
     match creator.map(|it| Id(it.into())) {
         creator @ Some(_) => {
-            let add = AddKey { add, client_digest: Digest([0; 32]), creator };
-            Step::command(&KeyringId::ONLY, &add, drop, apply)
+            let add = AddKey { add, client_digest: TokenDigest([0; 32]), creator };
+            ModelStep::command(&KeyringId::ONLY, &add, drop, apply)
         }
-        None => Step::command(&KeyringId::ONLY, &add, identity, apply),
+        None => ModelStep::command(&KeyringId::ONLY, &add, identity, apply),
     }
 }
 
-fn list_creators() -> Step<KeyringModel> {
+fn list_creators() -> ModelStep<KeyringModel> {
     let observe = |it: ClientKeyPage| it.creators;
     let list = ListClientKeys(ListApiKeys { limit: PageLimit::MAX, cursor: None });
-    Step::query(&KeyringId::ONLY, &list, observe, |keys: &KeyringModel| {
+    ModelStep::query(&KeyringId::ONLY, &list, observe, |keys: &KeyringModel| {
         let pairs = keys.scoped.iter().filter_map(|(id, creator)| Some((*id, (*creator)?)));
         Some(pairs.map(|(id, creator)| (Id(id.into()), Id(creator.into()))).collect())
     })
 }
 
-fn list_scoped() -> Step<KeyringModel> {
+fn list_scoped() -> ModelStep<KeyringModel> {
     let observe = |it: ScopedKeys| (it.version.0, it.keys);
-    Step::query(
+    ModelStep::query(
         &KeyringId::ONLY,
         &ReadScopedKeys { known: None },
         observe,

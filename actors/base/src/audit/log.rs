@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
-use entity::transaction::Order;
+use entity::transaction::ScanOrder;
 
 use crate::api_keys::api::KeyringId;
 use crate::page::PageLimit;
@@ -143,7 +143,7 @@ impl AuditLog {
         if from >= to {
             return AuditPage { items: Vec::new(), next: None };
         }
-        let mut rows = cx.scan_range::<Entries>((&from, &to), Order::Down, SCAN_ROWS_MAX);
+        let mut rows = cx.scan_range::<Entries>((&from, &to), ScanOrder::Down, SCAN_ROWS_MAX);
         let examined = rows.get(SCAN_ROWS_MAX - 1).map(|it| it.0);
         let text = search.text.as_deref().map(str::to_lowercase);
         rows.retain(|(_, it)| {

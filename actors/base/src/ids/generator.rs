@@ -36,13 +36,13 @@ impl GeneratorId {
 /// A place in the time of a generator: milliseconds since [`EPOCH`], times [`SEQUENCE_MAX`], and a sequence.
 #[data(json)]
 #[derive(Copy, Default, Ord, PartialOrd)]
-pub struct Place(pub u64);
+pub struct IdPosition(pub u64);
 
 /// A range of allocated places.
 #[data]
-pub struct Taken {
+pub struct AllocatedIdRange {
     /// The first place of the range, which is contiguous.
-    pub first: Place,
+    pub first: IdPosition,
 }
 
 refusals! {
@@ -61,12 +61,12 @@ refusals! {
 /// A generator, whose state is the first unallocated place.
 #[data]
 #[derive(Default)]
-pub struct Generator {
-    next: Place,
+pub struct IdGenerator {
+    next: IdPosition,
 }
 
 #[actor("ids.generator", key = GeneratorId, inspection = Restricted)]
-impl Generator {
+impl IdGenerator {
     /// Takes places that no other request gets.
     #[command(1, json)]
     fn take(
@@ -74,21 +74,21 @@ impl Generator {
         cx: &mut Context,
         /// How many: 1 to [`IDS_MAX`].
         count: u32,
-    ) -> Result<Taken, TakeError> {
+    ) -> Result<AllocatedIdRange, TakeError> {
         if !(1..=IDS_MAX).contains(&count) {
             return Err(TakeError::Count { count: count.into() });
         }
         let millis = u64::try_from(cx.now().since(EPOCH).as_millis()).unwrap_or(u64::MAX);
-        let now = Place(millis.saturating_mul(SEQUENCE_MAX));
+        let now = IdPosition(millis.saturating_mul(SEQUENCE_MAX));
         // Positions never repeat, even after a clock went back or a state was restored from a backup.
         let first = self.next.max(now);
-        let next = Place(first.0 + u64::from(count));
+        let next = IdPosition(first.0 + u64::from(count));
         if next.0 > now.0 + AHEAD_MILLIS_MAX * SEQUENCE_MAX {
             return Err(TakeError::Ahead);
         }
 
         self.next = next;
-        Ok(Taken { first })
+        Ok(AllocatedIdRange { first })
     }
 }
 
@@ -98,7 +98,7 @@ fn one() -> u32 {
 
 /// Ids that were made.
 #[json]
-pub struct MadeIds {
+pub struct GeneratedIds {
     /// In the order in which they were made, at most [`IDS_MAX`](crate::ids::api::IDS_MAX).
     pub ids: Vec<String>,
 }
@@ -113,12 +113,12 @@ async fn make_ids(
     /// How many: 1 to 1,000, one when not given.
     #[serde(default = "one")]
     count: u32,
-) -> Result<MadeIds, Problem> {
+) -> Result<GeneratedIds, Problem> {
     let generator = GeneratorId::of(cx.account()?);
     let seed = if format == IdFormat::Snowflake { [0; 32] } else { cx.secret().await? };
     let first = cx.call(&generator, &Take { count }).await?.first.0;
-    let places = (first..first + u64::from(count)).map(Place);
-    Ok(MadeIds { ids: places.map(|it| write(format, generator, it, &seed)).collect() })
+    let places = (first..first + u64::from(count)).map(IdPosition);
+    Ok(GeneratedIds { ids: places.map(|it| write(format, generator, it, &seed)).collect() })
 }
 
 /// The decoded fields of an id.
@@ -194,7 +194,7 @@ const MILLI: u64 = 1_000;
 pub fn write(
     format: IdFormat,
     generator: GeneratorId,
-    Place(place): Place,
+    IdPosition(place): IdPosition,
     seed: &[u8; 32],
 ) -> String {
     let (millis, sequence) = (place / SEQUENCE_MAX, place % SEQUENCE_MAX);

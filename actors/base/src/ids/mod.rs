@@ -11,7 +11,7 @@ pub mod workload;
 
 use entity::builtin::prelude::*;
 
-use crate::ids::generator::{DecodeId, Generator, MakeIds};
+use crate::ids::generator::{DecodeId, IdGenerator, MakeIds};
 
 /// The public interface, for other services and plugins.
 pub mod api {
@@ -22,7 +22,7 @@ pub mod api {
 #[inline]
 pub fn service() -> Service {
     Service::new("ids")
-        .entity::<Generator>()
+        .entity::<IdGenerator>()
         .route(Route::operation::<MakeIds>(Method::Post, "/v2/ids"))
         .route(Route::operation::<DecodeId>(Method::Get, "/v2/ids/{id}"))
 }

@@ -3,12 +3,15 @@
 
 use std::collections::BTreeMap;
 
-use entity::setting::Settings;
-use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
+use entity::setting::SettingValues;
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, Rng, SettledWorld, Violation, Workload,
+    holds,
+};
 
-use crate::ids::generator::{GeneratorId, IDS_MAX, Place, Take, Taken};
+use crate::ids::generator::{AllocatedIdRange, GeneratorId, IDS_MAX, IdPosition, Take};
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     Box::new(IdsWorkload {
         clients: chance.within(1..=8).try_into().expect("a few"),
         generators: chance.within(1..=3).try_into().expect("a few"),
@@ -22,7 +25,7 @@ struct PendingAllocation {
     generator: GeneratorId,
     count: u32,
     /// The end of all ranges that were acknowledged when the request began.
-    after: Place,
+    after: IdPosition,
 }
 
 #[derive(Debug)]
@@ -31,14 +34,14 @@ struct IdsWorkload {
     generators: u16,
     pending: PendingOperations<PendingAllocation>,
     /// The allocated ranges: the start of each, and its exclusive end.
-    taken: BTreeMap<(GeneratorId, Place), Place>,
+    taken: BTreeMap<(GeneratorId, IdPosition), IdPosition>,
 }
 
 impl IdsWorkload {
     /// The end of the last acknowledged range that starts before a place.
-    fn end(&self, generator: GeneratorId, before: Place) -> Place {
-        let earlier = self.taken.range((generator, Place(0))..(generator, before));
-        earlier.last().map_or(Place(0), |(_, end)| *end)
+    fn end(&self, generator: GeneratorId, before: IdPosition) -> IdPosition {
+        let earlier = self.taken.range((generator, IdPosition(0))..(generator, before));
+        earlier.last().map_or(IdPosition(0), |(_, end)| *end)
     }
 }
 
@@ -51,16 +54,18 @@ impl Workload for IdsWorkload {
         let number = chance.below(self.generators.into());
         let generator = GeneratorId(u16::try_from(number).expect("a few"));
         let count = u32::try_from(chance.magnitude(1..=IDS_MAX.into())).expect("small");
-        let after = self.end(generator, Place(u64::MAX));
+        let after = self.end(generator, IdPosition(u64::MAX));
         self.pending.begin(client, PendingAllocation { generator, count, after });
         Some(Call::command(&generator, &Take { count }))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let PendingAllocation { generator, count, after } = self.pending.end(client);
-        holds(Fate::of(done) != Fate::Refused, || format!("{generator} gives out nothing"))?;
-        let Some(Taken { first }) = done.reply() else { return Ok(()) };
-        let end = Place(first.0 + u64::from(count));
+        holds(OperationFate::of(done) != OperationFate::Refused, || {
+            format!("{generator} gives out nothing")
+        })?;
+        let Some(AllocatedIdRange { first }) = done.reply() else { return Ok(()) };
+        let end = IdPosition(first.0 + u64::from(count));
         holds(first >= after, || format!("{generator} gives out {first:?} behind {after:?}"))?;
         let before = self.end(generator, first);
         holds(before <= first, || format!("{generator} gives out {first:?} again"))?;
@@ -72,7 +77,7 @@ impl Workload for IdsWorkload {
         Ok(())
     }
 
-    fn check(&mut self, _: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, _: &mut SettledWorld<'_>) -> Result<(), Violation> {
         // `learn` has checked each reply against all others.
         Ok(())
     }

@@ -5,29 +5,30 @@ use std::time::Duration;
 use entity::builtin::prelude::*;
 
 use crate::jobs::partition::{
-    Attempts, Blocked, Cx, Dead, DeadJob, Due, Events, GATHERED, Groups, Job, JobState, Jobs,
-    PRIORITIES, Partition, Queued, Ready, RememberedTake, Running, RunningJob, TAKE_PREFIX, Takes,
-    UniquesDue, Waiting, WaitingJob, after, long_payload, release_pieces,
+    AttemptHistory, Blocked, Cx, Dead, DeadJob, Due, GATHERED, Groups, JobQueueEvents, JobState,
+    Jobs, PRIORITIES, QueuePartition, QueuedJobEntry, Ready, RememberedTake, Running, RunningJob,
+    StoredJob, TAKE_PREFIX, Takes, UniquesDue, Waiting, WaitingJob, after, long_payload,
+    release_pieces,
 };
 use crate::jobs::queue::QueueId;
 use crate::jobs::types::{
-    CHECKPOINT_BYTES_MAX, ERROR_BYTES_MAX, Ending, Enqueue, EnqueueError, Enqueued, Extend,
-    Extended, Extension, FailedAttempt, Finish, Finished, FinishedJob, JobError, JobId,
-    LEASE_SECONDS_MAX, LEASES_MAX, Lease, LeaseError, LeaseState, NewJob, PAYLOAD_BYTES_MAX,
-    QueueError, QueueEvent, Release, Renew, Start, TAKEN_MAX, Take, Taken, TakenJob,
-    UNIQUE_BYTES_MAX, WorkerId,
+    CHECKPOINT_BYTES_MAX, ERROR_BYTES_MAX, Ending, Enqueue, EnqueueError, EnqueueResults, Extend,
+    ExtendResults, FailedAttempt, Finish, FinishResults, FinishedJob, JobError, JobId, JobLease,
+    LEASE_SECONDS_MAX, LEASES_MAX, LeaseError, LeaseExtension, LeaseState, NewJob,
+    PAYLOAD_BYTES_MAX, QueueError, QueueEvent, Release, Renew, Start, TAKEN_MAX, Take, TakenJob,
+    TakenJobs, UNIQUE_BYTES_MAX, WorkerId,
 };
 
-/// Most bytes of jobs in a [`Taken`]: a reply has 64,000. The longest job fits.
+/// Most bytes of jobs in a [`TakenJobs`]: a reply has 64,000. The longest job fits.
 const TAKEN_BYTES_MAX: usize = 60_000;
 
 /// Overhead of a job in a reply, in bytes, rounded up.
 const TAKEN_JOB_BYTES: usize = 200;
 
 #[handlers(leases)]
-impl Partition {
+impl QueuePartition {
     #[command(2, frees_space)]
-    fn take(&mut self, take: Take, cx: &mut Context) -> Result<Taken, QueueError> {
+    fn take(&mut self, take: Take, cx: &mut Context) -> Result<TakenJobs, QueueError> {
         if !self.is_open(cx) {
             return Err(QueueError::Unknown);
         }
@@ -46,27 +47,27 @@ impl Partition {
             }
         }
         self.report_permits(cx);
-        Ok(Taken { jobs: pending.jobs, left: self.takeable(cx) })
+        Ok(TakenJobs { jobs: pending.jobs, left: self.takeable(cx) })
     }
 
     #[command(3, frees_space)]
-    fn extend(&mut self, extend: Extend, cx: &mut Context) -> Result<Extended, LeaseError> {
+    fn extend(&mut self, extend: Extend, cx: &mut Context) -> Result<ExtendResults, LeaseError> {
         check_extensions(&extend.leases)?;
 
         let was = self.takeable(cx);
         let leases = extend.leases.into_iter().map(|it| self.extend_lease(it, cx)).collect();
         self.announce(was, cx);
-        Ok(Extended { leases })
+        Ok(ExtendResults { leases })
     }
 
     #[command(14, frees_space)]
-    fn renew(&mut self, renew: Renew, cx: &mut Context) -> Result<Extended, LeaseError> {
+    fn renew(&mut self, renew: Renew, cx: &mut Context) -> Result<ExtendResults, LeaseError> {
         check_extensions(&renew.leases)?;
 
         let was = self.takeable(cx);
         let leases = renew.leases.into_iter().map(|it| self.renew_lease(it, cx)).collect();
         self.announce(was, cx);
-        Ok(Extended { leases })
+        Ok(ExtendResults { leases })
     }
 
     #[command(5, frees_space)]
@@ -99,7 +100,12 @@ struct PendingTake {
 
 impl PendingTake {
     /// Reserves room in the reply for a job. Returns whether it fits.
-    fn admits(&mut self, job: &Job, payload_bytes: usize, waiting: Option<&WaitingJob>) -> bool {
+    fn admits(
+        &mut self,
+        job: &StoredJob,
+        payload_bytes: usize,
+        waiting: Option<&WaitingJob>,
+    ) -> bool {
         let checkpoint = waiting.and_then(|it| it.past.checkpoint.as_ref());
         let texts = [checkpoint, job.group.as_ref(), job.unique.as_ref()];
         let texts: usize = texts.into_iter().flatten().map(String::len).sum();
@@ -111,12 +117,12 @@ impl PendingTake {
     }
 }
 
-impl Partition {
+impl QueuePartition {
     /// Leases a ready job, and those of its group that may come with it. Returns whether it fitted into the reply.
     fn take_ready(
         &mut self,
         sequence: u64,
-        queued: Queued,
+        queued: QueuedJobEntry,
         pending: &mut PendingTake,
         cx: &mut Cx<'_>,
     ) -> bool {
@@ -134,7 +140,7 @@ impl Partition {
         true
     }
 
-    fn take_followers(&mut self, first: &Job, pending: &mut PendingTake, cx: &mut Cx<'_>) {
+    fn take_followers(&mut self, first: &StoredJob, pending: &mut PendingTake, cx: &mut Cx<'_>) {
         let Some(name) = &first.group else { return };
         let mut group = cx.get::<Groups>(name).expect("it has a job");
         let limit = usize::try_from(group.blocked).unwrap_or(usize::MAX);
@@ -152,10 +158,10 @@ impl Partition {
 
     /// Reads a waiting job, if it fits into the reply.
     fn fetch(
-        queued: Queued,
+        queued: QueuedJobEntry,
         pending: &mut PendingTake,
         cx: &Cx<'_>,
-    ) -> Option<(Job, Option<WaitingJob>)> {
+    ) -> Option<(StoredJob, Option<WaitingJob>)> {
         let id = queued.job;
         let job = cx.get::<Jobs>(&id).expect("a job that waits is there");
         // Each command has a distinct time, so a job that has been queued since it was enqueued has had no attempt
@@ -172,7 +178,7 @@ impl Partition {
     fn lease(
         &mut self,
         id: JobId,
-        job: &Job,
+        job: &StoredJob,
         waiting: Option<WaitingJob>,
         take: &Take,
         cx: &mut Cx<'_>,
@@ -207,9 +213,9 @@ impl Partition {
     }
 
     /// A running job as its worker gets it.
-    fn taken_job(&self, id: JobId, job: &Job, past: &Attempts) -> TakenJob {
+    fn taken_job(&self, id: JobId, job: &StoredJob, past: &AttemptHistory) -> TakenJob {
         TakenJob {
-            lease: Lease { job: id, fence: past.fence },
+            lease: JobLease { job: id, fence: past.fence },
             attempt: past.count,
             is_last: self.is_last(past.count),
             payload: job.payload.clone(),
@@ -229,13 +235,13 @@ impl Partition {
     }
 
     /// The job that runs under a lease.
-    fn running(lease: Lease, cx: &Cx<'_>) -> Option<RunningJob> {
+    fn running(lease: JobLease, cx: &Cx<'_>) -> Option<RunningJob> {
         let running = cx.get::<Running>(&lease.job)?;
         (running.past.fence == lease.fence || probe::mutant!(LeaseUnchecked)).then_some(running)
     }
 }
 
-fn check_extensions(leases: &[Extension]) -> Result<(), LeaseError> {
+fn check_extensions(leases: &[LeaseExtension]) -> Result<(), LeaseError> {
     check_leases(leases.len(), leases.iter().map(|it| &it.checkpoint))?;
     let long = leases.iter().find(|it| it.seconds > LEASE_SECONDS_MAX);
     long.map_or(Ok(()), |it| Err(LeaseError::Lasting { seconds: it.seconds }))
@@ -255,9 +261,9 @@ fn check_leases<'a>(
     }
 }
 
-impl Partition {
-    fn renew_lease(&mut self, it: Extension, cx: &mut Cx<'_>) -> LeaseState {
-        let Lease { job: id, fence } = it.lease;
+impl QueuePartition {
+    fn renew_lease(&mut self, it: LeaseExtension, cx: &mut Cx<'_>) -> LeaseState {
+        let JobLease { job: id, fence } = it.lease;
         let Some(job) = cx.get::<Jobs>(&id) else { return LeaseState::Lost };
         let JobState::Queued(past) = self.find(id, cx) else { return self.extend_lease(it, cx) };
         let is_last = fence > 0 && past.fence == fence && past.count > 0;
@@ -282,7 +288,7 @@ impl Partition {
         self.extend_lease(it, cx)
     }
 
-    fn extend_lease(&mut self, it: Extension, cx: &mut Cx<'_>) -> LeaseState {
+    fn extend_lease(&mut self, it: LeaseExtension, cx: &mut Cx<'_>) -> LeaseState {
         let Some(mut running) = Self::running(it.lease, cx) else { return LeaseState::Lost };
         if running.is_cancelled {
             return LeaseState::Cancelled;
@@ -311,7 +317,7 @@ impl Partition {
 const WINDOW: Duration = Duration::from_mins(5);
 
 #[handlers(repeats)]
-impl Partition {
+impl QueuePartition {
     /// Takes jobs. A repeat within five minutes gets the same jobs and restarts their leases, unless one of those has
     /// ended or was extended: then it is a new take.
     #[command(18, frees_space)]
@@ -321,7 +327,7 @@ impl Partition {
         take: Take,
         /// Names the take. Only a key of 1 to [`UNIQUE_BYTES_MAX`] bytes is remembered.
         key: String,
-    ) -> Result<Taken, QueueError> {
+    ) -> Result<TakenJobs, QueueError> {
         let is_key = (1..=UNIQUE_BYTES_MAX).contains(&key.len());
         if !is_key || !self.is_open(cx) {
             return self.take(take, cx);
@@ -334,13 +340,13 @@ impl Partition {
                 let was = self.takeable(cx);
                 for &lease in &first.leases {
                     self.extend_lease(
-                        Extension { lease, seconds, checkpoint: None, progress: None },
+                        LeaseExtension { lease, seconds, checkpoint: None, progress: None },
                         cx,
                     );
                 }
                 cx.put::<Takes>(&key, &RememberedTake { leased_until, ..first });
                 self.announce(was, cx);
-                return Ok(Taken { jobs, left: self.takeable(cx) });
+                return Ok(TakenJobs { jobs, left: self.takeable(cx) });
             }
             cx.remove::<Takes>(&key);
             cx.remove::<UniquesDue>(&(first.until, key.clone()));
@@ -356,13 +362,13 @@ impl Partition {
     }
 }
 
-impl Partition {
+impl QueuePartition {
     /// The jobs of a take within its window, if all their leases are as it has left them.
     fn unchanged_jobs(&self, take: &RememberedTake, cx: &Cx<'_>) -> Option<Vec<TakenJob>> {
         if take.until.min(take.leased_until) <= cx.now() {
             return None;
         }
-        let unchanged = |lease: &Lease| {
+        let unchanged = |lease: &JobLease| {
             let running = Self::running(*lease, cx)
                 .filter(|it| it.until == take.leased_until && !it.is_cancelled)?;
             Some(self.taken_job(lease.job, &cx.get::<Jobs>(&lease.job)?, &running.past))
@@ -381,15 +387,15 @@ const MOVED_MAX: usize = 40;
 const SENT_MAX: usize = 4;
 
 #[handlers(endings)]
-impl Partition {
+impl QueuePartition {
     #[command(4, frees_space)]
-    fn finish(&mut self, finish: Finish, cx: &mut Context) -> Result<Finished, LeaseError> {
+    fn finish(&mut self, finish: Finish, cx: &mut Context) -> Result<FinishResults, LeaseError> {
         check_leases(finish.jobs.len(), finish.jobs.iter().map(|it| &it.checkpoint))?;
 
         let was = self.takeable(cx);
         let counted = finish.jobs.into_iter().map(|it| self.finish_job(it, cx)).collect();
         self.announce(was, cx);
-        Ok(Finished { counted })
+        Ok(FinishResults { counted })
     }
 
     /// Cancels a job. A running job ends when its worker reports, or its lease expires; a dead letter is discarded.
@@ -399,7 +405,7 @@ impl Partition {
         let job = cx.get::<Jobs>(&id).ok_or(JobError::Unknown)?;
         if let Some(running) = cx.get::<Running>(&id) {
             cx.put::<Running>(&id, &RunningJob { is_cancelled: true, ..running });
-            cx.append::<Events>(&QueueEvent::Cancelled(id));
+            cx.append::<JobQueueEvents>(&QueueEvent::Cancelled(id));
             return Ok(());
         }
         let was = self.takeable(cx);
@@ -430,12 +436,12 @@ impl Partition {
         job: NewJob,
         /// Its attempts so far.
         attempts: u32,
-    ) -> Result<Enqueued, EnqueueError> {
+    ) -> Result<EnqueueResults, EnqueueError> {
         let (id, has_source) = (job.id, job.source.is_some());
         let jobs = vec![NewJob { start: Start::After(0), ..job }];
         let enqueued = self.enqueue(Enqueue { jobs }, cx)?;
         if has_source && !enqueued.jobs[0].is_duplicate {
-            let past = Attempts { count: attempts, ..Attempts::default() };
+            let past = AttemptHistory { count: attempts, ..AttemptHistory::default() };
             cx.put::<Waiting>(&id, &WaitingJob { past, until: None });
         }
         Ok(enqueued)
@@ -448,9 +454,9 @@ impl Partition {
         cx: &mut Context,
         id: JobId,
         /// The job as it was.
-        job: Job,
+        job: StoredJob,
         /// The history of its attempts, if it is a dead letter. Otherwise it waits again.
-        past: Option<Attempts>,
+        past: Option<AttemptHistory>,
     ) {
         // This queue was deleted with all its jobs.
         if !self.is_open(cx) {
@@ -482,7 +488,7 @@ impl Partition {
     }
 }
 
-impl Partition {
+impl QueuePartition {
     /// Returns whether the report was applied.
     fn finish_job(&mut self, it: FinishedJob, cx: &mut Cx<'_>) -> bool {
         let id = it.lease.job;
@@ -523,7 +529,7 @@ impl Partition {
     }
 
     /// Accepts a completion under an expired lease if no later lease was granted, so that the job does not run again.
-    fn finish_late(&mut self, fence: u64, id: JobId, job: &Job, cx: &mut Cx<'_>) -> bool {
+    fn finish_late(&mut self, fence: u64, id: JobId, job: &StoredJob, cx: &mut Cx<'_>) -> bool {
         let past = match self.find(id, cx) {
             JobState::Queued(past) => past,
             JobState::Delayed(waiting) => waiting.past,
@@ -563,7 +569,7 @@ impl Partition {
     }
 
     /// Ends a lease. The job is then in no state table, and still counts as running in its group.
-    fn stop(&mut self, id: JobId, running: RunningJob, cx: &mut Cx<'_>) -> Attempts {
+    fn stop(&mut self, id: JobId, running: RunningJob, cx: &mut Cx<'_>) -> AttemptHistory {
         self.counts.running -= 1;
         cx.remove::<Running>(&id);
         cx.remove::<Due>(&(running.due_at, id));
@@ -571,14 +577,20 @@ impl Partition {
     }
 
     /// Queues a job again that counted as running in its group.
-    pub(super) fn requeue(&mut self, id: JobId, job: &Job, past: Attempts, cx: &mut Cx<'_>) {
+    pub(super) fn requeue(
+        &mut self,
+        id: JobId,
+        job: &StoredJob,
+        past: AttemptHistory,
+        cx: &mut Cx<'_>,
+    ) {
         Self::count_in_group(job, cx, |it| it.running -= 1);
         cx.put::<Waiting>(&id, &WaitingJob { past, until: None });
         self.offer(id, job, cx);
     }
 
     /// Makes a job that counted as running in its group a dead letter, here or in another queue.
-    fn give_up(&mut self, id: JobId, job: &Job, past: Attempts, cx: &mut Cx<'_>) {
+    fn give_up(&mut self, id: JobId, job: &StoredJob, past: AttemptHistory, cx: &mut Cx<'_>) {
         Self::count_in_group(job, cx, |it| it.running -= 1);
         self.unblock_group(job, cx);
         match self.settings.dead_letters.clone() {
@@ -588,16 +600,16 @@ impl Partition {
     }
 
     /// Keeps a job as a dead letter of this queue.
-    fn bury(&mut self, id: JobId, past: Attempts, cx: &mut Cx<'_>) {
+    fn bury(&mut self, id: JobId, past: AttemptHistory, cx: &mut Cx<'_>) {
         self.counts.dead += 1;
         cx.put::<Dead>(&id, &DeadJob { past, since: cx.now() });
     }
 
     /// Makes a dead letter a job again.
-    pub(super) fn revive(&mut self, id: JobId, job: &Job, dead: DeadJob, cx: &mut Cx<'_>) {
+    pub(super) fn revive(&mut self, id: JobId, job: &StoredJob, dead: DeadJob, cx: &mut Cx<'_>) {
         self.counts.dead -= 1;
         cx.remove::<Dead>(&id);
-        let past = Attempts { count: 0, ..dead.past };
+        let past = AttemptHistory { count: 0, ..dead.past };
         cx.put::<Waiting>(&id, &WaitingJob { past, until: None });
         self.offer(id, job, cx);
     }
@@ -615,21 +627,21 @@ impl Partition {
             return JobState::Dead(dead);
         }
         match cx.get::<Waiting>(&id) {
-            None => JobState::Queued(Attempts::default()),
+            None => JobState::Queued(AttemptHistory::default()),
             Some(WaitingJob { past, until: None }) => JobState::Queued(past),
             Some(waiting) => JobState::Delayed(waiting),
         }
     }
 
     /// Deletes a job in any state.
-    pub(super) fn delete(&mut self, id: JobId, job: &Job, cx: &mut Cx<'_>) {
+    pub(super) fn delete(&mut self, id: JobId, job: &StoredJob, cx: &mut Cx<'_>) {
         self.withdraw(id, job, cx);
         cx.remove::<Jobs>(&id);
         release_pieces(id, &job.payload, cx);
     }
 
     /// Removes a job from its state table. Only its row in [`Jobs`] is left.
-    pub(super) fn withdraw(&mut self, id: JobId, job: &Job, cx: &mut Cx<'_>) {
+    pub(super) fn withdraw(&mut self, id: JobId, job: &StoredJob, cx: &mut Cx<'_>) {
         match self.find(id, cx) {
             JobState::Running(running) => {
                 self.stop(id, running, cx);
@@ -646,7 +658,7 @@ impl Partition {
                 }
             }
             JobState::Queued(past) => {
-                if past != Attempts::default() {
+                if past != AttemptHistory::default() {
                     cx.remove::<Waiting>(&id);
                 }
                 self.dequeue(job, cx);
@@ -665,7 +677,7 @@ impl Partition {
     }
 
     /// Removes a job from those that are ready or blocked.
-    fn dequeue(&mut self, job: &Job, cx: &mut Cx<'_>) {
+    fn dequeue(&mut self, job: &StoredJob, cx: &mut Cx<'_>) {
         if let Some(name) = &job.group {
             let place = (name.clone(), job.sequence);
             if cx.get::<Blocked>(&place).is_some() {
@@ -680,25 +692,25 @@ impl Partition {
 }
 
 /// Records the error of the last attempt.
-fn failed(past: Attempts, mut error: String) -> Attempts {
+fn failed(past: AttemptHistory, mut error: String) -> AttemptHistory {
     error.truncate(error.floor_char_boundary(ERROR_BYTES_MAX));
-    Attempts { error: Some(error), ..past }
+    AttemptHistory { error: Some(error), ..past }
 }
 
 // Handover of jobs to other queues: dead letters, and jobs that are moved. A job comes back if the other queue was
 // deleted.
 
-impl Partition {
+impl QueuePartition {
     /// Hands a job over to another queue. With a `past` it is a dead letter, and stays one if it comes back.
     pub(super) fn send_to(
         queue: &QueueId,
         id: JobId,
-        job: &Job,
-        past: Option<Attempts>,
+        job: &StoredJob,
+        past: Option<AttemptHistory>,
         cx: &mut Cx<'_>,
     ) {
         cx.remove::<Jobs>(&id);
-        let Job { payload, priority, group, .. } = job.clone();
+        let StoredJob { payload, priority, group, .. } = job.clone();
         let (start, source) = (Start::After(0), Some(cx.key().queue().clone()));
         let new = NewJob { id, payload, priority, start, group, unique: None, source };
         let (to, attempts) = (new.partition(queue), past.as_ref().map(|it| it.count));

@@ -21,7 +21,7 @@ use crate::jobs::operate::{
     SweepQueue,
 };
 use crate::jobs::owner::CloseAllQueues;
-use crate::jobs::partition::Partition;
+use crate::jobs::partition::QueuePartition;
 use crate::jobs::types::QueueOwnerId;
 
 pub use owner::{QueueOwner, Queues};
@@ -46,7 +46,7 @@ pub fn service() -> Service {
     let retry = "/v2/operator/queues/{queue}/jobs/{job}/retry";
     let sweep = "/v2/operator/queues/{queue}/sweep";
     Service::new("jobs")
-        .entity::<Partition>()
+        .entity::<QueuePartition>()
         .entity::<QueueOwner>()
         .on(|it: &AccountClosed| vec![(QueueOwnerId(it.user.0), CloseAllQueues { is_last: false })])
         .route(Route::operation::<InspectQueues>(Method::Get, "/v2/operator/queues").scope(queues))

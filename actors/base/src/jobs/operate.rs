@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use entity::builtin::prelude::*;
 
-use crate::dated::Dated;
+use crate::dated::WithCreationTime;
 use crate::jobs::leases::{CancelJob, RetryJob};
 use crate::jobs::owner::ListQueues;
 use crate::jobs::partition::{
     ControlQueue, IsControlApplied, ListJobs, Pause, ReadJob, ReadPartition, StartSweep,
 };
-use crate::jobs::queue::{PartitionId, QueueId};
+use crate::jobs::queue::{QueueId, QueuePartitionId};
 use crate::jobs::types::{
     Counts, Enqueue, EnqueueError, EnqueuedJob, JobError, JobId, JobView, ListedJobs, NewJob,
     PartitionView, Priority, QueueOwnerId, Start, Sweep, SweepError, SweepView,
@@ -152,12 +152,12 @@ pub struct EnqueueJob {
 async fn enqueue_job(
     request: &EnqueueJob,
     cx: &RequestContext,
-) -> Result<Dated<EnqueuedJob>, Problem> {
+) -> Result<WithCreationTime<EnqueuedJob>, Problem> {
     let id = JobId(cx.request().await?);
     let EnqueueJob { queue, payload, priority, start, group } = request.clone();
     let job = NewJob { priority, start, group, ..NewJob::of_text(id, payload) };
     let enqueued = cx.call(&job.partition(&queue), &Enqueue { jobs: vec![job] }).await?;
-    Ok(Dated { created_at: id.0.time(), thing: enqueued.jobs[0] })
+    Ok(WithCreationTime { created_at: id.0.time(), thing: enqueued.jobs[0] })
 }
 
 /// Pauses a queue, or lets it go on. Jobs that run are not interrupted.
@@ -265,8 +265,8 @@ async fn find(
     queue: &QueueId,
     job: JobId,
     cx: &RequestContext,
-) -> Result<(PartitionId, JobView), Problem> {
-    let read = |it: PartitionId| (it, ReadJob { job });
+) -> Result<(QueuePartitionId, JobView), Problem> {
+    let read = |it: QueuePartitionId| (it, ReadJob { job });
     let mut silent = Vec::new();
     let answers = cx.ask_reachable(queue.partitions().map(read)).await?;
     for (partition, answer) in queue.partitions().zip(answers) {

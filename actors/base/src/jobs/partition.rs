@@ -7,21 +7,22 @@ use std::time::Duration;
 
 use entity::builtin::prelude::*;
 
-use crate::jobs::queue::{PartitionId, QueueId};
+use crate::jobs::queue::{QueueId, QueuePartitionId};
 use crate::jobs::types::{
-    Counts, ENQUEUED_MAX, Enqueue, EnqueueError, Enqueued, EnqueuedJob, JobError, JobId, JobList,
-    JobStage, JobView, Lease, LeaseView, ListedJobs, NewJob, NoteQueue, PIECE_BYTES_MAX,
-    PIECES_MAX, PREVIEW_BYTES_MAX, PartitionView, PieceError, Priority, Progress, QueueError,
-    QueueEvent, QueueOwnerId, QueueSettings, Start, Sweep, SweepError, SweepView, Unique, WorkerId,
+    Counts, DeduplicationKey, ENQUEUED_MAX, Enqueue, EnqueueError, EnqueueResults, EnqueuedJob,
+    JobError, JobId, JobLease, JobList, JobStage, JobView, LeaseView, ListedJobs, NewJob,
+    NoteQueue, PIECE_BYTES_MAX, PIECES_MAX, PREVIEW_BYTES_MAX, PartitionView, PieceError, Priority,
+    Progress, QueueError, QueueEvent, QueueOwnerId, QueueSettings, Start, Sweep, SweepError,
+    SweepView, WorkerId,
 };
 use crate::page::PageLimit;
 
-pub(super) type Cx<'a> = Context<'a, Partition>;
+pub(super) type Cx<'a> = Context<'a, QueuePartition>;
 
 /// A partition of a queue.
 #[data(json)]
 #[derive(Default)]
-pub struct Partition {
+pub struct QueuePartition {
     pub(super) settings: QueueSettings,
     /// When the settings were made; never for a queue of the system that has its own.
     pub(super) changed_at: Time,
@@ -29,7 +30,7 @@ pub struct Partition {
     pub(super) is_created: bool,
     pub(super) is_paused: bool,
     /// Ready jobs by priority.
-    pub(super) lanes: [Lane; PRIORITIES.len()],
+    pub(super) lanes: [PriorityLane; PRIORITIES.len()],
     pub(super) counts: Counts,
     /// Number of the last job.
     pub(super) sequence: u64,
@@ -51,7 +52,7 @@ pub(super) const PRIORITIES: [Priority; 4] =
 /// Ready jobs of a priority.
 #[data(json)]
 #[derive(Copy, Default)]
-pub struct Lane {
+pub struct PriorityLane {
     pub(super) count: u64,
     /// Lower bound of the jobs' sequence numbers, so that scans skip removed rows.
     pub(super) from: u64,
@@ -59,9 +60,9 @@ pub struct Lane {
 
 tables! {
     /// All jobs, by their ids.
-    1: pub Jobs "jobs": JobId => Job;
+    1: pub Jobs "jobs": JobId => StoredJob;
     /// Jobs that can be taken: by priority, then by number.
-    2: pub Ready "ready": (u8, u64) => Queued;
+    2: pub Ready "ready": (u8, u64) => QueuedJobEntry;
     /// Jobs that are delayed, or have had an attempt. Ready jobs that were never taken have no row.
     3: pub Waiting "waiting": JobId => WaitingJob;
     4: pub Running "running": JobId => RunningJob;
@@ -69,9 +70,9 @@ tables! {
     /// Deadlines of delays and leases.
     6: pub Due "due": (Time, JobId) => ();
     /// Groups that have jobs.
-    7: pub Groups "groups": String => Group;
+    7: pub Groups "groups": String => JobGroupCounts;
     /// Jobs that wait for others of their group, by its name and their numbers.
-    8: pub Blocked "blocked": (String, u64) => Queued;
+    8: pub Blocked "blocked": (String, u64) => QueuedJobEntry;
     /// Deduplication keys within their windows.
     9: pub Uniques "uniques": String => UniqueJob;
     /// When windows of deduplication keys and of [`Takes`] end.
@@ -84,7 +85,7 @@ tables! {
 
 /// A job as it was enqueued.
 #[data]
-pub struct Job {
+pub struct StoredJob {
     /// At most `PAYLOAD_BYTES_MAX`.
     pub(super) payload: String,
     pub(super) priority: Priority,
@@ -100,7 +101,7 @@ pub struct Job {
 /// An entry of [`Ready`] or [`Blocked`].
 #[data]
 #[derive(Copy)]
-pub struct Queued {
+pub struct QueuedJobEntry {
     pub(super) job: JobId,
     pub(super) priority: Priority,
     pub(super) since: Time,
@@ -109,7 +110,7 @@ pub struct Queued {
 /// A job that waits for its time, or for another attempt.
 #[data]
 pub struct WaitingJob {
-    pub(super) past: Attempts,
+    pub(super) past: AttemptHistory,
     /// The end of the delay; `None` once it has passed.
     pub(super) until: Option<Time>,
 }
@@ -117,7 +118,7 @@ pub struct WaitingJob {
 /// The history of the attempts at a job.
 #[data]
 #[derive(Default)]
-pub struct Attempts {
+pub struct AttemptHistory {
     #[serde(rename = "attempts")]
     pub(super) count: u32,
     /// The fencing token of the last lease.
@@ -133,7 +134,7 @@ pub struct Attempts {
 /// A job with a lease.
 #[data]
 pub struct RunningJob {
-    pub(super) past: Attempts,
+    pub(super) past: AttemptHistory,
     pub(super) worker: Option<WorkerId>,
     pub(super) since: Time,
     /// When the lease ends.
@@ -145,14 +146,14 @@ pub struct RunningJob {
 
 #[data]
 pub struct DeadJob {
-    pub(super) past: Attempts,
+    pub(super) past: AttemptHistory,
     pub(super) since: Time,
 }
 
 /// The counts of a group's jobs.
 #[data]
 #[derive(Copy, Default)]
-pub struct Group {
+pub struct JobGroupCounts {
     /// Running, or waiting for a retry.
     pub(super) running: u32,
     pub(super) ready: u32,
@@ -174,7 +175,7 @@ pub struct UniqueJob {
 /// State of a job in its partition.
 pub(super) enum JobState {
     /// Ready or blocked, with its attempts so far.
-    Queued(Attempts),
+    Queued(AttemptHistory),
     Delayed(WaitingJob),
     Running(RunningJob),
     Dead(DeadJob),
@@ -191,16 +192,16 @@ tables! {
 /// The leases that a take has granted.
 #[data]
 pub struct RememberedTake {
-    pub(super) leases: Vec<Lease>,
+    pub(super) leases: Vec<JobLease>,
     pub(super) leased_until: Time,
     /// When its window ends.
     pub(super) until: Time,
 }
 
 /// The stream that notifies waiting workers.
-pub enum Events {}
+pub enum JobQueueEvents {}
 
-impl Stream for Events {
+impl Stream for JobQueueEvents {
     const NAME: &'static str = "events";
     const TAG: u8 = 11;
     /// A node that has missed events queries the partition.
@@ -208,7 +209,7 @@ impl Stream for Events {
     type Item = QueueEvent;
 }
 
-impl Partition {
+impl QueuePartition {
     /// After a restore: continues leases and sequence numbers above those that the backup does not know. No partition gives
     /// out one in every microsecond.
     pub fn raise_counters(&mut self, now: Time) {
@@ -250,11 +251,11 @@ impl Partition {
     pub(super) fn announce(&self, was: u64, cx: &mut Cx<'_>) {
         self.report_permits(cx);
         if was == 0 && self.takeable(cx) > 0 {
-            cx.append::<Events>(&QueueEvent::Ready);
+            cx.append::<JobQueueEvents>(&QueueEvent::Ready);
         }
     }
 
-    fn add_ready(&mut self, sequence: u64, queued: Queued, cx: &mut Cx<'_>) {
+    fn add_ready(&mut self, sequence: u64, queued: QueuedJobEntry, cx: &mut Cx<'_>) {
         let lane = &mut self.lanes[queued.priority as usize];
         lane.from = if lane.count == 0 { sequence } else { lane.from.min(sequence) };
         lane.count += 1;
@@ -279,17 +280,17 @@ impl Partition {
 }
 
 #[actor(
-    "jobs.partition", key = PartitionId, tables(Jobs, Ready, Waiting, Running, Dead, Due, Groups,
+    "jobs.partition", key = QueuePartitionId, tables(Jobs, Ready, Waiting, Running, Dead, Due, Groups,
     Blocked, Uniques, UniquesDue, Purged, Pieces, Unclaimed, Takes, Permits, AppliedControls),
-    streams(Events), handlers(endings, leases, permits, pieces, repeats)
+    streams(JobQueueEvents), handlers(endings, leases, permits, pieces, repeats)
 )]
-impl Partition {
+impl QueuePartition {
     #[command(1)]
     pub(super) fn enqueue(
         &mut self,
         enqueue: Enqueue,
         cx: &mut Context,
-    ) -> Result<Enqueued, EnqueueError> {
+    ) -> Result<EnqueueResults, EnqueueError> {
         let count = enqueue.jobs.len();
         if !(1..=ENQUEUED_MAX).contains(&count) {
             return Err(EnqueueError::Count { count: count as u64 });
@@ -306,7 +307,7 @@ impl Partition {
         }
         let jobs = enqueue.jobs.into_iter().map(|it| self.add_job(it, cx)).collect();
         self.announce(was, cx);
-        Ok(Enqueued { jobs })
+        Ok(EnqueueResults { jobs })
     }
 
     /// Timer tick of a partition: handles the delayed jobs, leases and sweeps that are due.
@@ -466,7 +467,7 @@ impl Partition {
     }
 }
 
-impl Partition {
+impl QueuePartition {
     fn add_job(&mut self, new: NewJob, cx: &mut Cx<'_>) -> EnqueuedJob {
         if let Some(first) = find_duplicate(&new, cx) {
             return first;
@@ -480,12 +481,12 @@ impl Partition {
         let NewJob { payload, priority, group, source, .. } = new;
         let unique = new.unique.map(|it| it.key);
         let enqueued_at = cx.now();
-        let job = Job { payload, priority, group, unique, sequence, enqueued_at, source };
+        let job = StoredJob { payload, priority, group, unique, sequence, enqueued_at, source };
         self.jobs_from = self.jobs_from.min(id);
         cx.put::<Jobs>(&id, &job);
         claim_pieces(id, &job.payload, cx);
         if start > cx.now() {
-            self.delay(id, Attempts::default(), start, cx);
+            self.delay(id, AttemptHistory::default(), start, cx);
         } else {
             self.offer(id, &job, cx);
         }
@@ -504,13 +505,13 @@ impl Partition {
         }
     }
 
-    pub(super) fn delay(&mut self, id: JobId, past: Attempts, until: Time, cx: &mut Cx<'_>) {
+    pub(super) fn delay(&mut self, id: JobId, past: AttemptHistory, until: Time, cx: &mut Cx<'_>) {
         self.counts.delayed += 1;
         cx.put::<Waiting>(&id, &WaitingJob { past, until: Some(until) });
         self.set_due(id, until, cx);
     }
 
-    fn reserve(&mut self, unique: &Unique, job: JobId, cx: &mut Cx<'_>) {
+    fn reserve(&mut self, unique: &DeduplicationKey, job: JobId, cx: &mut Cx<'_>) {
         if let Some(before) = cx.get::<Uniques>(&unique.key) {
             cx.remove::<UniquesDue>(&(before.until, unique.key.clone()));
         }
@@ -559,7 +560,7 @@ const NEAR: Duration = Duration::from_secs(2);
 /// Expired deduplication keys and jobs past their retention are removed in batches this much later, which does no harm.
 pub(super) const GATHERED: Duration = Duration::from_secs(10);
 
-impl Partition {
+impl QueuePartition {
     /// Schedules a tick no later than `due`.
     ///
     /// Wake-ups are never cancelled, so one for a distant deadline is set halfway there. Few are then pending, even if
@@ -601,7 +602,7 @@ impl Partition {
                 JobState::Delayed(waiting) => {
                     let job = cx.get::<Jobs>(&id).expect("a delayed job is there");
                     self.undelay(id, &waiting, cx);
-                    if waiting.past == Attempts::default() {
+                    if waiting.past == AttemptHistory::default() {
                         self.offer(id, &job, cx);
                     } else {
                         self.requeue(id, &job, waiting.past, cx);
@@ -676,10 +677,10 @@ fn next_scan_start<K, R, B>(rows: &[(K, R)], limit: usize, end: B, begin: impl F
 /// Most jobs of a group that become ready at once. The others follow when one of these ends.
 const UNBLOCKED_MAX: usize = 100;
 
-impl Partition {
+impl QueuePartition {
     /// Makes a job ready, or blocks it behind others of its group.
-    pub(super) fn offer(&mut self, id: JobId, job: &Job, cx: &mut Cx<'_>) {
-        let queued = Queued { job: id, priority: job.priority, since: cx.now() };
+    pub(super) fn offer(&mut self, id: JobId, job: &StoredJob, cx: &mut Cx<'_>) {
+        let queued = QueuedJobEntry { job: id, priority: job.priority, since: cx.now() };
         let Some(name) = &job.group else { return self.add_ready(job.sequence, queued, cx) };
         let mut group = cx.get::<Groups>(name).unwrap_or_default();
         let is_next = group.blocked == 0 || job.sequence < group.from;
@@ -699,12 +700,16 @@ impl Partition {
     }
 
     /// How many more jobs of a group may become ready.
-    fn room_in(&self, group: Group) -> u32 {
+    fn room_in(&self, group: JobGroupCounts) -> u32 {
         self.settings.running_per_group_max.saturating_sub(group.running + group.ready)
     }
 
     /// Changes the counts of a job's group, if it has one, without unblocking other jobs.
-    pub(super) fn count_in_group(job: &Job, cx: &mut Cx<'_>, count: impl FnOnce(&mut Group)) {
+    pub(super) fn count_in_group(
+        job: &StoredJob,
+        cx: &mut Cx<'_>,
+        count: impl FnOnce(&mut JobGroupCounts),
+    ) {
         if let Some(name) = &job.group {
             let mut group = cx.get::<Groups>(name).unwrap_or_default();
             count(&mut group);
@@ -713,11 +718,11 @@ impl Partition {
     }
 
     /// Unblocks the next jobs of a job's group as far as there is room, and removes the group if it is empty.
-    pub(super) fn unblock_group(&mut self, job: &Job, cx: &mut Cx<'_>) {
+    pub(super) fn unblock_group(&mut self, job: &StoredJob, cx: &mut Cx<'_>) {
         let Some(name) = &job.group else { return };
         let mut group = cx.get::<Groups>(name).unwrap_or_default();
         self.make_ready(name, &mut group, UNBLOCKED_MAX, cx);
-        if group == (Group { from: group.from, ..Group::default() }) {
+        if group == (JobGroupCounts { from: group.from, ..JobGroupCounts::default() }) {
             cx.remove::<Groups>(name);
         } else {
             cx.put::<Groups>(name, &group);
@@ -725,7 +730,13 @@ impl Partition {
     }
 
     /// Makes the first blocked jobs of a group ready, as far as there is room: at most `limit`.
-    fn make_ready(&mut self, name: &str, group: &mut Group, limit: usize, cx: &mut Cx<'_>) {
+    fn make_ready(
+        &mut self,
+        name: &str,
+        group: &mut JobGroupCounts,
+        limit: usize,
+        cx: &mut Cx<'_>,
+    ) {
         let count = u64::from(self.room_in(*group)).min(group.blocked);
         let count = usize::try_from(count).unwrap_or(usize::MAX).min(limit);
         if count == 0 {
@@ -736,7 +747,7 @@ impl Partition {
             group.from = sequence;
             self.unblock(name, sequence, group, cx);
             group.ready += 1;
-            self.add_ready(sequence, Queued { since: cx.now(), ..queued }, cx);
+            self.add_ready(sequence, QueuedJobEntry { since: cx.now(), ..queued }, cx);
         }
     }
 
@@ -745,7 +756,7 @@ impl Partition {
         &mut self,
         name: &str,
         sequence: u64,
-        group: &mut Group,
+        group: &mut JobGroupCounts,
         cx: &mut Cx<'_>,
     ) {
         group.blocked -= 1;
@@ -758,7 +769,7 @@ impl Partition {
 
     /// Since when the job waits that has been ready for longest.
     pub(super) fn oldest_ready_at(&self, cx: &Cx<'_>) -> Option<Time> {
-        let first = |(priority, lane): (usize, &Lane)| {
+        let first = |(priority, lane): (usize, &PriorityLane)| {
             let from = (u8::try_from(priority).expect("a few"), lane.from);
             cx.scan::<Ready>(&from, usize::from(lane.count > 0)).pop()
         };
@@ -770,8 +781,8 @@ fn ids<R>(rows: Vec<(JobId, R)>) -> Vec<(JobId, ())> {
     rows.into_iter().map(|(id, _)| (id, ())).collect()
 }
 
-impl Partition {
-    fn show(&self, id: JobId, job: Job, cx: &Cx<'_>) -> JobView {
+impl QueuePartition {
+    fn show(&self, id: JobId, job: StoredJob, cx: &Cx<'_>) -> JobView {
         let (stage, past) = match self.find(id, cx) {
             JobState::Queued(past) => {
                 let place = job.group.clone().map(|it| (it, job.sequence));
@@ -842,7 +853,7 @@ pub struct RunningSweep {
     pub(super) handled: u64,
 }
 
-impl Partition {
+impl QueuePartition {
     fn check_sweep(&self, sweep: &Sweep, cx: &Cx<'_>) -> Result<(), SweepError> {
         if self.sweep.is_some() {
             return Err(SweepError::Busy);
@@ -902,7 +913,7 @@ impl Partition {
     }
 
     /// Hands a job that waits over to another queue. Returns whether it does.
-    fn hand_over(&mut self, to: &QueueId, id: JobId, job: &Job, cx: &mut Cx<'_>) -> bool {
+    fn hand_over(&mut self, to: &QueueId, id: JobId, job: &StoredJob, cx: &mut Cx<'_>) -> bool {
         if matches!(self.find(id, cx), JobState::Running(_) | JobState::Dead(_)) {
             return false;
         }
@@ -955,7 +966,7 @@ pub struct ReportPermits {
 /// The permits that a partition waits for.
 #[data]
 pub struct PermitDemand {
-    pub partition: PartitionId,
+    pub partition: QueuePartitionId,
     pub count: u64,
 }
 
@@ -1008,7 +1019,7 @@ pub struct PermitPool {
 }
 
 #[handlers(permits)]
-impl Partition {
+impl QueuePartition {
     #[command(19, frees_space)]
     fn receive_report(&mut self, report: ReportPermits, cx: &mut Context) {
         let ReportPermits { changed_at, change, demand } = report;
@@ -1055,7 +1066,7 @@ impl Partition {
     }
 }
 
-impl Partition {
+impl QueuePartition {
     /// How many jobs its permits allow it to lease; none if it needs no permits.
     fn spare_permits(&self, cx: &Cx<'_>) -> Option<u64> {
         self.shared_limit(cx).map(|_| self.permits(cx).held.spare)
@@ -1148,7 +1159,7 @@ const REFERENCE: char = '\u{3}';
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct LongPayload {
     /// The partition that has them.
-    pub partition: PartitionId,
+    pub partition: QueuePartitionId,
     /// How many there are: at most [`PIECES_MAX`].
     pub count: u32,
 }
@@ -1178,7 +1189,7 @@ tables! {
 }
 
 #[handlers(pieces)]
-impl Partition {
+impl QueuePartition {
     /// Stores a piece of the payload of a job that is about to be enqueued. A repeat replaces it.
     #[command(15)]
     fn store_piece(

@@ -37,7 +37,7 @@ pub struct QueueId(String);
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("maxLength" = 111, "examples" = ["notifications.web_push:0"]))]
-pub struct PartitionId {
+pub struct QueuePartitionId {
     queue: QueueId,
     number: u8,
 }
@@ -81,27 +81,31 @@ impl QueueId {
         if self.account().is_some() { PARTITIONS_ACCOUNT } else { PARTITIONS_SYSTEM }
     }
 
-    pub fn partitions(&self) -> impl Iterator<Item = PartitionId> {
+    pub fn partitions(&self) -> impl Iterator<Item = QueuePartitionId> {
         let queue = self.clone();
-        (0..self.partition_count()).map(move |number| PartitionId { queue: queue.clone(), number })
+        (0..self.partition_count())
+            .map(move |number| QueuePartitionId { queue: queue.clone(), number })
     }
 
     /// The partition that decides for the whole queue.
-    pub fn first_partition(&self) -> PartitionId {
-        PartitionId { queue: self.clone(), number: 0 }
+    pub fn first_partition(&self) -> QueuePartitionId {
+        QueuePartitionId { queue: self.clone(), number: 0 }
     }
 
     /// The partition that a key hashes to.
-    pub fn partition_of(&self, key: &[u8]) -> PartitionId {
+    pub fn partition_of(&self, key: &[u8]) -> QueuePartitionId {
         // FNV-1a, folded: the lowest bits alone would be spread less well.
         let mix = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
         let hash = key.iter().fold(0x811c_9dc5, mix);
         let number = (hash ^ (hash >> 16)) % u32::from(self.partition_count());
-        PartitionId { queue: self.clone(), number: number.try_into().expect("below the count") }
+        QueuePartitionId {
+            queue: self.clone(),
+            number: number.try_into().expect("below the count"),
+        }
     }
 }
 
-impl PartitionId {
+impl QueuePartitionId {
     pub fn queue(&self) -> &QueueId {
         &self.queue
     }
@@ -145,7 +149,7 @@ impl FromStr for QueueId {
     }
 }
 
-impl FromStr for PartitionId {
+impl FromStr for QueuePartitionId {
     type Err = NoQueue;
 
     fn from_str(text: &str) -> Result<Self, NoQueue> {
@@ -162,7 +166,7 @@ impl fmt::Display for QueueId {
     }
 }
 
-impl fmt::Display for PartitionId {
+impl fmt::Display for QueuePartitionId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{SEPARATOR}{}", self.queue, self.number)
     }
@@ -186,7 +190,7 @@ impl Key for QueueId {
     }
 }
 
-impl Key for PartitionId {
+impl Key for QueuePartitionId {
     fn encode(&self, to: &mut Vec<u8>) {
         self.queue.encode(to);
         self.number.encode(to);
@@ -198,4 +202,4 @@ impl Key for PartitionId {
     }
 }
 
-text! { QueueId PartitionId }
+text! { QueueId QueuePartitionId }

@@ -9,9 +9,9 @@ use std::time::Duration;
 use entity::Key;
 use entity::builtin::prelude::*;
 use entity::kind::JsonType;
-use entity::transaction::{Limit, UnwindReason};
+use entity::transaction::{TransactionLimit, UnwindReason};
 
-use crate::jobs::queue::{PartitionId, QueueId};
+use crate::jobs::queue::{QueueId, QueuePartitionId};
 
 /// Names a job. Its sender chooses the id, and may keep it to ask for the job. Outside effects carry it as their
 /// idempotency key.
@@ -83,7 +83,7 @@ pub struct Enqueue {
 
 /// The result of an [`Enqueue`] for each job.
 #[data]
-pub struct Enqueued {
+pub struct EnqueueResults {
     /// One for each, in order: at most [`ENQUEUED_MAX`].
     pub jobs: Vec<EnqueuedJob>,
 }
@@ -135,7 +135,7 @@ pub struct Take {
 }
 
 #[data]
-pub struct Taken {
+pub struct TakenJobs {
     /// In the order in which they are to begin: at most [`TAKEN_MAX`], and 60,000 bytes unless it is one.
     pub jobs: Vec<TakenJob>,
     /// How many more could be taken now.
@@ -145,7 +145,7 @@ pub struct Taken {
 /// The right to work on a job. It ends when it expires, or when another lease is granted.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
-pub struct Lease {
+pub struct JobLease {
     pub job: JobId,
     /// Fencing token: unique within the partition, and increasing.
     pub fence: u64,
@@ -154,7 +154,7 @@ pub struct Lease {
 /// A job as the holder of its lease gets it.
 #[data]
 pub struct TakenJob {
-    pub lease: Lease,
+    pub lease: JobLease,
     /// The number of this attempt, from 1.
     pub attempt: u32,
     /// Whether this is the last attempt.
@@ -189,20 +189,20 @@ pub struct Progress {
 #[data]
 pub struct Extend {
     /// At most [`LEASES_MAX`].
-    pub leases: Vec<Extension>,
+    pub leases: Vec<LeaseExtension>,
 }
 
 /// Extends leases that may have expired. One is valid again if its job is ready and has had no other lease since.
 #[data]
 pub struct Renew {
     /// At most [`LEASES_MAX`].
-    pub leases: Vec<Extension>,
+    pub leases: Vec<LeaseExtension>,
 }
 
 /// An update of a running job.
 #[data]
-pub struct Extension {
-    pub lease: Lease,
+pub struct LeaseExtension {
+    pub lease: JobLease,
     /// How long it lasts from now on: at most [`LEASE_SECONDS_MAX`]. With 0 the job is ready again at once.
     pub seconds: u32,
     /// A new checkpoint for the next attempt: at most [`CHECKPOINT_BYTES_MAX`].
@@ -213,7 +213,7 @@ pub struct Extension {
 
 /// The result of an [`Extend`] for each lease.
 #[data]
-pub struct Extended {
+pub struct ExtendResults {
     /// One for each, in order: at most [`LEASES_MAX`].
     pub leases: Vec<LeaseState>,
 }
@@ -238,7 +238,7 @@ pub struct Finish {
 /// The report on one job in a [`Finish`].
 #[data]
 pub struct FinishedJob {
-    pub lease: Lease,
+    pub lease: JobLease,
     pub ending: Ending,
     /// A new checkpoint for the next attempt: at most [`CHECKPOINT_BYTES_MAX`].
     pub checkpoint: Option<String>,
@@ -268,7 +268,7 @@ pub struct FailedAttempt {
 
 /// The result of a [`Finish`] for each report.
 #[data]
-pub struct Finished {
+pub struct FinishResults {
     /// One for each, in order: at most [`LEASES_MAX`]. A lease that had ended is not counted.
     pub counted: Vec<bool>,
 }
@@ -383,7 +383,7 @@ pub struct NewJob {
     /// Jobs of one group run one after the other, in their order, unless the queue allows more at once: at most 128
     /// bytes.
     pub group: Option<String>,
-    pub unique: Option<Unique>,
+    pub unique: Option<DeduplicationKey>,
     /// The queue that gave it up, if it is a dead letter.
     pub source: Option<QueueId>,
 }
@@ -418,7 +418,7 @@ pub enum Start {
 
 /// A deduplication key: no other job with it is enqueued within its window.
 #[data]
-pub struct Unique {
+pub struct DeduplicationKey {
     /// The key: 1 to 128 bytes.
     pub key: String,
     /// The window, from the first job on: at most a week.
@@ -427,9 +427,9 @@ pub struct Unique {
 
 /// Where a job is found.
 #[data(json)]
-pub struct Place {
+pub struct JobLocation {
     /// Its partition.
-    pub partition: PartitionId,
+    pub partition: QueuePartitionId,
     /// Its id there.
     pub job: JobId,
 }
@@ -449,7 +449,7 @@ impl NewJob {
 
     /// The partition of the queue that the job belongs to. Jobs that have to know of each other share it: those of one
     /// group, otherwise those with one deduplication key.
-    pub fn partition(&self, queue: &QueueId) -> PartitionId {
+    pub fn partition(&self, queue: &QueueId) -> QueuePartitionId {
         let key = self.group.as_deref().or(self.unique.as_ref().map(|it| it.key.as_str()));
         match key {
             Some(key) => queue.partition_of(key.as_bytes()),
@@ -459,7 +459,7 @@ impl NewJob {
 
     /// Enqueues the job if and once the transaction of `cx` commits. A job that breaks a limit refuses the command with
     /// `message_too_large`; [`NewJob::check`] reports which limit.
-    pub fn enqueue<E: Entity>(self, cx: &mut Context<'_, E>, queue: &QueueId) -> Place {
+    pub fn enqueue<E: Entity>(self, cx: &mut Context<'_, E>, queue: &QueueId) -> JobLocation {
         let partition = self.partition(queue);
         self.send(cx, partition)
     }
@@ -471,17 +471,17 @@ impl NewJob {
         key: Id,
         cx: &mut Context<'_, E>,
         queue: &QueueId,
-    ) -> Place {
+    ) -> JobLocation {
         assert!(self.group.is_none() && self.unique.is_none(), "these decide the partition");
         self.send(cx, queue.partition_of(&key.to_bytes()))
     }
 
-    fn send<E: Entity>(self, cx: &mut Context<'_, E>, partition: PartitionId) -> Place {
+    fn send<E: Entity>(self, cx: &mut Context<'_, E>, partition: QueuePartitionId) -> JobLocation {
         // The partition would refuse it when the command has long been acknowledged.
         if self.check().is_err() {
-            resume_unwind(Box::new(UnwindReason::Limit(Limit::BodyBytes)));
+            resume_unwind(Box::new(UnwindReason::Limit(TransactionLimit::BodyBytes)));
         }
-        let place = Place { partition, job: self.id };
+        let place = JobLocation { partition, job: self.id };
         cx.send(&place.partition, &Enqueue { jobs: vec![self] });
         place
     }
@@ -495,7 +495,7 @@ impl NewJob {
         if let Some(bytes) = group.filter(|it| !(1..=GROUP_BYTES_MAX).contains(it)) {
             return Err(EnqueueError::Group { bytes: bytes as u64 });
         }
-        let Some(Unique { key, seconds }) = &self.unique else { return Ok(()) };
+        let Some(DeduplicationKey { key, seconds }) = &self.unique else { return Ok(()) };
         if !(1..=UNIQUE_BYTES_MAX).contains(&key.len()) {
             return Err(EnqueueError::Unique { bytes: key.len() as u64 });
         }
@@ -636,7 +636,7 @@ pub struct QueueSettings {
     /// Attempts before a job is a dead letter; without a limit when not given.
     pub attempts_max: Option<u32>,
     /// How long a failed job waits.
-    pub backoff: Backoff,
+    pub backoff: JobBackoff,
     /// How long a lease lasts that is given without a time, in seconds.
     pub lease_seconds: u32,
     /// How long a job waits that is enqueued without a time, in seconds.
@@ -655,7 +655,7 @@ impl Default for QueueSettings {
     fn default() -> Self {
         Self {
             attempts_max: Some(10),
-            backoff: Backoff { first_seconds: 2, max_seconds: 600 },
+            backoff: JobBackoff { first_seconds: 2, max_seconds: 600 },
             lease_seconds: 30,
             delay_seconds: 0,
             running_max: None,
@@ -686,14 +686,14 @@ impl QueueSettings {
 /// `first_seconds` * 2^(n-1), and of at most `max_seconds`.
 #[data(json)]
 #[derive(Copy)]
-pub struct Backoff {
+pub struct JobBackoff {
     /// Longest time after the first failure, in seconds.
     pub first_seconds: u32,
     /// Longest time after any, in seconds.
     pub max_seconds: u32,
 }
 
-impl Backoff {
+impl JobBackoff {
     /// The delay after a number of failures, with jitter from 64 random bits.
     pub fn after(self, failures: u32, bits: u64) -> Duration {
         let [min, max] =

@@ -3,19 +3,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Id, Time};
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
 use crate::jobs::leases::CancelJob;
 use crate::jobs::partition::{Configure, ReadJob};
-use crate::jobs::queue::{PartitionId, QueueId};
+use crate::jobs::queue::{QueueId, QueuePartitionId};
 use crate::jobs::types::{
-    Backoff, Ending, Enqueue, Enqueued, Extend, Extended, Extension, FailedAttempt, Finish,
-    Finished, FinishedJob, JobId, JobStage, Lease, LeaseState, NewJob, QueueSettings, Start, Take,
-    Taken, TakenJob,
+    Ending, Enqueue, EnqueueResults, Extend, ExtendResults, FailedAttempt, Finish, FinishResults,
+    FinishedJob, JobBackoff, JobId, JobLease, JobStage, LeaseExtension, LeaseState, NewJob,
+    QueueSettings, Start, Take, TakenJob, TakenJobs,
 };
 
 /// The first job of this workload.
@@ -24,7 +25,7 @@ const IDS_FROM: u128 = 7_000_000;
 /// Attempts at each job.
 const ATTEMPTS_MAX: u32 = 3;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     let queue = QueueId::system("jobs.simulated");
     let partitions = chance.within(1..=2).try_into().expect("a few");
     Box::new(JobsWorkload {
@@ -40,7 +41,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 #[derive(Clone, Debug)]
 enum JobCall {
     Enqueue(JobId),
-    Take(PartitionId),
+    Take(QueuePartitionId),
     Extend,
     /// With the latest lease that was known when it began.
     Finish(FinishedJob, u64),
@@ -50,16 +51,16 @@ enum JobCall {
 /// Expected state of a job.
 #[derive(Debug)]
 struct JobModel {
-    partition: PartitionId,
+    partition: QueuePartitionId,
     group: Option<String>,
-    enqueued: Fate,
+    enqueued: OperationFate,
     /// Its number in the partition, once that is known.
     sequence: Option<u64>,
     /// All leases that were granted.
     leases: BTreeSet<u64>,
     /// Leases that were given back, or may have been.
     returned: u32,
-    done: Option<Fate>,
+    done: Option<OperationFate>,
     /// The lease under which it was completed.
     done_under: Option<u64>,
     cancelled: bool,
@@ -69,10 +70,10 @@ struct JobModel {
 struct JobsWorkload {
     clients: usize,
     groups: u64,
-    partitions: Vec<PartitionId>,
+    partitions: Vec<QueuePartitionId>,
     pending: PendingOperations<JobCall>,
     /// The job that each client works on.
-    held: BTreeMap<usize, (PartitionId, TakenJob)>,
+    held: BTreeMap<usize, (QueuePartitionId, TakenJob)>,
     jobs: BTreeMap<JobId, JobModel>,
 }
 
@@ -82,12 +83,12 @@ impl JobsWorkload {
         let partition = chance.pick(&self.partitions).clone();
         let group = chance.below(2 * self.groups);
         let group = (group < self.groups).then(|| group.to_string());
-        let is_delayed = group.is_none() && chance.hits(Odds(200_000));
+        let is_delayed = group.is_none() && chance.hits(Probability(200_000));
         let start = if is_delayed { Start::After(2) } else { Start::Usual };
         let known = JobModel {
             partition: partition.clone(),
             group: group.clone(),
-            enqueued: Fate::Unknown,
+            enqueued: OperationFate::Unknown,
             sequence: None,
             leases: BTreeSet::new(),
             returned: 0,
@@ -112,14 +113,14 @@ impl JobsWorkload {
     fn work(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let (partition, taken) = self.held.remove(&client)?;
         let lease = taken.lease;
-        if chance.hits(Odds(250_000)) {
+        if chance.hits(Probability(250_000)) {
             return None;
         }
-        if chance.hits(Odds(200_000)) {
+        if chance.hits(Probability(200_000)) {
             self.held.insert(client, (partition.clone(), taken));
             self.pending.begin(client, JobCall::Extend);
             let (checkpoint, progress) = (Some("half".to_owned()), None);
-            let extension = Extension { lease, seconds: 2, checkpoint, progress };
+            let extension = LeaseExtension { lease, seconds: 2, checkpoint, progress };
             return Some(Call::command(&partition, &Extend { leases: vec![extension] }));
         }
         let ending = match chance.below(5) {
@@ -130,7 +131,7 @@ impl JobsWorkload {
         let job = self.jobs.get_mut(&lease.job)?;
         job.returned += u32::from(ending == Ending::Returned);
         if ending == Ending::Done {
-            job.done.get_or_insert(Fate::Unknown);
+            job.done.get_or_insert(OperationFate::Unknown);
         }
         let latest = job.leases.last().copied().unwrap_or_default();
         let finished = FinishedJob { lease, ending, checkpoint: None };
@@ -148,7 +149,7 @@ impl JobsWorkload {
     }
 
     fn learn_taken(&mut self, taken: &TakenJob) -> Result<(), String> {
-        let Lease { job, fence } = taken.lease;
+        let JobLease { job, fence } = taken.lease;
         let known = self.jobs.get_mut(&job).ok_or(format!("{job} was never enqueued"))?;
         holds(known.leases.insert(fence), || format!("lease {fence} of {job} is given twice"))?;
         let is_over = known.done_under.is_some_and(|it| it < fence);
@@ -171,8 +172,10 @@ impl JobsWorkload {
         })?;
         if it.ending == Ending::Done && counted {
             known.done_under = Some(it.lease.fence);
-            let before = known.done.replace(Fate::Done);
-            holds(before != Some(Fate::Done), || format!("{} is done twice", it.lease.job))?;
+            let before = known.done.replace(OperationFate::Done);
+            holds(before != Some(OperationFate::Done), || {
+                format!("{} is done twice", it.lease.job)
+            })?;
         }
         Ok(())
     }
@@ -196,14 +199,14 @@ impl JobsWorkload {
         Ok(())
     }
 
-    fn check_job(&self, id: JobId, view: &mut View<'_>) -> Result<(), String> {
+    fn check_job(&self, id: JobId, view: &mut SettledWorld<'_>) -> Result<(), String> {
         let known = &self.jobs[&id];
         let Ok(job) = view.ask_or_refusal(&known.partition, &ReadJob { job: id })? else {
             let may_be_gone =
-                known.enqueued != Fate::Done || known.done.is_some() || known.cancelled;
+                known.enqueued != OperationFate::Done || known.done.is_some() || known.cancelled;
             return holds(may_be_gone, || format!("{id} is lost: {known:?}"));
         };
-        holds(known.done != Some(Fate::Done), || {
+        holds(known.done != Some(OperationFate::Done), || {
             format!("{id} is done, and still there: {job:?}")
         })?;
         let is_running = matches!(job.stage, JobStage::Running(_) | JobStage::Delayed(_));
@@ -222,7 +225,7 @@ impl Workload for JobsWorkload {
     fn ground(&mut self, _: &mut Rng) -> Vec<Call> {
         let settings = QueueSettings {
             attempts_max: Some(ATTEMPTS_MAX),
-            backoff: Backoff { first_seconds: 1, max_seconds: 2 },
+            backoff: JobBackoff { first_seconds: 1, max_seconds: 2 },
             lease_seconds: 2,
             ..QueueSettings::default()
         };
@@ -234,41 +237,41 @@ impl Workload for JobsWorkload {
         if let Some(call) = self.work(client, chance) {
             return Some(call);
         }
-        if chance.hits(Odds(30_000))
+        if chance.hits(Probability(30_000))
             && let Some(call) = self.cancel(client, chance)
         {
             return Some(call);
         }
-        Some(if chance.hits(Odds(400_000)) {
+        Some(if chance.hits(Probability(400_000)) {
             self.enqueue(client, chance)
         } else {
             self.take(client, chance)
         })
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         match self.pending.end(client) {
             JobCall::Enqueue(id) => {
                 let known = self.jobs.get_mut(&id).expect("it was begun");
-                known.enqueued = Fate::of(done);
-                holds(known.enqueued != Fate::Refused, || format!("{id} is refused"))?;
-                let reply = done.reply::<Enqueued>();
+                known.enqueued = OperationFate::of(done);
+                holds(known.enqueued != OperationFate::Refused, || format!("{id} is refused"))?;
+                let reply = done.reply::<EnqueueResults>();
                 known.sequence = reply.map(|it| it.jobs[0].sequence).or(known.sequence);
             }
             JobCall::Take(partition) => {
-                for taken in done.reply::<Taken>().map_or(Vec::new(), |it| it.jobs) {
+                for taken in done.reply::<TakenJobs>().map_or(Vec::new(), |it| it.jobs) {
                     self.learn_taken(&taken)?;
                     self.held.insert(client, (partition.clone(), taken));
                 }
             }
             JobCall::Extend => {
-                let state = done.reply::<Extended>().map(|it| it.leases[0]);
+                let state = done.reply::<ExtendResults>().map(|it| it.leases[0]);
                 if state.is_some_and(|it| it != LeaseState::Held) {
                     self.held.remove(&client);
                 }
             }
             JobCall::Finish(finished, latest) => {
-                if let Some(reply) = done.reply::<Finished>() {
+                if let Some(reply) = done.reply::<FinishResults>() {
                     self.learn_finished(&finished, latest, reply.counted[0])?;
                 }
             }
@@ -277,7 +280,7 @@ impl Workload for JobsWorkload {
         self.check_groups()
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for (id, known) in &self.jobs {
             self.check_job(*id, view).under(&known.partition)?;
         }

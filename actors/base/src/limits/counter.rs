@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use entity::builtin::prelude::*;
 
-use crate::limits::meter::{Algorithm, Meter, Quota, RateLimitVerdict};
+use crate::limits::meter::{Algorithm, Quota, QuotaMeter, RateLimitVerdict};
 
 /// Names a counter: a digest of the rule's name and of the subject.
 #[data]
@@ -14,7 +14,7 @@ pub struct CounterId(pub Id);
 
 entity::key! { CounterId(Id) }
 
-/// The denominator of [`Settled::part`].
+/// The denominator of [`CounterSettlement::part`].
 pub const PARTS: u32 = 1 << 16;
 
 /// A node's usage since its last report. It is charged even beyond the remaining quota; later requests pay the debt
@@ -24,7 +24,7 @@ pub struct Settle {
     pub node: u32,
     pub quota: Quota,
     /// The node's last copy of the meter. A counter that has lost its state resumes from it.
-    pub known: Meter,
+    pub known: QuotaMeter,
     /// Units admitted.
     pub spent: u64,
     /// The midpoint of those admissions, on the node's estimate of the counter's clock.
@@ -41,13 +41,13 @@ pub struct Settle {
 
 /// The reply to a report: the state of the counter, and the node's share of it.
 #[data]
-pub struct Settled {
+pub struct CounterSettlement {
     /// The time of the counter.
     pub time: Time,
     /// When the counter's state was created. Earlier state may have been lost.
     pub since: Time,
     /// For a limit on parallel requests, it counts only those of other nodes.
-    pub meter: Meter,
+    pub meter: QuotaMeter,
     /// The node's part of the demand, of [`PARTS`].
     pub part: u32,
     /// Estimate of the units that other nodes have admitted and not reported yet.
@@ -66,17 +66,17 @@ const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// A counter. Its state is lost with its shard's leader, or when it is idle; the nodes then report what they know.
 #[data(json)]
 #[derive(Default)]
-pub struct Counter {
+pub struct RateLimitCounter {
     since: Time,
-    meter: Option<Meter>,
+    meter: Option<QuotaMeter>,
     /// At most [`NODES_MAX`], by node.
-    nodes: Vec<Demand>,
+    nodes: Vec<NodeDemand>,
 }
 
 /// The demand of a node.
 #[data(json)]
 #[derive(Copy)]
-pub struct Demand {
+pub struct NodeDemand {
     node: u32,
     /// When the node reported, and the period that the report covers.
     at: Time,
@@ -88,34 +88,34 @@ pub struct Demand {
 }
 
 #[actor("limits.counter", key = CounterId, ephemeral)]
-impl Counter {
+impl RateLimitCounter {
     #[command(1, frees_space)]
-    fn receive_report(&mut self, settle: Settle, cx: &mut Context) -> Settled {
+    fn receive_report(&mut self, settle: Settle, cx: &mut Context) -> CounterSettlement {
         self.settle(cx.key(), cx.now(), settle)
     }
 }
 
-impl Counter {
+impl RateLimitCounter {
     /// Applies a node's report, and returns its share of the remaining quota.
-    pub fn settle(&mut self, id: CounterId, now: Time, settle: Settle) -> Settled {
+    pub fn settle(&mut self, id: CounterId, now: Time, settle: Settle) -> CounterSettlement {
         let settle = Settle { quota: settle.quota.bounded(), ..settle };
         let time = now + phase(id, &settle.quota);
-        let demand = Demand::of(&settle, time);
+        let demand = NodeDemand::of(&settle, time);
         let Settle { node, quota, known, spent, spent_at, .. } = settle;
         let meter = self.meter.take().filter(|it| it.fits(&quota));
         let mut meter = meter.unwrap_or_else(|| {
             self.since = time;
-            if known.fits(&quota) { known } else { Meter::new(&quota) }
+            if known.fits(&quota) { known } else { QuotaMeter::new(&quota) }
         });
         meter.spend(&quota, spent_at.clamp(time - SILENCE_MAX, time), spent);
         self.note(demand, time);
         let told = self.told(&quota, &meter, node);
         self.meter = Some(meter);
         let (part, others) = (self.part(node), self.expected(node, time));
-        Settled { time, since: self.since, meter: told, part, others }
+        CounterSettlement { time, since: self.since, meter: told, part, others }
     }
 
-    fn note(&mut self, demand: Demand, now: Time) {
+    fn note(&mut self, demand: NodeDemand, now: Time) {
         self.nodes.retain(|it| it.node != demand.node && now.since(it.at) <= SILENCE_MAX);
         if self.nodes.len() < NODES_MAX {
             let at = self.nodes.partition_point(|it| it.node < demand.node);
@@ -124,12 +124,12 @@ impl Counter {
     }
 
     /// The meter that a node gets in the reply.
-    fn told(&self, quota: &Quota, meter: &Meter, node: u32) -> Meter {
+    fn told(&self, quota: &Quota, meter: &QuotaMeter, node: u32) -> QuotaMeter {
         if quota.algorithm != Algorithm::Parallel {
             return meter.clone();
         }
         let running = self.others(node).map(|it| u64::from(it.running)).sum();
-        Meter::Parallel(running)
+        QuotaMeter::Parallel(running)
     }
 
     /// A node's part of the demand. One with little may use half of an even part: its demand may be about to rise.
@@ -144,20 +144,20 @@ impl Counter {
 
     /// Units that other nodes have probably spent since they reported.
     fn expected(&self, node: u32, now: Time) -> u64 {
-        let micros = |it: &Demand| {
+        let micros = |it: &NodeDemand| {
             let passed = u64::try_from(now.since(it.at).as_micros()).unwrap_or(u64::MAX);
             passed.min(it.over_micros)
         };
-        let units = |it: &Demand| u128::from(it.spent) * u128::from(micros(it)) / 1_000_000_000;
+        let units = |it: &NodeDemand| u128::from(it.spent) * u128::from(micros(it)) / 1_000_000_000;
         u64::try_from(self.others(node).map(units).sum::<u128>()).unwrap_or(u64::MAX)
     }
 
-    fn others(&self, node: u32) -> impl Iterator<Item = &Demand> {
+    fn others(&self, node: u32) -> impl Iterator<Item = &NodeDemand> {
         self.nodes.iter().filter(move |it| it.node != node)
     }
 }
 
-impl Demand {
+impl NodeDemand {
     fn of(settle: &Settle, now: Time) -> Self {
         let least = u64::try_from(SAMPLE_MIN.as_micros()).expect("short");
         let over_micros = settle.over_micros.max(least);
@@ -188,9 +188,9 @@ const NEGLIGIBLE_PART: u64 = 1_024;
 
 /// A node's copy of a counter.
 #[derive(Clone, Debug)]
-pub struct Allowance {
+pub struct LocalAllowance {
     quota: Quota,
-    meter: Meter,
+    meter: QuotaMeter,
     /// The counter's clock and the node's clock at the last reply.
     told: (Time, Time),
     part: u32,
@@ -209,10 +209,10 @@ pub struct Allowance {
     running_reported: u32,
 }
 
-impl Allowance {
+impl LocalAllowance {
     /// A copy before the first reply, which may spend the whole quota.
     pub fn new(id: CounterId, quota: Quota, now: Time) -> Self {
-        let meter = Meter::new(&quota);
+        let meter = QuotaMeter::new(&quota);
         let (others, wanted, reported, running, running_reported) = Default::default();
         let (spent, spent_before, spent_times) = Default::default();
         let told = (now + phase(id, &quota), now);
@@ -284,7 +284,7 @@ impl Allowance {
         is_news.then(|| self.since + PERIOD_MAX)
     }
 
-    /// Builds the next report. Call [`Allowance::settled`] or [`Allowance::failed`] with its outcome.
+    /// Builds the next report. Call [`LocalAllowance::settled`] or [`LocalAllowance::failed`] with its outcome.
     pub fn report(&mut self, node: u32, now: Time) -> Settle {
         let over = now.since(self.since);
         let (first, last) = self.spent_times;
@@ -308,8 +308,8 @@ impl Allowance {
 
     /// Applies the reply to a report that was sent at `asked`. Assumes that the counter answered halfway between then
     /// and now.
-    pub fn settled(&mut self, asked: Time, now: Time, settled: Settled) {
-        let Settled { time, meter, part, others, .. } = settled;
+    pub fn settled(&mut self, asked: Time, now: Time, settled: CounterSettlement) {
+        let CounterSettlement { time, meter, part, others, .. } = settled;
         self.reported = None;
         if meter.fits(&self.quota) {
             (self.meter, self.part, self.others) = (meter, part.max(1), others);

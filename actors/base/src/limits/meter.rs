@@ -1,6 +1,6 @@
 //! Algorithms of rate limits, as pure functions of a state, a moment and a cost.
 //!
-//! [`Meter::ask`] decides, and [`Meter::spend`] takes units, whether they are there or not: then later requests pay
+//! [`QuotaMeter::ask`] decides, and [`QuotaMeter::spend`] takes units, whether they are there or not: then later requests pay
 //! them back. Counters and nodes run the same code.
 //!
 //! | algorithm | state |
@@ -62,13 +62,13 @@ pub struct Quota {
 
 /// The usage that still counts against a quota.
 #[data(json)]
-pub enum Meter {
+pub enum QuotaMeter {
     /// For token and leaky buckets: when the usage has fully drained, in nanoseconds since 1970.
     Bucket(u64),
     /// For fixed windows and sliding counters.
-    Windows(Windows),
+    Windows(FixedWindows),
     /// For a sliding log: at most 260 slots, ordered by number.
-    Log(Vec<Slot>),
+    Log(Vec<WindowSlot>),
     /// For parallel requests: the number in flight.
     Parallel(u64),
 }
@@ -76,7 +76,7 @@ pub enum Meter {
 /// Units of two fixed windows.
 #[data(json)]
 #[derive(Copy, Default)]
-pub struct Windows {
+pub struct FixedWindows {
     /// The number of the later window, counted from 1970.
     pub number: u64,
     /// Units spent in the later window.
@@ -88,7 +88,7 @@ pub struct Windows {
 /// Units of a 128th of a window.
 #[data(json)]
 #[derive(Copy)]
-pub struct Slot {
+pub struct WindowSlot {
     /// The number of the slot, counted from 1970.
     pub number: u64,
     /// Units spent in the slot.
@@ -144,11 +144,13 @@ impl Quota {
     }
 }
 
-impl Meter {
+impl QuotaMeter {
     pub fn new(quota: &Quota) -> Self {
         match quota.algorithm {
             Algorithm::TokenBucket | Algorithm::LeakyBucket => Self::Bucket(0),
-            Algorithm::FixedWindow | Algorithm::SlidingCounter => Self::Windows(Windows::default()),
+            Algorithm::FixedWindow | Algorithm::SlidingCounter => {
+                Self::Windows(FixedWindows::default())
+            }
             Algorithm::SlidingLog => Self::Log(Vec::new()),
             Algorithm::Parallel => Self::Parallel(0),
         }
@@ -198,7 +200,7 @@ impl Meter {
                 slots.retain(|it| counts(it, number));
                 match slots.binary_search_by_key(&number, |it| it.number) {
                     Ok(at) => slots[at].spent = slots[at].spent.saturating_add(units),
-                    Err(at) => slots.insert(at, Slot { number, spent: units }),
+                    Err(at) => slots.insert(at, WindowSlot { number, spent: units }),
                 }
             }
             Self::Parallel(running) => *running = running.saturating_add(units),
@@ -214,7 +216,7 @@ impl Meter {
                 scaled_up(empty_at_nanos.saturating_sub(nanos(now)), quota.limit.into(), window)
             }
             Self::Windows(windows) => {
-                let Windows { spent, before, .. } = windows.at(quota, now);
+                let FixedWindows { spent, before, .. } = windows.at(quota, now);
                 if quota.algorithm == Algorithm::FixedWindow {
                     return spent;
                 }
@@ -237,7 +239,7 @@ impl Meter {
                 Duration::from_nanos(empty_at_nanos.saturating_sub(nanos(now)))
             }
             Self::Windows(windows) => {
-                let Windows { spent, before, .. } = windows.at(quota, now);
+                let FixedWindows { spent, before, .. } = windows.at(quota, now);
                 let is_fixed = quota.algorithm == Algorithm::FixedWindow;
                 let windows = if spent > 0 && !is_fixed { 2 } else { 1 };
                 let is_over = spent == 0 && (is_fixed || before == 0);
@@ -263,7 +265,7 @@ impl Meter {
                 Duration::from_nanos(flowing.saturating_sub(quota.nanos(room)))
             }
             Self::Windows(windows) => {
-                let Windows { spent, before, .. } = windows.at(quota, now);
+                let FixedWindows { spent, before, .. } = windows.at(quota, now);
                 let (window, into) = (quota.window_micros(), now.micros() % quota.window_micros());
                 // The part of a window that has to pass until this many units of the one before it are left.
                 let fades = |units: u64, to: u64| {
@@ -292,7 +294,7 @@ impl Meter {
     }
 }
 
-impl Windows {
+impl FixedWindows {
     /// Advances the windows until the later one is that of `now`.
     fn at(self, quota: &Quota, now: Time) -> Self {
         let number = now.micros() / quota.window_micros();
@@ -309,12 +311,12 @@ fn slot_micros(quota: &Quota) -> u64 {
 }
 
 /// Whether a slot is within the window that ends in another one.
-fn counts(slot: &Slot, number: u64) -> bool {
+fn counts(slot: &WindowSlot, number: u64) -> bool {
     slot.number.saturating_add(SLOTS) >= number
 }
 
 /// When a slot counts no more, in microseconds since 1970.
-fn end(slot: &Slot, quota: &Quota) -> u64 {
+fn end(slot: &WindowSlot, quota: &Quota) -> u64 {
     (slot.number + SLOTS + 1) * slot_micros(quota)
 }
 

@@ -1,6 +1,6 @@
 //! Rate limits: rules of operators, and counters that all nodes of a cluster share.
 //!
-//! A node decides about each request by itself, from its copy of a counter ([`Allowance`]). In the background it
+//! A node decides about each request by itself, from its copy of a counter ([`LocalAllowance`]). In the background it
 //! reports its usage to the counter, and gets its share of the remaining quota.
 
 pub mod counter;
@@ -12,9 +12,9 @@ pub mod workload;
 
 use entity::builtin::prelude::*;
 
-use crate::limits::rule::{DeleteLimit, ListLimits, RuleBook, SetLimit, Tally};
+use crate::limits::rule::{DeleteLimit, LimitRuleCatalog, ListLimits, RuleUsageReports, SetLimit};
 
-pub use counter::{Allowance, Counter};
+pub use counter::{LocalAllowance, RateLimitCounter};
 pub use rule::{Applied, OperatorRules};
 
 /// The public interface, for other services and plugins.
@@ -28,9 +28,9 @@ pub fn service() -> Service {
     let limits = Permission::of("limits").read_only().naming(&["limit", "window_seconds", "mode"]);
     let (path, book) = ("/v2/operator/limits/{name}", Of::Only("0"));
     Service::new("limits")
-        .entity::<Counter>()
-        .entity::<RuleBook>()
-        .entity::<Tally>()
+        .entity::<RateLimitCounter>()
+        .entity::<LimitRuleCatalog>()
+        .entity::<RuleUsageReports>()
         .route(Route::operation::<ListLimits>(Method::Get, "/v2/operator/limits").scope(limits))
         .route(Route::command::<SetLimit>(Method::Put, path, book).scope(limits))
         .route(Route::command::<DeleteLimit>(Method::Delete, path, book).scope(limits))

@@ -407,11 +407,11 @@ fn rule(name: &str, limit: u32, window_seconds: u32, by: &[Part]) -> SetLimit {
 /// Key of the singleton entities.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
-pub struct BookId(pub u8);
+pub struct LimitSingletonId(pub u8);
 
-entity::key! { BookId(u8) }
+entity::key! { LimitSingletonId(u8) }
 
-impl BookId {
+impl LimitSingletonId {
     pub const ONLY: Self = Self(0);
 }
 
@@ -436,7 +436,7 @@ pub struct Report {
     /// Where the node has it from.
     pub source: Source,
     /// How often.
-    pub counts: Counts,
+    pub counts: LimitCounts,
 }
 
 /// Where a rule comes from.
@@ -453,7 +453,7 @@ pub enum Source {
 #[data(json)]
 #[derive(Copy, Default)]
 #[schemars(rename = "LimitCounts")]
-pub struct Counts {
+pub struct LimitCounts {
     /// Requests within the limit.
     pub passed: u64,
     /// Requests above it, which were refused.
@@ -469,7 +469,7 @@ pub struct ReportList {
     pub reports: Vec<Report>,
 }
 
-impl Counts {
+impl LimitCounts {
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         Self {
@@ -507,7 +507,7 @@ refusals! {
 /// The rules that operators have set at run time.
 #[data]
 #[derive(Default)]
-pub struct RuleBook {}
+pub struct LimitRuleCatalog {}
 
 tables! {
     1: pub OperatorRules "rules": LimitName => SetLimit;
@@ -515,8 +515,8 @@ tables! {
     1: pub Applied "applied": (LimitName, u32) => Report;
 }
 
-#[actor("limits.rules", key = BookId, tables(OperatorRules))]
-impl RuleBook {
+#[actor("limits.rules", key = LimitSingletonId, tables(OperatorRules))]
+impl LimitRuleCatalog {
     #[command(1, frees_space)]
     fn set_limit(&mut self, rule: SetLimit, cx: &mut Context) -> Result<(), SetLimitError> {
         rule.check()?;
@@ -556,10 +556,10 @@ impl RuleBook {
 /// Reports of nodes. It is forgotten with its shard's leader; then the nodes report again.
 #[data(json)]
 #[derive(Default)]
-pub struct Tally {}
+pub struct RuleUsageReports {}
 
-#[actor("limits.tally", key = BookId, ephemeral, tables(Applied))]
-impl Tally {
+#[actor("limits.tally", key = LimitSingletonId, ephemeral, tables(Applied))]
+impl RuleUsageReports {
     #[command(1, frees_space)]
     fn report(&mut self, report: Report, cx: &mut Context) {
         cx.put::<Applied>(&(report.rule.name.clone(), report.node), &report);
@@ -588,16 +588,16 @@ pub struct Limit {
     /// Where it comes from.
     pub source: Source,
     /// Requests since the nodes started, of all nodes together. They report every few seconds.
-    pub counts: Counts,
+    pub counts: LimitCounts,
 }
 
 /// Lists the rules of rate limits: those of operators, and those of the settings that none of them replaces.
 #[operation]
 async fn list_limits(cx: &RequestContext) -> Result<LimitList, Problem> {
-    let book = cx.ask(&BookId::ONLY, &ListRules {}).await?;
-    let tally = cx.ask(&BookId::ONLY, &ListReports {}).await?;
+    let book = cx.ask(&LimitSingletonId::ONLY, &ListRules {}).await?;
+    let tally = cx.ask(&LimitSingletonId::ONLY, &ListReports {}).await?;
     let of_operators = book.rules.into_iter().map(|rule| {
-        let (source, counts) = (Source::Operator, Counts::default());
+        let (source, counts) = (Source::Operator, LimitCounts::default());
         (rule.name.clone(), Limit { rule, source, counts })
     });
     let mut limits: BTreeMap<_, Limit> = of_operators.collect();

@@ -3,17 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Id, Time};
-use workload::{Call, Done, PendingOperations, Rng, View, Workload, Wrong, holds};
+use workload::{
+    Call, CallOutcome, PendingOperations, Rng, SettledWorld, Violation, Workload, holds,
+};
 
-use crate::limits::counter::{Allowance, CounterId, Settled};
+use crate::limits::counter::{CounterId, CounterSettlement, LocalAllowance};
 use crate::limits::meter::{Algorithm, Quota};
 
 /// The first counter of this workload.
 const IDS_FROM: u128 = 7_000_000;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     let nodes = chance.within(1..=8).try_into().expect("a few");
     let counters = chance.within(1..=3);
     let limit = u32::try_from(chance.magnitude(1..=1_000)).expect("small");
@@ -32,7 +34,7 @@ struct LimitsWorkload {
     quota: Quota,
     pending: PendingOperations<CounterId>,
     /// Each node's copy of a counter, with the time of its last update.
-    allowances: BTreeMap<(usize, CounterId), (Allowance, Time)>,
+    allowances: BTreeMap<(usize, CounterId), (LocalAllowance, Time)>,
     passed: BTreeMap<CounterId, CounterModel>,
 }
 
@@ -68,7 +70,7 @@ impl Workload for LimitsWorkload {
     fn next(&mut self, node: usize, chance: &mut Rng) -> Option<Call> {
         let id = CounterId(Id(IDS_FROM + u128::from(chance.below(self.counters))));
         let quota = self.quota;
-        let new = || (Allowance::new(id, quota, Time(0)), Time(0));
+        let new = || (LocalAllowance::new(id, quota, Time(0)), Time(0));
         let (allowance, now) = self.allowances.entry((node, id)).or_insert_with(new);
         let passed = self.passed.entry(id).or_default();
         // A node knows the counter's time from its first reply on.
@@ -82,11 +84,11 @@ impl Workload for LimitsWorkload {
         Some(Call::command(&id, &report))
     }
 
-    fn learn(&mut self, node: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, node: usize, done: &CallOutcome) -> Result<(), String> {
         let id = self.pending.end(node);
         let (allowance, now) = self.allowances.get_mut(&(node, id)).expect("it has reported");
         let passed = self.passed.entry(id).or_default();
-        let Some(settled) = done.reply::<Settled>() else {
+        let Some(settled) = done.reply::<CounterSettlement>() else {
             allowance.failed(*now, false);
             // A unit that was sent may not have been counted, and the rest may be used before the other nodes' reports
             // arrive.
@@ -108,7 +110,7 @@ impl Workload for LimitsWorkload {
         holds(passed.units <= allowed, || format!("{id} lets {passed:?} through, not {allowed}"))
     }
 
-    fn check(&mut self, _: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, _: &mut SettledWorld<'_>) -> Result<(), Violation> {
         // `learn` has checked each reply against all others.
         Ok(())
     }

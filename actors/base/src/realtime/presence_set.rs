@@ -21,7 +21,7 @@ pub struct PresenceSet {
 
 tables! {
     /// The leases of nodes.
-    1: pub Leases "leases": Id => Lease;
+    1: pub Leases "leases": Id => PresenceLease;
     /// The subscribers, by lease and number.
     2: pub Entries "entries": (Id, u64) => ClientInfo;
     /// The users among the subscribers.
@@ -29,7 +29,7 @@ tables! {
 }
 
 #[data]
-pub struct Lease {
+pub struct PresenceLease {
     /// The sequence number of its last update.
     sequence: u64,
     until: Time,
@@ -75,7 +75,7 @@ impl PresenceSet {
             Some(_) | None => return Err(LeaseError::Expired),
         }
 
-        cx.put::<Leases>(&lease, &Lease { sequence, until });
+        cx.put::<Leases>(&lease, &PresenceLease { sequence, until });
         for number in left {
             self.leave(&(lease, number), cx);
         }
@@ -87,7 +87,7 @@ impl PresenceSet {
 
     #[command(2, frees_space)]
     fn expire_lease(&mut self, expire: ExpireLease, cx: &mut Context) {
-        let Some(Lease { until, .. }) = cx.get::<Leases>(&expire.lease) else { return };
+        let Some(PresenceLease { until, .. }) = cx.get::<Leases>(&expire.lease) else { return };
         if cx.now() < until {
             cx.wake_at(until, &expire);
             return;

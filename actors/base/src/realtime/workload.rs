@@ -3,9 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Id, Offset};
-use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, Rng, SettledWorld, Violation, Workload,
+    holds,
+};
 
 use crate::realtime::channel_log::{AppendPublication, FindHistory};
 use crate::realtime::presence_set::{CountPresence, UpdatePresence};
@@ -20,7 +23,7 @@ const HISTORY_SIZE: u32 = 5;
 /// Subscribers of a node. With each update one joins, and the oldest one leaves.
 const SUBSCRIBERS: u64 = 3;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     let nodes =
         (0..chance.within(1..=4)).map(|it| NodeLeaseModel { lease: it, sequence: 0 }).collect();
     let ttl_seconds = chance.magnitude(1..=30).try_into().expect("small");
@@ -114,19 +117,19 @@ impl Workload for RealtimeWorkload {
         })
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let count = self.nodes.len() as u64;
         let node = &mut self.nodes[client];
-        match (self.pending.end(client), Fate::of(done)) {
-            (RealtimeCall::Publishing, Fate::Done) => {
+        match (self.pending.end(client), OperationFate::of(done)) {
+            (RealtimeCall::Publishing, OperationFate::Done) => {
                 let offset: Offset = done.reply().ok_or("a publication has no offset")?;
                 holds(self.offsets.insert(offset), || format!("{offset:?} is given twice"))?;
             }
-            (RealtimeCall::Updating, Fate::Done) => node.sequence += 1,
-            (RealtimeCall::Updating, Fate::Refused) => {
+            (RealtimeCall::Updating, OperationFate::Done) => node.sequence += 1,
+            (RealtimeCall::Updating, OperationFate::Refused) => {
                 *node = NodeLeaseModel { lease: node.lease + count, sequence: 0 };
             }
-            (RealtimeCall::Listing, Fate::Done) => {
+            (RealtimeCall::Listing, OperationFate::Done) => {
                 node.check(&done.reply().ok_or("the answer is no page")?)?;
             }
             _ => {}
@@ -134,7 +137,7 @@ impl Workload for RealtimeWorkload {
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let history = view.ask(&channel(), &FindHistory {})?;
         let possible = self.offsets.last().map_or(0, |it| it.0)..=self.attempts;
         holds(possible.contains(&history.last.0), || {

@@ -3,41 +3,41 @@
 use entity::builtin::prelude::*;
 
 use crate::page::PageLimit;
-use crate::sagas::progress::{NextSagaAction, Progress};
+use crate::sagas::progress::{NextSagaAction, SagaProgress};
 use crate::sagas::saga::{
-    Begin, BeginError, CoordinatorId, ENDED_MAX, NAME_BYTES_MAX, RUNNING_MAX, ReadSaga, ReceiptId,
-    RunningSagas, STEPS_MAX, STUCK_REFUSALS, SagaId, SagaState, SagaView, Sign, Step, StepCommand,
-    UnknownSagaError,
+    Begin, BeginError, ENDED_MAX, NAME_BYTES_MAX, RUNNING_MAX, ReadSaga, ReceiptId, RunningSagas,
+    STEPS_MAX, STUCK_REFUSALS, SagaCoordinatorId, SagaId, SagaState, SagaStep, SagaStepOutcome,
+    SagaView, StepCommand, UnknownSagaError,
 };
 
 #[data]
 #[derive(Default)]
-pub struct Coordinator {
+pub struct SagaCoordinator {
     running_count: u32,
     ended_count: u32,
 }
 
 tables! {
     /// The steps of the running sagas. Written once.
-    1: pub Plans "plans": SagaId => Plan;
+    1: pub Plans "plans": SagaId => SagaPlan;
     /// The progress of the running sagas.
-    2: pub Positions "positions": SagaId => Progress;
+    2: pub Positions "positions": SagaId => SagaProgress;
     /// The last sagas that have ended.
-    3: pub Ended "ended": SagaId => Outcome;
+    3: pub Ended "ended": SagaId => SagaOutcome;
 }
 
 /// The steps of a saga.
 #[data]
-pub struct Plan {
+pub struct SagaPlan {
     /// Its kind, `service.saga`.
     pub name: String,
     pub begun_at: Time,
-    pub steps: Vec<Step>,
+    pub steps: Vec<SagaStep>,
 }
 
 /// How a saga has ended.
 #[data(json)]
-pub struct Outcome {
+pub struct SagaOutcome {
     /// Its kind, `service.saga`.
     pub name: String,
     /// When it began.
@@ -46,8 +46,8 @@ pub struct Outcome {
     pub refused: Option<String>,
 }
 
-#[actor("sagas.coordinator", key = CoordinatorId, tables(Plans, Positions, Ended))]
-impl Coordinator {
+#[actor("sagas.coordinator", key = SagaCoordinatorId, tables(Plans, Positions, Ended))]
+impl SagaCoordinator {
     #[command(1)]
     fn begin(&mut self, begin: Begin, cx: &mut Context) -> Result<(), BeginError> {
         let saga = begin.saga;
@@ -59,8 +59,8 @@ impl Coordinator {
             return Err(BeginError::Full);
         }
 
-        let plan = Plan { name: begin.name, begun_at: cx.now(), steps: begin.steps };
-        let (progress, next) = Progress::begin(&plan.steps);
+        let plan = SagaPlan { name: begin.name, begun_at: cx.now(), steps: begin.steps };
+        let (progress, next) = SagaProgress::begin(&plan.steps);
         self.running_count += 1;
         cx.put::<Plans>(&saga, &plan);
 
@@ -77,7 +77,7 @@ impl Coordinator {
         saga: SagaId,
         /// Number of the command among all that the saga has sent.
         attempt: u32,
-        sign: Sign,
+        sign: SagaStepOutcome,
     ) {
         if let Some(mut running) = RunningSaga::read(saga, cx)
             && let Some(next) = running.progress.advance(attempt, sign, &running.plan.steps)
@@ -110,7 +110,7 @@ impl Coordinator {
     }
 }
 
-impl Coordinator {
+impl SagaCoordinator {
     fn perform(&mut self, running: RunningSaga, next: NextSagaAction, cx: &mut Context<'_, Self>) {
         let (saga, attempt) = (running.saga, running.progress.attempt);
         cx.put::<Positions>(&saga, &running.progress);
@@ -118,10 +118,12 @@ impl Coordinator {
         match next {
             NextSagaAction::Send => {
                 let command = running.command();
-                cx.send_request_or(command.request(), &advance(Sign::Refused));
-                confirm(command, &advance(Sign::Unconfirmed), cx);
+                cx.send_request_or(command.request(), &advance(SagaStepOutcome::Refused));
+                confirm(command, &advance(SagaStepOutcome::Unconfirmed), cx);
             }
-            NextSagaAction::Confirm => confirm(running.command(), &advance(Sign::Unconfirmed), cx),
+            NextSagaAction::Confirm => {
+                confirm(running.command(), &advance(SagaStepOutcome::Unconfirmed), cx)
+            }
             NextSagaAction::Wait(pause, sign) => cx.wake_at(cx.now() + pause, &advance(sign)),
             NextSagaAction::End => self.end(running, cx),
         }
@@ -141,25 +143,25 @@ impl Coordinator {
             self.ended_count += 1;
         }
         let refused = progress.refused(&plan.steps).map(|it| it.name.clone());
-        let Plan { name, begun_at, .. } = plan;
-        cx.put::<Ended>(&saga, &Outcome { name, begun_at, refused });
+        let SagaPlan { name, begun_at, .. } = plan;
+        cx.put::<Ended>(&saga, &SagaOutcome { name, begun_at, refused });
     }
 }
 
 /// Sends a [`Confirm`] to the receipt with the same key as the command's receiver.
-fn confirm(command: &StepCommand, unconfirmed: &Advance, cx: &mut Context<'_, Coordinator>) {
+fn confirm(command: &StepCommand, unconfirmed: &Advance, cx: &mut Context<'_, SagaCoordinator>) {
     let Advance { saga, attempt, .. } = *unconfirmed;
     cx.send_or(&ReceiptId(command.to.key.clone()), &Confirm { saga, attempt }, unconfirmed);
 }
 
 struct RunningSaga {
     saga: SagaId,
-    plan: Plan,
-    progress: Progress,
+    plan: SagaPlan,
+    progress: SagaProgress,
 }
 
 impl RunningSaga {
-    fn read(saga: SagaId, cx: &Context<'_, Coordinator>) -> Option<Self> {
+    fn read(saga: SagaId, cx: &Context<'_, SagaCoordinator>) -> Option<Self> {
         let progress = cx.get::<Positions>(&saga)?;
         let plan = cx.get::<Plans>(&saga).expect("written and removed with its position");
         Some(Self { saga, plan, progress })
@@ -183,7 +185,7 @@ impl RunningSaga {
     }
 }
 
-impl Outcome {
+impl SagaOutcome {
     fn view(self, saga: SagaId) -> SagaView {
         let Self { name, begun_at, refused: step } = self;
         let state = if step.is_some() { SagaState::Compensated } else { SagaState::Done };
@@ -199,10 +201,11 @@ impl Begin {
         if !(1..=STEPS_MAX).contains(&self.steps.len()) {
             return Err(BeginError::StepCount { count: self.steps.len() as u64 });
         }
-        let is_final =
-            |it: &Step| matches!(it, Step::Ensure { .. } | Step::Try { compensation: None, .. });
+        let is_final = |it: &SagaStep| {
+            matches!(it, SagaStep::Ensure { .. } | SagaStep::Try { compensation: None, .. })
+        };
         let mut behind = self.steps.iter().skip_while(|it| !is_final(it)).skip(1);
-        let is_in_order = behind.all(|it| matches!(it, Step::Ensure { .. }));
+        let is_in_order = behind.all(|it| matches!(it, SagaStep::Ensure { .. }));
         is_in_order.then_some(()).ok_or(BeginError::StepOrder)
     }
 }
@@ -211,11 +214,11 @@ impl Begin {
 /// messages matters.
 #[data]
 #[derive(Default)]
-pub struct Receipt {}
+pub struct SagaReceipt {}
 
 #[actor("sagas.receipt", key = ReceiptId, ephemeral)]
-impl Receipt {
-    /// Replies to the coordinator with [`Sign::Handled`].
+impl SagaReceipt {
+    /// Replies to the coordinator with [`SagaStepOutcome::Handled`].
     ///
     /// It is sent behind the command, to the same key. Messages to one key keep their order, and so do the
     /// answers: a refusal arrives first.
@@ -228,7 +231,7 @@ impl Receipt {
         /// Number of the command.
         attempt: u32,
     ) {
-        cx.send(&saga.coordinator(), &Advance { saga, attempt, sign: Sign::Handled });
+        cx.send(&saga.coordinator(), &Advance { saga, attempt, sign: SagaStepOutcome::Handled });
     }
 }
 
@@ -252,7 +255,7 @@ async fn list_sagas(
     limit: PageLimit,
 ) -> Result<SagasPage, Problem> {
     let wanted = ListRunning { after: cursor, limit };
-    let all = (0..=u8::MAX).map(|it| (CoordinatorId(it), wanted.clone()));
+    let all = (0..=u8::MAX).map(|it| (SagaCoordinatorId(it), wanted.clone()));
     let found = cx.ask_many(all).await?.into_iter().flatten();
     let mut found: Vec<_> = found.flat_map(|it| it.sagas).map(|it| (it.saga, it)).collect();
     found.sort_by_key(|(saga, _)| *saga);

@@ -11,10 +11,10 @@ pub mod workload;
 
 use entity::builtin::prelude::*;
 
-use crate::sagas::coordinator::{FindSaga, ListSagas, Receipt};
+use crate::sagas::coordinator::{FindSaga, ListSagas, SagaReceipt};
 
-pub use coordinator::{Coordinator, Outcome, Positions};
-pub use progress::{Phase, Progress};
+pub use coordinator::{Positions, SagaCoordinator, SagaOutcome};
+pub use progress::{SagaPhase, SagaProgress};
 
 /// The public interface, for other services and plugins.
 pub mod api {
@@ -25,8 +25,8 @@ pub mod api {
 pub fn service() -> Service {
     let jobs = Permission::of("jobs").read_only();
     Service::new("sagas")
-        .entity::<Coordinator>()
-        .entity::<Receipt>()
+        .entity::<SagaCoordinator>()
+        .entity::<SagaReceipt>()
         .route(Route::operation::<ListSagas>(Method::Get, "/v2/operator/sagas").scope(jobs))
         .route(Route::operation::<FindSaga>(Method::Get, "/v2/operator/sagas/{saga}").scope(jobs))
 }

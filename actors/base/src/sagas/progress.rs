@@ -4,14 +4,16 @@ use std::time::Duration;
 
 use entity::data;
 
-use crate::sagas::saga::{CONFIRM_AGAIN, RETRY_MAX, RETRY_MIN, SagaState, Sign, Step, StepCommand};
+use crate::sagas::saga::{
+    CONFIRM_AGAIN, RETRY_MAX, RETRY_MIN, SagaState, SagaStep, SagaStepOutcome, StepCommand,
+};
 
 /// How far a saga is.
 #[data(json)]
 #[derive(Copy)]
-pub struct Progress {
+pub struct SagaProgress {
     /// Whether the saga is advancing or compensating.
-    pub phase: Phase,
+    pub phase: SagaPhase,
     /// The index of the current step, from 0.
     pub step: u8,
     /// Commands sent so far. Outcomes of earlier ones are ignored.
@@ -23,7 +25,7 @@ pub struct Progress {
 /// The direction of a saga.
 #[data(json)]
 #[derive(Copy)]
-pub enum Phase {
+pub enum SagaPhase {
     /// Its commands are sent in order.
     Forward,
     /// The compensations are sent in reverse order.
@@ -41,15 +43,15 @@ pub(crate) enum NextSagaAction {
     /// Query the receipt again.
     Confirm,
     /// Come back after a pause.
-    Wait(Duration, Sign),
+    Wait(Duration, SagaStepOutcome),
     /// The saga has ended.
     End,
 }
 
-impl Progress {
+impl SagaProgress {
     /// A saga before its first command.
-    pub(crate) fn begin(steps: &[Step]) -> (Self, NextSagaAction) {
-        let mut progress = Self { phase: Phase::Forward, step: 0, attempt: 0, refusals: 0 };
+    pub(crate) fn begin(steps: &[SagaStep]) -> (Self, NextSagaAction) {
+        let mut progress = Self { phase: SagaPhase::Forward, step: 0, attempt: 0, refusals: 0 };
         let next = progress.forward(0, steps);
         (progress, next)
     }
@@ -58,66 +60,72 @@ impl Progress {
     pub(crate) fn advance(
         &mut self,
         attempt: u32,
-        sign: Sign,
-        steps: &[Step],
+        sign: SagaStepOutcome,
+        steps: &[SagaStep],
     ) -> Option<NextSagaAction> {
         if attempt != self.attempt {
             return None;
         }
         let step = usize::from(self.step);
         Some(match (sign, self.phase) {
-            (Sign::Handled, Phase::Forward) => self.forward(step + 1, steps),
-            (Sign::Handled, Phase::Back { .. }) => self.back(step, steps),
-            (Sign::Refused, Phase::Forward) if matches!(steps[step], Step::Try { .. }) => {
-                self.phase = Phase::Back { refused: self.step };
+            (SagaStepOutcome::Handled, SagaPhase::Forward) => self.forward(step + 1, steps),
+            (SagaStepOutcome::Handled, SagaPhase::Back { .. }) => self.back(step, steps),
+            (SagaStepOutcome::Refused, SagaPhase::Forward)
+                if matches!(steps[step], SagaStep::Try { .. }) =>
+            {
+                self.phase = SagaPhase::Back { refused: self.step };
                 self.back(step, steps)
             }
-            (Sign::Refused, Phase::Forward | Phase::Back { .. }) => {
+            (SagaStepOutcome::Refused, SagaPhase::Forward | SagaPhase::Back { .. }) => {
                 // The receipt of this attempt is still in flight.
                 self.attempt += 1;
                 self.refusals += 1;
-                NextSagaAction::Wait(pause(self.refusals), Sign::RetryDue)
+                NextSagaAction::Wait(pause(self.refusals), SagaStepOutcome::RetryDue)
             }
-            (Sign::Unconfirmed, _) => NextSagaAction::Wait(CONFIRM_AGAIN, Sign::ConfirmationDue),
-            (Sign::ConfirmationDue, _) => NextSagaAction::Confirm,
-            (Sign::RetryDue, _) => NextSagaAction::Send,
+            (SagaStepOutcome::Unconfirmed, _) => {
+                NextSagaAction::Wait(CONFIRM_AGAIN, SagaStepOutcome::ConfirmationDue)
+            }
+            (SagaStepOutcome::ConfirmationDue, _) => NextSagaAction::Confirm,
+            (SagaStepOutcome::RetryDue, _) => NextSagaAction::Send,
         })
     }
 
     /// The command that was sent last.
-    pub(crate) fn command(self, steps: &[Step]) -> &StepCommand {
+    pub(crate) fn command(self, steps: &[SagaStep]) -> &StepCommand {
         let step = &steps[usize::from(self.step)];
         let command = match self.phase {
-            Phase::Forward => step.command(),
-            Phase::Back { .. } => step.compensation(),
+            SagaPhase::Forward => step.command(),
+            SagaPhase::Back { .. } => step.compensation(),
         };
         command.expect("steps without one are passed over")
     }
 
     /// The state of a running saga.
-    pub(crate) fn state(self, steps: &[Step]) -> SagaState {
+    pub(crate) fn state(self, steps: &[SagaStep]) -> SagaState {
         match (self.phase, &steps[usize::from(self.step)]) {
-            (Phase::Back { .. }, _) => SagaState::Compensating,
-            (Phase::Forward, Step::Ensure { .. }) => SagaState::Decided,
-            (Phase::Forward, Step::Begun { .. } | Step::Try { .. }) => SagaState::Running,
+            (SagaPhase::Back { .. }, _) => SagaState::Compensating,
+            (SagaPhase::Forward, SagaStep::Ensure { .. }) => SagaState::Decided,
+            (SagaPhase::Forward, SagaStep::Begun { .. } | SagaStep::Try { .. }) => {
+                SagaState::Running
+            }
         }
     }
 
     /// The command whose refusal started the compensation.
-    pub(crate) fn refused(self, steps: &[Step]) -> Option<&StepCommand> {
+    pub(crate) fn refused(self, steps: &[SagaStep]) -> Option<&StepCommand> {
         match self.phase {
-            Phase::Forward => None,
-            Phase::Back { refused } => steps[usize::from(refused)].command(),
+            SagaPhase::Forward => None,
+            SagaPhase::Back { refused } => steps[usize::from(refused)].command(),
         }
     }
 
     /// Takes the next step that has a command, beginning with `from`.
-    fn forward(&mut self, from: usize, steps: &[Step]) -> NextSagaAction {
+    fn forward(&mut self, from: usize, steps: &[SagaStep]) -> NextSagaAction {
         self.take((from..steps.len()).find(|it| steps[*it].command().is_some()))
     }
 
     /// Takes the next step before `before` that has a compensation.
-    fn back(&mut self, before: usize, steps: &[Step]) -> NextSagaAction {
+    fn back(&mut self, before: usize, steps: &[SagaStep]) -> NextSagaAction {
         self.take((0..before).rev().find(|it| steps[*it].compensation().is_some()))
     }
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use entity::builtin::prelude::*;
-use entity::operation::Request;
-use entity::{Address, Command, Key, Kind, Release};
+use entity::operation::StepRequest;
+use entity::{Command, EntityAddress, Key, Kind, Release};
 
 use crate::outcome::poll;
 
@@ -31,7 +31,7 @@ use crate::outcome::poll;
 pub struct Saga {
     name: &'static str,
     release: Release,
-    steps: Vec<Step>,
+    steps: Vec<SagaStep>,
 }
 
 impl Saga {
@@ -42,7 +42,7 @@ impl Saga {
 
     /// Adds steps that an operation has declared.
     #[must_use]
-    pub fn steps(mut self, steps: Vec<Step>) -> Self {
+    pub fn steps(mut self, steps: Vec<SagaStep>) -> Self {
         self.steps.extend(steps);
         self
     }
@@ -56,21 +56,21 @@ impl Saga {
         compensation: &U,
     ) -> Self {
         let compensation = Some(self.encoded(to, compensation));
-        self.steps.push(Step::Try { command: self.encoded(to, command), compensation });
+        self.steps.push(SagaStep::Try { command: self.encoded(to, command), compensation });
         self
     }
 
     /// Adds the last command that may be refused. Nothing undoes it: the saga succeeds with it.
     #[must_use]
     pub fn pivot<C: Command>(mut self, to: &<C::Kind as Kind>::Key, command: &C) -> Self {
-        self.steps.push(Step::Try { command: self.encoded(to, command), compensation: None });
+        self.steps.push(SagaStep::Try { command: self.encoded(to, command), compensation: None });
         self
     }
 
     /// Adds a command that is repeated until it is accepted. Only others of its kind may follow.
     #[must_use]
     pub fn then<C: Command>(mut self, to: &<C::Kind as Kind>::Key, command: &C) -> Self {
-        self.steps.push(Step::Ensure { command: self.encoded(to, command) });
+        self.steps.push(SagaStep::Ensure { command: self.encoded(to, command) });
         self
     }
 
@@ -87,7 +87,7 @@ impl Saga {
         R: Command<Kind = E>,
     {
         let compensation = self.encoded(&cx.key(), refused);
-        self.steps.insert(0, Step::Begun { compensation });
+        self.steps.insert(0, SagaStep::Begun { compensation });
         let begin = self.command(SagaId(cx.id()));
         cx.send_or(&begin.saga.coordinator(), &begin, refused);
         begin.saga
@@ -102,7 +102,7 @@ impl Saga {
         let path = std::any::type_name::<C>();
         let command_name = path.rsplit("::").next().unwrap_or(path);
         StepCommand {
-            to: Address { kind: C::Kind::TAG, key: to.to_bytes() },
+            to: EntityAddress { kind: C::Kind::TAG, key: to.to_bytes() },
             tag: C::TAG,
             body: command.encoded(self.release).to_vec(),
             name: format!("{} {to}: {command_name}", C::Kind::NAME),
@@ -112,7 +112,7 @@ impl Saga {
 
 /// A step of a saga.
 #[data(json)]
-pub enum Step {
+pub enum SagaStep {
     /// The step that the entity which begins the saga has performed in the same transaction.
     Begun {
         /// Undoes it.
@@ -136,7 +136,7 @@ pub enum Step {
 #[data(json)]
 pub struct StepCommand {
     /// The receiving entity.
-    pub to: Address,
+    pub to: EntityAddress,
     /// Tag of the command.
     pub tag: u16,
     /// The encoded command, at most 64,000 bytes.
@@ -145,7 +145,7 @@ pub struct StepCommand {
     pub name: String,
 }
 
-impl Step {
+impl SagaStep {
     /// The command that does the step.
     pub(crate) fn command(&self) -> Option<&StepCommand> {
         match self {
@@ -166,8 +166,8 @@ impl Step {
 
 impl StepCommand {
     /// The command as it is sent.
-    pub(crate) fn request(&self) -> Request {
-        Request { to: self.to.clone(), tag: self.tag, body: self.body.clone().into() }
+    pub(crate) fn request(&self) -> StepRequest {
+        StepRequest { to: self.to.clone(), tag: self.tag, body: self.body.clone().into() }
     }
 }
 
@@ -193,9 +193,9 @@ pub struct SagaId(pub Id);
 /// Names a coordinator: there are 256, as many as a cluster has shards at most.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
-pub struct CoordinatorId(pub u8);
+pub struct SagaCoordinatorId(pub u8);
 
-entity::key! { SagaId(Id) CoordinatorId(u8) }
+entity::key! { SagaId(Id) SagaCoordinatorId(u8) }
 
 impl SagaId {
     pub const MIN: Self = Self(Id::MIN);
@@ -206,8 +206,8 @@ impl SagaId {
         Self(Id(self.0.0.saturating_add(1)))
     }
 
-    pub fn coordinator(self) -> CoordinatorId {
-        CoordinatorId(self.0.0.to_be_bytes().into_iter().fold(0, |all, byte| all ^ byte))
+    pub fn coordinator(self) -> SagaCoordinatorId {
+        SagaCoordinatorId(self.0.0.to_be_bytes().into_iter().fold(0, |all, byte| all ^ byte))
     }
 }
 
@@ -276,14 +276,14 @@ pub struct Begin {
     /// Its kind, `service.saga`, at most [`NAME_BYTES_MAX`] bytes.
     pub name: String,
     /// At most [`STEPS_MAX`], in order. Steps that cannot be undone come last.
-    pub steps: Vec<Step>,
+    pub steps: Vec<SagaStep>,
 }
 
 /// The outcome of a command of a saga.
 #[data]
 #[derive(Copy)]
-pub enum Sign {
-    /// It was accepted, unless [`Sign::Refused`] came before.
+pub enum SagaStepOutcome {
+    /// It was accepted, unless [`SagaStepOutcome::Refused`] came before.
     Handled,
     Refused,
     /// Its receipt did not answer.

@@ -2,9 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Id, Release, Time};
-use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
+};
 
 use crate::accounts::api::{Confirm, FindOwner, HandleName, ReleaseHandle, UserId};
 use crate::accounts::workload::HandleChangesWorkload;
@@ -17,7 +20,7 @@ const SAGAS_FROM: u128 = 9_000_000;
 const CLAIMED_MAX: u64 = 5;
 
 /// The workload of sagas: those of this service alone, or those of accounts.
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     if chance.flips() {
         Box::new(SagasWorkload::new(chance))
     } else {
@@ -38,7 +41,7 @@ struct SagasWorkload {
 #[derive(Clone, Debug)]
 struct HandleClaimModel {
     handles: BTreeSet<HandleName>,
-    fate: Fate,
+    fate: OperationFate,
 }
 
 impl SagasWorkload {
@@ -56,15 +59,14 @@ impl SagasWorkload {
     fn check_claim(
         saga: SagaId,
         claim: &HandleClaimModel,
-        view: &mut View<'_>,
+        view: &mut SettledWorld<'_>,
     ) -> Result<bool, String> {
         let state = view.ask_or_refusal(&saga.coordinator(), &ReadSaga { saga })?;
         let state = state.ok().map(|it| it.state);
         let is_done = match (state, claim.fate) {
-            (Some(SagaState::Done), Fate::Done | Fate::Unknown) => true,
-            (Some(SagaState::Compensated), Fate::Done | Fate::Unknown) | (None, Fate::Unknown) => {
-                false
-            }
+            (Some(SagaState::Done), OperationFate::Done | OperationFate::Unknown) => true,
+            (Some(SagaState::Compensated), OperationFate::Done | OperationFate::Unknown)
+            | (None, OperationFate::Unknown) => false,
             (state, fate) => return Err(format!("saga {saga} is {state:?}, and {fate:?}")),
         };
         for handle in &claim.handles {
@@ -96,19 +98,19 @@ impl Workload for SagasWorkload {
         });
         let last = handles.last().expect("one at least");
         let begin = claims.then(last, &Confirm { account }).command(saga);
-        self.by_saga.insert(saga, HandleClaimModel { handles, fate: Fate::Unknown });
+        self.by_saga.insert(saga, HandleClaimModel { handles, fate: OperationFate::Unknown });
         self.pending.begin(client, saga);
         Some(Call::command(&saga.coordinator(), &begin))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let saga = self.pending.end(client);
-        let fate = Fate::of(done);
+        let fate = OperationFate::of(done);
         self.by_saga.get_mut(&saga).expect("it was begun").fate = fate;
-        holds(fate != Fate::Refused, || format!("saga {saga} did not begin"))
+        holds(fate != OperationFate::Refused, || format!("saga {saga} did not begin"))
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let mut taken = BTreeSet::new();
         for (saga, claim) in &self.by_saga {
             if Self::check_claim(*saga, claim, view).under(&saga.coordinator())? {

@@ -41,7 +41,7 @@ pub enum CalendarTime {
 #[derive(Copy)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("examples" = ["2026-03-29T08:00:00", "2026-03-29T06:00:00.000000Z"]))]
-pub enum Exception {
+pub enum ScheduleException {
     /// As [`CalendarTime::Local`], whose layout it has.
     Local(LocalTime),
     /// As [`CalendarTime::Utc`], whose layout it has.
@@ -78,7 +78,7 @@ impl CalendarTime {
     }
 }
 
-impl Exception {
+impl ScheduleException {
     /// The times that it covers on clocks in the zone `shown`, if it was written for the zone `written`.
     pub(super) fn shown(self, written: &Zone, shown: &Zone) -> Range<DateTime> {
         let time = match self {
@@ -95,7 +95,7 @@ impl Exception {
     }
 }
 
-impl FromStr for Exception {
+impl FromStr for ScheduleException {
     type Err = NoCalendarTime;
 
     fn from_str(text: &str) -> Result<Self, NoCalendarTime> {
@@ -143,7 +143,7 @@ impl fmt::Display for CalendarTime {
     }
 }
 
-impl fmt::Display for Exception {
+impl fmt::Display for ScheduleException {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Local(time) => write!(f, "{time}"),
@@ -161,4 +161,4 @@ impl fmt::Display for NoCalendarTime {
 
 impl std::error::Error for NoCalendarTime {}
 
-text! { LocalTime CalendarTime Exception }
+text! { LocalTime CalendarTime ScheduleException }

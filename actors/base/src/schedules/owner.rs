@@ -10,13 +10,13 @@ use entity::builtin::prelude::*;
 use crate::accounts::api::UserId;
 use crate::closing::go_on;
 use crate::jobs::api::{
-    Enqueue, JobId, NewJob, PAYLOAD_BYTES_MAX, PREVIEW_BYTES_MAX, QueueError, QueueId,
-    QueueOwnerId, ReadQueue, Unique,
+    DeduplicationKey, Enqueue, JobId, NewJob, PAYLOAD_BYTES_MAX, PREVIEW_BYTES_MAX, QueueError,
+    QueueId, QueueOwnerId, ReadQueue,
 };
 use crate::page::PageLimit;
 use crate::schedules::calendar_time::{CalendarTime, LocalTime};
 use crate::schedules::schedule_name::ScheduleName;
-use crate::schedules::timing::Timing;
+use crate::schedules::timing::ScheduleTiming;
 use crate::schedules::types::{
     FailedRun, MADE_UP_MAX, MISSED_SECONDS, Missed, NEXT_RUNS, SCHEDULES_MAX, ScheduleError,
     ScheduleList, SchedulePreview, ScheduleView, SetSchedule, UnknownScheduleError,
@@ -70,7 +70,7 @@ tables! {
 pub struct Schedule {
     set: SetSchedule,
     is_paused: bool,
-    /// Local time of the next run, in the zone of its [`Timing`].
+    /// Local time of the next run, in the zone of its [`ScheduleTiming`].
     next: Option<LocalTime>,
     /// Its key in [`Due`].
     due_at: Option<Time>,
@@ -97,7 +97,7 @@ impl SetSchedule {
     }
 
     /// Validates everything except that the queue exists and that a run is in the future.
-    fn check(&self, owner: QueueOwnerId) -> Result<Timing, ScheduleError> {
+    fn check(&self, owner: QueueOwnerId) -> Result<ScheduleTiming, ScheduleError> {
         self.queue_of(owner)?;
         let bytes = self.payload.len();
         if bytes > PAYLOAD_BYTES_MAX {
@@ -106,13 +106,14 @@ impl SetSchedule {
         self.timing()
     }
 
-    fn timing(&self) -> Result<Timing, ScheduleError> {
-        Timing::read(self.start, &self.zone, self.rule.as_deref(), &self.except)
+    fn timing(&self) -> Result<ScheduleTiming, ScheduleError> {
+        ScheduleTiming::read(self.start, &self.zone, self.rule.as_deref(), &self.except)
     }
 
     /// The job of a run.
     fn job(&self, id: JobId, queue: &QueueId, due_at: Time) -> NewJob {
-        let unique = Unique { key: format!("{}@{due_at}", self.name), seconds: UNIQUE_SECONDS };
+        let unique =
+            DeduplicationKey { key: format!("{}@{due_at}", self.name), seconds: UNIQUE_SECONDS };
         let group = queue.name().ends_with(FIFO).then(|| self.name.to_string());
         let job = NewJob::of_text(id, self.payload.clone());
         NewJob { priority: self.priority, unique: Some(unique), group, ..job }
@@ -120,7 +121,7 @@ impl SetSchedule {
 }
 
 impl Schedule {
-    fn timing(&self) -> Timing {
+    fn timing(&self) -> ScheduleTiming {
         self.set.timing().expect("checked when it was set")
     }
 
@@ -315,7 +316,7 @@ impl ScheduleOwner {
         /// A recurrence rule of RFC 5545, or a cron expression: at most 500 bytes. It runs once when not given.
         rule: Option<String>,
     ) -> Result<SchedulePreview, ScheduleError> {
-        let timing = Timing::read(start, &zone, rule.as_deref(), &[])?;
+        let timing = ScheduleTiming::read(start, &zone, rule.as_deref(), &[])?;
         let first = timing.first_after(cx.now())?;
         Ok(SchedulePreview { upcoming: timing.runs(Some(first), NEXT_RUNS, &zone) })
     }

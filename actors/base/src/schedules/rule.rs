@@ -19,7 +19,7 @@ const DATE_CHARS: usize = "20261231".len();
 /// A recurrence rule. An empty list imposes no restriction.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct RecurrenceRule {
-    pub(super) frequency: Frequency,
+    pub(super) frequency: RecurrenceFrequency,
     pub(super) interval: i64,
     pub(super) count: Option<u32>,
     pub(super) until: Option<CalendarTime>,
@@ -40,7 +40,7 @@ pub struct RecurrenceRule {
 
 /// Unit of the interval, which is also the period whose dates the rule chooses from.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub enum Frequency {
+pub enum RecurrenceFrequency {
     /// An interval in minutes.
     Minutely,
     /// An interval in hours.
@@ -104,7 +104,7 @@ impl RecurrenceRule {
     fn set(&mut self, name: &str, value: &str) -> Option<()> {
         let numbers = |range, is_signed| numbers(value, range, is_signed);
         match name {
-            "FREQ" => self.frequency = Frequency::read(value)?,
+            "FREQ" => self.frequency = RecurrenceFrequency::read(value)?,
             "INTERVAL" => self.interval = count(value)?.into(),
             "COUNT" => self.count = Some(count(value)?),
             "UNTIL" => self.until = Some(until(value)?),
@@ -127,7 +127,7 @@ impl RecurrenceRule {
 
     /// Whether the rule may have a part, by the table of RFC 5545, 3.3.10, and its text.
     fn allows(&self, part: &str, names: &[&str]) -> bool {
-        use Frequency::{Monthly, Weekly, Yearly};
+        use RecurrenceFrequency::{Monthly, Weekly, Yearly};
         let name = part.split('=').next().unwrap_or_default();
         match name {
             "UNTIL" => self.count.is_none(),
@@ -155,9 +155,12 @@ impl RecurrenceRule {
     /// Unit of the interval in minutes, if it is shorter than a day.
     pub(super) fn unit_minutes(&self) -> Option<i64> {
         match self.frequency {
-            Frequency::Minutely => Some(1),
-            Frequency::Hourly => Some(60),
-            Frequency::Daily | Frequency::Weekly | Frequency::Monthly | Frequency::Yearly => None,
+            RecurrenceFrequency::Minutely => Some(1),
+            RecurrenceFrequency::Hourly => Some(60),
+            RecurrenceFrequency::Daily
+            | RecurrenceFrequency::Weekly
+            | RecurrenceFrequency::Monthly
+            | RecurrenceFrequency::Yearly => None,
         }
     }
 
@@ -172,7 +175,7 @@ impl RecurrenceRule {
         if self.unit_minutes().is_some() && self.hours.is_empty() {
             self.hours = (0..24).collect();
         }
-        if self.frequency == Frequency::Minutely && self.minutes.is_empty() {
+        if self.frequency == RecurrenceFrequency::Minutely && self.minutes.is_empty() {
             self.minutes = (0..60).collect();
         }
         or(&mut self.hours, start.hour().into());
@@ -181,21 +184,24 @@ impl RecurrenceRule {
         if self.unit_minutes().is_some() {
             return self;
         }
-        if self.frequency == Frequency::Daily && self.interval == 1 && self.positions.is_empty() {
+        if self.frequency == RecurrenceFrequency::Daily
+            && self.interval == 1
+            && self.positions.is_empty()
+        {
             // The same dates, in fewer periods: there may be years between them.
-            self.frequency = Frequency::Monthly;
+            self.frequency = RecurrenceFrequency::Monthly;
             return self;
         }
         let days = [&self.year_days, &self.month_days];
         if !self.weekdays.is_empty() || days.iter().any(|it| !it.is_empty()) {
             return self;
         }
-        if self.frequency == Frequency::Weekly || !self.weeks.is_empty() {
+        if self.frequency == RecurrenceFrequency::Weekly || !self.weeks.is_empty() {
             let weekday = start.weekday().to_monday_zero_offset();
             self.weekdays.push(NthWeekday { nth: 0, weekday });
-        } else if self.frequency != Frequency::Daily {
+        } else if self.frequency != RecurrenceFrequency::Daily {
             self.month_days.push(start.day().into());
-            if self.frequency == Frequency::Yearly {
+            if self.frequency == RecurrenceFrequency::Yearly {
                 or(&mut self.months, start.month().into());
             }
         }
@@ -203,7 +209,7 @@ impl RecurrenceRule {
     }
 }
 
-impl Frequency {
+impl RecurrenceFrequency {
     fn read(text: &str) -> Option<Self> {
         Some(match text {
             "MINUTELY" => Self::Minutely,
@@ -415,10 +421,14 @@ impl RecurrenceRule {
     /// The first day of the period that a date is in.
     fn period(&self, date: Date) -> Date {
         match self.frequency {
-            Frequency::Yearly => date.first_of_year(),
-            Frequency::Monthly => date.first_of_month(),
-            Frequency::Weekly => date.saturating_sub(i64::from(self.day_of_week(date)).days()),
-            Frequency::Daily | Frequency::Hourly | Frequency::Minutely => date,
+            RecurrenceFrequency::Yearly => date.first_of_year(),
+            RecurrenceFrequency::Monthly => date.first_of_month(),
+            RecurrenceFrequency::Weekly => {
+                date.saturating_sub(i64::from(self.day_of_week(date)).days())
+            }
+            RecurrenceFrequency::Daily
+            | RecurrenceFrequency::Hourly
+            | RecurrenceFrequency::Minutely => date,
         }
     }
 
@@ -427,10 +437,14 @@ impl RecurrenceRule {
         let years = i64::from(to.year()) - i64::from(first.year());
         let days = to.duration_since(first).as_hours() / 24;
         let periods = match self.frequency {
-            Frequency::Yearly => years,
-            Frequency::Monthly => 12 * years + i64::from(to.month()) - i64::from(first.month()),
-            Frequency::Weekly => days / i64::from(WEEK),
-            Frequency::Daily | Frequency::Hourly | Frequency::Minutely => days,
+            RecurrenceFrequency::Yearly => years,
+            RecurrenceFrequency::Monthly => {
+                12 * years + i64::from(to.month()) - i64::from(first.month())
+            }
+            RecurrenceFrequency::Weekly => days / i64::from(WEEK),
+            RecurrenceFrequency::Daily
+            | RecurrenceFrequency::Hourly
+            | RecurrenceFrequency::Minutely => days,
         };
         periods / self.interval
     }
@@ -440,10 +454,12 @@ impl RecurrenceRule {
         let periods = intervals.checked_mul(self.interval)?;
         let span = 0.days();
         let span = match self.frequency {
-            Frequency::Yearly => span.try_years(periods),
-            Frequency::Monthly => span.try_months(periods),
-            Frequency::Weekly => span.try_weeks(periods),
-            Frequency::Daily | Frequency::Hourly | Frequency::Minutely => span.try_days(periods),
+            RecurrenceFrequency::Yearly => span.try_years(periods),
+            RecurrenceFrequency::Monthly => span.try_months(periods),
+            RecurrenceFrequency::Weekly => span.try_weeks(periods),
+            RecurrenceFrequency::Daily
+            | RecurrenceFrequency::Hourly
+            | RecurrenceFrequency::Minutely => span.try_days(periods),
         };
         first.checked_add(span.ok()?).ok()
     }
@@ -451,10 +467,12 @@ impl RecurrenceRule {
     /// The times within a period. Without positions to count, days before `from` are left out.
     fn times_of(&self, period: Date, from: Date) -> impl ExactSizeIterator<Item = DateTime> {
         let days = match self.frequency {
-            Frequency::Yearly => 366,
-            Frequency::Monthly => 31,
-            Frequency::Weekly => 7,
-            Frequency::Daily | Frequency::Hourly | Frequency::Minutely => 1,
+            RecurrenceFrequency::Yearly => 366,
+            RecurrenceFrequency::Monthly => 31,
+            RecurrenceFrequency::Weekly => 7,
+            RecurrenceFrequency::Daily
+            | RecurrenceFrequency::Hourly
+            | RecurrenceFrequency::Minutely => 1,
         };
         let all = iter::successors(Some(period), |it| it.tomorrow().ok()).take(days);
         // A year or month may be shorter.
@@ -513,7 +531,7 @@ impl RecurrenceRule {
         if date.weekday().to_monday_zero_offset() != weekday {
             return false;
         }
-        let is_of_year = self.frequency == Frequency::Yearly && self.months.is_empty();
+        let is_of_year = self.frequency == RecurrenceFrequency::Yearly && self.months.is_empty();
         let (day, days) = if is_of_year {
             (date.day_of_year(), date.days_in_year())
         } else {

@@ -11,7 +11,7 @@ use entity::Time;
 use jiff::SignedDuration;
 use jiff::civil::DateTime;
 
-use crate::schedules::calendar_time::{CalendarTime, Exception};
+use crate::schedules::calendar_time::{CalendarTime, ScheduleException};
 use crate::schedules::rule::RecurrenceRule;
 use crate::schedules::types::{EXCEPTIONS_MAX, ScheduleError, ScheduledRun};
 use crate::zone::Zone;
@@ -20,7 +20,7 @@ use crate::zone::Zone;
 const SKIPPED: SignedDuration = SignedDuration::from_hours(3);
 
 #[derive(Clone, Debug)]
-pub struct Timing {
+pub struct ScheduleTiming {
     /// The time zone of its local times.
     zone: Zone,
     start: DateTime,
@@ -38,13 +38,13 @@ enum RecurrencePattern {
     Dates(Box<RecurrenceRule>),
 }
 
-impl Timing {
+impl ScheduleTiming {
     /// Reads when a schedule runs that starts at a time of a zone.
     pub fn read(
         start: CalendarTime,
         zone: &Zone,
         rule: Option<&str>,
-        except: &[Exception],
+        except: &[ScheduleException],
     ) -> Result<Self, ScheduleError> {
         if except.len() > EXCEPTIONS_MAX {
             return Err(ScheduleError::Exceptions { count: except.len() as u64 });

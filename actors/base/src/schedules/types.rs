@@ -3,7 +3,7 @@
 use entity::builtin::prelude::*;
 
 use crate::jobs::api::{PAYLOAD_BYTES_MAX, Priority};
-use crate::schedules::calendar_time::{CalendarTime, Exception, LocalTime};
+use crate::schedules::calendar_time::{CalendarTime, LocalTime, ScheduleException};
 use crate::schedules::schedule_name::ScheduleName;
 use crate::zone::Zone;
 
@@ -57,7 +57,7 @@ pub struct SetSchedule {
     pub rule: Option<String>,
     /// Times of the rule at which it does not run, or whole days such as `2026-12-25`: at most 50.
     #[serde(default)]
-    pub except: Vec<Exception>,
+    pub except: Vec<ScheduleException>,
     /// The policy for runs that were missed because the cluster was down, or the schedule paused.
     #[serde(default)]
     pub missed: Missed,

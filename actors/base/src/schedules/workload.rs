@@ -3,15 +3,16 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Id, Time};
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
 use crate::accounts::api::UserId;
 use crate::jobs::api::{
-    Configure, PartitionId, Priority, QueueId, QueueOwnerId, QueueSettings, ReadPartition,
+    Configure, Priority, QueueId, QueueOwnerId, QueuePartitionId, QueueSettings, ReadPartition,
 };
 use crate::schedules::calendar_time::CalendarTime;
 use crate::schedules::owner::{PauseSchedule, PreviewSchedule, ReadSchedule};
@@ -25,7 +26,7 @@ const OWNER: QueueOwnerId = QueueOwnerId(Id(9_000_000));
 /// Time between two runs.
 const MINUTE: Duration = Duration::from_mins(1);
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     Box::new(SchedulesWorkload {
         clients: chance.within(1..=4).try_into().expect("a few"),
         schedules_max: chance.within(1..=6).try_into().expect("a few"),
@@ -47,7 +48,7 @@ enum ScheduleCall {
 struct ScheduleModel {
     start: Time,
     is_collapsed: bool,
-    fate: Fate,
+    fate: OperationFate,
     /// How often it runs at most.
     runs: u64,
 }
@@ -66,7 +67,7 @@ fn name(number: usize) -> ScheduleName {
     number.to_string().parse().expect("digits are a name")
 }
 
-fn partition(number: usize) -> PartitionId {
+fn partition(number: usize) -> QueuePartitionId {
     let queue = QueueId::of_account(UserId(OWNER.0), &number.to_string());
     queue.expect("digits are a name").partitions().next().expect("it has one")
 }
@@ -75,8 +76,13 @@ impl SchedulesWorkload {
     fn set(&mut self, client: usize, minute: Time, chance: &mut Rng) -> Call {
         let number = self.schedules.len();
         let start = minute + MINUTE * u32::try_from(chance.below(3)).expect("a few");
-        let (runs, is_collapsed) = (chance.within(1..=5), chance.hits(Odds(300_000)));
-        self.schedules.push(ScheduleModel { start, is_collapsed, fate: Fate::Unknown, runs });
+        let (runs, is_collapsed) = (chance.within(1..=5), chance.hits(Probability(300_000)));
+        self.schedules.push(ScheduleModel {
+            start,
+            is_collapsed,
+            fate: OperationFate::Unknown,
+            runs,
+        });
         self.pending.begin(client, ScheduleCall::Set(number));
         let set = SetSchedule {
             name: name(number),
@@ -96,10 +102,10 @@ impl SchedulesWorkload {
     fn allowed(&self, number: usize, is_over: bool) -> RangeInclusive<u64> {
         let ScheduleModel { is_collapsed, fate, runs, .. } = self.schedules[number];
         match fate {
-            Fate::Refused => 0..=0,
-            Fate::Done if is_over && is_collapsed => 1..=runs,
-            Fate::Done if is_over => runs..=runs,
-            Fate::Done | Fate::Unknown => 0..=runs,
+            OperationFate::Refused => 0..=0,
+            OperationFate::Done if is_over && is_collapsed => 1..=runs,
+            OperationFate::Done if is_over => runs..=runs,
+            OperationFate::Done | OperationFate::Unknown => 0..=runs,
         }
     }
 }
@@ -123,16 +129,16 @@ impl Workload for SchedulesWorkload {
             return Some(Call::query(&OWNER, &PreviewSchedule { start, zone, rule }));
         };
         let count = self.schedules.len();
-        if count == 0 || (count < self.schedules_max && chance.hits(Odds(200_000))) {
+        if count == 0 || (count < self.schedules_max && chance.hits(Probability(200_000))) {
             return Some(self.set(client, minute, chance));
         }
         self.pending.begin(client, ScheduleCall::Pause);
         let number = usize::try_from(chance.below(count as u64)).expect("a few");
-        let is_paused = chance.hits(Odds(300_000));
+        let is_paused = chance.hits(Probability(300_000));
         Some(Call::command(&OWNER, &PauseSchedule { name: name(number), is_paused }))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         match self.pending.end(client) {
             ScheduleCall::Preview => {
                 let next = done.reply::<SchedulePreview>().map(|it| it.upcoming[0].at);
@@ -140,7 +146,7 @@ impl Workload for SchedulesWorkload {
             }
             ScheduleCall::Set(number) => {
                 let known = &mut self.schedules[number];
-                known.fate = Fate::of(done);
+                known.fate = OperationFate::of(done);
                 // Some runs may have been due before the schedule was created.
                 if let Some(first) = done.reply::<ScheduleView>().map(|it| it.upcoming[0].at) {
                     known.runs -= first.since(known.start).as_secs() / MINUTE.as_secs();
@@ -151,7 +157,7 @@ impl Workload for SchedulesWorkload {
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for number in 0..self.schedules.len() {
             let found = view.ask_or_refusal(&OWNER, &ReadSchedule { name: name(number) })?;
             let is_over = view.is_at_rest() && !found.is_ok_and(|it| it.is_paused);

@@ -11,9 +11,9 @@ use base::closing::go_on;
 use entity::builtin::prelude::*;
 
 use crate::chat::conversation::{
-    Bans, CANDIDATES_MAX, ClientIds, Conversation, ConversationAccess, Cx, Details,
-    DirectoryListing, FormerMembers, HeldInvitations, Inviters, Member, Members, Reactions,
-    Suspension, Suspensions, is_suspended, role_of, stored,
+    Bans, CANDIDATES_MAX, ClientIds, Conversation, ConversationAccess, ConversationMember, Cx,
+    Details, DirectoryListing, FormerMembers, HeldInvitations, Inviters, Members, Reactions,
+    SuspendedMemberState, Suspensions, is_suspended, role_of, stored,
 };
 use crate::chat::directory::{delist, list};
 use crate::chat::inbox::{ChatInbox, Deliveries, KnownConversations, Suspended, WrittenMessages};
@@ -48,7 +48,7 @@ const REMOVAL_PAUSE: Duration = Duration::from_millis(20);
 
 /// A step of [`FollowStanding`]. The inbox sends the first two, and the conversation sends the others to itself.
 #[data]
-pub enum StandingStep {
+pub enum AccountStatusStep {
     /// Begins a suspension.
     Suspend,
     /// Ends it.
@@ -81,7 +81,11 @@ impl ChatInbox {
             cx.scan::<KnownConversations>(&from, FOLLOWING_MAX + 1).into_iter().map(|it| it.0);
         let is_suspended = cx.get::<Suspended>(&()).is_some();
         for conversation in known.by_ref().take(FOLLOWING_MAX) {
-            let step = if is_suspended { StandingStep::Suspend } else { StandingStep::Reinstate };
+            let step = if is_suspended {
+                AccountStatusStep::Suspend
+            } else {
+                AccountStatusStep::Reinstate
+            };
             cx.send(&conversation, &FollowStanding { user, step });
         }
         if let Some(from) = known.next() {
@@ -146,20 +150,22 @@ impl ChatInbox {
 impl Conversation {
     /// Applies a user's suspension or its end to the conversation. A repeat changes nothing.
     #[command(39, frees_space)]
-    fn follow_standing(&mut self, cx: &mut Context, user: UserId, step: StandingStep) {
+    fn follow_standing(&mut self, cx: &mut Context, user: UserId, step: AccountStatusStep) {
         if !self.exists() {
             return;
         }
-        if matches!(step, StandingStep::Suspend | StandingStep::Reinstate) {
-            continue_with(user, StandingStep::Invitations(UserId::MIN), cx);
-            continue_with(user, StandingStep::Messages(String::new()), cx);
+        if matches!(step, AccountStatusStep::Suspend | AccountStatusStep::Reinstate) {
+            continue_with(user, AccountStatusStep::Invitations(UserId::MIN), cx);
+            continue_with(user, AccountStatusStep::Messages(String::new()), cx);
         }
         match (step, cx.get::<Suspensions>(&user)) {
-            (StandingStep::Suspend, None) => self.suspend(user, cx),
-            (StandingStep::Reinstate, Some(suspension)) => self.reinstate(user, &suspension, cx),
-            (StandingStep::Suspend | StandingStep::Reinstate, _) => {}
-            (StandingStep::Invitations(from), _) => self.review_invitations(user, from, cx),
-            (StandingStep::Messages(after), _) => self.recount_page(user, after, cx),
+            (AccountStatusStep::Suspend, None) => self.suspend(user, cx),
+            (AccountStatusStep::Reinstate, Some(suspension)) => {
+                self.reinstate(user, &suspension, cx)
+            }
+            (AccountStatusStep::Suspend | AccountStatusStep::Reinstate, _) => {}
+            (AccountStatusStep::Invitations(from), _) => self.review_invitations(user, from, cx),
+            (AccountStatusStep::Messages(after), _) => self.recount_page(user, after, cx),
         }
     }
 
@@ -219,7 +225,7 @@ impl Conversation {
 
 impl Conversation {
     fn suspend(&mut self, user: UserId, cx: &mut Cx<'_>) {
-        let mut suspension = Suspension::default();
+        let mut suspension = SuspendedMemberState::default();
         if let Some(receiver) = self.peer_of(user) {
             let waiting = cx.get::<Members>(&receiver).filter(|it| it.role == ChatRole::Invited);
             suspension.request = waiting.map(|it| it.read);
@@ -236,14 +242,17 @@ impl Conversation {
         self.hand_over(user, suspension, cx);
     }
 
-    fn reinstate(&mut self, user: UserId, suspension: &Suspension, cx: &mut Cx<'_>) {
+    fn reinstate(&mut self, user: UserId, suspension: &SuspendedMemberState, cx: &mut Cx<'_>) {
         count_if_suspended(user, -1, cx);
         cx.remove::<Suspensions>(&user);
         if let Some((receiver, read)) = self.peer_of(user).zip(suspension.request)
             && role_of(receiver, cx).is_none()
         {
             self.add_pending(receiver, user, cx);
-            cx.put::<Members>(&receiver, &Member::new(ChatRole::Invited, read, self.last_at));
+            cx.put::<Members>(
+                &receiver,
+                &ConversationMember::new(ChatRole::Invited, read, self.last_at),
+            );
         }
         // The heir's decisions stand: the user may have been dismissed, or the conversation passed on.
         if let Some(heir) =
@@ -279,7 +288,7 @@ impl Conversation {
             }
         }
         if let Some(from) = next {
-            continue_with(inviter, StandingStep::Invitations(from), cx);
+            continue_with(inviter, AccountStatusStep::Invitations(from), cx);
         }
     }
 
@@ -301,7 +310,7 @@ impl Conversation {
 
         if work > 0 {
             self.version += 1;
-            continue_with(author, StandingStep::Messages(after), cx);
+            continue_with(author, AccountStatusStep::Messages(after), cx);
         } else if !after.is_empty() {
             self.notify_all(&ChatChange::Settings, None, cx);
         }
@@ -317,7 +326,7 @@ impl Conversation {
     }
 
     /// If a suspended user is the owner and has an heir, that one becomes the owner and the user an admin.
-    fn hand_over(&mut self, user: UserId, mut suspension: Suspension, cx: &mut Cx<'_>) {
+    fn hand_over(&mut self, user: UserId, mut suspension: SuspendedMemberState, cx: &mut Cx<'_>) {
         if self.access(user, cx) == ConversationAccess::Own
             && let Some(heir) = active_heir(cx)
         {
@@ -330,7 +339,7 @@ impl Conversation {
     }
 }
 
-fn continue_with(user: UserId, step: StandingStep, cx: &mut Cx<'_>) {
+fn continue_with(user: UserId, step: AccountStatusStep, cx: &mut Cx<'_>) {
     cx.wake_at(cx.now(), &FollowStanding { user, step });
 }
 
@@ -341,7 +350,7 @@ fn forget_suspension(user: UserId, cx: &mut Cx<'_>) {
     }
     if is_suspended(user, cx) {
         cx.remove::<Suspensions>(&user);
-        continue_with(user, StandingStep::Invitations(UserId::MIN), cx);
+        continue_with(user, AccountStatusStep::Invitations(UserId::MIN), cx);
     }
 }
 

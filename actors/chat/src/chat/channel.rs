@@ -13,8 +13,8 @@ use crate::chat::conversation::{Activities, Changes, Conversation, ListDeparture
 use crate::chat::inbox::{ChatInbox, Deliveries, IsMember};
 use crate::chat::read::{ChatProfiles, MessageView, find_messages};
 use crate::chat::types::{
-    ChatActivity, ChatChange, ChatInboxId, ChatMessage, ConversationId, DeliverChange, ReadReceipt,
-    Summary, UnreadCounts,
+    ChatActivity, ChatChange, ChatInboxId, ChatMessage, ConversationId, ConversationSummary,
+    DeliverChange, ReadReceipt, UnreadCounts,
 };
 
 /// The channel `chat:USER`.
@@ -175,7 +175,7 @@ impl Channel for ActivityChannel {
         cx: &RequestContext,
     ) -> Result<bool, Problem> {
         if conversation.is_direct()
-            && let Ok(Summary { peer: Some(peer), .. }) =
+            && let Ok(ConversationSummary { peer: Some(peer), .. }) =
                 cx.ask_recent_as_caller(*conversation, Summarize {}).await?
         {
             let asked = (BlockerId(UserId(cx.account()?)), FindHidden { users: vec![peer] });

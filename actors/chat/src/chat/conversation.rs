@@ -12,8 +12,8 @@ use entity::builtin::prelude::*;
 use crate::chat::old_layouts::MemberV1;
 use crate::chat::types::{
     CHANGES_MAX, ChatActivity, ChatChange, ChatInboxId, ChatMessage, ChatRole, ConversationError,
-    ConversationId, ConversationKind, ConversationPicture, DEPARTURES_MAX, DeliverChange,
-    MessageError, NoMemberError, Seq, Summary,
+    ConversationId, ConversationKind, ConversationPicture, ConversationSummary, DEPARTURES_MAX,
+    DeliverChange, MessageError, NoMemberError, Seq,
 };
 
 /// Most admins, members or suspended users among whom an heir or an owner is sought.
@@ -46,7 +46,7 @@ pub(super) type Cx<'a> = Context<'a, Conversation>;
 
 /// A member of a conversation.
 #[data(json, version = 2, release = 5, previous = MemberV1)]
-pub struct Member {
+pub struct ConversationMember {
     pub(super) role: ChatRole,
     pub(super) since: Time,
     pub(super) read: Seq,
@@ -61,7 +61,7 @@ pub struct Member {
     pub(super) answers: Vec<Seq>,
 }
 
-impl Member {
+impl ConversationMember {
     pub(super) fn new(role: ChatRole, read: Seq, since: Time) -> Self {
         let (mentions, notified, typed_at, is_muted, answers) = Default::default();
         Self { role, since, read, mentions, notified, typed_at, is_muted, answers }
@@ -71,7 +71,7 @@ impl Member {
 /// The reactions of one user to one message.
 #[data]
 #[derive(Default)]
-pub struct Emojis(pub(super) Vec<String>);
+pub struct ReactionEmojis(pub(super) Vec<String>);
 
 /// Users who were notified of a message.
 #[data]
@@ -99,7 +99,7 @@ pub struct ConversationDetails {
 /// The state that is restored at the end of a user's suspension.
 #[data]
 #[derive(Default)]
-pub struct Suspension {
+pub struct SuspendedMemberState {
     /// The member who owns it in the user's place.
     pub(super) heir: Option<UserId>,
     pub(super) was_heir_admin: bool,
@@ -110,7 +110,7 @@ pub struct Suspension {
 
 tables! {
     /// Members, admins and the owner, and the receiver of a request.
-    1: pub Members "members": UserId => Member;
+    1: pub Members "members": UserId => ConversationMember;
     /// Invited users, and since when.
     2: pub Invitations "invitations": UserId => Time;
     /// Banned users, and since when.
@@ -122,7 +122,7 @@ tables! {
     /// Messages by the first one of their thread.
     6: pub Threads "threads": (Seq, Seq) => ();
     /// Reactions by user and message.
-    7: pub Reactions "reactions": (UserId, Seq) => Emojis;
+    7: pub Reactions "reactions": (UserId, Seq) => ReactionEmojis;
     /// Nodes of a Fenwick tree that counts deleted messages; see `unread`.
     8: pub Deletions "deletions": u64 => u64;
     /// The users who were notified of each message, so that its deletion can withdraw that.
@@ -139,7 +139,7 @@ tables! {
     /// One row if the conversation has been given details, or is a direct one. Older direct ones lack it.
     18: pub Details "details": () => ConversationDetails;
     /// Suspended users who have or had a role.
-    19: pub Suspensions "suspensions": UserId => Suspension;
+    19: pub Suspensions "suspensions": UserId => SuspendedMemberState;
     /// Messages that [`Deletions`] counts because their authors are suspended.
     20: pub Uncounted "uncounted": Seq => ();
     /// Invited users and their inviters, while those are suspended.
@@ -202,14 +202,14 @@ impl Conversation {
         is_muted: bool,
     ) -> Result<(), NoMemberError> {
         let (user, member) = self.calling_reader(cx)?;
-        cx.put::<Members>(&user, &Member { is_muted, ..member });
+        cx.put::<Members>(&user, &ConversationMember { is_muted, ..member });
         self.notify(user, ChatChange::Settings, cx);
         Ok(())
     }
 
     /// Reads the summary of a conversation for the caller: a member, an invited user, or any user if it is a channel.
     #[query(1)]
-    fn summarize(&self, cx: &Context) -> Result<Summary, NoMemberError> {
+    fn summarize(&self, cx: &Context) -> Result<ConversationSummary, NoMemberError> {
         let user = caller(cx)?;
         if self.access(user, cx) < ConversationAccess::Preview {
             return Err(NoMemberError::Unknown);
@@ -240,16 +240,16 @@ impl Conversation {
 
 impl Conversation {
     /// The summary for a user who may see the conversation.
-    pub(super) fn summary(&self, user: UserId, cx: &Cx<'_>) -> Summary {
+    pub(super) fn summary(&self, user: UserId, cx: &Cx<'_>) -> ConversationSummary {
         let member = self.reader(user, cx);
         let role = member.as_ref().map(|it| it.role).or_else(|| role_of(user, cx));
-        let unchecked = || Member::new(ChatRole::Member, self.last, self.last_at);
+        let unchecked = || ConversationMember::new(ChatRole::Member, self.last, self.last_at);
         let member = member.or_else(|| probe::mutant!(ChatPreviewUnchecked).then(unchecked));
         let active_at = match &member {
             Some(member) => member.since.max(self.last_at),
             None => cx.get::<Invitations>(&user).unwrap_or(self.last_at),
         };
-        Summary {
+        ConversationSummary {
             kind: self.kind,
             name: self.name.clone(),
             peer: self.peer_of(user),
@@ -292,7 +292,7 @@ impl Conversation {
     }
 
     /// The access of a [`Self::reader`].
-    pub(super) fn member_access(&self, member: &Member) -> ConversationAccess {
+    pub(super) fn member_access(&self, member: &ConversationMember) -> ConversationAccess {
         match member.role {
             ChatRole::Owner => ConversationAccess::Own,
             ChatRole::Admin => ConversationAccess::Moderate,
@@ -302,12 +302,15 @@ impl Conversation {
     }
 
     /// The membership of a user who may read: each member may, while the conversation exists.
-    pub(super) fn reader(&self, user: UserId, cx: &Cx<'_>) -> Option<Member> {
+    pub(super) fn reader(&self, user: UserId, cx: &Cx<'_>) -> Option<ConversationMember> {
         self.exists().then(|| cx.get::<Members>(&user))?
     }
 
     /// The caller, who may read. Other users do not learn whether the conversation exists.
-    pub(super) fn calling_reader(&self, cx: &Cx<'_>) -> Result<(UserId, Member), NoMemberError> {
+    pub(super) fn calling_reader(
+        &self,
+        cx: &Cx<'_>,
+    ) -> Result<(UserId, ConversationMember), NoMemberError> {
         let user = caller(cx)?;
         Ok((user, self.reader(user, cx).ok_or(NoMemberError::Unknown)?))
     }
@@ -335,7 +338,7 @@ impl Conversation {
     }
 
     /// Whether the others see that a member types and reads: not in a large conversation, nor before a request is accepted.
-    pub(super) fn shares_activity(&self, member: &Member) -> bool {
+    pub(super) fn shares_activity(&self, member: &ConversationMember) -> bool {
         !self.is_large && member.role >= ChatRole::Member
     }
 
@@ -415,7 +418,7 @@ impl Conversation {
     }
 
     /// All members of a small conversation, none of a large one.
-    pub(super) fn members_if_small(&self, cx: &Cx<'_>) -> Vec<(UserId, Member)> {
+    pub(super) fn members_if_small(&self, cx: &Cx<'_>) -> Vec<(UserId, ConversationMember)> {
         if self.is_large || self.members == 0 {
             return Vec::new();
         }

@@ -4,7 +4,8 @@ use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
 use crate::chat::conversation::{
-    CANDIDATES_MAX, Conversation, ConversationAccess, Cx, DirectoryListing, Suspension, Suspensions,
+    CANDIDATES_MAX, Conversation, ConversationAccess, Cx, DirectoryListing, SuspendedMemberState,
+    Suspensions,
 };
 use crate::chat::types::{
     ChannelDirectoryId, ConversationId, ConversationKind, ListingError, NoMemberError,
@@ -102,7 +103,7 @@ pub(super) fn delist(cx: &mut Cx<'_>) {
 fn cancel_relisting(cx: &mut Cx<'_>) {
     for (user, suspension) in cx.scan_all::<Suspensions>(CANDIDATES_MAX) {
         if suspension.was_listed {
-            cx.put::<Suspensions>(&user, &Suspension { was_listed: false, ..suspension });
+            cx.put::<Suspensions>(&user, &SuspendedMemberState { was_listed: false, ..suspension });
         }
     }
 }

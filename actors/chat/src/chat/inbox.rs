@@ -13,9 +13,9 @@ use entity::limits::SCAN_ROWS_MAX;
 use crate::chat::conversation::Conversation;
 use crate::chat::members::{EndInvitationFrom, EndPending};
 use crate::chat::types::{
-    CHANGES_MAX, ChatInboxId, ChatRole, ConversationId, DeliverChange, InboxFullError,
-    LARGE_CONVERSATIONS_MAX, NoteFollowedSender, NoteRole, NoteSender, NoteWritten, POLLED_MAX,
-    Summary, UNINDEXED_MAX, WAITING_MAX,
+    CHANGES_MAX, ChatInboxId, ChatRole, ConversationId, ConversationSummary, DeliverChange,
+    InboxFullError, LARGE_CONVERSATIONS_MAX, NoteFollowedSender, NoteRole, NoteSender, NoteWritten,
+    POLLED_MAX, UNINDEXED_MAX, WAITING_MAX,
 };
 
 /// A user as a member of conversations.
@@ -310,7 +310,7 @@ pub(super) async fn ask_inbox<Q: Query<Kind = ChatInbox, Error = Never>>(
 #[data(json)]
 #[derive(Copy)]
 pub struct ListPosition {
-    /// [`Summary::active_at`]
+    /// [`ConversationSummary::active_at`]
     pub active_at: Time,
     /// Whether it is a message request.
     pub is_request: bool,
@@ -412,7 +412,7 @@ impl ChatInbox {
     }
 }
 
-impl Summary {
+impl ConversationSummary {
     pub(super) fn position(&self) -> ListPosition {
         let is_request = self.is_request();
         let counts = self.counts.filter(|_| !is_request);

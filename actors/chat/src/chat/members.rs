@@ -5,9 +5,9 @@ use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
 use crate::chat::conversation::{
-    Admins, Bans, CANDIDATES_MAX, ClientIds, Conversation, ConversationAccess, Cx, Departures,
-    FormerMembers, Invitations, Inviters, Member, Members, SuspendedCount, caller, is_suspended,
-    role_of,
+    Admins, Bans, CANDIDATES_MAX, ClientIds, Conversation, ConversationAccess, ConversationMember,
+    Cx, Departures, FormerMembers, Invitations, Inviters, Members, SuspendedCount, caller,
+    is_suspended, role_of,
 };
 use crate::chat::directory::delist;
 use crate::chat::reminders::follow_role;
@@ -20,7 +20,7 @@ use crate::chat::types::{
 /// A user of a conversation.
 #[data]
 #[derive(Copy)]
-pub struct RosterEntry {
+pub struct ParticipantEntry {
     pub user: UserId,
     pub role: ChatRole,
     /// The read position of a member of a small conversation.
@@ -159,18 +159,18 @@ impl Conversation {
         /// The last user of the previous page.
         cursor: Option<UserId>,
         limit: PageLimit,
-    ) -> Result<Page<RosterEntry, UserId>, ConversationError> {
+    ) -> Result<Page<ParticipantEntry, UserId>, ConversationError> {
         if !probe::mutant!(ChatRosterUnchecked) {
             self.calling_reader(cx)?;
         }
         let (after, limit) = (cursor.as_ref(), limit.items());
         let outside = |page: Page<(UserId, Time), UserId>, role| {
-            page.map(|(user, _)| RosterEntry { user, role, read: None })
+            page.map(|(user, _)| ParticipantEntry { user, role, read: None })
         };
         Ok(match roster {
             Roster::Members => cx.page::<Members>(after, limit).map(|(user, it)| {
                 let read = self.shares_activity(&it).then_some(it.read);
-                RosterEntry { user, role: it.role.max(ChatRole::Member), read }
+                ParticipantEntry { user, role: it.role.max(ChatRole::Member), read }
             }),
             Roster::Invited => outside(cx.page::<Invitations>(after, limit), ChatRole::Invited),
             Roster::Banned => {
@@ -284,10 +284,12 @@ impl Conversation {
         }
         let inside = role.filter(|it| *it >= ChatRole::Member || is_direct);
         match (member, inside) {
-            (Some(member), Some(role)) => cx.put::<Members>(&user, &Member { role, ..member }),
+            (Some(member), Some(role)) => {
+                cx.put::<Members>(&user, &ConversationMember { role, ..member })
+            }
             (None, Some(role)) => {
                 self.members += 1;
-                cx.put::<Members>(&user, &Member::new(role, self.last, cx.now()));
+                cx.put::<Members>(&user, &ConversationMember::new(role, self.last, cx.now()));
                 count_if_suspended(user, 1, cx);
             }
             (Some(_), None) => self.depart(user, cx),

@@ -12,8 +12,8 @@ use files::media::api::{FileId, FileUse, attach_files, detach_files};
 use social::posts::api::Mention;
 
 use crate::chat::conversation::{
-    ClientIds, Conversation, ConversationAccess, Cx, Emojis, Member, Messages, Pins, Reactions,
-    TakenDown, Threads, Uncounted, caller, is_suspended, stored,
+    ClientIds, Conversation, ConversationAccess, ConversationMember, Cx, Messages, Pins,
+    ReactionEmojis, Reactions, TakenDown, Threads, Uncounted, caller, is_suspended, stored,
 };
 use crate::chat::old_layouts::ChangeMessageV1;
 use crate::chat::reminders::{follow_edit, withdraw_notifications};
@@ -192,7 +192,7 @@ impl Conversation {
         }
         self.accept(user, cx);
         own.push(emoji.clone());
-        cx.put::<Reactions>(&(user, seq), &Emojis(own));
+        cx.put::<Reactions>(&(user, seq), &ReactionEmojis(own));
         self.store(&mut message, cx);
 
         let change = ReactionChange { seq, user, emoji, is_given: true };
@@ -433,7 +433,7 @@ impl Conversation {
         Ok(SentMessage { seq, sent_at })
     }
 
-    fn writer(&self, cx: &Cx<'_>) -> Result<(UserId, Member), MessageError> {
+    fn writer(&self, cx: &Cx<'_>) -> Result<(UserId, ConversationMember), MessageError> {
         let (user, member) = self.calling_reader(cx)?;
         if self.member_access(&member) < ConversationAccess::Write {
             return Err(MessageError::ReadOnly);
@@ -497,7 +497,7 @@ impl Conversation {
         if own.is_empty() {
             cx.remove::<Reactions>(&(user, seq));
         } else {
-            cx.put::<Reactions>(&(user, seq), &Emojis(own));
+            cx.put::<Reactions>(&(user, seq), &ReactionEmojis(own));
         }
         message.reactions.retain_mut(|it| {
             it.count -= u32::from(it.emoji == emoji);

@@ -2,12 +2,12 @@
 
 use base::accounts::api::UserId;
 use base::custom::Custom;
-use base::released::Patched;
+use base::released::LegacyPatchField;
 use entity::Time;
 use files::media::api::FileId;
 use social::posts::api::Mention;
 
-use crate::chat::conversation::Member;
+use crate::chat::conversation::ConversationMember;
 use crate::chat::messages::ChangeMessage;
 use crate::chat::settings::UpdateConversation;
 use crate::chat::types::{
@@ -17,17 +17,17 @@ use crate::chat::types::{
 
 base::old_layouts! {
     written
-    pub struct MemberV1 for Member {
+    pub struct MemberV1 for ConversationMember {
         role: ChatRole, since: Time, read: Seq, mentions: Vec<Seq>, notified: Seq, typed_at: Time, is_muted: bool;
         answers = Vec::new()
     }
     pub struct ChangeMessageV1 for ChangeMessage {
-        seq: Seq, body: Option<String>, mentions: Vec<Mention>, custom: Patched<Custom>;
+        seq: Seq, body: Option<String>, mentions: Vec<Mention>, custom: LegacyPatchField<Custom>;
         if_match = None
     }
     pub struct UpdateConversationV1 for UpdateConversation {
-        conversation: ConversationId, name: Option<String>, is_read_only: Option<bool>, topic: Patched<String>,
-        category: Patched<String>, picture: Patched<FileId>, custom: Patched<Custom>;
+        conversation: ConversationId, name: Option<String>, is_read_only: Option<bool>, topic: LegacyPatchField<String>,
+        category: LegacyPatchField<String>, picture: LegacyPatchField<FileId>, custom: LegacyPatchField<Custom>;
         if_match = None
     }
 }

@@ -8,7 +8,7 @@ use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
 use social::blocks::api::{BlockerId, FindHidden};
-use workload::{Fate, View, holds};
+use workload::{OperationFate, SettledWorld, holds};
 
 use crate::chat::channel::{ActivityChannel, ActivityEvent, ConversationChannel, InboxChannel};
 use crate::chat::inbox::ReadDeliveries;
@@ -23,7 +23,7 @@ use crate::chat::types::{
 
 /// A variable of the model, which calls write.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) enum Fact {
+pub(super) enum ChatModelVariable {
     /// 1 while the user is a member.
     Member(UserId),
     /// 1 once the message is deleted.
@@ -48,10 +48,10 @@ struct FactWrite {
 
 /// The writes of each fact that were not refused. Every fact begins as 0.
 #[derive(Debug, Default)]
-pub(super) struct ChatOracle(BTreeMap<(ConversationId, Fact), Vec<FactWrite>>);
+pub(super) struct ChatOracle(BTreeMap<(ConversationId, ChatModelVariable), Vec<FactWrite>>);
 
 impl ChatOracle {
-    pub(super) fn begin(&mut self, key: (ConversationId, Fact), value: u32, now: u32) {
+    pub(super) fn begin(&mut self, key: (ConversationId, ChatModelVariable), value: u32, now: u32) {
         self.0.entry(key).or_default().push(FactWrite {
             value,
             begun_at: now,
@@ -60,17 +60,17 @@ impl ChatOracle {
     }
 
     /// Notes the outcome of the write that began at a time. One with an unknown outcome may take effect at any time.
-    pub(super) fn end(&mut self, begun_at: u32, fate: Fate, now: u32) {
+    pub(super) fn end(&mut self, begun_at: u32, fate: OperationFate, now: u32) {
         for writes in self.0.values_mut() {
-            writes.retain(|it| it.begun_at != begun_at || fate != Fate::Refused);
+            writes.retain(|it| it.begun_at != begun_at || fate != OperationFate::Refused);
             for write in writes.iter_mut().filter(|it| it.begun_at == begun_at) {
-                write.acknowledged_at = (fate == Fate::Done).then_some(now);
+                write.acknowledged_at = (fate == OperationFate::Done).then_some(now);
             }
         }
     }
 
     /// The values that a fact can have in the end: those that no acknowledged later write has replaced.
-    fn values(&self, conversation: ConversationId, fact: Fact) -> Vec<u32> {
+    fn values(&self, conversation: ConversationId, fact: ChatModelVariable) -> Vec<u32> {
         let writes = self.0.get(&(conversation, fact)).into_iter().flatten();
         let acknowledged = writes.clone().filter(|it| it.acknowledged_at.is_some());
         let latest = acknowledged.map(|it| it.begun_at).max();
@@ -85,14 +85,17 @@ impl ChatOracle {
         messages: &[MessageView],
     ) -> Result<(), String> {
         messages.iter().try_for_each(|it| {
-            let gone = [Fact::Deleted(it.seq), Fact::TakenDown(it.seq)]
+            let gone = [ChatModelVariable::Deleted(it.seq), ChatModelVariable::TakenDown(it.seq)]
                 .map(|it| self.values(conversation, it));
             let is_right = if it.state == MessageState::Visible {
                 let is_text = |edit: &u32| {
                     *edit == 0 && it.edited_at.is_none() || edit.to_string() == it.body
                 };
                 gone.iter().all(|it| it.contains(&0))
-                    && self.values(conversation, Fact::Edit(it.seq)).iter().any(is_text)
+                    && self
+                        .values(conversation, ChatModelVariable::Edit(it.seq))
+                        .iter()
+                        .any(is_text)
             } else {
                 gone.iter().any(|it| it.contains(&1)) && it.body.is_empty()
             };
@@ -105,13 +108,17 @@ impl ChatOracle {
         &self,
         reader: UserId,
         users: &[UserId],
-        view: &mut View<'_>,
+        view: &mut SettledWorld<'_>,
     ) -> Result<BTreeSet<UserId>, String> {
         let found = view.ask(&BlockerId(reader), &FindHidden { users: users.to_vec() })?.users;
         let hidden: BTreeSet<UserId> = found.iter().map(|it| it.user).collect();
         for user in users {
-            let bars = [Fact::Blocks(reader), Fact::Blocks(*user), Fact::Mutes(reader)]
-                .map(|it| self.values(ConversationId::direct(reader, *user), it));
+            let bars = [
+                ChatModelVariable::Blocks(reader),
+                ChatModelVariable::Blocks(*user),
+                ChatModelVariable::Mutes(reader),
+            ]
+            .map(|it| self.values(ConversationId::direct(reader, *user), it));
             let is_hidden = hidden.contains(user);
             let is_possible = if is_hidden {
                 bars.iter().any(|it| it.contains(&1))
@@ -131,11 +138,12 @@ impl ChatOracle {
     pub(super) fn check_reader(
         &self,
         reader: &ConversationReader<'_>,
-        view: &mut View<'_>,
+        view: &mut SettledWorld<'_>,
     ) -> Result<(), String> {
         let ConversationReader { conversation, user, is_member, .. } = *reader;
-        let is_possible =
-            self.values(conversation, Fact::Member(user)).contains(&u32::from(is_member));
+        let is_possible = self
+            .values(conversation, ChatModelVariable::Member(user))
+            .contains(&u32::from(is_member));
         holds(is_possible, || {
             format!("no order of the calls leads to {user} being a member: {is_member}")
         })?;
@@ -159,7 +167,7 @@ pub(super) struct ConversationReader<'a> {
 }
 
 impl ConversationReader<'_> {
-    fn check_routes(&self, view: &mut View<'_>) -> Result<(), String> {
+    fn check_routes(&self, view: &mut SettledWorld<'_>) -> Result<(), String> {
         let (conversation, limit) = (self.conversation, PageLimit::MAX);
         let history =
             ChatHistory { conversation, cursor: None, forward: false, thread: None, limit };
@@ -204,7 +212,7 @@ impl ConversationReader<'_> {
         unhidden.check_text("single message", last.seq, single.map(|it| it.body).as_deref())
     }
 
-    fn check_channels(&self, view: &mut View<'_>) -> Result<(), String> {
+    fn check_channels(&self, view: &mut SettledWorld<'_>) -> Result<(), String> {
         let (conversation, caller) = (self.conversation, Caller::Account(self.user.0));
         self.check_admitted(
             "conversation channel",
@@ -234,7 +242,7 @@ impl ConversationReader<'_> {
     }
 
     /// Checks what a member would get on the channels that all members follow, if each user wrote, reacted and typed now.
-    fn check_shared_channels(&self, view: &mut View<'_>) -> Result<(), String> {
+    fn check_shared_channels(&self, view: &mut SettledWorld<'_>) -> Result<(), String> {
         let item = |change| DeliverChange {
             conversation: self.conversation,
             change,
@@ -281,7 +289,7 @@ impl ConversationReader<'_> {
     fn live<C: Channel<Shown: PartialEq + Debug>>(
         &self,
         item: &[<C::Stream as Stream>::Item; 1],
-        view: &mut View<'_>,
+        view: &mut SettledWorld<'_>,
     ) -> Result<C::Shown, String> {
         let own =
             view.run(&Caller::Account(self.user.0), async |cx| C::show(item, &cx).await)?.remove(0);
@@ -300,7 +308,7 @@ impl ConversationReader<'_> {
     /// Runs an operation as the user; none if it is refused.
     fn attempt<T, F: Future<Output = Result<T, Problem>> + Send>(
         &self,
-        view: &mut View<'_>,
+        view: &mut SettledWorld<'_>,
         operation: impl FnOnce(RequestContext) -> F,
     ) -> Result<Option<T>, String> {
         Ok(view.run_or_refusal(&Caller::Account(self.user.0), operation)?.0.ok())

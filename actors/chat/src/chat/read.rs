@@ -19,8 +19,8 @@ use crate::chat::messages::{FindMessage, FoundMessage, PageMessages, PinnedMessa
 use crate::chat::settings::{ReadDetails, unstored};
 use crate::chat::types::{
     ChannelDirectoryId, ChatFile, ChatMessage, ChatRole, ConversationError, ConversationId,
-    ConversationKind, ConversationPicture, EmojiCount, MessageError, NoMemberError, Roster, Seq,
-    Summary, UnreadCounts,
+    ConversationKind, ConversationPicture, ConversationSummary, EmojiCount, MessageError,
+    NoMemberError, Roster, Seq, UnreadCounts,
 };
 
 /// A message.
@@ -282,7 +282,9 @@ async fn my_conversations(
     for ((key, id), summary) in asked.into_iter().zip(summaries) {
         // The user may have left it a moment ago.
         let summary = summary.ok().filter(|it| it.role >= Some(ChatRole::Invited));
-        if let Some(it) = summary.as_ref().filter(|_| key.is_none()).map(Summary::position) {
+        if let Some(it) =
+            summary.as_ref().filter(|_| key.is_none()).map(ConversationSummary::position)
+        {
             unread += it.totals.unread;
             mentions += it.totals.mentions;
         }
@@ -404,7 +406,7 @@ pub(super) async fn show_own(
 
 /// Shows conversations to the caller. An invitation across a block counts as none, which leaves a group out.
 async fn show(
-    mut all: Vec<(ConversationId, Summary)>,
+    mut all: Vec<(ConversationId, ConversationSummary)>,
     cx: &RequestContext,
 ) -> Result<Vec<ConversationView>, Problem> {
     let invited =
@@ -415,7 +417,7 @@ async fn show(
         it.role.is_some() || it.kind == ConversationKind::Channel
     });
 
-    let last = |id: ConversationId, it: &Summary| Some((id, it.counts?.last));
+    let last = |id: ConversationId, it: &ConversationSummary| Some((id, it.counts?.last));
     let mut latest =
         find_messages(all.iter().filter_map(|(id, it)| last(*id, it)).collect(), cx).await?;
     let peers = all.iter().filter_map(|(_, it)| it.peer);
@@ -475,7 +477,7 @@ pub async fn find_messages(
 
 /// The details of each conversation. A user may have left a moment ago.
 pub async fn read_details(
-    all: &[(ConversationId, Summary)],
+    all: &[(ConversationId, ConversationSummary)],
     cx: &RequestContext,
 ) -> Result<Vec<ConversationDetails>, Problem> {
     let found = cx.ask_many(all.iter().map(|it| (it.0, ReadDetails {}))).await?;

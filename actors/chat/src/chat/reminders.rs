@@ -13,7 +13,8 @@ use social::notifications::api::{
 };
 
 use crate::chat::conversation::{
-    Conversation, Cx, Invitations, Member, Members, Messages, Notified, NotifiedUsers, is_suspended,
+    Conversation, ConversationMember, Cx, Invitations, Members, Messages, Notified, NotifiedUsers,
+    is_suspended,
 };
 use crate::chat::types::{
     ChatMessage, ChatRole, ConversationId, ConversationKind, MessageMissed, NOTIFY_AFTER, Seq,
@@ -154,7 +155,7 @@ impl ChatMessage {
 fn notify(
     category: &str,
     message: &ChatMessage,
-    mut members: Vec<(UserId, Member)>,
+    mut members: Vec<(UserId, ConversationMember)>,
     cx: &mut Cx<'_>,
 ) {
     let seq = message.seq;
@@ -166,7 +167,10 @@ fn notify(
 
     let users: Vec<UserId> = members.iter().map(|it| it.0).collect();
     for (user, member) in members {
-        cx.put::<Members>(&user, &Member { notified: member.notified.max(seq), ..member });
+        cx.put::<Members>(
+            &user,
+            &ConversationMember { notified: member.notified.max(seq), ..member },
+        );
     }
     let earlier = cx.get::<Notified>(&seq).into_iter().flat_map(|it| it.0);
     cx.put::<Notified>(&seq, &NotifiedUsers(earlier.chain(users.clone()).collect()));

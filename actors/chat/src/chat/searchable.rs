@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use entity::builtin::prelude::*;
-use entity::search::{Document, Readers, Related, Searchable};
+use entity::search::{Document, DocumentReaders, RelatedRows, Searchable};
 
 use crate::chat::conversation::{Conversation, Messages};
 use crate::chat::inbox::{ChatInbox, ConversationIds, ConversationRoles};
@@ -37,7 +37,7 @@ pub(super) fn messages() -> Searchable {
     Searchable::rows::<Conversation, Messages>(document)
 }
 
-fn document(of: ConversationId, _: Seq, message: ChatMessage, _: &Related) -> Option<Document> {
+fn document(of: ConversationId, _: Seq, message: ChatMessage, _: &RelatedRows) -> Option<Document> {
     let attached = message.files.iter().flat_map(|it| {
         let image = it.picture.as_ref().map(|_| "image");
         [Some("file"), it.is_video.then_some("video").or(image)]
@@ -49,7 +49,7 @@ fn document(of: ConversationId, _: Seq, message: ChatMessage, _: &Related) -> Op
         kind: "message",
         at: message.created_at,
         author: Some(message.author?.0),
-        audience: Some(vec![Readers::MembersOf(of.0)]),
+        audience: Some(vec![DocumentReaders::MembersOf(of.0)]),
         text: texts.join("\n"),
         attached,
         ..Document::default()

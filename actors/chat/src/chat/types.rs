@@ -355,7 +355,7 @@ impl ConversationPicture {
 
 /// A conversation from the view of one user.
 #[data]
-pub struct Summary {
+pub struct ConversationSummary {
     pub kind: ConversationKind,
     /// At most [`NAME_CHARS_MAX`] characters.
     pub name: Option<String>,
@@ -376,7 +376,7 @@ pub struct Summary {
     pub active_at: Time,
 }
 
-impl Summary {
+impl ConversationSummary {
     pub(super) fn is_request(&self) -> bool {
         self.kind == ConversationKind::Direct && self.role == Some(ChatRole::Invited)
     }

@@ -10,8 +10,8 @@ use base::accounts::api::UserId;
 use entity::builtin::prelude::*;
 
 use crate::chat::conversation::{
-    Activities, Conversation, ConversationAccess, Cx, Deletions, Member, Members, Uncounted,
-    is_suspended,
+    Activities, Conversation, ConversationAccess, ConversationMember, Cx, Deletions, Members,
+    Uncounted, is_suspended,
 };
 use crate::chat::reminders::mark_notifications;
 use crate::chat::types::{
@@ -54,7 +54,7 @@ impl Conversation {
             && self.shares_activity(&member)
             && self.member_access(&member) >= ConversationAccess::Write
         {
-            cx.put::<Members>(&user, &Member { typed_at: cx.now(), ..member });
+            cx.put::<Members>(&user, &ConversationMember { typed_at: cx.now(), ..member });
             cx.append::<Activities>(&ChatActivity::Typing(user));
         }
         Ok(())
@@ -63,7 +63,7 @@ impl Conversation {
 
 impl Conversation {
     /// The counts of a member. No own message is unread: it has moved the read position, or is among the answers.
-    pub(super) fn counts(&self, member: &Member, cx: &Cx<'_>) -> UnreadCounts {
+    pub(super) fn counts(&self, member: &ConversationMember, cx: &Cx<'_>) -> UnreadCounts {
         let nodes = nodes_behind(member.read, self.last_deleted);
         let deleted: u64 = nodes.filter_map(|it| cx.get::<Deletions>(&it)).sum();
         UnreadCounts {
@@ -98,7 +98,7 @@ impl Conversation {
 }
 
 /// Moves the read position of a member forward.
-pub(super) fn read(user: UserId, member: &mut Member, seq: Seq, cx: &mut Cx<'_>) {
+pub(super) fn read(user: UserId, member: &mut ConversationMember, seq: Seq, cx: &mut Cx<'_>) {
     if member.read < member.notified && member.notified <= seq {
         mark_notifications(user, cx);
     }
@@ -145,7 +145,7 @@ pub(super) fn discount_mentions(message: &ChatMessage, cx: &mut Cx<'_>) {
 }
 
 /// The author of an answer in a thread, if their read position is before it.
-fn author_behind(message: &ChatMessage, cx: &Cx<'_>) -> Option<(UserId, Member)> {
+fn author_behind(message: &ChatMessage, cx: &Cx<'_>) -> Option<(UserId, ConversationMember)> {
     let author = message.thread.and(message.author)?;
     Some((author, cx.get::<Members>(&author).filter(|it| it.read < message.seq)?))
 }

@@ -10,10 +10,13 @@ use base::accounts::api::{HandleName, Open, PasswordHash, UserId};
 use base::page::PageLimit;
 use entity::Command;
 use entity::builtin::prelude::*;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use social::blocks::api::{Block, BlockerId, Mute, Unblock, Unmute};
 use social::posts::api::Mention;
-use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
+};
 
 use crate::chat::conversation::Conversation;
 use crate::chat::inbox::ReadDeliveries;
@@ -22,7 +25,7 @@ use crate::chat::messages::{
     AddReaction, Append, DeleteMessage, PinMessage, RemoveChatReaction, RestoreMessage, Rewrite,
     SentMessage, TakeDownMessage,
 };
-use crate::chat::oracle::{ChatOracle, ConversationReader, Fact};
+use crate::chat::oracle::{ChatModelVariable, ChatOracle, ConversationReader};
 use crate::chat::read::{
     ChatHistory, ConversationMembers, ConversationView, MessageView, MyConversations,
 };
@@ -39,7 +42,7 @@ const USERS_FROM: u128 = 44_000_000;
 /// Most calls: no inbox gets more changes than it keeps.
 const CALLS_MAX: u32 = 300;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     let channels = (0..chance.within(1..=2)).map(|it| ConversationId(user(100 + it).0));
     let conversations = channels.chain([ConversationId::direct(user(0), user(1))]).collect();
     let (clients, users) = (chance.index(6) + 1, chance.within(2..=7));
@@ -103,7 +106,7 @@ impl Workload for ChatWorkload {
         let (kind, name) = (ConversationKind::Channel, "Tea".to_owned());
         let create = CreateConversation { kind, name, is_read_only: false, invited: Vec::new() };
         let conversations = self.conversations.iter().map(|it| {
-            self.facts.begin((*it, Fact::Member(user(0))), 1, 0);
+            self.facts.begin((*it, ChatModelVariable::Member(user(0))), 1, 0);
             if it.is_direct() {
                 call(user(0), *it, &StartDirect { user: user(1) })
             } else {
@@ -111,7 +114,7 @@ impl Workload for ChatWorkload {
             }
         });
         let calls = accounts.chain(conversations).collect();
-        self.facts.end(0, Fate::Done, 0);
+        self.facts.end(0, OperationFate::Done, 0);
         calls
     }
 
@@ -136,28 +139,38 @@ impl Workload for ChatWorkload {
             call
         };
         let call = match chance.below(29) {
-            0..=3 => setting(Fact::Member(by), 1, call(by, to, &Join {})),
+            0..=3 => setting(ChatModelVariable::Member(by), 1, call(by, to, &Join {})),
             4 => setting(
-                Fact::Member(other),
+                ChatModelVariable::Member(other),
                 0,
                 call(other, to, &RemoveFromConversation { user: other }),
             ),
-            5 => setting(Fact::Member(other), 0, call(by, to, &Ban { user: other })),
+            5 => setting(ChatModelVariable::Member(other), 0, call(by, to, &Ban { user: other })),
             6 => call(user(0), to, &LiftBan { user: other }),
-            7..=9 => setting(Fact::Deleted(seq), 1, call(by, to, &DeleteMessage { seq })),
-            10 | 24 => {
-                setting(Fact::Edit(seq), now, call(by, to, &Rewrite { seq, body, mentions }))
+            7..=9 => {
+                setting(ChatModelVariable::Deleted(seq), 1, call(by, to, &DeleteMessage { seq }))
             }
+            10 | 24 => setting(
+                ChatModelVariable::Edit(seq),
+                now,
+                call(by, to, &Rewrite { seq, body, mentions }),
+            ),
             11 => call(by, to, &AddReaction { seq, emoji }),
             12 => call(by, to, &RemoveChatReaction { seq, emoji }),
             13..=15 => {
                 action = ChatCall::Read(seq);
                 call(by, to, &MarkConversationRead { seq })
             }
-            25 | 26 => {
-                setting(Fact::TakenDown(seq), 1, call(moderator, to, &TakeDownMessage { seq }))
-            }
-            27 => setting(Fact::TakenDown(seq), 0, call(moderator, to, &RestoreMessage { seq })),
+            25 | 26 => setting(
+                ChatModelVariable::TakenDown(seq),
+                1,
+                call(moderator, to, &TakeDownMessage { seq }),
+            ),
+            27 => setting(
+                ChatModelVariable::TakenDown(seq),
+                0,
+                call(moderator, to, &RestoreMessage { seq }),
+            ),
             28 => call(user(0), to, &PinMessage { conversation: to, seq }),
             drawn => {
                 // Calls in a row share an id, as devices do that send again.
@@ -166,7 +179,7 @@ impl Workload for ChatWorkload {
                 action = ChatCall::Send(client_id.clone());
                 if to.is_direct() {
                     // A message brings the other user back, unless it is a repeat, so the outcome of this write stays unknown.
-                    self.facts.begin((to, Fact::Member(user(1))), 1, u32::MAX);
+                    self.facts.begin((to, ChatModelVariable::Member(user(1))), 1, u32::MAX);
                 }
                 call(by, to, &Append { client_id, body, mentions, thread, ..Append::default() })
             }
@@ -175,9 +188,9 @@ impl Workload for ChatWorkload {
         Some(call)
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let (to, by, action, begun_at) = self.pending.end(client);
-        self.facts.end(begun_at, Fate::of(done), self.calls);
+        self.facts.end(begun_at, OperationFate::of(done), self.calls);
         let seq = match action {
             ChatCall::Send(id) => {
                 let Some(SentMessage { seq, .. }) = done.reply() else { return Ok(()) };
@@ -185,7 +198,7 @@ impl Workload for ChatWorkload {
                 holds(first == seq, || format!("a message of {to} is both {first} and {seq}"))?;
                 seq
             }
-            ChatCall::Read(seq) if Fate::of(done) == Fate::Done => {
+            ChatCall::Read(seq) if OperationFate::of(done) == OperationFate::Done => {
                 let read = self.read.entry((to, by)).or_default();
                 *read = seq.max(*read);
                 seq
@@ -197,7 +210,7 @@ impl Workload for ChatWorkload {
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for conversation in &self.conversations {
             self.check_conversation(*conversation, view).under(conversation)?;
         }
@@ -212,10 +225,12 @@ impl ChatWorkload {
         chance.shuffle(&mut users);
         let (by, user) = (users[0], users[1]);
         let (fact, value, call) = match chance.below(4) {
-            0 => (Fact::Blocks(by), 1, Call::command(&BlockerId(by), &Block { user })),
-            1 => (Fact::Blocks(by), 0, Call::command(&BlockerId(by), &Unblock { user })),
-            2 => (Fact::Mutes(by), 1, Call::command(&BlockerId(by), &Mute { user })),
-            _ => (Fact::Mutes(by), 0, Call::command(&BlockerId(by), &Unmute { user })),
+            0 => (ChatModelVariable::Blocks(by), 1, Call::command(&BlockerId(by), &Block { user })),
+            1 => {
+                (ChatModelVariable::Blocks(by), 0, Call::command(&BlockerId(by), &Unblock { user }))
+            }
+            2 => (ChatModelVariable::Mutes(by), 1, Call::command(&BlockerId(by), &Mute { user })),
+            _ => (ChatModelVariable::Mutes(by), 0, Call::command(&BlockerId(by), &Unmute { user })),
         };
         self.facts.begin((ConversationId::direct(by, user), fact), value, self.calls);
         call
@@ -224,7 +239,7 @@ impl ChatWorkload {
     fn check_conversation(
         &self,
         conversation: ConversationId,
-        view: &mut View<'_>,
+        view: &mut SettledWorld<'_>,
     ) -> Result<(), String> {
         let messages = history(conversation, view)?;
         self.facts.check_messages(conversation, &messages)?;
@@ -321,7 +336,10 @@ fn check_order(told: &[DeliverChange]) -> Result<Option<UnreadCounts>, String> {
 }
 
 /// All messages, which have no gap.
-fn history(conversation: ConversationId, view: &mut View<'_>) -> Result<Vec<MessageView>, String> {
+fn history(
+    conversation: ConversationId,
+    view: &mut SettledWorld<'_>,
+) -> Result<Vec<MessageView>, String> {
     let limit = PageLimit::default();
     let mut asked = ChatHistory { conversation, cursor: None, forward: true, thread: None, limit };
     let mut messages = Vec::new();

@@ -91,8 +91,8 @@ async fn send_message(request: &SendMessage, cx: &RequestContext) -> Result<Mess
     check_write(WriteKind::NewMessage, request, cx).await?;
     append.mentions = mentioned_in(conversation, &append.body, cx).await?;
     let outreach = match custom {
-        Some(custom) => Outreach::AppendWithCustom(AppendWithCustom { append, custom }),
-        None => Outreach::Append(append),
+        Some(custom) => InvitingCommand::AppendWithCustom(AppendWithCustom { append, custom }),
+        None => InvitingCommand::Append(append),
     };
     Ok(outreach.send(conversation, absent.as_slice(), cx).await?.expect("it is a message"))
 }
@@ -261,8 +261,8 @@ async fn new_conversation(
     check_reachable(&invited, cx).await?;
     check_room(conversation, cx).await?;
     let outreach = match custom {
-        Some(custom) => Outreach::CreateWithCustom(CreateWithCustom { create, custom }),
-        None => Outreach::Create(create),
+        Some(custom) => InvitingCommand::CreateWithCustom(CreateWithCustom { create, custom }),
+        None => InvitingCommand::Create(create),
     };
     outreach.send(conversation, &invited, cx).await?;
     read_conversation(cx, conversation).await.map_err(partly_done)
@@ -293,7 +293,7 @@ async fn invite_to_conversation(
     user: UserId,
 ) -> Result<(), Problem> {
     check_reachable(&[user], cx).await?;
-    Outreach::Invite(Invite { user }).send(conversation, &[user], cx).await.map(drop)
+    InvitingCommand::Invite(Invite { user }).send(conversation, &[user], cx).await.map(drop)
 }
 
 /// Accepts an invitation or a message request, or joins a channel. Earlier messages of a group or channel can be read, and
@@ -371,7 +371,7 @@ async fn delete_conversation(
 
 /// A command that may make users pending.
 #[data]
-pub enum Outreach {
+pub enum InvitingCommand {
     Create(CreateConversation),
     CreateWithCustom(CreateWithCustom),
     Invite(Invite),
@@ -379,7 +379,7 @@ pub enum Outreach {
     AppendWithCustom(AppendWithCustom),
 }
 
-/// The refusal of an [`Outreach`].
+/// The refusal of an [`InvitingCommand`].
 #[data]
 pub enum OutreachError {
     Conversation(ConversationError),
@@ -412,20 +412,20 @@ impl Conversation {
     fn reach_followers(
         &mut self,
         cx: &mut Context,
-        outreach: Outreach,
+        outreach: InvitingCommand,
         /// The followers of the caller among those whom it reaches.
         admit: AdmitFollowers,
     ) -> Result<Option<ChatMessage>, OutreachError> {
         let invited = |it: Result<(), _>| it.map(|()| None).map_err(OutreachError::Conversation);
         let written = |it: Result<_, _>| it.map(Some).map_err(OutreachError::Message);
         let sent = match outreach {
-            Outreach::Create(it) => invited(self.create_conversation(it, cx)),
-            Outreach::CreateWithCustom(it) => {
+            InvitingCommand::Create(it) => invited(self.create_conversation(it, cx)),
+            InvitingCommand::CreateWithCustom(it) => {
                 invited(self.create_with_custom(cx, it.create, it.custom))
             }
-            Outreach::Invite(it) => invited(self.invite(cx, it.user)),
-            Outreach::Append(it) => written(self.append(it, cx)),
-            Outreach::AppendWithCustom(it) => {
+            InvitingCommand::Invite(it) => invited(self.invite(cx, it.user)),
+            InvitingCommand::Append(it) => written(self.append(it, cx)),
+            InvitingCommand::AppendWithCustom(it) => {
                 written(self.append_with_custom(cx, it.append, it.custom))
             }
         }?;
@@ -438,7 +438,7 @@ impl Conversation {
     }
 }
 
-impl Outreach {
+impl InvitingCommand {
     /// Sends it to a conversation, and admits those of the users whom it reaches that follow the caller. Returns the message,
     /// if it is one.
     pub(super) async fn send(

@@ -7,7 +7,7 @@ use base::accounts::api::UserId;
 use entity::{Caller, Channel};
 use social::blocks::api::{Block, BlockerId};
 use social::follows::api::{Follow, FollowerId};
-use workload::{Call, Fate, Rng, View, holds};
+use workload::{Call, OperationFate, Rng, SettledWorld, holds};
 
 use crate::presence::user::{PresenceAudience, PresenceChannel, PresenceId, PresenceOfUsers};
 
@@ -23,7 +23,7 @@ pub(super) enum UserRelation {
 pub(super) struct PresenceOracle {
     pub(super) audiences: BTreeMap<UserId, PresenceAudience>,
     planned: Vec<UserRelation>,
-    called: BTreeMap<UserRelation, Fate>,
+    called: BTreeMap<UserRelation, OperationFate>,
 }
 
 impl UserRelation {
@@ -54,16 +54,16 @@ impl PresenceOracle {
     /// The next planned relation, if one is left.
     pub(super) fn begin(&mut self) -> Option<UserRelation> {
         let relation = self.planned.pop()?;
-        self.called.insert(relation, Fate::Unknown);
+        self.called.insert(relation, OperationFate::Unknown);
         Some(relation)
     }
 
-    pub(super) fn end(&mut self, relation: UserRelation, fate: Fate) {
+    pub(super) fn end(&mut self, relation: UserRelation, fate: OperationFate) {
         self.called.insert(relation, fate);
     }
 
     /// Checks which readers get the presence of a user, from the route and from the channel.
-    pub(super) fn check(&self, user: UserId, view: &mut View<'_>) -> Result<(), String> {
+    pub(super) fn check(&self, user: UserId, view: &mut SettledWorld<'_>) -> Result<(), String> {
         let asked = PresenceOfUsers { ids: user.to_string().parse().expect("one id") };
         for reader in self.audiences.keys() {
             let caller = Caller::Account(reader.0);
@@ -81,7 +81,10 @@ impl PresenceOracle {
     /// Whether the calls can have led to a reader seeing a user, or to not seeing them.
     fn allows(&self, reader: UserId, user: UserId, sees: bool) -> bool {
         let may_be = |relation, is_there| {
-            self.called.get(&relation).unwrap_or(&Fate::Refused).allows(u64::from(is_there))
+            self.called
+                .get(&relation)
+                .unwrap_or(&OperationFate::Refused)
+                .allows(u64::from(is_there))
         };
         let by_audience = match self.audiences[&user] {
             PresenceAudience::Everyone => sees,

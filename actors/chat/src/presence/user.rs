@@ -89,7 +89,7 @@ pub enum PresenceStatus {
 #[derive(Default)]
 pub struct Presence {
     audience: PresenceAudience,
-    devices: Vec<Device>,
+    devices: Vec<PresenceDevice>,
     status: PresenceStatus,
     version: u64,
     heard_at: Option<Time>,
@@ -98,7 +98,7 @@ pub struct Presence {
 }
 
 #[data(json)]
-struct Device {
+struct PresenceDevice {
     name: String,
     online_until: Time,
     /// The device counts as away from `online_until` to this time.
@@ -137,7 +137,7 @@ impl Presence {
             self.devices.sort_by_key(|it| (it.online_until.max(now), it.until));
             self.devices.remove(0);
         }
-        self.devices.push(Device {
+        self.devices.push(PresenceDevice {
             name: device,
             online_until: if is_away { graced } else { until },
             until,

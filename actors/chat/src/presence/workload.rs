@@ -6,8 +6,11 @@ use std::collections::BTreeMap;
 
 use base::accounts::api::{Open, PasswordHash, UserId};
 use entity::Id;
-use entity::setting::Settings;
-use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
+use entity::setting::SettingValues;
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
+};
 
 use crate::presence::oracle::{PresenceOracle, UserRelation};
 use crate::presence::user::{
@@ -18,7 +21,7 @@ use crate::presence::user::{
 /// The first user of this workload.
 const USERS_FROM: u128 = 45_000_000;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     let clients = chance.index(5) + 1;
     let (users, devices) = (chance.within(1..=4), chance.within(1..=20));
     let (pending, heard, seen) = Default::default();
@@ -102,10 +105,12 @@ impl Workload for PresenceWorkload {
         Some(call)
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let (action, fate) = (self.pending.end(client), Fate::of(done));
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let (action, fate) = (self.pending.end(client), OperationFate::of(done));
         match action {
-            PresenceCall::Beat(user) => *self.heard.entry(user).or_default() |= fate == Fate::Done,
+            PresenceCall::Beat(user) => {
+                *self.heard.entry(user).or_default() |= fate == OperationFate::Done
+            }
             PresenceCall::Look => {
                 done.reply().map_or(Ok(()), |it: OwnPresence| self.see(it.presence))?;
             }
@@ -116,10 +121,10 @@ impl Workload for PresenceWorkload {
                 return Ok(());
             }
         }
-        holds(fate != Fate::Refused, || format!("{action:?} is refused"))
+        holds(fate != OperationFate::Refused, || format!("{action:?} is refused"))
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for (user, was_heard) in self.heard.clone() {
             let presence = view.ask(&user, &MyPresence {}).under(&user)?.presence;
             self.see(presence).under(&user)?;

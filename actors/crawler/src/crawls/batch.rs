@@ -43,7 +43,7 @@ pub struct Turn {
 
 /// An address in its normal form.
 #[data]
-pub struct Link {
+pub struct CrawlLink {
     /// At most 2,000 bytes.
     pub url: String,
     /// Links from a seed to it. Fewer come first.
@@ -72,9 +72,9 @@ pub struct BatchView {
 
 #[data]
 pub struct BatchPage {
-    pub link: Link,
+    pub link: CrawlLink,
     /// The validators of the page's last response.
-    pub validators: Validators,
+    pub validators: CacheValidators,
     /// Whether pages of its pattern have had nothing new.
     pub is_in_trap: bool,
 }
@@ -82,7 +82,7 @@ pub struct BatchPage {
 /// The cache validators for a conditional request.
 #[data(json)]
 #[derive(Default)]
-pub struct Validators {
+pub struct CacheValidators {
     /// At most 200 bytes.
     pub etag: Option<String>,
     /// At most 200 bytes.
@@ -125,8 +125,8 @@ pub struct HostFailure {
 
 /// The result of a page.
 #[data]
-pub enum Fetched {
-    Content(Content),
+pub enum PageFetchResult {
+    Content(PageContent),
     /// The page is unchanged.
     NotModified,
     /// Any outcome without a body: a redirect, a sitemap, a failure, or a skipped URL.
@@ -135,7 +135,7 @@ pub enum Fetched {
 
 /// A page with a body.
 #[data(json)]
-pub struct Content {
+pub struct PageContent {
     /// The fingerprint of its own content, or of the body if it has no text for search.
     pub digest: Id,
     /// A hash that texts with the same words share; none unless the page may be part of a trap.
@@ -143,7 +143,7 @@ pub struct Content {
     /// At most 300 characters.
     pub title: String,
     /// For the next request.
-    pub validators: Validators,
+    pub validators: CacheValidators,
     /// The page's relation to its canonical address.
     pub canonicity: Canonicity,
     /// Whether a `StoreTexts` of this batch has its text.

@@ -1,7 +1,7 @@
 //! Crawl entity, which grants its budget to waiting hosts in turns, and the list of all crawls. A paused crawl grants none.
 
 use base::accounts::api::{ReadStanding, Standing};
-use base::dated::Dated;
+use base::dated::WithCreationTime;
 use base::jobs::api::{JobId, NewJob};
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
@@ -51,7 +51,7 @@ tables! {
     /// The settings; one row.
     1: pub Settings "settings": () => CrawlSettings;
     /// All hosts that have rows of the crawl.
-    2: pub Hosts "hosts": HostName => KnownHost;
+    2: pub Hosts "hosts": HostName => CrawlHostRow;
     /// The hosts that wait for a turn, in their order.
     3: pub Waiting "waiting": u64 => HostName;
     /// The errors with which hosts have ended their last turn.
@@ -59,7 +59,7 @@ tables! {
 }
 
 #[data]
-pub struct KnownHost {
+pub struct CrawlHostRow {
     view: CrawlHost,
     phase: HostPhase,
 }
@@ -203,7 +203,7 @@ impl Crawl {
                 let error = (!has_room).then(|| "the crawl has its hosts_max".to_owned());
                 self.note_error(&host, error.as_ref(), cx);
                 let view = CrawlHost { host: host.clone(), fetched: 0, queued: 0, error };
-                let known = KnownHost {
+                let known = CrawlHostRow {
                     view,
                     phase: if has_room { HostPhase::Idle } else { HostPhase::Refused },
                 };
@@ -266,7 +266,7 @@ impl Crawl {
             error,
             ..known.view
         };
-        cx.put::<Hosts>(&host, &KnownHost { view, phase });
+        cx.put::<Hosts>(&host, &CrawlHostRow { view, phase });
         self.grant(cx);
     }
 
@@ -380,7 +380,7 @@ impl Crawl {
             let host = cx.get::<Waiting>(&self.waiting.0).expect("the numbers have no gap");
             let known = cx.get::<Hosts>(&host).expect("a host that waits is known");
             cx.remove::<Waiting>(&self.waiting.0);
-            cx.put::<Hosts>(&host, &KnownHost { phase: HostPhase::Fetching, ..known });
+            cx.put::<Hosts>(&host, &CrawlHostRow { phase: HostPhase::Fetching, ..known });
             cx.send(&host, &Turn { crawl: cx.key(), pages, pause_ms, revisit_seconds, priority });
             self.waiting.0 += 1;
             (self.turns, self.granted) = (self.turns + 1, self.granted + u64::from(pages));
@@ -443,7 +443,7 @@ pub struct CrawlList {
 async fn start_crawl(
     request: &CrawlSettings,
     cx: &RequestContext,
-) -> Result<Dated<CrawlView>, Problem> {
+) -> Result<WithCreationTime<CrawlView>, Problem> {
     request.check()?;
     if let Some(CrawlArchive { owner, bucket }) = request.archive.clone() {
         if cx.try_ask(&owner, &ReadStanding {}).await? != Ok(Standing::Active) {
@@ -461,7 +461,7 @@ async fn start_crawl(
         return Err(OpenCrawlError::Full.into());
     }
     let thing = cx.call(&crawl, &OpenCrawlWith(request.clone())).await?;
-    Ok(Dated { created_at: crawl.0.time(), thing })
+    Ok(WithCreationTime { created_at: crawl.0.time(), thing })
 }
 
 /// Asks for all crawls.

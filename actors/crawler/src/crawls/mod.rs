@@ -14,7 +14,7 @@ use entity::search::Searchable;
 use crate::crawls::crawl::{
     Crawl, CrawlIds, DeleteCrawl, ListCrawlHosts, ListCrawls, ReadCrawl, SteerCrawl,
 };
-use crate::crawls::site::{ListCrawledPages, Site, TextParts, Texts, document};
+use crate::crawls::site::{HostFrontier, ListCrawledPages, TextParts, Texts, document};
 use crate::crawls::types::{CrawlSettings, PageFetched};
 
 pub mod api {
@@ -45,8 +45,8 @@ pub fn service() -> Service {
         .needs("accounts")
         .entity::<Crawl>()
         .entity::<CrawlIds>()
-        .entity::<Site>()
-        .searchable(Searchable::rows::<Site, Texts>(document).continued_in::<TextParts>())
+        .entity::<HostFrontier>()
+        .searchable(Searchable::rows::<HostFrontier, Texts>(document).continued_in::<TextParts>())
         .publishes::<PageFetched>();
     routes.into_iter().map(|it| it.scope(crawls)).fold(service, Service::route)
 }

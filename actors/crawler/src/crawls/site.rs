@@ -9,12 +9,12 @@ use base::jobs::api::{JobId, NewJob, Start};
 use base::page::PageLimit;
 use entity::Backoff;
 use entity::builtin::prelude::*;
-use entity::search::{Document, Related};
-use entity::transaction::Order;
+use entity::search::{Document, RelatedRows};
+use entity::transaction::ScanOrder;
 
 use crate::crawls::batch::{
-    BATCH_PAGES_MAX, BatchPage, BatchView, Canonicity, Content, CrawlJob, Fetched, HostFailure,
-    Link, PageName, PageNote, PageOutcome, PageText, Turn, Validators,
+    BATCH_PAGES_MAX, BatchPage, BatchView, CacheValidators, Canonicity, CrawlJob, CrawlLink,
+    HostFailure, PageContent, PageFetchResult, PageName, PageNote, PageOutcome, PageText, Turn,
 };
 use crate::crawls::crawl::{CountAlias, TurnEnded, WantTurns};
 use crate::crawls::types::{
@@ -22,7 +22,7 @@ use crate::crawls::types::{
     fingerprint,
 };
 
-type Cx<'a> = Context<'a, Site>;
+type Cx<'a> = Context<'a, HostFrontier>;
 
 /// How long a robots.txt holds. Source: RFC 9309, 2.4.
 const ROBOTS_TTL: Duration = Duration::from_hours(24);
@@ -44,8 +44,8 @@ const REMOVED_MAX: usize = 200;
 /// A host.
 #[data(json)]
 #[derive(Default)]
-pub struct Site {
-    batch: Option<Batch>,
+pub struct HostFrontier {
+    batch: Option<HostBatch>,
     /// Turns that wait for the current batch to end: at most one for each crawl.
     turns: Vec<Turn>,
     /// The pause that the last batch has asked for.
@@ -56,7 +56,7 @@ pub struct Site {
 }
 
 #[data(json)]
-struct Batch {
+struct HostBatch {
     id: Id,
     turn: Turn,
     origin: String,
@@ -117,7 +117,7 @@ pub struct CrawledPage {
     "crawls.site", key = HostName, tables(Pages, Queue, Due, Texts, Bodies, Simhashes, Patterns,
     Totals, RobotsFiles, Aliases, TextParts, Notes)
 )]
-impl Site {
+impl HostFrontier {
     /// Queues the links that the host does not know yet, and returns whether it has any to fetch.
     #[command(1)]
     fn add_links(
@@ -127,7 +127,7 @@ impl Site {
         /// Most URLs of this host that the crawl queues.
         host_pages_max: u32,
         /// At most 500.
-        links: Vec<Link>,
+        links: Vec<CrawlLink>,
     ) -> bool {
         let mut totals = cx.get::<Totals>(&(crawl, Id::MIN)).unwrap_or_default();
         let (before, keys) =
@@ -140,10 +140,10 @@ impl Site {
             }
             if totals.seen < u64::from(host_pages_max) {
                 cx.put::<Queue>(&(crawl, number(link.depth.into(), totals.seen)), &key.1);
-                let page = KnownPage {
+                let page = CrawlPageRow {
                     link,
                     outcome: None,
-                    validators: Validators::default(),
+                    validators: CacheValidators::default(),
                     digest: None,
                     canonicity: Canonicity::default(),
                     is_awaited: false,
@@ -209,10 +209,10 @@ impl Site {
     /// Reads the batch that is under way.
     #[query(1)]
     fn read_batch(&self, cx: &Context) -> Result<BatchView, UnknownCrawlError> {
-        let Batch { id, turn, origin, entries } =
+        let HostBatch { id, turn, origin, entries } =
             self.batch.as_ref().ok_or(UnknownCrawlError::Unknown)?;
         let page = |it: &BatchEntry| {
-            let KnownPage { link, validators, .. } = known(turn.crawl, it.page, cx);
+            let CrawlPageRow { link, validators, .. } = known(turn.crawl, it.page, cx);
             let counts =
                 cx.get::<Patterns>(&(turn.crawl, number(0, link.pattern))).unwrap_or_default();
             let is_trap = counts.duplicates
@@ -252,7 +252,7 @@ impl Site {
             cx.send(&alias.host, &MarkAlias { crawl, alias: alias.page, canonical });
         } else {
             cx.put::<Aliases>(&(crawl, number(halves(canonical).0, halves(alias.page).0)), &alias);
-            cx.put::<Pages>(&(crawl, canonical), &KnownPage { is_awaited: true, ..page });
+            cx.put::<Pages>(&(crawl, canonical), &CrawlPageRow { is_awaited: true, ..page });
         }
     }
 
@@ -286,7 +286,7 @@ impl Site {
         let page = cx.get::<Pages>(&key).filter(|page| page.is_stored() && page.claims(canonical));
         let Some(mut page) = page else { return };
         page.outcome = page.outcome.map(|(_, at)| (PageOutcome::Duplicate, at));
-        (page.canonicity, page.validators) = (Canonicity::Alias, Validators::default());
+        (page.canonicity, page.validators) = (Canonicity::Alias, CacheValidators::default());
         cx.put::<Pages>(&key, &page);
         remove_text(key, cx);
         cx.send(&crawl, &CountAlias {});
@@ -338,7 +338,7 @@ impl Site {
         let mut rows = range::<Pages>(crawl, (from, ALL.1), items + 1, cx);
         let next = rows.drain(items.min(rows.len())..).next().map(|it| it.0);
         cx.prefetch::<Notes>(rows.iter().map(|it| (crawl, it.0)));
-        let show = |(id, page): (Id, KnownPage)| {
+        let show = |(id, page): (Id, CrawlPageRow)| {
             let note = cx.get::<Notes>(&(crawl, id)).map(|it| it.text);
             let reason =
                 explain(crawl, &page, cx).into_iter().chain(note).reduce(|a, b| format!("{a} {b}"));
@@ -355,13 +355,13 @@ impl Site {
         cx: &mut Context,
         batch: Id,
         /// For its first pages, in their order; at most [`BATCH_PAGES_MAX`].
-        mut results: Vec<Fetched>,
+        mut results: Vec<PageFetchResult>,
         /// The pause that the next batch has to begin with, in milliseconds.
         pause_ms: u32,
         /// The failure for which the crawler backs off from the host.
         failure: Option<HostFailure>,
     ) {
-        let Some(Batch { turn, entries, .. }) = self.batch.take_if(|it| it.id == batch) else {
+        let Some(HostBatch { turn, entries, .. }) = self.batch.take_if(|it| it.id == batch) else {
             return;
         };
         self.pause_ms = pause_ms;
@@ -382,7 +382,7 @@ impl Site {
                 page.failures += 1;
                 cx.put::<Pages>(&(turn.crawl, entry.page), &page);
                 if page.failures >= PAGE_FAILURES_MAX {
-                    results.push(Fetched::Other(PageOutcome::Failed(failure.why.clone())));
+                    results.push(PageFetchResult::Other(PageOutcome::Failed(failure.why.clone())));
                 }
             }
         }
@@ -459,14 +459,17 @@ impl Site {
     ) -> Result<PageText, UnknownCrawlError> {
         let key = (it.0, it.1);
         let mut page = cx.get::<Texts>(&key).ok_or(UnknownCrawlError::Unknown)?;
-        let parts =
-            cx.scan_range::<TextParts>((&(key, 1), &(key, u8::MAX)), Order::Up, ANSWER_PARTS_MAX);
+        let parts = cx.scan_range::<TextParts>(
+            (&(key, 1), &(key, u8::MAX)),
+            ScanOrder::Up,
+            ANSWER_PARTS_MAX,
+        );
         page.text.extend(parts.into_iter().map(|it| it.1));
         Ok(page)
     }
 }
 
-impl Site {
+impl HostFrontier {
     /// The key of a page's rows, if it belongs to this batch and that is under way.
     fn key_in(&self, batch: Id, page: Id) -> Option<(CrawlId, Id)> {
         let batch = self.batch.as_ref().filter(|it| it.id == batch)?;
@@ -496,7 +499,7 @@ impl Site {
             let job = NewJob::new(JobId(id), &CrawlJob::Batch(cx.key(), id));
             let start = self.not_before.take().map_or(Start::Usual, Start::At);
             NewJob { priority: turn.priority, start, ..job }.enqueue(cx, &batches_queue());
-            self.batch = Some(Batch { id, turn, origin, entries });
+            self.batch = Some(HostBatch { id, turn, origin, entries });
         }
     }
 }
@@ -526,7 +529,7 @@ fn end_turn(
     cx.send(&turn.crawl, &ended);
 }
 
-fn known(crawl: CrawlId, page: Id, cx: &Cx<'_>) -> KnownPage {
+fn known(crawl: CrawlId, page: Id, cx: &Cx<'_>) -> CrawlPageRow {
     cx.get::<Pages>(&(crawl, page)).expect("a queue names it")
 }
 
@@ -549,7 +552,7 @@ fn origin(url: &str) -> String {
 
 tables! {
     /// Every address that was seen, by its fingerprint.
-    1: pub Pages "pages": (CrawlId, Id) => KnownPage;
+    1: pub Pages "pages": (CrawlId, Id) => CrawlPageRow;
     /// The addresses that wait, by depth and number.
     2: pub Queue "queue": (CrawlId, Id) => Id;
     /// The pages that are fetched again, by time and number.
@@ -575,11 +578,11 @@ tables! {
 }
 
 #[data]
-pub struct KnownPage {
-    link: Link,
+pub struct CrawlPageRow {
+    link: CrawlLink,
     /// The outcome of the last fetch, with its time.
     outcome: Option<(PageOutcome, Time)>,
-    validators: Validators,
+    validators: CacheValidators,
     digest: Option<Id>,
     canonicity: Canonicity,
     /// Whether it has rows in [`Aliases`].
@@ -627,7 +630,7 @@ pub struct StoredRobots {
     at: Time,
 }
 
-impl KnownPage {
+impl CrawlPageRow {
     /// Whether it is a page, and no duplicate.
     fn is_stored(&self) -> bool {
         matches!(self.outcome, Some((PageOutcome::Stored, _)))
@@ -662,7 +665,7 @@ fn range<T: Table<Key = (CrawlId, Id)>>(
     limit: usize,
     cx: &Cx<'_>,
 ) -> Vec<(Id, T::Row)> {
-    let rows = cx.scan_range::<T>((&(crawl, from), &(crawl, to)), Order::Up, limit);
+    let rows = cx.scan_range::<T>((&(crawl, from), &(crawl, to)), ScanOrder::Up, limit);
     rows.into_iter().map(|(key, row)| (key.1, row)).collect()
 }
 
@@ -707,7 +710,7 @@ impl SiteTotals {
 }
 
 /// Puts an outcome that leaves a page out into words.
-fn explain(crawl: CrawlId, page: &KnownPage, cx: &Cx<'_>) -> Option<String> {
+fn explain(crawl: CrawlId, page: &CrawlPageRow, cx: &Cx<'_>) -> Option<String> {
     Some(match &page.outcome.as_ref()?.0 {
         PageOutcome::Stored | PageOutcome::Redirect | PageOutcome::Sitemap => return None,
         PageOutcome::Duplicate if page.canonicity == Canonicity::Alias => {
@@ -749,7 +752,7 @@ const ERROR_CHARS_MAX: usize = 300;
 
 impl SiteTotals {
     /// Notes whether the host has yielded a page, why a seed has not, and its first trap.
-    fn note(&mut self, page: Id, link: &Link, outcome: &PageOutcome) {
+    fn note(&mut self, page: Id, link: &CrawlLink, outcome: &PageOutcome) {
         self.has_stored |= *outcome == PageOutcome::Stored;
         self.seed_error.take_if(|it| it.page == page);
         if *outcome == PageOutcome::Trap && self.takes_error() {
@@ -776,22 +779,24 @@ fn store(
     turn: &Turn,
     batch: Id,
     entry: BatchEntry,
-    result: Fetched,
+    result: PageFetchResult,
     cx: &mut Cx<'_>,
-) -> (Link, PageOutcome) {
+) -> (CrawlLink, PageOutcome) {
     let (crawl, key) = (turn.crawl, (turn.crawl, entry.page));
     let mut page = known(crawl, entry.page, cx);
     let was_stored = page.is_stored();
     let before = page.outcome.take().map(|it| it.0);
     if entry.is_revisit
-        && result != Fetched::NotModified
+        && result != PageFetchResult::NotModified
         && cx.get::<Notes>(&key).is_some_and(|it| it.batch != batch)
     {
         cx.remove::<Notes>(&key);
     }
     let (outcome, is_changed) = match result {
-        Fetched::NotModified => (before.unwrap_or(PageOutcome::Failed("status 304".into())), false),
-        Fetched::Content(content) => {
+        PageFetchResult::NotModified => {
+            (before.unwrap_or(PageOutcome::Failed("status 304".into())), false)
+        }
+        PageFetchResult::Content(content) => {
             let is_changed = page.digest != Some(content.digest);
             let is_duplicate = content.canonicity == Canonicity::Alias
                 || is_duplicate(crawl, entry.page, &content, cx);
@@ -807,20 +812,21 @@ fn store(
                 cx.publish(&PageFetched { crawl, url, title, batch });
             }
             // A duplicate is fetched whole at a revisit: its original may have gone.
-            page.validators = if is_duplicate { Validators::default() } else { content.validators };
+            page.validators =
+                if is_duplicate { CacheValidators::default() } else { content.validators };
             (page.digest, page.canonicity) = (Some(content.digest), content.canonicity);
             (if is_duplicate { PageOutcome::Duplicate } else { PageOutcome::Stored }, is_changed)
         }
-        Fetched::Other(PageOutcome::Failed(why))
+        PageFetchResult::Other(PageOutcome::Failed(why))
             if was_stored && !WITHDRAWALS.contains(&why.as_str()) =>
         {
             let text = format!("The last revisit has failed: {why}.");
             cx.put::<Notes>(&key, &StoredNote { batch, text });
             // The next revisit fetches it whole, which renews the note.
-            page.validators = Validators::default();
+            page.validators = CacheValidators::default();
             (PageOutcome::Stored, false)
         }
-        Fetched::Other(outcome) => {
+        PageFetchResult::Other(outcome) => {
             remove_text(key, cx);
             (page.digest, page.validators, page.canonicity) = Default::default();
             (outcome, false)
@@ -842,7 +848,7 @@ fn store(
 fn dequeue(
     crawl: CrawlId,
     entry: BatchEntry,
-    page: &mut KnownPage,
+    page: &mut CrawlPageRow,
     is_changed: bool,
     cx: &mut Cx<'_>,
 ) {
@@ -857,7 +863,7 @@ fn dequeue(
 }
 
 /// Registers a new page with the canonical page that it names, or resolves the aliases that wait for this one.
-fn link_aliases(crawl: CrawlId, entry: BatchEntry, page: &mut KnownPage, cx: &mut Cx<'_>) {
+fn link_aliases(crawl: CrawlId, entry: BatchEntry, page: &mut CrawlPageRow, cx: &mut Cx<'_>) {
     // Revisits are not counted as stored, and the job of each one checks again.
     if let Canonicity::Claimed(named) = &page.canonicity
         && page.is_stored()
@@ -872,7 +878,7 @@ fn link_aliases(crawl: CrawlId, entry: BatchEntry, page: &mut KnownPage, cx: &mu
 }
 
 /// Whether another stored page of the host has this content. If none has, this one is noted.
-fn is_duplicate(crawl: CrawlId, page: Id, content: &Content, cx: &mut Cx<'_>) -> bool {
+fn is_duplicate(crawl: CrawlId, page: Id, content: &PageContent, cx: &mut Cx<'_>) -> bool {
     // A page that names this one as canonical gives way to it.
     let is_original = |other: Id| {
         let other = known(crawl, other, cx);
@@ -892,8 +898,8 @@ fn is_duplicate(crawl: CrawlId, page: Id, content: &Content, cx: &mut Cx<'_>) ->
 /// Whether an earlier page of its pattern has the same words. If none has, this one is noted.
 fn has_known_words(
     (crawl, page): (CrawlId, Id),
-    link: &Link,
-    content: &Content,
+    link: &CrawlLink,
+    content: &PageContent,
     cx: &mut Cx<'_>,
 ) -> bool {
     let Some(hash) = content.simhash else { return false };
@@ -905,7 +911,7 @@ fn has_known_words(
     is_known
 }
 
-fn count_pattern(crawl: CrawlId, page: &KnownPage, is_repeat: bool, cx: &mut Cx<'_>) {
+fn count_pattern(crawl: CrawlId, page: &CrawlPageRow, is_repeat: bool, cx: &mut Cx<'_>) {
     let key = (crawl, number(0, page.link.pattern));
     let mut counts = cx.get::<Patterns>(&key).unwrap_or_default();
     *if is_repeat { &mut counts.duplicates } else { &mut counts.distinct } += 1;
@@ -945,7 +951,7 @@ fn remove_text(key: (CrawlId, Id), cx: &mut Cx<'_>) {
 /// Removes some parts of a crawl, and returns whether there were any.
 fn remove_some_parts(crawl: CrawlId, cx: &mut Cx<'_>) -> bool {
     let (from, to) = (((crawl, ALL.0), 0), ((crawl, ALL.1), u8::MAX));
-    let parts = cx.scan_range::<TextParts>((&from, &to), Order::Up, REMOVED_PARTS_MAX);
+    let parts = cx.scan_range::<TextParts>((&from, &to), ScanOrder::Up, REMOVED_PARTS_MAX);
     for (key, _) in &parts {
         cx.remove::<TextParts>(key);
     }
@@ -953,8 +959,11 @@ fn remove_some_parts(crawl: CrawlId, cx: &mut Cx<'_>) -> bool {
 }
 
 fn remove_parts(page: (CrawlId, Id), from: u8, cx: &mut Cx<'_>) {
-    let parts =
-        cx.scan_range::<TextParts>((&(page, from), &(page, u8::MAX)), Order::Up, u8::MAX.into());
+    let parts = cx.scan_range::<TextParts>(
+        (&(page, from), &(page, u8::MAX)),
+        ScanOrder::Up,
+        u8::MAX.into(),
+    );
     for (key, _) in parts {
         cx.remove::<TextParts>(&key);
     }
@@ -966,7 +975,7 @@ pub(super) fn document(
     _: HostName,
     _: (CrawlId, Id),
     page: PageText,
-    _: &Related,
+    _: &RelatedRows,
 ) -> Option<Document> {
     let PageText { title, text, at, .. } = page;
     Some(Document { kind: "page", at, text: [title, text].join("\n"), ..Document::default() })

@@ -6,11 +6,11 @@ use std::collections::{BTreeSet, VecDeque};
 use base::jobs::api::Priority;
 use base::page::PageLimit;
 use entity::Id;
-use entity::setting::Settings;
-use workload::{Call, Done, Rng, View, Workload, Wrong, holds};
+use entity::setting::SettingValues;
+use workload::{Call, CallOutcome, Rng, SettledWorld, Violation, Workload, holds};
 
 use crate::crawls::batch::{
-    BatchView, Canonicity, Content, Fetched, Link, PageOutcome, Validators,
+    BatchView, CacheValidators, Canonicity, CrawlLink, PageContent, PageFetchResult, PageOutcome,
 };
 use crate::crawls::crawl::{OpenCrawlWith, ReadCrawl, WantTurns};
 use crate::crawls::site::{AddLinks, EndBatch, ListCrawledPages, ReadBatch};
@@ -20,13 +20,18 @@ const CRAWL: CrawlId = CrawlId(Id(61_000_000));
 const HOSTS: u64 = 3;
 const CLIENTS: usize = 3;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     let (pages, pages_max) = (chance.within(1..=20), if chance.below(3) == 0 { 7 } else { 100 });
-    Box::new(Crawling { pages, pages_max, calls_left: 40 + 12 * pages, ..Crawling::default() })
+    Box::new(CrawlsWorkload {
+        pages,
+        pages_max,
+        calls_left: 40 + 12 * pages,
+        ..CrawlsWorkload::default()
+    })
 }
 
 #[derive(Debug, Default)]
-struct Crawling {
+struct CrawlsWorkload {
     /// Page `n` links to `2n + 1`, `2n + 2` and the first one.
     pages: u64,
     pages_max: u32,
@@ -58,7 +63,7 @@ fn url(page: u64) -> String {
     format!("http://{}/{page}", host(page))
 }
 
-impl Crawling {
+impl CrawlsWorkload {
     fn fetch(&self, from: HostName, batch: &BatchView) -> VecDeque<CrawlStep> {
         let numbers =
             batch.pages.iter().filter_map(|it| it.link.url.rsplit('/').next()?.parse().ok());
@@ -69,8 +74,8 @@ impl Crawling {
             WantTurns { hosts: links.iter().copied().map(host).collect(), ends_seeding: false };
         let content = |url: &str| {
             let (digest, title, validators) =
-                (fingerprint(url.as_bytes()), String::new(), Validators::default());
-            Fetched::Content(Content {
+                (fingerprint(url.as_bytes()), String::new(), CacheValidators::default());
+            PageFetchResult::Content(PageContent {
                 digest,
                 simhash: None,
                 title,
@@ -109,7 +114,7 @@ impl Crawling {
     }
 }
 
-impl Workload for Crawling {
+impl Workload for CrawlsWorkload {
     fn clients(&self) -> usize {
         CLIENTS
     }
@@ -129,7 +134,7 @@ impl Workload for Crawling {
             CrawlStep::Read(host, _) => Call::query(host, &ReadBatch {}),
             CrawlStep::Link(page) => {
                 let link =
-                    Link { url: url(*page), depth: 0, hops: 0, pattern: 0, is_sitemap: false };
+                    CrawlLink { url: url(*page), depth: 0, hops: 0, pattern: 0, is_sitemap: false };
                 Call::command(
                     &host(*page),
                     &AddLinks { crawl: CRAWL, host_pages_max: 100, links: vec![link] },
@@ -140,8 +145,8 @@ impl Workload for Crawling {
         })
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let step = self.steps[client].pop_front().filter(|_| matches!(done, Done::Reply(_)));
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let step = self.steps[client].pop_front().filter(|_| matches!(done, CallOutcome::Reply(_)));
         match step {
             // A worker gives up at the first failure, as its job does.
             None => self.steps[client].clear(),
@@ -162,7 +167,7 @@ impl Workload for Crawling {
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let Ok(crawl) = view.ask_or_refusal(&CRAWL, &ReadCrawl {})? else {
             return Ok(holds(!self.is_open, || "the crawl is lost".to_owned())?);
         };

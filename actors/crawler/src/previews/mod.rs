@@ -7,7 +7,7 @@ pub mod workload;
 use entity::builtin::prelude::*;
 
 use crate::previews::preview::{
-    FetchPreview, Preview, PreviewsEnabled, ShowPreview, ShowPreviewPicture,
+    CachedPreview, FetchPreview, PreviewsEnabled, ShowPreview, ShowPreviewPicture,
 };
 
 pub mod api {
@@ -22,7 +22,7 @@ pub fn service() -> Service {
     let picture =
         Route::content::<ShowPreviewPicture>("/v2/previews/{preview}/picture", "image/webp");
     Service::new("previews")
-        .entity::<Preview>()
+        .entity::<CachedPreview>()
         .setting::<PreviewsEnabled>()
         .route(Route::operation::<ShowPreview>(Method::Get, "/v2/previews").anyone())
         .route(Route::operation::<FetchPreview>(Method::Post, "/v2/previews"))

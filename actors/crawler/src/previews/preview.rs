@@ -102,17 +102,17 @@ pub(super) const EMPTY_TTL: Duration = Duration::from_hours(1);
 /// A preview with its expiry.
 #[data]
 #[derive(Default)]
-pub struct Preview(Option<(LinkPreview, Time)>);
+pub struct CachedPreview(Option<(LinkPreview, Time)>);
 
 tables! {
     /// The picture; one row at most.
     1: pub Pictures "pictures": () => PreviewPicture;
 }
 
-type Cx<'a> = Context<'a, Preview>;
+type Cx<'a> = Context<'a, CachedPreview>;
 
 #[actor("previews.preview", key = PreviewId, tables(Pictures))]
-impl Preview {
+impl CachedPreview {
     /// Enqueues the fetch of a URL, unless its preview exists or is being fetched.
     #[command(1)]
     fn want_preview(
@@ -165,7 +165,7 @@ impl Preview {
     }
 }
 
-impl Preview {
+impl CachedPreview {
     fn keep(&mut self, state: PreviewState, fetched: StorePreview, cx: &mut Cx<'_>) {
         let StorePreview { title, description, picture } = fetched;
         let picture = picture.map(|it| {

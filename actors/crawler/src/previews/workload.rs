@@ -5,8 +5,8 @@ use std::convert::identity;
 use std::time::Duration;
 
 use entity::Id;
-use entity::setting::Settings;
-use workload::model::{Model, Step, Transition, workload_of};
+use entity::setting::SettingValues;
+use workload::model::{Model, ModelStep, Transition, workload_of};
 use workload::{Rng, Workload};
 
 use crate::previews::preview::{
@@ -16,27 +16,27 @@ use crate::previews::preview::{
 
 const PREVIEW: PreviewId = PreviewId(Id(61_000_001));
 
-pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    workload_of::<Title>()
+pub fn workload(_chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
+    workload_of::<PreviewTitleModel>()
 }
 
 /// The title of the preview, if there is a preview. It is empty while the page is fetched.
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-struct Title(Option<String>);
+struct PreviewTitleModel(Option<String>);
 
-impl Model for Title {
+impl Model for PreviewTitleModel {
     const RETENTION: Duration = READY_TTL;
 
-    fn command(&self, chance: &mut Rng) -> Step<Self> {
+    fn command(&self, chance: &mut Rng) -> ModelStep<Self> {
         if chance.flips() { want() } else { store(chance.below(1_000).to_string()) }
     }
 
-    fn queries() -> Vec<Step<Self>> {
+    fn queries() -> Vec<ModelStep<Self>> {
         let title = |it: &Self| it.0.clone();
         let picture = |it: &Self| picture_of(it.0.as_ref()?);
         vec![
-            Step::query(&PREVIEW, &ReadPreview {}, |it: LinkPreview| it.title, title),
-            Step::query(&PREVIEW, &ReadPreviewPicture {}, identity, picture),
+            ModelStep::query(&PREVIEW, &ReadPreview {}, |it: LinkPreview| it.title, title),
+            ModelStep::query(&PREVIEW, &ReadPreviewPicture {}, identity, picture),
         ]
     }
 
@@ -49,18 +49,18 @@ fn picture_of(title: &str) -> Option<PreviewPicture> {
     (!title.is_empty()).then(|| PreviewPicture(title.into()))
 }
 
-fn want() -> Step<Title> {
+fn want() -> ModelStep<PreviewTitleModel> {
     let want = WantPreview { url: "http://a.example/".into() };
-    Step::command(&PREVIEW, &want, identity, |Title(stored)| {
+    ModelStep::command(&PREVIEW, &want, identity, |PreviewTitleModel(stored)| {
         stored.get_or_insert_default();
         Some(())
     })
 }
 
-fn store(title: String) -> Step<Title> {
+fn store(title: String) -> ModelStep<PreviewTitleModel> {
     let (description, picture) = (String::new(), picture_of(&title));
     let store = StorePreview { title: title.clone(), description, picture };
-    Step::command(&PREVIEW, &store, identity, move |Title(stored)| {
+    ModelStep::command(&PREVIEW, &store, identity, move |PreviewTitleModel(stored)| {
         if stored.as_deref() == Some("") {
             *stored = Some(title.clone());
         }

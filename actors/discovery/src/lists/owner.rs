@@ -62,7 +62,7 @@ pub struct ListView {
 /// A member of a list.
 #[data(json)]
 #[derive(Copy)]
-pub struct Member {
+pub struct ListMemberEntry {
     pub user: UserId,
     /// Since when.
     pub since: Time,
@@ -101,14 +101,14 @@ refusals! {
 pub struct ListOwner {}
 
 tables! {
-    1: pub Lists "lists": ListId => UserList;
+    1: pub Lists "lists": ListId => UserListRow;
     /// The members of each list, with the time at which they were added.
     2: pub Members "members": (ListId, UserId) => Time;
 }
 
 /// A list without its members.
 #[data(json)]
-pub struct UserList {
+pub struct UserListRow {
     /// What it is called, at most 100 characters.
     pub name: String,
     /// How many members it has.
@@ -132,7 +132,7 @@ impl ListOwner {
         }
 
         let list = ListId(cx.id());
-        cx.put::<Lists>(&list, &UserList { name, members: 0 });
+        cx.put::<Lists>(&list, &UserListRow { name, members: 0 });
         Ok(CreatedList { list })
     }
 
@@ -150,7 +150,7 @@ impl ListOwner {
         check_name(&name)?;
         let found = cx.get::<Lists>(&list).ok_or(SaveListError::Unknown)?;
 
-        cx.put::<Lists>(&list, &UserList { name, ..found });
+        cx.put::<Lists>(&list, &UserListRow { name, ..found });
         Ok(())
     }
 
@@ -230,7 +230,7 @@ impl ListOwner {
     /// Reads the user's lists, the oldest first.
     #[query(1)]
     fn my_lists(&self, cx: &Context) -> ListOverview {
-        let shown = |(list, UserList { name, members }): (ListId, _)| {
+        let shown = |(list, UserListRow { name, members }): (ListId, _)| {
             let created_at = list.0.time();
             ListView { list, name, members, created_at }
         };
@@ -247,10 +247,10 @@ impl ListOwner {
         /// Begins behind this user, with the first one when not given.
         after: Option<UserId>,
         limit: PageLimit,
-    ) -> Result<Page<Member, UserId>, UnknownListError> {
+    ) -> Result<Page<ListMemberEntry, UserId>, UnknownListError> {
         check_list(list, cx)?;
         let page = cx.page_under::<Members, _, _>(&list, after, limit.items());
-        Ok(page.map(|(user, since)| Member { user, since }))
+        Ok(page.map(|(user, since)| ListMemberEntry { user, since }))
     }
 
     /// Returns who is on a list.
@@ -382,7 +382,7 @@ async fn list_members(
 }
 
 impl ListMember {
-    fn new(member: Member, profile: AccountProfile) -> Self {
+    fn new(member: ListMemberEntry, profile: AccountProfile) -> Self {
         let AccountProfile { user, handle, display_name, avatar, is_locked, custom, created_at } =
             profile;
         let since = member.since;

@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{Open, PasswordHash, UserId};
 use base::page::PageLimit;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Caller, Id};
 use social::posts::api::{AuthorId, PostId, Publish};
 use social::posts::workload::archive;
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
 use crate::lists::owner::{
@@ -23,7 +24,7 @@ const USERS_FROM: u128 = 11_000_000;
 /// Most lists that clients try to create: fewer than one user may have.
 const LISTS_ASKED: u32 = 40;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     Box::new(ListsWorkload {
         clients: chance.within(1..=6).try_into().expect("a few"),
         owners: chance.within(1..=3),
@@ -54,12 +55,12 @@ struct ListsWorkload {
     /// Lists that were created, and that no client has tried to delete.
     lists: BTreeMap<ListId, ListOwnerId>,
     /// The expected state of each membership that a client has tried to change.
-    members: BTreeMap<(ListId, UserId), Membership>,
+    members: BTreeMap<(ListId, UserId), ListMembershipModel>,
 }
 
 /// Expected state of a user's membership in a list.
 #[derive(Clone, Copy, Debug, Default)]
-struct Membership {
+struct ListMembershipModel {
     under_way: u32,
     /// Whether the user is on the list, if that is known.
     is_member: Option<bool>,
@@ -74,13 +75,13 @@ impl ListsWorkload {
         let user = self.user(chance.below(self.users));
         let chosen = chance.index(self.lists.len().max(1));
         let (list, owner) = self.lists.iter().nth(chosen).map(|(list, owner)| (*list, *owner))?;
-        if chance.hits(Odds(50_000)) {
+        if chance.hits(Probability(50_000)) {
             self.lists.remove(&list);
             self.pending.begin(client, ListAction::Delete);
             return Some(Call::command(&owner, &DeleteList { list }));
         }
-        let is_addition = !chance.hits(Odds(300_000));
-        let first = Membership { under_way: 0, is_member: Some(false) };
+        let is_addition = !chance.hits(Probability(300_000));
+        let first = ListMembershipModel { under_way: 0, is_member: Some(false) };
         self.members.entry((list, user)).or_insert(first).under_way += 1;
         self.pending.begin(client, ListAction::Change(list, user, is_addition));
         Some(if is_addition {
@@ -94,7 +95,7 @@ impl ListsWorkload {
         &self,
         list: ListId,
         archives: &BTreeMap<UserId, Vec<PostId>>,
-        view: &mut View<'_>,
+        view: &mut SettledWorld<'_>,
     ) -> Result<(), String> {
         let owner = self.lists[&list];
         let lists = view.ask(&owner, &MyLists {})?.items;
@@ -119,7 +120,11 @@ impl ListsWorkload {
 }
 
 /// All pages of the feed of a list.
-fn feed(owner: ListOwnerId, list: ListId, view: &mut View<'_>) -> Result<Vec<PostId>, String> {
+fn feed(
+    owner: ListOwnerId,
+    list: ListId,
+    view: &mut SettledWorld<'_>,
+) -> Result<Vec<PostId>, String> {
     let limit = PageLimit::try_from(7).expect("within its range");
     let mut asked = ListFeed { list, cursor: None, limit };
     let mut found = Vec::new();
@@ -150,7 +155,7 @@ impl Workload for ListsWorkload {
     }
 
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
-        if self.asked < LISTS_ASKED && chance.hits(Odds(50_000)) || self.asked == 0 {
+        if self.asked < LISTS_ASKED && chance.hits(Probability(50_000)) || self.asked == 0 {
             self.asked += 1;
             let owner = ListOwnerId(self.user(chance.below(self.owners)));
             self.pending.begin(client, ListAction::Create(owner));
@@ -166,8 +171,8 @@ impl Workload for ListsWorkload {
         Some(Call::command(&author, &Publish { body: "Look".to_owned() }))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let (action, fate) = (self.pending.end(client), Fate::of(done));
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let (action, fate) = (self.pending.end(client), OperationFate::of(done));
         let mut may_be_refused = false;
         match action {
             ListAction::Create(owner) => {
@@ -179,17 +184,18 @@ impl Workload for ListsWorkload {
                 may_be_refused = !self.lists.contains_key(&list);
                 let known = self.members.get_mut(&(list, user)).expect("noted when it began");
                 // Of two changes at once it is unknown which came last.
-                let is_known =
-                    known.under_way == 1 && known.is_member.is_some() && fate == Fate::Done;
+                let is_known = known.under_way == 1
+                    && known.is_member.is_some()
+                    && fate == OperationFate::Done;
                 known.under_way -= 1;
                 known.is_member = is_known.then_some(is_addition);
             }
             ListAction::Delete | ListAction::Publish => {}
         }
-        holds(fate != Fate::Refused || may_be_refused, || format!("{action:?} is refused"))
+        holds(fate != OperationFate::Refused || may_be_refused, || format!("{action:?} is refused"))
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for action in self.pending.unfinished() {
             if let ListAction::Change(list, user, _) = *action {
                 self.members.entry((list, user)).or_default().is_member = None;

@@ -4,12 +4,12 @@ use entity::builtin::prelude::*;
 use social::posts::api::PostId;
 
 use crate::recommendations::types::{
-    CHART_AUTHOR_MAX, CHART_MAX, ChartId, Heat, HotPost, HotPosts, LeaveChart,
+    CHART_AUTHOR_MAX, CHART_MAX, ChartId, DecayingViewScore, HotPost, HotPosts, LeaveChart,
 };
 
 #[data]
 #[derive(Default)]
-pub struct Chart {
+pub struct HotPostChart {
     top: HottestState,
 }
 
@@ -21,7 +21,7 @@ streams! {
 }
 
 #[actor("recommendations.chart", key = ChartId, tables(Hottest), streams(Latest, Removed))]
-impl Chart {
+impl HotPostChart {
     /// Lets posts that are shown again compete with the heat that they had. Requests skip those that are still hidden.
     #[command(3)]
     fn return_to_chart(&mut self, cx: &mut Context, undone: LeaveChart) {
@@ -61,7 +61,7 @@ impl Chart {
     /// Corrects the heat of a post, if the chart has it.
     #[command(4)]
     #[data(release = 5)]
-    fn correct_heat(&mut self, cx: &mut Context, post: PostId, heat: Heat) {
+    fn correct_heat(&mut self, cx: &mut Context, post: PostId, heat: DecayingViewScore) {
         if let Some(kept) = cx.get::<Hottest>(&post) {
             // The removal makes the table recompute its coldest post.
             self.top.remove(post, cx);
@@ -103,7 +103,7 @@ tables! {
 pub(super) struct HottestState {
     count: u32,
     /// The lowest heat of the full table when it was scanned last. It spares most scans.
-    floor: Heat,
+    floor: DecayingViewScore,
 }
 
 impl HottestState {
@@ -120,17 +120,17 @@ impl HottestState {
     }
 
     /// False if a new post of this heat would surely be dropped.
-    fn may_take(&self, heat: Heat, most: usize) -> bool {
+    fn may_take(&self, heat: DecayingViewScore, most: usize) -> bool {
         (self.count as usize) < most || heat > self.floor
     }
 
     /// Removes a post that it has.
     pub(super) fn remove<E: Entity>(&mut self, post: PostId, cx: &mut Context<'_, E>) {
         cx.remove::<Hottest>(&post);
-        (self.count, self.floor) = (self.count - 1, Heat::default());
+        (self.count, self.floor) = (self.count - 1, DecayingViewScore::default());
     }
 
-    fn evict_below<E: Entity>(&mut self, heat: Heat, cx: &mut Context<'_, E>) -> bool {
+    fn evict_below<E: Entity>(&mut self, heat: DecayingViewScore, cx: &mut Context<'_, E>) -> bool {
         if heat <= self.floor {
             return false;
         }

@@ -13,15 +13,17 @@ pub mod workload;
 
 use base::accounts::api::{AccountClosed, Standing, StandingChanged, UserId};
 use entity::builtin::prelude::*;
-use entity::event::Commands;
+use entity::event::AddressedCommands;
 use files::videos::api::VideoViewed;
 use social::posts::api::{
     PostDeleted, PostId, PostPublished, PostRef, PostRestored, PostTakenDown, Visibility,
 };
 
-use crate::recommendations::chart::{Chart, EnterChart, ReturnToChart};
+use crate::recommendations::chart::{EnterChart, HotPostChart, ReturnToChart};
 use crate::recommendations::recommend::Recommend;
-use crate::recommendations::types::{ChartId, Heat, HotPost, LeaveChart, ViewRecorded, ViewerId};
+use crate::recommendations::types::{
+    ChartId, DecayingViewScore, HotPost, LeaveChart, ViewRecorded, ViewerId,
+};
 use crate::recommendations::viewed_post::ViewedPost;
 use crate::recommendations::viewer::{
     Dismiss, EraseViewer, GetDiscoverability, NoteVideoView, RecordViews, SetDiscoverability,
@@ -42,7 +44,7 @@ pub fn service() -> Service {
     Service::new("recommendations")
         .entity::<Viewer>()
         .entity::<ViewedPost>()
-        .entity::<Chart>()
+        .entity::<HotPostChart>()
         .publishes::<ViewRecorded>()
         .on(|it: &AccountClosed| vec![(ViewerId(it.user), EraseViewer { is_last: false })])
         .on(|it: &AccountClosed| leave(it.user, None))
@@ -72,20 +74,20 @@ pub fn service() -> Service {
         .route(Route::operation::<RecordViews>(Method::Post, "/v2/me/views"))
 }
 
-fn enter(new: &PostPublished) -> Commands<EnterChart> {
+fn enter(new: &PostPublished) -> AddressedCommands<EnterChart> {
     if new.visibility != Visibility::Public || new.reply_to.is_some() || new.warning.is_some() {
         return Vec::new();
     }
     let of = PostRef { author: new.author, post: new.post };
-    let post = HotPost { of, heat: Heat(new.post.0.time()) };
+    let post = HotPost { of, heat: DecayingViewScore(new.post.0.time()) };
     vec![(ChartId::newest_of(new.author), EnterChart { post })]
 }
 
-fn leave(author: UserId, post: Option<PostId>) -> Commands<LeaveChart> {
+fn leave(author: UserId, post: Option<PostId>) -> AddressedCommands<LeaveChart> {
     [ChartId::POSTS, ChartId::VIDEOS].map(|it| (it, LeaveChart { author, post })).into()
 }
 
-fn come_back(author: UserId, post: Option<PostId>) -> Commands<ReturnToChart> {
+fn come_back(author: UserId, post: Option<PostId>) -> AddressedCommands<ReturnToChart> {
     leave(author, post)
         .into_iter()
         .map(|(chart, undone)| (chart, ReturnToChart { undone }))

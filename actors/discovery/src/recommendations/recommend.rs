@@ -16,11 +16,11 @@ use social::reactions::api::{ListOwn, Reaction, ReactorId};
 
 use crate::recommendations::chart::ListChart;
 use crate::recommendations::types::{
-    ChartId, Heat, RecommendError, ViewHistory, ViewedPostId, ViewerId, ViewerState,
+    ChartId, DecayingViewScore, RecommendError, ViewHistory, ViewedPostId, ViewerId, ViewerState,
 };
-use crate::recommendations::viewed_post::{ListCovisits, ReadAudience, Taste};
+use crate::recommendations::viewed_post::{ListCovisits, ReadAudience, TasteVector};
 use crate::recommendations::viewer::{GetDiscoverability, ReadViewer, videos};
-use crate::trends::api::{BoardId, ListLeaders, Subject};
+use crate::trends::api::{BoardId, ListLeaders, TrendSubject};
 
 /// Asks for people to follow, or for posts or videos to see. For more of them, report views and ask again.
 #[json]
@@ -74,9 +74,9 @@ pub struct Recommendation {
 #[serde(tag = "kind")]
 pub enum RecommendationReason {
     /// A followed user follows the person.
-    FollowedBy(Acquaintance),
+    FollowedBy(FollowedAccount),
     /// A followed user likes the post.
-    LikedBy(Acquaintance),
+    LikedBy(FollowedAccount),
     /// Others have seen it after a post that the caller has seen, or after `after`.
     ViewedTogether,
     /// Many have seen it lately.
@@ -90,7 +90,7 @@ pub enum RecommendationReason {
 /// A user whom the caller follows.
 #[json]
 #[derive(Copy)]
-pub struct Acquaintance {
+pub struct FollowedAccount {
     /// Who.
     pub user: UserId,
 }
@@ -242,10 +242,10 @@ const SEEDS_MAX: usize = 10;
 /// Most followed users whose latest likes are read.
 const LIKERS_MAX: usize = 10;
 
-type Candidates = Vec<ScoredCandidate<PostRef>>;
+type PostCandidates = Vec<ScoredCandidate<PostRef>>;
 
 /// The posts of a chart with their heat.
-type Heats = BTreeMap<PostRef, Heat>;
+type ViewScoresByPost = BTreeMap<PostRef, DecayingViewScore>;
 
 async fn posts(
     wanted: &Recommend,
@@ -293,17 +293,17 @@ async fn posts(
     Ok(items)
 }
 
-async fn most_viewed(chart: ChartId, cx: &RequestContext) -> Result<Heats, Problem> {
+async fn most_viewed(chart: ChartId, cx: &RequestContext) -> Result<ViewScoresByPost, Problem> {
     let posts = cx.ask_many_recent([(chart, ListChart {})]).await?.remove(0)?.posts;
     Ok(posts.into_iter().map(|it| (it.of, it.heat)).collect())
 }
 
 /// Candidates that need no history: those of a chart, of the trends, and of the public feed.
 async fn for_everyone(
-    chart: &Heats,
+    chart: &ViewScoresByPost,
     reader: &ReaderProfile,
     cx: &RequestContext,
-) -> Result<Candidates, Problem> {
+) -> Result<PostCandidates, Problem> {
     let newest = Page { before: None, limit: PageLimit::default() };
     let (mut newest, mut trends) = join(
         cx.ask_many_recent([(FeedId::PUBLIC, newest)]),
@@ -318,7 +318,7 @@ async fn for_everyone(
         chart.iter().map(|(of, heat)| (*of, heat.weight(best), RecommendationReason::Popular));
     let best = trends.first().map_or(1.0, |it| f64::from(it.score));
     let trending = trends.iter().filter_map(|it| {
-        let Subject::Post(of) = it.subject else { return None };
+        let TrendSubject::Post(of) = it.subject else { return None };
         Some((of, TRENDING_SCORE * f64::from(it.score) / best, RecommendationReason::Trending))
     });
     let new = newest.iter().map(|it| PostRef { author: it.author, post: it.post });
@@ -329,11 +329,11 @@ async fn for_everyone(
 
 /// The wanted candidates, summed and sorted, and behind them new posts if they are few.
 async fn with_newest(
-    all: Candidates,
+    all: PostCandidates,
     is_wanted: impl Fn(PostRef) -> bool,
     reader: &ReaderProfile,
     cx: &RequestContext,
-) -> Result<Candidates, Problem> {
+) -> Result<PostCandidates, Problem> {
     let ranked = summed(all.into_iter().filter(|it| is_wanted(it.item)));
     if ranked.len() >= CANDIDATES_MIN {
         return Ok(ranked);
@@ -354,7 +354,7 @@ async fn rerank(
     cx: &RequestContext,
 ) -> Result<(), Problem> {
     let history = reader.history.seen.iter().map(|it| it.post).filter(|it| reader.wants(it.0));
-    let Some(taste) = Taste::of(history) else { return Ok(()) };
+    let Some(taste) = TasteVector::of(history) else { return Ok(()) };
     let best = ranked.iter().take(RERANKED_MAX);
     let asked: Vec<_> = best.map(|it| (ViewedPostId(it.item.post), ReadAudience {})).collect();
     let audiences: Vec<_> = cx.ask_many_recent(asked).await?.into_iter().flatten().collect();
@@ -371,7 +371,7 @@ async fn seen_next(
     seen: &BTreeSet<PostId>,
     reader: &ReaderProfile,
     cx: &RequestContext,
-) -> Result<Candidates, Problem> {
+) -> Result<PostCandidates, Problem> {
     let mut next =
         cx.ask_many_recent([(ViewedPostId(post), ListCovisits {})]).await?.remove(0)?.posts;
     next.retain(|it| !seen.contains(&it.of.post));
@@ -387,10 +387,10 @@ async fn seen_next(
 /// much as a crowd, and a post that follows everything scores little.
 async fn covisited(
     kind: RecommendationKind,
-    chart: &Heats,
+    chart: &ViewScoresByPost,
     reader: &ReaderProfile,
     cx: &RequestContext,
-) -> Result<Candidates, Problem> {
+) -> Result<PostCandidates, Problem> {
     let history = reader.history.seen.iter();
     let seeds = history.filter(|it| it.is_video || kind != RecommendationKind::Videos);
     let seeds = seeds.map(|it| it.post).filter(|it| reader.wants(it.0)).take(SEEDS_MAX);
@@ -410,12 +410,12 @@ async fn covisited(
 }
 
 /// The posts that followed users have liked last.
-async fn liked(reader: &ReaderProfile, cx: &RequestContext) -> Result<Candidates, Problem> {
+async fn liked(reader: &ReaderProfile, cx: &RequestContext) -> Result<PostCandidates, Problem> {
     let users = reader.acquaintances(LIKERS_MAX, cx).await?;
     let latest = ListOwn { reaction: Reaction::Like, before: None, limit: PageLimit::default() };
     let pages = cx.ask_many_recent(users.iter().map(|it| (ReactorId(*it), latest.clone()))).await?;
     let liked = users.into_iter().zip(pages.into_iter().flatten()).flat_map(|(user, page)| {
-        let reason = RecommendationReason::LikedBy(Acquaintance { user });
+        let reason = RecommendationReason::LikedBy(FollowedAccount { user });
         let of_others = page.posts.into_iter().filter(move |it| it.author != user);
         of_others.map(move |item| ScoredCandidate {
             item,
@@ -428,11 +428,11 @@ async fn liked(reader: &ReaderProfile, cx: &RequestContext) -> Result<Candidates
 
 /// 1 for a new post. It decays as a view does.
 fn freshness(of: PostRef, reader: &ReaderProfile) -> f64 {
-    Heat(of.post.0.time().min(reader.now)).weight(reader.now)
+    DecayingViewScore(of.post.0.time().min(reader.now)).weight(reader.now)
 }
 
 /// The best candidates, after the second and later posts of each author have moved down.
-fn varied(mut ranked: Candidates) -> Candidates {
+fn varied(mut ranked: PostCandidates) -> PostCandidates {
     let mut shares = BTreeMap::new();
     for it in &mut ranked {
         let share = shares.entry(it.item.author).or_insert(1.0);
@@ -531,7 +531,7 @@ async fn from_graph(
             let mut others = list.users;
             let common = others.extract_if(.., |it| reader.follows(*it)).map(|_| 1.0).sum::<f64>();
             let score = (1.0 + common).sqrt() / f64::from(count.max(1));
-            let reason = RecommendationReason::FollowedBy(Acquaintance { user });
+            let reason = RecommendationReason::FollowedBy(FollowedAccount { user });
             others.into_iter().map(move |item| ScoredCandidate { item, score, reason })
         });
     Ok(summed(shares))

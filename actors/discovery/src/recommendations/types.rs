@@ -180,7 +180,7 @@ pub struct HotPosts {
 #[derive(Copy)]
 pub struct HotPost {
     pub of: PostRef,
-    pub heat: Heat,
+    pub heat: DecayingViewScore,
 }
 
 refusals! {
@@ -216,9 +216,9 @@ const HALF_LIFE: Duration = Duration::from_hours(48);
 /// doubling adds a half-life. So heats compare and add without a clock, and none is rewritten as time passes.
 #[data]
 #[derive(Copy, Default, Ord, PartialOrd)]
-pub struct Heat(pub Time);
+pub struct DecayingViewScore(pub Time);
 
-impl Heat {
+impl DecayingViewScore {
     /// The combined heat of both.
     #[must_use]
     pub fn plus(self, other: Self) -> Self {

@@ -6,7 +6,8 @@ use social::posts::api::PostId;
 
 use crate::recommendations::chart::{CorrectHeat, EnterChart, Hottest, HottestState, list};
 use crate::recommendations::types::{
-    COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, Heat, HotPost, HotPosts, ViewedPostId,
+    COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, DecayingViewScore, HotPost, HotPosts,
+    ViewedPostId,
 };
 
 /// Growth of the heat at which it is reported to the charts again: a million views are some two hundred messages.
@@ -17,9 +18,9 @@ const REPORTED_GROWTH: f64 = 1.0625;
 #[derive(Default)]
 pub struct ViewedPost {
     viewers: u32,
-    heat: Heat,
+    heat: DecayingViewScore,
     /// The heat last reported to the charts.
-    reported: Heat,
+    reported: DecayingViewScore,
     covisits: HottestState,
     /// When the counts expire. While this is set, a wake-up is pending.
     expires_at: Option<Time>,
@@ -27,7 +28,7 @@ pub struct ViewedPost {
 
 tables! {
     /// The audience, in one row of at most 4 KiB.
-    2: pub Tastes "tastes": () => Audience;
+    2: pub Tastes "tastes": () => AudienceTaste;
 }
 
 #[actor("recommendations.post", key = ViewedPostId, tables(Hottest, Tastes))]
@@ -71,10 +72,14 @@ impl ViewedPost {
         if is_suspended {
             self.viewers = self.viewers.saturating_sub(1);
             // Rounding would leave some heat of the last viewer.
-            self.heat = if self.viewers == 0 { Heat::default() } else { self.heat.minus(Heat(at)) };
+            self.heat = if self.viewers == 0 {
+                DecayingViewScore::default()
+            } else {
+                self.heat.minus(DecayingViewScore(at))
+            };
         } else {
             self.viewers = self.viewers.saturating_add(1);
-            self.heat = self.heat.plus(Heat(at));
+            self.heat = self.heat.plus(DecayingViewScore(at));
         }
 
         let change = self.heat.weight(self.reported.0);
@@ -105,7 +110,7 @@ impl ViewedPost {
         &mut self,
         cx: &mut Context,
         /// The viewer's earlier history.
-        taste: Taste,
+        taste: TasteVector,
     ) {
         if self.viewers <= AUDIENCE_VIEWERS_MAX {
             let mut audience = cx.get::<Tastes>(&()).unwrap_or_default();
@@ -137,7 +142,7 @@ impl ViewedPost {
 
     /// Returns what the viewers of the post had seen before: nothing with fewer than [`COVISIT_VIEWERS_MIN`].
     #[query(2)]
-    fn read_audience(&self, cx: &Context) -> Audience {
+    fn read_audience(&self, cx: &Context) -> AudienceTaste {
         let audience = cx.get::<Tastes>(&()).filter(|_| self.viewers >= COVISIT_VIEWERS_MIN);
         audience.unwrap_or_default()
     }
@@ -171,7 +176,7 @@ const LIFT_MAX: f64 = 8.0;
 
 /// The latest posts of a history, as buckets.
 #[data]
-pub struct Taste {
+pub struct TasteVector {
     /// Ascending and distinct, at most 20.
     pub buckets: Vec<u16>,
 }
@@ -179,7 +184,7 @@ pub struct Taste {
 /// The sum of the tastes that viewers had when they saw a post.
 #[data(json)]
 #[derive(Default)]
-pub struct Audience {
+pub struct AudienceTaste {
     /// Ascending by bucket, at most 1,024.
     weights: Vec<BucketWeight>,
 }
@@ -191,7 +196,7 @@ pub struct BucketWeight {
     weight: u16,
 }
 
-impl Taste {
+impl TasteVector {
     /// The taste of a history that has the latest post first. An empty one has none.
     pub(super) fn of(history: impl Iterator<Item = PostId>) -> Option<Self> {
         let bucket = |post: PostId| {
@@ -207,12 +212,12 @@ impl Taste {
     /// A factor for each audience: above 1 if this taste is more common in it than in all of them together.
     ///
     /// This is naive Bayes with add-one smoothing. The root damps it, since the posts of a history are not independent.
-    pub fn lifts(&self, audiences: &[Audience]) -> Vec<f64> {
-        let total = audiences.iter().map(Audience::total).sum::<f64>().max(1.0);
+    pub fn lifts(&self, audiences: &[AudienceTaste]) -> Vec<f64> {
+        let total = audiences.iter().map(AudienceTaste::total).sum::<f64>().max(1.0);
         let share = |bucket| audiences.iter().map(|it| it.weight(bucket)).sum::<f64>() / total;
         let shares: Vec<(u16, f64)> = self.buckets.iter().map(|it| (*it, share(*it))).collect();
         let (unit, damping) = (f64::from(UNIT), f64::from(self.count()).sqrt());
-        let lift = |audience: &Audience| {
+        let lift = |audience: &AudienceTaste| {
             let size = audience.total();
             let ratios = shares
                 .iter()
@@ -227,8 +232,8 @@ impl Taste {
     }
 }
 
-impl Audience {
-    pub fn add(&mut self, taste: &Taste) {
+impl AudienceTaste {
+    pub fn add(&mut self, taste: &TasteVector) {
         for &bucket in &taste.buckets {
             let weight = (UNIT * UNIT / taste.count()).isqrt();
             match self.find(bucket) {

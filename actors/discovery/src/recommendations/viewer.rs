@@ -12,13 +12,13 @@ use files::videos::api::{MarkView, VideoId};
 use social::posts::api::{Attachment, PostId, PostRef, PostView, Visibility, look_up};
 
 use crate::recommendations::types::{
-    AGE_SECONDS_MAX, COUNTS_TTL, COVISIT_WINDOW, CheckedView, DISMISSED_MAX, Discoverability,
-    DismissError, HISTORY_MAX, Heat, HotPost, RecordViewsError, ReportedView, SeenPost,
+    AGE_SECONDS_MAX, COUNTS_TTL, COVISIT_WINDOW, CheckedView, DISMISSED_MAX, DecayingViewScore,
+    Discoverability, DismissError, HISTORY_MAX, HotPost, RecordViewsError, ReportedView, SeenPost,
     SetDiscoverabilityError, VIEWS_MAX, ViewHistory, ViewRecorded, ViewedKind, ViewedPostId,
     ViewerId, ViewerState, WATCHED_MS_MAX,
 };
 use crate::recommendations::viewed_post::{
-    CountCovisit, CountTaste, CountViewer, MarkViewer, Taste,
+    CountCovisit, CountTaste, CountViewer, MarkViewer, TasteVector,
 };
 
 #[data]
@@ -216,12 +216,12 @@ fn count(view: ReportedView, history: &[SeenPost], cx: &mut Cx<'_>) -> SeenPost 
     let ReportedView { author, post, video, age_seconds, .. } = view;
     let at = cx.now() - Duration::from_secs(age_seconds.unwrap_or(0).into());
     let (is_video, view) =
-        (video.is_some(), HotPost { of: PostRef { author, post }, heat: Heat(at) });
+        (video.is_some(), HotPost { of: PostRef { author, post }, heat: DecayingViewScore(at) });
     let seen = SeenPost { post, is_video, at };
     cx.append::<Seen>(&seen);
 
     cx.send(&ViewedPostId(post), &CountViewer { view, is_video });
-    if let Some(taste) = Taste::of(history.iter().map(|it| it.post)) {
+    if let Some(taste) = TasteVector::of(history.iter().map(|it| it.post)) {
         cx.send(&ViewedPostId(post), &CountTaste { taste });
     }
     for earlier in history.iter().filter(|it| it.is_video == is_video).take(COVISIT_WINDOW) {

@@ -6,20 +6,23 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use entity::Id;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use social::posts::api::PostId;
-use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, Rng, SettledWorld, Violation, Workload,
+    holds,
+};
 
 use crate::recommendations::chart::ListChart;
 use crate::recommendations::types::{
-    COUNTS_TTL, ChartId, CheckedView, Heat, ReportedView, ViewerId,
+    COUNTS_TTL, ChartId, CheckedView, DecayingViewScore, ReportedView, ViewerId,
 };
 use crate::recommendations::viewer::{NoteViews, ReadViewer};
 
 /// The first user of this workload, and the first post.
 const IDS_FROM: u128 = 63_000_000;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     Box::new(ViewsWorkload {
         clients: chance.within(1..=6).try_into().expect("a few"),
         // Few enough that every viewer is reported to the chart.
@@ -66,19 +69,20 @@ impl Workload for ViewsWorkload {
         Some(Call::command(&ViewerId(user), &NoteViews { views }))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let (view, fate) = (self.pending.end(client), Fate::of(done));
-        self.done.extend((fate == Fate::Done).then_some(view));
-        holds(fate != Fate::Refused, || format!("{view:?} is refused"))
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let (view, fate) = (self.pending.end(client), OperationFate::of(done));
+        self.done.extend((fate == OperationFate::Done).then_some(view));
+        holds(fate != OperationFate::Refused, || format!("{view:?} is refused"))
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
-        let (mut stored, mut heats) = (BTreeSet::new(), BTreeMap::<PostId, Heat>::new());
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
+        let (mut stored, mut heats) =
+            (BTreeSet::new(), BTreeMap::<PostId, DecayingViewScore>::new());
         for user in (0..self.users).map(|it| UserId(id(it))) {
             for seen in view.ask(&ViewerId(user), &ReadViewer {})?.history.seen {
                 holds(stored.insert((user, seen.post)), || format!("{user} has {seen:?} twice"))?;
                 let heat = heats.entry(seen.post).or_default();
-                *heat = heat.plus(Heat(seen.at));
+                *heat = heat.plus(DecayingViewScore(seen.at));
             }
         }
         holds(self.done.is_subset(&stored) && stored.is_subset(&self.tried), || {

@@ -34,9 +34,9 @@ pub const LEADERS_MAX: usize = 200;
 /// The score and post count of a hashtag or post.
 #[data(json)]
 #[derive(Copy, Default)]
-pub struct Standing {
+pub struct TrendRanking {
     /// The votes, which lose weight as they age.
-    pub score: Score,
+    pub score: TrendScore,
     /// Posts with the hashtag, of the day when it was used last and the day before. A post has none.
     pub posts: u32,
 }
@@ -51,24 +51,24 @@ pub struct LeaderList {
 /// A hashtag or post that trends.
 #[data]
 pub struct TrendLeader {
-    pub subject: Subject,
+    pub subject: TrendSubject,
     /// Its score now: 100 for each vote, halved every eight hours.
     pub score: u32,
-    /// [`Standing::posts`]
+    /// [`TrendRanking::posts`]
     pub posts: u32,
 }
 
 /// A hashtag or a post.
 #[data(json)]
 #[derive(Ord, PartialOrd)]
-pub enum Subject {
+pub enum TrendSubject {
     /// A hashtag.
     Tag(TagName),
     /// A post.
     Post(PostRef),
 }
 
-impl Subject {
+impl TrendSubject {
     /// The board on which it can be.
     pub fn board(&self) -> BoardId {
         match self {
@@ -78,7 +78,7 @@ impl Subject {
     }
 }
 
-impl Key for Subject {
+impl Key for TrendSubject {
     fn encode(&self, to: &mut Vec<u8>) {
         match self {
             Self::Tag(tag) => {
@@ -104,7 +104,7 @@ impl Key for Subject {
     }
 }
 
-impl fmt::Display for Subject {
+impl fmt::Display for TrendSubject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Tag(tag) => write!(f, "#{tag}"),
@@ -125,7 +125,7 @@ impl fmt::Display for NoSubject {
 
 impl std::error::Error for NoSubject {}
 
-impl FromStr for Subject {
+impl FromStr for TrendSubject {
     type Err = NoSubject;
 
     fn from_str(text: &str) -> Result<Self, NoSubject> {
@@ -158,13 +158,13 @@ const LEFT: [u64; HALF_LIFE_HOURS as usize] =
 /// alone.
 #[data(json)]
 #[derive(Copy, Default)]
-pub struct Score {
+pub struct TrendScore {
     points: u32,
     /// Counted from 1970-01-01.
     hour: u32,
 }
 
-impl Score {
+impl TrendScore {
     pub fn add_vote(&mut self, now: Time) {
         *self = Self { points: self.points(now).saturating_add(VOTE_POINTS), hour: hour(now) };
     }
@@ -200,23 +200,23 @@ fn hour(time: Time) -> u32 {
 
 #[data]
 #[derive(Default)]
-pub struct Board {
+pub struct TrendLeaderboard {
     count: u32,
     /// The score that a subject has to exceed to enter a full board: the lowest one at the last scan. All
     /// scores lose weight alike, so it holds until a place becomes free.
-    bar: Score,
+    bar: TrendScore,
 }
 
 tables! {
     /// Subjects on the board, as last reported.
-    1: pub Leaders "leaders": Subject => Standing;
+    1: pub Leaders "leaders": TrendSubject => TrendRanking;
 }
 
 #[actor("trends.board", key = BoardId, tables(Leaders))]
-impl Board {
+impl TrendLeaderboard {
     /// Updates the standing of a hashtag or post. A full board keeps the highest scores.
     #[command(1)]
-    fn rank(&mut self, cx: &mut Context, subject: Subject, standing: Standing) {
+    fn rank(&mut self, cx: &mut Context, subject: TrendSubject, standing: TrendRanking) {
         if cx.get::<Leaders>(&subject).is_none() {
             if self.count as usize == LEADERS_MAX && !self.make_room(standing.score, cx) {
                 return;
@@ -228,10 +228,10 @@ impl Board {
 
     /// Removes a hashtag or post from a board. A repeat changes nothing.
     #[command(2, frees_space)]
-    fn unrank(&mut self, cx: &mut Context, subject: Subject) {
+    fn unrank(&mut self, cx: &mut Context, subject: TrendSubject) {
         if cx.get::<Leaders>(&subject).is_some() {
             self.count -= 1;
-            self.bar = Score::default();
+            self.bar = TrendScore::default();
             cx.remove::<Leaders>(&subject);
         }
     }
@@ -240,7 +240,7 @@ impl Board {
     #[query(1)]
     fn list_leaders(&self, cx: &Context) -> LeaderList {
         let now = cx.now();
-        let leader = |(subject, Standing { score, posts })| {
+        let leader = |(subject, TrendRanking { score, posts })| {
             let score = score.points(now);
             TrendLeader { subject, score, posts }
         };
@@ -252,9 +252,9 @@ impl Board {
     }
 }
 
-impl Board {
+impl TrendLeaderboard {
     /// Evicts the lowest score from a full board, if that is below this one.
-    fn make_room(&mut self, score: Score, cx: &mut Context<'_, Self>) -> bool {
+    fn make_room(&mut self, score: TrendScore, cx: &mut Context<'_, Self>) -> bool {
         let now = cx.now();
         if score.points(now) <= self.bar.points(now) {
             return false;

@@ -4,7 +4,7 @@ use base::accounts::api::UserId;
 use entity::builtin::prelude::*;
 
 use crate::trends::board::{
-    REPORT_INTERVAL, Rank, Score, Standing, Subject, TREND_POINTS_MIN, Unrank, day,
+    REPORT_INTERVAL, Rank, TREND_POINTS_MIN, TrendRanking, TrendScore, TrendSubject, Unrank, day,
 };
 
 /// Old rows that are removed by one vote: more than it adds, so a hashtag keeps those of a few days at most.
@@ -13,8 +13,8 @@ const FORGOTTEN_MAX: usize = 2;
 /// Counts who uses a hashtag, or reacts to a post.
 #[data(json)]
 #[derive(Default)]
-pub struct Counter {
-    score: Score,
+pub struct TrendCounter {
+    score: TrendScore,
     /// Posts with the hashtag on `day`, counted from 1970-01-01.
     posts_today: u32,
     posts_yesterday: u32,
@@ -32,8 +32,8 @@ tables! {
     1: pub Voters "voters": (u32, UserId) => ();
 }
 
-#[actor("trends.counter", key = Subject, tables(Voters))]
-impl Counter {
+#[actor("trends.counter", key = TrendSubject, tables(Voters))]
+impl TrendCounter {
     /// Counts a public post with the hashtag. Its author votes for the tag, unless they did so today or yesterday.
     #[command(1)]
     fn use_tag(&mut self, cx: &mut Context, user: UserId) {
@@ -78,18 +78,18 @@ impl Counter {
     /// Takes the post out of the trends, because it is deleted.
     #[command(4, frees_space, json)]
     fn withdraw(&mut self, cx: &mut Context) {
-        self.score = Score::default();
+        self.score = TrendScore::default();
         self.report(cx);
     }
 
     /// Reads the score and the number of posts.
     #[query(1)]
-    fn read_standing(&self) -> Standing {
+    fn read_standing(&self) -> TrendRanking {
         self.standing()
     }
 }
 
-impl Counter {
+impl TrendCounter {
     fn count_post(&mut self, today: u32) {
         if self.day != today {
             let is_next = self.day + 1 == today;
@@ -100,8 +100,8 @@ impl Counter {
         self.posts_today += 1;
     }
 
-    fn standing(&self) -> Standing {
-        Standing { score: self.score, posts: self.posts_today + self.posts_yesterday }
+    fn standing(&self) -> TrendRanking {
+        TrendRanking { score: self.score, posts: self.posts_today + self.posts_yesterday }
     }
 
     /// Reports the standing to the board: now, or once [`REPORT_INTERVAL`] has passed since the last report.

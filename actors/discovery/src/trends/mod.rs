@@ -11,12 +11,12 @@ pub mod workload;
 
 use base::accounts::api::UserId;
 use entity::builtin::prelude::*;
-use entity::event::Commands;
+use entity::event::AddressedCommands;
 use social::posts::api::{PostDeleted, PostId, PostPublished, PostRef, tags};
 use social::reactions::api::{PostLiked, PostShared, PostUnliked, PostUnshared};
 
-use crate::trends::board::{Board, Subject};
-use crate::trends::counter::{AddVote, Counter, RemoveVote, UseTag, Withdraw};
+use crate::trends::board::{TrendLeaderboard, TrendSubject};
+use crate::trends::counter::{AddVote, RemoveVote, TrendCounter, UseTag, Withdraw};
 use crate::trends::trending::{TrendingPosts, TrendingTags};
 
 pub mod api {
@@ -27,8 +27,8 @@ pub mod api {
 
 pub fn service() -> Service {
     Service::new("trends")
-        .entity::<Counter>()
-        .entity::<Board>()
+        .entity::<TrendCounter>()
+        .entity::<TrendLeaderboard>()
         .on(published)
         .on(|it: &PostLiked| others(it.actor, it.author, it.post, AddVote {}))
         .on(|it: &PostShared| others(it.actor, it.author, it.post, AddVote {}))
@@ -40,16 +40,16 @@ pub fn service() -> Service {
 }
 
 /// Counts a use of each hashtag of a new post.
-fn published(event: &PostPublished) -> Commands<UseTag> {
-    let used = |tag| (Subject::Tag(tag), UseTag { user: event.author });
+fn published(event: &PostPublished) -> AddressedCommands<UseTag> {
+    let used = |tag| (TrendSubject::Tag(tag), UseTag { user: event.author });
     tags(&event.body).into_iter().map(used).collect()
 }
 
 /// Sends a vote to the counter of a post. Authors have no vote for their own posts.
-fn others<C>(actor: UserId, author: UserId, post: PostId, vote: C) -> Vec<(Subject, C)> {
+fn others<C>(actor: UserId, author: UserId, post: PostId, vote: C) -> Vec<(TrendSubject, C)> {
     if actor == author { Vec::new() } else { vec![(subject(author, post), vote)] }
 }
 
-fn subject(author: UserId, post: PostId) -> Subject {
-    Subject::Post(PostRef { author, post })
+fn subject(author: UserId, post: PostId) -> TrendSubject {
+    TrendSubject::Post(PostRef { author, post })
 }

@@ -14,7 +14,7 @@ use social::posts::api::{
     PostCard, PostRef, ReadUsage, TagName, TagUsage, USAGE_AUTHORS_MAX, Visibility, cards,
 };
 
-use crate::trends::board::{BoardId, ListLeaders, Subject, TrendLeader, VOTE_POINTS, aged};
+use crate::trends::board::{BoardId, ListLeaders, TrendLeader, TrendSubject, VOTE_POINTS, aged};
 
 /// Fewest votes behind a trend.
 const VOTES_MIN: u32 = 2;
@@ -22,7 +22,7 @@ const VOTES_MIN: u32 = 2;
 /// Leaders that are checked at once to fill up a page. A whole board stays within the steps of one request.
 const BATCH_LEADERS: usize = 40;
 
-type Scored<T> = Vec<(u32, T)>;
+type ScoredItems<T> = Vec<(u32, T)>;
 
 /// Hashtags that trend.
 #[json]
@@ -62,11 +62,11 @@ async fn trending_tags(
         join(cx.ask_many_recent([board]), cx.ask_many_recent([list])).await?;
     let (board, blocklist) = (boards.remove(0)?, lists.remove(0)?);
     let tags = board.leaders.into_iter().filter_map(|TrendLeader { subject, score, posts }| {
-        let Subject::Tag(tag) = subject else { return None };
+        let TrendSubject::Tag(tag) = subject else { return None };
         Some((score, TagTrend { tag, posts, score }))
     });
     let tags: Vec<_> = tags.collect();
-    let check = |mut batch: Scored<TagTrend>| {
+    let check = |mut batch: ScoredItems<TagTrend>| {
         batch.retain(|it| !blocklist.blocks(&it.1.tag.to_string()));
         check_tags(batch, cx)
     };
@@ -83,22 +83,22 @@ async fn trending_posts(
 ) -> Result<PostTrends, Problem> {
     let board = cx.ask_many_recent([(BoardId::POSTS, ListLeaders {})]).await?.remove(0)?;
     let post = |it: TrendLeader| match it.subject {
-        Subject::Post(of) => Some((it.score, of)),
-        Subject::Tag(_) => None,
+        TrendSubject::Post(of) => Some((it.score, of)),
+        TrendSubject::Tag(_) => None,
     };
-    let mut posts: Scored<PostRef> = board.leaders.into_iter().filter_map(post).collect();
+    let mut posts: ScoredItems<PostRef> = board.leaders.into_iter().filter_map(post).collect();
     let hidden = hidden(&posts.iter().map(|it| it.1.author).collect(), cx).await?;
     posts.retain(|it| !hidden.contains(&it.1.author));
     Ok(PostTrends { items: best(&posts, limit, |batch| check_posts(batch, cx)).await? })
 }
 
 /// Fills a page from a board. `check` drops leaders or lowers their scores, so those below may take their places.
-async fn best<L: Clone, T, F: Future<Output = Result<Scored<T>, Problem>>>(
+async fn best<L: Clone, T, F: Future<Output = Result<ScoredItems<T>, Problem>>>(
     leaders: &[(u32, L)],
     limit: PageLimit,
-    check: impl Fn(Scored<L>) -> F,
+    check: impl Fn(ScoredItems<L>) -> F,
 ) -> Result<Vec<T>, Problem> {
-    let mut found: Scored<T> = Vec::new();
+    let mut found: ScoredItems<T> = Vec::new();
     let (first, others) = leaders.split_at(limit.items().min(leaders.len()));
     for batch in [first].into_iter().chain(others.chunks(BATCH_LEADERS)) {
         if found.get(limit.items() - 1).is_some_and(|last| last.0 >= batch[0].0) {
@@ -112,9 +112,9 @@ async fn best<L: Clone, T, F: Future<Output = Result<Scored<T>, Problem>>>(
 
 /// Limits the scores of hashtags to what the posts that they list now are worth.
 async fn check_tags(
-    tags: Scored<TagTrend>,
+    tags: ScoredItems<TagTrend>,
     cx: &RequestContext,
-) -> Result<Scored<TagTrend>, Problem> {
+) -> Result<ScoredItems<TagTrend>, Problem> {
     let asked = tags.iter().map(|it| (it.1.tag.clone(), ReadUsage {}));
     let usages: Vec<TagUsage> = cx.ask_many_recent(asked).await?.into_iter().flatten().collect();
     // The posts of a large account take a while to leave their tags, but its profile goes at once.
@@ -140,9 +140,9 @@ async fn check_tags(
 
 /// Keeps the public posts, and limits their scores to the likes and shares that are counted now.
 async fn check_posts(
-    posts: Scored<PostRef>,
+    posts: ScoredItems<PostRef>,
     cx: &RequestContext,
-) -> Result<Scored<PostCard>, Problem> {
+) -> Result<ScoredItems<PostCard>, Problem> {
     let cards = cards(&posts.iter().map(|it| it.1).collect::<Vec<_>>(), cx).await?;
     let checked = cards.into_iter().filter_map(|card| {
         let votes = card.engagement.likes + card.engagement.shares;

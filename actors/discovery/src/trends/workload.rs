@@ -4,19 +4,22 @@
 use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Id, Time};
-use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
+};
 
 use crate::trends::board::{
-    BoardId, LeaderList, ListLeaders, Subject, TREND_POINTS_MIN, VOTE_POINTS,
+    BoardId, LeaderList, ListLeaders, TREND_POINTS_MIN, TrendSubject, VOTE_POINTS,
 };
 use crate::trends::counter::{ReadStanding, UseTag};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 11_000_000;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     Box::new(TrendsWorkload {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=20),
@@ -40,8 +43,8 @@ struct TrendsWorkload {
     clients: usize,
     users: u64,
     tags: u64,
-    pending: PendingOperations<(Subject, UserId)>,
-    used: BTreeMap<Subject, BTreeMap<UserId, TagUseCounts>>,
+    pending: PendingOperations<(TrendSubject, UserId)>,
+    used: BTreeMap<TrendSubject, BTreeMap<UserId, TagUseCounts>>,
 }
 
 impl Workload for TrendsWorkload {
@@ -51,23 +54,23 @@ impl Workload for TrendsWorkload {
 
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let tag = format!("tag{}", chance.below(self.tags));
-        let subject = Subject::Tag(tag.parse().expect("it is a tag"));
+        let subject = TrendSubject::Tag(tag.parse().expect("it is a tag"));
         let user = UserId(Id(USERS_FROM + u128::from(chance.below(self.users))));
         self.used.entry(subject.clone()).or_default().entry(user).or_default().tried += 1;
         self.pending.begin(client, (subject.clone(), user));
         Some(Call::command(&subject, &UseTag { user }))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let (subject, user) = self.pending.end(client);
-        let fate = Fate::of(done);
-        holds(fate != Fate::Refused, || format!("{subject} refuses {user}"))?;
+        let fate = OperationFate::of(done);
+        holds(fate != OperationFate::Refused, || format!("{subject} refuses {user}"))?;
         let known = self.used.get_mut(&subject).and_then(|it| it.get_mut(&user));
-        known.expect("noted when it began").done += u32::from(fate == Fate::Done);
+        known.expect("noted when it began").done += u32::from(fate == OperationFate::Done);
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let board = view.ask(&BoardId::TAGS, &ListLeaders {})?;
         for (subject, used) in &self.used {
             check_counter(subject, used, &board, view).under(subject)?;
@@ -77,10 +80,10 @@ impl Workload for TrendsWorkload {
 }
 
 fn check_counter(
-    subject: &Subject,
+    subject: &TrendSubject,
     used: &BTreeMap<UserId, TagUseCounts>,
     board: &LeaderList,
-    view: &mut View<'_>,
+    view: &mut SettledWorld<'_>,
 ) -> Result<(), String> {
     let standing = view.ask(subject, &ReadStanding {})?;
     let sum = |of: fn(&TagUseCounts) -> u32| used.values().map(of).sum::<u32>();

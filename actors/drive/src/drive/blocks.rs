@@ -7,13 +7,13 @@ use std::ops::Range;
 
 use base::outcome::poll;
 use entity::builtin::prelude::*;
-use entity::transaction::Order;
+use entity::transaction::ScanOrder;
 use files::objects::api::{
-    Blob, BlobId, ContentHash, HeldBlob, HoldBlobs, NewPack, ReleaseBlobs, StorageId, StoreError,
+    BlobId, BlobRef, ContentHash, HeldBlob, HoldBlobs, NewPack, ReleaseBlobs, StorageId, StoreError,
 };
 
 use crate::drive::content::{BLOCK_BYTES_MIN, BlockHash, LIST_HASHES_MAX};
-use crate::drive::tables::{Block, Blocks, Body, Cx, Drive, Packs, Unused};
+use crate::drive::tables::{BlockPayload, BlockRow, Blocks, Cx, Drive, Packs, Unused};
 use crate::drive::types::{
     DriveError, DriveId, FILE_BYTES_MAX, HASHES_MAX, LISTED_MAX, ScanVerdict, UNUSED_KEPT,
     check_batch, page_size,
@@ -69,7 +69,7 @@ impl Drive {
             let had = cx.get::<Packs>(&blob.id);
             let (mut offset, mut count) = (0_u64, had.unwrap_or(0));
             for block in blocks {
-                let (size, body) = (block.size.into(), Body::Bytes { blob, offset });
+                let (size, body) = (block.size.into(), BlockPayload::Bytes { blob, offset });
                 count += u64::from(self.add(BlockHash(block.hash), size, body, cx));
                 offset += size;
             }
@@ -98,7 +98,7 @@ impl Drive {
             let (mut children, mut height, mut size) = (Vec::new(), 1, 0);
             for hash in &hashes {
                 let child = cx.get::<Blocks>(hash).ok_or(DriveError::BlocksMissing)?;
-                if let Body::List { height: below, .. } = child.body {
+                if let BlockPayload::List { height: below, .. } = child.body {
                     height = height.max(below + 1);
                 }
                 size += child.size;
@@ -110,7 +110,12 @@ impl Drive {
                 return Err(DriveError::List);
             }
 
-            if self.add(BlockHash::of_list(&hashes), size, Body::List { height, children }, cx) {
+            if self.add(
+                BlockHash::of_list(&hashes),
+                size,
+                BlockPayload::List { height, children },
+                cx,
+            ) {
                 hashes.iter().try_for_each(|it| refer(*it, cx).map(|_size| ()))?;
             }
         }
@@ -132,12 +137,12 @@ impl Drive {
             cx.remove::<Unused>(&(until, hash));
             cx.remove::<Blocks>(&hash);
             match block.body {
-                Body::List { children, .. } => {
+                BlockPayload::List { children, .. } => {
                     for (child, _) in children {
                         self.release(child, cx);
                     }
                 }
-                Body::Bytes { blob, .. } => {
+                BlockPayload::Bytes { blob, .. } => {
                     if let Some(count @ 2..) = cx.get::<Packs>(&blob.id) {
                         cx.put::<Packs>(&blob.id, &(count - 1));
                     } else {
@@ -169,7 +174,7 @@ impl Drive {
     #[derive(Copy)]
     fn note_scanned(&mut self, cx: &mut Context, content: BlockHash, verdict: ScanVerdict) {
         if let Some(block) = cx.get::<Blocks>(&content) {
-            cx.put::<Blocks>(&content, &Block { verdict: Some(verdict), ..block });
+            cx.put::<Blocks>(&content, &BlockRow { verdict: Some(verdict), ..block });
         }
     }
 
@@ -184,7 +189,7 @@ impl Drive {
         check_batch(hashes.len(), HASHES_MAX)?;
         // A block that could be collected before the commit counts as missing, so the client sends it again.
         let soon = self.discarded_until.max(cx.now() + UNUSED_KEPT / 2);
-        let stays = |it: Block| it.references > 0 || it.until > soon;
+        let stays = |it: BlockRow| it.references > 0 || it.until > soon;
         let (mut missing, empty) = (hashes, BlockHash::empty());
         cx.prefetch::<Blocks>(missing.iter().copied());
         missing.retain(|it| *it != empty && !cx.get::<Blocks>(it).is_some_and(stays));
@@ -224,32 +229,32 @@ impl Drive {
         from: u64,
         /// The end of the range, exclusive.
         to: u64,
-    ) -> Result<Located, DriveError> {
+    ) -> Result<ContentLocation, DriveError> {
         let ((size, verdict), mut found) = (describe(content, cx)?, Vec::new());
         collect(content, from..to.min(size), PIECES_MAX, &mut found, cx);
-        Ok(Located { size, verdict, pieces: found.into_iter().map(|it| it.1).collect() })
+        Ok(ContentLocation { size, verdict, pieces: found.into_iter().map(|it| it.1).collect() })
     }
 }
 
 impl Drive {
     /// Keeps a block for an upload, and returns whether it is new.
-    fn add(&mut self, hash: BlockHash, size: u64, body: Body, cx: &mut Cx<'_>) -> bool {
+    fn add(&mut self, hash: BlockHash, size: u64, body: BlockPayload, cx: &mut Cx<'_>) -> bool {
         let until = cx.now() + UNUSED_KEPT;
         let found = cx.get::<Blocks>(&hash);
         match &found {
             None => {
-                self.keep(hash, &Block { size, body, references: 0, until, verdict: None }, cx);
+                self.keep(hash, &BlockRow { size, body, references: 0, until, verdict: None }, cx);
             }
             Some(block) if block.references == 0 => {
                 cx.remove::<Unused>(&(block.until, hash));
-                self.keep(hash, &Block { until, ..block.clone() }, cx);
+                self.keep(hash, &BlockRow { until, ..block.clone() }, cx);
             }
             Some(_) => {}
         }
         found.is_none()
     }
 
-    fn keep(&mut self, hash: BlockHash, block: &Block, cx: &mut Cx<'_>) {
+    fn keep(&mut self, hash: BlockHash, block: &BlockRow, cx: &mut Cx<'_>) {
         cx.put::<Blocks>(&hash, block);
         cx.put::<Unused>(&(block.until, hash), &());
         if self.sweeps_at.is_none_or(|it| block.until < it) {
@@ -263,7 +268,7 @@ impl Drive {
         let Some(mut block) = cx.get::<Blocks>(&hash) else { return };
         block.references -= 1;
         if block.references == 0 {
-            self.keep(hash, &Block { until: cx.now(), ..block }, cx);
+            self.keep(hash, &BlockRow { until: cx.now(), ..block }, cx);
         } else {
             cx.put::<Blocks>(&hash, &block);
         }
@@ -286,7 +291,7 @@ pub(super) fn refer(hash: BlockHash, cx: &mut Cx<'_>) -> Result<u64, DriveError>
 
 fn unused(from: Time, limit: usize, cx: &Cx<'_>) -> Vec<(Time, BlockHash)> {
     let [least, most] = [0, u8::MAX].map(|it| BlockHash(ContentHash([it; 32])));
-    let rows = cx.scan_range::<Unused>((&(from, least), &(Time::MAX, most)), Order::Up, limit);
+    let rows = cx.scan_range::<Unused>((&(from, least), &(Time::MAX, most)), ScanOrder::Up, limit);
     rows.into_iter().map(|it| it.0).collect()
 }
 
@@ -320,21 +325,21 @@ pub struct ContentBlock {
 
 /// Where bytes are.
 #[data(json)]
-pub struct Located {
+pub struct ContentLocation {
     /// The size of all of the content, in bytes.
     pub size: u64,
     /// What the virus scanner has found, if one has seen it.
     pub verdict: Option<ScanVerdict>,
     /// The beginning of the range, in at most 256 pieces.
-    pub pieces: Vec<Piece>,
+    pub pieces: Vec<BlobRange>,
 }
 
 /// A range of a blob.
 #[data(json)]
 #[derive(Copy)]
-pub struct Piece {
+pub struct BlobRange {
     /// The blob.
-    pub blob: Blob,
+    pub blob: BlobRef,
     /// The first byte.
     pub from: u64,
     /// The end of the range, exclusive.
@@ -353,7 +358,7 @@ fn collect(
     hash: BlockHash,
     range: Range<u64>,
     limit: usize,
-    found: &mut Vec<(ContentBlock, Piece)>,
+    found: &mut Vec<(ContentBlock, BlobRange)>,
     cx: &Cx<'_>,
 ) {
     if range.is_empty() || found.len() == limit {
@@ -361,11 +366,11 @@ fn collect(
     }
     let block = cx.get::<Blocks>(&hash).expect("a list keeps what it names");
     match block.body {
-        Body::Bytes { blob, offset } => {
-            let piece = Piece { blob, from: offset + range.start, to: offset + range.end };
+        BlockPayload::Bytes { blob, offset } => {
+            let piece = BlobRange { blob, from: offset + range.start, to: offset + range.end };
             found.push((ContentBlock { hash, size: block.size }, piece));
         }
-        Body::List { children, .. } => {
+        BlockPayload::List { children, .. } => {
             let mut at = 0;
             for (child, size) in children {
                 let wanted = range.start.saturating_sub(at)..range.end.saturating_sub(at).min(size);

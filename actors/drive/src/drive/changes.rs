@@ -13,7 +13,7 @@ use entity::builtin::prelude::*;
 use crate::drive::access::DriveScope;
 use crate::drive::path::{DrivePath, fold};
 use crate::drive::tables::{
-    ChangeLog, Cx, Drive, Location, Marks, ROW_MARKS, Touch, child, locate,
+    ChangeLog, Cx, Drive, Marks, NameChange, ROW_MARKS, RelativeLocation, child, locate,
 };
 use crate::drive::types::{DriveEntry, DriveError, PAGE_PATH_BYTES, Role, ShareKey, page_size};
 
@@ -61,7 +61,7 @@ impl Drive {
     ) -> Result<DriveChanges, DriveError> {
         let (scope, limit) = (DriveScope::open(share, Role::Viewer, cx)?, page_size(limit)?);
         let folder = scope.find(&path, cx)?;
-        let Location { path, placed } =
+        let RelativeLocation { path, placed } =
             locate(folder.id, scope.root.id, cx).expect("it was found here");
         if !folder.is_folder() {
             return Err(DriveError::NotFolder);
@@ -147,9 +147,9 @@ impl Channel for DriveChannel {
     const VIEW: View = View::Shared;
     type Kind = Drive;
     type Stream = ChangeLog;
-    type Shown = Touch;
+    type Shown = NameChange;
 
-    async fn show(items: &[Touch], _: &RequestContext) -> Result<Vec<Touch>, Problem> {
+    async fn show(items: &[NameChange], _: &RequestContext) -> Result<Vec<NameChange>, Problem> {
         Ok(items.to_vec())
     }
 }
@@ -166,7 +166,7 @@ impl Channel for DriveChannel {
 #[schemars(inline, extend("pattern" = "^[0-9]{1,18}\\.[0-9]{1,18}$", "examples" = ["7.1767225600000000"]))]
 pub struct ChangeCursor {
     pub(super) offset: Offset,
-    /// [`Touch::mark`]
+    /// [`NameChange::mark`]
     pub(super) mark: u64,
 }
 

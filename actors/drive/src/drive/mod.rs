@@ -42,8 +42,8 @@ use crate::drive::trash::{
     DeleteDriveEntry, EmptyDriveTrash, ListDriveTrash, PurgeDriveTrash, RestoreDriveTrash,
 };
 use crate::drive::tree::{
-    CloseDrive, CommitDriveFiles, Committed, CreateDriveFolder, DriveEntries, ListDriveEntries,
-    MoveDriveEntry, ReadDriveEntry, SetDriveAttributes,
+    CloseDrive, CommitDriveFiles, CommitFilesResult, CreateDriveFolder, DriveEntries,
+    ListDriveEntries, MoveDriveEntry, ReadDriveEntry, SetDriveAttributes,
 };
 use crate::drive::types::{DriveEntry, DriveError, DriveId};
 
@@ -113,7 +113,7 @@ pub fn service() -> Service {
 async fn commit_drive_files(
     request: &CommitDriveFiles,
     cx: &RequestContext,
-) -> Result<Committed, Problem> {
+) -> Result<CommitFilesResult, Problem> {
     cx.call(&open_drive(None, cx).await?, request).await
 }
 

@@ -4,15 +4,16 @@ use entity::builtin::prelude::*;
 
 use crate::drive::content::BlockHash;
 use crate::drive::path::DrivePath;
-use crate::drive::tables::{Entry, Renamed, Touch};
+use crate::drive::tables::{DriveEntryRow, LastRename, NameChange};
 use crate::drive::tree::{
-    CommitDriveFiles, Committed, CommittedFile, CreateDriveFolder, MoveDriveEntry, NewFile, PutFile,
+    CommitDriveFiles, CommitFilesResult, CommittedFile, CreateDriveFolder, MoveDriveEntry, NewFile,
+    PutFile,
 };
 use crate::drive::types::{DriveEntry, EntryId, Revision, RevisionId, ShareKey};
 
 base::old_layouts! {
     pub struct CommitDriveFilesV1 for CommitDriveFiles { files: Vec<NewFileV1> => list }
-    pub struct CommittedV1 for Committed { files: Vec<CommittedFile>; changes = None }
+    pub struct CommittedV1 for CommitFilesResult { files: Vec<CommittedFile>; changes = None }
     pub struct CreateDriveFolderV1 for CreateDriveFolder {
         share: Option<ShareKey>, path: DrivePath; mode = None; folder = None
     }
@@ -20,9 +21,9 @@ base::old_layouts! {
         entry: EntryId, path: DrivePath, name: String, file: Option<Revision>, created_at: Time, is_shared: bool;
         mode = None
     }
-    pub struct EntryV1 for Entry {
+    pub struct EntryV1 for DriveEntryRow {
         parent: Option<EntryId>, name: String, file: Option<Revision>, placed: Offset, below_names: u64,
-        below_bytes: u64, is_shared: bool, has_properties: bool, renamed: Option<Renamed>;
+        below_bytes: u64, is_shared: bool, has_properties: bool, renamed: Option<LastRename>;
         mode = None; shares = Vec::new()
     }
     pub struct MoveDriveEntryV1 for MoveDriveEntry {
@@ -35,17 +36,17 @@ base::old_layouts! {
     pub struct PutFileV1 for PutFile { share: Option<ShareKey>, file: NewFileV1 => one }
 }
 
-/// [`Touch`] without a mark.
+/// [`NameChange`] without a mark.
 #[data]
-pub struct TouchV1 {
+pub struct NameChangeV1 {
     folder: EntryId,
     name: String,
     is_tree: bool,
     at: Time,
 }
 
-impl From<TouchV1> for Touch {
-    fn from(TouchV1 { folder, name, is_tree, at }: TouchV1) -> Self {
+impl From<NameChangeV1> for NameChange {
+    fn from(NameChangeV1 { folder, name, is_tree, at }: NameChangeV1) -> Self {
         Self { folder, name, is_tree, at, mark: at.micros() }
     }
 }

@@ -11,12 +11,12 @@ use crate::drive::content::BlockHash;
 use crate::drive::path::DrivePath;
 use crate::drive::sharing::pin_if_announced;
 use crate::drive::tables::{
-    ChangeLog, Cx, Drive, DriveNode, Entry, Revisions, StoredRevision, child, locate, put_current,
-    rows_of,
+    ChangeLog, Cx, Drive, DriveEntryRow, DriveNode, Revisions, StoredRevision, child, locate,
+    put_current, rows_of,
 };
 use crate::drive::types::{
-    DriveEntry, DriveError, DriveId, EntryId, FileMode, HISTORY_KEPT, LockReach, REVISIONS_KEPT,
-    REVISIONS_MAX, Revision, RevisionId, Role, ShareKey,
+    DriveEntry, DriveError, DriveId, EntryId, FileMode, HISTORY_KEPT, LockConflictScope,
+    REVISIONS_KEPT, REVISIONS_MAX, Revision, RevisionId, Role, ShareKey,
 };
 
 const DAY: Duration = Duration::from_hours(24);
@@ -128,7 +128,7 @@ pub(super) fn create_file(
     mode: Option<FileMode>,
     cx: &mut Cx<'_>,
 ) -> Result<DriveNode, DriveError> {
-    let entry = Entry { file: Some(file), mode, ..Entry::default() };
+    let entry = DriveEntryRow { file: Some(file), mode, ..DriveEntryRow::default() };
     let node = DriveNode::create(folder, name, entry, cx)?;
     put_current(node.id, file, cx);
     Ok(node)
@@ -213,7 +213,7 @@ impl Drive {
         let scope = DriveScope::open(share, Role::Editor, cx)?;
         let node = scope.find_editable(&path, cx)?;
         let earlier = find_readable(&scope, &node, revision, cx)?;
-        self.check_locks(&scope, &path, LockReach::Content, &[], cx)?;
+        self.check_locks(&scope, &path, LockConflictScope::Content, &[], cx)?;
 
         let node = self.overwrite(&scope, node, FileWrite::of(earlier.content), cx)?;
         Ok(scope.show(&node, cx))

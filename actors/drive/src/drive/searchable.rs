@@ -5,11 +5,11 @@
 
 use entity::Gather;
 use entity::builtin::prelude::*;
-use entity::search::{Document, Readers, Related};
+use entity::search::{Document, DocumentReaders, RelatedRows};
 
 use crate::drive::access::DriveScope;
 use crate::drive::tables::{
-    Cx, Drive, DriveNode, Entry, Labelled, Members, Shares, children, locate, rows_of,
+    Cx, Drive, DriveEntryRow, DriveNode, Labelled, Members, Shares, children, locate, rows_of,
 };
 use crate::drive::types::{
     DriveEntry, DriveError, DriveId, EntryId, LISTED_MAX, Role, STEP_ENTRIES, ShareKey,
@@ -37,16 +37,16 @@ pub struct ShareIds {
 pub(super) fn document(
     DriveId(owner): DriveId,
     id: EntryId,
-    entry: Entry,
-    _: &Related,
+    entry: DriveEntryRow,
+    _: &RelatedRows,
 ) -> Option<Document> {
     entry.parent?;
-    let members = entry.shares.iter().map(|it| Readers::MembersOf(it.0));
+    let members = entry.shares.iter().map(|it| DocumentReaders::MembersOf(it.0));
     Some(Document {
         kind: "drive",
         at: entry.file.map_or(id.0.time(), |it| it.created_at),
         author: Some(owner.0),
-        audience: Some(members.chain([Readers::Account(owner.0)]).collect()),
+        audience: Some(members.chain([DocumentReaders::Account(owner.0)]).collect()),
         text: entry.name,
         ..Document::default()
     })

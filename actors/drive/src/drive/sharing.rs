@@ -14,12 +14,12 @@ use crate::drive::blocks::refer;
 use crate::drive::content::BlockHash;
 use crate::drive::path::DrivePath;
 use crate::drive::tables::{
-    ChangeLog, Cx, Drive, DriveNode, LinkSecrets, Links, Member, Members, Pins, ROOT, Replaced,
-    Shares, StoredLink, digest_of, locate, rows_of,
+    ChangeLog, Cx, Drive, DriveMemberRow, DriveNode, LinkSecrets, Links, Members, Pins, ROOT,
+    Replaced, Shares, StoredLink, digest_of, locate, rows_of,
 };
 use crate::drive::types::{
-    COMMITTED_MAX, DriveError, DriveId, EntryId, LINKS_MAX, LockReach, MEMBERS_MAX, Revision,
-    RevisionId, Role, ShareKey, check_batch,
+    COMMITTED_MAX, DriveError, DriveId, EntryId, LINKS_MAX, LockConflictScope, MEMBERS_MAX,
+    Revision, RevisionId, Role, ShareKey, check_batch,
 };
 
 /// Shares a folder or a file with an account, which is notified, or changes its role.
@@ -146,7 +146,7 @@ impl Drive {
             self.unlock_member(node.id, user, cx);
         }
         let since = before.map_or_else(|| cx.last::<ChangeLog>(), |it| it.since);
-        cx.put::<Members>(&(node.id, user.0), &Member { role, since });
+        cx.put::<Members>(&(node.id, user.0), &DriveMemberRow { role, since });
         mark_shared(node.id, cx);
         cx.send(&DriveId(user), &NoteShare { entry: node.id, owner: Some(owner) });
         if before.is_none() {
@@ -328,7 +328,7 @@ impl Drive {
         for entry in entries {
             let path = locate(entry, scope.root.id, cx).ok_or(DriveError::Changed)?.path;
             let node = scope.find_editable(&path, cx)?;
-            self.check_locks(&scope, &path, LockReach::Content, &[], cx)?;
+            self.check_locks(&scope, &path, LockConflictScope::Content, &[], cx)?;
             node.entry.file.ok_or(DriveError::NotFile)?;
             cx.put::<Replaced>(&entry, &());
         }
@@ -361,7 +361,7 @@ impl Drive {
         // The owner has confirmed this revision, and none of those in between.
         if let Some(member) = cx.get::<Members>(&key) {
             let since = cx.last::<ChangeLog>();
-            cx.put::<Members>(&key, &Member { since, ..member });
+            cx.put::<Members>(&key, &DriveMemberRow { since, ..member });
         }
         Ok(())
     }

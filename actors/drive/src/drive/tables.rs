@@ -3,15 +3,15 @@
 use base::accounts::api::{PasswordHash, UserId};
 use entity::builtin::prelude::*;
 use entity::digest::sha256;
-use entity::sealing::Credentials;
-use entity::transaction::Order;
-use files::objects::api::{Blob, BlobId};
+use entity::sealing::CredentialVisitor;
+use entity::transaction::ScanOrder;
+use files::objects::api::{BlobId, BlobRef};
 
 use crate::drive::content::BlockHash;
-use crate::drive::old_layouts::{EntryV1, TouchV1};
+use crate::drive::old_layouts::{EntryV1, NameChangeV1};
 use crate::drive::path::{DEPTH_MAX, DrivePath, PATH_BYTES_MAX, fold};
 use crate::drive::types::{
-    CHANGES_MAX, DriveError, DriveId, EntryId, EntryProperties, FileMode, Lock, MARKS_MAX,
+    CHANGES_MAX, DavLock, DriveError, DriveId, EntryId, EntryProperties, FileMode, MARKS_MAX,
     Revision, Role, ScanVerdict, ShareKey, TrashItem,
 };
 
@@ -34,13 +34,13 @@ pub(super) const ROOT: EntryId = EntryId(Id::MIN);
 
 tables! {
     /// Files and folders, also those in the trash.
-    1: pub Entries "entries": EntryId => Entry;
+    1: pub Entries "entries": EntryId => DriveEntryRow;
     /// The entries of each folder, by their folded names. A move changes one row of it.
     2: pub Names "names": (EntryId, String) => EntryId;
     /// The revisions of each file, with the current one.
     3: pub Revisions "revisions": (EntryId, Id) => StoredRevision;
     /// Blocks and lists by their hash.
-    4: pub Blocks "blocks": BlockHash => Block;
+    4: pub Blocks "blocks": BlockHash => BlockRow;
     /// Blocks without references, by the time at which they go.
     5: pub Unused "unused": (Time, BlockHash) => ();
     /// How many blocks each blob has left. The drive has one reference to it in the storage.
@@ -48,11 +48,11 @@ tables! {
     /// Deleted entries, oldest first.
     7: pub Trash "trash": Id => TrashItem;
     /// The members of each shared folder.
-    8: pub Members "members": (EntryId, Id) => Member;
+    8: pub Members "members": (EntryId, Id) => DriveMemberRow;
     /// The folders of others that the owner of this drive is a member of, each with its owner.
     9: pub Shares "shares": EntryId => UserId;
     /// Locks by their token, with paths from the root of the drive.
-    11: pub Locks "locks": Id => Lock;
+    11: pub Locks "locks": Id => DavLock;
     /// The properties of the entries that have any.
     12: pub Properties "properties": EntryId => EntryProperties;
     /// The marks of changes that have left the log, by the offset before the first of them.
@@ -67,7 +67,7 @@ tables! {
 
 streams! {
     /// The places that have changed lately.
-    13: pub ChangeLog "changes": [Touch; CHANGES_MAX];
+    13: pub ChangeLog "changes": [NameChange; CHANGES_MAX];
 }
 
 #[actor(
@@ -80,7 +80,7 @@ impl Drive {}
 /// A file or folder.
 #[data(json, version = 2, previous = EntryV1)]
 #[derive(Default)]
-pub struct Entry {
+pub struct DriveEntryRow {
     /// None for the root, and for an item of the trash.
     pub(super) parent: Option<EntryId>,
     pub(super) name: String,
@@ -94,7 +94,7 @@ pub struct Entry {
     pub(super) is_shared: bool,
     pub(super) has_properties: bool,
     /// Set if a file has got its name by a rename of `WebDAV`.
-    pub(super) renamed: Option<Renamed>,
+    pub(super) renamed: Option<LastRename>,
     pub(super) mode: Option<FileMode>,
     /// Its labels for search: the entries with members on its path, the outermost first.
     pub(super) shares: Vec<EntryId>,
@@ -102,7 +102,7 @@ pub struct Entry {
 
 /// The last rename of a file.
 #[data(json)]
-pub(super) struct Renamed {
+pub(super) struct LastRename {
     /// Its name before.
     pub(super) from: String,
     pub(super) at: Time,
@@ -129,9 +129,9 @@ impl Upgrade<Revision> for StoredRevision {
 
 /// A block or a list.
 #[data(json)]
-pub struct Block {
+pub struct BlockRow {
     pub(super) size: u64,
-    pub(super) body: Body,
+    pub(super) body: BlockPayload,
     /// Revisions and lists that name it.
     pub(super) references: u64,
     /// Until when the block is kept while it has no references.
@@ -140,14 +140,14 @@ pub struct Block {
 }
 
 #[data(json)]
-pub(super) enum Body {
-    Bytes { blob: Blob, offset: u64 },
+pub(super) enum BlockPayload {
+    Bytes { blob: BlobRef, offset: u64 },
     List { height: u8, children: Vec<(BlockHash, u64)> },
 }
 
 #[data(json)]
 #[derive(Copy)]
-pub struct Member {
+pub struct DriveMemberRow {
     pub(super) role: Role,
     /// The last change before they joined.
     pub(super) since: Offset,
@@ -161,7 +161,7 @@ impl Table for Links {
     const TAG: u8 = 10;
     type Key = (EntryId, Id);
     type Row = StoredLink;
-    const CREDENTIALS: Credentials<StoredLink> = Some(|row, visit| {
+    const CREDENTIALS: CredentialVisitor<StoredLink> = Some(|row, visit| {
         if let Some(link) = &mut row.link {
             visit("drive link", link);
         }
@@ -223,8 +223,8 @@ pub(super) fn digest_of(secret: Id) -> Id {
 }
 
 /// A name in a folder has changed.
-#[data(json, version = 2, previous = TouchV1)]
-pub struct Touch {
+#[data(json, version = 2, previous = NameChangeV1)]
+pub struct NameChange {
     /// The folder; all zeros for the root.
     pub folder: EntryId,
     /// The name, at most 255 characters.
@@ -249,7 +249,7 @@ pub struct ChangeMarks(pub(super) Vec<u64>);
 /// Appends a change to the log, and saves the marks of those that will leave it next.
 pub(super) fn record(folder: EntryId, name: String, is_tree: bool, cx: &mut Cx<'_>) -> Offset {
     let (at, mark) = (cx.now(), cx.entropy() >> (u64::BITS - MARK_BITS));
-    let offset = cx.append::<ChangeLog>(&Touch { folder, name, is_tree, at, mark });
+    let offset = cx.append::<ChangeLog>(&NameChange { folder, name, is_tree, at, mark });
     let leaving = (offset.0 + u64::from(ROW_MARKS)).checked_sub(CHANGES_MAX);
     if let Some(before) = leaving.filter(|it| it.is_multiple_of(ROW_MARKS.into())) {
         let changes = cx.read::<ChangeLog>(Offset(before + 1), ROW_MARKS.into());
@@ -265,12 +265,12 @@ pub(super) fn record(folder: EntryId, name: String, is_tree: bool, cx: &mut Cx<'
 #[derive(Clone, Debug)]
 pub(super) struct DriveNode {
     pub(super) id: EntryId,
-    pub(super) entry: Entry,
+    pub(super) entry: DriveEntryRow,
 }
 
 impl DriveNode {
     pub(super) fn root() -> Self {
-        Self { id: ROOT, entry: Entry::default() }
+        Self { id: ROOT, entry: DriveEntryRow::default() }
     }
 
     pub(super) fn get(id: EntryId, cx: &Cx<'_>) -> Option<Self> {
@@ -299,7 +299,7 @@ impl DriveNode {
     pub(super) fn create(
         folder: EntryId,
         name: &str,
-        entry: Entry,
+        entry: DriveEntryRow,
         cx: &mut Cx<'_>,
     ) -> Result<Self, DriveError> {
         let mut node = Self { id: EntryId(cx.id()), entry };
@@ -345,7 +345,7 @@ impl DriveNode {
             }
             node = match child(node.id, name, cx) {
                 Some(found) => found,
-                None => Self::create(node.id, name, Entry::default(), cx)?,
+                None => Self::create(node.id, name, DriveEntryRow::default(), cx)?,
             };
         }
         node.is_folder().then_some(node).ok_or(DriveError::NotFolder)
@@ -401,7 +401,7 @@ impl DriveNode {
 
 /// Position of an entry relative to an ancestor.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Location {
+pub(super) struct RelativeLocation {
     pub(super) path: DrivePath,
     /// The last change that put it, or a folder on the way, at its place.
     pub(super) placed: Offset,
@@ -415,7 +415,7 @@ pub(super) fn child(folder: EntryId, name: &str, cx: &Cx<'_>) -> Option<DriveNod
 pub(super) fn children(folder: EntryId, after: &str, limit: usize, cx: &Cx<'_>) -> Vec<DriveNode> {
     let from = (folder, format!("{}\0", fold(after)));
     let to = (EntryId(Id(folder.0.0.saturating_add(1))), String::new());
-    let rows = cx.scan_range::<Names>((&from, &to), Order::Up, limit);
+    let rows = cx.scan_range::<Names>((&from, &to), ScanOrder::Up, limit);
     cx.prefetch::<Entries>(rows.iter().map(|it| it.1));
     rows.into_iter().map(|(_, id)| DriveNode::get(id, cx).expect("a name has its entry")).collect()
 }
@@ -426,12 +426,12 @@ pub(super) fn rows_of<T: Table<Key = (EntryId, Id)>>(
     limit: usize,
     cx: &Cx<'_>,
 ) -> Vec<(Id, T::Row)> {
-    let rows = cx.scan_range::<T>((&(entry, Id::MIN), &(entry, Id::MAX)), Order::Up, limit);
+    let rows = cx.scan_range::<T>((&(entry, Id::MIN), &(entry, Id::MAX)), ScanOrder::Up, limit);
     rows.into_iter().map(|((_, key), row)| (key, row)).collect()
 }
 
 /// The location of an entry below `root`; none if it is elsewhere, or in the trash.
-pub(super) fn locate(mut id: EntryId, root: EntryId, cx: &Cx<'_>) -> Option<Location> {
+pub(super) fn locate(mut id: EntryId, root: EntryId, cx: &Cx<'_>) -> Option<RelativeLocation> {
     let (mut names, mut placed) = (Vec::new(), Offset(0));
     while id != root {
         let entry = cx.get::<Entries>(&id)?;
@@ -439,7 +439,7 @@ pub(super) fn locate(mut id: EntryId, root: EntryId, cx: &Cx<'_>) -> Option<Loca
         names.push(entry.name);
     }
     let path = names.iter().rev().fold(DrivePath::default(), |path, name| path.child(name));
-    Some(Location { path, placed })
+    Some(RelativeLocation { path, placed })
 }
 
 /// Most conflicted copies of one name on one day.

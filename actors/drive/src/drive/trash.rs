@@ -5,7 +5,7 @@ use std::iter::successors;
 
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
-use entity::transaction::Order;
+use entity::transaction::ScanOrder;
 
 use crate::drive::access::DriveScope;
 use crate::drive::blocks::STEP_BYTES;
@@ -13,12 +13,12 @@ use crate::drive::changes::ChangeCursor;
 use crate::drive::path::{DEPTH_MAX, DrivePath, fold};
 use crate::drive::sharing::unshare;
 use crate::drive::tables::{
-    ChangeLog, Cx, Drive, DriveNode, Entries, Location, Names, Properties, ROOT, Revisions, Touch,
-    Trash, child, children, free_copy, locate, rows_of,
+    ChangeLog, Cx, Drive, DriveNode, Entries, NameChange, Names, Properties, ROOT,
+    RelativeLocation, Revisions, Trash, child, children, free_copy, locate, rows_of,
 };
 use crate::drive::types::{
-    DriveEntry, DriveError, EntryId, FileMode, HISTORY_KEPT, LockReach, REVISIONS_MAX, RevisionId,
-    Role, STEP_ENTRIES, ShareKey, TrashItem,
+    DriveEntry, DriveError, EntryId, FileMode, HISTORY_KEPT, LockConflictScope, REVISIONS_MAX,
+    RevisionId, Role, STEP_ENTRIES, ShareKey, TrashItem,
 };
 
 /// Most changes after a deletion in which a restore traces the moves of a shared folder: one page of the log.
@@ -91,7 +91,7 @@ impl Drive {
         if child(folder, &node.entry.name, cx).is_some() {
             path = free_copy(folder, &path, |_| false, cx)?;
         }
-        self.check_locks(&scope, &path, LockReach::Name, &[], cx)?;
+        self.check_locks(&scope, &path, LockConflictScope::Name, &[], cx)?;
 
         cx.remove::<Trash>(&item);
         node.attach(folder, path.names().next_back().expect("it is not the root"), cx)?;
@@ -132,7 +132,7 @@ impl Drive {
         to: Id,
     ) {
         // A command that lacks rows runs again, with a later `to`. A range that ended there would never be fetched.
-        let items = cx.scan_range::<Trash>((&from, &Id::MAX), Order::Up, STEP_ENTRIES + 1);
+        let items = cx.scan_range::<Trash>((&from, &Id::MAX), ScanOrder::Up, STEP_ENTRIES + 1);
         for (at, (item, _)) in items.into_iter().take_while(|it| it.0 < to).enumerate() {
             if at == STEP_ENTRIES || cx.effects_bytes() > STEP_BYTES {
                 cx.wake_at(cx.now(), &ExpireTrash { from: item, to });
@@ -222,7 +222,7 @@ impl Drive {
 }
 
 /// The folder that had an item, if the change log still names it, and it was neither deleted nor moved below a shared one.
-fn own_folder(item: &DriveNode, path: &DrivePath, cx: &Cx<'_>) -> Option<Location> {
+fn own_folder(item: &DriveNode, path: &DrivePath, cx: &Cx<'_>) -> Option<RelativeLocation> {
     let deleted = item.entry.placed;
     let (_, touch) = cx.read::<ChangeLog>(deleted, 1).pop().filter(|it| it.0 == deleted)?;
     let upwards =
@@ -239,7 +239,7 @@ fn own_folder(item: &DriveNode, path: &DrivePath, cx: &Cx<'_>) -> Option<Locatio
 fn former_path(
     mut id: EntryId,
     at: Offset,
-    later: &[(Offset, Touch)],
+    later: &[(Offset, NameChange)],
     cx: &Cx<'_>,
 ) -> Option<DrivePath> {
     let mut names = Vec::new();

@@ -20,8 +20,8 @@ use crate::drive::tables::{
 };
 use crate::drive::trash::{EmptyDriveTrash, Purge};
 use crate::drive::types::{
-    COMMITTED_MAX, DriveEntry, DriveError, DriveId, EntryId, FileMode, LISTED_MAX, LockReach,
-    PAGE_PATH_BYTES, RevisionId, Role, ShareKey, check_batch, page_size,
+    COMMITTED_MAX, DriveEntry, DriveError, DriveId, EntryId, FileMode, LISTED_MAX,
+    LockConflictScope, PAGE_PATH_BYTES, RevisionId, Role, ShareKey, check_batch, page_size,
 };
 
 /// Entries of a folder that a recursive listing reads at once. The subtree of the first one may fill the page.
@@ -131,7 +131,7 @@ impl Drive {
         &mut self,
         commit: CommitDriveFiles,
         cx: &mut Context,
-    ) -> Result<Committed, DriveError> {
+    ) -> Result<CommitFilesResult, DriveError> {
         check_batch(commit.files.len(), COMMITTED_MAX)?;
         let (scope, mut files) = (DriveScope::open(None, Role::Owner, cx)?, Vec::new());
         for file in &commit.files {
@@ -143,7 +143,7 @@ impl Drive {
                 conflicted_name: is_copy.then_some(entry.name),
             });
         }
-        Ok(Committed { files, changes: Some(ChangeCursor::latest(cx)) })
+        Ok(CommitFilesResult { files, changes: Some(ChangeCursor::latest(cx)) })
     }
 
     #[command(4)]
@@ -163,7 +163,7 @@ impl Drive {
         check_folder(&scope, &create.path, create.folder, cx)?;
         let is_new = scope.root.find(&create.path, cx).is_none();
         if is_new {
-            self.check_locks(&scope, &create.path, LockReach::Name, &[], cx)?;
+            self.check_locks(&scope, &create.path, LockConflictScope::Name, &[], cx)?;
         }
         let mut folder = scope.root.make_folders(&create.path, cx)?;
         folder.set_attributes(create.mode.filter(|_| is_new), None, cx)?;
@@ -204,7 +204,7 @@ impl Drive {
             if base.is_some() && base != node.entry.file.map(|it| it.revision) {
                 return Err(DriveError::Changed);
             }
-            self.check_locks(&scope, &path, LockReach::Content, &[], cx)?;
+            self.check_locks(&scope, &path, LockConflictScope::Content, &[], cx)?;
             node.set_attributes(mode, modified_at, cx)?;
         }
         Ok(())
@@ -320,7 +320,7 @@ pub struct CommitDriveFiles {
 
 /// Files that were written.
 #[data(json, version = 2, previous = CommittedV1)]
-pub struct Committed {
+pub struct CommitFilesResult {
     /// In the order of the request, at most 100.
     pub files: Vec<CommittedFile>,
     /// Behind this commit in the changes of the drive. Older stored replies lack it.
@@ -387,7 +387,8 @@ impl Drive {
             Some(name) => parent.and_then(|it| child(it, name, cx)),
             None => Some(scope.root.clone()),
         };
-        let reach = if found.is_some() { LockReach::Content } else { LockReach::Name };
+        let reach =
+            if found.is_some() { LockConflictScope::Content } else { LockConflictScope::Name };
         self.check_locks(scope, &file.path, reach, &[], cx)?;
 
         let has_content =
@@ -439,7 +440,7 @@ impl Drive {
         if scope.root.find(to, cx).is_some_and(|it| it.id != node.id) {
             return Err(DriveError::Exists);
         }
-        self.check_locks(scope, to, LockReach::Name, tokens, cx)?;
+        self.check_locks(scope, to, LockConflictScope::Name, tokens, cx)?;
         self.vacate(scope, from, tokens, cx)?;
 
         let folder = scope.root.make_folders(&above, cx)?;

@@ -181,12 +181,12 @@ pub enum ScanVerdict {
 pub struct EntryProperties {
     pub entry: EntryId,
     /// At most 4,096 bytes together.
-    pub properties: Vec<Property>,
+    pub properties: Vec<DeadProperty>,
 }
 
 /// A dead property of `WebDAV`.
 #[data(json)]
-pub struct Property {
+pub struct DeadProperty {
     /// The XML namespace of its name. Counts towards [`PROPERTIES_BYTES_MAX`].
     pub namespace: String,
     /// Counts towards [`PROPERTIES_BYTES_MAX`].
@@ -196,7 +196,7 @@ pub struct Property {
 }
 
 #[data]
-pub struct Lock {
+pub struct DavLock {
     /// Its holder sends this with each change. It counts only from the account that took the lock.
     pub token: Id,
     pub user: UserId,
@@ -212,7 +212,7 @@ pub struct Lock {
 
 /// Extent of a change at a path, which decides the locks that it conflicts with.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum LockReach {
+pub(super) enum LockConflictScope {
     /// The content or properties of the entry.
     Content,
     /// Also the list of its folder, and all that is below it.

@@ -16,12 +16,12 @@ use crate::drive::path::DrivePath;
 use crate::drive::revisions::{FileWrite, create_file};
 use crate::drive::sharing::{is_replaceable, pin_before};
 use crate::drive::tables::{
-    Cx, Drive, DriveNode, Entry, Locks, Properties, ROOT, Renamed, child, locate,
+    Cx, Drive, DriveEntryRow, DriveNode, LastRename, Locks, Properties, ROOT, child, locate,
 };
 use crate::drive::types::{
-    DriveEntry, DriveError, EntryId, EntryProperties, FileMode, LOCK_OWNER_BYTES_MAX, LOCK_TTL_MAX,
-    LOCKS_MAX, Lock, LockReach, MEMBER_LOCKS_MAX, PROPERTIES_BYTES_MAX, Property, RevisionId, Role,
-    ShareKey, check_batch,
+    DavLock, DeadProperty, DriveEntry, DriveError, EntryId, EntryProperties, FileMode,
+    LOCK_OWNER_BYTES_MAX, LOCK_TTL_MAX, LOCKS_MAX, LockConflictScope, MEMBER_LOCKS_MAX,
+    PROPERTIES_BYTES_MAX, RevisionId, Role, ShareKey, check_batch,
 };
 
 /// Most entries whose properties fit into one answer.
@@ -29,12 +29,12 @@ pub const DESCRIBED_MAX: usize = 150;
 
 /// The entry at a path, with the caller's role and the locks.
 #[data(version = 2)]
-pub struct Inspected {
+pub struct InspectedPath {
     pub role: Role,
     /// The file or folder, if there is one in that letter case.
     pub entry: Option<DriveEntry>,
     /// All locks of the drive or share, at most 150.
-    pub locks: Vec<Lock>,
+    pub locks: Vec<DavLock>,
 }
 
 #[data]
@@ -45,7 +45,7 @@ pub struct FoundProperties {
 
 /// A precondition on a path.
 #[data]
-pub struct Expected {
+pub struct PathPrecondition {
     pub path: DrivePath,
     /// The entry; none for nothing.
     pub entry: Option<EntryId>,
@@ -55,7 +55,7 @@ pub struct Expected {
 
 /// A change of a path.
 #[data(json)]
-pub enum Change {
+pub enum PathChange {
     /// Writes a file.
     Put {
         content: BlockHash,
@@ -73,7 +73,7 @@ pub enum Change {
     /// Sets and removes properties.
     Describe {
         /// In this order: at most the 64,000 bytes of a command.
-        changes: Vec<Property>,
+        changes: Vec<DeadProperty>,
         /// When a file was changed, if that is set too.
         modified_at: Option<Time>,
     },
@@ -82,14 +82,14 @@ pub enum Change {
 /// The result of a change.
 #[data]
 #[derive(Copy)]
-pub struct Changed {
+pub struct PathChangeResult {
     /// Whether its destination was free.
     pub is_new: bool,
     /// The revision there now, if it is a file.
     pub revision: Option<RevisionId>,
 }
 
-impl Expected {
+impl PathPrecondition {
     /// The precondition that a path still has this entry.
     pub fn of(path: &DrivePath, seen: Option<&DriveEntry>) -> Self {
         let revision = seen.and_then(|it| it.file).map(|it| it.revision);
@@ -99,7 +99,7 @@ impl Expected {
 
 #[handlers(webdav)]
 impl Drive {
-    /// As [`ChangeGuarded`] with [`Change::Delete`]. It is taken on a nearly full disk.
+    /// As [`ChangeGuarded`] with [`PathChange::Delete`]. It is taken on a nearly full disk.
     #[command(33, frees_space)]
     #[data(release = 5)]
     fn delete_guarded(
@@ -109,11 +109,11 @@ impl Drive {
         share: Option<ShareKey>,
         path: DrivePath,
         /// The preconditions, at most as many as fit into a command.
-        expected: Vec<Expected>,
+        expected: Vec<PathPrecondition>,
         /// The client's lock tokens, at most as many as fit into a command.
         tokens: Vec<Id>,
-    ) -> Result<Changed, DriveError> {
-        self.change_guarded(cx, share, path, expected, tokens, Change::Delete)
+    ) -> Result<PathChangeResult, DriveError> {
+        self.change_guarded(cx, share, path, expected, tokens, PathChange::Delete)
     }
 
     /// Changes a path, if it is as expected.
@@ -125,14 +125,14 @@ impl Drive {
         share: Option<ShareKey>,
         path: DrivePath,
         /// The preconditions, at most as many as fit into a command.
-        expected: Vec<Expected>,
+        expected: Vec<PathPrecondition>,
         /// The client's lock tokens, at most as many as fit into a command.
         tokens: Vec<Id>,
-        change: Change,
-    ) -> Result<Changed, DriveError> {
+        change: PathChange,
+    ) -> Result<PathChangeResult, DriveError> {
         let scope = DriveScope::open(share, Role::Editor, cx)?;
         check_case(&scope, &path, cx)?;
-        if let Change::Move(to) | Change::Copy(to) = &change {
+        if let PathChange::Move(to) | PathChange::Copy(to) = &change {
             let is_respelled = to.within(&path).is_some_and(|it| it.is_root());
             let folder = to.split().filter(|_| is_respelled).map(|it| it.0);
             check_case(&scope, folder.as_ref().unwrap_or(to), cx)?;
@@ -140,18 +140,19 @@ impl Drive {
         for it in expected {
             let found =
                 find(&scope, &it.path, cx).map(|node| scope.show_at(&node, it.path.clone()));
-            if Expected::of(&it.path, found.as_ref()) != it {
+            if PathPrecondition::of(&it.path, found.as_ref()) != it {
                 return Err(DriveError::Changed);
             }
         }
         let target =
-            if let Change::Move(to) | Change::Copy(to) = &change { to } else { &path }.clone();
+            if let PathChange::Move(to) | PathChange::Copy(to) = &change { to } else { &path }
+                .clone();
         let is_new = scope.root.find(&target, cx).is_none();
-        let reach = if is_new { LockReach::Name } else { LockReach::Content };
+        let reach = if is_new { LockConflictScope::Name } else { LockConflictScope::Content };
         self.check_locks(&scope, &target, reach, &tokens, cx)?;
 
         match change {
-            Change::Put { content, modified_at } => {
+            PathChange::Put { content, modified_at } => {
                 let written = FileWrite { content, modified_at, mode: None };
                 if is_new {
                     reclaim_name(&scope, &path, None, cx)?;
@@ -163,18 +164,18 @@ impl Drive {
                     self.overwrite(&scope, scope.find_editable(&path, cx)?, written, cx)?;
                 }
             }
-            Change::MakeFolder if !is_new => return Err(DriveError::Exists),
-            Change::MakeFolder => {
+            PathChange::MakeFolder if !is_new => return Err(DriveError::Exists),
+            PathChange::MakeFolder => {
                 let (folder, name) = place(&scope, &path, cx)?;
-                DriveNode::create(folder, name, Entry::default(), cx)?;
+                DriveNode::create(folder, name, DriveEntryRow::default(), cx)?;
             }
-            Change::Delete => {
+            PathChange::Delete => {
                 self.finish_saving(&scope, &path, cx)?;
                 self.delete(&scope, &path, &tokens, cx)?;
             }
-            Change::Move(to) => self.replace(&scope, (&path, &to), &tokens, cx)?,
-            Change::Copy(to) => self.copy(&scope, (&path, &to), &tokens, cx)?,
-            Change::Describe { changes, modified_at } => {
+            PathChange::Move(to) => self.replace(&scope, (&path, &to), &tokens, cx)?,
+            PathChange::Copy(to) => self.copy(&scope, (&path, &to), &tokens, cx)?,
+            PathChange::Describe { changes, modified_at } => {
                 let mut node = scope.find_editable(&path, cx)?;
                 node.set_attributes(None, node.entry.file.and(modified_at), cx)?;
                 patch_properties(node, changes, cx)?;
@@ -182,7 +183,7 @@ impl Drive {
         }
         let revision =
             scope.root.find(&target, cx).and_then(|it| it.entry.file).map(|it| it.revision);
-        Ok(Changed { is_new, revision })
+        Ok(PathChangeResult { is_new, revision })
     }
 
     /// Reads the state that a request needs before it changes a path.
@@ -193,10 +194,10 @@ impl Drive {
         /// A shared folder or link, if it is not about one's own drive.
         share: Option<ShareKey>,
         path: DrivePath,
-    ) -> Result<Inspected, DriveError> {
+    ) -> Result<InspectedPath, DriveError> {
         let scope = DriveScope::open(share, Role::Visitor, cx)?;
         let locks = self.locks(cx).into_iter().filter(|_| scope.role >= Role::Viewer);
-        Ok(Inspected {
+        Ok(InspectedPath {
             role: scope.role,
             entry: find(&scope, &path, cx).map(|it| scope.show(&it, cx)),
             locks: locks.filter_map(|it| it.seen_from(&scope)).collect(),
@@ -230,23 +231,23 @@ impl Drive {
         /// A shared folder, if it is not about one's own drive.
         share: Option<ShareKey>,
         path: DrivePath,
-        /// [`Lock::is_deep`]
+        /// [`DavLock::is_deep`]
         is_deep: bool,
-        /// [`Lock::is_shared`]
+        /// [`DavLock::is_shared`]
         is_shared: bool,
-        /// [`Lock::owner`], at most 1,024 bytes.
+        /// [`DavLock::owner`], at most 1,024 bytes.
         owner: String,
         /// For how long, in seconds; more than an hour means an hour.
         seconds: u32,
         /// The client's lock tokens, at most as many as fit into a command.
         tokens: Vec<Id>,
-    ) -> Result<Lock, DriveError> {
+    ) -> Result<DavLock, DriveError> {
         let scope = DriveScope::open(share, Role::Editor, cx)?;
         check_case(&scope, &path, cx)?;
         let (token, user, until) = (cx.id(), scope.user, cx.now());
         let lock =
-            Lock { token, user, path: scope.absolute(&path)?, is_deep, is_shared, owner, until };
-        let overlaps = |it: &Lock| it.covers(&lock.path) || lock.covers(&it.path);
+            DavLock { token, user, path: scope.absolute(&path)?, is_deep, is_shared, owner, until };
+        let overlaps = |it: &DavLock| it.covers(&lock.path) || lock.covers(&it.path);
         if self.locks(cx).iter().any(|it| overlaps(it) && !(it.is_shared && is_shared)) {
             return Err(DriveError::Locked);
         }
@@ -260,7 +261,7 @@ impl Drive {
         }
 
         if scope.root.find(&path, cx).is_none() {
-            self.check_locks(&scope, &path, LockReach::Name, &tokens, cx)?;
+            self.check_locks(&scope, &path, LockConflictScope::Name, &tokens, cx)?;
             reclaim_name(&scope, &path, None, cx)?;
             self.store(&scope, place(&scope, &path, cx)?, FileWrite::of(BlockHash::empty()), cx)?;
         }
@@ -279,7 +280,7 @@ impl Drive {
         token: Id,
         /// [`LockPath::seconds`]
         seconds: u32,
-    ) -> Result<Lock, DriveError> {
+    ) -> Result<DavLock, DriveError> {
         let scope = DriveScope::open(share, Role::Editor, cx)?;
         let lock = self.find_lock(&scope, &path, token, cx)?;
         Ok(self.hold(&scope, lock, seconds, cx))
@@ -343,7 +344,7 @@ impl Drive {
         let mut moved = self.relocate(scope, (from, to), tokens, cx)?;
         moved.set_attributes(mode, None, cx)?;
         if !moved.is_folder() && moved.entry.parent == source.entry.parent {
-            moved.entry.renamed = Some(Renamed { from: source.entry.name, at: cx.now() });
+            moved.entry.renamed = Some(LastRename { from: source.entry.name, at: cx.now() });
             moved.save(cx);
         }
         Ok(())
@@ -375,7 +376,12 @@ impl Drive {
                     FileWrite { content: file.content, modified_at: Some(file.modified_at), mode };
                 self.store(scope, (folder, name), written, cx)?
             }
-            None => DriveNode::create(folder, name, Entry { mode, ..Entry::default() }, cx)?,
+            None => DriveNode::create(
+                folder,
+                name,
+                DriveEntryRow { mode, ..DriveEntryRow::default() },
+                cx,
+            )?,
         };
         describe(copy, properties(&source, cx), cx)
     }
@@ -411,14 +417,14 @@ fn find(scope: &DriveScope, path: &DrivePath, cx: &Cx<'_>) -> Option<DriveNode> 
     check_case(scope, path, cx).ok().and(scope.root.find(path, cx))
 }
 
-fn properties(node: &DriveNode, cx: &Cx<'_>) -> Vec<Property> {
+fn properties(node: &DriveNode, cx: &Cx<'_>) -> Vec<DeadProperty> {
     let found = node.entry.has_properties.then(|| cx.get::<Properties>(&node.id)).flatten();
     found.map_or_default(|it| it.properties)
 }
 
 fn patch_properties(
     node: DriveNode,
-    changes: Vec<Property>,
+    changes: Vec<DeadProperty>,
     cx: &mut Cx<'_>,
 ) -> Result<(), DriveError> {
     let mut all = properties(&node, cx);
@@ -431,11 +437,12 @@ fn patch_properties(
 
 fn describe(
     mut node: DriveNode,
-    properties: Vec<Property>,
+    properties: Vec<DeadProperty>,
     cx: &mut Cx<'_>,
 ) -> Result<(), DriveError> {
-    let bytes =
-        |it: &Property| it.namespace.len() + it.name.len() + it.xml.as_ref().map_or(0, String::len);
+    let bytes = |it: &DeadProperty| {
+        it.namespace.len() + it.name.len() + it.xml.as_ref().map_or(0, String::len)
+    };
     if properties.iter().map(bytes).sum::<usize>() > PROPERTIES_BYTES_MAX {
         return Err(DriveError::Full);
     }
@@ -449,7 +456,7 @@ fn describe(
 
 // Write locks of `WebDAV` (RFC 4918, 6 and 7). They are on paths, and hold against every way of writing.
 
-impl Lock {
+impl DavLock {
     /// Whether it locks a path.
     pub fn covers(&self, path: &DrivePath) -> bool {
         path.within(&self.path).is_some_and(|it| self.is_deep || it.is_root())
@@ -467,7 +474,7 @@ impl Lock {
 
 impl Drive {
     /// The locks that hold now.
-    pub(super) fn locks(&self, cx: &Cx<'_>) -> Vec<Lock> {
+    pub(super) fn locks(&self, cx: &Cx<'_>) -> Vec<DavLock> {
         if self.locked_until <= cx.now() {
             return Vec::new();
         }
@@ -480,17 +487,17 @@ impl Drive {
         &self,
         scope: &DriveScope,
         path: &DrivePath,
-        reach: LockReach,
+        reach: LockConflictScope,
         tokens: &[Id],
         cx: &Cx<'_>,
     ) -> Result<(), DriveError> {
         let (path, mut locks) = (scope.absolute(path)?, self.locks(cx));
         let folder = path.split().unwrap_or_default().0;
-        let is_near = |it: &Lock| it.covers(&folder) || it.path.within(&path).is_some();
-        locks.retain(|it| it.covers(&path) || (reach == LockReach::Name && is_near(it)));
-        let is_held = |it: &Lock| it.user == scope.user && tokens.contains(&it.token);
+        let is_near = |it: &DavLock| it.covers(&folder) || it.path.within(&path).is_some();
+        locks.retain(|it| it.covers(&path) || (reach == LockConflictScope::Name && is_near(it)));
+        let is_held = |it: &DavLock| it.user == scope.user && tokens.contains(&it.token);
         // One of the shared locks of a path is enough.
-        let is_open = |it: &Lock| {
+        let is_open = |it: &DavLock| {
             is_held(it)
                 || (it.is_shared && locks.iter().any(|own| is_held(own) && own.covers(&it.path)))
         };
@@ -505,7 +512,7 @@ impl Drive {
         tokens: &[Id],
         cx: &mut Cx<'_>,
     ) -> Result<(), DriveError> {
-        self.check_locks(scope, path, LockReach::Name, tokens, cx)?;
+        self.check_locks(scope, path, LockConflictScope::Name, tokens, cx)?;
         let path = scope.absolute(path)?;
         for lock in self.locks(cx).iter().filter(|it| it.path.within(&path).is_some()) {
             cx.remove::<Locks>(&lock.token);
@@ -524,9 +531,15 @@ impl Drive {
     }
 
     /// Saves a lock that lasts from now on.
-    fn hold(&mut self, scope: &DriveScope, lock: Lock, seconds: u32, cx: &mut Cx<'_>) -> Lock {
+    fn hold(
+        &mut self,
+        scope: &DriveScope,
+        lock: DavLock,
+        seconds: u32,
+        cx: &mut Cx<'_>,
+    ) -> DavLock {
         let until = cx.now() + Duration::from_secs(seconds.into()).min(LOCK_TTL_MAX);
-        let lock = Lock { until, ..lock };
+        let lock = DavLock { until, ..lock };
         self.locked_until = self.locked_until.max(until);
         cx.put::<Locks>(&lock.token, &lock);
         cx.wake_at(until, &ExpireLocks {});
@@ -539,10 +552,10 @@ impl Drive {
         path: &DrivePath,
         token: Id,
         cx: &Cx<'_>,
-    ) -> Result<Lock, DriveError> {
+    ) -> Result<DavLock, DriveError> {
         let path = scope.absolute(path)?;
         let lock = self.locks(cx).into_iter().find(|it| it.token == token && it.covers(&path));
-        let is_allowed = |it: &Lock| it.user == scope.user || scope.role == Role::Owner;
+        let is_allowed = |it: &DavLock| it.user == scope.user || scope.role == Role::Owner;
         Some(lock.ok_or(DriveError::LockUnknown)?).filter(is_allowed).ok_or(DriveError::Role)
     }
 }
@@ -611,7 +624,8 @@ impl Drive {
         let path = backup.split().unwrap_or_default().0.child(&name);
         // Content and `ETag` stay as they are, so the caller's own locks are no obstacle.
         let tokens: Vec<_> = self.locks(cx).iter().map(|it| it.token).collect();
-        let is_open = self.check_locks(scope, &path, LockReach::Content, &tokens, cx).is_ok();
+        let is_open =
+            self.check_locks(scope, &path, LockConflictScope::Content, &tokens, cx).is_ok();
         if new.entry.is_shared
             || !is_replaceable(&old, cx)
             || !is_open

@@ -11,25 +11,27 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Data, Id, Time};
 use files::objects::api::{
-    AreKnown, Blob, BlobForm, BlobId, HoldBlobs, KnownBlob, NewPack, PackedBlock, ReadUsage,
-    StorageId, StoredBlob,
+    AreKnown, BlobForm, BlobId, BlobRef, BlobReferenceState, HoldBlobs, NewPack, PackedBlock,
+    ReadUsage, StorageId, StoredBlob,
 };
-use workload::{Call, Done, Odds, Rng, View, Workload, Wrong, holds};
+use workload::{Call, CallOutcome, Probability, Rng, SettledWorld, Violation, Workload, holds};
 
 use crate::drive::blocks::{AddDriveLists, LocateContent};
 use crate::drive::changes::{ChangeCursor, DriveChanges, ListDriveChanges};
 use crate::drive::content::{BLOCK_BYTES_MIN, BlockHash, content_of};
 use crate::drive::path::DrivePath;
-use crate::drive::reconcile::agreed::Base;
+use crate::drive::reconcile::agreed::SyncBaseline;
 use crate::drive::reconcile::plan::{SyncAction, SyncStep};
-use crate::drive::reconcile::trees::{Excluded, Item, Side, Tree, apply, key, take};
+use crate::drive::reconcile::trees::{
+    ExcludedKeys, SyncItem, SyncSide, SyncTree, apply, key, take,
+};
 use crate::drive::trash::{DeleteDriveEntry, EmptyDriveTrash};
 use crate::drive::tree::{
-    CommitDriveFiles, Committed, CreateDriveFolder, DriveEntries, ListDriveEntries, MoveDriveEntry,
-    NewFile,
+    CommitDriveFiles, CommitFilesResult, CreateDriveFolder, DriveEntries, ListDriveEntries,
+    MoveDriveEntry, NewFile,
 };
 use crate::drive::types::{DriveEntry, DriveError, DriveId, EntryId, HISTORY_KEPT};
 
@@ -42,20 +44,22 @@ const IDS_FROM: u128 = 31_100_000;
 const PASSES_MAX: u32 = 60;
 
 /// The workload of the drive.
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    let device =
-        |_| SimulatedDevice { edits: chance.magnitude(1..=40), ..SimulatedDevice::default() };
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
+    let device = |_| SimulatedSyncDevice {
+        edits: chance.magnitude(1..=40),
+        ..SimulatedSyncDevice::default()
+    };
     let mut devices: Vec<_> = (0..3).map(device).collect();
     let mut world = SharedDriveModel::default();
     // A file may be refused for any time, while its blocks are in flight. A folder has to be stored.
     devices[0].put(&DrivePath::default().child("first"), None, &mut world);
     devices[0].add_customers(&mut world, chance);
-    Box::new(Syncing { devices, world })
+    Box::new(DriveSyncWorkload { devices, world })
 }
 
 #[derive(Debug)]
-struct Syncing {
-    devices: Vec<SimulatedDevice>,
+struct DriveSyncWorkload {
+    devices: Vec<SimulatedSyncDevice>,
     world: SharedDriveModel,
 }
 
@@ -75,12 +79,12 @@ struct SharedDriveModel {
 }
 
 #[derive(Debug, Default)]
-struct SimulatedDevice {
+struct SimulatedSyncDevice {
     /// Edits that its user has yet to make.
     edits: u64,
-    local: Tree,
-    remote: Tree,
-    base: Base,
+    local: SyncTree,
+    remote: SyncTree,
+    base: SyncBaseline,
     cursor: Option<ChangeCursor>,
     /// The cursor from before its last acknowledged file or folder: the changes of the drive must go beyond it.
     outdated: Option<ChangeCursor>,
@@ -106,12 +110,12 @@ enum DeviceTask {
     Act(SyncAction, Call),
 }
 
-fn item(entry: DriveEntry) -> Item {
+fn item(entry: DriveEntry) -> SyncItem {
     let (content, revision) = (entry.file.map(|it| it.content), entry.file.map(|it| it.revision));
-    Item { path: entry.path, content, id: Some(entry.entry.0), revision, ..Item::default() }
+    SyncItem { path: entry.path, content, id: Some(entry.entry.0), revision, ..SyncItem::default() }
 }
 
-fn contents(tree: &Tree) -> Vec<(&str, Option<BlockHash>)> {
+fn contents(tree: &SyncTree) -> Vec<(&str, Option<BlockHash>)> {
     tree.values().map(|it| (it.path.as_str(), it.content)).collect()
 }
 
@@ -131,7 +135,7 @@ impl SharedDriveModel {
         content
     }
 
-    fn check_customers(&mut self, drive: &Tree) -> Result<(), String> {
+    fn check_customers(&mut self, drive: &SyncTree) -> Result<(), String> {
         for file in drive.values() {
             let Some(customer) = file.content.and_then(|it| self.customers.get(&it)) else {
                 continue;
@@ -151,7 +155,7 @@ impl SharedDriveModel {
         let pack = |hashes: &[BlockHash]| {
             let id = BlobId(self.id());
             let blob =
-                Blob { id, size: u64::from(size) * hashes.len() as u64, form: BlobForm::Plain };
+                BlobRef { id, size: u64::from(size) * hashes.len() as u64, form: BlobForm::Plain };
             let blocks = hashes.iter().map(|it| PackedBlock { hash: it.0, size }).collect();
             NewPack { stored: StoredBlob { blob, hash: BlockHash::of_list(hashes).0 }, blocks }
         };
@@ -162,7 +166,7 @@ impl SharedDriveModel {
     }
 }
 
-impl SimulatedDevice {
+impl SimulatedSyncDevice {
     fn act_locally(
         &mut self,
         SyncAction { path, step, .. }: &SyncAction,
@@ -192,7 +196,7 @@ impl SimulatedDevice {
         if std::mem::take(&mut self.is_lost) {
             self.base.rebase(&self.remote);
         }
-        let actions = self.base.plan(&self.local, &self.remote, &Excluded::default(), Time(0));
+        let actions = self.base.plan(&self.local, &self.remote, &ExcludedKeys::default(), Time(0));
         self.idle = if actions.is_empty() { self.idle + 1 } else { 0 };
         world.passes += u32::from(!actions.is_empty());
         for action in actions {
@@ -202,7 +206,7 @@ impl SimulatedDevice {
             let above = action.step.destination().unwrap_or(&path).split().unwrap_or_default().0;
             let folder = self.remote.get(&key(&above)).and_then(|it| it.id).map(EntryId);
             let call = match &action.step {
-                _ if action.side == Side::Local => {
+                _ if action.side == SyncSide::Local => {
                     self.act_locally(&action, world);
                     continue;
                 }
@@ -242,7 +246,7 @@ impl SimulatedDevice {
     }
 
     /// Takes in the reply to a task.
-    fn learn(&mut self, task: DeviceTask, done: &Done) {
+    fn learn(&mut self, task: DeviceTask, done: &CallOutcome) {
         if matches!(
             task,
             DeviceTask::Act(SyncAction { step: SyncStep::Write(_) | SyncStep::MakeFolder, .. }, _)
@@ -276,12 +280,13 @@ impl SimulatedDevice {
             DeviceTask::Send(_) | DeviceTask::PullLost(_) => {}
             DeviceTask::Act(SyncAction { path, step, .. }, _) => match step {
                 SyncStep::Write(_) => {
-                    let file = done.reply::<Committed>().expect("it is a reply").files.remove(0);
+                    let file =
+                        done.reply::<CommitFilesResult>().expect("it is a reply").files.remove(0);
                     let own = self.local[&key(&path)].clone();
                     // A device that is killed here has the conflicted copy twice.
                     if file.conflicted_name.is_none() {
                         let (id, revision) = (Some(file.entry.0), Some(file.revision));
-                        self.base.agree(&own, &Item { id, revision, ..own.clone() });
+                        self.base.agree(&own, &SyncItem { id, revision, ..own.clone() });
                     }
                 }
                 SyncStep::Delete => self.base.forget(&path),
@@ -295,7 +300,7 @@ fn list(path: DrivePath, cursor: Option<DrivePath>, limit: Option<u16>) -> ListD
     ListDriveEntries { share: None, path, is_recursive: true, cursor, limit }
 }
 
-impl Workload for Syncing {
+impl Workload for DriveSyncWorkload {
     fn clients(&self) -> usize {
         self.devices.len()
     }
@@ -306,21 +311,21 @@ impl Workload for Syncing {
         }
         let (device, world) = (&mut self.devices[client], &mut self.world);
         if device.tasks.is_empty() {
-            while device.edits > 0 && chance.hits(Odds(400_000)) {
+            while device.edits > 0 && chance.hits(Probability(400_000)) {
                 device.edit(world, chance);
                 (device.edits, device.idle, world.passes) = (device.edits - 1, 0, 0);
             }
             if std::mem::take(&mut device.is_fresh) {
                 device.plan(world, chance);
             }
-            if chance.hits(Odds(30_000)) {
+            if chance.hits(Probability(30_000)) {
                 device
                     .tasks
                     .push_back(DeviceTask::Send(Call::command(&OWNER, &EmptyDriveTrash {})));
             }
             device.tasks.push_back(match device.cursor {
                 None => DeviceTask::List(DrivePath::default(), None, None),
-                Some(it) if device.edits > 0 && chance.hits(Odds(30_000)) => {
+                Some(it) if device.edits > 0 && chance.hits(Probability(30_000)) => {
                     DeviceTask::PullLost(ChangeCursor { mark: it.mark + 1, ..it })
                 }
                 Some(it) => DeviceTask::Pull(it),
@@ -337,32 +342,34 @@ impl Workload for Syncing {
         })
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let device = &mut self.devices[client];
         let task = device.tasks.pop_front().expect("a client learns of what it did");
         match (done, &task) {
-            (Done::Reply(_), DeviceTask::PullLost(it)) => {
+            (CallOutcome::Reply(_), DeviceTask::PullLost(it)) => {
                 return Err(format!("the lost cursor {it} is taken"));
             }
             (_, DeviceTask::PullLost(_)) => {
                 (device.remote, device.cursor, device.idle) = Default::default();
                 device.is_lost = true;
             }
-            (Done::Reply(_), _) => device.learn(task, done),
-            (Done::Unknown, DeviceTask::List(..) | DeviceTask::Pull(_)) => {
+            (CallOutcome::Reply(_), _) => device.learn(task, done),
+            (CallOutcome::Unknown, DeviceTask::List(..) | DeviceTask::Pull(_)) => {
                 device.tasks.push_front(task);
             }
-            (Done::Unknown, DeviceTask::Send(_) | DeviceTask::Act(..)) => self.world.passes = 0,
-            (Done::Refusal(refusal), DeviceTask::Pull(_)) => {
+            (CallOutcome::Unknown, DeviceTask::Send(_) | DeviceTask::Act(..)) => {
+                self.world.passes = 0
+            }
+            (CallOutcome::Refusal(refusal), DeviceTask::Pull(_)) => {
                 return Err(format!("{:?}", DriveError::decode(refusal)));
             }
             // Blocks reach the drive by a message, and that may take any time.
-            (Done::Refusal(refusal), _)
+            (CallOutcome::Refusal(refusal), _)
                 if DriveError::decode(refusal) == Ok(DriveError::BlocksMissing) =>
             {
                 self.world.passes = 0;
             }
-            (Done::Refusal(_), _) => {}
+            (CallOutcome::Refusal(_), _) => {}
         }
         if device.is_fresh {
             self.world.check_customers(&device.remote)?;
@@ -375,9 +382,10 @@ impl Workload for Syncing {
         HISTORY_KEPT + Duration::from_hours(24)
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let page = view.ask(&OWNER, &list(DrivePath::default(), None, None))?;
-        let drive: Tree = page.entries.into_iter().map(|it| (key(&it.path), item(it))).collect();
+        let drive: SyncTree =
+            page.entries.into_iter().map(|it| (key(&it.path), item(it))).collect();
         for (at, it) in self.devices.iter().enumerate() {
             holds(it.outdated != page.changes, || {
                 format!("an acknowledged change of device {at} is lost: {it:?} {drive:?}")
@@ -391,7 +399,8 @@ impl Workload for Syncing {
             holds(is_equal, || format!("device {at} differs from the drive: {it:?} {drive:?}"))?;
         }
         let trees = self.devices.iter().map(|it| &it.local).chain([&drive]);
-        let kept: BTreeSet<_> = trees.flat_map(Tree::values).filter_map(|it| it.content).collect();
+        let kept: BTreeSet<_> =
+            trees.flat_map(SyncTree::values).filter_map(|it| it.content).collect();
         let lost: Vec<_> = self.world.precious.difference(&kept).collect();
         holds(lost.is_empty(), || format!("content is lost: {lost:?}"))?;
 
@@ -406,7 +415,7 @@ impl Workload for Syncing {
         }
         let (storage, blobs) = (StorageId(OWNER.0), used.keys().copied().collect());
         let known = view.ask(&storage, &AreKnown { blobs })?.blobs;
-        let is_known = known.iter().all(|it| matches!(it, KnownBlob::Referenced(_)));
+        let is_known = known.iter().all(|it| matches!(it, BlobReferenceState::Referenced(_)));
         holds(is_known, || format!("the daily check would remove some of {used:?}: {known:?}"))?;
         let held = view.ask(&storage, &ReadUsage {})?.used_bytes;
         let is_exact = !view.is_at_rest() || held == used.values().sum::<u64>();

@@ -6,10 +6,10 @@ use std::time::Duration;
 use base::jobs::api::{JobId, NewJob, QueueId};
 use entity::Backoff;
 use entity::builtin::prelude::*;
-use entity::sealing::{Credentials, is_sealed};
+use entity::sealing::{CredentialVisitor, is_sealed};
 
 use crate::syntax::is_host;
-use crate::upstreams::api::CatalogId;
+use crate::upstreams::api::UpstreamCatalogId;
 
 /// Most hosts. All their keys fit into one answer.
 pub const CERTIFICATES_MAX: usize = 100;
@@ -208,7 +208,7 @@ impl Table for Hosts {
     const TAG: u8 = 1;
     type Key = String;
     type Row = HostKeys;
-    const CREDENTIALS: Credentials<HostKeys> = Some(|row, visit| {
+    const CREDENTIALS: CredentialVisitor<HostKeys> = Some(|row, visit| {
         for chain in row.issued.iter_mut().chain(&mut row.challenge) {
             visit("certificate key", &mut chain.key);
         }
@@ -223,7 +223,7 @@ impl Table for Accounts {
     const TAG: u8 = 3;
     type Key = ();
     type Row = AcmeAccount;
-    const CREDENTIALS: Credentials<AcmeAccount> =
+    const CREDENTIALS: CredentialVisitor<AcmeAccount> =
         Some(|row, visit| visit("ACME account", &mut row.credentials));
 }
 
@@ -241,7 +241,7 @@ impl CertificateCatalog {
 }
 
 #[actor(
-    "certificates.catalog", key = CatalogId, tables(Hosts, Accounts, Attempts, Owners),
+    "certificates.catalog", key = UpstreamCatalogId, tables(Hosts, Accounts, Attempts, Owners),
     streams(CertificateChanges)
 )]
 impl CertificateCatalog {

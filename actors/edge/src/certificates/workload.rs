@@ -6,8 +6,8 @@ use std::convert::identity;
 use std::time::Duration;
 
 use entity::Time;
-use entity::setting::Settings;
-use workload::model::{Model, Step, Transition, workload_of};
+use entity::setting::SettingValues;
+use workload::model::{Model, ModelStep, Transition, workload_of};
 use workload::{Rng, Workload};
 
 use crate::certificates::catalog::{
@@ -16,13 +16,13 @@ use crate::certificates::catalog::{
     OrderAttempt, OrderCertificate, OrderDetails, OrderProgress, OrderRouteCertificate, RETRY_MIN,
     ReadCertificateKeys, ReadOrderDetails, ReportAttempt, ReportOrder, ScheduleRenewal,
 };
-use crate::upstreams::api::CatalogId;
+use crate::upstreams::api::UpstreamCatalogId;
 
 const HOSTS: [&str; 2] = ["a.example", "b.example"];
 
 const DIRECTORIES: [&str; 2] = ["production", "staging"];
 
-pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(_chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     workload_of::<CertificatesModel>()
 }
 
@@ -69,7 +69,7 @@ impl Model for CertificatesModel {
     /// The longest pause before another order.
     const RETENTION: Duration = Duration::from_hours(6);
 
-    fn command(&self, chance: &mut Rng) -> Step<Self> {
+    fn command(&self, chance: &mut Rng) -> ModelStep<Self> {
         let (host, number) = (HOSTS[usize::from(chance.below(5) == 0)], chance.below(1_000));
         let key = number.to_string().into_bytes();
         let chain = CertifiedChain { chain: vec![vec![1]], key, expires_at: Time(number) };
@@ -93,7 +93,7 @@ impl Model for CertificatesModel {
         }
     }
 
-    fn queries() -> Vec<Step<Self>> {
+    fn queries() -> Vec<ModelStep<Self>> {
         let host = |HostKeys { view, issued, challenge, failures }| {
             let (issued, challenge) = (issued.map(|it| it.key), challenge.map(|it| it.key));
             (view.host.clone(), status(view), issued, challenge, failures)
@@ -117,8 +117,8 @@ impl Model for CertificatesModel {
             })
         };
         vec![
-            Step::query(&CatalogId::ONLY, &ReadCertificateKeys {}, hosts, all),
-            Step::query(&CatalogId::ONLY, &ReadOrderDetails {}, identity, details),
+            ModelStep::query(&UpstreamCatalogId::ONLY, &ReadCertificateKeys {}, hosts, all),
+            ModelStep::query(&UpstreamCatalogId::ONLY, &ReadOrderDetails {}, identity, details),
         ]
     }
 
@@ -135,21 +135,26 @@ fn status(view: CertificateView) -> HostStatus {
     }
 }
 
-fn order(host: &'static str) -> Step<CertificatesModel> {
+fn order(host: &'static str) -> ModelStep<CertificatesModel> {
     let order = OrderCertificate { host: host.into() };
-    Step::command(&CatalogId::ONLY, &order, status, move |model: &mut CertificatesModel| {
-        let host = model.hosts.entry(host.into()).or_default();
-        host.order_if(host.issued.is_none() || host.failures > 0 || host.is_due);
-        host.is_of_route = false;
-        Some(host.status.clone())
-    })
+    ModelStep::command(
+        &UpstreamCatalogId::ONLY,
+        &order,
+        status,
+        move |model: &mut CertificatesModel| {
+            let host = model.hosts.entry(host.into()).or_default();
+            host.order_if(host.issued.is_none() || host.failures > 0 || host.is_due);
+            host.is_of_route = false;
+            Some(host.status.clone())
+        },
+    )
 }
 
 fn report(
     host: &'static str,
     progress: OrderProgress,
     attempt: Option<OrderAttempt>,
-) -> Step<CertificatesModel> {
+) -> ModelStep<CertificatesModel> {
     let report = ReportOrder { host: host.into(), progress: progress.clone() };
     let details = attempt.clone();
     let apply = move |model: &mut CertificatesModel| {
@@ -174,74 +179,102 @@ fn report(
         Some(())
     };
     match attempt {
-        Some(attempt) => {
-            Step::command(&CatalogId::ONLY, &ReportAttempt { report, attempt }, identity, apply)
-        }
-        None => Step::command(&CatalogId::ONLY, &report, identity, apply),
+        Some(attempt) => ModelStep::command(
+            &UpstreamCatalogId::ONLY,
+            &ReportAttempt { report, attempt },
+            identity,
+            apply,
+        ),
+        None => ModelStep::command(&UpstreamCatalogId::ONLY, &report, identity, apply),
     }
 }
 
-fn order_for_route(host: &'static str) -> Step<CertificatesModel> {
+fn order_for_route(host: &'static str) -> ModelStep<CertificatesModel> {
     let order = OrderRouteCertificate { host: host.into() };
-    Step::command(&CatalogId::ONLY, &order, identity, move |model: &mut CertificatesModel| {
-        let new = HostModel { is_of_route: true, is_due: true, ..HostModel::default() };
-        let host = model.hosts.entry(host.into()).or_insert(new);
-        host.order_if(host.is_due);
-        Some(())
-    })
+    ModelStep::command(
+        &UpstreamCatalogId::ONLY,
+        &order,
+        identity,
+        move |model: &mut CertificatesModel| {
+            let new = HostModel { is_of_route: true, is_due: true, ..HostModel::default() };
+            let host = model.hosts.entry(host.into()).or_insert(new);
+            host.order_if(host.is_due);
+            Some(())
+        },
+    )
 }
 
-fn schedule_now(host: &'static str, expires_at: Time) -> Step<CertificatesModel> {
+fn schedule_now(host: &'static str, expires_at: Time) -> ModelStep<CertificatesModel> {
     let schedule = ScheduleRenewal { host: host.into(), expires_at, renews_at: Time(0) };
-    Step::command(&CatalogId::ONLY, &schedule, identity, move |model: &mut CertificatesModel| {
-        if let Some(host) = model.hosts.get_mut(host)
-            && host.failures == 0
-            && host.status.expires_at == Some(expires_at)
-        {
-            host.renew();
-        }
-        Some(())
-    })
+    ModelStep::command(
+        &UpstreamCatalogId::ONLY,
+        &schedule,
+        identity,
+        move |model: &mut CertificatesModel| {
+            if let Some(host) = model.hosts.get_mut(host)
+                && host.failures == 0
+                && host.status.expires_at == Some(expires_at)
+            {
+                host.renew();
+            }
+            Some(())
+        },
+    )
 }
 
-fn adopt(directory: &'static str) -> Step<CertificatesModel> {
+fn adopt(directory: &'static str) -> ModelStep<CertificatesModel> {
     let adopt = AdoptAcmeDirectory { directory: directory.into() };
-    Step::command(&CatalogId::ONLY, &adopt, identity, move |it: &mut CertificatesModel| {
-        let of_account = it.credentials.is_some().then_some(DIRECTORIES[0]);
-        for host in it.hosts.values_mut().filter(|it| !it.status.is_ordering) {
-            if host.directory.as_deref().or(of_account) != Some(directory) {
-                (host.status.is_ordering, host.is_due, host.failures) = (true, false, 0);
+    ModelStep::command(
+        &UpstreamCatalogId::ONLY,
+        &adopt,
+        identity,
+        move |it: &mut CertificatesModel| {
+            let of_account = it.credentials.is_some().then_some(DIRECTORIES[0]);
+            for host in it.hosts.values_mut().filter(|it| !it.status.is_ordering) {
+                if host.directory.as_deref().or(of_account) != Some(directory) {
+                    (host.status.is_ordering, host.is_due, host.failures) = (true, false, 0);
+                }
             }
-        }
-        Some(())
-    })
+            Some(())
+        },
+    )
 }
 
 fn account(number: u64) -> AcmeAccount {
     AcmeAccount { directory: DIRECTORIES[0].into(), credentials: format!("account {}", number % 2) }
 }
 
-fn keep(account: AcmeAccount) -> Step<CertificatesModel> {
+fn keep(account: AcmeAccount) -> ModelStep<CertificatesModel> {
     let (keep, kept) = (KeepAcmeAccount(account.clone()), |it: AcmeAccount| it.credentials);
-    Step::command(&CatalogId::ONLY, &keep, kept, move |it: &mut CertificatesModel| {
+    ModelStep::command(&UpstreamCatalogId::ONLY, &keep, kept, move |it: &mut CertificatesModel| {
         Some(it.credentials.get_or_insert_with(|| account.credentials.clone()).clone())
     })
 }
 
-fn forget(account: AcmeAccount) -> Step<CertificatesModel> {
+fn forget(account: AcmeAccount) -> ModelStep<CertificatesModel> {
     let forget = ForgetAcmeAccount(account.clone());
-    Step::command(&CatalogId::ONLY, &forget, identity, move |it: &mut CertificatesModel| {
-        it.credentials.take_if(|it| *it == account.credentials);
-        Some(())
-    })
+    ModelStep::command(
+        &UpstreamCatalogId::ONLY,
+        &forget,
+        identity,
+        move |it: &mut CertificatesModel| {
+            it.credentials.take_if(|it| *it == account.credentials);
+            Some(())
+        },
+    )
 }
 
-fn delete(host: &'static str) -> Step<CertificatesModel> {
+fn delete(host: &'static str) -> ModelStep<CertificatesModel> {
     let delete = DeleteCertificate { host: host.into() };
-    Step::command(&CatalogId::ONLY, &delete, identity, move |model: &mut CertificatesModel| {
-        model.hosts.remove(host);
-        Some(())
-    })
+    ModelStep::command(
+        &UpstreamCatalogId::ONLY,
+        &delete,
+        identity,
+        move |model: &mut CertificatesModel| {
+            model.hosts.remove(host);
+            Some(())
+        },
+    )
 }
 
 fn renew(host: &'static str) -> Transition<CertificatesModel> {

@@ -8,8 +8,8 @@ use crate::flags::targeting;
 use crate::flags::types::{
     FLAG_BYTES_MAX, FLAGS_BYTES_MAX, FLAGS_MAX, FLAGS_SCOPE, FlagError, FlagList, SetFlag,
 };
-use crate::syntax::{Checked, NAME, from_invalid, is_name, need, within};
-use crate::upstreams::api::CatalogId;
+use crate::syntax::{FieldCheckResult, NAME, from_invalid, is_name, need, within};
+use crate::upstreams::api::UpstreamCatalogId;
 
 type Cx<'a> = Context<'a, FlagCatalog>;
 
@@ -33,7 +33,7 @@ tables! {
 
 from_invalid!(FlagError);
 
-#[actor("flags.catalog", key = CatalogId, tables(Flags))]
+#[actor("flags.catalog", key = UpstreamCatalogId, tables(Flags))]
 impl FlagCatalog {
     #[command(1, frees_space)]
     fn set_flag(&mut self, flag: SetFlag, cx: &mut Context) -> Result<SetFlag, FlagError> {
@@ -93,7 +93,7 @@ impl SetFlag {
         self.encoded(Release::NEWEST).len() as u64 - uncounted
     }
 
-    fn check(&self) -> Checked {
+    fn check(&self) -> FieldCheckResult {
         const VARIANT: &str = "the name of a variant";
         need(is_key(&self.key), "key", "1 to 100 letters, digits, _, - and .")?;
         let exists = |name: &String| self.variants.iter().any(|it| it.name == *name);
@@ -143,10 +143,15 @@ pub async fn visible_flags(
         None => *cx.caller() == Caller::Operator,
     };
     let mut flags = match key.map(|it| ReadFlag { key: it.to_owned() }) {
-        Some(read) => {
-            cx.ask_many_recent([(CatalogId::ONLY, read)]).await?.into_iter().flatten().collect()
+        Some(read) => cx
+            .ask_many_recent([(UpstreamCatalogId::ONLY, read)])
+            .await?
+            .into_iter()
+            .flatten()
+            .collect(),
+        None => {
+            cx.ask_many_recent([(UpstreamCatalogId::ONLY, ListFlags {})]).await?.remove(0)?.flags
         }
-        None => cx.ask_many_recent([(CatalogId::ONLY, ListFlags {})]).await?.remove(0)?.flags,
     };
     flags.retain(|it| sees_all || it.is_public);
     Ok(flags)

@@ -7,10 +7,10 @@ use std::ops::RangeInclusive;
 use entity::digest::sha256;
 use serde::Deserialize;
 
-use crate::flags::targeting::Operand::{Bool, List, Null, Number, Object, Text};
+use crate::flags::targeting::TargetingOperand::{Bool, List, Null, Number, Object, Text};
 use crate::flags::types::{FlagCondition, FlagVariant, SetFlag};
 use crate::json::AnyJson;
-use crate::syntax::{Checked, need};
+use crate::syntax::{FieldCheckResult, need};
 
 /// Most bytes in all intermediate values of one evaluation. It bounds time and memory, whatever the context.
 const WORK_BYTES_MAX: usize = 2 << 20;
@@ -18,26 +18,31 @@ const WORK_BYTES_MAX: usize = 2 << 20;
 const FIELD: &str = "targeting";
 
 /// One evaluation. Its functions return `None` for values of a wrong type, and when the budget is spent.
-struct Interpreter<'a> {
+struct TargetingInterpreter<'a> {
     flag: &'a str,
     context: &'a EvaluationContext,
     budget_bytes: usize,
 }
 
 /// Refuses unknown operators, and arguments that can never work.
-pub(super) fn check(targeting: &AnyJson) -> Checked {
-    let expression: Operand = serde_json::from_str(targeting.text()).unwrap_or_default();
+pub(super) fn check(targeting: &AnyJson) -> FieldCheckResult {
+    let expression: TargetingOperand = serde_json::from_str(targeting.text()).unwrap_or_default();
     need(matches!(expression, Object(_)), FIELD, "an object of JsonLogic")?;
     check_expression(&expression)
 }
 
 /// Evaluates the targeting of a flag. `None` if that fails.
-pub fn evaluate(flag: &str, targeting: &AnyJson, context: &EvaluationContext) -> Option<Operand> {
-    let expression: Operand = serde_json::from_str(targeting.text()).ok()?;
-    Interpreter { flag, context, budget_bytes: WORK_BYTES_MAX }.run(&expression, &context.whole)
+pub fn evaluate(
+    flag: &str,
+    targeting: &AnyJson,
+    context: &EvaluationContext,
+) -> Option<TargetingOperand> {
+    let expression: TargetingOperand = serde_json::from_str(targeting.text()).ok()?;
+    TargetingInterpreter { flag, context, budget_bytes: WORK_BYTES_MAX }
+        .run(&expression, &context.whole)
 }
 
-fn check_expression(expression: &Operand) -> Checked {
+fn check_expression(expression: &TargetingOperand) -> FieldCheckResult {
     if let List(items) = expression {
         return items.iter().try_for_each(check_expression);
     }
@@ -78,8 +83,12 @@ fn arity(operator: &str) -> Option<RangeInclusive<usize>> {
     })
 }
 
-impl Interpreter<'_> {
-    fn run(&mut self, expression: &Operand, data: &Operand) -> Option<Operand> {
+impl TargetingInterpreter<'_> {
+    fn run(
+        &mut self,
+        expression: &TargetingOperand,
+        data: &TargetingOperand,
+    ) -> Option<TargetingOperand> {
         let value = if let Object(fields) = expression
             && let Some((operator, arguments)) = fields.first_key_value()
         {
@@ -93,7 +102,11 @@ impl Interpreter<'_> {
         Some(value)
     }
 
-    fn run_all(&mut self, expressions: &[Operand], data: &Operand) -> Option<Vec<Operand>> {
+    fn run_all(
+        &mut self,
+        expressions: &[TargetingOperand],
+        data: &TargetingOperand,
+    ) -> Option<Vec<TargetingOperand>> {
         expressions.iter().map(|it| self.run(it, data)).collect()
     }
 
@@ -101,9 +114,9 @@ impl Interpreter<'_> {
     fn control(
         &mut self,
         operator: &str,
-        arguments: &[Operand],
-        data: &Operand,
-    ) -> Option<Operand> {
+        arguments: &[TargetingOperand],
+        data: &TargetingOperand,
+    ) -> Option<TargetingOperand> {
         match (operator, arguments) {
             ("if", _) => {
                 let (branches, otherwise) = arguments.as_chunks::<2>();
@@ -150,14 +163,23 @@ impl Interpreter<'_> {
         }
     }
 
-    fn list(&mut self, expression: &Operand, data: &Operand) -> Option<Vec<Operand>> {
+    fn list(
+        &mut self,
+        expression: &TargetingOperand,
+        data: &TargetingOperand,
+    ) -> Option<Vec<TargetingOperand>> {
         let value = self.run(expression, data)?;
         if let List(items) = value { Some(items) } else { (!value.is_truthy()).then(Vec::new) }
     }
 
     /// Applies an operator to the values of its arguments.
-    fn apply(&self, operator: &str, values: &[Operand], data: &Operand) -> Option<Operand> {
-        let missing = |paths: &[Operand]| -> Vec<Operand> {
+    fn apply(
+        &self,
+        operator: &str,
+        values: &[TargetingOperand],
+        data: &TargetingOperand,
+    ) -> Option<TargetingOperand> {
+        let missing = |paths: &[TargetingOperand]| -> Vec<TargetingOperand> {
             paths.iter().filter(|it| data.at(&it.to_text()).is_none()).cloned().collect()
         };
         Some(match (operator, values) {
@@ -184,11 +206,14 @@ impl Interpreter<'_> {
             ("in", [part, Text(text)]) => Bool(*part != Null && text.contains(&part.to_text())),
             ("in", [_, other]) if !other.is_truthy() => Bool(false),
             ("cat", _) => {
-                let text =
-                    |it: &Operand| if *it == Null { "null".to_owned() } else { it.to_text() };
+                let text = |it: &TargetingOperand| {
+                    if *it == Null { "null".to_owned() } else { it.to_text() }
+                };
                 Text(values.iter().map(text).collect())
             }
-            ("merge", _) => List(values.iter().flat_map(Operand::items).cloned().collect()),
+            ("merge", _) => {
+                List(values.iter().flat_map(TargetingOperand::items).cloned().collect())
+            }
             ("substr", [Text(text), start, length @ ..]) => {
                 let rest = split(text, start)?.1;
                 let part = length.first().map_or(Some(rest), |it| Some(split(rest, it)?.0))?;
@@ -205,7 +230,7 @@ impl Interpreter<'_> {
             }
             // As in flagd, the targeting key stands in for a subject that is missing.
             ("fractional", [Null, shares @ ..] | shares) => {
-                let key = data.at("targetingKey").and_then(Operand::as_text);
+                let key = data.at("targetingKey").and_then(TargetingOperand::as_text);
                 let subject = key.filter(|it| !it.is_empty()).map(|it| [self.flag, it].concat());
                 subject.and_then(|it| fractional(&it, shares)).unwrap_or_default()
             }
@@ -214,9 +239,10 @@ impl Interpreter<'_> {
     }
 }
 
-fn calculate(operator: &str, values: &[Operand]) -> Option<f64> {
+fn calculate(operator: &str, values: &[TargetingOperand]) -> Option<f64> {
     let values = if let [only] = values { only.items() } else { values };
-    let numbers: Vec<f64> = values.iter().map(Operand::to_number).collect::<Option<_>>()?;
+    let numbers: Vec<f64> =
+        values.iter().map(TargetingOperand::to_number).collect::<Option<_>>()?;
     let step: fn(f64, f64) -> f64 = match (operator, &numbers[..]) {
         ("-", [only]) => return Some(-only),
         ("/", [only]) => return only.is_normal().then(|| only.recip()),
@@ -233,7 +259,7 @@ fn calculate(operator: &str, values: &[Operand]) -> Option<f64> {
 }
 
 /// Splits a text behind this many characters. A negative number counts from the end.
-fn split<'a>(text: &'a str, position: &Operand) -> Option<(&'a str, &'a str)> {
+fn split<'a>(text: &'a str, position: &TargetingOperand) -> Option<(&'a str, &'a str)> {
     let position = position.to_integer()?;
     let count = usize::try_from(position.unsigned_abs()).ok()?;
     let count = if position < 0 { text.chars().count().saturating_sub(count) } else { count };
@@ -250,22 +276,22 @@ pub struct EvaluationContext {
     /// Its attributes, that key among them, each with its value or with the items of its list.
     pub attributes: BTreeMap<String, Vec<AnyJson>>,
     /// The context with its nesting, as targeting reads it.
-    pub whole: Operand,
+    pub whole: TargetingOperand,
     /// The time of the evaluation, in seconds since 1970.
     pub now_seconds: u32,
 }
 
 /// The result of an evaluation.
 #[derive(Clone, Copy, Debug)]
-pub struct Evaluation<'a> {
+pub struct FlagEvaluation<'a> {
     /// Without a variant the program uses its own default.
     pub variant: Option<&'a FlagVariant>,
-    pub reason: Reason,
+    pub reason: EvaluationReason,
 }
 
 /// Why a variant was chosen.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Reason {
+pub enum EvaluationReason {
     /// The flag has no rules.
     Static,
     Default,
@@ -279,16 +305,21 @@ pub enum Reason {
 
 impl SetFlag {
     /// Chooses the variant. A context without a targeting key is in no share.
-    pub fn evaluate(&self, context: &EvaluationContext) -> Evaluation<'_> {
+    pub fn evaluate(&self, context: &EvaluationContext) -> FlagEvaluation<'_> {
         if self.is_disabled {
-            return Evaluation { variant: self.disabled_variant(), reason: Reason::Disabled };
+            return FlagEvaluation {
+                variant: self.disabled_variant(),
+                reason: EvaluationReason::Disabled,
+            };
         }
         let Some(expression) = &self.targeting else { return self.apply_rules(context) };
         match evaluate(&self.key, expression, context) {
-            Some(Object(it)) if it.is_empty() => self.choose(&self.default_variant, Reason::Static),
-            Some(Null) => self.choose(&self.default_variant, Reason::Default),
-            Some(name) => self.choose(&name.to_text(), Reason::TargetingMatch),
-            None => Evaluation { variant: None, reason: Reason::Error },
+            Some(Object(it)) if it.is_empty() => {
+                self.choose(&self.default_variant, EvaluationReason::Static)
+            }
+            Some(Null) => self.choose(&self.default_variant, EvaluationReason::Default),
+            Some(name) => self.choose(&name.to_text(), EvaluationReason::TargetingMatch),
+            None => FlagEvaluation { variant: None, reason: EvaluationReason::Error },
         }
     }
 
@@ -302,7 +333,7 @@ impl SetFlag {
             .filter(|_| self.targeting.is_none())
     }
 
-    fn apply_rules(&self, context: &EvaluationContext) -> Evaluation<'_> {
+    fn apply_rules(&self, context: &EvaluationContext) -> FlagEvaluation<'_> {
         // Salted by the flag, so that the same users are not the first to get everything.
         let percentile = context.targeting_key.as_ref().map(|subject| {
             let [a, b, c, d, ..] = sha256(format!("{}/{subject}", self.key).as_bytes());
@@ -312,17 +343,20 @@ impl SetFlag {
             rule.when.iter().all(|it| it.holds(context)) && percentile.unwrap_or(99) < rule.percent
         });
         let (name, reason) = match rule {
-            None if self.rules.is_empty() => (&self.default_variant, Reason::Static),
-            None => (&self.default_variant, Reason::Default),
-            Some(rule) if rule.percent < 100 => (&rule.variant, Reason::Split),
-            Some(rule) => (&rule.variant, Reason::TargetingMatch),
+            None if self.rules.is_empty() => (&self.default_variant, EvaluationReason::Static),
+            None => (&self.default_variant, EvaluationReason::Default),
+            Some(rule) if rule.percent < 100 => (&rule.variant, EvaluationReason::Split),
+            Some(rule) => (&rule.variant, EvaluationReason::TargetingMatch),
         };
         self.choose(name, reason)
     }
 
-    fn choose(&self, name: &str, reason: Reason) -> Evaluation<'_> {
+    fn choose(&self, name: &str, reason: EvaluationReason) -> FlagEvaluation<'_> {
         let variant = self.variants.iter().find(|it| it.name == name);
-        Evaluation { variant, reason: if variant.is_some() { reason } else { Reason::Error } }
+        FlagEvaluation {
+            variant,
+            reason: if variant.is_some() { reason } else { EvaluationReason::Error },
+        }
     }
 }
 
@@ -344,17 +378,21 @@ impl FlagCondition {
 struct SemanticVersion {
     numbers: [u64; 3],
     is_release: bool,
-    prerelease: Vec<Identifier>,
+    prerelease: Vec<PrereleaseIdentifier>,
 }
 
 #[derive(Eq, Ord, PartialEq, PartialOrd)]
-enum Identifier {
+enum PrereleaseIdentifier {
     Number(u64),
     Word(String),
 }
 
 /// Compares two versions. `^` requires the same major version, and `~` for the same minor version too.
-fn sem_ver(left: &Operand, operator: &Operand, right: &Operand) -> Option<bool> {
+fn sem_ver(
+    left: &TargetingOperand,
+    operator: &TargetingOperand,
+    right: &TargetingOperand,
+) -> Option<bool> {
     let (left, right) =
         (SemanticVersion::parse(&left.to_text())?, SemanticVersion::parse(&right.to_text())?);
     match operator.as_text()? {
@@ -365,7 +403,7 @@ fn sem_ver(left: &Operand, operator: &Operand, right: &Operand) -> Option<bool> 
 }
 
 /// Chooses among pairs of a variant and its weight. A subject gets the same one as in flagd.
-fn fractional(subject: &str, shares: &[Operand]) -> Option<Operand> {
+fn fractional(subject: &str, shares: &[TargetingOperand]) -> Option<TargetingOperand> {
     let (mut ends, mut total) = (Vec::new(), 0_i32);
     for share in shares {
         let List(share) = share else { return None };
@@ -393,10 +431,10 @@ impl SemanticVersion {
         }
         let identifiers = suffix.into_iter().flat_map(|it| it.split('.')).map(|text| {
             if text.bytes().all(|it| it.is_ascii_digit()) {
-                return number(text).map(Identifier::Number);
+                return number(text).map(PrereleaseIdentifier::Number);
             }
             let is_word = text.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'-');
-            is_word.then(|| Identifier::Word(text.to_owned()))
+            is_word.then(|| PrereleaseIdentifier::Word(text.to_owned()))
         });
         let prerelease = identifiers.collect::<Option<_>>()?;
         Some(Self { numbers: numbers.try_into().ok()?, is_release: suffix.is_none(), prerelease })
@@ -429,19 +467,19 @@ fn murmur3(bytes: &[u8]) -> u32 {
 /// A value or an expression. All numbers are floats, so `7.0` is `7`.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq)]
 #[serde(untagged)]
-pub enum Operand {
+pub enum TargetingOperand {
     /// Also represents a missing value.
     #[default]
     Null,
     Bool(bool),
     Number(f64),
     Text(String),
-    List(Vec<Operand>),
+    List(Vec<TargetingOperand>),
     /// An object. In an expression it is one operator with its arguments.
-    Object(BTreeMap<String, Operand>),
+    Object(BTreeMap<String, TargetingOperand>),
 }
 
-impl Operand {
+impl TargetingOperand {
     fn as_text(&self) -> Option<&str> {
         if let Self::Text(text) = self { Some(text) } else { None }
     }

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use base::jobs::api::QueueId;
 use entity::builtin::prelude::*;
-use entity::sealing::{Credentials, is_sealed};
+use entity::sealing::{CredentialVisitor, is_sealed};
 use entity::{Data, Release};
 
 use crate::json::AnyJson;
 use crate::syntax::{
-    Checked, NAME, NAME_CHARS_MAX, from_invalid, is_host, is_name, need, number, within,
+    FieldCheckResult, NAME, NAME_CHARS_MAX, from_invalid, is_host, is_name, need, number, within,
 };
-use crate::upstreams::api::{CatalogId, FUNCTION_SCHEME, ListUpstreams};
+use crate::upstreams::api::{FUNCTION_SCHEME, ListUpstreams, UpstreamCatalogId};
 
 /// Most functions.
 pub const FUNCTIONS_MAX: usize = 100;
@@ -247,7 +247,7 @@ impl FunctionSettings {
         self.allowed_hosts.iter().any(fits)
     }
 
-    fn check_bindings(&self) -> Checked {
+    fn check_bindings(&self) -> FieldCheckResult {
         for (at, FunctionBinding { name, to }) in self.bindings.iter().enumerate() {
             let is_own = !self.bindings[..at].iter().any(|it| it.name == *name);
             need(is_identifier(name), "bindings.name", IDENTIFIER)?;
@@ -278,14 +278,14 @@ const CHUNKS_MAX: u32 = 51;
 #[derive(Default)]
 pub struct FunctionCatalog {}
 
-pub enum Functions {}
+pub enum FunctionsTable {}
 
-impl Table for Functions {
+impl Table for FunctionsTable {
     const NAME: &'static str = "functions";
     const TAG: u8 = 1;
     type Key = String;
     type Row = StoredFunction;
-    const CREDENTIALS: Credentials<StoredFunction> = Some(|row, visit| {
+    const CREDENTIALS: CredentialVisitor<StoredFunction> = Some(|row, visit| {
         for (name, value) in &mut row.secrets {
             visit(&format!("secret {name}"), value);
         }
@@ -310,7 +310,7 @@ tables! {
     4: pub Uploads "uploads": Id => u32;
 }
 
-#[actor("functions.catalog", key = CatalogId, tables(Functions, Versions, Chunks, Uploads))]
+#[actor("functions.catalog", key = UpstreamCatalogId, tables(FunctionsTable, Versions, Chunks, Uploads))]
 impl FunctionCatalog {
     /// Stores a piece of source code. It is removed unless a version names its upload within ten minutes.
     #[command(1)]
@@ -359,7 +359,7 @@ impl FunctionCatalog {
         }
         let mut function = match find(&name, cx) {
             Ok(function) => function,
-            Err(_) if cx.scan_all::<Functions>(FUNCTIONS_MAX).len() == FUNCTIONS_MAX => {
+            Err(_) if cx.scan_all::<FunctionsTable>(FUNCTIONS_MAX).len() == FUNCTIONS_MAX => {
                 return Err(FunctionError::Full);
             }
             Err(_) => {
@@ -378,7 +378,7 @@ impl FunctionCatalog {
             remove_version(&name, oldest, cx);
         }
         function.versions.push(version);
-        cx.put::<Functions>(&name, &function);
+        cx.put::<FunctionsTable>(&name, &function);
         self.activate_function(cx, name, active)
     }
 
@@ -421,7 +421,7 @@ impl FunctionCatalog {
         };
         let events = names.into_iter().map(subscribe).collect();
         let function = StoredFunction { active: version, events, ..function };
-        cx.put::<Functions>(&name, &function);
+        cx.put::<FunctionsTable>(&name, &function);
         Ok(function.view(name))
     }
 
@@ -437,7 +437,7 @@ impl FunctionCatalog {
             for version in function.versions {
                 remove_version(&name, version, cx);
             }
-            cx.remove::<Functions>(&name);
+            cx.remove::<FunctionsTable>(&name);
         }
     }
 
@@ -463,7 +463,7 @@ impl FunctionCatalog {
                 "room: a function has {NAMES_MAX} secrets of {SETTINGS_BYTES_MAX} bytes in all"
             ),
         )?;
-        cx.put::<Functions>(&it.name, &function);
+        cx.put::<FunctionsTable>(&it.name, &function);
         Ok(())
     }
 
@@ -479,14 +479,14 @@ impl FunctionCatalog {
     ) -> Result<(), FunctionError> {
         let mut function = find(&name, cx)?;
         function.secrets.retain(|other| other.0 != secret);
-        cx.put::<Functions>(&name, &function);
+        cx.put::<FunctionsTable>(&name, &function);
         Ok(())
     }
 
     /// Asks for all functions.
     #[query(1, json)]
     fn list_functions(&self, cx: &Context) -> FunctionList {
-        let all = cx.scan_all::<Functions>(FUNCTIONS_MAX).into_iter();
+        let all = cx.scan_all::<FunctionsTable>(FUNCTIONS_MAX).into_iter();
         FunctionList { functions: all.map(|(name, it)| it.view(name)).collect() }
     }
 
@@ -549,7 +549,7 @@ impl StoredFunction {
 }
 
 fn find(name: &String, cx: &Cx<'_>) -> Result<StoredFunction, FunctionError> {
-    is_name(name).then(|| cx.get::<Functions>(name)).flatten().ok_or(FunctionError::Unknown)
+    is_name(name).then(|| cx.get::<FunctionsTable>(name)).flatten().ok_or(FunctionError::Unknown)
 }
 
 fn find_version(name: &str, version: u32, cx: &Cx<'_>) -> Result<FunctionVersion, FunctionError> {
@@ -580,12 +580,12 @@ pub async fn deploy(
     while !source.is_empty() {
         let (text, rest) = source.split_at(source.floor_char_boundary(SOURCE_CHUNK_BYTES_MAX));
         let chunk = StoreSourceChunk { upload: add.upload, index: add.chunks, text: text.into() };
-        cx.call(&CatalogId::ONLY, &chunk).await?;
+        cx.call(&UpstreamCatalogId::ONLY, &chunk).await?;
         (add.chunks, source) = (add.chunks + 1, rest);
     }
     let pins = pins(&add.name, cx).await?;
     let guarded = AddUnlessPinned { add, pinned: pins.keys().copied().collect() };
-    match cx.call(&CatalogId::ONLY, &guarded).await? {
+    match cx.call(&UpstreamCatalogId::ONLY, &guarded).await? {
         VersionAddition::Added(function) => Ok(function),
         VersionAddition::Pinned(version) => Err(REFUSED.because(format!(
             "A new version would remove version {version}, which the upstream {} names. Change that upstream first.",
@@ -597,7 +597,7 @@ pub async fn deploy(
 /// The versions of a function that upstreams name, each with one of those upstreams.
 async fn pins(name: &str, cx: &RequestContext) -> Result<BTreeMap<u32, String>, Problem> {
     let (prefix, mut pins) = (format!("{FUNCTION_SCHEME}{name}:"), BTreeMap::new());
-    let all = cx.ask(&CatalogId::ONLY, &ListUpstreams {}).await?;
+    let all = cx.ask(&UpstreamCatalogId::ONLY, &ListUpstreams {}).await?;
     for stored in all.upstreams {
         let servers = stored.upstream.servers.iter();
         for version in servers.filter_map(|it| it.url.strip_prefix(&prefix)?.parse::<u32>().ok()) {
@@ -614,8 +614,9 @@ pub async fn read_source(
 ) -> Result<String, Problem> {
     let mut source = String::new();
     for index in 0..version.chunks {
-        source +=
-            &cx.ask(&CatalogId::ONLY, &ReadSourceChunk { upload: version.upload, index }).await?;
+        source += &cx
+            .ask(&UpstreamCatalogId::ONLY, &ReadSourceChunk { upload: version.upload, index })
+            .await?;
     }
     Ok(source)
 }

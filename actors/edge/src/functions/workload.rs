@@ -6,8 +6,8 @@ use std::convert::identity;
 use std::time::Duration;
 
 use entity::Id;
-use entity::setting::Settings;
-use workload::model::{Model, Step, Transition, workload_of};
+use entity::setting::SettingValues;
+use workload::model::{Model, ModelStep, Transition, workload_of};
 use workload::{Rng, Workload};
 
 use crate::functions::catalog::{
@@ -15,14 +15,14 @@ use crate::functions::catalog::{
     FunctionVersions, FunctionView, ListFunctionVersions, ListFunctions, ReadSourceChunk,
     StoreSourceChunk, UPLOAD_TTL, VERSIONS_MAX,
 };
-use crate::upstreams::api::CatalogId;
+use crate::upstreams::api::UpstreamCatalogId;
 
 const NAMES: [&str; 2] = ["a", "b"];
 
 /// Ids of uploads: more than a function keeps versions.
 const UPLOADS: u64 = 20;
 
-pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(_chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     workload_of::<FunctionsModel>()
 }
 
@@ -42,7 +42,7 @@ struct FunctionModel {
 }
 
 impl Model for FunctionsModel {
-    fn command(&self, chance: &mut Rng) -> Step<Self> {
+    fn command(&self, chance: &mut Rng) -> ModelStep<Self> {
         let name = NAMES[usize::from(chance.below(5) == 0)];
         let any = Id(chance.below(UPLOADS).into());
         match (chance.below(20), self.waiting.first()) {
@@ -54,7 +54,7 @@ impl Model for FunctionsModel {
         }
     }
 
-    fn queries() -> Vec<Step<Self>> {
+    fn queries() -> Vec<ModelStep<Self>> {
         let sources = (0..UPLOADS).map(|it| read_source(Id(it.into())));
         sources.chain(NAMES.map(list_versions)).chain([list()]).collect()
     }
@@ -79,68 +79,93 @@ impl FunctionModel {
     }
 }
 
-fn store(upload: Id) -> Step<FunctionsModel> {
+fn store(upload: Id) -> ModelStep<FunctionsModel> {
     let store = StoreSourceChunk { upload, index: 0, text: upload.to_string() };
-    Step::command(&CatalogId::ONLY, &store, identity, move |catalog: &mut FunctionsModel| {
-        (!catalog.has_source(upload) && catalog.waiting.insert(upload)).then_some(())
-    })
+    ModelStep::command(
+        &UpstreamCatalogId::ONLY,
+        &store,
+        identity,
+        move |catalog: &mut FunctionsModel| {
+            (!catalog.has_source(upload) && catalog.waiting.insert(upload)).then_some(())
+        },
+    )
 }
 
-fn add(name: &'static str, upload: Id, chance: &mut Rng) -> Step<FunctionsModel> {
+fn add(name: &'static str, upload: Id, chance: &mut Rng) -> ModelStep<FunctionsModel> {
     let (settings, is_staged) = (FunctionSettings::default(), chance.flips());
     let add = AddFunctionVersion { name: name.into(), upload, chunks: 1, settings, is_staged };
-    Step::command(&CatalogId::ONLY, &add, identity, move |catalog: &mut FunctionsModel| {
-        let function = catalog.functions.entry(name).or_default();
-        function.last += 1;
-        function.versions.insert(function.last, catalog.waiting.take(&upload)?);
-        if !is_staged || function.last == 1 {
-            function.active = function.last;
-        }
-        if function.versions.len() > VERSIONS_MAX {
-            let oldest = function.versions.keys().copied().find(|it| *it != function.active);
-            function.versions.remove(&oldest.expect("only one is active"));
-        }
-        Some(function.view(name))
-    })
+    ModelStep::command(
+        &UpstreamCatalogId::ONLY,
+        &add,
+        identity,
+        move |catalog: &mut FunctionsModel| {
+            let function = catalog.functions.entry(name).or_default();
+            function.last += 1;
+            function.versions.insert(function.last, catalog.waiting.take(&upload)?);
+            if !is_staged || function.last == 1 {
+                function.active = function.last;
+            }
+            if function.versions.len() > VERSIONS_MAX {
+                let oldest = function.versions.keys().copied().find(|it| *it != function.active);
+                function.versions.remove(&oldest.expect("only one is active"));
+            }
+            Some(function.view(name))
+        },
+    )
 }
 
-fn activate(name: &'static str, version: u32) -> Step<FunctionsModel> {
+fn activate(name: &'static str, version: u32) -> ModelStep<FunctionsModel> {
     let activate = ActivateFunction { name: name.into(), version };
-    Step::command(&CatalogId::ONLY, &activate, identity, move |catalog: &mut FunctionsModel| {
-        let function = catalog.functions.get_mut(name)?;
-        function.active = version;
-        function.versions.contains_key(&version).then(|| function.view(name))
-    })
+    ModelStep::command(
+        &UpstreamCatalogId::ONLY,
+        &activate,
+        identity,
+        move |catalog: &mut FunctionsModel| {
+            let function = catalog.functions.get_mut(name)?;
+            function.active = version;
+            function.versions.contains_key(&version).then(|| function.view(name))
+        },
+    )
 }
 
-fn delete(name: &'static str) -> Step<FunctionsModel> {
+fn delete(name: &'static str) -> ModelStep<FunctionsModel> {
     let delete = DeleteFunction { name: name.into() };
-    Step::command(&CatalogId::ONLY, &delete, identity, move |catalog: &mut FunctionsModel| {
-        catalog.functions.remove(name);
-        Some(())
-    })
+    ModelStep::command(
+        &UpstreamCatalogId::ONLY,
+        &delete,
+        identity,
+        move |catalog: &mut FunctionsModel| {
+            catalog.functions.remove(name);
+            Some(())
+        },
+    )
 }
 
-fn read_source(upload: Id) -> Step<FunctionsModel> {
+fn read_source(upload: Id) -> ModelStep<FunctionsModel> {
     let read = ReadSourceChunk { upload, index: 0 };
-    Step::query(&CatalogId::ONLY, &read, identity, move |catalog: &FunctionsModel| {
+    ModelStep::query(&UpstreamCatalogId::ONLY, &read, identity, move |catalog: &FunctionsModel| {
         catalog.has_source(upload).then(|| upload.to_string())
     })
 }
 
-fn list_versions(name: &'static str) -> Step<FunctionsModel> {
+fn list_versions(name: &'static str) -> ModelStep<FunctionsModel> {
     let list = ListFunctionVersions { name: name.into() };
     let uploads = |it: FunctionVersions| -> Vec<_> {
         it.items.iter().map(|it| (it.version, it.upload)).collect()
     };
-    Step::query(&CatalogId::ONLY, &list, uploads, move |catalog: &FunctionsModel| {
+    ModelStep::query(&UpstreamCatalogId::ONLY, &list, uploads, move |catalog: &FunctionsModel| {
         Some(Vec::from_iter(catalog.functions.get(name)?.versions.clone()))
     })
 }
 
-fn list() -> Step<FunctionsModel> {
-    Step::query(&CatalogId::ONLY, &ListFunctions {}, identity, |catalog: &FunctionsModel| {
-        let functions = catalog.functions.iter().map(|(name, it)| it.view(name)).collect();
-        Some(FunctionList { functions })
-    })
+fn list() -> ModelStep<FunctionsModel> {
+    ModelStep::query(
+        &UpstreamCatalogId::ONLY,
+        &ListFunctions {},
+        identity,
+        |catalog: &FunctionsModel| {
+            let functions = catalog.functions.iter().map(|(name, it)| it.view(name)).collect();
+            Some(FunctionList { functions })
+        },
+    )
 }

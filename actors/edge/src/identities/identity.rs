@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::accounts::api::{Digest, HandleName, PasswordHash, ReplacePasswordHash, UserId};
+use base::accounts::api::{HandleName, PasswordHash, ReplacePasswordHash, TokenDigest, UserId};
 use entity::builtin::prelude::*;
 
 /// Names an identity: 128 bits of the digest of its issuer and subject.
@@ -49,18 +49,18 @@ pub struct LinkedIdentity {
 #[data(json)]
 pub struct IssueTicket {
     /// The digest of the secret of the browser.
-    pub digest: Digest,
+    pub digest: TokenDigest,
     /// The identity as the provider reported it.
     pub shown: LinkedIdentity,
 }
 
 /// Reads the proof that a ticket holds.
 #[data]
-pub struct ReadTicket(pub Digest);
+pub struct ReadTicket(pub TokenDigest);
 
 /// A valid ticket.
 #[data(json)]
-pub struct Ticket {
+pub struct LoginTicket {
     /// The command that issued the ticket.
     pub issued: IssueTicket,
     /// Until when it is valid.
@@ -73,7 +73,7 @@ pub struct Ticket {
 #[data]
 pub struct UseTicket {
     /// The digest of the secret of the browser.
-    pub digest: Digest,
+    pub digest: TokenDigest,
     pub user: UserId,
 }
 
@@ -99,7 +99,7 @@ pub struct NoteRegistration {
     /// The handle of the account.
     pub handle: HandleName,
     /// The cluster's signature of this is the account's generated password.
-    pub seed: Digest,
+    pub seed: TokenDigest,
 }
 
 /// Lists an identity. A repeat changes nothing.
@@ -169,7 +169,7 @@ refusals! {
 /// An identity.
 #[data(json)]
 #[derive(Default)]
-pub struct Identity {
+pub struct ProviderIdentity {
     user: Option<UserId>,
     /// The last issued ticket, with its expiry.
     ticket: Option<(IssueTicket, Time)>,
@@ -183,7 +183,7 @@ tables! {
 }
 
 #[actor("identities.identity", key = IdentityId, tables(Nonces, Registrations))]
-impl Identity {
+impl ProviderIdentity {
     #[command(7)]
     fn note_registration(&mut self, note: NoteRegistration, cx: &mut Context) {
         cx.put::<Registrations>(&(), &note);
@@ -203,7 +203,11 @@ impl Identity {
     }
 
     #[command(2, frees_space)]
-    fn use_ticket(&mut self, it: UseTicket, cx: &mut Context) -> Result<Ticket, IdentityError> {
+    fn use_ticket(
+        &mut self,
+        it: UseTicket,
+        cx: &mut Context,
+    ) -> Result<LoginTicket, IdentityError> {
         let ticket = self.read_ticket(ReadTicket(it.digest), cx)?;
         self.user = Some(it.user);
         if cx.get::<Registrations>(&()).is_some() {
@@ -231,7 +235,7 @@ impl Identity {
         &mut self,
         cx: &mut Context,
         /// The ticket as it was.
-        ticket: Ticket,
+        ticket: LoginTicket,
         /// The account that it was used for.
         user: UserId,
     ) {
@@ -301,10 +305,10 @@ impl Identity {
     }
 
     #[query(1)]
-    fn read_ticket(&self, read: ReadTicket, cx: &Context) -> Result<Ticket, IdentityError> {
+    fn read_ticket(&self, read: ReadTicket, cx: &Context) -> Result<LoginTicket, IdentityError> {
         let ticket = self.ticket.clone().filter(|it| it.0.digest.is(&read.0) && cx.now() < it.1);
         let (issued, expires_at) = ticket.ok_or(IdentityError::Ticket)?;
-        Ok(Ticket { issued, expires_at, user: self.user })
+        Ok(LoginTicket { issued, expires_at, user: self.user })
     }
 }
 

@@ -9,7 +9,7 @@ use base::accounts::api::{AccountClosed, PasswordChanged};
 use entity::builtin::prelude::*;
 
 use crate::identities::identity::{
-    Identity, IdentityList, IdentityOwnerId, ListIdentities, UnlinkAllIdentities,
+    IdentityList, IdentityOwnerId, ListIdentities, ProviderIdentity, UnlinkAllIdentities,
 };
 use crate::identities::operations::{
     IssueTemporaryPassword, LinkIdentity, LogInByIdentity, ReadPasswordStatus, Unlink,
@@ -28,7 +28,7 @@ pub fn service() -> Service {
         Route::operation::<IssueTemporaryPassword>(Method::Post, "/v2/me/temporary-password");
     Service::new("identities")
         .needs("accounts")
-        .entity::<Identity>()
+        .entity::<ProviderIdentity>()
         .entity::<IdentityList>()
         .on(|it: &AccountClosed| vec![(IdentityOwnerId(it.user), UnlinkAllIdentities {})])
         // An intruder who knew the password may have linked an identity.

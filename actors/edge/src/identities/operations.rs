@@ -3,11 +3,11 @@
 use std::marker::PhantomData;
 
 use base::accounts::api::{
-    AdmissionError, AdmitSession, Close, Credentials, CredentialsError, Digest, EndSession,
-    FactorCode, FactorCodeError, FindOwner, HandleName, LABEL_CHARS_MAX, LoggedIn, Password,
-    PasswordHash, PasswordWrongError, Profile, ProfileError, Proof, Register, RegisterError,
-    RegistrationMode, ReleaseHandle, ReplacePasswordHash, Secret, StartSession, StartSessionError,
-    Token, UserId, ValidatedRegistration,
+    AdmissionError, AdmitSession, Close, Credentials, CredentialsError, EndSession, FactorCode,
+    FactorCodeError, FindOwner, HandleName, LABEL_CHARS_MAX, LoggedIn, Password, PasswordHash,
+    PasswordWrongError, Profile, ProfileError, Register, RegisterError, RegistrationMode,
+    ReleaseHandle, ReplacePasswordHash, SecondCredential, StartSession, StartSessionError, Token,
+    TokenDigest, TokenSecret, UserId, ValidatedRegistration,
 };
 use base::outcome::{PARTLY_DONE, UNFINISHED, await_messages, partly_done};
 use base::sagas::api::Saga;
@@ -19,10 +19,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::identities::identity::{
     AddIdentity, IDENTITIES_MAX, IdentityError, IdentityId, IdentityOwnerId, IssueTicket,
-    LinkTicket, LinkedIdentity, ListIdentities, NoteGeneratedPassword, NoteRegistration,
-    PasswordlessError, ReadGeneratedPasswords, ReadIdentityUser, ReadRegistration, ReadTicket,
-    RestoreTicket, SetTemporaryPassword, SpendNonce, TICKET_COOKIE, Ticket, TradeTicket,
-    UnlinkAllIdentities, UnlinkIdentity, UnlinkSpareIdentity, UseTicket,
+    LinkTicket, LinkedIdentity, ListIdentities, LoginTicket, NoteGeneratedPassword,
+    NoteRegistration, PasswordlessError, ReadGeneratedPasswords, ReadIdentityUser,
+    ReadRegistration, ReadTicket, RestoreTicket, SetTemporaryPassword, SpendNonce, TICKET_COOKIE,
+    TradeTicket, UnlinkAllIdentities, UnlinkIdentity, UnlinkSpareIdentity, UseTicket,
 };
 
 /// Issues a ticket for an issuer and subject that a provider has vouched for, and returns the value of its cookie.
@@ -36,7 +36,8 @@ pub async fn issue_ticket(
     let label = label.chars().filter(|it| !it.is_control()).take(LABEL_CHARS_MAX).collect();
     let shown = LinkedIdentity { identity, provider: provider.to_owned(), label };
     let secret = hex(&cx.secret().await?);
-    cx.call(&identity, &IssueTicket { digest: Digest(sha256(secret.as_bytes())), shown }).await?;
+    cx.call(&identity, &IssueTicket { digest: TokenDigest(sha256(secret.as_bytes())), shown })
+        .await?;
     Ok(format!("{}.{secret}", identity.0))
 }
 
@@ -75,14 +76,15 @@ async fn log_in_by_identity(
     /// For an account with a second factor: the code that the authenticator app shows, or a recovery code.
     code: Option<FactorCode>,
 ) -> Result<LoggedIn, Problem> {
-    let secret = Secret(cx.secret().await?);
+    let secret = TokenSecret(cx.secret().await?);
     let ticket = read_ticket(cookie.as_deref(), cx).await?;
     let user = match owner(&ticket, cx).await? {
         Some(user) => user,
         None => complete_registration(&ticket, cx).await?,
     };
     let start = StartSession { digest: secret.digest(), label: label.unwrap_or_default() };
-    let proof = code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
+    let proof =
+        code.as_ref().map_or(SecondCredential::None, |it| SecondCredential::Code(it.digest()));
     let session = cx.call(&user, &AdmitSession { start, proof }).await?.session()?;
     // The ticket is spent only now, because a second factor takes two requests.
     let IssueTicket { digest, shown } = ticket.issued;
@@ -154,14 +156,14 @@ fn ticket_cookie(cookies: Option<&str>) -> Option<(&str, &str)> {
     pairs.find(|it| it.0.trim() == TICKET_COOKIE)?.1.split_once('.')
 }
 
-async fn read_ticket(cookies: Option<&str>, cx: &RequestContext) -> Result<Ticket, Problem> {
+async fn read_ticket(cookies: Option<&str>, cx: &RequestContext) -> Result<LoginTicket, Problem> {
     let (identity, secret) = ticket_cookie(cookies).ok_or(IdentityError::Ticket)?;
     let identity = IdentityId(identity.parse().or(Err(IdentityError::Ticket))?);
-    cx.ask(&identity, &ReadTicket(Digest(sha256(secret.as_bytes())))).await
+    cx.ask(&identity, &ReadTicket(TokenDigest(sha256(secret.as_bytes())))).await
 }
 
 /// The account that lists the identity of a ticket.
-async fn owner(ticket: &Ticket, cx: &RequestContext) -> Result<Option<UserId>, Problem> {
+async fn owner(ticket: &LoginTicket, cx: &RequestContext) -> Result<Option<UserId>, Problem> {
     let Some(user) = ticket.user else { return Ok(None) };
     let listed = cx.ask(&IdentityOwnerId(user), &ListIdentities {}).await?.identities;
     Ok(listed.iter().any(|it| it.identity == ticket.issued.shown.identity).then_some(user))
@@ -222,7 +224,7 @@ impl<O: RegistrationMode> Operation for Registration<O> {
         }
         let ticket = unlinked_ticket(cookie.as_deref(), cx).await?;
         // A repeat under the same `Idempotency-Key` has the same seed only with the same ticket.
-        let seed = Digest(sha256(&[cx.secret().await?, ticket.issued.digest.0].concat()));
+        let seed = TokenDigest(sha256(&[cx.secret().await?, ticket.issued.digest.0].concat()));
         let note = NoteRegistration { handle: self.handle.clone(), seed };
         if let Some(earlier) = pending_registration(&ticket, cx).await?.filter(|it| *it != note)
             && earlier.account(cx).await?.is_some()
@@ -247,7 +249,10 @@ impl<O: RegistrationMode> Operation for Registration<O> {
 }
 
 /// Reads the ticket of an identity with which an account may begin.
-async fn unlinked_ticket(cookies: Option<&str>, cx: &RequestContext) -> Result<Ticket, Problem> {
+async fn unlinked_ticket(
+    cookies: Option<&str>,
+    cx: &RequestContext,
+) -> Result<LoginTicket, Problem> {
     if ticket_cookie(cookies).is_none() {
         let detail = "The input does not fit: missing field `password`.";
         return Err(INVALID_INPUT.because(detail));
@@ -260,7 +265,7 @@ async fn unlinked_ticket(cookies: Option<&str>, cx: &RequestContext) -> Result<T
 }
 
 /// Links the identity of a ticket to an account before it opens. The ticket comes last: from then on the identity is taken.
-fn link(ticket: &Ticket, applicant: &ValidatedRegistration, saga: Saga) -> Saga {
+fn link(ticket: &LoginTicket, applicant: &ValidatedRegistration, saga: Saga) -> Saga {
     let (user, IssueTicket { digest, shown }) = (applicant.user, ticket.issued.clone());
     let (owner, identity) = (IdentityOwnerId(user), shown.identity);
     let generated = NoteGeneratedPassword(applicant.open.password_hash.clone());
@@ -293,7 +298,10 @@ async fn link_first(
 }
 
 /// Links the identity of a ticket to the account that its interrupted registration has opened.
-async fn complete_registration(ticket: &Ticket, cx: &RequestContext) -> Result<UserId, Problem> {
+async fn complete_registration(
+    ticket: &LoginTicket,
+    cx: &RequestContext,
+) -> Result<UserId, Problem> {
     let note = pending_registration(ticket, cx).await?.ok_or(IdentityError::Unlinked)?;
     let (user, password_hash) = note.account(cx).await?.ok_or(IdentityError::Unlinked)?;
     list_identity(user, &password_hash, &ticket.issued.shown, cx).await?;
@@ -311,7 +319,7 @@ async fn list_identity(
 }
 
 async fn pending_registration(
-    ticket: &Ticket,
+    ticket: &LoginTicket,
     cx: &RequestContext,
 ) -> Result<Option<NoteRegistration>, Problem> {
     let identity = ticket.issued.shown.identity;
@@ -415,7 +423,7 @@ async fn unlink(
 }
 
 /// Generates a password. A repeat under the same `Idempotency-Key` gets the same one only with the same ticket.
-async fn generate_password(ticket: &Ticket, cx: &RequestContext) -> Result<Password, Problem> {
+async fn generate_password(ticket: &LoginTicket, cx: &RequestContext) -> Result<Password, Problem> {
     Ok(Password(hex(&sha256(&[cx.secret().await?, ticket.issued.digest.0].concat()))))
 }
 

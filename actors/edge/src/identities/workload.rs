@@ -6,16 +6,16 @@ use std::collections::BTreeSet;
 use std::convert::identity;
 use std::time::Duration;
 
-use base::accounts::api::{Digest, PasswordHash, UserId};
+use base::accounts::api::{PasswordHash, TokenDigest, UserId};
 use entity::Id;
-use entity::setting::Settings;
-use workload::model::{Model, Step, Transition, workload_of};
+use entity::setting::SettingValues;
+use workload::model::{Model, ModelStep, Transition, workload_of};
 use workload::{Rng, Workload};
 
 use crate::identities::identity::{
     AddIdentity, GENERATED_PASSWORDS_MAX, GeneratedPasswords, IDENTITIES_MAX, IdentityId,
-    IdentityList, IdentityOwnerId, IssueTicket, LinkedIdentity, ListIdentities,
-    NoteGeneratedPassword, ReadGeneratedPasswords, ReadTicket, TICKET_TTL, Ticket, UnlinkIdentity,
+    IdentityList, IdentityOwnerId, IssueTicket, LinkedIdentity, ListIdentities, LoginTicket,
+    NoteGeneratedPassword, ReadGeneratedPasswords, ReadTicket, TICKET_TTL, UnlinkIdentity,
     UnlinkSpareIdentity, UseTicket,
 };
 
@@ -27,7 +27,7 @@ const PROVED: IdentityId = IdentityId(Id(60_000_001));
 /// The secrets of the browsers.
 const SECRETS: [u8; 2] = [0, 1];
 
-pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(_chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     workload_of::<IdentitiesModel>()
 }
 
@@ -45,7 +45,7 @@ struct IdentitiesModel {
 }
 
 impl Model for IdentitiesModel {
-    fn command(&self, chance: &mut Rng) -> Step<Self> {
+    fn command(&self, chance: &mut Rng) -> ModelStep<Self> {
         let (id, secret) =
             (Id(chance.below(15).into()), SECRETS[usize::from(chance.below(5) == 0)]);
         match (chance.below(14), self.ticket) {
@@ -58,7 +58,7 @@ impl Model for IdentitiesModel {
         }
     }
 
-    fn queries() -> Vec<Step<Self>> {
+    fn queries() -> Vec<ModelStep<Self>> {
         SECRETS.into_iter().map(read_ticket).chain([list(), read_passwords()]).collect()
     }
 
@@ -71,15 +71,20 @@ fn linked(id: IdentityId) -> LinkedIdentity {
     LinkedIdentity { identity: id, provider: "example".into(), label: id.0.0.to_string() }
 }
 
-fn add(id: IdentityId) -> Step<IdentitiesModel> {
-    Step::command(&OWNER, &AddIdentity(linked(id)), identity, move |links: &mut IdentitiesModel| {
-        links.listed.insert(id);
-        (links.listed.len() <= IDENTITIES_MAX).then_some(())
-    })
+fn add(id: IdentityId) -> ModelStep<IdentitiesModel> {
+    ModelStep::command(
+        &OWNER,
+        &AddIdentity(linked(id)),
+        identity,
+        move |links: &mut IdentitiesModel| {
+            links.listed.insert(id);
+            (links.listed.len() <= IDENTITIES_MAX).then_some(())
+        },
+    )
 }
 
-fn unlink(id: IdentityId) -> Step<IdentitiesModel> {
-    Step::command(
+fn unlink(id: IdentityId) -> ModelStep<IdentitiesModel> {
+    ModelStep::command(
         &OWNER,
         &UnlinkIdentity { identity: id },
         identity,
@@ -90,16 +95,16 @@ fn unlink(id: IdentityId) -> Step<IdentitiesModel> {
     )
 }
 
-fn unlink_spare(id: IdentityId) -> Step<IdentitiesModel> {
+fn unlink_spare(id: IdentityId) -> ModelStep<IdentitiesModel> {
     let command = UnlinkSpareIdentity(UnlinkIdentity { identity: id });
-    Step::command(&OWNER, &command, identity, move |links: &mut IdentitiesModel| {
+    ModelStep::command(&OWNER, &command, identity, move |links: &mut IdentitiesModel| {
         (!links.listed.remove(&id) || !links.listed.is_empty()).then_some(())
     })
 }
 
-fn note_password(id: Id) -> Step<IdentitiesModel> {
+fn note_password(id: Id) -> ModelStep<IdentitiesModel> {
     let note = NoteGeneratedPassword(PasswordHash(id.to_string()));
-    Step::command(
+    ModelStep::command(
         &OWNER,
         &note,
         |it: PasswordHash| it.0,
@@ -111,44 +116,44 @@ fn note_password(id: Id) -> Step<IdentitiesModel> {
     )
 }
 
-fn read_passwords() -> Step<IdentitiesModel> {
+fn read_passwords() -> ModelStep<IdentitiesModel> {
     let summary = |GeneratedPasswords { password_hashes: all }| {
         (all.first().map(|it| it.0.clone()), all.len())
     };
-    Step::query(&OWNER, &ReadGeneratedPasswords {}, summary, |links: &IdentitiesModel| {
+    ModelStep::query(&OWNER, &ReadGeneratedPasswords {}, summary, |links: &IdentitiesModel| {
         Some((links.hidden.clone(), links.generated))
     })
 }
 
-fn list() -> Step<IdentitiesModel> {
+fn list() -> ModelStep<IdentitiesModel> {
     let sorted = |IdentityList { mut identities }| {
         identities.sort_by_key(|it| it.identity);
         identities
     };
-    Step::query(&OWNER, &ListIdentities {}, sorted, |links: &IdentitiesModel| {
+    ModelStep::query(&OWNER, &ListIdentities {}, sorted, |links: &IdentitiesModel| {
         Some(links.listed.iter().copied().map(linked).collect())
     })
 }
 
-fn issue_ticket(secret: u8) -> Step<IdentitiesModel> {
-    let issue = IssueTicket { digest: Digest([secret; 32]), shown: linked(PROVED) };
-    Step::command(&PROVED, &issue, identity, move |links: &mut IdentitiesModel| {
+fn issue_ticket(secret: u8) -> ModelStep<IdentitiesModel> {
+    let issue = IssueTicket { digest: TokenDigest([secret; 32]), shown: linked(PROVED) };
+    ModelStep::command(&PROVED, &issue, identity, move |links: &mut IdentitiesModel| {
         links.ticket = Some(secret);
         Some(())
     })
 }
 
-fn use_ticket(secret: u8, user: UserId) -> Step<IdentitiesModel> {
-    let command = UseTicket { digest: Digest([secret; 32]), user };
-    Step::command(&PROVED, &command, proof, move |links: &mut IdentitiesModel| {
+fn use_ticket(secret: u8, user: UserId) -> ModelStep<IdentitiesModel> {
+    let command = UseTicket { digest: TokenDigest([secret; 32]), user };
+    ModelStep::command(&PROVED, &command, proof, move |links: &mut IdentitiesModel| {
         (links.ticket.take()? == secret).then(|| (linked(PROVED), links.user.replace(user)))
     })
 }
 
-fn read_ticket(secret: u8) -> Step<IdentitiesModel> {
-    Step::query(
+fn read_ticket(secret: u8) -> ModelStep<IdentitiesModel> {
+    ModelStep::query(
         &PROVED,
-        &ReadTicket(Digest([secret; 32])),
+        &ReadTicket(TokenDigest([secret; 32])),
         proof,
         move |links: &IdentitiesModel| {
             (links.ticket? == secret).then(|| (linked(PROVED), links.user))
@@ -156,6 +161,6 @@ fn read_ticket(secret: u8) -> Step<IdentitiesModel> {
     )
 }
 
-fn proof(ticket: Ticket) -> (LinkedIdentity, Option<UserId>) {
+fn proof(ticket: LoginTicket) -> (LinkedIdentity, Option<UserId>) {
     (ticket.issued.shown, ticket.user)
 }

@@ -1,7 +1,7 @@
 //! Catalog entity: each upstream as it is, and as it was before its last change.
 
 use entity::builtin::prelude::*;
-use entity::sealing::Credentials;
+use entity::sealing::CredentialVisitor;
 
 use crate::syntax::is_name;
 use crate::upstreams::definition::{
@@ -9,16 +9,16 @@ use crate::upstreams::definition::{
 };
 use crate::upstreams::old_layouts::PreviousUpstreamV1;
 use crate::upstreams::types::{
-    AbortCanary, CatalogId, ProxyRoute, UPSTREAMS_MAX, UpstreamChange, UpstreamChanges,
+    AbortCanary, ProxyRoute, UPSTREAMS_MAX, UpstreamCatalogId, UpstreamChange, UpstreamChanges,
     UpstreamError,
 };
 
-type Cx<'a> = Context<'a, Catalog>;
+type Cx<'a> = Context<'a, UpstreamCatalog>;
 
 /// All upstreams; they are in tables.
 #[data(json)]
 #[derive(Default)]
-pub struct Catalog {}
+pub struct UpstreamCatalog {}
 
 pub enum Current {}
 
@@ -27,7 +27,7 @@ impl Table for Current {
     const TAG: u8 = 1;
     type Key = String;
     type Row = StoredUpstream;
-    const CREDENTIALS: Credentials<StoredUpstream> = Some(|row, visit| {
+    const CREDENTIALS: CredentialVisitor<StoredUpstream> = Some(|row, visit| {
         for route in &mut row.upstream.routes {
             route.credentials(visit);
         }
@@ -42,7 +42,7 @@ impl Table for Previous {
     const TAG: u8 = 2;
     type Key = String;
     type Row = PreviousUpstream;
-    const CREDENTIALS: Credentials<PreviousUpstream> = Some(|row, visit| {
+    const CREDENTIALS: CredentialVisitor<PreviousUpstream> = Some(|row, visit| {
         for route in row.upstream.iter_mut().flat_map(|it| &mut it.routes) {
             route.credentials(&mut |name, field| visit(&format!("{name} for a rollback"), field));
         }
@@ -57,10 +57,10 @@ pub struct PreviousUpstream {
 
 // The limit of an upstream leaves out some bytes of each route.
 #[actor(
-    "upstreams.catalog", key = CatalogId, tables(Current, Previous), streams(UpstreamChanges),
+    "upstreams.catalog", key = UpstreamCatalogId, tables(Current, Previous), streams(UpstreamChanges),
     long_answers
 )]
-impl Catalog {
+impl UpstreamCatalog {
     #[command(1, frees_space)]
     fn set_upstream(
         &mut self,

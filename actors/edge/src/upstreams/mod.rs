@@ -11,7 +11,8 @@ pub mod workload;
 use entity::builtin::prelude::*;
 
 use crate::upstreams::catalog::{
-    Catalog, DeleteUpstream, ListUpstreams, ReadUpstream, RollBackUpstream, SetUpstreamRelease,
+    DeleteUpstream, ListUpstreams, ReadUpstream, RollBackUpstream, SetUpstreamRelease,
+    UpstreamCatalog,
 };
 use crate::upstreams::definition::SetUpstream;
 
@@ -35,6 +36,6 @@ pub fn service() -> Service {
     let upstreams = Permission::of("upstreams").naming(&["version"]);
     // A route can take over any host, and with it the tokens of its clients.
     let set = Route::command::<SetUpstream>(Put, path, only).scope(Permission::ALL);
-    let service = Service::new("upstreams").entity::<Catalog>().route(set);
+    let service = Service::new("upstreams").entity::<UpstreamCatalog>().route(set);
     routes.into_iter().map(|it| it.scope(upstreams)).fold(service, Service::route)
 }

@@ -1,7 +1,7 @@
 //! Routes of upstreams, limits and refusals.
 
 use entity::builtin::prelude::*;
-use entity::sealing::{Field, is_sealed};
+use entity::sealing::{CredentialField, is_sealed};
 
 use crate::json::AnyJson;
 use crate::syntax::number;
@@ -9,11 +9,11 @@ use crate::syntax::number;
 /// Names the entity, of which there is one.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
-pub struct CatalogId(pub u8);
+pub struct UpstreamCatalogId(pub u8);
 
-entity::key! { CatalogId(u8) }
+entity::key! { UpstreamCatalogId(u8) }
 
-impl CatalogId {
+impl UpstreamCatalogId {
     pub const ONLY: Self = Self(0);
 }
 
@@ -254,7 +254,7 @@ impl ProxyRoute {
     }
 
     /// Visits the values that it adds to requests, by which servers usually recognize the proxy.
-    pub(super) fn credentials(&mut self, visit: &mut dyn FnMut(&str, &mut dyn Field)) {
+    pub(super) fn credentials(&mut self, visit: &mut dyn FnMut(&str, &mut dyn CredentialField)) {
         for HeaderRule { name, value } in &mut self.request_headers {
             if let Some(value) = value {
                 visit(&format!("header {name}"), value);

@@ -2,7 +2,9 @@
 
 use entity::{Data, Release};
 
-use crate::syntax::{Checked, NAME, check_scopes, from_invalid, is_host, is_name, need, within};
+use crate::syntax::{
+    FieldCheckResult, NAME, check_scopes, from_invalid, is_host, is_name, need, within,
+};
 use crate::upstreams::definition::{
     Balancing, ClientKey, SetUpstream, UpstreamProtocol, UpstreamRelease,
 };
@@ -85,7 +87,7 @@ impl SetUpstream {
     }
 
     /// Refuses what only HTTP has.
-    fn check_tcp(&self) -> Checked {
+    fn check_tcp(&self) -> FieldCheckResult {
         let has_header = matches!(self.balancing, Balancing::Hash(ClientKey::Header(_)));
         let UpstreamRelease { canary, mirror, .. } = &self.release;
         let fields = [
@@ -99,7 +101,7 @@ impl SetUpstream {
         fields.iter().try_for_each(|it| need(!it.1, it.0, "another protocol than tcp"))
     }
 
-    fn check_release(&self) -> Checked {
+    fn check_release(&self) -> FieldCheckResult {
         const OTHER: &str = "another version that a server has";
         let UpstreamRelease { version, canary, mirror } = &self.release;
         let exists = |version: &String| self.servers.iter().any(|it| it.version == *version);
@@ -122,7 +124,7 @@ impl SetUpstream {
         Ok(())
     }
 
-    fn check_key(&self, key: &ClientKey, field: &str) -> Checked {
+    fn check_key(&self, key: &ClientKey, field: &str) -> FieldCheckResult {
         match key {
             ClientKey::Address => Ok(()),
             ClientKey::User => need(
@@ -148,7 +150,7 @@ impl ProxyRoute {
         self.host == other.host && self.prefix() == other.prefix() && is_alike && shares_method
     }
 
-    fn check(&self) -> Checked {
+    fn check(&self) -> FieldCheckResult {
         let is_rule = |it: &HeaderRule| {
             is_name(&it.name)
                 && !RESERVED.contains(&&*it.name)
@@ -193,7 +195,10 @@ impl ProxyRoute {
         )
     }
 
-    fn check_redirect(&self, RedirectRule { to, status, is_exact }: &RedirectRule) -> Checked {
+    fn check_redirect(
+        &self,
+        RedirectRule { to, status, is_exact }: &RedirectRule,
+    ) -> FieldCheckResult {
         let is_target = match to.split_once("://") {
             Some((scheme @ ("http" | "https"), rest)) => rest
                 .split(['/', '?', '#'])
@@ -230,7 +235,7 @@ fn is_domain(host: &str) -> bool {
     is_host(host) && !host.starts_with('[') && host.contains(|it: char| it.is_ascii_lowercase())
 }
 
-fn check_jwt(rule: &JwtRule) -> Checked {
+fn check_jwt(rule: &JwtRule) -> FieldCheckResult {
     let is_text = |it: &str| !it.is_empty() && is_value(it);
     let is_web =
         |it: &str| is_value(it) && ["https://", "http://"].iter().any(|s| it.starts_with(s));

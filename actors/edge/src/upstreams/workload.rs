@@ -4,15 +4,15 @@
 use std::collections::BTreeMap;
 use std::convert::identity;
 
-use entity::setting::Settings;
-use workload::model::{Model, Step, workload_of};
+use entity::setting::SettingValues;
+use workload::model::{Model, ModelStep, workload_of};
 use workload::{Rng, Workload};
 
 use crate::upstreams::catalog::{DeleteUpstream, ListUpstreams, RollBackUpstream};
 use crate::upstreams::definition::{SetUpstream, StoredUpstream, UpstreamList};
-use crate::upstreams::types::CatalogId;
+use crate::upstreams::types::UpstreamCatalogId;
 
-pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(_chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     workload_of::<UpstreamsModel>()
 }
 
@@ -26,30 +26,35 @@ struct UpstreamsModel {
 }
 
 impl Model for UpstreamsModel {
-    fn command(&self, chance: &mut Rng) -> Step<Self> {
-        let (name, only) = (*chance.pick(&["a", "b", "c"]), &CatalogId::ONLY);
+    fn command(&self, chance: &mut Rng) -> ModelStep<Self> {
+        let (name, only) = (*chance.pick(&["a", "b", "c"]), &UpstreamCatalogId::ONLY);
         let host = *chance.pick(&["host1", "host2", "host3"]);
         match chance.below(5) {
             0 => {
                 let delete = move |it: &mut Self| it.change(name, None);
-                Step::command(only, &DeleteUpstream { name: name.into() }, identity, delete)
+                ModelStep::command(only, &DeleteUpstream { name: name.into() }, identity, delete)
             }
             1 => {
                 let roll_back = move |it: &mut Self| it.change(name, *it.previous.get(name)?);
-                Step::command(only, &RollBackUpstream { name: name.into() }, identity, roll_back)
+                ModelStep::command(
+                    only,
+                    &RollBackUpstream { name: name.into() },
+                    identity,
+                    roll_back,
+                )
             }
             _ => {
                 let set =
                     move |it: &mut Self| it.change(name, Some(host)).map(|()| it.summary(name));
-                Step::command(only, &SetUpstream::new(name, host, "http://a"), summary, set)
+                ModelStep::command(only, &SetUpstream::new(name, host, "http://a"), summary, set)
             }
         }
     }
 
-    fn queries() -> Vec<Step<Self>> {
+    fn queries() -> Vec<ModelStep<Self>> {
         let listed = |it: UpstreamList| it.upstreams.into_iter().map(summary).collect::<Vec<_>>();
         let all = |it: &Self| Some(it.current.keys().map(|name| it.summary(name)).collect());
-        vec![Step::query(&CatalogId::ONLY, &ListUpstreams {}, listed, all)]
+        vec![ModelStep::query(&UpstreamCatalogId::ONLY, &ListUpstreams {}, listed, all)]
     }
 }
 

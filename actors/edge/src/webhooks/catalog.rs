@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use base::url::{URL_CHARS_MAX, normalize};
 use entity::builtin::prelude::*;
-use entity::sealing::Credentials;
+use entity::sealing::CredentialVisitor;
 
-use crate::syntax::{Checked, NAME, is_name, need, within};
-use crate::upstreams::api::CatalogId;
+use crate::syntax::{FieldCheckResult, NAME, is_name, need, within};
+use crate::upstreams::api::UpstreamCatalogId;
 use crate::webhooks::types::{
     CheckSubject, ExpirePayloads, LoadedWebhooks, PATTERNS_MAX, RETRIES_MAX, RETRY_SECONDS_MAX,
     RUNNING_MAX, SetWriteCheck, StoreWebhookSecret, StoredWebhook, WEBHOOKS_MAX, Webhook,
@@ -35,14 +35,14 @@ pub struct WebhookCatalog {
     checks: Vec<WriteCheck>,
 }
 
-pub enum Webhooks {}
+pub enum WebhooksTable {}
 
-impl Table for Webhooks {
+impl Table for WebhooksTable {
     const NAME: &'static str = "webhooks";
     const TAG: u8 = 1;
     type Key = String;
     type Row = StoredWebhook;
-    const CREDENTIALS: Credentials<StoredWebhook> = Some(|row, visit| {
+    const CREDENTIALS: CredentialVisitor<StoredWebhook> = Some(|row, visit| {
         visit("webhook secret", &mut row.secret.secret);
         if let Some((previous, _)) = &mut row.previous {
             visit("previous webhook secret", &mut previous.secret);
@@ -55,7 +55,7 @@ streams! {
     2: pub WebhookChanges "changes": [(); 1];
 }
 
-#[actor("webhooks.catalog", key = CatalogId, tables(Webhooks), streams(WebhookChanges))]
+#[actor("webhooks.catalog", key = UpstreamCatalogId, tables(WebhooksTable), streams(WebhookChanges))]
 impl WebhookCatalog {
     /// Creates a webhook, or replaces its settings.
     #[command(1)]
@@ -95,7 +95,7 @@ impl WebhookCatalog {
         name: String,
     ) {
         if let Ok(row) = find(&name, cx) {
-            cx.remove::<Webhooks>(&name);
+            cx.remove::<WebhooksTable>(&name);
             cx.append::<WebhookChanges>(&());
             cx.send(&row.webhook.id, &ExpirePayloads { from: Id::MIN, is_deleted: true });
         }
@@ -212,7 +212,7 @@ impl WebhookCatalog {
 }
 
 impl WebhookSettings {
-    fn check(&self) -> Checked {
+    fn check(&self) -> FieldCheckResult {
         let url = format!(
             "an http or https address of at most {URL_CHARS_MAX} bytes, without a user name"
         );
@@ -230,14 +230,14 @@ impl WebhookSettings {
 }
 
 fn find(name: &String, cx: &Cx<'_>) -> Result<StoredWebhook, WebhookError> {
-    is_name(name).then(|| cx.get::<Webhooks>(name)).flatten().ok_or(WebhookError::Unknown)
+    is_name(name).then(|| cx.get::<WebhooksTable>(name)).flatten().ok_or(WebhookError::Unknown)
 }
 
 fn all(cx: &Cx<'_>) -> Vec<StoredWebhook> {
-    cx.scan_all::<Webhooks>(WEBHOOKS_MAX as usize).into_iter().map(|it| it.1).collect()
+    cx.scan_all::<WebhooksTable>(WEBHOOKS_MAX as usize).into_iter().map(|it| it.1).collect()
 }
 
 fn store(row: &StoredWebhook, cx: &mut Cx<'_>) {
-    cx.put::<Webhooks>(&row.webhook.name, row);
+    cx.put::<WebhooksTable>(&row.webhook.name, row);
     cx.append::<WebhookChanges>(&());
 }

@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
-use base::erasure::{Erasure, TextSource, sources_of};
+use base::erasure::{EventErasure, TextSource, sources_of};
 use base::jobs::api::{Enqueue, JobId, NewJob, Start};
 use entity::builtin::prelude::*;
-use entity::transaction::Order;
+use entity::transaction::ScanOrder;
 
 use crate::json::AnyJson;
 use crate::syntax::need;
@@ -127,7 +127,7 @@ impl WebhookLog {
     #[command(4)]
     fn replay_payloads(&mut self, it: ReplayPayloads, cx: &mut Context) {
         // The range of the scan must not depend on the time: a handler may run again for rows that are not in memory.
-        let mut found = in_state(it.state, (it.from, Id::MAX), Order::Up, BATCH_MAX + 1, cx);
+        let mut found = in_state(it.state, (it.from, Id::MAX), ScanOrder::Up, BATCH_MAX + 1, cx);
         let until = it.until.unwrap_or(Time::MAX).min(cx.now());
         found.retain(|(id, _)| id.time() < until);
         if found.len() > BATCH_MAX
@@ -161,7 +161,7 @@ impl WebhookLog {
     fn list_payloads(&self, it: ListPayloads, cx: &Context) -> WebhookDeliveryList {
         let (before, limit) = (it.cursor.unwrap_or(Id::MAX), it.limit.items());
         let rows = match it.state {
-            Some(state) => in_state(state, (Id::MIN, before), Order::Down, limit + 1, cx),
+            Some(state) => in_state(state, (Id::MIN, before), ScanOrder::Down, limit + 1, cx),
             None => cx.scan_back::<Deliveries>(&before, limit + 1),
         };
         let Page { items, next } = Page::of_rows(rows, limit).map(|it| it.1);
@@ -180,7 +180,7 @@ impl WebhookLog {
         &mut self,
         cx: &mut Context,
         /// The accounts and their events.
-        erasure: Erasure,
+        erasure: EventErasure,
         /// The lowest id.
         from: Id,
     ) -> ErasedPayloads {
@@ -338,7 +338,7 @@ impl WebhookLog {
 fn in_state(
     state: WebhookDeliveryState,
     (from, to): (Id, Id),
-    order: Order,
+    order: ScanOrder,
     limit: usize,
     cx: &Cx<'_>,
 ) -> Vec<(Id, WebhookDelivery)> {

@@ -6,7 +6,7 @@ use entity::builtin::prelude::*;
 
 use crate::functions::api::{FunctionError, LoadFunction};
 use crate::syntax::number;
-use crate::upstreams::api::CatalogId;
+use crate::upstreams::api::UpstreamCatalogId;
 use crate::webhooks::catalog::ReadWebhook;
 use crate::webhooks::log::{AddPayloads, ReplayPayload};
 use crate::webhooks::types::{
@@ -109,7 +109,7 @@ async fn rotate_webhook_secret(
         None => WebhookSecret::of(&cx.secret().await?),
     };
     let store = StoreWebhookSecret { name, secret, overlap_seconds };
-    cx.call(&CatalogId::ONLY, &store).await?;
+    cx.call(&UpstreamCatalogId::ONLY, &store).await?;
     Ok(store.secret)
 }
 
@@ -118,13 +118,16 @@ async fn set_write_check(
     request: &SetWriteCheck,
     cx: &RequestContext,
 ) -> Result<WriteCheck, Problem> {
-    cx.ask(&CatalogId::ONLY, &LoadFunction { name: request.function.clone(), version: None })
-        .await?;
-    cx.call(&CatalogId::ONLY, request).await
+    cx.ask(
+        &UpstreamCatalogId::ONLY,
+        &LoadFunction { name: request.function.clone(), version: None },
+    )
+    .await?;
+    cx.call(&UpstreamCatalogId::ONLY, request).await
 }
 
 async fn find(name: &str, cx: &RequestContext) -> Result<Webhook, Problem> {
-    cx.ask(&CatalogId::ONLY, &ReadWebhook { name: name.to_owned() }).await
+    cx.ask(&UpstreamCatalogId::ONLY, &ReadWebhook { name: name.to_owned() }).await
 }
 
 async fn enabled(name: &str, cx: &RequestContext) -> Result<Id, Problem> {

@@ -8,7 +8,7 @@ use data_encoding::BASE64;
 use entity::builtin::prelude::*;
 
 use crate::json::AnyJson;
-use crate::syntax::{Checked, from_invalid, need, number};
+use crate::syntax::{FieldCheckResult, from_invalid, need, number};
 
 /// Most webhooks. A node has room for the running jobs of all of them.
 pub const WEBHOOKS_MAX: u32 = 50;
@@ -371,7 +371,7 @@ impl WebhookSecret {
         KEY_BYTES.contains(&key.len()).then_some(key)
     }
 
-    pub(super) fn check(&self) -> Checked {
+    pub(super) fn check(&self) -> FieldCheckResult {
         need(self.key().is_some(), "secret", "whsec_ and 24 to 64 random bytes as base64")
     }
 }

@@ -6,9 +6,9 @@ use std::convert::identity;
 use std::time::Duration;
 
 use base::page::PageLimit;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Id, Time};
-use workload::model::{Model, Step, Transition, workload_of};
+use workload::model::{Model, ModelStep, Transition, workload_of};
 use workload::{Rng, Workload};
 
 use crate::webhooks::log::{AddPayloads, EXPIRY_PERIOD, RecordAttempts, ReplayPayload};
@@ -20,34 +20,36 @@ use crate::webhooks::types::{
 
 const LOG: Id = Id(1);
 
-pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    workload_of::<Log>()
+pub fn workload(_chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
+    workload_of::<WebhookLogModel>()
 }
 
 /// The state and the version of each delivery.
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-struct Log(BTreeMap<Id, (u8, u32)>);
+struct WebhookLogModel(BTreeMap<Id, (u8, u32)>);
 
-impl Model for Log {
+impl Model for WebhookLogModel {
     const RETENTION: Duration = EXPIRY_PERIOD;
 
-    fn command(&self, chance: &mut Rng) -> Step<Self> {
+    fn command(&self, chance: &mut Rng) -> ModelStep<Self> {
         // The ids are so old that the first expiry removes these deliveries.
         let delivery = Id::random(Time(0), chance.below(3));
         let version = self.0.get(&delivery).map_or(1, |it| it.1) - *chance.pick(&[0, 0, 1]);
         let job = WebhookJob { webhook: LOG, delivery, version };
         match chance.below(4) {
             0 => add(delivery),
-            1 => Step::command(&LOG, &ReplayPayload { delivery }, identity, move |Self(all)| {
-                let it = all.get_mut(&delivery)?;
-                *it = (Pending as u8, it.1 + 1);
-                Some(())
-            }),
+            1 => {
+                ModelStep::command(&LOG, &ReplayPayload { delivery }, identity, move |Self(all)| {
+                    let it = all.get_mut(&delivery)?;
+                    *it = (Pending as u8, it.1 + 1);
+                    Some(())
+                })
+            }
             _ => report(job, *chance.pick(&[Pending, Delivered, Failed])),
         }
     }
 
-    fn queries() -> Vec<Step<Self>> {
+    fn queries() -> Vec<ModelStep<Self>> {
         [Pending, Delivered, Failed].map(list).into()
     }
 
@@ -56,21 +58,21 @@ impl Model for Log {
     }
 }
 
-fn add(delivery: Id) -> Step<Log> {
+fn add(delivery: Id) -> ModelStep<WebhookLogModel> {
     let payloads = vec![WebhookPayload::new(delivery, "webhooks.test", "{}")];
-    Step::command(&LOG, &AddPayloads { payloads }, identity, move |Log(all)| {
+    ModelStep::command(&LOG, &AddPayloads { payloads }, identity, move |WebhookLogModel(all)| {
         all.entry(delivery).or_insert((Pending as u8, 1));
         Some(())
     })
 }
 
-fn report(job: WebhookJob, next: WebhookDeliveryState) -> Step<Log> {
+fn report(job: WebhookJob, next: WebhookDeliveryState) -> ModelStep<WebhookLogModel> {
     let status = Some(if next == Delivered { 204 } else { 500 });
     let attempt =
         WebhookAttempt { created_at: Time(0), duration_ms: 1, status, detail: String::new() };
     let reports =
         vec![AttemptReport { job, attempt, retry_seconds: (next != Failed).then_some(1) }];
-    Step::command(&LOG, &RecordAttempts { reports }, identity, move |Log(all)| {
+    ModelStep::command(&LOG, &RecordAttempts { reports }, identity, move |WebhookLogModel(all)| {
         if all.get(&job.delivery) == Some(&(Pending as u8, job.version)) {
             all.insert(job.delivery, (next as u8, job.version + u32::from(next == Pending)));
         }
@@ -78,13 +80,13 @@ fn report(job: WebhookJob, next: WebhookDeliveryState) -> Step<Log> {
     })
 }
 
-fn list(state: WebhookDeliveryState) -> Step<Log> {
+fn list(state: WebhookDeliveryState) -> ModelStep<WebhookLogModel> {
     let list = ListPayloads { state: Some(state), cursor: None, limit: PageLimit::MAX };
     let observe = move |it: WebhookDeliveryList| {
         let count = [it.counts.pending, it.counts.delivered, it.counts.failed][state as usize];
         (count, it.items.iter().map(|it| (it.id, it.version)).collect::<Vec<_>>())
     };
-    Step::query(&LOG, &list, observe, move |Log(all)| {
+    ModelStep::query(&LOG, &list, observe, move |WebhookLogModel(all)| {
         let found = all.iter().rev().filter(|(_, it)| it.0 == state as u8);
         let found: Vec<_> = found.map(|(id, it)| (*id, it.1)).collect();
         Some((found.len() as u64, found))

@@ -8,14 +8,15 @@ use base::jobs::api::{JobId, NewJob};
 use base::page::PageLimit;
 use base::text::is_blank;
 use entity::builtin::prelude::*;
-use entity::search::{Document, Readers, Related};
+use entity::search::{Document, DocumentReaders, RelatedRows};
 
-use crate::media::size::{AnySize, FileObject, Size};
+use crate::media::size::{AnySize, FileObject, PictureSize};
 use crate::media::types::{
     AddFileError, CONTENT_TYPE_BYTES_MAX, DESCRIPTION_CHARS_MAX, DescribeFileError, FILE_BYTES_MAX,
-    FILES_MAX, FileAdded, FileDeleted, FileId, FileList, FileReady, FileRefused, FileState,
-    FileView, FindFileError, LibraryId, Located, MediaJob, NAME_CHARS_MAX, Outcome, Picture,
-    REASON_BYTES_MAX, Task, UnknownFileError, VideoUploaded, WAITING_MAX, cache_tag, queue,
+    FILES_MAX, FileAdded, FileDeleted, FileId, FileList, FileLocation, FileProcessingOutcome,
+    FileReady, FileRefused, FileState, FileView, FindFileError, LibraryId, MediaJob, MediaTask,
+    NAME_CHARS_MAX, Picture, REASON_BYTES_MAX, UnknownFileError, VideoUploaded, WAITING_MAX,
+    cache_tag, queue,
 };
 use crate::objects::api::{RetainObjects, StorageId};
 use crate::purges::api::{OrderPurge, PurgeLogId};
@@ -30,7 +31,7 @@ const BYTES: &str = "application/octet-stream";
 /// The files of a user.
 #[data(json)]
 #[derive(Default)]
-pub struct Library {
+pub struct MediaLibrary {
     /// How many there are.
     files: u32,
     /// How many of them wait for being processed.
@@ -61,13 +62,13 @@ pub struct StoredFile {
     created_at: Time,
 }
 
-pub(super) type Cx<'a> = Context<'a, Library>;
+pub(super) type Cx<'a> = Context<'a, MediaLibrary>;
 
 #[actor(
     "media.library", key = LibraryId, tables(Files, Uses, Retentions, DeletedFiles),
     handlers(migration)
 )]
-impl Library {
+impl MediaLibrary {
     /// Adds a file whose bytes are stored already. It waits for being processed. A repeat changes nothing.
     #[command(1)]
     fn add_file(
@@ -107,7 +108,7 @@ impl Library {
         self.waiting += 1;
 
         if !probe::mutant!(FileForgotten) {
-            enqueue(file, Task::Process, cx);
+            enqueue(file, MediaTask::Process, cx);
         }
         cx.publish(&FileAdded { owner: cx.key().0, file });
         Ok(view(file, stored, cx))
@@ -115,19 +116,23 @@ impl Library {
 
     /// Reports what became of a file. Only the first report of a file that waits counts.
     #[command(2)]
-    fn note_processed(&mut self, cx: &mut Context, file: FileId, outcome: Outcome) {
+    fn note_processed(&mut self, cx: &mut Context, file: FileId, outcome: FileProcessingOutcome) {
         let Some(mut stored) = cx.get::<Files>(&file) else { return };
         if stored.state != FileState::Waiting {
             return;
         }
 
-        stored.is_video = outcome == Outcome::Video;
+        stored.is_video = outcome == FileProcessingOutcome::Video;
         (stored.state, stored.reason, stored.picture) = match outcome {
-            Outcome::Video => (FileState::Ready, stored.reason, None),
-            Outcome::Ready(picture) => (FileState::Ready, stored.reason, picture),
-            Outcome::Infected(signature) => (FileState::Infected, Some(cut(signature)), None),
-            Outcome::TooLargeToScan => (FileState::TooLargeToScan, None, None),
-            Outcome::Unreadable(reason) => (FileState::Unreadable, Some(cut(reason)), None),
+            FileProcessingOutcome::Video => (FileState::Ready, stored.reason, None),
+            FileProcessingOutcome::Ready(picture) => (FileState::Ready, stored.reason, picture),
+            FileProcessingOutcome::Infected(signature) => {
+                (FileState::Infected, Some(cut(signature)), None)
+            }
+            FileProcessingOutcome::TooLargeToScan => (FileState::TooLargeToScan, None, None),
+            FileProcessingOutcome::Unreadable(reason) => {
+                (FileState::Unreadable, Some(cut(reason)), None)
+            }
         };
         cx.put::<Files>(&file, &stored);
         self.waiting -= 1;
@@ -256,7 +261,7 @@ impl Library {
         size: AnySize,
         /// Whether the client takes WebP.
         takes_webp: bool,
-    ) -> Result<Located, FindFileError> {
+    ) -> Result<FileLocation, FindFileError> {
         let stored = listed_or_retained(file, cx).ok_or(FindFileError::Unknown)?;
         match stored.state {
             // The access rule gives evidence to moderators only.
@@ -279,10 +284,10 @@ impl Library {
                 let source = FileObject::of_picture(picture, size.source(picture), takes_webp);
                 (source, picture_type(takes_webp))
             }
-            (None, AnySize::Named(Size::Original)) => (FileObject::Upload, content_type),
+            (None, AnySize::Named(PictureSize::Original)) => (FileObject::Upload, content_type),
             (None, _) => return Err(FindFileError::NoPicture),
         };
-        Ok(Located { key: object.key(file), content_type, name, picture })
+        Ok(FileLocation { key: object.key(file), content_type, name, picture })
     }
 
     /// Keeps the bytes of files for a time, even if their owner deletes them. A repeat sets the time anew.
@@ -416,11 +421,11 @@ async fn find_file(
     size: AnySize,
     /// Whether the client takes WebP.
     takes_webp: bool,
-) -> Result<Located, Problem> {
+) -> Result<FileLocation, Problem> {
     cx.ask(&LibraryId(owner), &LocateFile { file, size, takes_webp }).await
 }
 
-impl Library {
+impl MediaLibrary {
     fn check(&self, name: &str, bytes: Option<u64>) -> Result<(), AddFileError> {
         let chars = name.chars().count();
         let is_name =
@@ -448,14 +453,14 @@ impl Library {
 /// Publishes the deletion of a file, and enqueues the removal of its bytes in all sizes.
 fn destroy(file: FileId, cx: &mut Cx<'_>) {
     cx.publish(&FileDeleted { owner: cx.key().0, file });
-    enqueue(file, Task::Delete, cx);
+    enqueue(file, MediaTask::Delete, cx);
 }
 
 /// Enqueues a task for a file, after its earlier tasks.
-fn enqueue(file: FileId, task: Task, cx: &mut Cx<'_>) {
+fn enqueue(file: FileId, task: MediaTask, cx: &mut Cx<'_>) {
     let id = match task {
-        Task::Process => file.0,
-        Task::Delete => cx.id(),
+        MediaTask::Process => file.0,
+        MediaTask::Delete => cx.id(),
     };
     let job = NewJob::new(JobId(id), &MediaJob { owner: cx.key().0, file, task });
     NewJob { group: Some(file.0.to_string()), ..job }.enqueue(cx, &queue());
@@ -489,13 +494,13 @@ pub(super) fn document(
     LibraryId(owner): LibraryId,
     _: FileId,
     stored: StoredFile,
-    _: &Related,
+    _: &RelatedRows,
 ) -> Option<Document> {
     Some(Document {
         kind: "file",
         at: stored.created_at,
         author: Some(owner.0),
-        audience: Some(vec![Readers::Account(owner.0)]),
+        audience: Some(vec![DocumentReaders::Account(owner.0)]),
         text: format!("{}\n{}", stored.name, stored.description.unwrap_or_default()),
         ..Document::default()
     })

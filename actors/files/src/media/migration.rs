@@ -2,11 +2,11 @@
 
 use entity::{Context, handlers};
 
-use crate::media::library::{FileUse, Library, update};
+use crate::media::library::{FileUse, MediaLibrary, update};
 use crate::media::types::FileId;
 
 #[handlers(migration)]
-impl Library {
+impl MediaLibrary {
     /// Records a use that the backfill has found. One whose post or message was deleted meanwhile grants no access. A repeat
     /// changes nothing.
     #[command(10)]

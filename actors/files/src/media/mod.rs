@@ -23,7 +23,7 @@ use crate::media::types::{
     FileAdded, FileDeleted, FileReady, FileRefused, LibraryId, VideoUploaded,
 };
 
-pub use library::{Files, Library, Uses};
+pub use library::{Files, MediaLibrary, Uses};
 
 pub mod api {
     pub use super::library::*;
@@ -38,8 +38,8 @@ pub fn service() -> Service {
     let (one, me) = ("/v2/me/files/{file}", Of::Caller);
     Service::new("media")
         .needs("accounts")
-        .entity::<Library>()
-        .searchable(Searchable::rows::<Library, Files>(document))
+        .entity::<MediaLibrary>()
+        .searchable(Searchable::rows::<MediaLibrary, Files>(document))
         .publishes::<FileAdded>()
         .publishes::<FileReady>()
         .publishes::<VideoUploaded>()

@@ -6,7 +6,7 @@ use base::accounts::api::UserId;
 use entity::builtin::prelude::*;
 
 use crate::media::library::{FileAudience, LocateFile};
-use crate::media::size::{AnySize, CustomSize, PictureShape, Size, WIDTH_MAX, WIDTH_MIN};
+use crate::media::size::{AnySize, CustomSize, PictureShape, PictureSize, WIDTH_MAX, WIDTH_MIN};
 use crate::media::types::{FileId, FindFileError, LibraryId};
 
 /// The lifetime of a signed address, in seconds: a day, so that a paused player can resume.
@@ -63,7 +63,8 @@ impl SignPicture {
         if !(WIDTH_MIN..=WIDTH_MAX).contains(&width) {
             return Err(SignPictureError::Width { width }.into());
         }
-        let locate = LocateFile { file, size: AnySize::Named(Size::Small), takes_webp: true };
+        let locate =
+            LocateFile { file, size: AnySize::Named(PictureSize::Small), takes_webp: true };
         let located = cx.ask(&LibraryId(user), &locate).await?;
         let picture = located.picture.ok_or(FindFileError::NoPicture)?;
 

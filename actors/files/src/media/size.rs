@@ -10,7 +10,7 @@ use crate::media::types::{FileId, Picture};
 /// In which size a file is wanted.
 #[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
-pub enum Size {
+pub enum PictureSize {
     /// Cropped to a square of 160 pixels.
     Avatar,
     /// At most 400 pixels wide.
@@ -23,10 +23,10 @@ pub enum Size {
     Original,
 }
 
-/// Side of [`Size::Avatar`], in pixels.
+/// Side of [`PictureSize::Avatar`], in pixels.
 pub const AVATAR_SIDE: u32 = 160;
 
-impl Size {
+impl PictureSize {
     /// Every size, the smallest first.
     pub const ALL: [Self; 5] =
         [Self::Avatar, Self::Small, Self::Medium, Self::Large, Self::Original];
@@ -66,7 +66,7 @@ impl Size {
     }
 }
 
-impl fmt::Display for Size {
+impl fmt::Display for PictureSize {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
@@ -84,7 +84,7 @@ impl fmt::Display for NoSize {
 
 impl std::error::Error for NoSize {}
 
-impl FromStr for Size {
+impl FromStr for PictureSize {
     type Err = NoSize;
 
     fn from_str(text: &str) -> Result<Self, NoSize> {
@@ -98,32 +98,34 @@ pub enum FileObject {
     /// The file as it was uploaded. Older pictures lack it.
     Upload,
     /// A picture in a size, as JPEG.
-    Jpeg(Size),
+    Jpeg(PictureSize),
     /// A picture in a size, as WebP.
-    Webp(Size),
+    Webp(PictureSize),
 }
 
 impl FileObject {
     /// Every object that a file may have.
     pub fn all() -> impl Iterator<Item = Self> {
-        let pictures = Size::ALL.into_iter().flat_map(|it| [Self::Jpeg(it), Self::Webp(it)]);
+        let pictures = PictureSize::ALL.into_iter().flat_map(|it| [Self::Jpeg(it), Self::Webp(it)]);
         [Self::Upload].into_iter().chain(pictures)
     }
 
     /// The object that shows a picture. Above 1,600 pixels there is one original for all clients: WebP if it moves or is
     /// transparent, otherwise JPEG.
-    pub fn of_picture(picture: &Picture, size: Size, takes_webp: bool) -> Self {
+    pub fn of_picture(picture: &Picture, size: PictureSize, takes_webp: bool) -> Self {
         let size = size.stored(picture.width);
         let is_webp = match size {
-            Size::Original => picture.is_animated || !picture.is_opaque,
-            Size::Avatar | Size::Small | Size::Medium | Size::Large => takes_webp,
+            PictureSize::Original => picture.is_animated || !picture.is_opaque,
+            PictureSize::Avatar | PictureSize::Small | PictureSize::Medium | PictureSize::Large => {
+                takes_webp
+            }
         };
         if is_webp { Self::Webp(size) } else { Self::Jpeg(size) }
     }
 
     /// All objects of a picture, each once.
     pub fn of_all(picture: &Picture) -> Vec<Self> {
-        let both = Size::ALL.into_iter().flat_map(|size| {
+        let both = PictureSize::ALL.into_iter().flat_map(|size| {
             [false, true].map(|takes_webp| Self::of_picture(picture, size, takes_webp))
         });
         let mut all: Vec<Self> = both.collect();
@@ -179,15 +181,15 @@ pub enum PictureShape {
 #[derive(Copy)]
 pub enum AnySize {
     /// It is stored.
-    Named(Size),
+    Named(PictureSize),
     /// It is made of a larger one.
     Custom(CustomSize),
 }
 
 impl CustomSize {
     /// The smallest named size that it can be made of.
-    pub fn source(self, picture: &Picture) -> Size {
-        let is_enough = |size: &Size| match self.shape {
+    pub fn source(self, picture: &Picture) -> PictureSize {
+        let is_enough = |size: &PictureSize| match self.shape {
             PictureShape::Whole => size.width_max() >= self.width,
             PictureShape::Square => {
                 let width = size.width_max().min(picture.width);
@@ -196,19 +198,21 @@ impl CustomSize {
                 u64::from(width).min(height) >= u64::from(self.width)
             }
         };
-        let smaller = [Size::Small, Size::Medium, Size::Large].into_iter().find(is_enough);
-        smaller.unwrap_or(Size::Original)
+        let smaller = [PictureSize::Small, PictureSize::Medium, PictureSize::Large]
+            .into_iter()
+            .find(is_enough);
+        smaller.unwrap_or(PictureSize::Original)
     }
 
     /// The named size that does as well, so that nothing has to be made. An animation is not made again: it has its next
     /// larger size.
-    pub fn named(self, picture: &Picture) -> Option<Size> {
+    pub fn named(self, picture: &Picture) -> Option<PictureSize> {
         let Self { width, shape } = self;
         let source = self.source(picture);
         let is_same = source.width_max() == width || picture.width <= width;
         match shape {
             PictureShape::Whole => (is_same || picture.is_animated).then_some(source),
-            PictureShape::Square => (width == AVATAR_SIDE).then_some(Size::Avatar),
+            PictureShape::Square => (width == AVATAR_SIDE).then_some(PictureSize::Avatar),
         }
     }
 }

@@ -122,13 +122,13 @@ pub struct MediaJob {
     pub owner: UserId,
     pub file: FileId,
     /// What is to be done.
-    pub task: Task,
+    pub task: MediaTask,
 }
 
 /// What is to be done with the bytes of a file.
 #[data(json)]
 #[derive(Copy)]
-pub enum Task {
+pub enum MediaTask {
     /// Scan it, make its sizes, and report with `NoteProcessed`.
     Process,
     /// Delete it with all sizes.
@@ -137,7 +137,7 @@ pub enum Task {
 
 /// The result of processing a file.
 #[data(json)]
-pub enum Outcome {
+pub enum FileProcessingOutcome {
     /// The file can be shown. For a picture, this describes it, and its sizes are stored.
     Ready(Option<Picture>),
     /// It is a video: it can be downloaded, and is about to be made watchable.
@@ -227,7 +227,7 @@ pub struct Picture {
 
 /// Where the bytes of a file are, and how they are served.
 #[data(json)]
-pub struct Located {
+pub struct FileLocation {
     /// Key of the object in [`BUCKET`], at most 50 bytes. A size that is made on request is made of it.
     pub key: String,
     /// Media type, at most 100 bytes.

@@ -11,7 +11,7 @@ use entity::id::ID_TEXT_CHARS;
 use entity::route::INVALID_INPUT;
 use entity::sealing::is_sealed;
 
-use crate::objects::storage::{AccessKey, AccessKeys, Storage};
+use crate::objects::storage::{AccessKey, AccessKeys, AccountStorage};
 use crate::objects::types::{ACCESS_KEYS_MAX, AddKeyError, StorageId, UnknownKeyError};
 
 /// Names an access key, and the account that it belongs to.
@@ -94,7 +94,7 @@ pub struct AccessKeyView {
 }
 
 #[handlers(access_keys)]
-impl Storage {
+impl AccountStorage {
     /// Adds an access key.
     #[command(14)]
     #[data(secret)]

@@ -49,7 +49,7 @@ pub struct DamagedBlob {
 
 /// The blob store of the cluster.
 #[data(json)]
-pub struct StoreView {
+pub struct BlobStoreView {
     /// What it calls itself, once a node has used it.
     pub store: Option<Id>,
     /// How the last check went, if there was one.
@@ -59,7 +59,7 @@ pub struct StoreView {
 /// The blob store of the cluster.
 #[data(json)]
 #[derive(Default)]
-pub struct BlobStore {
+pub struct BlobStoreRegistration {
     store: Option<Id>,
     last_check: Option<CheckReport>,
 }
@@ -87,7 +87,7 @@ tables! {
 const ONLY: u8 = 0;
 
 #[actor("objects.blob_store", key = BlobStoreId, tables(Spaces))]
-impl BlobStore {
+impl BlobStoreRegistration {
     /// Notes a blob store, if none is noted yet.
     #[command(1)]
     #[derive(Copy)]
@@ -111,8 +111,8 @@ impl BlobStore {
     /// Asks how the last check of the blob store went.
     #[query(1, json)]
     #[derive(Copy)]
-    fn read_store(&self) -> StoreView {
-        StoreView { store: self.store, last_check: self.last_check.clone() }
+    fn read_store(&self) -> BlobStoreView {
+        BlobStoreView { store: self.store, last_check: self.last_check.clone() }
     }
 
     /// Notes how much space a check has found.

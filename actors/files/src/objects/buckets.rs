@@ -6,24 +6,24 @@ use base::accounts::api::{FindOwner, FindOwnerError, HandleName};
 use entity::builtin::prelude::*;
 
 use crate::objects::storage::{
-    BlobKind, Bucket, BucketImport, Buckets, Cx, GRACE, Hashes, Imports, Joined, ObjectKey,
-    Objects, Options, OverQuota, PartKey, PartRow, Parts, Storage, Unreferenced, Uploads, Version,
-    VersionKey, Versions, find_bucket, remove_bucket, upload_ttl,
+    AccountStorage, BlobKind, BucketImport, BucketRow, Buckets, Cx, GRACE, Hashes, Imports, Joined,
+    ObjectKey, Objects, Options, OverQuota, PartKey, PartRow, Parts, StoredObjectVersion,
+    Unreferenced, Uploads, VersionKey, Versions, find_bucket, remove_bucket, upload_ttl,
 };
 use crate::objects::types::{
-    BUCKETS_MAX, Blob, BucketError, BucketOptions, BucketRules, Content, CorsRule,
-    CreateBucketError, DeleteBucketError, Expiration, ExpiryRule, ImportBucketError,
-    LifecycleFilter, LifecycleRule, NewBody, Object, SetOptionError, StorageId, StoredBlob,
-    TextPair, UPLOADS_MAX, Versioning, is_service_bucket,
+    BUCKETS_MAX, BlobRef, BucketError, BucketOptions, BucketRules, CorsRule, CreateBucketError,
+    DeleteBucketError, Expiration, ExpiryRule, ImportBucketError, LifecycleFilter, LifecycleRule,
+    NewBody, Object, ObjectContent, SetOptionError, StorageId, StoredBlob, TextPair, UPLOADS_MAX,
+    Versioning, is_service_bucket,
 };
 use crate::objects::versions::{DeletedKey, earlier, is_latest_marker};
 
 /// Most characters of a bucket name, and fewest. Source: S3.
 const NAME_CHARS: std::ops::RangeInclusive<usize> = 3..=63;
 
-impl Storage {
+impl AccountStorage {
     /// A bucket by its name. Those of services exist once something is put into them.
-    pub(super) fn open_bucket(&mut self, name: &str, cx: &mut Cx<'_>) -> Option<Bucket> {
+    pub(super) fn open_bucket(&mut self, name: &str, cx: &mut Cx<'_>) -> Option<BucketRow> {
         let found = cx.get::<Buckets>(&name.to_owned());
         if found.is_some() || !is_service_bucket(name) {
             return found;
@@ -31,10 +31,10 @@ impl Storage {
         Some(self.add_bucket(name, cx))
     }
 
-    fn add_bucket(&mut self, name: &str, cx: &mut Cx<'_>) -> Bucket {
+    fn add_bucket(&mut self, name: &str, cx: &mut Cx<'_>) -> BucketRow {
         self.buckets += 1;
         let rules = BucketRules::default();
-        let bucket = Bucket { number: self.buckets, created_at: cx.now(), rules };
+        let bucket = BucketRow { number: self.buckets, created_at: cx.now(), rules };
         cx.put::<Buckets>(&name.to_owned(), &bucket);
         bucket
     }
@@ -104,7 +104,7 @@ fn check_new_bucket(name: &str, cx: &Cx<'_>) -> Result<(), CreateBucketError> {
 }
 
 #[handlers(buckets)]
-impl Storage {
+impl AccountStorage {
     #[command(1)]
     fn create_bucket(
         &mut self,
@@ -248,7 +248,7 @@ impl Storage {
             self.expire_uploads(cx);
         }
         let buckets = cx.scan::<Buckets>(&bucket, BUCKETS_MAX);
-        let with_rules = |(found, row): (String, Bucket)| {
+        let with_rules = |(found, row): (String, BucketRow)| {
             let rules = enabled_rules(&found, &row, cx);
             (!rules.is_empty()).then_some((found, row, rules))
         };
@@ -277,7 +277,7 @@ impl Storage {
         /// The bucket, at most 63 characters.
         bucket: String,
         /// The last version of the previous page.
-        mut after: Option<PassedVersion>,
+        mut after: Option<ExpiryScanCursor>,
     ) {
         let (mut rows, mut rules) = (Vec::new(), Vec::new());
         if let Some(row) = find_bucket(&bucket, cx) {
@@ -301,7 +301,7 @@ impl Storage {
             if rules.iter().any(|it| it.removes(key, version, later, cx)) {
                 self.remove_version(key, version, cx);
             }
-            after = Some(PassedVersion {
+            after = Some(ExpiryScanCursor {
                 key: key.object.key.clone(),
                 version: key.version(),
                 modified_at: version.modified_at(),
@@ -353,7 +353,7 @@ impl Storage {
             }
             (BucketImportStep::End(rules, options), Some((number, true))) => {
                 check_new_bucket(&bucket, cx)?;
-                cx.put::<Buckets>(&bucket, &Bucket { number, created_at: id.time(), rules });
+                cx.put::<Buckets>(&bucket, &BucketRow { number, created_at: id.time(), rules });
                 cx.put::<Options>(&bucket, &options);
                 cx.remove::<Imports>(&id);
             }
@@ -373,7 +373,7 @@ impl Storage {
     }
 }
 
-impl Bucket {
+impl BucketRow {
     fn view(self, name: String) -> BucketView {
         BucketView { name, created_at: self.created_at, rules: self.rules }
     }
@@ -402,14 +402,14 @@ pub struct NamedCorsRule {
     pub rule: CorsRule,
 }
 
-fn options(name: &str, bucket: &Bucket, cx: &Cx<'_>) -> BucketOptions {
+fn options(name: &str, bucket: &BucketRow, cx: &Cx<'_>) -> BucketOptions {
     let mut options = cx.get::<Options>(&name.to_owned()).unwrap_or_default();
     options.lifecycle.extend(bucket.rules.expiry.iter().cloned().map(LifecycleRule::from));
     options
 }
 
 /// The lifecycle rules of a bucket that are applied.
-fn enabled_rules(name: &str, bucket: &Bucket, cx: &Cx<'_>) -> Vec<LifecycleRule> {
+fn enabled_rules(name: &str, bucket: &BucketRow, cx: &Cx<'_>) -> Vec<LifecycleRule> {
     options(name, bucket, cx).lifecycle.into_iter().filter(|it| it.is_enabled).collect()
 }
 
@@ -442,7 +442,7 @@ const DAY: Duration = Duration::from_hours(24);
 
 /// The last version that a page of the expiry has scanned.
 #[data]
-pub struct PassedVersion {
+pub struct ExpiryScanCursor {
     /// The key of its object, at most 1,024 bytes.
     pub key: String,
     pub version: Id,
@@ -452,7 +452,7 @@ pub struct PassedVersion {
     pub noncurrent: u32,
 }
 
-impl Storage {
+impl AccountStorage {
     /// Schedules the next expiry sweep for this time, unless one is due earlier.
     pub(super) fn expire_at(&mut self, at: Time, cx: &mut Cx<'_>) {
         if self.expires_at.is_none_or(|it| at < it) {
@@ -494,7 +494,7 @@ impl Storage {
     /// Deletes one page of expired objects of a bucket, and returns the key at which the next page begins.
     fn expire_objects(
         &mut self,
-        bucket: &Bucket,
+        bucket: &BucketRow,
         rules: &[LifecycleRule],
         from: String,
         cx: &mut Cx<'_>,
@@ -540,11 +540,12 @@ impl LifecycleRule {
     fn removes(
         &self,
         key: &VersionKey,
-        version: &Version,
+        version: &StoredObjectVersion,
         later: Option<(Time, u32)>,
         cx: &Cx<'_>,
     ) -> bool {
-        let object = if let Version::Object(object) = version { Some(object) } else { None };
+        let object =
+            if let StoredObjectVersion::Object(object) = version { Some(object) } else { None };
         if !self.filter.selects(&key.object.key, object) {
             return false;
         }
@@ -610,12 +611,12 @@ pub struct ImportedVersion {
     /// Its id, unless it is the present object.
     pub earlier: Option<Id>,
     /// The version as the backup has it. Content in parts names a new upload.
-    pub version: Version,
+    pub version: StoredObjectVersion,
     /// Its content, unless that is in parts.
     pub body: Option<NewBody>,
 }
 
-impl Storage {
+impl AccountStorage {
     fn import(
         &mut self,
         id: Id,
@@ -644,13 +645,15 @@ impl Storage {
         if is_there {
             return Ok(());
         }
-        if let Version::Object(object) = &mut version {
+        if let StoredObjectVersion::Object(object) = &mut version {
             object.content = match body {
-                Some(NewBody::Stored(stored)) => Content::Blob(self.import_blob(id, stored, cx)?),
+                Some(NewBody::Stored(stored)) => {
+                    ObjectContent::Blob(self.import_blob(id, stored, cx)?)
+                }
                 Some(inline) => self.take(inline, BlobKind::Object, cx),
                 None => object.content,
             };
-            if let Content::Parts(upload) = object.content {
+            if let ObjectContent::Parts(upload) = object.content {
                 cx.put::<Joined>(&upload, &1);
             }
             if earlier.is_none() {
@@ -670,7 +673,7 @@ impl Storage {
         import: Id,
         stored: StoredBlob,
         cx: &mut Cx<'_>,
-    ) -> Result<Blob, ImportBucketError> {
+    ) -> Result<BlobRef, ImportBucketError> {
         let id = stored.blob.id;
         let has_bytes = id.0.time() >= import.time()
             || cx.get::<Hashes>(&stored.hash).is_some()

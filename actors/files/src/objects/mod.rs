@@ -25,8 +25,8 @@ use crate::objects::reads::ReadRecord;
 use crate::objects::storage::{BlobsHeld, CloseStorage, QuotaMib, ReadUsage};
 use crate::objects::types::StorageId;
 
-pub use blob_store::BlobStore;
-pub use storage::{Storage, UploadMinutes};
+pub use blob_store::BlobStoreRegistration;
+pub use storage::{AccountStorage, UploadMinutes};
 
 pub mod api {
     pub use super::access_keys::*;
@@ -48,9 +48,9 @@ pub fn service() -> Service {
     let all = Permission::ALL;
     let cluster = Permission::of("cluster").metrics();
     Service::new("objects")
-        .entity::<BlobStore>()
+        .entity::<BlobStoreRegistration>()
         .entity::<ReadRecord>()
-        .entity::<Storage>()
+        .entity::<AccountStorage>()
         .publishes::<BlobsHeld>()
         .setting::<QuotaMib>()
         .setting::<UploadMinutes>()

@@ -16,7 +16,7 @@ tables! {
 
 /// The times at which blobs were last read.
 #[data]
-pub struct FoundReads {
+pub struct BlobReadTimes {
     /// One for each blob of the query, in its order: at most 1,000. `None` if no read of it is recorded.
     pub read_at: Vec<Option<Time>>,
 }
@@ -58,8 +58,8 @@ impl ReadRecord {
         cx: &Context,
         /// At most 1,000.
         blobs: Vec<BlobId>,
-    ) -> FoundReads {
+    ) -> BlobReadTimes {
         let read_at = blobs.iter().map(|it| cx.get::<Reads>(it)).collect();
-        FoundReads { read_at }
+        BlobReadTimes { read_at }
     }
 }

@@ -8,20 +8,20 @@ use base::jobs::api::{JobId, NewJob, QueueId};
 use entity::Key;
 use entity::builtin::prelude::*;
 use entity::permission::narrowed;
-use entity::sealing::Credentials;
+use entity::sealing::CredentialVisitor;
 
 use crate::media::api::{BUCKET, FileId, is_picture_key};
 use crate::objects::types::{
-    BUCKETS_MAX, Blob, BlobForm, BlobId, BucketOptions, BucketRules, Checksum, ChecksumKind,
-    Content, ContentHash, LISTED_MAX, NewBody, Object, ObjectHeaders, ObjectPlace, StorageId,
-    StoreError, StoredBlob, TextPair, UploadId, Usage,
+    BUCKETS_MAX, BlobForm, BlobId, BlobRef, BucketOptions, BucketRules, ChecksumKind,
+    ContentChecksum, ContentHash, LISTED_MAX, NewBody, Object, ObjectContent, ObjectHeaders,
+    ObjectPlace, StorageId, StorageUsage, StoreError, StoredBlob, TextPair, UploadId,
 };
 
-pub(super) type Cx<'a> = Context<'a, Storage>;
+pub(super) type Cx<'a> = Context<'a, AccountStorage>;
 
 #[data]
 #[derive(Default)]
-pub struct Storage {
+pub struct AccountStorage {
     /// Bytes of all contents and parts. Equal blobs count once.
     pub(super) used_bytes: u64,
     /// Objects, without earlier versions.
@@ -73,7 +73,7 @@ pub(super) struct OverQuota {
     pub(super) quota_mib: u64,
 }
 
-impl Storage {
+impl AccountStorage {
     /// Checks whether there is room for `more` bytes.
     pub(super) fn check_room(&self, more: u64, cx: &Cx<'_>) -> Result<(), OverQuota> {
         let quota_mib = cx.setting::<QuotaMib>();
@@ -88,12 +88,12 @@ impl Storage {
     Unreferenced, Uploads, Parts, Joined, AccessKeys, Abandoned, Kinds, Options, Imports, Retained,
     Closing), handlers(access_keys, buckets, uploads, versions)
 )]
-impl Storage {
+impl AccountStorage {
     /// Asks how much an account stores.
     #[query(11, json)]
-    fn read_usage(&self, cx: &Context) -> Usage {
+    fn read_usage(&self, cx: &Context) -> StorageUsage {
         let Self { used_bytes, objects, .. } = *self;
-        Usage { used_bytes, quota_bytes: cx.setting::<QuotaMib>() << 20, objects }
+        StorageUsage { used_bytes, quota_bytes: cx.setting::<QuotaMib>() << 20, objects }
     }
 
     /// Gives back a blob that was written, and that no command has taken.
@@ -149,10 +149,10 @@ impl Storage {
         /// Only blobs that have been unreferenced since before this time. Choose it [`GRACE`] ago, so that running
         /// reads can finish.
         before: Time,
-    ) -> Garbage {
+    ) -> UnreferencedBlobs {
         let rows = cx.scan_all::<Unreferenced>(LISTED_MAX as usize);
         let over = rows.into_iter().filter(|(_, since)| *since < before);
-        Garbage { blobs: over.map(|(blob, _)| blob).collect() }
+        UnreferencedBlobs { blobs: over.map(|(blob, _)| blob).collect() }
     }
 
     /// Checks which blobs are known. The bytes of the others were written for commands that never arrived.
@@ -162,13 +162,13 @@ impl Storage {
         cx: &Context,
         /// At most 1,000.
         blobs: Vec<BlobId>,
-    ) -> KnownBlobs {
+    ) -> BlobReferenceStates {
         let known = |id: &BlobId| match cx.get::<Blobs>(id) {
-            Some(row) => KnownBlob::Referenced(row.stored(*id)),
-            None if cx.get::<Unreferenced>(id).is_some() => KnownBlob::Unreferenced,
-            None => KnownBlob::Unknown,
+            Some(row) => BlobReferenceState::Referenced(row.stored(*id)),
+            None if cx.get::<Unreferenced>(id).is_some() => BlobReferenceState::Unreferenced,
+            None => BlobReferenceState::Unknown,
         };
-        KnownBlobs { blobs: blobs.iter().map(known).collect() }
+        BlobReferenceStates { blobs: blobs.iter().map(known).collect() }
     }
 
     /// Reads the purpose of each blob.
@@ -284,7 +284,7 @@ impl Storage {
 }
 
 tables! {
-    1: pub Buckets "buckets": String => Bucket;
+    1: pub Buckets "buckets": String => BucketRow;
     /// Objects by bucket and key, each in its present version.
     2: pub Objects "objects": ObjectKey => Object;
     /// The files whose objects outlast the account, as the evidence of a report.
@@ -292,7 +292,7 @@ tables! {
     /// One row while the account is deleted and files are retained.
     16: pub Closing "closing": () => ();
     /// Earlier versions of objects, and delete markers.
-    3: pub Versions "versions": VersionKey => Version;
+    3: pub Versions "versions": VersionKey => StoredObjectVersion;
     /// Contents of at most [`crate::objects::api::INLINE_BYTES_MAX`].
     4: pub Inline "inline": BlobId => InlineBytes;
     /// Blobs that objects and parts refer to.
@@ -302,7 +302,7 @@ tables! {
     /// Blobs that nothing refers to any more, with the time since when. Their bytes are still there.
     7: pub Unreferenced "unreferenced": BlobId => Time;
     /// Uploads under way.
-    8: pub Uploads "uploads": UploadId => Upload;
+    8: pub Uploads "uploads": UploadId => MultipartUploadRow;
     /// Parts of uploads, and of objects that were uploaded so.
     9: pub Parts "parts": PartKey => PartRow;
     /// Completed uploads, and how many objects and versions have their parts.
@@ -319,7 +319,7 @@ tables! {
 
 /// A bucket. Its objects are found by its number.
 #[data(json)]
-pub struct Bucket {
+pub struct BucketRow {
     /// The prefix of its objects' keys.
     pub number: u32,
     pub(super) created_at: Time,
@@ -337,7 +337,7 @@ pub struct BucketImport {
     pub(super) until: Time,
 }
 
-pub(super) fn find_bucket(name: &str, cx: &Cx<'_>) -> Option<Bucket> {
+pub(super) fn find_bucket(name: &str, cx: &Cx<'_>) -> Option<BucketRow> {
     cx.get::<Buckets>(&name.to_owned())
 }
 
@@ -414,7 +414,7 @@ impl Key for VersionKey {
 /// A past version of an object.
 #[data(json)]
 #[expect(clippy::large_enum_variant, reason = "most versions are objects")]
-pub enum Version {
+pub enum StoredObjectVersion {
     /// It had this content.
     Object(Object),
     /// It was deleted.
@@ -440,13 +440,13 @@ pub struct BlobRow {
 impl BlobRow {
     /// The blob, if it has this id.
     pub fn stored(self, id: BlobId) -> StoredBlob {
-        StoredBlob { blob: Blob { id, size: self.size, form: self.form }, hash: self.hash }
+        StoredBlob { blob: BlobRef { id, size: self.size, form: self.form }, hash: self.hash }
     }
 }
 
 /// An upload under way.
 #[data]
-pub struct Upload {
+pub struct MultipartUploadRow {
     pub(super) place: ObjectPlace,
     pub(super) headers: ObjectHeaders,
     pub(super) metadata: Vec<TextPair>,
@@ -485,7 +485,7 @@ pub struct PartRow {
     pub blob: BlobId,
     pub(super) size: u64,
     pub(super) md5: [u8; 16],
-    pub(super) checksum: Option<Checksum>,
+    pub(super) checksum: Option<ContentChecksum>,
     pub(super) at: Time,
 }
 
@@ -524,7 +524,7 @@ impl Table for AccessKeys {
     const TAG: u8 = 11;
     type Key = u32;
     type Row = AccessKey;
-    const CREDENTIALS: Credentials<AccessKey> =
+    const CREDENTIALS: CredentialVisitor<AccessKey> =
         Some(|row, visit| visit("access key", &mut row.secret));
 }
 
@@ -549,21 +549,21 @@ pub struct CollectJob {
 
 /// Blobs that nothing refers to.
 #[data(json)]
-pub struct Garbage {
+pub struct UnreferencedBlobs {
     /// At most 1,000.
     pub blobs: Vec<BlobId>,
 }
 
 #[data]
-pub struct KnownBlobs {
+pub struct BlobReferenceStates {
     /// One for each blob of the query, in its order: at most 1,000.
-    pub blobs: Vec<KnownBlob>,
+    pub blobs: Vec<BlobReferenceState>,
 }
 
 /// The state of a blob in a storage.
 #[data]
 #[derive(Copy)]
-pub enum KnownBlob {
+pub enum BlobReferenceState {
     Unknown,
     /// Nothing refers to it any more.
     Unreferenced,
@@ -571,17 +571,17 @@ pub enum KnownBlob {
     Referenced(StoredBlob),
 }
 
-impl Storage {
+impl AccountStorage {
     /// Stores new content with one reference.
-    pub(super) fn take(&mut self, body: NewBody, kind: BlobKind, cx: &mut Cx<'_>) -> Content {
+    pub(super) fn take(&mut self, body: NewBody, kind: BlobKind, cx: &mut Cx<'_>) -> ObjectContent {
         match body {
             NewBody::Inline(bytes) => {
                 let id = BlobId(cx.id());
                 self.used_bytes += bytes.len() as u64;
                 cx.put::<Inline>(&id, &InlineBytes(bytes));
-                Content::Inline(id)
+                ObjectContent::Inline(id)
             }
-            NewBody::Stored(stored) => Content::Blob(self.take_blob(stored, kind, cx)),
+            NewBody::Stored(stored) => ObjectContent::Blob(self.take_blob(stored, kind, cx)),
         }
     }
 
@@ -591,7 +591,7 @@ impl Storage {
         stored: StoredBlob,
         kind: BlobKind,
         cx: &mut Cx<'_>,
-    ) -> Blob {
+    ) -> BlobRef {
         let StoredBlob { blob, hash } = stored;
         if let Some(equal) = cx.get::<Hashes>(&hash) {
             if equal != blob.id {
@@ -599,7 +599,7 @@ impl Storage {
             }
             return Self::refer(equal, cx);
         }
-        let Blob { id, size, form } = blob;
+        let BlobRef { id, size, form } = blob;
         self.used_bytes += size;
         cx.put::<Hashes>(&hash, &id);
         cx.put::<Blobs>(&id, &BlobRow { size, form, hash, references: 1 });
@@ -610,7 +610,7 @@ impl Storage {
     }
 
     /// Adds a reference to a blob.
-    fn refer(id: BlobId, cx: &mut Cx<'_>) -> Blob {
+    fn refer(id: BlobId, cx: &mut Cx<'_>) -> BlobRef {
         let mut row = cx.get::<Blobs>(&id).expect("hashes name blobs that are there");
         row.references += u64::from(!probe::mutant!(ReferenceUncounted));
         cx.put::<Blobs>(&id, &row);
@@ -618,14 +618,14 @@ impl Storage {
     }
 
     /// Adds a reference to content.
-    pub(super) fn share(&mut self, content: Content, cx: &mut Cx<'_>) -> Content {
+    pub(super) fn share(&mut self, content: ObjectContent, cx: &mut Cx<'_>) -> ObjectContent {
         match content {
-            Content::Inline(id) => {
+            ObjectContent::Inline(id) => {
                 let InlineBytes(bytes) = cx.get::<Inline>(&id).expect("objects have their bytes");
                 self.take(NewBody::Inline(bytes), BlobKind::default(), cx)
             }
-            Content::Blob(blob) => Content::Blob(Self::refer(blob.id, cx)),
-            Content::Parts(upload) => {
+            ObjectContent::Blob(blob) => ObjectContent::Blob(Self::refer(blob.id, cx)),
+            ObjectContent::Parts(upload) => {
                 let references = cx.get::<Joined>(&upload).expect("objects have their parts");
                 cx.put::<Joined>(&upload, &(references + 1));
                 content
@@ -634,15 +634,15 @@ impl Storage {
     }
 
     /// Releases one reference to content.
-    pub(super) fn release(&mut self, content: Content, cx: &mut Cx<'_>) {
+    pub(super) fn release(&mut self, content: ObjectContent, cx: &mut Cx<'_>) {
         match content {
-            Content::Inline(id) => {
+            ObjectContent::Inline(id) => {
                 let InlineBytes(bytes) = cx.get::<Inline>(&id).expect("objects have their bytes");
                 self.used_bytes -= bytes.len() as u64;
                 cx.remove::<Inline>(&id);
             }
-            Content::Blob(blob) => self.release_blob(blob.id, cx),
-            Content::Parts(upload) => self.release_parts(upload, cx),
+            ObjectContent::Blob(blob) => self.release_blob(blob.id, cx),
+            ObjectContent::Parts(upload) => self.release_parts(upload, cx),
         }
     }
 
@@ -680,9 +680,9 @@ impl Storage {
 }
 
 /// A blob that is referred to.
-pub(super) fn find_blob(id: BlobId, cx: &Cx<'_>) -> Blob {
+pub(super) fn find_blob(id: BlobId, cx: &Cx<'_>) -> BlobRef {
     let row = cx.get::<Blobs>(&id).expect("it is referred to");
-    Blob { id, size: row.size, form: row.form }
+    BlobRef { id, size: row.size, form: row.form }
 }
 
 /// The purpose of a blob. A deduplicated blob keeps that of its first use.
@@ -764,7 +764,7 @@ event! { BlobsHeld "objects.blobs_held" }
 #[data(json)]
 pub struct HeldBlob {
     /// The blob.
-    pub blob: Blob,
+    pub blob: BlobRef,
     /// In the order of their bytes.
     pub blocks: Vec<PackedBlock>,
 }

@@ -71,7 +71,7 @@ pub const DELETED_MAX: usize = 50;
 /// How much an account stores.
 #[data(json)]
 #[derive(Copy)]
-pub struct Usage {
+pub struct StorageUsage {
     /// Bytes of all contents. Equal contents above 8 KiB count once.
     pub used_bytes: u64,
     /// How many there may be.
@@ -221,7 +221,7 @@ pub struct Object {
     /// 40 characters.
     pub etag: String,
     /// Where its bytes are.
-    pub content: Content,
+    pub content: ObjectContent,
     /// How it is served.
     pub headers: ObjectHeaders,
     /// User metadata, at most 2,048 bytes.
@@ -229,7 +229,7 @@ pub struct Object {
     /// At most 10, each with a name of its own.
     pub tags: Vec<TextPair>,
     /// A checksum that its client has sent.
-    pub checksum: Option<Checksum>,
+    pub checksum: Option<ContentChecksum>,
 }
 
 /// The id of a version for clients.
@@ -245,11 +245,11 @@ pub enum VersionName {
 /// Where the bytes of an object are.
 #[data(json)]
 #[derive(Copy)]
-pub enum Content {
+pub enum ObjectContent {
     /// In a row of the storage.
     Inline(BlobId),
     /// In a blob.
-    Blob(Blob),
+    Blob(BlobRef),
     /// In the parts of an upload, in their order.
     Parts(UploadId),
 }
@@ -257,7 +257,7 @@ pub enum Content {
 /// Stored bytes.
 #[data(json)]
 #[derive(Copy)]
-pub struct Blob {
+pub struct BlobRef {
     /// Identifies the blob in the blob store, together with the account.
     pub id: BlobId,
     /// The uncompressed size in bytes.
@@ -306,7 +306,7 @@ pub struct TextPair {
 
 /// A checksum of content.
 #[data(json)]
-pub struct Checksum {
+pub struct ContentChecksum {
     /// How it is computed.
     pub kind: ChecksumKind,
     /// Its value as base64, at most 64 characters; that of parts ends with their number.
@@ -353,7 +353,7 @@ impl Key for ContentHash {
 #[derive(Copy)]
 pub struct StoredBlob {
     /// The blob.
-    pub blob: Blob,
+    pub blob: BlobRef,
     /// Its hash: equal contents are stored once.
     pub hash: ContentHash,
 }
@@ -370,7 +370,7 @@ pub enum NewBody {
 /// A precondition of a change to an object.
 #[data]
 #[derive(Default)]
-pub enum Condition {
+pub enum ObjectPrecondition {
     #[default]
     Any,
     /// The object does not exist.
@@ -398,7 +398,7 @@ pub struct ObjectNotes {
     pub metadata: Vec<TextPair>,
 }
 
-impl Condition {
+impl ObjectPrecondition {
     /// Whether an object meets the condition.
     pub(super) fn holds(&self, object: Option<&Object>) -> bool {
         match self {

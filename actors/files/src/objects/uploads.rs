@@ -3,13 +3,14 @@
 use entity::builtin::prelude::*;
 
 use crate::objects::storage::{
-    Abandoned, BlobKind, Cx, Joined, ObjectKey, Objects, OverQuota, PartKey, PartRow, Parts,
-    Storage, Upload, Uploads, find_blob, find_bucket, upload_ttl,
+    Abandoned, AccountStorage, BlobKind, Cx, Joined, MultipartUploadRow, ObjectKey, Objects,
+    OverQuota, PartKey, PartRow, Parts, Uploads, find_blob, find_bucket, upload_ttl,
 };
 use crate::objects::types::{
-    Blob, BucketError, Checksum, ChecksumKind, CompleteUploadError, Condition, Content, JOINED_MAX,
-    JoinUploadError, LISTED_MAX, ObjectHeaders, ObjectNotes, ObjectPlace, ObjectPut, PARTS_MAX,
-    PartError, StoredBlob, TextPair, UPLOADS_MAX, UploadError, UploadId,
+    BlobRef, BucketError, ChecksumKind, CompleteUploadError, ContentChecksum, JOINED_MAX,
+    JoinUploadError, LISTED_MAX, ObjectContent, ObjectHeaders, ObjectNotes, ObjectPlace,
+    ObjectPrecondition, ObjectPut, PARTS_MAX, PartError, StoredBlob, TextPair, UPLOADS_MAX,
+    UploadError, UploadId,
 };
 use crate::objects::versions::{NewObject, are_notes, is_key};
 
@@ -24,13 +25,13 @@ pub const UPLOAD_NOTE: &str = "";
 
 /// The content of a part.
 #[data(json)]
-pub struct Part {
+pub struct UploadPartContent {
     /// Its bytes.
     pub stored: StoredBlob,
     /// The MD5 of the part's bytes.
     pub md5: [u8; 16],
     /// A checksum that the client has sent.
-    pub checksum: Option<Checksum>,
+    pub checksum: Option<ContentChecksum>,
 }
 
 /// A part that was appended.
@@ -89,15 +90,15 @@ pub struct PartList {
 pub struct PartView {
     /// From 1 to [`PARTS_MAX`].
     pub number: u16,
-    pub blob: Blob,
+    pub blob: BlobRef,
     pub md5: [u8; 16],
     /// A checksum that the client has sent.
-    pub checksum: Option<Checksum>,
+    pub checksum: Option<ContentChecksum>,
     pub at: Time,
 }
 
 #[handlers(uploads)]
-impl Storage {
+impl AccountStorage {
     /// Begins an upload in parts. A repeat changes nothing.
     #[command(8)]
     fn begin_upload(
@@ -133,7 +134,7 @@ impl Storage {
 
         let (begun_at, changed_at) = (cx.now(), cx.now());
         let (offset, turn, changes) = (0, 0, 0);
-        let row = Upload {
+        let row = MultipartUploadRow {
             place,
             headers,
             metadata,
@@ -181,7 +182,7 @@ impl Storage {
         let over = |it: OverQuota| PartError::Quota { quota_mib: it.quota_mib };
         self.check_room(rest, cx).map_err(over)?;
 
-        cx.put::<Uploads>(&upload, &Upload { length: Some(length), ..row });
+        cx.put::<Uploads>(&upload, &MultipartUploadRow { length: Some(length), ..row });
         Ok(())
     }
 
@@ -207,9 +208,9 @@ impl Storage {
         /// `Object::etag`, at most 40 characters.
         etag: String,
         /// The checksum of the object.
-        checksum: Option<Checksum>,
+        checksum: Option<ContentChecksum>,
         /// The precondition on the existing object.
-        condition: Condition,
+        condition: ObjectPrecondition,
     ) -> Result<ObjectPut, CompleteUploadError> {
         let row = cx.get::<Uploads>(&upload).ok_or(CompleteUploadError::Unknown)?;
         if row.changes != changes {
@@ -238,10 +239,10 @@ impl Storage {
         let content = if let [(key, part)] = &kept[..] {
             // A single part becomes an ordinary blob: the object takes over its reference.
             cx.remove::<Parts>(key);
-            Content::Blob(find_blob(part.blob, cx))
+            ObjectContent::Blob(find_blob(part.blob, cx))
         } else {
             cx.put::<Joined>(&upload, &1);
-            Content::Parts(upload)
+            ObjectContent::Parts(upload)
         };
         let metadata = row.metadata.into_iter().filter(|it| it.name != UPLOAD_NOTE).collect();
         let notes = ObjectNotes { headers: row.headers, metadata };
@@ -282,7 +283,7 @@ impl Storage {
         upload: UploadId,
         /// From 1 to [`PARTS_MAX`].
         number: u16,
-        part: Part,
+        part: UploadPartContent,
     ) -> Result<(), PartError> {
         let mut row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
         if !(1..=PARTS_MAX).contains(&number) {
@@ -301,7 +302,7 @@ impl Storage {
         turn: u32,
         /// Its offset in the upload.
         offset: u64,
-        part: Part,
+        part: UploadPartContent,
     ) -> Result<AppendedPart, PartError> {
         let mut row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
         if row.turn != turn && !probe::mutant!(UploadUnfenced) {
@@ -332,7 +333,7 @@ impl Storage {
         changes: u32,
         /// The number of the first one. At most 250 parts are merged.
         first: u16,
-        part: Part,
+        part: UploadPartContent,
     ) -> Result<(), PartError> {
         let mut row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
         if row.changes != changes {
@@ -346,7 +347,7 @@ impl Storage {
         }
 
         // The quota is not checked: an upload that fills it may still be completed.
-        let Part { stored, md5, checksum } = part;
+        let UploadPartContent { stored, md5, checksum } = part;
         let blob = self.take_blob(stored, BlobKind::of(&row.place), cx).id;
         for (key, part) in parts {
             cx.remove::<Parts>(&key);
@@ -442,7 +443,7 @@ impl Storage {
     }
 }
 
-impl Storage {
+impl AccountStorage {
     /// Ends an upload, and has its parts removed.
     pub(super) fn abort(&mut self, upload: UploadId, cx: &mut Cx<'_>) {
         cx.remove::<Uploads>(&upload);
@@ -453,8 +454,8 @@ impl Storage {
     fn store_part(
         &mut self,
         key: PartKey,
-        row: &mut Upload,
-        Part { stored, md5, checksum }: Part,
+        row: &mut MultipartUploadRow,
+        UploadPartContent { stored, md5, checksum }: UploadPartContent,
         cx: &mut Cx<'_>,
     ) -> Result<(), PartError> {
         let size = stored.blob.size;
@@ -489,7 +490,7 @@ fn is_named(number: u16, ranges: &[PartNumbers]) -> bool {
     ranges.is_empty() || ranges.iter().any(|it| (it.first..=it.last).contains(&number))
 }
 
-impl Upload {
+impl MultipartUploadRow {
     fn view(self, upload: UploadId, cx: &Cx<'_>) -> UploadView {
         let Self { place, metadata, checksum, length, begun_at, offset, turn, changes, .. } = self;
         let expires_at = self.changed_at + upload_ttl(cx);

@@ -7,14 +7,14 @@ use entity::builtin::prelude::*;
 use entity::digest::{hex, sha256};
 
 use crate::objects::storage::{
-    BlobKind, Bucket, Cx, Inline, ObjectKey, Objects, OverQuota, Storage, Version, VersionKey,
-    Versions, find_bucket,
+    AccountStorage, BlobKind, BucketRow, Cx, Inline, ObjectKey, Objects, OverQuota,
+    StoredObjectVersion, VersionKey, Versions, find_bucket,
 };
 use crate::objects::types::{
-    BucketError, Checksum, Condition, Content, CopyObjectError, DELETED_MAX, DeleteIfError,
-    KEY_BYTES_MAX, LISTED_MAX, METADATA_BYTES_MAX, NewBody, Object, ObjectHeaders, ObjectNotes,
-    ObjectPlace, ObjectPut, ReadObjectError, SERVICE_METADATA_BYTES_MAX, StoreError, TAGS_MAX,
-    TextPair, VersionName, Versioning, is_service_bucket,
+    BucketError, ContentChecksum, CopyObjectError, DELETED_MAX, DeleteIfError, KEY_BYTES_MAX,
+    LISTED_MAX, METADATA_BYTES_MAX, NewBody, Object, ObjectContent, ObjectHeaders, ObjectNotes,
+    ObjectPlace, ObjectPrecondition, ObjectPut, ReadObjectError, SERVICE_METADATA_BYTES_MAX,
+    StoreError, TAGS_MAX, TextPair, VersionName, Versioning, is_service_bucket,
 };
 
 /// Versions that the first scan for the one called `null` reads, and each further one. Most objects have few.
@@ -33,9 +33,9 @@ pub struct PutObject {
     /// At most 10, each with a name of its own.
     pub tags: Vec<TextPair>,
     /// A checksum that its client has sent.
-    pub checksum: Option<Checksum>,
+    pub checksum: Option<ContentChecksum>,
     /// The precondition on the existing object.
-    pub condition: Condition,
+    pub condition: ObjectPrecondition,
 }
 
 /// An object that is to be deleted.
@@ -146,22 +146,21 @@ pub(super) enum ResolvedVersion {
     /// The current version of the object.
     Present(Object),
     /// It is an earlier one, or a delete marker.
-    Earlier { key: VersionKey, version: Version },
+    Earlier { key: VersionKey, version: StoredObjectVersion },
 }
 
 impl ResolvedVersion {
     /// The object, if it is one.
     fn into_object(self) -> Option<Object> {
         match self {
-            Self::Present(object) | Self::Earlier { version: Version::Object(object), .. } => {
-                Some(object)
-            }
+            Self::Present(object)
+            | Self::Earlier { version: StoredObjectVersion::Object(object), .. } => Some(object),
             Self::Earlier { .. } => None,
         }
     }
 }
 
-impl Version {
+impl StoredObjectVersion {
     /// The name of a version for clients.
     pub(super) fn name(&self, key: &VersionKey) -> VersionName {
         match self {
@@ -180,7 +179,11 @@ impl Version {
 }
 
 /// Earlier versions of an object, the latest first.
-pub(super) fn earlier(key: &ObjectKey, limit: usize, cx: &Cx<'_>) -> Vec<(VersionKey, Version)> {
+pub(super) fn earlier(
+    key: &ObjectKey,
+    limit: usize,
+    cx: &Cx<'_>,
+) -> Vec<(VersionKey, StoredObjectVersion)> {
     let mut found = cx.scan::<Versions>(&VersionKey::first(key.clone()), limit);
     found.retain(|(it, _)| it.object == *key);
     found
@@ -208,7 +211,7 @@ fn find_version(
     found.map(|(key, version)| ResolvedVersion::Earlier { key, version })
 }
 
-fn find_null(key: &ObjectKey, cx: &Cx<'_>) -> Option<(VersionKey, Version)> {
+fn find_null(key: &ObjectKey, cx: &Cx<'_>) -> Option<(VersionKey, StoredObjectVersion)> {
     let [mut limit, further] = SCANNED;
     let mut from = VersionKey::first(key.clone());
     loop {
@@ -224,32 +227,37 @@ fn find_null(key: &ObjectKey, cx: &Cx<'_>) -> Option<(VersionKey, Version)> {
 
 /// Makes the present object an earlier version, or forgets it if the bucket keeps none.
 fn archive(
-    storage: &mut Storage,
-    bucket: &Bucket,
+    storage: &mut AccountStorage,
+    bucket: &BucketRow,
     key: &ObjectKey,
     object: Object,
     cx: &mut Cx<'_>,
 ) {
     if object.is_versioned || bucket.rules.versioning == Versioning::On {
         let key = VersionKey::new(key.clone(), object.version);
-        cx.put::<Versions>(&key, &Version::Object(object));
+        cx.put::<Versions>(&key, &StoredObjectVersion::Object(object));
     } else {
         storage.release(object.content, cx);
     }
 }
 
 /// Removes the version called `null`: another one takes its name.
-fn drop_null(storage: &mut Storage, key: &ObjectKey, cx: &mut Cx<'_>) {
+fn drop_null(storage: &mut AccountStorage, key: &ObjectKey, cx: &mut Cx<'_>) {
     if let Some((key, version)) = find_null(key, cx) {
         storage.remove_version(&key, &version, cx);
     }
 }
 
-impl Storage {
+impl AccountStorage {
     /// Removes an earlier version or a delete marker.
-    pub(super) fn remove_version(&mut self, key: &VersionKey, version: &Version, cx: &mut Cx<'_>) {
+    pub(super) fn remove_version(
+        &mut self,
+        key: &VersionKey,
+        version: &StoredObjectVersion,
+        cx: &mut Cx<'_>,
+    ) {
         cx.remove::<Versions>(key);
-        if let Version::Object(object) = version {
+        if let StoredObjectVersion::Object(object) = version {
             self.release(object.content, cx);
         }
     }
@@ -257,7 +265,7 @@ impl Storage {
     /// Deletes an object, or one of its versions.
     pub(super) fn delete(
         &mut self,
-        bucket: &Bucket,
+        bucket: &BucketRow,
         delete: DeletedKey,
         cx: &mut Cx<'_>,
     ) -> DeletedObject {
@@ -275,9 +283,9 @@ impl Storage {
             Versioning::Off => return DeletedObject { marker: None },
             Versioning::Suspended => {
                 drop_null(self, &key, cx);
-                Version::NullMarker(cx.now())
+                StoredObjectVersion::NullMarker(cx.now())
             }
-            Versioning::On => Version::Marker(cx.now()),
+            Versioning::On => StoredObjectVersion::Marker(cx.now()),
         };
         let key = VersionKey::new(key, cx.id());
         cx.put::<Versions>(&key, &marker);
@@ -300,7 +308,7 @@ impl Storage {
             }
             Some(ResolvedVersion::Earlier { key, version }) => {
                 self.remove_version(&key, &version, cx);
-                marker = (!matches!(version, Version::Object(_))).then_some(name);
+                marker = (!matches!(version, StoredObjectVersion::Object(_))).then_some(name);
             }
         }
         self.promote(key, cx);
@@ -312,7 +320,7 @@ impl Storage {
         if cx.get::<Objects>(key).is_some() {
             return;
         }
-        if let Some((version, Version::Object(object))) = earlier(key, 1, cx).pop() {
+        if let Some((version, StoredObjectVersion::Object(object))) = earlier(key, 1, cx).pop() {
             cx.remove::<Versions>(&version);
             cx.put::<Objects>(key, &object);
             self.objects += 1;
@@ -321,7 +329,7 @@ impl Storage {
 }
 
 #[handlers(versions)]
-impl Storage {
+impl AccountStorage {
     /// Deletes objects. Those that do not exist count as deleted.
     #[command(6, frees_space)]
     fn delete_objects(
@@ -350,7 +358,7 @@ impl Storage {
         let bucket = self.open_bucket(&place.bucket, cx).ok_or(StoreError::UnknownBucket)?;
         let kind = BlobKind::of(&place);
         let key = ObjectKey { bucket: bucket.number, key: place.key };
-        let is_free = matches!(condition, Condition::Any);
+        let is_free = matches!(condition, ObjectPrecondition::Any);
         if !is_free && !condition.holds(cx.get::<Objects>(&key).as_ref()) {
             return Err(StoreError::Condition);
         }
@@ -399,7 +407,7 @@ impl Storage {
             return Err(CopyObjectError::Metadata);
         }
         let bucket = self.open_bucket(&to.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
-        if matches!(object.content, Content::Inline(_)) {
+        if matches!(object.content, ObjectContent::Inline(_)) {
             let over = |it: OverQuota| CopyObjectError::Quota { quota_mib: it.quota_mib };
             self.check_room(object.size, cx).map_err(over)?;
         }
@@ -429,8 +437,8 @@ impl Storage {
         }
         match find_version(&key, version, cx).ok_or(ReadObjectError::Unknown)? {
             ResolvedVersion::Present(object) => cx.put::<Objects>(&key, &Object { tags, ..object }),
-            ResolvedVersion::Earlier { key, version: Version::Object(object) } => {
-                cx.put::<Versions>(&key, &Version::Object(Object { tags, ..object }));
+            ResolvedVersion::Earlier { key, version: StoredObjectVersion::Object(object) } => {
+                cx.put::<Versions>(&key, &StoredObjectVersion::Object(Object { tags, ..object }));
             }
             ResolvedVersion::Earlier { .. } => {
                 return Err(ReadObjectError::IsMarker);
@@ -457,8 +465,8 @@ impl Storage {
             if version.is_none() { ReadObjectError::Deleted } else { ReadObjectError::IsMarker };
         let object = found.into_object().ok_or(marker)?;
         let bytes = match object.content {
-            Content::Inline(id) => cx.get::<Inline>(&id).map(|it| it.0),
-            Content::Blob(_) | Content::Parts(_) => None,
+            ObjectContent::Inline(id) => cx.get::<Inline>(&id).map(|it| it.0),
+            ObjectContent::Blob(_) | ObjectContent::Parts(_) => None,
         };
         Ok(FoundObject { object, bytes })
     }
@@ -491,7 +499,7 @@ impl Storage {
         cx: &mut Context,
         copy: CopyObject,
         /// The precondition on the destination.
-        condition: Condition,
+        condition: ObjectPrecondition,
     ) -> Result<ObjectPut, CopyObjectError> {
         let bucket = find_bucket(&copy.to.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
         let key = ObjectKey { bucket: bucket.number, key: copy.to.key.clone() };
@@ -528,7 +536,8 @@ impl Storage {
             return Err(StoreError::Condition);
         }
 
-        let stored = self.put_object(PutObject { condition: Condition::Absent, ..put }, cx)?;
+        let stored =
+            self.put_object(PutObject { condition: ObjectPrecondition::Absent, ..put }, cx)?;
         let Some((old, object)) = old.zip(object) else { return Ok(stored) };
         let waiting = self.open_bucket(BUCKET, cx).expect("it is a service's").number;
         let key = waiting_key(&old);
@@ -578,7 +587,7 @@ impl Storage {
         let from = page.start(bucket, cx);
         let present = cx.scan::<Objects>(&from.object, limit + 2).into_iter();
         let present = present.map(|(key, it)| (VersionKey::new(key, it.version), it));
-        let present = present.map(|(key, it)| (key, Version::Object(it), true));
+        let present = present.map(|(key, it)| (key, StoredObjectVersion::Object(it), true));
         let earlier = cx.scan::<Versions>(&from, limit + 1).into_iter();
         let mut rows: Vec<_> = present.chain(earlier.map(|(key, it)| (key, it, false))).collect();
         rows.retain(|(key, ..)| {
@@ -616,19 +625,19 @@ pub(super) fn are_notes(place: &ObjectPlace, metadata: &[TextPair], tags: &[Text
 
 /// An object that takes its place in a bucket.
 pub(super) struct NewObject {
-    pub(super) content: Content,
+    pub(super) content: ObjectContent,
     pub(super) size: u64,
     pub(super) etag: String,
     pub(super) notes: ObjectNotes,
     pub(super) tags: Vec<TextPair>,
-    pub(super) checksum: Option<Checksum>,
+    pub(super) checksum: Option<ContentChecksum>,
 }
 
-impl Storage {
+impl AccountStorage {
     /// Replaces the current object, which may become an earlier version.
     pub(super) fn replace(
         &mut self,
-        bucket: &Bucket,
+        bucket: &BucketRow,
         key: &ObjectKey,
         new: NewObject,
         cx: &mut Cx<'_>,
@@ -831,11 +840,11 @@ pub(super) fn is_latest_marker(marker: &VersionKey, cx: &Cx<'_>) -> bool {
     matches!(latest, Some(ResolvedVersion::Earlier { key, .. }) if key == *marker)
 }
 
-fn listed(key: VersionKey, version: &Version, is_latest: bool) -> ListedVersion {
+fn listed(key: VersionKey, version: &StoredObjectVersion, is_latest: bool) -> ListedVersion {
     let (name, key) = (version.name(&key), key.object.key);
     let (object, is_marker) = match *version {
-        Version::Object(ref object) => (ListedObject::new(key, object), false),
-        Version::Marker(modified_at) | Version::NullMarker(modified_at) => {
+        StoredObjectVersion::Object(ref object) => (ListedObject::new(key, object), false),
+        StoredObjectVersion::Marker(modified_at) | StoredObjectVersion::NullMarker(modified_at) => {
             (ListedObject { key, size: 0, etag: String::new(), modified_at }, true)
         }
     };

@@ -4,19 +4,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::UserId;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Id, Time};
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
-use crate::objects::storage::{AreKnown, Discard, KnownBlob, ListGarbage};
+use crate::objects::storage::{AreKnown, BlobReferenceState, Discard, ListGarbage};
 use crate::objects::types::{
-    Blob, BlobForm, BlobId, Condition, Content, ContentHash, NewBody, ObjectHeaders, ObjectPlace,
-    StorageId, StoredBlob, UploadId,
+    BlobForm, BlobId, BlobRef, ContentHash, NewBody, ObjectContent, ObjectHeaders, ObjectPlace,
+    ObjectPrecondition, StorageId, StoredBlob, UploadId,
 };
 use crate::objects::uploads::{
-    AppendPart, BeginUpload, FindUpload, ListParts, Part, TakeOver, UploadView,
+    AppendPart, BeginUpload, FindUpload, ListParts, TakeOver, UploadPartContent, UploadView,
 };
 use crate::objects::versions::{CopyObject, DeleteObjects, DeletedKey, FindObject, PutObject};
 
@@ -32,8 +33,8 @@ const CONTENTS: u64 = 5;
 const SIZE_MIN: u64 = 10_000;
 
 /// The workload of object storage.
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Storing {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
+    Box::new(ObjectsWorkload {
         clients: chance.within(1..=6).try_into().expect("a few"),
         keys: chance.within(1..=6),
         pending: PendingOperations::default(),
@@ -69,7 +70,7 @@ struct ObjectModel {
 }
 
 #[derive(Debug)]
-struct Storing {
+struct ObjectsWorkload {
     clients: usize,
     keys: u64,
     pending: PendingOperations<ObjectAction>,
@@ -100,7 +101,7 @@ fn size_of(content: u64) -> u64 {
     SIZE_MIN + content
 }
 
-impl Storing {
+impl ObjectsWorkload {
     /// Writes a blob, as a node does before it sends the command.
     fn write(&mut self, chance: &mut Rng) -> StoredBlob {
         let content = chance.below(CONTENTS);
@@ -108,7 +109,7 @@ impl Storing {
         self.written.insert(id, content);
         let mut hash = [0; 32];
         hash[0] = content.try_into().expect("a few");
-        let blob = Blob { id, size: size_of(content), form: BlobForm::Plain };
+        let blob = BlobRef { id, size: size_of(content), form: BlobForm::Plain };
         StoredBlob { blob, hash: ContentHash(hash) }
     }
 
@@ -117,14 +118,14 @@ impl Storing {
     }
 
     /// Notes what became of a change of a key. Where several were under way at once, the last one is not known.
-    fn settle(&mut self, key: u64, fate: Fate, content: Option<u64>) {
+    fn settle(&mut self, key: u64, fate: OperationFate, content: Option<u64>) {
         let known = self.objects.entry(key).or_default();
         known.under_way -= 1;
         known.ended += 1;
         match fate {
-            Fate::Refused => {}
-            Fate::Unknown => known.unsettled = true,
-            Fate::Done => {
+            OperationFate::Refused => {}
+            OperationFate::Unknown => known.unsettled = true,
+            OperationFate::Done => {
                 known.unsettled |= known.under_way > 0;
                 known.content = content;
             }
@@ -146,7 +147,7 @@ impl Storing {
                 metadata: Vec::new(),
                 tags: Vec::new(),
                 checksum: None,
-                condition: Condition::Any,
+                condition: ObjectPrecondition::Any,
             },
         )
     }
@@ -193,14 +194,14 @@ impl Storing {
             );
         };
         let upload = streaming.upload;
-        let Some(view) = streaming.view.filter(|_| !chance.hits(Odds(300_000))) else {
+        let Some(view) = streaming.view.filter(|_| !chance.hits(Probability(300_000))) else {
             self.pending.begin(client, ObjectAction::TakeOver);
             return Call::command(&OWNER, &TakeOver { upload });
         };
         let stored = self.write(chance);
-        let part = Part { stored, md5: [0; 16], checksum: None };
+        let part = UploadPartContent { stored, md5: [0; 16], checksum: None };
         let earlier = streaming.turns.range(..view.turn).next_back();
-        let is_late = earlier.is_some() && chance.hits(Odds(200_000));
+        let is_late = earlier.is_some() && chance.hits(Probability(200_000));
         let action = if is_late {
             ObjectAction::AppendLate
         } else {
@@ -213,10 +214,10 @@ impl Storing {
     }
 
     /// Records a client's reply about an upload.
-    fn learn_of_upload(&mut self, action: &ObjectAction, done: &Done) -> Result<(), String> {
-        let fate = Fate::of(done);
+    fn learn_of_upload(&mut self, action: &ObjectAction, done: &CallOutcome) -> Result<(), String> {
+        let fate = OperationFate::of(done);
         if let ObjectAction::Begin(upload) = action {
-            if fate == Fate::Done {
+            if fate == OperationFate::Done {
                 let (upload, view, turns) = (*upload, None, BTreeSet::new());
                 self.upload = Some(StreamedUpload { upload, view, turns, acknowledged: 0 });
             }
@@ -233,7 +234,7 @@ impl Storing {
                 streaming.view = view.filter(|it| it.turn > latest).or(streaming.view.take());
             }
             ObjectAction::Append(upload, size)
-                if fate == Fate::Done
+                if fate == OperationFate::Done
                     && (*upload == streaming.upload
                         || probe::mutant!(PartCountedForOtherUpload)) =>
             {
@@ -241,7 +242,7 @@ impl Storing {
                 // Other clients may append meanwhile, so the next request reads the offset.
                 streaming.view = None;
             }
-            ObjectAction::AppendLate if fate == Fate::Done => {
+            ObjectAction::AppendLate if fate == OperationFate::Done => {
                 return Err("a request went on with an upload that was taken over".to_owned());
             }
             ObjectAction::Append(..) | ObjectAction::AppendLate | ObjectAction::Begin(_) => {}
@@ -259,7 +260,7 @@ impl Storing {
         &self,
         key: u64,
         known: &ObjectModel,
-        view: &mut View<'_>,
+        view: &mut SettledWorld<'_>,
     ) -> Result<Option<BlobId>, String> {
         let found =
             view.ask_or_refusal(&OWNER, &FindObject { place: place(key), version: None })?;
@@ -270,7 +271,9 @@ impl Storing {
             holds(content == expected, || format!("{key} is {content:?}, not {expected:?}"))?;
         }
         let Some(object) = found else { return Ok(None) };
-        let Content::Blob(blob) = object.content else { return Err(format!("{key} has no blob")) };
+        let ObjectContent::Blob(blob) = object.content else {
+            return Err(format!("{key} has no blob"));
+        };
         let stored = self.written[&blob.id].to_string();
         holds(stored == object.etag, || format!("{key} has the bytes of {stored}"))?;
         Ok(Some(blob.id))
@@ -278,7 +281,10 @@ impl Storing {
 }
 
 /// Checks that an upload has what was acknowledged, unless it has expired. Returns its blobs.
-fn check_upload(streaming: &StreamedUpload, view: &mut View<'_>) -> Result<Vec<BlobId>, String> {
+fn check_upload(
+    streaming: &StreamedUpload,
+    view: &mut SettledWorld<'_>,
+) -> Result<Vec<BlobId>, String> {
     let StreamedUpload { upload, acknowledged, .. } = *streaming;
     let Ok(found) = view.ask_or_refusal(&OWNER, &FindUpload { upload })? else {
         holds(view.is_at_rest(), || format!("{upload} is lost"))?;
@@ -295,7 +301,7 @@ fn check_upload(streaming: &StreamedUpload, view: &mut View<'_>) -> Result<Vec<B
     Ok(parts.iter().map(|it| it.blob.id).collect())
 }
 
-impl Workload for Storing {
+impl Workload for ObjectsWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -314,11 +320,11 @@ impl Workload for Storing {
         })
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let (fate, action) = (Fate::of(done), self.pending.end(client));
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let (fate, action) = (OperationFate::of(done), self.pending.end(client));
         match action {
             ObjectAction::Put(key, content) => {
-                holds(fate != Fate::Refused, || format!("{key} is not stored"))?;
+                holds(fate != OperationFate::Refused, || format!("{key} is not stored"))?;
                 self.settle(key, fate, Some(content));
             }
             ObjectAction::Copy(from, to, ended) => {
@@ -326,7 +332,7 @@ impl Workload for Storing {
                 self.settle(to, fate, source.content);
                 let is_unchanged = source.under_way == 0 && source.ended == ended;
                 let is_known = from == to || (!source.unsettled && is_unchanged);
-                if fate == Fate::Done && !is_known {
+                if fate == OperationFate::Done && !is_known {
                     self.objects.entry(to).or_default().unsettled = true;
                 }
             }
@@ -342,7 +348,7 @@ impl Workload for Storing {
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let mut referred = BTreeSet::new();
         for (key, known) in &self.objects {
             referred.extend(self.check_key(*key, known, view).under(&OWNER)?);
@@ -356,7 +362,8 @@ impl Workload for Storing {
         let referred: Vec<_> = referred.into_iter().collect();
         for blobs in referred.chunks(1_000) {
             let known = view.ask(&OWNER, &AreKnown { blobs: blobs.to_vec() })?.blobs;
-            let is_referenced = |it: &KnownBlob| matches!(it, KnownBlob::Referenced(_));
+            let is_referenced =
+                |it: &BlobReferenceState| matches!(it, BlobReferenceState::Referenced(_));
             holds(known.iter().all(is_referenced), || format!("{blobs:?} are not all known"))?;
         }
         Ok(())

@@ -2,26 +2,29 @@
 
 use std::collections::BTreeMap;
 
-use entity::setting::Settings;
-use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
+use entity::setting::SettingValues;
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, Rng, SettledWorld, Violation, Workload,
+    holds,
+};
 
 use crate::purges::log::{LISTED_MAX, ListPurges, OrderPurge, PurgeLogId, Target};
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     let clients = chance.within(1..=4).try_into().expect("a few");
     let (pending, purges) = Default::default();
-    Box::new(Purging { clients, pending, purges })
+    Box::new(PurgesWorkload { clients, pending, purges })
 }
 
 #[derive(Debug)]
-struct Purging {
+struct PurgesWorkload {
     clients: usize,
     pending: PendingOperations<String>,
     /// The outcome of the purge of each tag.
-    purges: BTreeMap<String, Fate>,
+    purges: BTreeMap<String, OperationFate>,
 }
 
-impl Workload for Purging {
+impl Workload for PurgesWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -32,19 +35,19 @@ impl Workload for Purging {
             return None;
         }
         let tag = format!("tag {}", self.purges.len());
-        self.purges.insert(tag.clone(), Fate::Unknown);
+        self.purges.insert(tag.clone(), OperationFate::Unknown);
         self.pending.begin(client, tag.clone());
         Some(Call::command(&PurgeLogId::ONLY, &OrderPurge::tag(tag)))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let (tag, fate) = (self.pending.end(client), Fate::of(done));
-        holds(fate != Fate::Refused, || format!("the purge of {tag} is refused"))?;
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let (tag, fate) = (self.pending.end(client), OperationFate::of(done));
+        holds(fate != OperationFate::Refused, || format!("the purge of {tag} is refused"))?;
         self.purges.insert(tag, fate);
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let listed = view.ask(&PurgeLogId::ONLY, &ListPurges {})?.items;
         // Deleted files are purged too. In a full list, each such purge may have displaced one of ours.
         let is_own = |it: &Target| matches!(it, Target::Tag(tag) if self.purges.contains_key(tag));
@@ -53,7 +56,7 @@ impl Workload for Purging {
         for (tag, fate) in &self.purges {
             let target = Target::Tag(tag.clone());
             let count = listed.iter().filter(|it| it.target == target).count() as u64;
-            if *fate == Fate::Done && count == 0 && displaced > 0 {
+            if *fate == OperationFate::Done && count == 0 && displaced > 0 {
                 displaced -= 1;
                 continue;
             }

@@ -15,7 +15,7 @@ use crate::videos::video::{
     CancelVideo, CountView, DeleteVideo, ListTasks, ReportMinutes, RetryVideo, StartVideo,
     VideoEnded, VideoPlayable, VideoViewed,
 };
-use crate::videos::watcher::{ForgetPositions, NotePosition, Watcher, WatcherId};
+use crate::videos::watcher::{ForgetPositions, NotePosition, VideoWatcher, WatcherId};
 
 pub use video::{Attempts, Changes, Results, Tasks, Video, VideoProgress, Viewers, Waiting};
 
@@ -35,7 +35,7 @@ pub fn service() -> Service {
     let position = "/v2/videos/{video}/position";
     Service::new("videos")
         .entity::<Video>()
-        .entity::<Watcher>()
+        .entity::<VideoWatcher>()
         .publishes::<VideoPlayable>()
         .publishes::<VideoEnded>()
         .publishes::<VideoViewed>()

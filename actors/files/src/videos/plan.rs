@@ -54,7 +54,7 @@ const LADDER: [(u32, u32); 4] =
 /// What a video file has.
 #[data(json)]
 #[schemars(rename = "VideoSource")]
-pub struct Source {
+pub struct VideoSource {
     /// How long it is, in milliseconds.
     pub duration_ms: u64,
     /// Width in pixels, as it is shown: upright, with square pixels.
@@ -106,8 +106,8 @@ pub struct Rendition {
 
 /// The encoding plan of a video. It never changes.
 #[data]
-pub struct Plan {
-    pub source: Source,
+pub struct EncodingPlan {
+    pub source: VideoSource,
     /// The renditions, the smallest first: at most 4. They are made in this order.
     pub renditions: Vec<Rendition>,
     /// Frames of a segment.
@@ -118,9 +118,9 @@ pub struct Plan {
     pub chunks: u16,
 }
 
-impl Plan {
+impl EncodingPlan {
     /// The plan for a file.
-    pub fn of(source: Source) -> Self {
+    pub fn of(source: VideoSource) -> Self {
         let Rate { frames, seconds } = source.rate;
         let segment_frames = (SEGMENT_SECONDS * frames).div_ceil(seconds).max(1);
         let milliseconds = 1_000 * u64::from(seconds);
@@ -149,7 +149,7 @@ impl Plan {
     }
 }
 
-impl Source {
+impl VideoSource {
     /// Checks the source against the limits of videos.
     pub(super) fn checked(mut self) -> Result<Self, &'static str> {
         let Rate { frames, seconds } = self.rate;
@@ -176,7 +176,7 @@ impl Source {
 }
 
 /// The frames of a chunk. The last one ends with the video, whenever that is.
-pub fn frames_of_chunk(plan: &Plan, chunk: u16) -> (u64, Option<u64>) {
+pub fn frames_of_chunk(plan: &EncodingPlan, chunk: u16) -> (u64, Option<u64>) {
     let frames = u64::from(plan.segment_frames) * u64::from(plan.chunk_segments);
     let Range { start, end } = u64::from(chunk) * frames..(u64::from(chunk) + 1) * frames;
     (start, (chunk + 1 < plan.chunks).then_some(end))
@@ -223,18 +223,18 @@ pub enum TaskId {
 
 /// The result of a task.
 #[data(json)]
-pub enum Outcome {
+pub enum VideoTaskOutcome {
     /// The file is a video.
-    Probed(Source),
+    Probed(VideoSource),
     /// What was made is stored under [`TaskId::object_key`].
-    Made(Made),
+    Made(VideoTaskOutput),
     /// It can never succeed, for this reason: at most 200 bytes.
     Failed(String),
 }
 
 /// What a task has stored.
 #[data(json)]
-pub enum Made {
+pub enum VideoTaskOutput {
     /// A sound track, or a chunk of a rendition.
     Track(SegmentedTrack),
     /// The poster, followed by the preview pictures for the timeline.
@@ -265,13 +265,13 @@ pub struct SegmentedTrack {
     /// When the first segment begins, in ticks.
     pub starts_at: u64,
     /// The segments, at most 4,000.
-    pub segments: Vec<Segment>,
+    pub segments: Vec<VideoSegmentSize>,
 }
 
 /// A segment, which begins with a key frame.
 #[data(json)]
 #[derive(Copy)]
-pub struct Segment {
+pub struct VideoSegmentSize {
     /// Its length in bytes.
     pub bytes: u32,
     /// Its length in time, in ticks.

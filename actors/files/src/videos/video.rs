@@ -12,8 +12,8 @@ use entity::limits::SCAN_ROWS_MAX;
 use crate::media::api::cache_tag;
 use crate::purges::api::{OrderPurge, PurgeLogId};
 use crate::videos::plan::{
-    CHUNKS_MAX, Made, Outcome, Plan, Previews, Rate, Rendition, SegmentedTrack, Source,
-    SourceTrack, TRACKS_MAX, TaskId, VideoId,
+    CHUNKS_MAX, EncodingPlan, Previews, Rate, Rendition, SegmentedTrack, SourceTrack, TRACKS_MAX,
+    TaskId, VideoId, VideoSource, VideoTaskOutcome, VideoTaskOutput,
 };
 
 event! {
@@ -104,13 +104,13 @@ pub struct VideoJob {
     pub owner: UserId,
     pub video: VideoId,
     /// What is to be done.
-    pub work: Work,
+    pub work: VideoWork,
 }
 
 /// What is to be done with a video.
 #[data(json)]
 #[derive(Copy)]
-pub enum Work {
+pub enum VideoWork {
     /// One task of its plan, which is reported with [`NoteTask`].
     Task(TaskId),
     /// Delete all that was made of it.
@@ -120,7 +120,7 @@ pub enum Work {
 /// The effect of a task's report.
 #[data]
 #[derive(Copy)]
-pub enum TaskNoted {
+pub enum TaskReportOutcome {
     /// It counts, or did so before.
     Taken,
     /// The video was deleted or cancelled, or another attempt counts: what this one has stored has to be deleted.
@@ -163,7 +163,7 @@ pub struct VideoView {
     /// All tasks, once they are planned.
     pub tasks: u32,
     /// What is known of the file, once it was looked at.
-    pub source: Option<Source>,
+    pub source: Option<VideoSource>,
     /// The renditions that can be watched, the smallest first: at most 8.
     pub renditions: Vec<Rendition>,
     /// Pictures for the time line, once they are there.
@@ -180,7 +180,7 @@ pub struct PlannedTask {
     /// Whether it is still to be done: it may be done, cancelled or deleted.
     pub is_wanted: bool,
     /// None before the probe.
-    pub plan: Option<Plan>,
+    pub plan: Option<EncodingPlan>,
 }
 
 /// The tasks of a video, in the order in which they begin.
@@ -251,7 +251,7 @@ pub struct SoundTrack {
 /// A part of a video that clients load.
 #[data(json)]
 #[derive(Copy)]
-pub enum Part {
+pub enum VideoPart {
     /// The header of a rendition.
     VideoHeader(u8),
     /// A segment of a rendition, counted from 0.
@@ -317,12 +317,12 @@ pub struct VideoProgress {
 #[data(json)]
 #[derive(Default)]
 pub struct Video {
-    details: Option<Box<Details>>,
+    details: Option<Box<VideoDetails>>,
 }
 
 /// How far a video is.
 #[data(json)]
-pub struct Details {
+pub struct VideoDetails {
     owner: UserId,
     created_at: Time,
     state: VideoState,
@@ -335,7 +335,7 @@ pub struct Details {
     /// How often the tasks were recreated. Distinguishes jobs of the same task.
     round: u16,
     /// The smallest first; empty until the file is probed.
-    renditions: Vec<Rendering>,
+    renditions: Vec<RenditionProgress>,
     /// A bit for each missing sound track that the video needs before it is shown.
     sounds_missing: u8,
     /// Whether [`VideoPlayable`] has been published.
@@ -349,7 +349,7 @@ pub struct Details {
 
 /// The progress of a rendition.
 #[data(json)]
-pub struct Rendering {
+pub struct RenditionProgress {
     /// The number of missing chunks.
     missing: u16,
     /// Digest of the header that all chunks have, once there is one.
@@ -358,7 +358,7 @@ pub struct Rendering {
     misfits: u8,
 }
 
-impl Rendering {
+impl RenditionProgress {
     fn new(chunks: u16) -> Self {
         Self { missing: chunks, header: None, misfits: 0 }
     }
@@ -370,13 +370,13 @@ impl Rendering {
 
 tables! {
     /// The plan, from the probe on.
-    1: pub Plans "plan": () => Plan;
+    1: pub Plans "plan": () => EncodingPlan;
     /// Tasks that are to be enqueued, the next one first.
     2: pub Waiting "waiting": TaskId => ();
     /// Tasks that were enqueued, and what became of them.
-    3: pub Tasks "tasks": TaskId => BegunTask;
+    3: pub Tasks "tasks": TaskId => EnqueuedVideoTask;
     /// Outputs of the tasks.
-    4: pub Results "results": TaskId => Made;
+    4: pub Results "results": TaskId => VideoTaskOutput;
     /// The latest attempt at each task that has counted. It stays when the task is made anew: its worker deletes the objects of
     /// earlier attempts, so none of those may count later.
     7: pub Attempts "attempts": TaskId => Id;
@@ -394,7 +394,7 @@ streams! {
 /// A task that was enqueued.
 #[data]
 #[derive(Copy)]
-pub struct BegunTask {
+pub struct EnqueuedVideoTask {
     /// Never [`TaskState::Waiting`].
     state: TaskState,
     /// Number of the node that has reported it.
@@ -415,7 +415,7 @@ impl Video {
         if self.details.is_some() {
             return;
         }
-        let mut video = Details::new(owner, cx.now());
+        let mut video = VideoDetails::new(owner, cx.now());
         cx.put::<Waiting>(&TaskId::Probe, &());
         video.advance(cx);
         self.details = Some(Box::new(video));
@@ -430,12 +430,12 @@ impl Video {
         task: TaskId,
         /// Number of the node that has run it, for people.
         node: u32,
-        outcome: Outcome,
+        outcome: VideoTaskOutcome,
         /// Names the object that it has stored, if any: see [`TaskId::object_key`]. Later attempts have larger ids.
         #[serde(default)]
         attempt: Option<Id>,
-    ) -> TaskNoted {
-        let Some(video) = &mut self.details else { return TaskNoted::Obsolete };
+    ) -> TaskReportOutcome {
+        let Some(video) = &mut self.details else { return TaskReportOutcome::Obsolete };
         let counted = cx.get::<Attempts>(&task);
         let begun = cx.get::<Tasks>(&task).map(|it| it.state);
         match begun {
@@ -445,12 +445,12 @@ impl Video {
             Some(TaskState::Done | TaskState::Failed)
                 if attempt.is_none() || attempt == counted =>
             {
-                return TaskNoted::Taken;
+                return TaskReportOutcome::Taken;
             }
-            Some(_) | None => return TaskNoted::Obsolete,
+            Some(_) | None => return TaskReportOutcome::Obsolete,
         }
         if !video.fits(task, &outcome, cx) {
-            return TaskNoted::OtherEncoder;
+            return TaskReportOutcome::OtherEncoder;
         }
 
         if begun.is_some() {
@@ -461,7 +461,7 @@ impl Video {
         video.reported_at = cx.now();
         let kept = video.keep(task, outcome, cx);
         let state = if kept.is_ok() { TaskState::Done } else { TaskState::Failed };
-        cx.put::<Tasks>(&task, &BegunTask { state, node: Some(node) });
+        cx.put::<Tasks>(&task, &EnqueuedVideoTask { state, node: Some(node) });
         if let Some(attempt) = attempt {
             cx.put::<Attempts>(&task, &attempt);
         }
@@ -471,7 +471,7 @@ impl Video {
         }
 
         video.advance(cx);
-        TaskNoted::Taken
+        TaskReportOutcome::Taken
     }
 
     /// Makes what has failed or was cancelled again: one rendition, or all that is missing.
@@ -589,7 +589,9 @@ impl Video {
             });
             renditions = whole.collect();
             for (number, source) in (0..).zip(&plan.source.sounds) {
-                if let Some(Made::Track(track)) = cx.get::<Results>(&TaskId::Sound(number)) {
+                if let Some(VideoTaskOutput::Track(track)) =
+                    cx.get::<Results>(&TaskId::Sound(number))
+                {
                     sounds.push(SoundTrack { number, source: source.clone(), track });
                 }
             }
@@ -605,32 +607,36 @@ impl Video {
     /// Returns where the bytes of a part are.
     #[query(5)]
     #[derive(Copy)]
-    fn locate_part(&self, cx: &Context, part: Part) -> Result<LocatedPart, UnknownVideoError> {
+    fn locate_part(&self, cx: &Context, part: VideoPart) -> Result<LocatedPart, UnknownVideoError> {
         let owner = self.known()?.owner;
         let (task, segment) = match part {
-            Part::VideoHeader(rendition) => (TaskId::Encode(rendition, 0), None),
-            Part::VideoSegment(rendition, number) => {
+            VideoPart::VideoHeader(rendition) => (TaskId::Encode(rendition, 0), None),
+            VideoPart::VideoSegment(rendition, number) => {
                 let plan = cx.get::<Plans>(&()).ok_or(UnknownVideoError::Unknown)?;
                 let (chunk, segment) = chunk_of(&plan, number);
                 (TaskId::Encode(rendition, chunk), Some(segment))
             }
-            Part::SoundHeader(track) => (TaskId::Sound(track), None),
-            Part::SoundSegment(track, number) => (TaskId::Sound(track), Some(number)),
-            Part::Captions(track) => (TaskId::Captions(track), None),
-            Part::Poster | Part::Previews => (TaskId::Pictures, None),
+            VideoPart::SoundHeader(track) => (TaskId::Sound(track), None),
+            VideoPart::SoundSegment(track, number) => (TaskId::Sound(track), Some(number)),
+            VideoPart::Captions(track) => (TaskId::Captions(track), None),
+            VideoPart::Poster | VideoPart::Previews => (TaskId::Pictures, None),
         };
         let made = cx.get::<Results>(&task).ok_or(UnknownVideoError::Unknown)?;
         let (from, bytes) = match (made, segment) {
-            (Made::Track(track), None) => (0, track.header_bytes),
-            (Made::Track(track), Some(number)) => {
+            (VideoTaskOutput::Track(track), None) => (0, track.header_bytes),
+            (VideoTaskOutput::Track(track), Some(number)) => {
                 track.locate(number).ok_or(UnknownVideoError::Unknown)?
             }
-            (Made::Pictures { poster_bytes, previews }, _) if part == Part::Previews => {
+            (VideoTaskOutput::Pictures { poster_bytes, previews }, _)
+                if part == VideoPart::Previews =>
+            {
                 (poster_bytes.into(), previews.bytes)
             }
-            (Made::Pictures { poster_bytes: bytes, .. } | Made::Captions { bytes }, _) => {
-                (0, bytes)
-            }
+            (
+                VideoTaskOutput::Pictures { poster_bytes: bytes, .. }
+                | VideoTaskOutput::Captions { bytes },
+                _,
+            ) => (0, bytes),
         };
         let attempt = cx.get::<Attempts>(&task);
         Ok(LocatedPart { owner, task, attempt, from, bytes: bytes.into() })
@@ -641,7 +647,7 @@ impl Video {
     #[derive(Copy)]
     fn delete_video(&mut self, cx: &mut Context) {
         if let Some(video) = self.details.take() {
-            let job = VideoJob { owner: video.owner, video: cx.key(), work: Work::Delete };
+            let job = VideoJob { owner: video.owner, video: cx.key(), work: VideoWork::Delete };
             NewJob::new(JobId(cx.id()), &job).enqueue(cx, &queue());
             // The purge for the deleted file may have come before this: caches may have fetched parts since.
             cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(cx.key().0)));
@@ -721,17 +727,17 @@ impl Video {
 
 impl Video {
     /// The video, for its owner and for operators.
-    fn own(&mut self, caller: &Caller) -> Result<&mut Details, ChangeVideoError> {
+    fn own(&mut self, caller: &Caller) -> Result<&mut VideoDetails, ChangeVideoError> {
         let video = self.details.as_deref_mut().filter(|it| it.is_of(caller));
         video.ok_or(ChangeVideoError::Unknown)
     }
 
-    fn known(&self) -> Result<&Details, UnknownVideoError> {
+    fn known(&self) -> Result<&VideoDetails, UnknownVideoError> {
         self.details.as_deref().ok_or(UnknownVideoError::Unknown)
     }
 }
 
-impl Details {
+impl VideoDetails {
     fn new(owner: UserId, now: Time) -> Self {
         let (reason, tasks_done, tasks_enqueued, round, renditions) = Default::default();
         let (sounds_missing, was_playable, is_guarded, views) = Default::default();
@@ -763,36 +769,47 @@ impl Details {
 
     /// Whether one rendition is whole, and every sound track that has not failed.
     fn is_playable(&self) -> bool {
-        self.sounds_missing == 0 && self.renditions.iter().any(Rendering::is_whole)
+        self.sounds_missing == 0 && self.renditions.iter().any(RenditionProgress::is_whole)
     }
 
     /// Stores the output of a task, or returns why it has failed.
-    fn keep(&mut self, task: TaskId, outcome: Outcome, cx: &mut Cx<'_>) -> Result<(), String> {
+    fn keep(
+        &mut self,
+        task: TaskId,
+        outcome: VideoTaskOutcome,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), String> {
         match (task, outcome) {
-            (TaskId::Probe, Outcome::Probed(source)) => {
+            (TaskId::Probe, VideoTaskOutcome::Probed(source)) => {
                 if source.sounds.len().max(source.captions.len()) > TRACKS_MAX {
                     let kept = format!("{TRACKS_MAX} sound tracks and {TRACKS_MAX} captions");
                     self.reason = Some(format!("Some tracks are left out: {kept} are kept."));
                 }
-                let plan = Plan::of(source.checked()?);
+                let plan = EncodingPlan::of(source.checked()?);
                 self.begin(&plan, cx);
                 cx.put::<Plans>(&(), &plan);
                 return Ok(());
             }
-            (TaskId::Encode(rendition, _), Outcome::Made(made @ Made::Track(_))) => {
+            (
+                TaskId::Encode(rendition, _),
+                VideoTaskOutcome::Made(made @ VideoTaskOutput::Track(_)),
+            ) => {
                 self.renditions[usize::from(rendition)].missing -= 1;
                 cx.put::<Results>(&task, &made);
             }
-            (TaskId::Sound(track), Outcome::Made(made @ Made::Track(_))) => {
+            (TaskId::Sound(track), VideoTaskOutcome::Made(made @ VideoTaskOutput::Track(_))) => {
                 self.sounds_missing &= !(1 << track);
                 cx.put::<Results>(&task, &made);
             }
-            (TaskId::Pictures, Outcome::Made(made @ Made::Pictures { .. }))
-            | (TaskId::Captions(_), Outcome::Made(made @ Made::Captions { .. })) => {
+            (TaskId::Pictures, VideoTaskOutcome::Made(made @ VideoTaskOutput::Pictures { .. }))
+            | (
+                TaskId::Captions(_),
+                VideoTaskOutcome::Made(made @ VideoTaskOutput::Captions { .. }),
+            ) => {
                 cx.put::<Results>(&task, &made);
             }
-            (_, Outcome::Failed(reason)) => return Err(reason),
-            (_, Outcome::Probed(_) | Outcome::Made(_)) => {
+            (_, VideoTaskOutcome::Failed(reason)) => return Err(reason),
+            (_, VideoTaskOutcome::Probed(_) | VideoTaskOutcome::Made(_)) => {
                 return Err("A worker has reported something else than it was to make.".to_owned());
             }
         }
@@ -800,7 +817,7 @@ impl Details {
     }
 
     /// Adds all tasks of the plan to [`Waiting`].
-    fn begin(&mut self, plan: &Plan, cx: &mut Cx<'_>) {
+    fn begin(&mut self, plan: &EncodingPlan, cx: &mut Cx<'_>) {
         let tasks = plan.tasks();
         for task in &tasks {
             cx.put::<Waiting>(task, &());
@@ -810,7 +827,8 @@ impl Details {
         }
         self.state = VideoState::Processing;
         self.tasks += u32::try_from(tasks.len()).expect("a plan has some hundred tasks");
-        self.renditions = plan.renditions.iter().map(|_| Rendering::new(plan.chunks)).collect();
+        self.renditions =
+            plan.renditions.iter().map(|_| RenditionProgress::new(plan.chunks)).collect();
     }
 
     /// Drops the output that depends on a failed task.
@@ -833,7 +851,7 @@ impl Details {
         let next = if free == 0 { Vec::new() } else { cx.scan_all::<Waiting>(free) };
         for (task, ()) in next {
             cx.remove::<Waiting>(&task);
-            cx.put::<Tasks>(&task, &BegunTask { state: TaskState::Enqueued, node: None });
+            cx.put::<Tasks>(&task, &EnqueuedVideoTask { state: TaskState::Enqueued, node: None });
             self.tasks_enqueued += 1;
             self.enqueue(task, cx);
         }
@@ -843,7 +861,8 @@ impl Details {
             cx.publish(&VideoPlayable { owner: self.owner, video: cx.key() });
         }
         if self.tasks_enqueued == 0 {
-            let is_ready = self.is_playable() && self.renditions.iter().all(Rendering::is_whole);
+            let is_ready =
+                self.is_playable() && self.renditions.iter().all(RenditionProgress::is_whole);
             let state = match self.reason {
                 _ if is_ready => VideoState::Ready,
                 Some(_) => VideoState::Failed,
@@ -872,7 +891,7 @@ impl Details {
 
     fn enqueue(&self, task: TaskId, cx: &mut Cx<'_>) {
         let video = cx.key();
-        let job = VideoJob { owner: self.owner, video, work: Work::Task(task) };
+        let job = VideoJob { owner: self.owner, video, work: VideoWork::Task(task) };
         let priority = match task {
             TaskId::Probe | TaskId::Pictures | TaskId::Sound(_) | TaskId::Encode(0, _) => {
                 Priority::High
@@ -937,7 +956,7 @@ impl Details {
     }
 
     /// The renditions that are whole, with their numbers.
-    fn whole(&self, plan: &Plan) -> impl Iterator<Item = (u8, Rendition)> {
+    fn whole(&self, plan: &EncodingPlan) -> impl Iterator<Item = (u8, Rendition)> {
         let all = (0..).zip(&plan.renditions).zip(&self.renditions);
         all.filter(|(_, it)| it.is_whole()).map(|((number, rendition), _)| (number, *rendition))
     }
@@ -958,8 +977,8 @@ impl Details {
             source: plan.map(|it| it.source),
             renditions,
             previews: pictures.and_then(|it| match it {
-                Made::Pictures { previews, .. } => Some(previews),
-                Made::Track(_) | Made::Captions { .. } => None,
+                VideoTaskOutput::Pictures { previews, .. } => Some(previews),
+                VideoTaskOutput::Track(_) | VideoTaskOutput::Captions { .. } => None,
             }),
             views: self.views,
             created_at: self.created_at,
@@ -968,8 +987,9 @@ impl Details {
 
     /// Whether a new chunk has the header of the other chunks of its rendition, so that players can join them. Other outcomes
     /// always fit.
-    fn fits(&mut self, task: TaskId, outcome: &Outcome, cx: &mut Cx<'_>) -> bool {
-        let (TaskId::Encode(rendition, _), Outcome::Made(Made::Track(track))) = (task, outcome)
+    fn fits(&mut self, task: TaskId, outcome: &VideoTaskOutcome, cx: &mut Cx<'_>) -> bool {
+        let (TaskId::Encode(rendition, _), VideoTaskOutcome::Made(VideoTaskOutput::Track(track))) =
+            (task, outcome)
         else {
             return true;
         };
@@ -1036,7 +1056,7 @@ fn check_unlocked(cx: &Cx<'_>) -> Result<(), ChangeVideoError> {
 
 /// The chunk that has a segment, and the segment's number there. All chunks but the last have the same number of segments;
 /// a file that ends before its stated length has no more behind its end.
-fn chunk_of(plan: &Plan, segment: u32) -> (u16, u32) {
+fn chunk_of(plan: &EncodingPlan, segment: u32) -> (u16, u32) {
     let last = plan.chunks.saturating_sub(1);
     let chunk = u16::try_from(segment / plan.chunk_segments).unwrap_or(last).min(last);
     (chunk, segment - u32::from(chunk) * plan.chunk_segments)
@@ -1046,8 +1066,13 @@ fn chunk_of(plan: &Plan, segment: u32) -> (u16, u32) {
 fn joined(rendition: u8, cx: &Cx<'_>) -> Option<SegmentedTrack> {
     let rows = cx.scan::<Results>(&TaskId::Encode(rendition, 0), CHUNKS_MAX.into());
     let mut chunks = rows.into_iter().filter_map(|(task, made)| match (task, made) {
-        (TaskId::Encode(of, _), Made::Track(track)) if of == rendition => Some(track),
-        (_, Made::Track(_) | Made::Pictures { .. } | Made::Captions { .. }) => None,
+        (TaskId::Encode(of, _), VideoTaskOutput::Track(track)) if of == rendition => Some(track),
+        (
+            _,
+            VideoTaskOutput::Track(_)
+            | VideoTaskOutput::Pictures { .. }
+            | VideoTaskOutput::Captions { .. },
+        ) => None,
     });
     let mut track = chunks.next()?;
     track.segments.extend(chunks.flat_map(|it| it.segments));

@@ -7,7 +7,7 @@ use base::closing::go_on;
 use entity::builtin::prelude::*;
 
 use crate::media::api::{FileAudience, ViewerKey, address_until};
-use crate::videos::plan::{Previews, Rendition, Source, VideoId};
+use crate::videos::plan::{Previews, Rendition, VideoId, VideoSource};
 use crate::videos::video::{VideoState, VideoView};
 
 /// Key of a user's watch positions. Colocated with the user's account.
@@ -33,13 +33,13 @@ const PAGE: usize = 500;
 /// The watch positions of a user.
 #[data]
 #[derive(Default)]
-pub struct Watcher {
+pub struct VideoWatcher {
     positions: u32,
 }
 
 tables! {
     /// The user's playback position in each video.
-    1: pub Positions "positions": VideoId => NotedPosition;
+    1: pub Positions "positions": VideoId => SavedWatchPosition;
     /// Watched videos, in the order in which they were watched last.
     2: pub ByTime "by_time": (Time, VideoId) => ();
 }
@@ -47,15 +47,15 @@ tables! {
 /// A position in a video.
 #[data]
 #[derive(Copy)]
-pub struct NotedPosition {
+pub struct SavedWatchPosition {
     position_ms: u64,
     noted_at: Time,
 }
 
-type Cx<'a> = Context<'a, Watcher>;
+type Cx<'a> = Context<'a, VideoWatcher>;
 
 #[actor("videos.watcher", key = WatcherId, tables(Positions, ByTime))]
-impl Watcher {
+impl VideoWatcher {
     /// Notes where a user is in a video. The latest counts.
     #[command(1, json)]
     #[derive(Copy)]
@@ -80,7 +80,7 @@ impl Watcher {
         }
 
         let noted_at = cx.now();
-        cx.put::<Positions>(&video, &NotedPosition { position_ms, noted_at });
+        cx.put::<Positions>(&video, &SavedWatchPosition { position_ms, noted_at });
         cx.put::<ByTime>(&(noted_at, video), &());
         self.positions += 1;
     }
@@ -110,7 +110,7 @@ impl Watcher {
     }
 }
 
-impl Watcher {
+impl VideoWatcher {
     fn forget(&mut self, video: VideoId, noted_at: Time, cx: &mut Cx<'_>) {
         cx.remove::<Positions>(&video);
         cx.remove::<ByTime>(&(noted_at, video));
@@ -144,7 +144,7 @@ pub struct WatchedVideo {
     /// All tasks that are known: the first one finds the others.
     pub tasks: u32,
     /// What is known of the file, once it was looked at.
-    pub source: Option<Source>,
+    pub source: Option<VideoSource>,
     /// The renditions that can be watched, the smallest first: at most 8.
     pub renditions: Vec<Rendition>,
     /// Pictures for the time line, once they are there.

@@ -4,20 +4,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::UserId;
-use base::jobs::api::{Ending, Finish, FinishedJob, Lease, PartitionId, Take, Taken};
+use base::jobs::api::{Ending, Finish, FinishedJob, JobLease, QueuePartitionId, Take, TakenJobs};
 use entity::Id;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
 use crate::media::api::FileId;
 use crate::videos::plan::{
-    Made, Outcome, Previews, Rate, Segment, SegmentedTrack, Source, SourceTrack, TaskId, VideoId,
+    Previews, Rate, SegmentedTrack, SourceTrack, TaskId, VideoId, VideoSegmentSize, VideoSource,
+    VideoTaskOutcome, VideoTaskOutput,
 };
 use crate::videos::video::{
-    DeleteVideo, ListTasks, NoteTask, ReadTracks, ReadVideo, StartVideo, TaskList, TaskNoted,
-    TaskState, VideoJob, VideoState, VideoView, Work, queue,
+    DeleteVideo, ListTasks, NoteTask, ReadTracks, ReadVideo, StartVideo, TaskList,
+    TaskReportOutcome, TaskState, VideoJob, VideoState, VideoView, VideoWork, queue,
 };
 
 /// The owner of all videos. Their ids follow.
@@ -26,8 +28,8 @@ const OWNER: UserId = UserId(Id(15_000_000));
 /// Segments of each video: a whole chunk, and one that ends earlier.
 const CHUNKS: [usize; 2] = [3, 2];
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Transcoding {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
+    Box::new(VideosWorkload {
         clients: chance.within(2..=8).try_into().expect("a few"),
         videos_max: chance.within(1..=6).try_into().expect("a few"),
         promising: BTreeSet::new(),
@@ -42,7 +44,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 enum VideoClientAction {
     Starting(VideoId),
     Deleting(VideoId),
-    Taking(PartitionId),
+    Taking(QueuePartitionId),
     /// A task of a video that was known to be deleted, or was not.
     Reporting(VideoId, TaskId, bool),
     Finishing,
@@ -50,9 +52,9 @@ enum VideoClientAction {
 
 /// A job that a client has taken.
 #[derive(Clone, Debug)]
-struct Held {
-    partition: PartitionId,
-    lease: Lease,
+struct HeldVideoJob {
+    partition: QueuePartitionId,
+    lease: JobLease,
     job: VideoJob,
     is_reported: bool,
 }
@@ -60,8 +62,8 @@ struct Held {
 /// Expected state of a video.
 #[derive(Clone, Debug)]
 struct VideoModel {
-    started: Fate,
-    deleted: Option<Fate>,
+    started: OperationFate,
+    deleted: Option<OperationFate>,
     /// The reports that were sent for each task, and may have counted.
     reported: BTreeSet<(TaskId, bool)>,
     /// Tasks of which a report has counted.
@@ -69,21 +71,22 @@ struct VideoModel {
 }
 
 #[derive(Debug)]
-struct Transcoding {
+struct VideosWorkload {
     clients: usize,
     videos_max: usize,
     /// Partitions that may have jobs.
-    promising: BTreeSet<PartitionId>,
+    promising: BTreeSet<QueuePartitionId>,
     pending: PendingOperations<VideoClientAction>,
-    held: BTreeMap<usize, Vec<Held>>,
+    held: BTreeMap<usize, Vec<HeldVideoJob>>,
     videos: BTreeMap<VideoId, VideoModel>,
 }
 
-impl Transcoding {
+impl VideosWorkload {
     fn start(&mut self, client: usize) -> Call {
         let video = VideoId(FileId(Id(OWNER.0.0 + 1 + self.videos.len() as u128)));
         let (reported, counted) = Default::default();
-        let known = VideoModel { started: Fate::Unknown, deleted: None, reported, counted };
+        let known =
+            VideoModel { started: OperationFate::Unknown, deleted: None, reported, counted };
         self.videos.insert(video, known);
         self.pending.begin(client, VideoClientAction::Starting(video));
         Call::command(&video, &StartVideo { owner: OWNER })
@@ -91,12 +94,12 @@ impl Transcoding {
 
     fn delete(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         // Deletes only videos whose start was acknowledged: a late start would create the video again.
-        let is_there = |it: &VideoModel| it.started == Fate::Done && it.deleted.is_none();
+        let is_there = |it: &VideoModel| it.started == OperationFate::Done && it.deleted.is_none();
         let there = self.videos.iter_mut().filter(|(_, it)| is_there(it));
         let mut there: Vec<_> = there.collect();
         let at = usize::try_from(chance.below(there.len() as u64 + 1)).expect("a few");
         let (video, known) = there.get_mut(at)?;
-        known.deleted = Some(Fate::Unknown);
+        known.deleted = Some(OperationFate::Unknown);
         self.pending.begin(client, VideoClientAction::Deleting(**video));
         Some(Call::command(*video, &DeleteVideo {}))
     }
@@ -105,7 +108,7 @@ impl Transcoding {
         if self.promising.is_empty() {
             self.promising.extend(queue().partitions());
         }
-        let partitions: Vec<PartitionId> = self.promising.iter().cloned().collect();
+        let partitions: Vec<QueuePartitionId> = self.promising.iter().cloned().collect();
         let partition = chance.pick(&partitions).clone();
         self.pending.begin(client, VideoClientAction::Taking(partition.clone()));
         let take = Take { limit: 3, lease_seconds: Some(2), worker: None, is_group_whole: false };
@@ -118,14 +121,16 @@ impl Transcoding {
         let fate = chance.below(10);
         match held.job.work {
             _ if fate == 0 => None,
-            Work::Task(task) if !held.is_reported => {
+            VideoWork::Task(task) if !held.is_reported => {
                 held.is_reported = true;
                 let video = held.job.video;
                 self.held.entry(client).or_default().push(held);
                 Some(self.report(client, video, task, chance))
             }
-            Work::Task(task) if fate < 3 => Some(self.report(client, held.job.video, task, chance)),
-            Work::Task(_) | Work::Delete => {
+            VideoWork::Task(task) if fate < 3 => {
+                Some(self.report(client, held.job.video, task, chance))
+            }
+            VideoWork::Task(_) | VideoWork::Delete => {
                 self.pending.begin(client, VideoClientAction::Finishing);
                 let (lease, ending) = (held.lease, Ending::Done);
                 let jobs = vec![FinishedJob { lease, ending, checkpoint: None }];
@@ -136,17 +141,18 @@ impl Transcoding {
 
     fn report(&mut self, client: usize, video: VideoId, task: TaskId, chance: &mut Rng) -> Call {
         let known = self.known(video);
-        let has_failed = chance.hits(Odds(30_000));
+        let has_failed = chance.hits(Probability(30_000));
         known.reported.insert((task, has_failed));
-        let is_deleted = known.deleted == Some(Fate::Done);
+        let is_deleted = known.deleted == Some(OperationFate::Done);
         self.pending.begin(client, VideoClientAction::Reporting(video, task, is_deleted));
-        let outcome = if has_failed { Outcome::Failed("no".to_owned()) } else { outcome(task) };
+        let outcome =
+            if has_failed { VideoTaskOutcome::Failed("no".to_owned()) } else { outcome(task) };
         let node = client.try_into().expect("a few");
         Call::command(&video, &NoteTask { task, node, outcome, attempt: None })
     }
 }
 
-impl Workload for Transcoding {
+impl Workload for VideosWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -155,10 +161,10 @@ impl Workload for Transcoding {
         if let Some(call) = self.work(client, chance) {
             return Some(call);
         }
-        if self.videos.len() < self.videos_max && chance.hits(Odds(200_000)) {
+        if self.videos.len() < self.videos_max && chance.hits(Probability(200_000)) {
             return Some(self.start(client));
         }
-        if chance.hits(Odds(20_000))
+        if chance.hits(Probability(20_000))
             && let Some(call) = self.delete(client, chance)
         {
             return Some(call);
@@ -166,36 +172,36 @@ impl Workload for Transcoding {
         Some(self.take(client, chance))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let action = self.pending.end(client);
-        let fate = Fate::of(done);
-        holds(fate != Fate::Refused, || format!("{action:?} is refused"))?;
+        let fate = OperationFate::of(done);
+        holds(fate != OperationFate::Refused, || format!("{action:?} is refused"))?;
         match action {
             VideoClientAction::Starting(video) => self.known(video).started = fate,
             VideoClientAction::Deleting(video) => self.known(video).deleted = Some(fate),
             VideoClientAction::Taking(partition) => {
-                let jobs = done.reply::<Taken>().map_or(Vec::new(), |it| it.jobs);
+                let jobs = done.reply::<TakenJobs>().map_or(Vec::new(), |it| it.jobs);
                 if jobs.is_empty() {
                     self.promising.remove(&partition);
                 }
                 for taken in jobs {
                     let job = serde_json::from_str(&taken.payload).map_err(|it| it.to_string())?;
                     let (partition, lease) = (partition.clone(), taken.lease);
-                    let held = Held { partition, lease, job, is_reported: false };
+                    let held = HeldVideoJob { partition, lease, job, is_reported: false };
                     self.held.entry(client).or_default().push(held);
                 }
             }
             VideoClientAction::Reporting(video, task, was_deleted) => match done
-                .reply::<TaskNoted>()
+                .reply::<TaskReportOutcome>()
             {
-                Some(TaskNoted::Taken) => {
+                Some(TaskReportOutcome::Taken) => {
                     holds(!was_deleted, || format!("{task:?} counts, and {video} was deleted"))?;
                     self.known(video).counted.insert(task);
                     // A counted report may enqueue further tasks.
                     self.promising.clear();
                 }
-                Some(TaskNoted::Obsolete) | None => {}
-                Some(TaskNoted::OtherEncoder) => {
+                Some(TaskReportOutcome::Obsolete) | None => {}
+                Some(TaskReportOutcome::OtherEncoder) => {
                     return Err(format!("{task:?} of {video} should fit: there is one encoder"));
                 }
             },
@@ -204,7 +210,7 @@ impl Workload for Transcoding {
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for (video, known) in &self.videos {
             check_video(*video, known, view).under(video)?;
         }
@@ -212,18 +218,24 @@ impl Workload for Transcoding {
     }
 }
 
-impl Transcoding {
+impl VideosWorkload {
     fn known(&mut self, video: VideoId) -> &mut VideoModel {
         self.videos.get_mut(&video).expect("it was started before")
     }
 }
 
-fn check_video(video: VideoId, known: &VideoModel, view: &mut View<'_>) -> Result<(), String> {
+fn check_video(
+    video: VideoId,
+    known: &VideoModel,
+    view: &mut SettledWorld<'_>,
+) -> Result<(), String> {
     let Ok(found) = view.ask_or_refusal(&video, &ReadVideo {})? else {
-        let may_be_gone = known.started != Fate::Done || known.deleted.is_some();
+        let may_be_gone = known.started != OperationFate::Done || known.deleted.is_some();
         return holds(may_be_gone, || format!("{video} is lost: {known:?}"));
     };
-    holds(known.deleted != Some(Fate::Done), || format!("{video} was deleted, and is there"))?;
+    holds(known.deleted != Some(OperationFate::Done), || {
+        format!("{video} was deleted, and is there")
+    })?;
     let is_under_way = matches!(found.state, VideoState::Waiting | VideoState::Processing);
     holds(!is_under_way || !view.is_at_rest(), || format!("{video} never ends: {found:?}"))?;
 
@@ -253,7 +265,7 @@ fn check_video(video: VideoId, known: &VideoModel, view: &mut View<'_>) -> Resul
 fn check_tracks(
     found: &VideoView,
     done: &BTreeSet<TaskId>,
-    view: &mut View<'_>,
+    view: &mut SettledWorld<'_>,
 ) -> Result<(), String> {
     let video = found.video;
     let is_whole =
@@ -272,12 +284,13 @@ fn check_tracks(
 }
 
 /// The outcome that a simulated worker reports for a task.
-fn outcome(task: TaskId) -> Outcome {
+fn outcome(task: TaskId) -> VideoTaskOutcome {
     let track = |segments: usize| {
-        let (codec, segment) = ("avc1.64001e".to_owned(), Segment { bytes: 1_000, ticks: 100 });
+        let (codec, segment) =
+            ("avc1.64001e".to_owned(), VideoSegmentSize { bytes: 1_000, ticks: 100 });
         let (timescale, header_digest, header_bytes, starts_at) = (25, [1; 16], 700, 25);
         let segments = vec![segment; segments];
-        Made::Track(SegmentedTrack {
+        VideoTaskOutput::Track(SegmentedTrack {
             codec,
             timescale,
             header_digest,
@@ -286,24 +299,24 @@ fn outcome(task: TaskId) -> Outcome {
             segments,
         })
     };
-    Outcome::Made(match task {
-        TaskId::Probe => return Outcome::Probed(source()),
+    VideoTaskOutcome::Made(match task {
+        TaskId::Probe => return VideoTaskOutcome::Probed(source()),
         TaskId::Pictures => {
             let (bytes, count, columns) = (9_000, 10, 5);
             let (width, height, period_ms) = (160, 90, 2_000);
             let previews = Previews { bytes, count, columns, width, height, period_ms };
-            Made::Pictures { poster_bytes: 5_000, previews }
+            VideoTaskOutput::Pictures { poster_bytes: 5_000, previews }
         }
         TaskId::Sound(_) => track(CHUNKS.iter().sum()),
         TaskId::Encode(_, chunk) => track(CHUNKS[usize::from(chunk)]),
-        TaskId::Captions(_) => Made::Captions { bytes: 100 },
+        TaskId::Captions(_) => VideoTaskOutput::Captions { bytes: 100 },
     })
 }
 
 /// 20 seconds, which get two renditions of two chunks.
-fn source() -> Source {
+fn source() -> VideoSource {
     let track = SourceTrack { stream: 1, language: None, title: None };
-    Source {
+    VideoSource {
         duration_ms: 20_000,
         width: 854,
         height: 480,

@@ -80,4 +80,4 @@ pub const TARGET_CHARS_MAX: usize = URL_CHARS_MAX;
 /// An absolute `http` or `https` address, in ASCII as it is sent: at most 2,048 characters.
 #[data(json)]
 #[derive(Ord, PartialOrd)]
-pub struct Target(pub String);
+pub struct LinkTarget(pub String);

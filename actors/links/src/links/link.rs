@@ -6,33 +6,34 @@ use entity::Gather;
 use entity::builtin::prelude::*;
 use entity::reply::{Content, Redirect};
 
-use crate::links::code::{LinkCode, Target};
+use crate::links::code::{LinkCode, LinkTarget};
 use crate::links::types::{
-    ClaimError, CountVisits, DayVisits, Forget, LinkError, LinkOwnerId, LinkView, LinkVisited,
-    Note, REFERRERS_MAX, REFERRERS_TOLD_MAX, ReadStatistics, ReferrerVisits, Resolve, Resolved,
-    Statistics, StatisticsError, TargetError, Terms, VISITS_DAYS_MAX, Visit, VisitError,
+    ClaimError, CountVisits, DayVisits, Forget, LinkError, LinkOwnerId, LinkStatistics, LinkView,
+    LinkVisited, Note, REFERRERS_MAX, REFERRERS_TOLD_MAX, ReadStatistics, RedirectTerms,
+    ReferrerVisits, Resolve, ResolvedLink, StatisticsError, TargetError, VISITS_DAYS_MAX, Visit,
+    VisitError,
 };
-use crate::links::visit::{Tally, Visitor};
+use crate::links::visit::{LinkVisitor, VisitCounts};
 
 #[data]
 #[derive(Default)]
-pub enum Link {
+pub enum ShortLink {
     /// The code is free.
     #[default]
     Free,
     /// It redirects, or did until it expired.
-    Claimed(Details),
+    Claimed(LinkDetails),
     /// It is gone, and the code with it.
     Deleted,
 }
 
 /// The state of a claimed link.
 #[data(json)]
-pub struct Details {
+pub struct LinkDetails {
     owner: UserId,
     /// Identifies the link among those of its owner.
     link: Id,
-    terms: Terms,
+    terms: RedirectTerms,
     created_at: Time,
     /// Whether the link has expired. Setting it notifies the nodes that cache its target.
     is_over: bool,
@@ -42,14 +43,14 @@ pub struct Details {
     hosts: u32,
 }
 
-impl Details {
+impl LinkDetails {
     fn has_expired(&self, now: Time) -> bool {
         let is_used_up = self.terms.visits_max.is_some_and(|it| self.visits >= it.into());
         self.is_over || is_used_up || self.terms.expires_at.is_some_and(|it| it <= now)
     }
 
     fn view(&self, code: LinkCode) -> LinkView {
-        let Terms { target, status, expires_at, visits_max } = self.terms.clone();
+        let RedirectTerms { target, status, expires_at, visits_max } = self.terms.clone();
         LinkView {
             path: path(&code),
             code,
@@ -62,7 +63,7 @@ impl Details {
         }
     }
 
-    fn count(&mut self, tally: &Tally, cx: &mut Context<'_, Link>) {
+    fn count(&mut self, tally: &VisitCounts, cx: &mut Context<'_, ShortLink>) {
         self.visits += tally.visits();
         self.bots += tally.bots;
         self.hosts = count(tally, self.hosts, cx);
@@ -72,9 +73,9 @@ impl Details {
     }
 }
 
-impl Link {
+impl ShortLink {
     /// The link, for its owner and for operators.
-    fn own(&self, caller: &Caller) -> Option<&Details> {
+    fn own(&self, caller: &Caller) -> Option<&LinkDetails> {
         let Self::Claimed(details) = self else { return None };
         let is_own = match caller {
             Caller::Account(account) => details.owner == UserId(*account),
@@ -85,28 +86,28 @@ impl Link {
     }
 
     /// The link, while it redirects.
-    fn open(&self, now: Time) -> Result<&Details, VisitError> {
+    fn open(&self, now: Time) -> Result<&LinkDetails, VisitError> {
         let Self::Claimed(details) = self else { return Err(VisitError::Unknown) };
         if details.has_expired(now) { Err(VisitError::Expired) } else { Ok(details) }
     }
 }
 
 /// Sets the timer for the link's expiry.
-fn wake(terms: &Terms, cx: &mut Context<'_, Link>) {
+fn wake(terms: &RedirectTerms, cx: &mut Context<'_, ShortLink>) {
     if let Some(end) = terms.expires_at {
         cx.wake_at(end, &Expire {});
     }
 }
 
 #[actor("links.link", key = LinkCode, tables(Days, Referrers))]
-impl Link {
+impl ShortLink {
     /// Claims a code for a link. A claimed code stays taken for ever: no link inherits the visitors of another.
     #[command(1)]
     fn claim(
         &mut self,
         cx: &mut Context,
         owner: UserId,
-        terms: Terms,
+        terms: RedirectTerms,
     ) -> Result<LinkView, ClaimError> {
         if *self != Self::Free {
             return Err(ClaimError::Taken);
@@ -117,7 +118,7 @@ impl Link {
 
         let (link, created_at, code) = (cx.id(), cx.now(), cx.key());
         let (is_over, visits, bots, hosts) = (false, 0, 0, 0);
-        let details = Details { owner, link, terms, created_at, is_over, visits, bots, hosts };
+        let details = LinkDetails { owner, link, terms, created_at, is_over, visits, bots, hosts };
         let view = details.view(code.clone());
 
         wake(&details.terms, cx);
@@ -133,7 +134,7 @@ impl Link {
         &mut self,
         cx: &mut Context,
         /// The new terms.
-        terms: Terms,
+        terms: RedirectTerms,
     ) -> Result<LinkView, LinkError> {
         let mut details = self.own(cx.caller()).ok_or(LinkError::Unknown)?.clone();
         if terms.expires_at.is_some_and(|it| it <= cx.now()) {
@@ -179,7 +180,7 @@ impl Link {
     #[command(4)]
     fn visit(&mut self, visit: Visit, cx: &mut Context) -> Result<(), VisitError> {
         let mut details = self.open(cx.now())?.clone();
-        details.count(&Tally::of(&visit.visitor), cx);
+        details.count(&VisitCounts::of(&visit.visitor), cx);
         *self = Self::Claimed(details);
         Ok(())
     }
@@ -202,10 +203,10 @@ impl Link {
     }
 
     #[query(1)]
-    fn resolve(&self, _: Resolve, cx: &Context) -> Result<Resolved, VisitError> {
+    fn resolve(&self, _: Resolve, cx: &Context) -> Result<ResolvedLink, VisitError> {
         let details = self.open(cx.now())?;
-        let Terms { target, status, visits_max, .. } = details.terms.clone();
-        Ok(Resolved {
+        let RedirectTerms { target, status, visits_max, .. } = details.terms.clone();
+        Ok(ResolvedLink {
             owner: Some(details.owner),
             target,
             status,
@@ -224,10 +225,10 @@ impl Link {
         &self,
         asked: ReadStatistics,
         cx: &Context,
-    ) -> Result<Statistics, StatisticsError> {
+    ) -> Result<LinkStatistics, StatisticsError> {
         let details = self.own(cx.caller()).ok_or(StatisticsError::Unknown)?;
         let (days, referrers) = (days(asked.days, cx)?, referrers(cx));
-        Ok(Statistics { visits: details.visits, bots: details.bots, days, referrers })
+        Ok(LinkStatistics { visits: details.visits, bots: details.bots, days, referrers })
     }
 }
 
@@ -261,7 +262,7 @@ fn day_of(time: Time) -> u32 {
 }
 
 /// Adds visits to the statistics of a link with `hosts` rows of referrers. Returns the new number of those.
-fn count(tally: &Tally, hosts: u32, cx: &mut Context<'_, Link>) -> u32 {
+fn count(tally: &VisitCounts, hosts: u32, cx: &mut Context<'_, ShortLink>) -> u32 {
     let day = day_of(cx.now());
     let before = cx.get::<Days>(&day);
     if before.is_none() {
@@ -280,7 +281,7 @@ fn count(tally: &Tally, hosts: u32, cx: &mut Context<'_, Link>) -> u32 {
     tally.referrers.iter().fold(hosts, |hosts, (host, visits)| add(host, *visits, hosts, cx))
 }
 
-fn add(host: &str, visits: u64, hosts: u32, cx: &mut Context<'_, Link>) -> u32 {
+fn add(host: &str, visits: u64, hosts: u32, cx: &mut Context<'_, ShortLink>) -> u32 {
     let mut host = host.to_owned();
     let mut before = cx.get::<Referrers>(&host);
     if before.is_none() && hosts >= REFERRERS_MAX {
@@ -292,7 +293,7 @@ fn add(host: &str, visits: u64, hosts: u32, cx: &mut Context<'_, Link>) -> u32 {
 }
 
 /// The latest days with visits.
-fn days(count: u32, cx: &Context<'_, Link>) -> Result<Vec<DayVisits>, StatisticsError> {
+fn days(count: u32, cx: &Context<'_, ShortLink>) -> Result<Vec<DayVisits>, StatisticsError> {
     if !(1..=VISITS_DAYS_MAX).contains(&count) {
         return Err(StatisticsError::Days { days: count });
     }
@@ -310,7 +311,7 @@ fn days(count: u32, cx: &Context<'_, Link>) -> Result<Vec<DayVisits>, Statistics
 }
 
 /// The referrers with the most visits.
-fn referrers(cx: &Context<'_, Link>) -> Vec<ReferrerVisits> {
+fn referrers(cx: &Context<'_, ShortLink>) -> Vec<ReferrerVisits> {
     let mut rows = cx.scan_all::<Referrers>(REFERRERS_MAX as usize + 1);
     rows.sort_by(|one, other| other.1.cmp(&one.1).then(one.0.cmp(&other.0)));
     rows.truncate(REFERRERS_TOLD_MAX);
@@ -318,7 +319,7 @@ fn referrers(cx: &Context<'_, Link>) -> Vec<ReferrerVisits> {
 }
 
 /// Removes all statistics.
-fn remove(cx: &mut Context<'_, Link>) {
+fn remove(cx: &mut Context<'_, ShortLink>) {
     for (day, _) in cx.scan_all::<Days>(DAYS_KEPT as usize + DAYS_REMOVED_MAX) {
         cx.remove::<Days>(&day);
     }
@@ -355,13 +356,13 @@ async fn follow_link(
 ) -> Result<Redirect, Problem> {
     let mut answers = cx.ask_many_recent([(code.clone(), Resolve {})]).await?;
     let answer = answers.pop().expect("one answer for each question");
-    let Resolved { owner, target, status, is_limited } = answer?;
+    let ResolvedLink { owner, target, status, is_limited } = answer?;
     check_owner(owner, cx).await?;
-    let visitor = || Visitor::of(agent.as_deref(), referrer.as_deref());
+    let visitor = || LinkVisitor::of(agent.as_deref(), referrer.as_deref());
     if is_limited {
         cx.call(&code, &Visit { visitor: visitor() }).await?;
     } else if !status.is_permanent() {
-        cx.gather(&code, CountVisits { tally: Tally::of(&visitor()) });
+        cx.gather(&code, CountVisits { tally: VisitCounts::of(&visitor()) });
     }
     Ok(Redirect { status, location: target.0 })
 }
@@ -389,7 +390,7 @@ async fn draw_link(
     check_owner(cx.ask(&code, &Resolve {}).await?.owner, cx).await?;
     let host = || format!("http://{}", host.as_deref().unwrap_or_default());
     let origin = origin.unwrap_or_else(host);
-    let address = Target::read(&format!("{}{}", origin.trim_end_matches('/'), path(&code)))?;
+    let address = LinkTarget::read(&format!("{}{}", origin.trim_end_matches('/'), path(&code)))?;
     // The code has the escapes of the address in it.
     let svg = qr::svg(&address.0).ok_or(TargetError::Size { chars: address.0.len() as u64 })?;
     Ok(Content { bytes: svg.into_bytes() })

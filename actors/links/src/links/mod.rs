@@ -15,10 +15,10 @@ use base::accounts::api::AccountClosed;
 use entity::builtin::prelude::*;
 
 use crate::links::link::{DeleteLink, DrawLink, FollowLink, PATH, ReadLink};
-use crate::links::owner::{ChangeLink, MyLinks, Owner, Shorten, ShortenMany};
+use crate::links::owner::{ChangeLink, LinkOwner, MyLinks, Shorten, ShortenMany};
 use crate::links::types::{AbandonAll, LinkOwnerId, LinkVisited, ReadStatistics};
 
-pub use link::Link;
+pub use link::ShortLink;
 
 /// The public interface, for other services and plugins.
 pub mod api {
@@ -34,8 +34,8 @@ pub fn service() -> Service {
     let follow = Route::redirect::<FollowLink>(PATH).anyone();
     Service::new("links")
         .needs("accounts")
-        .entity::<Link>()
-        .entity::<Owner>()
+        .entity::<ShortLink>()
+        .entity::<LinkOwner>()
         .publishes::<LinkVisited>()
         .on(|it: &AccountClosed| vec![(LinkOwnerId(it.user), AbandonAll { is_last: false })])
         .route(follow.header("user-agent", "agent").header("referer", "referrer"))

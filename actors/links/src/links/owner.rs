@@ -7,11 +7,11 @@ use entity::builtin::prelude::*;
 use entity::digest::sha256;
 use entity::reply::RedirectStatus;
 
-use crate::links::code::{LinkCode, Target};
+use crate::links::code::{LinkCode, LinkTarget};
 use crate::links::link::{Abandon, Change, Claim, ReadLink};
 use crate::links::types::{
     AbandonAll, ClaimError, Forget, FoundLink, LINKS_AT_ONCE_MAX, LinkError, LinkList, LinkOwnerId,
-    LinkView, ManyError, Note, TargetError, Terms, TermsError,
+    LinkView, ManyError, Note, RedirectTerms, TargetError, TermsError,
 };
 
 /// Most links deleted by one command.
@@ -19,7 +19,7 @@ const PAGE: usize = 100;
 
 #[data]
 #[derive(Default)]
-pub struct Owner {}
+pub struct LinkOwner {}
 
 tables! {
     /// Links by the order in which they were made.
@@ -34,13 +34,13 @@ pub struct OwnedLink {
     code: LinkCode,
 }
 
-fn digest(target: &Target) -> u128 {
+fn digest(target: &LinkTarget) -> u128 {
     let digest = sha256(target.0.as_bytes());
     u128::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes"))
 }
 
 #[actor("links.owner", key = LinkOwnerId, tables(Codes, Targets))]
-impl Owner {
+impl LinkOwner {
     #[command(1)]
     fn note(&mut self, note: Note, cx: &mut Context) {
         let Note { link, code, target } = note;
@@ -90,7 +90,7 @@ impl Owner {
 
     /// Reads a link that leads to an address.
     #[query(2)]
-    fn find_target(&self, cx: &Context, target: Target) -> FoundLink {
+    fn find_target(&self, cx: &Context, target: LinkTarget) -> FoundLink {
         let found = cx.get::<Targets>(&digest(&target));
         FoundLink { code: found.map(|it| it.code) }
     }
@@ -142,7 +142,7 @@ async fn change_link(
     #[serde(default)]
     visits_max: Option<u32>,
 ) -> Result<LinkView, Problem> {
-    let terms = Terms::read(&url, status, expires_at, visits_max)?;
+    let terms = RedirectTerms::read(&url, status, expires_at, visits_max)?;
     cx.call(&code, &Change { terms }).await
 }
 
@@ -201,7 +201,7 @@ impl CodeGenerator {
     }
 }
 
-impl Terms {
+impl RedirectTerms {
     /// Validates the terms of a link.
     pub fn read(
         url: &str,
@@ -209,7 +209,7 @@ impl Terms {
         expires_at: Option<Time>,
         visits_max: Option<u32>,
     ) -> Result<Self, Problem> {
-        let target = Target::read(url)?;
+        let target = LinkTarget::read(url)?;
         if visits_max == Some(0) {
             return Err(TermsError::NoVisits.into());
         }
@@ -232,7 +232,7 @@ impl Shorten {
         cx: &RequestContext,
     ) -> Result<LinkView, Problem> {
         let Self { url, code, status, expires_at, visits_max, reuse } = self;
-        let terms = Terms::read(url, *status, *expires_at, *visits_max)?;
+        let terms = RedirectTerms::read(url, *status, *expires_at, *visits_max)?;
         if *reuse && code.is_none() {
             let found =
                 cx.ask(&LinkOwnerId(owner), &FindTarget { target: terms.target.clone() }).await?;

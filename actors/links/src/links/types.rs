@@ -5,8 +5,8 @@ use base::url::{self, UrlError};
 use entity::builtin::prelude::*;
 use entity::reply::RedirectStatus;
 
-use crate::links::code::{LinkCode, TARGET_CHARS_MAX, Target};
-use crate::links::visit::{Tally, Visitor};
+use crate::links::code::{LinkCode, LinkTarget, TARGET_CHARS_MAX};
+use crate::links::visit::{LinkVisitor, VisitCounts};
 
 /// Names a user as the owner of links. Lives on the shard of the user's account.
 #[data]
@@ -29,9 +29,9 @@ pub const REFERRERS_TOLD_MAX: usize = 100;
 
 /// The target and the limits of a link's redirect.
 #[data(json)]
-pub struct Terms {
+pub struct RedirectTerms {
     /// Where it leads.
-    pub target: Target,
+    pub target: LinkTarget,
     /// The redirect's HTTP status. Visits are counted unless it is permanent.
     pub status: RedirectStatus,
     /// When it ceases to redirect.
@@ -56,13 +56,13 @@ pub struct LinkVisited {
 /// Visits a link whose visits are limited: each counts before it is redirected.
 #[data]
 pub struct Visit {
-    pub visitor: Visitor,
+    pub visitor: LinkVisitor,
 }
 
 /// Counts visits that nodes have redirected.
 #[data]
 pub struct CountVisits {
-    pub tally: Tally,
+    pub tally: VisitCounts,
 }
 
 /// Returns where a link leads.
@@ -71,10 +71,10 @@ pub struct Resolve {}
 
 /// Where a link leads, and how its visits are counted.
 #[data(version = 2)]
-pub struct Resolved {
+pub struct ResolvedLink {
     /// Always set.
     pub owner: Option<UserId>,
-    pub target: Target,
+    pub target: LinkTarget,
     /// For how long a redirect holds.
     pub status: RedirectStatus,
     /// Whether each visit has to count before it is redirected.
@@ -116,7 +116,7 @@ fn thirty() -> u32 {
 
 /// How often a link was visited. Bots are counted apart: nothing else has them.
 #[data(json)]
-pub struct Statistics {
+pub struct LinkStatistics {
     /// Visits so far.
     pub visits: u64,
     /// Visits of bots so far.
@@ -159,14 +159,14 @@ pub struct Note {
     /// Names the link among those of its owner. Later ones are larger.
     pub link: Id,
     pub code: LinkCode,
-    pub target: Target,
+    pub target: LinkTarget,
 }
 
 /// Removes a link's former target from the owner's index, and the link too if it was deleted.
 #[data]
 pub struct Forget {
     pub link: Id,
-    pub target: Target,
+    pub target: LinkTarget,
     pub is_deleted: bool,
 }
 
@@ -237,7 +237,7 @@ refusals! {
     }
 }
 
-impl Target {
+impl LinkTarget {
     /// Reads an address as people paste it. Non-ASCII characters after the host are percent-encoded.
     pub fn read(text: &str) -> Result<Self, TargetError> {
         url::normalize(text).map(Self).map_err(|error| match error {

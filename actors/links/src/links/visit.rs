@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use entity::data;
 
-/// Most distinct hosts in one [`Tally`]. Bounds the size of a second's batch of visits.
+/// Most distinct hosts in one [`VisitCounts`]. Bounds the size of a second's batch of visits.
 pub const HOSTS_MAX: usize = 100;
 
 /// Longest name of a host, in bytes. Source: RFC 1035, 2.3.4.
@@ -29,7 +29,7 @@ const BOTS: [&str; 12] = [
 /// The kind of a visitor's device.
 #[data(json)]
 #[derive(Copy)]
-pub enum Device {
+pub enum VisitorDevice {
     /// A phone.
     Phone,
     /// A tablet.
@@ -44,8 +44,8 @@ pub enum Device {
 
 /// Who follows a link, as far as the request says.
 #[data(json)]
-pub struct Visitor {
-    pub device: Device,
+pub struct LinkVisitor {
+    pub device: VisitorDevice,
     /// The host of the referring page, at most 253 bytes; empty if unknown.
     pub referrer: String,
 }
@@ -53,7 +53,7 @@ pub struct Visitor {
 /// Visits, counted by device and by host.
 #[data(json)]
 #[derive(Default)]
-pub struct Tally {
+pub struct VisitCounts {
     /// Of phones.
     pub phones: u64,
     /// Of tablets.
@@ -68,14 +68,14 @@ pub struct Tally {
     pub referrers: Vec<(String, u64)>,
 }
 
-impl Visitor {
+impl LinkVisitor {
     /// Reads the headers `User-Agent` and `Referer`.
     pub fn of(agent: Option<&str>, referrer: Option<&str>) -> Self {
-        Self { device: Device::of(agent.unwrap_or_default()), referrer: host(referrer) }
+        Self { device: VisitorDevice::of(agent.unwrap_or_default()), referrer: host(referrer) }
     }
 }
 
-impl Device {
+impl VisitorDevice {
     fn of(agent: &str) -> Self {
         let agent = agent.to_ascii_lowercase();
         let has = |words: &[&str]| words.iter().any(|it| agent.contains(it));
@@ -103,18 +103,18 @@ fn host(referrer: Option<&str>) -> String {
     if is_host { host.to_owned() } else { String::new() }
 }
 
-impl Tally {
-    pub fn of(visitor: &Visitor) -> Self {
+impl VisitCounts {
+    pub fn of(visitor: &LinkVisitor) -> Self {
         let mut tally = Self::default();
         let count = match visitor.device {
-            Device::Phone => &mut tally.phones,
-            Device::Tablet => &mut tally.tablets,
-            Device::Computer => &mut tally.computers,
-            Device::Other => &mut tally.others,
-            Device::Bot => &mut tally.bots,
+            VisitorDevice::Phone => &mut tally.phones,
+            VisitorDevice::Tablet => &mut tally.tablets,
+            VisitorDevice::Computer => &mut tally.computers,
+            VisitorDevice::Other => &mut tally.others,
+            VisitorDevice::Bot => &mut tally.bots,
         };
         *count = 1;
-        if visitor.device != Device::Bot {
+        if visitor.device != VisitorDevice::Bot {
             tally.referrers.push((visitor.referrer.clone(), 1));
         }
         tally

@@ -6,22 +6,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::reply::RedirectStatus;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Caller, Id};
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
-use crate::links::code::{LinkCode, Target};
+use crate::links::code::{LinkCode, LinkTarget};
 use crate::links::link::{Claim, DeleteLink, ReadLink};
 use crate::links::owner::ListLinks;
-use crate::links::types::{CountVisits, LinkOwnerId, Terms};
-use crate::links::visit::{Device, Tally, Visitor};
+use crate::links::types::{CountVisits, LinkOwnerId, RedirectTerms};
+use crate::links::visit::{LinkVisitor, VisitCounts, VisitorDevice};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 6_000_000;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     Box::new(LinksWorkload {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=4),
@@ -42,10 +43,10 @@ enum LinkCall {
 #[derive(Debug, Default)]
 struct LinkModel {
     /// The users who have tried to claim it, with the outcomes.
-    claims: Vec<(UserId, Fate)>,
+    claims: Vec<(UserId, OperationFate)>,
     /// Visits that were counted, and those that may have been.
     visits: (u64, u64),
-    deleted: Option<Fate>,
+    deleted: Option<OperationFate>,
 }
 
 #[derive(Debug)]
@@ -59,7 +60,7 @@ struct LinksWorkload {
 
 impl LinkModel {
     fn owner(&self) -> Option<UserId> {
-        self.claims.iter().find(|(_, fate)| *fate == Fate::Done).map(|(owner, _)| *owner)
+        self.claims.iter().find(|(_, fate)| *fate == OperationFate::Done).map(|(owner, _)| *owner)
     }
 }
 
@@ -68,37 +69,40 @@ impl LinksWorkload {
         let code: LinkCode = format!("c{}", chance.below(self.codes)).parse().expect("a code");
         let owner = UserId(Id(USERS_FROM + u128::from(chance.below(self.users))));
         self.pending.begin(client, LinkCall::Claim(code.clone(), owner));
-        let target = Target::read("https://example.org").expect("an address");
+        let target = LinkTarget::read("https://example.org").expect("an address");
         let (status, expires_at, visits_max) = (RedirectStatus::Found, None, None);
         Call::command(
             &code,
-            &Claim { owner, terms: Terms { target, status, expires_at, visits_max } },
+            &Claim { owner, terms: RedirectTerms { target, status, expires_at, visits_max } },
         )
     }
 
     fn visit(&mut self, client: usize, code: LinkCode, chance: &mut Rng) -> Call {
         let count = chance.within(1..=9);
-        let visitor = Visitor { device: Device::Phone, referrer: chance.below(3).to_string() };
-        let mut tally = Tally::default();
-        (0..count).for_each(|_| tally.add(Tally::of(&visitor)));
+        let visitor =
+            LinkVisitor { device: VisitorDevice::Phone, referrer: chance.below(3).to_string() };
+        let mut tally = VisitCounts::default();
+        (0..count).for_each(|_| tally.add(VisitCounts::of(&visitor)));
         let call = Call::command(&code, &CountVisits { tally });
         self.pending.begin(client, LinkCall::Visit(code, count));
         call
     }
 
     fn delete(&mut self, client: usize, code: LinkCode, owner: UserId) -> Call {
-        self.links.entry(code.clone()).or_default().deleted = Some(Fate::Unknown);
+        self.links.entry(code.clone()).or_default().deleted = Some(OperationFate::Unknown);
         let call = Call::command(&code, &DeleteLink {});
         self.pending.begin(client, LinkCall::Delete(code));
         Call { caller: Caller::Account(owner.0), ..call }
     }
 
-    fn check_link(&self, code: &LinkCode, view: &mut View<'_>) -> Result<(), String> {
+    fn check_link(&self, code: &LinkCode, view: &mut SettledWorld<'_>) -> Result<(), String> {
         let known = &self.links[code];
         let found = view.ask_or_refusal(code, &ReadLink {})?.ok();
         let is_sure = known.owner().is_some() && known.deleted.is_none();
         holds(found.is_some() || !is_sure, || format!("{code} is gone: {known:?}"))?;
-        holds(found.is_none() || known.deleted != Some(Fate::Done), || format!("{code} is back"))?;
+        holds(found.is_none() || known.deleted != Some(OperationFate::Done), || {
+            format!("{code} is back")
+        })?;
         let Some(link) = found.filter(|_| known.deleted.is_none()) else { return Ok(()) };
         let (least, most) = known.visits;
         holds((least..=most).contains(&link.visits), || {
@@ -107,17 +111,19 @@ impl LinksWorkload {
     }
 
     /// Each owner has exactly the links that are known to be theirs, and perhaps those that may be.
-    fn check_owner(&self, owner: UserId, view: &mut View<'_>) -> Result<(), String> {
+    fn check_owner(&self, owner: UserId, view: &mut SettledWorld<'_>) -> Result<(), String> {
         let asked = ListLinks { cursor: None, limit: PageLimit::MAX };
         let listed = view.ask(&LinkOwnerId(owner), &asked)?.codes;
         let found: BTreeSet<_> = listed.iter().collect();
         holds(found.len() == listed.len(), || format!("{owner} has one twice: {listed:?}"))?;
         for (code, known) in &self.links {
             let is_sure = known.owner() == Some(owner) && known.deleted.is_none();
-            let may_be =
-                known.claims.iter().any(|(it, fate)| *it == owner && *fate != Fate::Refused)
-                    && known.owner().is_none_or(|it| it == owner)
-                    && known.deleted != Some(Fate::Done);
+            let may_be = known
+                .claims
+                .iter()
+                .any(|(it, fate)| *it == owner && *fate != OperationFate::Refused)
+                && known.owner().is_none_or(|it| it == owner)
+                && known.deleted != Some(OperationFate::Done);
             let is = found.contains(code);
             holds(if is { may_be } else { !is_sure }, || {
                 format!("{owner} has {listed:?}, and {code} is {known:?}")
@@ -136,45 +142,51 @@ impl Workload for LinksWorkload {
         let open = self.links.iter().filter(|(_, it)| it.deleted.is_none());
         let open: Vec<_> =
             open.filter_map(|(code, it)| Some((code.clone(), it.owner()?))).collect();
-        if open.is_empty() || chance.hits(Odds(300_000)) {
+        if open.is_empty() || chance.hits(Probability(300_000)) {
             return Some(self.claim(client, chance));
         }
         let (code, owner) = chance.pick(&open).clone();
-        Some(if chance.hits(Odds(100_000)) {
+        Some(if chance.hits(Probability(100_000)) {
             self.delete(client, code, owner)
         } else {
             self.visit(client, code, chance)
         })
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let fate = Fate::of(done);
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let fate = OperationFate::of(done);
         match self.pending.end(client) {
             LinkCall::Claim(code, owner) => {
                 let known = self.links.entry(code.clone()).or_default();
                 let before = known.owner();
                 known.claims.push((owner, fate));
-                holds(before.is_none() || fate != Fate::Done, || format!("{code} is claimed twice"))
+                holds(before.is_none() || fate != OperationFate::Done, || {
+                    format!("{code} is claimed twice")
+                })
             }
             LinkCall::Visit(code, count) => {
-                holds(fate != Fate::Refused, || format!("a visit of {code} is refused"))?;
+                holds(fate != OperationFate::Refused, || format!("a visit of {code} is refused"))?;
                 let known = self.links.entry(code).or_default();
-                known.visits.0 += if fate == Fate::Done { count } else { 0 };
+                known.visits.0 += if fate == OperationFate::Done { count } else { 0 };
                 known.visits.1 += count;
                 Ok(())
             }
             LinkCall::Delete(code) => {
                 self.links.entry(code.clone()).or_default().deleted = Some(fate);
-                holds(fate != Fate::Refused, || format!("{code} is not deleted"))
+                holds(fate != OperationFate::Refused, || format!("{code} is not deleted"))
             }
         }
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for operation in self.pending.unfinished() {
             match operation.clone() {
                 LinkCall::Claim(code, owner) => {
-                    self.links.entry(code).or_default().claims.push((owner, Fate::Unknown));
+                    self.links
+                        .entry(code)
+                        .or_default()
+                        .claims
+                        .push((owner, OperationFate::Unknown));
                 }
                 LinkCall::Visit(code, count) => {
                     self.links.entry(code).or_default().visits.1 += count;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::dated::Dated;
+use base::dated::WithCreationTime;
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
@@ -145,12 +145,12 @@ async fn create_site_invitation(
     /// How long it is valid: 1 to 8,784 hours, a week when not given.
     #[schemars(range(min = 1, max = INVITATION_HOURS_MAX))]
     hours: Option<u32>,
-) -> Result<Dated<SiteInvitation>, Problem> {
+) -> Result<WithCreationTime<SiteInvitation>, Problem> {
     authorize(cx).await?;
     let bits = u64::from_be_bytes(*cx.secret().await?.first_chunk().expect("a secret is longer"));
     let (uses_max, hours) = (uses_max.unwrap_or(1), hours.unwrap_or(INVITATION_HOURS_DEFAULT));
     let thing = cx.call(&ModerationId::ONLY, &AddInvitation { bits, uses_max, hours }).await?;
-    Ok(Dated { created_at: thing.code.0.time(), thing })
+    Ok(WithCreationTime { created_at: thing.code.0.time(), thing })
 }
 
 #[operation(errors(problems(&[])))]

@@ -27,7 +27,7 @@ pub enum ScanProgress {
 /// The progress of all shards.
 #[data]
 #[derive(Default)]
-pub struct Migration {
+pub struct AccountListMigration {
     done_count: u32,
     is_complete: bool,
 }
@@ -38,7 +38,7 @@ tables! {
 }
 
 #[actor("moderation.attachment_backfill", key = MigrationId, tables(Scans))]
-impl Migration {
+impl AccountListMigration {
     /// Notes how far a shard was scanned. A repeat changes nothing, nor does a late note of a former leader.
     #[command(1)]
     fn note_scan_progress(

@@ -28,7 +28,7 @@ use crate::moderation::file_access::{picture_route, video_channel, video_route};
 use crate::moderation::invitations::{
     CreateSiteInvitation, ListSiteInvitations, RevokeSiteInvitation,
 };
-use crate::moderation::migration::Migration;
+use crate::moderation::migration::AccountListMigration;
 use crate::moderation::moderators::{ForgetModerator, Moderation};
 use crate::moderation::operations::{
     GrantModerator, ListAllAccounts, ListCases, ListModerationLog, ListModerators, Moderate,
@@ -59,7 +59,7 @@ pub fn service() -> Service {
         .needs("accounts")
         .entity::<Moderation>()
         .entity::<AccountList>()
-        .entity::<Migration>()
+        .entity::<AccountListMigration>()
         .on(|it: &AccountOpened| vec![(AccountListId::ONLY, AddAccounts { users: vec![it.user] })])
         .on(|it: &StandingChanged| {
             vec![(AccountListId::ONLY, NoteStanding { user: it.user, standing: it.standing })]

@@ -1,10 +1,10 @@
 //! Restricted registration: operations that take the place of [`Register`] when the site is not open to everyone.
 
 use base::accounts::api::{
-    AccountStatus, Confirm, FirstSteps, HandleName, LoggedIn, Open, OpenPending, Register,
-    RegistrationMode, Standing, Status, Token, UserId, ValidatedRegistration,
+    AccountStatus, Confirm, HandleName, LoggedIn, Open, OpenPending, Register, RegistrationMode,
+    RegistrationPreSteps, Standing, Status, Token, UserId, ValidatedRegistration,
 };
-use base::sagas::api::{Saga, SagaId, Step};
+use base::sagas::api::{Saga, SagaId, SagaStep};
 use entity::builtin::prelude::*;
 
 use crate::moderation::account_list::NoteApplication;
@@ -81,7 +81,7 @@ async fn register_invited(
 impl RegistrationMode for RegisterInvited {
     async fn run_with(
         &self,
-        first: FirstSteps<'_>,
+        first: RegistrationPreSteps<'_>,
         cx: &RequestContext,
     ) -> Result<LoggedIn, Problem> {
         Ok(admit(&self.0, first, cx).await?.ok_or(NotAdmittedError::InvitationRequired)?)
@@ -99,7 +99,7 @@ async fn register_for_approval(
 impl RegistrationMode for RegisterForApproval {
     async fn run_with(
         &self,
-        first: FirstSteps<'_>,
+        first: RegistrationPreSteps<'_>,
         cx: &RequestContext,
     ) -> Result<RegisteredAccount, Problem> {
         let register = &self.0;
@@ -142,7 +142,7 @@ async fn register_closed(
 impl RegistrationMode for RegisterClosed {
     async fn run_with(
         &self,
-        first: FirstSteps<'_>,
+        first: RegistrationPreSteps<'_>,
         cx: &RequestContext,
     ) -> Result<LoggedIn, Problem> {
         if *cx.caller() == Caller::Operator {
@@ -156,7 +156,7 @@ impl RegistrationMode for RegisterClosed {
 /// Registers an active account for the operator or for an invitation code. Does nothing for other requests.
 async fn admit(
     register: &Register,
-    first: FirstSteps<'_>,
+    first: RegistrationPreSteps<'_>,
     cx: &RequestContext,
 ) -> Result<Option<LoggedIn>, Problem> {
     if *cx.caller() == Caller::Operator {
@@ -207,7 +207,7 @@ impl Moderation {
         open: Open,
         basis: RegistrationBasis,
         /// The steps before the saga takes the handle: at most as many as a saga has.
-        first_steps: Vec<Step>,
+        first_steps: Vec<SagaStep>,
     ) -> Result<SagaId, NotAdmittedError> {
         // An account that owns its handle cannot be refused.
         let saga = Saga::new("moderation.registration", cx.release())

@@ -6,9 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::accounts::api::{Open, PasswordHash, ReadStanding, Standing, UserId};
 use base::page::PageLimit;
 use entity::Id;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use files::media::api::{AddFile, FileId, InspectFile, LibraryId};
-use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, Rng, SettledWorld, Violation, Workload,
+    holds,
+};
 
 use crate::moderation::account_list::PageAccounts;
 use crate::moderation::actions::TakeAction;
@@ -31,7 +34,7 @@ const USES: u32 = 3;
 /// Most actions of a run. The log fits into one page.
 const ACTIONS_MAX: usize = 80;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     let clients = chance.within(2..=5).try_into().expect("a few");
     Box::new(ModerationWorkload { clients, ..ModerationWorkload::default() })
 }
@@ -43,11 +46,11 @@ struct ModerationWorkload {
     /// Accounts that are known to be open.
     open: BTreeSet<UserId>,
     /// The outcome of each suspension and unsuspension, by its note.
-    actions: BTreeMap<String, Fate>,
+    actions: BTreeMap<String, OperationFate>,
     /// Actions of all kinds that were begun.
     begun: usize,
     code: Option<InvitationCode>,
-    redemptions: Vec<Fate>,
+    redemptions: Vec<OperationFate>,
 }
 
 #[derive(Clone, Debug)]
@@ -112,7 +115,7 @@ impl ModerationWorkload {
         })
     }
 
-    fn check_log(&self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check_log(&self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let page = PageModerationLog { cursor: None, limit: PageLimit::MAX };
         let log = view.ask(&ModerationId::ONLY, &page)?.items;
         for (note, fate) in &self.actions {
@@ -147,7 +150,7 @@ impl ModerationWorkload {
         Ok(())
     }
 
-    fn check_limits(&self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check_limits(&self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let (state, limit) = (CaseState::Open, PageLimit::MAX);
         let cases = view.ask(&ModerationId::ONLY, &PageCases { state, cursor: None, limit })?.items;
         let reports =
@@ -155,7 +158,7 @@ impl ModerationWorkload {
         let is_distinct = reports.clone().collect::<BTreeSet<_>>().len() == reports.count();
         holds(is_distinct, || format!("a report is open twice: {cases:?}"))?;
 
-        let redeemed = self.redemptions.iter().filter(|it| **it == Fate::Done).count();
+        let redeemed = self.redemptions.iter().filter(|it| **it == OperationFate::Done).count();
         let is_limited = redeemed <= USES as usize;
         Ok(holds(is_limited, || format!("the invitation was redeemed {redeemed} times"))?)
     }
@@ -183,14 +186,14 @@ impl Workload for ModerationWorkload {
         Some(call)
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let fate = Fate::of(done);
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let fate = OperationFate::of(done);
         match self.pending.end(client) {
             ModerationStep::AwaitAccount(user) => {
-                self.open.extend((fate == Fate::Done).then_some(user));
+                self.open.extend((fate == OperationFate::Done).then_some(user));
             }
             ModerationStep::ChangeStanding(note) => {
-                holds(fate != Fate::Refused, || format!("{note} is refused"))?;
+                holds(fate != OperationFate::Refused, || format!("{note} is refused"))?;
                 self.actions.insert(note, fate);
             }
             ModerationStep::Invite => {
@@ -202,7 +205,7 @@ impl Workload for ModerationWorkload {
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         self.check_log(view)?;
         self.check_limits(view)
     }

@@ -11,19 +11,20 @@ use chat::chat::api::{
 use drive::drive::api::{DriveId, LabelShares, ReadableShares, ShareIds};
 use entity::builtin::prelude::*;
 use entity::operation::{NO_ACCOUNT, STEPS_MAX};
-use entity::search::Readers;
+use entity::search::DocumentReaders;
 use entity::{Data, Release};
 use social::blocks::api::{AllHidden, BlockerId};
 use social::follows::api::{AllFollowed, FollowerId};
 use social::posts::api::{Author, PostId, Visibility};
 
 use crate::search::hits::{LOAD_STEPS_MAX, LoadedHit, keys, load};
-use crate::search::index::entry::{FACETS, Keyword, hit_id};
+use crate::search::index::entry::{FACETS, IndexKeyword, hit_id};
 use crate::search::index::query::{
-    FRESH_MAX_AGE_MS, Hits, HitsOrSynonyms, IndexQueries, IndexQuery, Matcher, THESAURUS_VIEW, VIEW,
+    EntryMatcher, FRESH_MAX_AGE_MS, HitsOrSynonyms, IndexHits, IndexQueries, IndexQuery,
+    THESAURUS_VIEW, VIEW,
 };
 use crate::search::parse::{Matching, ParsedQuery};
-use crate::search::popularity::{NoteSearches, QUERY_KIND, Searched, SearcherId};
+use crate::search::popularity::{NoteSearches, QUERY_KIND, SearchRecord, SearcherId};
 use crate::search::request::{
     AuthorCount, KindCount, Search, SearchCursor, SearchFacets, SearchKind, SearchPage,
     SearchResult, TagCount,
@@ -143,12 +144,12 @@ impl Search {
         let filters = [
             self.kind
                 .as_ref()
-                .map(|it| Matcher::any(it.0.iter().map(|it| Keyword::Kind(it.name())))),
-            self.author.map(|it| Matcher::any([Keyword::Author(it.0)])),
-            tag.map(|it| Matcher::any([Keyword::Tag(&it)])),
+                .map(|it| EntryMatcher::any(it.0.iter().map(|it| IndexKeyword::Kind(it.name())))),
+            self.author.map(|it| EntryMatcher::any([IndexKeyword::Author(it.0)])),
+            tag.map(|it| EntryMatcher::any([IndexKeyword::Tag(&it)])),
         ];
         query.required.extend(filters.into_iter().flatten().map(Into::into));
-        query.excluded.push(Matcher::any([Keyword::Kind(QUERY_KIND)]));
+        query.excluded.push(EntryMatcher::any([IndexKeyword::Kind(QUERY_KIND)]));
         let cursor = self.cursor.as_ref();
         IndexQuery {
             sort: self.sort,
@@ -164,12 +165,12 @@ impl Search {
 
     fn page(
         &self,
-        found: Hits,
+        found: IndexHits,
         mut checked: CheckedHits,
         (matching, words): (Matching, &IndexQuery),
     ) -> SearchPage {
         let facets = self.facets.then(|| checked.facets(&found));
-        let Hits { hits, total, now, statistics, is_partial, .. } = found;
+        let IndexHits { hits, total, now, statistics, is_partial, .. } = found;
         let (hits, more) = hits.split_at(hits.len().min(self.limit.items()));
         let results = hits.iter().filter_map(|it| checked.results.remove(&it.place.id));
         let items: Vec<_> = results
@@ -197,11 +198,11 @@ impl Search {
             && page.matching == Matching::All
             && page.items.iter().any(is_public);
         if let Some((user, searched)) =
-            caller(cx).zip(Searched::of(&self.q, is_counted)).filter(|_| is_new)
+            caller(cx).zip(SearchRecord::of(&self.q, is_counted)).filter(|_| is_new)
         {
             // The text of a missed search is published.
             let is_missed = page.items.is_empty() && !page.is_partial && !self.is_only(&PRIVATE);
-            let searched = Searched { is_missed, ..searched };
+            let searched = SearchRecord { is_missed, ..searched };
             cx.gather(&SearcherId(user), NoteSearches { searches: vec![searched] });
         }
     }
@@ -212,7 +213,7 @@ impl CheckedHits {
     /// query leaves out the others.
     async fn check(
         &mut self,
-        found: &Hits,
+        found: &IndexHits,
         limit: PageLimit,
         scope: &mut CallerSearchScope,
         cx: &RequestContext,
@@ -241,7 +242,7 @@ impl CheckedHits {
         Ok(before == (self.dropped.len(), scope.hidden.len()))
     }
 
-    fn facets(&self, found: &Hits) -> SearchFacets {
+    fn facets(&self, found: &IndexHits) -> SearchFacets {
         let [kinds, authors, tags] = FACETS.map(|it| values(found, it));
         let kinds =
             kinds.filter_map(|(it, count)| Some(KindCount { kind: SearchKind::named(it)?, count }));
@@ -258,7 +259,7 @@ impl CheckedHits {
 }
 
 /// The values of one facet, with their counts.
-fn values<'a>(found: &'a Hits, facet: &'static str) -> impl Iterator<Item = (&'a str, u64)> {
+fn values<'a>(found: &'a IndexHits, facet: &'static str) -> impl Iterator<Item = (&'a str, u64)> {
     found.facets.iter().filter_map(move |(it, count)| Some((it.strip_prefix(facet)?, *count)))
 }
 
@@ -270,7 +271,7 @@ fn values<'a>(found: &'a Hits, facet: &'static str) -> impl Iterator<Item = (&'a
 #[derive(Clone, Debug, Default)]
 pub(super) struct CallerSearchScope {
     pub is_private_only: bool,
-    pub readers: Vec<Readers>,
+    pub readers: Vec<DocumentReaders>,
     pub followed: Vec<UserId>,
     pub hidden: Vec<UserId>,
 }
@@ -300,15 +301,15 @@ impl CallerSearchScope {
         let (mut inboxes, mut drives) =
             join(cx.ask_many_recent(inbox), cx.ask_many_recent(drive)).await?;
         let conversations = inboxes.remove(0)?.conversations;
-        scope.readers.push(Readers::Account(user.0));
-        scope.readers.extend(scope.followed.iter().map(|it| Readers::FollowersOf(it.0)));
-        scope.readers.extend(conversations.iter().map(|it| Readers::MembersOf(it.0)));
+        scope.readers.push(DocumentReaders::Account(user.0));
+        scope.readers.extend(scope.followed.iter().map(|it| DocumentReaders::FollowersOf(it.0)));
+        scope.readers.extend(conversations.iter().map(|it| DocumentReaders::MembersOf(it.0)));
 
         let ShareIds { shares, needs_labels } = drives.remove(0)?;
         if needs_labels {
             cx.gather(&DriveId(user), LabelShares {});
         }
-        scope.readers.extend(shares.iter().map(|it| Readers::MembersOf(it.0)));
+        scope.readers.extend(shares.iter().map(|it| DocumentReaders::MembersOf(it.0)));
         Ok(scope)
     }
 
@@ -317,7 +318,7 @@ impl CallerSearchScope {
         cx.account()?;
         let limit = 1.try_into().expect("a page may have one item");
         cx.ask(&of, &PageMessages { cursor: None, is_forward: false, thread: None, limit }).await?;
-        let readers = vec![Readers::MembersOf(of.0)];
+        let readers = vec![DocumentReaders::MembersOf(of.0)];
         Ok(Self { is_private_only: true, readers, ..Self::public(cx).await? })
     }
 
@@ -326,14 +327,16 @@ impl CallerSearchScope {
         &self,
         query: IndexQuery,
         cx: &RequestContext,
-    ) -> Result<Hits, Problem> {
+    ) -> Result<IndexHits, Problem> {
         ask_index(VIEW, &self.queries(query), cx).await
     }
 
     /// The queries that [`Self::ask`] runs.
     fn queries(&self, mut public: IndexQuery) -> IndexQueries {
         if !self.hidden.is_empty() {
-            public.excluded.push(Matcher::any(self.hidden.iter().map(|it| Keyword::Author(it.0))));
+            public
+                .excluded
+                .push(EntryMatcher::any(self.hidden.iter().map(|it| IndexKeyword::Author(it.0))));
         }
         if self.readers.is_empty() && !self.is_private_only {
             return IndexQueries(vec![public]);
@@ -341,9 +344,9 @@ impl CallerSearchScope {
         // The index does not know whether the author of a message is suspended: its facets name whom to check.
         let mut private = IndexQuery { is_private: true, has_facets: true, ..public.clone() };
         if !probe::mutant!(SearchUnscoped) {
-            private
-                .required
-                .push(Matcher::any(self.readers.iter().copied().map(Keyword::Readers)).into());
+            private.required.push(
+                EntryMatcher::any(self.readers.iter().copied().map(IndexKeyword::Readers)).into(),
+            );
         }
         let public = (!self.is_private_only).then_some(public);
         IndexQueries(public.into_iter().chain([private]).collect())

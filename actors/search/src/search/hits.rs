@@ -4,18 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{Account, ReadProfile, UserId};
 use chat::chat::api::{Conversation, ConversationId, Seq, visible_messages};
-use crawler::crawls::api::{CrawlId, HostName, PageText, ReadPageText, Site};
+use crawler::crawls::api::{CrawlId, HostFrontier, HostName, PageText, ReadPageText};
 use drive::drive::api::{Drive, DriveId, EntryId, FindEntry, FoundEntry};
 use entity::builtin::prelude::*;
 use entity::{Key, Kind};
-use files::media::api::{FileId, Library, LibraryId, ReadFile};
+use files::media::api::{FileId, LibraryId, MediaLibrary, ReadFile};
 use social::blocks::api::hidden;
 use social::posts::api::{
-    Attachment, Author, PostCard, PostId, PostRef, Tag, TagName, TaggedPosts, current_cards,
-    look_up,
+    Attachment, Author, HashtagTimeline, PostCard, PostId, PostRef, TagName, TaggedPosts,
+    current_cards, look_up,
 };
 
-use crate::search::index::query::Hit;
+use crate::search::index::query::IndexHit;
 use crate::search::request::{FoundPage, SearchKind, SearchResult};
 
 /// Most steps of [`load`].
@@ -29,15 +29,16 @@ pub(super) type LoadedHit = (SearchResult, String);
 
 /// The results of some hits, by their ids.
 pub(super) async fn load(
-    hits: &[Hit],
+    hits: &[IndexHit],
     cx: &RequestContext,
 ) -> Result<BTreeMap<u64, LoadedHit>, Problem> {
     let mut all = posts(&keys::<Author, _, _>(hits), cx).await?;
     all.extend(
-        people_and_pages(&keys::<Account, _, _>(hits), &keys::<Site, _, _>(hits), cx).await?,
+        people_and_pages(&keys::<Account, _, _>(hits), &keys::<HostFrontier, _, _>(hits), cx)
+            .await?,
     );
-    all.extend(hashtags(&keys::<Tag, _, _>(hits), cx).await?);
-    all.extend(files(&keys::<Library, _, _>(hits), &keys::<Drive, _, _>(hits), cx).await?);
+    all.extend(hashtags(&keys::<HashtagTimeline, _, _>(hits), cx).await?);
+    all.extend(files(&keys::<MediaLibrary, _, _>(hits), &keys::<Drive, _, _>(hits), cx).await?);
     all.extend(messages(&keys::<Conversation, _, _>(hits), cx).await?);
     Ok(all.into_iter().collect())
 }
@@ -45,11 +46,11 @@ pub(super) async fn load(
 /// The ids of the hits in one kind of entities, by the keys of entity and row.
 type HitKeys<E, R> = BTreeMap<(E, R), u64>;
 
-type Results = Result<Vec<(u64, LoadedHit)>, Problem>;
+type LoadedHitsResult = Result<Vec<(u64, LoadedHit)>, Problem>;
 
-pub(super) fn keys<K: Kind, E: Key, R: Key>(hits: &[Hit]) -> HitKeys<E, R> {
+pub(super) fn keys<K: Kind, E: Key, R: Key>(hits: &[IndexHit]) -> HitKeys<E, R> {
     let key =
-        |it: &Hit| Some((E::from_bytes(&it.entity).zip(R::from_bytes(&it.row))?, it.place.id));
+        |it: &IndexHit| Some((E::from_bytes(&it.entity).zip(R::from_bytes(&it.row))?, it.place.id));
     hits.iter().filter(|it| it.kind == K::TAG).filter_map(key).collect()
 }
 
@@ -76,7 +77,7 @@ fn lines<'a>(texts: impl IntoIterator<Item = Option<&'a String>>) -> String {
     texts.collect::<Vec<_>>().join("\n")
 }
 
-async fn posts(keys: &HitKeys<UserId, PostId>, cx: &RequestContext) -> Results {
+async fn posts(keys: &HitKeys<UserId, PostId>, cx: &RequestContext) -> LoadedHitsResult {
     let posts: Vec<_> = keys.keys().map(|&(author, post)| PostRef { author, post }).collect();
     let load = |card: PostCard| {
         let files = card.attachments.iter().flat_map(|it| match it {
@@ -100,7 +101,7 @@ async fn people_and_pages(
     keys: &HitKeys<UserId, ()>,
     pages: &HitKeys<HostName, (CrawlId, Id)>,
     cx: &RequestContext,
-) -> Results {
+) -> LoadedHitsResult {
     let users: BTreeSet<_> = keys.keys().map(|it| it.0).collect();
     let hidden = hidden(&users, cx).await?;
     let (profiles, texts) = join(
@@ -128,7 +129,7 @@ async fn people_and_pages(
 }
 
 /// Hashtags have no owner. One with few posts must not reveal those of blocked or suspended authors.
-pub(super) async fn hashtags(keys: &HitKeys<TagName, ()>, cx: &RequestContext) -> Results {
+pub(super) async fn hashtags(keys: &HitKeys<TagName, ()>, cx: &RequestContext) -> LoadedHitsResult {
     let limit = TAG_POSTS_CHECKED.try_into().expect("it is a small page");
     let latest = keys.keys().map(|it| (it.0.clone(), TaggedPosts { before: None, limit }));
     let pages: Vec<_> = cx.ask_many(latest).await?.into_iter().map(|Ok(it)| it).collect();
@@ -148,7 +149,7 @@ async fn files(
     files: &HitKeys<UserId, FileId>,
     entries: &HitKeys<DriveId, EntryId>,
     cx: &RequestContext,
-) -> Results {
+) -> LoadedHitsResult {
     let own: Vec<_> = files.keys().filter(|it| cx.account() == Ok(it.0.0)).collect();
     let (found, in_drive) = join(
         cx.ask_many(own.into_iter().map(|&(owner, file)| (LibraryId(owner), ReadFile { file }))),
@@ -170,7 +171,7 @@ async fn files(
     Ok(uploaded.chain(in_drive).collect())
 }
 
-async fn messages(keys: &HitKeys<ConversationId, Seq>, cx: &RequestContext) -> Results {
+async fn messages(keys: &HitKeys<ConversationId, Seq>, cx: &RequestContext) -> LoadedHitsResult {
     let visible = visible_messages(&keys.keys().copied().collect(), cx).await?;
     let loaded = visible.into_iter().filter_map(|(key, it)| {
         let files = it.files.iter().flat_map(|it| [Some(&it.name), it.description.as_ref()]);

@@ -8,8 +8,8 @@ use base::accounts::api::{FindOwner, HandleName};
 use entity::builtin::prelude::*;
 use social::posts::api::TagName;
 
-use crate::search::index::entry::Keyword;
-use crate::search::index::query::{Clause, IndexQuery, Matcher, PhraseTerm};
+use crate::search::index::entry::IndexKeyword;
+use crate::search::index::query::{EntryMatcher, IndexQuery, PhraseTerm, QueryClause};
 use crate::search::text::hangul::{
     dictionary_form, in_other_layout, is_consonant, keystrokes, may_end_noun, without_particle,
 };
@@ -40,13 +40,13 @@ pub enum Matching {
 /// A query as a user has typed it.
 #[derive(Clone, Debug, Default)]
 pub struct ParsedQuery {
-    words: Vec<Word>,
+    words: Vec<QueryTerm>,
     /// The words that count for the score, and match through `exact`.
-    quoted: Vec<Word>,
+    quoted: Vec<QueryTerm>,
     /// The conditions of phrases, tags and alternatives.
-    exact: Vec<Clause>,
-    excluded: Vec<Matcher>,
-    pub(super) filters: Filters,
+    exact: Vec<QueryClause>,
+    excluded: Vec<EntryMatcher>,
+    pub(super) filters: QueryFilters,
     /// Its words, phrases and tags as one name.
     pub name: String,
     /// Whether a part of it is only punctuation.
@@ -73,7 +73,7 @@ impl QueryPart<'_> {
 
     /// Whether `OR` can join the two: words, phrases and tags, or two `from:`. Elsewhere it is a word, as in `Portland OR`.
     fn goes_with(&self, other: &Self) -> bool {
-        let is_term = |it: &Self| it.filter().is_none() && Word::of(it.text).is_some();
+        let is_term = |it: &Self| it.filter().is_none() && QueryTerm::of(it.text).is_some();
         let is_author = |it: &Self| it.filter().is_some_and(|it| it.0 == "from");
         let both = [self, other];
         both.iter().all(|it| !it.is_excluded)
@@ -100,7 +100,7 @@ impl ParsedQuery {
         }
         query.name = name_key(&query.name);
         query.exact.dedup();
-        query.words.iter_mut().take(EXPANDED_WORDS_MAX).for_each(Word::respell);
+        query.words.iter_mut().take(EXPANDED_WORDS_MAX).for_each(QueryTerm::respell);
         query.expand(|words| match words {
             [one, next] => Vec::from_iter(one.joined_with(next)),
             _ => Vec::new(),
@@ -114,7 +114,7 @@ impl ParsedQuery {
             self.filters.is_invalid |= self.filters.add(filter, is_excluded).is_none();
             return;
         }
-        let Some(word) = Word::of(text) else {
+        let Some(word) = QueryTerm::of(text) else {
             self.has_junk = true;
             return;
         };
@@ -127,7 +127,7 @@ impl ParsedQuery {
                 self.excluded.extend(word.prefix().filter(|_| word.runs.len() == 1));
             }
             (None, false) if is_quoted && !word.is_prefix => {
-                self.exact.extend(word.literals().chain([word.as_typed()]).map(Clause::from));
+                self.exact.extend(word.literals().chain([word.as_typed()]).map(QueryClause::from));
                 self.quoted.push(word);
             }
             (None, false) => self.words.push(word),
@@ -138,7 +138,7 @@ impl ParsedQuery {
     fn add_either<'a>(&mut self, terms: impl Iterator<Item = &'a QueryPart<'a>>) {
         let mut clauses = Vec::new();
         for part in terms {
-            let mut word = Word::of(part.text).expect("a term has a word");
+            let mut word = QueryTerm::of(part.text).expect("a term has a word");
             self.name.extend([part.text, " "]);
             if let Some(tag) = tag(&word).filter(|_| !part.is_quoted) {
                 clauses.push(tag);
@@ -156,7 +156,7 @@ impl ParsedQuery {
             }
             self.quoted.push(word);
         }
-        self.exact.push(Clause(clauses.into_iter().flat_map(|it| it.0).collect()));
+        self.exact.push(QueryClause(clauses.into_iter().flat_map(|it| it.0).collect()));
         self.has_either = true;
     }
 
@@ -181,7 +181,7 @@ impl ParsedQuery {
     }
 
     /// Gives each stretch of words what may stand in its place.
-    fn expand(&mut self, alternatives: impl Fn(&[Word]) -> Vec<Matcher>) {
+    fn expand(&mut self, alternatives: impl Fn(&[QueryTerm]) -> Vec<EntryMatcher>) {
         for end in 1..=self.words.len().min(EXPANDED_WORDS_MAX) {
             for start in 0..end {
                 let found = alternatives(&self.words[start..end]);
@@ -209,7 +209,7 @@ impl ParsedQuery {
 
     /// The next looser way of matching that may find more.
     pub fn looser(&self, than: Matching) -> Option<Matching> {
-        let parts = self.words.iter().flat_map(Word::needed_tokens);
+        let parts = self.words.iter().flat_map(QueryTerm::needed_tokens);
         match than {
             Matching::All if (1..=FUZZY_WORDS_MAX).contains(&self.words.len()) => {
                 Some(Matching::Similar)
@@ -223,10 +223,11 @@ impl ParsedQuery {
     pub fn to_index(&self, matching: Matching) -> IndexQuery {
         let mut required = self.exact.clone();
         if matching == Matching::Any {
-            let distinct: BTreeSet<_> = self.words.iter().flat_map(Word::needed_tokens).collect();
+            let distinct: BTreeSet<_> =
+                self.words.iter().flat_map(QueryTerm::needed_tokens).collect();
             let others = self.words.iter().flat_map(|it| it.alternatives.clone());
-            let any = Clause(
-                distinct.into_iter().map(|it| Matcher::tokens([it])).chain(others).collect(),
+            let any = QueryClause(
+                distinct.into_iter().map(|it| EntryMatcher::tokens([it])).chain(others).collect(),
             );
             required.extend(Some(any).filter(|it| !it.0.is_empty()));
         } else {
@@ -263,13 +264,17 @@ fn parts(text: &str) -> Vec<QueryPart<'_>> {
     parts
 }
 
-fn tag(word: &Word) -> Option<Clause> {
+fn tag(word: &QueryTerm) -> Option<QueryClause> {
     let name: TagName = word.typed.strip_prefix(['#', '＃'])?.parse().ok()?;
     let name = name.to_string();
     // An index that is not yet rebuilt has only the unfolded form.
-    let forms = [Keyword::Tag(&name), Keyword::FoldedTag(&name)];
-    let prefixes = forms.iter().map(|it| Matcher::Prefix(it.to_string()));
-    Some(if word.is_prefix { Clause(prefixes.collect()) } else { Matcher::any(forms).into() })
+    let forms = [IndexKeyword::Tag(&name), IndexKeyword::FoldedTag(&name)];
+    let prefixes = forms.iter().map(|it| EntryMatcher::Prefix(it.to_string()));
+    Some(if word.is_prefix {
+        QueryClause(prefixes.collect())
+    } else {
+        EntryMatcher::any(forms).into()
+    })
 }
 
 /// The text that a leading minus excludes. Two hyphens begin an option, such as `--amend`, or are a dash.
@@ -287,11 +292,11 @@ const NAMES: [&str; 7] = ["after", "before", "during", "from", "has", "since", "
 
 /// The filters of one query.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Filters {
+pub(super) struct QueryFilters {
     /// Handles, or none for the caller, each with whether it is excluded.
     authors: Vec<(Option<HandleName>, bool)>,
-    required: Vec<Matcher>,
-    excluded: Vec<Matcher>,
+    required: Vec<EntryMatcher>,
+    excluded: Vec<EntryMatcher>,
     since: Option<Time>,
     until: Option<Time>,
     /// Whether the query has a filter, valid or not.
@@ -306,7 +311,7 @@ fn name_and_value(part: &str) -> Option<(&'static str, &str)> {
     Some((NAMES.into_iter().find(|it| it.eq_ignore_ascii_case(name))?, value))
 }
 
-impl Filters {
+impl QueryFilters {
     /// Adds a filter. None if it is invalid.
     pub(super) fn add(&mut self, (name, value): (&str, &str), is_excluded: bool) -> Option<()> {
         self.is_given = true;
@@ -324,7 +329,7 @@ impl Filters {
                     _ => return None,
                 };
                 let to = if is_excluded { &mut self.excluded } else { &mut self.required };
-                to.push(Matcher::any(any.into_iter().map(Keyword::Has)));
+                to.push(EntryMatcher::any(any.into_iter().map(IndexKeyword::Has)));
             }
             (_, day) => {
                 let start: Time =
@@ -362,12 +367,12 @@ impl Filters {
                 None => Some(cx.account()?),
             };
             if is_excluded {
-                self.excluded.push(Matcher::any(account.map(Keyword::Author)));
+                self.excluded.push(EntryMatcher::any(account.map(IndexKeyword::Author)));
             } else {
-                wanted.get_or_insert_with(Vec::new).extend(account.map(Keyword::Author));
+                wanted.get_or_insert_with(Vec::new).extend(account.map(IndexKeyword::Author));
             }
         }
-        self.required.extend(wanted.map(Matcher::any));
+        self.required.extend(wanted.map(EntryMatcher::any));
         Ok(())
     }
 
@@ -387,16 +392,16 @@ const RESPELLED_RUNS_MAX: usize = 5;
 
 /// A term of a query, delimited by spaces or quotes.
 #[derive(Clone, Debug)]
-pub(super) struct Word {
+pub(super) struct QueryTerm {
     pub typed: String,
     /// Never empty.
     pub runs: Vec<ScriptRun>,
     pub is_prefix: bool,
     /// Its alternatives: other spellings and synonyms, also of it and its neighbours together.
-    pub alternatives: Vec<Matcher>,
+    pub alternatives: Vec<EntryMatcher>,
 }
 
-impl Word {
+impl QueryTerm {
     /// None if the text is only punctuation.
     pub(super) fn of(text: &str) -> Option<Self> {
         let (typed, is_prefix) = (text.trim_end_matches('*').to_owned(), text.ends_with('*'));
@@ -423,16 +428,16 @@ impl Word {
     }
 
     /// It and the next word as one. Korean is found within compounds anyway.
-    fn joined_with(&self, next: &Self) -> Option<Matcher> {
+    fn joined_with(&self, next: &Self) -> Option<EntryMatcher> {
         let ([one], [other]) = (&self.runs[..], &next.runs[..]) else { return None };
         (one.script == Script::Spaced && one.joins(other))
             .then(|| phrase(&[ScriptRun::joined(&[one.clone(), other.clone()])]))
     }
 
-    fn add_clauses(&self, is_fuzzy: bool, to: &mut Vec<Clause>) {
+    fn add_clauses(&self, is_fuzzy: bool, to: &mut Vec<QueryClause>) {
         let (last, first) = self.runs.split_last().expect("a word has a run");
         let (text, prefix) = (last.word(), self.prefix());
-        let clause = |any: Vec<Matcher>| Clause([&any[..], &self.alternatives].concat());
+        let clause = |any: Vec<EntryMatcher>| QueryClause([&any[..], &self.alternatives].concat());
         // No phrase ends with a prefix, so its beginning is a clause of its own.
         let is_split = prefix.is_some() && !first.is_empty();
         if is_split {
@@ -441,11 +446,12 @@ impl Word {
         let runs = if is_split { slice::from_ref(last) } else { &self.runs };
         // iOS and AWS are no plurals.
         let is_acronym = runs.len() == 1 && self.typed.len() == 3 && self.typed.ends_with('S');
-        let own = if is_acronym { Matcher::Keywords(vec![text.clone()]) } else { phrase(runs) };
+        let own =
+            if is_acronym { EntryMatcher::Keywords(vec![text.clone()]) } else { phrase(runs) };
         let mut any: Vec<_> = [own].into_iter().chain(prefix).collect();
         if last.script == Script::Hangul {
             any.extend(korean_forms(&runs[..runs.len() - 1], &text));
-            any.extend(self.verb().map(|it| Matcher::Keywords(vec![keystrokes(&it)])));
+            any.extend(self.verb().map(|it| EntryMatcher::Keywords(vec![keystrokes(&it)])));
         }
         if is_fuzzy {
             let is_word = runs.len() == 1 && matches!(last.script, Script::Spaced | Script::Hangul);
@@ -454,7 +460,11 @@ impl Word {
             let other = in_other_layout(&self.typed).filter(|it| it.chars().count() > 1);
             let is_whole = |it: &String| it.is_ascii() && !self.is_prefix;
             any.extend(other.map(|it| {
-                if is_whole(&it) { Matcher::Keywords(vec![it]) } else { Matcher::Prefix(it) }
+                if is_whole(&it) {
+                    EntryMatcher::Keywords(vec![it])
+                } else {
+                    EntryMatcher::Prefix(it)
+                }
             }));
         }
         to.push(clause(any));
@@ -473,32 +483,36 @@ impl Word {
     }
 
     /// Matches it in this very form. Where scripts are mixed, it takes [`Self::literals`] to tell English forms apart.
-    fn as_typed(&self) -> Matcher {
+    fn as_typed(&self) -> EntryMatcher {
         let is_spaced = self.runs.iter().all(|it| it.script == Script::Spaced);
         self.literals().next().filter(|_| is_spaced).unwrap_or_else(|| phrase(&self.runs))
     }
 
     /// Matches what it finds in quotes, as one condition.
-    fn exclusion(&self) -> Matcher {
+    fn exclusion(&self) -> EntryMatcher {
         let all = [self.as_typed()].into_iter().chain(self.literals());
         let mut all: Vec<_> = all
-            .filter_map(|it| if let Matcher::Phrase(terms) = it { Some(terms) } else { None })
+            .filter_map(|it| if let EntryMatcher::Phrase(terms) = it { Some(terms) } else { None })
             .collect();
         all.dedup();
-        if all.len() == 1 { Matcher::Phrase(all.remove(0)) } else { Matcher::Phrases(all) }
+        if all.len() == 1 {
+            EntryMatcher::Phrase(all.remove(0))
+        } else {
+            EntryMatcher::Phrases(all)
+        }
     }
 
     /// Its stretches of spaced words, unstemmed.
-    pub(super) fn literals(&self) -> impl Iterator<Item = Matcher> {
+    pub(super) fn literals(&self) -> impl Iterator<Item = EntryMatcher> {
         let stretches = self.runs.split(|it| it.script != Script::Spaced);
-        stretches.filter(|it| !it.is_empty()).map(|it| Matcher::tokens(it.iter().map(literal)))
+        stretches.filter(|it| !it.is_empty()).map(|it| EntryMatcher::tokens(it.iter().map(literal)))
     }
 
     /// The words that its last run begins. In other scripts every part of a word matches anyway.
-    pub(super) fn prefix(&self) -> Option<Matcher> {
+    pub(super) fn prefix(&self) -> Option<EntryMatcher> {
         let last = self.runs.last().filter(|_| self.is_prefix)?;
         let has_words = matches!(last.script, Script::Spaced | Script::Hangul);
-        has_words.then(|| Matcher::Prefix(keystrokes(&last.word())))
+        has_words.then(|| EntryMatcher::Prefix(keystrokes(&last.word())))
     }
 
     /// Its stems and bigrams.
@@ -508,9 +522,9 @@ impl Word {
 }
 
 /// A Korean word behind some other runs: without its particle, or as initial consonants.
-fn korean_forms(before: &[ScriptRun], word: &str) -> Option<Matcher> {
+fn korean_forms(before: &[ScriptRun], word: &str) -> Option<EntryMatcher> {
     if before.is_empty() && word.chars().count() > 1 && word.chars().all(is_consonant) {
-        return Some(Matcher::Prefix(Keyword::Initials(&keystrokes(word)).to_string()));
+        return Some(EntryMatcher::Prefix(IndexKeyword::Initials(&keystrokes(word)).to_string()));
     }
     // The particle of a foreign word is a run of its own.
     if !before.is_empty() && without_particle(&format!("가나{word}")) == Some("가나") {
@@ -520,22 +534,22 @@ fn korean_forms(before: &[ScriptRun], word: &str) -> Option<Matcher> {
     // One syllable is a part of too many words, and the stem of 고양이 is a part of 고양시.
     let is_whole = stem.chars().count() == 1 || may_end_noun(&word[stem.len()..]);
     Some(if before.is_empty() && is_whole {
-        Matcher::Keywords(vec![keystrokes(stem)])
+        EntryMatcher::Keywords(vec![keystrokes(stem)])
     } else {
         phrase(&[before, &runs(stem)].concat())
     })
 }
 
-fn fuzzy(keys: String) -> Option<Matcher> {
+fn fuzzy(keys: String) -> Option<EntryMatcher> {
     let count = keys.chars().count();
     let edits = FUZZY_KEYS_MIN.iter().map(|it| u8::from(count >= *it)).sum();
     // Another number is no typing error.
-    (edits > 0 && !keys.contains(char::is_numeric)).then_some(Matcher::Fuzzy(keys, edits))
+    (edits > 0 && !keys.contains(char::is_numeric)).then_some(EntryMatcher::Fuzzy(keys, edits))
 }
 
-fn phrase(runs: &[ScriptRun]) -> Matcher {
+fn phrase(runs: &[ScriptRun]) -> EntryMatcher {
     let terms = tokens(runs).into_iter();
-    Matcher::Phrase(
+    EntryMatcher::Phrase(
         terms.map(|it| PhraseTerm { text: it.text, is_implied: it.is_implied }).collect(),
     )
 }
@@ -569,7 +583,7 @@ const STOP_WORDS: [&str; 28] = [
 ];
 
 /// The tokens that add their BM25, in their order.
-pub(super) fn scored(words: &[&Word], matching: Matching) -> Vec<String> {
+pub(super) fn scored(words: &[&QueryTerm], matching: Matching) -> Vec<String> {
     let all = significant(words, matching).into_iter().flat_map(|it| tokens(&it.runs));
     // Where all bigrams are required, unigrams add nothing but the longest lists of the index.
     let all = all.filter(|it| matching != Matching::All || !it.is_implied);
@@ -577,15 +591,19 @@ pub(super) fn scored(words: &[&Word], matching: Matching) -> Vec<String> {
 }
 
 /// The boosts for some words, which together are a name.
-pub(super) fn boosts(words: &[&Word], name: &str, matching: Matching) -> Vec<(Matcher, u8)> {
+pub(super) fn boosts(
+    words: &[&QueryTerm],
+    name: &str,
+    matching: Matching,
+) -> Vec<(EntryMatcher, u8)> {
     let (mut all, mut words) = (name_boosts(name), significant(words, matching));
     words.truncate(BOOSTED_WORDS_MAX);
-    all.push((Matcher::any([Keyword::Title(name)]), WHOLE_TITLE_BOOST));
+    all.push((EntryMatcher::any([IndexKeyword::Title(name)]), WHOLE_TITLE_BOOST));
     let is_loose = matching == Matching::Any;
     for word in &words {
         let boost = if is_loose { TITLE_WORD_BOOST.1 } else { TITLE_WORD_BOOST.0 };
         let first = word.needed_tokens().next();
-        all.extend(first.map(|it| (Matcher::any([Keyword::InTitle(&it)]), boost)));
+        all.extend(first.map(|it| (EntryMatcher::any([IndexKeyword::InTitle(&it)]), boost)));
         if !is_loose && word.has_other_forms() {
             all.push((word.as_typed(), AS_TYPED_BOOST));
         }
@@ -600,24 +618,24 @@ pub(super) fn boosts(words: &[&Word], name: &str, matching: Matching) -> Vec<(Ma
         };
         let ends = pair[0].needed_tokens().last().into_iter();
         let ends: Vec<_> = ends.chain(pair[1].needed_tokens().next()).collect();
-        all.extend(levels.iter().map(|it| (Matcher::Near(ends.clone(), it.0), it.1)));
+        all.extend(levels.iter().map(|it| (EntryMatcher::Near(ends.clone(), it.0), it.1)));
     }
     all
 }
 
 /// Boosts for those whose handle or tag is a name, and for others with such a name.
-pub(super) fn name_boosts(key: &str) -> Vec<(Matcher, u8)> {
-    let (main, any) = (Keyword::MainName(key), Keyword::Name(key));
+pub(super) fn name_boosts(key: &str) -> Vec<(EntryMatcher, u8)> {
+    let (main, any) = (IndexKeyword::MainName(key), IndexKeyword::Name(key));
     let boosts = [
-        (Matcher::any([main]), 200),
-        (Matcher::any([any]), 20),
-        (Matcher::Prefix(any.to_string()), 20),
+        (EntryMatcher::any([main]), 200),
+        (EntryMatcher::any([any]), 20),
+        (EntryMatcher::Prefix(any.to_string()), 20),
     ];
     if key.is_empty() { Vec::new() } else { boosts.into() }
 }
 
 /// Leaves out stop words where any word may match.
-fn significant<'a>(words: &[&'a Word], matching: Matching) -> Vec<&'a Word> {
-    let is_stop = |word: &Word| word.runs.iter().all(|it| STOP_WORDS.contains(&&*it.word()));
+fn significant<'a>(words: &[&'a QueryTerm], matching: Matching) -> Vec<&'a QueryTerm> {
+    let is_stop = |word: &QueryTerm| word.runs.iter().all(|it| STOP_WORDS.contains(&&*it.word()));
     words.iter().copied().filter(|it| matching != Matching::Any || !is_stop(it)).collect()
 }

@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::closing::go_on;
-use base::suspension::{Mark, PAGE_PAUSE};
+use base::suspension::{PAGE_PAUSE, SuspensionMark};
 use base::text::{is_blank, is_ignorable};
 use entity::Gather;
 use entity::builtin::prelude::*;
-use entity::search::{Document, Related, Searchable};
+use entity::search::{Document, RelatedRows, Searchable};
 use unicode_normalization::UnicodeNormalization;
 
 use crate::search::index::entry::hit_id;
@@ -55,7 +55,7 @@ impl Setting for SampleOneIn {
 }
 
 #[data]
-pub struct Searched {
+pub struct SearchRecord {
     /// The query in its normal form, at most [`REMEMBERED_CHARS_MAX`] characters.
     pub q: String,
     /// Whether it may be suggested to others.
@@ -133,7 +133,7 @@ const MARKED_ROWS: usize = 200;
 /// Withdraws all searches of a suspended account, or counts them again, page by page.
 #[data(release = 5)]
 pub struct MarkSearcher {
-    pub mark: Mark,
+    pub mark: SuspensionMark,
     /// The query at which the page begins, at most [`REMEMBERED_CHARS_MAX`] characters.
     pub from: String,
 }
@@ -148,7 +148,7 @@ pub struct QueryCounter {
 
 tables! {
     /// Queries in their normal form.
-    1: pub Queries "queries": String => Popularity;
+    1: pub Queries "queries": String => QueryPopularity;
     /// The searchers of a suggested query, up to [`SPARE_SEARCHERS_MAX`] more than it needs.
     2: pub Supporters "supporters": String => SupporterList;
     /// The searchers of a query whom [`MarkSearcher`] has withdrawn.
@@ -161,7 +161,7 @@ pub struct SupporterList {
 }
 
 #[data]
-pub struct Popularity {
+pub struct QueryPopularity {
     score: Time,
     /// Its searchers, until they are enough.
     searchers: Option<Vec<u32>>,
@@ -173,8 +173,8 @@ impl QueryCounter {
     fn count_search(&mut self, count: CountSearch, cx: &mut Context) {
         self.sweep(cx);
         let row = match cx.get::<Queries>(&count.q) {
-            Some(row) => Popularity { score: sum(row.score, cx.now()), ..row },
-            None => Popularity { score: cx.now(), searchers: Some(Vec::new()) },
+            Some(row) => QueryPopularity { score: sum(row.score, cx.now()), ..row },
+            None => QueryPopularity { score: cx.now(), searchers: Some(Vec::new()) },
         };
         row.store(MarkSearch { search: count, is_suspended: false }, cx);
     }
@@ -188,7 +188,7 @@ impl QueryCounter {
 
     #[command(3)]
     fn mark_searcher(&mut self, page: MarkSearcher, cx: &mut Context) {
-        let Mark { user, is_suspended } = page.mark;
+        let SuspensionMark { user, is_suspended } = page.mark;
         let mut rows = cx.scan::<Queries>(&page.from, MARKED_ROWS + 1).into_iter();
         for (q, row) in rows.by_ref().take(MARKED_ROWS) {
             let search = CountSearch::of(user, &q);
@@ -227,7 +227,7 @@ impl QueryCounter {
     }
 }
 
-impl Popularity {
+impl QueryPopularity {
     /// Stores the row with or without one searcher, which decides whether the query is suggested.
     fn store(mut self, mark: MarkSearch, cx: &mut Context<'_, QueryCounter>) {
         let MarkSearch { search: CountSearch { q, searcher }, is_suspended } = mark;
@@ -289,7 +289,7 @@ impl CountSearch {
 
 /// The queries that are suggested.
 pub(super) fn suggested() -> Searchable {
-    Searchable::rows::<QueryCounter, Queries>(|_, query, row, _: &Related| {
+    Searchable::rows::<QueryCounter, Queries>(|_, query, row, _: &RelatedRows| {
         let (kind, at, names) = (QUERY_KIND, row.score, vec![query]);
         row.searchers.is_none().then(|| Document { kind, at, names, ..Document::default() })
     })
@@ -314,13 +314,13 @@ const DELAY_MAX: Duration = Duration::from_secs(2);
 #[derive(Default)]
 pub struct Searcher {
     /// The latest first.
-    history: Vec<Remembered>,
+    history: Vec<SearchHistoryEntry>,
     /// When the user last removed something from it.
     forgotten_at: Time,
 }
 
 #[data]
-struct Remembered {
+struct SearchHistoryEntry {
     search: RecentSearch,
     counted_at: Time,
 }
@@ -333,9 +333,9 @@ impl Searcher {
         &mut self,
         cx: &mut Context,
         /// The oldest first, at most [`HISTORY_MAX`].
-        searches: Vec<Searched>,
+        searches: Vec<SearchRecord>,
     ) {
-        for Searched { q, is_counted, is_missed } in searches {
+        for SearchRecord { q, is_counted, is_missed } in searches {
             cx.publish(&UserSearched { user: cx.key().0, missed: is_missed.then(|| q.clone()) });
             let before = self.history.extract_if(.., |it| it.search.q == q).next();
             let mut counted_at = before.map_or_default(|it| it.counted_at);
@@ -348,7 +348,10 @@ impl Searcher {
             if cx.now().since(self.forgotten_at) > DELAY_MAX {
                 self.history.insert(
                     0,
-                    Remembered { search: RecentSearch { q, created_at: cx.now() }, counted_at },
+                    SearchHistoryEntry {
+                        search: RecentSearch { q, created_at: cx.now() },
+                        counted_at,
+                    },
                 );
             }
         }
@@ -391,7 +394,7 @@ impl Searcher {
         // Only the counters know the searches that have left the history.
         let is_whole = self.history.len() < HISTORY_MAX && self.forgotten_at == Time::default();
         if !is_whole {
-            let mark = Mark { user: cx.key().0, is_suspended };
+            let mark = SuspensionMark { user: cx.key().0, is_suspended };
             cx.send_many(QueryCounterId::all(), &MarkSearcher { mark, from: String::new() });
         }
     }
@@ -410,7 +413,7 @@ impl Gather for NoteSearches {
     }
 }
 
-impl Searched {
+impl SearchRecord {
     /// A search, unless its query is too long to be remembered, or shows nothing.
     pub(super) fn of(query: &str, is_counted: bool) -> Option<Self> {
         let q = normal_form(query);

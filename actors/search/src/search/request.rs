@@ -13,7 +13,7 @@ use entity::{Data, Release, Time, data};
 use files::media::api::FileView;
 use social::posts::api::{PostCard, TagName};
 
-use crate::search::index::query::{Place, SearchSort, Statistics};
+use crate::search::index::query::{Bm25Statistics, HitPosition, SearchSort};
 use crate::search::parse::Matching;
 use crate::search::snippet::SnippetPart;
 use crate::search::types::QUERY_CHARS_MAX;
@@ -240,9 +240,9 @@ pub struct SearchCursor {
     /// Identifies the search that the cursor belongs to.
     pub(super) fingerprint: u64,
     pub(super) matching: Matching,
-    pub(super) after: Place,
+    pub(super) after: HitPosition,
     pub(super) now: Option<Time>,
-    pub(super) statistics: Option<Statistics>,
+    pub(super) statistics: Option<Bm25Statistics>,
 }
 
 impl FromStr for SearchCursor {

@@ -5,10 +5,10 @@ use std::ops::Range;
 use entity::data;
 use social::posts::api::tags;
 
-use crate::search::index::entry::{Keyword, word_keywords};
-use crate::search::index::query::{IndexQuery, Matcher, PhraseTerm};
+use crate::search::index::entry::{IndexKeyword, word_keywords};
+use crate::search::index::query::{EntryMatcher, IndexQuery, PhraseTerm};
 use crate::search::text::hangul::keystrokes;
-use crate::search::text::tokens::{Analysis, LITERAL_MARK, ScriptRun, Token};
+use crate::search::text::tokens::{Analysis, LITERAL_MARK, ScriptRun, TextToken};
 
 /// Longest snippet, in characters: two or three lines.
 const SNIPPET_CHARS_MAX: usize = 200;
@@ -78,7 +78,7 @@ fn window<'a>(query: &IndexQuery, text: &'a str) -> (&'a str, Vec<Range<usize>>)
     // Looking for substrings costs far less than analysis.
     starts.sort_by_cached_key(|at| {
         let part = text[edge(*at)..edge(at + WINDOW_BYTES + WORD_BYTES_MAX)].to_lowercase();
-        let lacks = |all: &[Matcher]| !all.iter().any(|it| seems_in(it, &part));
+        let lacks = |all: &[EntryMatcher]| !all.iter().any(|it| seems_in(it, &part));
         let boosts = query.boosted.iter().filter(|it| !seems_in(&it.0, &part));
         query.required.iter().filter(|it| lacks(&it.0)).count() + boosts.count()
     });
@@ -92,28 +92,28 @@ fn window<'a>(query: &IndexQuery, text: &'a str) -> (&'a str, Vec<Range<usize>>)
     found.unwrap_or((&text[..edge(WINDOW_BYTES)], Vec::new()))
 }
 
-fn seems_in(matcher: &Matcher, text: &str) -> bool {
+fn seems_in(matcher: &EntryMatcher, text: &str) -> bool {
     match matcher {
-        Matcher::Phrase(terms) => {
+        EntryMatcher::Phrase(terms) => {
             terms.iter().all(|it| text.contains(it.text.trim_start_matches(LITERAL_MARK)))
         }
-        Matcher::Near(pair, _) => text.contains(&pair.join(" ")),
-        Matcher::Keywords(_)
-        | Matcher::Phrases(_)
-        | Matcher::Prefix(_)
-        | Matcher::Fuzzy(..)
-        | Matcher::FuzzyPrefix(_) => false,
+        EntryMatcher::Near(pair, _) => text.contains(&pair.join(" ")),
+        EntryMatcher::Keywords(_)
+        | EntryMatcher::Phrases(_)
+        | EntryMatcher::Prefix(_)
+        | EntryMatcher::Fuzzy(..)
+        | EntryMatcher::FuzzyPrefix(_) => false,
     }
 }
 
 /// The bytes that match, in the order of their beginnings.
 fn marks(query: &IndexQuery, text: &str) -> Vec<Range<usize>> {
     let Analysis { runs, tokens } = Analysis::of(text);
-    let split = |it: Token| (it.text, it.span);
+    let split = |it: TextToken| (it.text, it.span);
     let (texts, spans): (Vec<_>, Vec<_>) = tokens.into_iter().map(split).unzip();
     let (mut marks, mut of_keywords) = (Vec::new(), Vec::new());
     for matcher in query.required.iter().flat_map(|it| &it.0) {
-        if let Matcher::Phrase(terms) = matcher {
+        if let EntryMatcher::Phrase(terms) = matcher {
             let places = texts.windows(terms.len()).zip(spans.windows(terms.len()));
             let found = places.filter(|it| PhraseTerm::are(terms, it.0));
             marks.extend(found.map(|(_, it)| it[0].start..it[it.len() - 1].end));
@@ -130,7 +130,7 @@ fn marks(query: &IndexQuery, text: &str) -> Vec<Range<usize>> {
         if tag.is_none() && !may_have_keyword(run, &of_keywords) {
             continue;
         }
-        let forms = tag.iter().flat_map(|it| [Keyword::Tag(it), Keyword::FoldedTag(it)]);
+        let forms = tag.iter().flat_map(|it| [IndexKeyword::Tag(it), IndexKeyword::FoldedTag(it)]);
         let mut keywords = word_keywords(run).into_iter().chain(forms.map(|it| it.to_string()));
         if keywords.any(|keyword| of_keywords.iter().any(|it| it.matches_keyword(&keyword))) {
             marks.push(start..end);
@@ -141,10 +141,10 @@ fn marks(query: &IndexQuery, text: &str) -> Vec<Range<usize>> {
 }
 
 /// Rules out most words before their forms are derived: all forms of a word begin with the same keystroke.
-fn may_have_keyword(run: &ScriptRun, matchers: &[&Matcher]) -> bool {
+fn may_have_keyword(run: &ScriptRun, matchers: &[&EntryMatcher]) -> bool {
     let first = keystrokes(&run.word()).chars().next();
     matchers.iter().any(|matcher| {
-        let Matcher::Keywords(any) = matcher else { return true };
+        let EntryMatcher::Keywords(any) = matcher else { return true };
         any.iter().any(|it| first == it.chars().next())
     })
 }

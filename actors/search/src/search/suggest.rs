@@ -3,13 +3,15 @@
 use base::accounts::api::{Account, AccountProfile, Profile, UserId};
 use entity::builtin::prelude::*;
 use entity::{Key, Kind};
-use social::posts::api::Tag;
+use social::posts::api::HashtagTimeline;
 
 use crate::search::blocklist::ReadBlocklist;
 use crate::search::find::{CallerSearchScope, caller};
 use crate::search::hits::{hashtags, keys};
-use crate::search::index::entry::Keyword;
-use crate::search::index::query::{FRESH_MAX_AGE_MS, Hit, IndexQuery, Matcher, SearchSort};
+use crate::search::index::entry::IndexKeyword;
+use crate::search::index::query::{
+    EntryMatcher, FRESH_MAX_AGE_MS, IndexHit, IndexQuery, SearchSort,
+};
 use crate::search::parse::name_boosts;
 use crate::search::popularity::{ListSearches, QUERY_KIND, SearcherId};
 use crate::search::request::SearchKind;
@@ -122,11 +124,11 @@ async fn tags(typed: &str, cx: &RequestContext) -> Result<Vec<Suggestion>, Probl
     let blocklist = cx.ask_many_recent(asked).await?.remove(0)?;
     let query = IndexQuery { sort: SearchSort::Newest, ..of_kind(SearchKind::Tag.name()) };
     let mut exact = query.clone();
-    exact.required.push(Matcher::any([Keyword::MainName(&name_key(typed))]).into());
+    exact.required.push(EntryMatcher::any([IndexKeyword::MainName(&name_key(typed))]).into());
     let scope = CallerSearchScope::default();
     let hits =
         [scope.ask(exact, cx).await?.hits, complete(typed, &query, &scope, cx).await?].concat();
-    let shown = hashtags(&keys::<Tag, _, _>(&hits), cx).await?;
+    let shown = hashtags(&keys::<HashtagTimeline, _, _>(&hits), cx).await?;
     let names = hits.iter().filter_map(|hit| shown.iter().find(|it| it.0 == hit.place.id));
     let names = names.map(|(_, (_, name))| name).filter(|it| !blocklist.blocks(it));
     Ok(names.map(|it| plain(SuggestionKind::Tag, format!("#{it}"))).collect())
@@ -134,7 +136,7 @@ async fn tags(typed: &str, cx: &RequestContext) -> Result<Vec<Suggestion>, Probl
 
 async fn people(typed: &str, cx: &RequestContext) -> Result<Vec<Suggestion>, Problem> {
     let scope = CallerSearchScope::public(cx).await?;
-    let followed = Matcher::any(scope.followed.iter().map(|it| Keyword::Author(it.0)));
+    let followed = EntryMatcher::any(scope.followed.iter().map(|it| IndexKeyword::Author(it.0)));
     let boosted = [name_boosts(&name_key(typed)), vec![(followed, FOLLOWED_BOOST)]].concat();
     let query = IndexQuery { boosted, ..of_kind(SearchKind::Person.name()) };
     let hits = complete(typed, &query, &scope, cx).await?;
@@ -155,7 +157,7 @@ fn plain(kind: SuggestionKind, text: String) -> Suggestion {
 }
 
 fn of_kind(kind: &str) -> IndexQuery {
-    let required = vec![Matcher::any([Keyword::Kind(kind)]).into()];
+    let required = vec![EntryMatcher::any([IndexKeyword::Kind(kind)]).into()];
     IndexQuery { required, limit: HITS_MAX, max_age_ms: FRESH_MAX_AGE_MS, ..IndexQuery::default() }
 }
 
@@ -165,7 +167,7 @@ async fn complete(
     of: &IndexQuery,
     scope: &CallerSearchScope,
     cx: &RequestContext,
-) -> Result<Vec<Hit>, Problem> {
+) -> Result<Vec<IndexHit>, Problem> {
     let key = name_key(typed);
     if key.is_empty() {
         return Ok(if is_punctuation(typed) {
@@ -174,19 +176,19 @@ async fn complete(
             scope.ask(of.clone(), cx).await?.hits
         });
     }
-    let ask = |matcher: fn(String) -> Matcher, key: &str| {
+    let ask = |matcher: fn(String) -> EntryMatcher, key: &str| {
         let mut query = of.clone();
-        query.required.push(matcher(Keyword::Name(key).to_string()).into());
+        query.required.push(matcher(IndexKeyword::Name(key).to_string()).into());
         scope.ask(query, cx)
     };
-    let mut hits = ask(Matcher::Prefix, &key).await?.hits;
+    let mut hits = ask(EntryMatcher::Prefix, &key).await?.hits;
     if hits.is_empty()
         && let Some(other) = other_layout(typed)
     {
-        hits = ask(Matcher::Prefix, &other).await?.hits;
+        hits = ask(EntryMatcher::Prefix, &other).await?.hits;
     }
     if hits.is_empty() && key.chars().count() >= FUZZY_KEYS_MIN {
-        hits = ask(Matcher::FuzzyPrefix, &key).await?.hits;
+        hits = ask(EntryMatcher::FuzzyPrefix, &key).await?.hits;
     }
     Ok(hits)
 }

@@ -3,7 +3,7 @@
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
-use crate::search::index::query::Matcher;
+use crate::search::index::query::EntryMatcher;
 use crate::search::text::tokens::{ScriptRun, runs, tokens};
 use crate::search::types::{
     SYNONYM_CHARS_MAX, SYNONYM_SETS_MAX, SYNONYMS_MAX, SynonymError, SynonymSet, SynonymSets,
@@ -96,7 +96,7 @@ impl SynonymTokens {
     }
 
     /// The synonyms of a word or a phrase.
-    pub(super) fn synonyms(&self, of: &[ScriptRun]) -> Vec<Matcher> {
+    pub(super) fn synonyms(&self, of: &[ScriptRun]) -> Vec<EntryMatcher> {
         let own = spaced(of);
         let wanted = format!(",{own},");
         let sets = self.lines.match_indices(&wanted).filter_map(|(at, _)| {
@@ -105,7 +105,7 @@ impl SynonymTokens {
         let others = sets.flat_map(|it| it.split(',')).filter(|it| !it.is_empty() && *it != own);
         others
             .take(SYNONYMS_MAX)
-            .map(|it| Matcher::tokens(it.split(' ').map(str::to_owned)))
+            .map(|it| EntryMatcher::tokens(it.split(' ').map(str::to_owned)))
             .collect()
     }
 }

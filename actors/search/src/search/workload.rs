@@ -5,12 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::UserId;
 use entity::Id;
-use entity::setting::Settings;
-use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
+use entity::setting::SettingValues;
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, Rng, SettledWorld, Violation, Workload,
+    holds,
+};
 
 use crate::search::popularity::{
-    ForgetSearches, IsSuggested, ListSearches, NoteSearches, QueryCounterId, Searched, SearcherId,
-    SearchersMin,
+    ForgetSearches, IsSuggested, ListSearches, NoteSearches, QueryCounterId, SearchRecord,
+    SearcherId, SearchersMin,
 };
 
 /// The first user of this workload.
@@ -20,7 +23,7 @@ const USERS_FROM: u128 = 58_000_000;
 const KEEPER: SearcherId = SearcherId(UserId(Id(USERS_FROM + 100)));
 const KEPT: &str = "kept";
 
-pub fn workload(chance: &mut Rng, settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, settings: &SettingValues) -> Box<dyn Workload> {
     Box::new(SearchWorkload {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=8),
@@ -54,7 +57,8 @@ impl Workload for SearchWorkload {
     }
 
     fn ground(&mut self, _: &mut Rng) -> Vec<Call> {
-        let searches = vec![Searched { q: KEPT.to_owned(), is_counted: false, is_missed: false }];
+        let searches =
+            vec![SearchRecord { q: KEPT.to_owned(), is_counted: false, is_missed: false }];
         vec![Call::command(&KEEPER, &NoteSearches { searches })]
     }
 
@@ -67,18 +71,22 @@ impl Workload for SearchWorkload {
         let q = format!("text {}", chance.below(4));
         self.searched.entry(q.clone()).or_default().tried.insert(user);
         self.pending.begin(client, Some((q.clone(), user)));
-        let searches = vec![Searched { q, is_counted: true, is_missed: false }];
+        let searches = vec![SearchRecord { q, is_counted: true, is_missed: false }];
         Some(Call::command(&SearcherId(user), &NoteSearches { searches }))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        if let Some((q, user)) = self.pending.end(client).filter(|_| Fate::of(done) == Fate::Done) {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        if let Some((q, user)) =
+            self.pending.end(client).filter(|_| OperationFate::of(done) == OperationFate::Done)
+        {
             self.searched.entry(q).or_default().done.insert(user);
         }
-        holds(Fate::of(done) != Fate::Refused, || format!("client {client} is refused"))
+        holds(OperationFate::of(done) != OperationFate::Refused, || {
+            format!("client {client} is refused")
+        })
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let history = view.ask(&KEEPER, &ListSearches {})?.items;
         holds(history.iter().map(|it| it.q.as_str()).eq([KEPT]), || {
             format!("an acknowledged search has left the history {history:?}")

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
 use entity::Id;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
 use crate::blocks::blocker::{Block, BlockerId, FindHidden, HiddenUser, Mute, Unblock, Unmute};
@@ -16,7 +17,7 @@ use crate::follows::api::{AcceptRequest, FindRelation, Follow, FollowerId, Reque
 /// The first user of this workload.
 const USERS_FROM: u128 = 9_000_000;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     Box::new(BlocksWorkload {
         clients: chance.within(1..=6).try_into().expect("a few"),
         users: chance.within(2..=8),
@@ -35,7 +36,7 @@ struct BlockOrMute {
 
 /// Expected state of a block or mute.
 #[derive(Debug, Default)]
-struct BarModel {
+struct BlockOrMuteModel {
     /// Requests that are in flight.
     pending: u32,
     /// Whether it exists; `None` when it is unknown.
@@ -55,7 +56,7 @@ struct BlocksWorkload {
     clients: usize,
     users: u64,
     pending: PendingOperations<BlockAction>,
-    bars: BTreeMap<BlockOrMute, BarModel>,
+    bars: BTreeMap<BlockOrMute, BlockOrMuteModel>,
 }
 
 impl BlocksWorkload {
@@ -65,13 +66,20 @@ impl BlocksWorkload {
 }
 
 /// The block or mute between a user and another one.
-fn look(reader: UserId, user: UserId, view: &mut View<'_>) -> Result<Option<HiddenUser>, String> {
+fn look(
+    reader: UserId,
+    user: UserId,
+    view: &mut SettledWorld<'_>,
+) -> Result<Option<HiddenUser>, String> {
     let found = view.ask(&BlockerId(reader), &FindHidden { users: vec![user] })?;
     Ok(found.users.first().copied())
 }
 
 /// Neither of two users follows the other, or requests to, if there is a block between them; both know of each request.
-fn check_follows((one, other): (UserId, UserId), view: &mut View<'_>) -> Result<(), String> {
+fn check_follows(
+    (one, other): (UserId, UserId),
+    view: &mut SettledWorld<'_>,
+) -> Result<(), String> {
     let from = view.ask(&FollowerId(one), &FindRelation { user: other })?;
     let to = view.ask(&FollowerId(other), &FindRelation { user: one })?;
     let are_known = from.is_requested == to.has_requested && to.is_requested == from.has_requested;
@@ -92,7 +100,7 @@ impl Workload for BlocksWorkload {
         let number = chance.below(self.users);
         let other = number + 1 + chance.below(self.users - 1);
         let (reader, user) = (self.user(number), self.user(other));
-        if chance.hits(Odds(400_000)) {
+        if chance.hits(Probability(400_000)) {
             self.pending.begin(client, BlockAction::Follow);
             let follower = FollowerId(reader);
             return Some(match chance.below(4) {
@@ -103,7 +111,8 @@ impl Workload for BlocksWorkload {
         }
         let (is_block, is_there) = (chance.flips(), chance.flips());
         let bar = BlockOrMute { reader, user, is_block };
-        let known = self.bars.entry(bar).or_insert(BarModel { pending: 0, is_there: Some(false) });
+        let known =
+            self.bars.entry(bar).or_insert(BlockOrMuteModel { pending: 0, is_there: Some(false) });
         known.pending += 1;
         self.pending.begin(client, BlockAction::Change(bar, is_there));
         let reader = BlockerId(reader);
@@ -115,18 +124,19 @@ impl Workload for BlocksWorkload {
         })
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let BlockAction::Change(bar, is_there) = self.pending.end(client) else { return Ok(()) };
         let known = self.bars.get_mut(&bar).expect("noted when it began");
         let was_alone = known.pending == 1;
         known.pending -= 1;
         // Of two requests at once it is unknown which came last.
-        let is_known = was_alone && known.is_there.is_some() && Fate::of(done) == Fate::Done;
+        let is_known =
+            was_alone && known.is_there.is_some() && OperationFate::of(done) == OperationFate::Done;
         known.is_there = is_known.then_some(is_there);
-        holds(Fate::of(done) != Fate::Refused, || format!("{bar:?} was refused"))
+        holds(OperationFate::of(done) != OperationFate::Refused, || format!("{bar:?} was refused"))
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for (bar, known) in &self.bars {
             let BlockOrMute { reader, user, is_block } = *bar;
             let found = look(reader, user, view)?;

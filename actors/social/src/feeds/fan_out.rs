@@ -55,7 +55,7 @@ pub struct FanOut {
 
 tables! {
     /// The tasks that are not done, by number.
-    1: pub Tasks "tasks": u64 => Task;
+    1: pub Tasks "tasks": u64 => FanOutTask;
     /// The authors of shared posts, by the number of the task that delivers the share.
     2: pub SharedFrom "shared_from": u64 => UserId;
 }
@@ -63,7 +63,7 @@ tables! {
 /// A message for the feeds of all followers.
 #[data]
 #[derive(Copy)]
-pub enum Task {
+pub enum FanOutTask {
     /// Delivers a new post or share.
     Deliver { post: PostId },
     /// Announces that the author has posts to pull.
@@ -79,7 +79,7 @@ impl FanOut {
     /// Pushes a post into the feeds of all followers, page by page, after what came before it.
     #[command(1)]
     fn spread(&mut self, cx: &mut Context, post: PostId) -> Result<(), SpreadError> {
-        self.add(Task::Deliver { post }, cx)
+        self.add(FanOutTask::Deliver { post }, cx)
     }
 
     /// Pushes a share into the feeds of all followers, as [`Spread`] does it with a post.
@@ -90,7 +90,7 @@ impl FanOut {
         post: PostId,
         of: UserId,
     ) -> Result<(), SpreadError> {
-        self.add(Task::Deliver { post }, cx)?;
+        self.add(FanOutTask::Deliver { post }, cx)?;
         cx.put::<SharedFrom>(&self.added, &of);
         Ok(())
     }
@@ -98,20 +98,20 @@ impl FanOut {
     /// Queues the withdrawal of a deleted post from the feeds of all followers.
     #[command(6)]
     fn spread_withdrawn(&mut self, cx: &mut Context, post: PostId) -> Result<(), SpreadError> {
-        self.add(Task::Withdraw { post }, cx)
+        self.add(FanOutTask::Withdraw { post }, cx)
     }
 
     /// Queues the delivery of an edit to the feeds of all followers.
     #[command(8)]
     #[data(release = 5)]
     fn spread_edit(&mut self, cx: &mut Context, post: PostId) -> Result<(), SpreadError> {
-        self.add(Task::Edit { post }, cx)
+        self.add(FanOutTask::Edit { post }, cx)
     }
 
     /// Queues a notice to the feeds of all followers that the author has posts to pull.
     #[command(2)]
     fn announce_pulled(&mut self, cx: &mut Context) -> Result<(), SpreadError> {
-        self.add(Task::AnnouncePulled, cx)
+        self.add(FanOutTask::AnnouncePulled, cx)
     }
 
     /// Delivers the followers that a [`ListFollowers`](crate::posts::api::ListFollowers) has requested.
@@ -167,7 +167,7 @@ impl FanOut {
 }
 
 impl FanOut {
-    fn add(&mut self, task: Task, cx: &mut Context<'_, Self>) -> Result<(), SpreadError> {
+    fn add(&mut self, task: FanOutTask, cx: &mut Context<'_, Self>) -> Result<(), SpreadError> {
         if self.waiting() == TASKS_MAX {
             return Err(SpreadError::Full);
         }
@@ -207,19 +207,19 @@ impl FanOut {
 /// Notifies one page of followers.
 fn notify(
     followers: Vec<UserId>,
-    task: Task,
+    task: FanOutTask,
     shared_from: Option<UserId>,
     cx: &mut Context<'_, FanOut>,
 ) {
     let author = cx.key().0;
     let feeds = followers.into_iter().map(FeedId);
     match task {
-        Task::Deliver { post } => match shared_from {
+        FanOutTask::Deliver { post } => match shared_from {
             None => cx.send_many(feeds, &Deliver { author, post, body: None }),
             Some(of) => cx.send_many(feeds, &DeliverShare { author, post, of }),
         },
-        Task::Withdraw { post } => cx.send_many(feeds, &Withdraw { author, post }),
-        Task::Edit { post } => cx.send_many(feeds, &DeliverEdit { author, post }),
-        Task::AnnouncePulled => cx.send_many(feeds, &AuthorPulled { author }),
+        FanOutTask::Withdraw { post } => cx.send_many(feeds, &Withdraw { author, post }),
+        FanOutTask::Edit { post } => cx.send_many(feeds, &DeliverEdit { author, post }),
+        FanOutTask::AnnouncePulled => cx.send_many(feeds, &AuthorPulled { author }),
     }
 }

@@ -165,7 +165,7 @@ tables! {
     /// The arrival time of every 32nd item of the stream.
     4: pub Arrivals "arrivals": Offset => Time;
     /// Gaps of the followed authors.
-    5: pub Gaps "gaps": UserId => Gap;
+    5: pub Gaps "gaps": UserId => FeedGap;
     /// The gaps by their ends: a page queries the authors whose gaps reach into it. Those without a post are not here.
     6: pub GapEnds "gap_ends": (PostId, UserId) => ();
     /// Up to which author the follows of an earlier release, which have no gaps, have been taken in.
@@ -311,8 +311,12 @@ impl Feed {
         /// follower, or could not answer: it is to be asked again.
         newest: Option<PostId>,
     ) {
-        if cx.get::<Gaps>(&author) == Some(Gap::Asked { at: asked }) {
-            set_gap(author, Some(newest.map_or(Gap::Unknown, |post| Gap::Until { post })), cx);
+        if cx.get::<Gaps>(&author) == Some(FeedGap::Asked { at: asked }) {
+            set_gap(
+                author,
+                Some(newest.map_or(FeedGap::Unknown, |post| FeedGap::Until { post })),
+                cx,
+            );
         }
     }
 
@@ -388,7 +392,7 @@ impl Feed {
         let count = wanted.limit.items() + 1;
         let FeedWindow { posts, since } = FeedWindow::read(before, count, cx);
         let has_old_follows = has_old_follows(cx);
-        let mut reach = PageReach { before, count, since, newest: BTreeSet::new() };
+        let mut reach = FeedPageBounds { before, count, since, newest: BTreeSet::new() };
         let reaching = if before <= since {
             // The feed has no data from before its window.
             reach.since = PostId::MIN;
@@ -665,7 +669,7 @@ const MEASURED_MAX: usize = 250;
 /// The posts of an author that the stream may lack.
 #[data]
 #[derive(Copy)]
-pub enum Gap {
+pub enum FeedGap {
     /// Unbounded: the author has yet to be queried.
     Unknown,
     /// Unbounded: the answer of the author is pending.
@@ -685,7 +689,7 @@ pub enum Gap {
 /// Sentinel for an open gap that needs no query. It sorts behind every post, and before the ends of gaps that need one.
 const ENDLESS: PostId = PostId(Id(Id::MAX.0 - 1));
 
-impl Gap {
+impl FeedGap {
     fn end(self) -> PostId {
         match self {
             Self::Unknown => PostId::MAX,
@@ -702,13 +706,17 @@ fn begin_gap(author: UserId, cx: &mut Context<'_, Feed>) {
     }
     let gap = unmeasured(author, cx);
     let is_forgotten = probe::mutant!(GapForgotten);
-    set_gap(author, Some(if is_forgotten { Gap::Until { post: PostId::MIN } } else { gap }), cx);
+    set_gap(
+        author,
+        Some(if is_forgotten { FeedGap::Until { post: PostId::MIN } } else { gap }),
+        cx,
+    );
 }
 
 /// An author has posts to pull.
 fn mark_pulled(author: UserId, cx: &mut Context<'_, Feed>) {
     if cx.get::<Gaps>(&author).is_some() {
-        set_gap(author, Some(Gap::Pulled), cx);
+        set_gap(author, Some(FeedGap::Pulled), cx);
     }
 }
 
@@ -724,9 +732,9 @@ fn newest_taken(end: PostId, author: UserId, cx: &Context<'_, Feed>) -> Option<P
         return Some(end);
     }
     let time = match cx.get::<Gaps>(&author)? {
-        Gap::Unknown => cx.now(),
-        Gap::Asked { at } => at,
-        Gap::Until { .. } | Gap::Pulled => return None,
+        FeedGap::Unknown => cx.now(),
+        FeedGap::Asked { at } => at,
+        FeedGap::Until { .. } | FeedGap::Pulled => return None,
     };
     Some(PostId(Id::of_record(time, u32::MAX, 0)))
 }
@@ -745,8 +753,8 @@ fn has_unknown(cx: &Context<'_, Feed>) -> bool {
 /// Sorts after every user.
 const LAST: UserId = UserId(Id::MAX);
 
-fn unmeasured(author: UserId, cx: &Context<'_, Feed>) -> Gap {
-    if cx.get::<PulledFrom>(&author).is_some() { Gap::Pulled } else { Gap::Unknown }
+fn unmeasured(author: UserId, cx: &Context<'_, Feed>) -> FeedGap {
+    if cx.get::<PulledFrom>(&author).is_some() { FeedGap::Pulled } else { FeedGap::Unknown }
 }
 
 fn unknown_gaps(count: usize, cx: &Context<'_, Feed>) -> Vec<UserId> {
@@ -758,7 +766,7 @@ fn unknown_gaps(count: usize, cx: &Context<'_, Feed>) -> Vec<UserId> {
 fn ask_for_gaps(cx: &mut Context<'_, Feed>) -> bool {
     let (authors, at) = (unknown_gaps(MEASURED_MAX, cx), cx.now());
     for author in &authors {
-        set_gap(*author, Some(Gap::Asked { at }), cx);
+        set_gap(*author, Some(FeedGap::Asked { at }), cx);
         let question = MeasureGap { follower: cx.key().0, asked: at };
         let refused = GapMeasured { author: *author, asked: at, newest: None };
         cx.send_or(&AuthorId(*author), &question, &refused);
@@ -784,7 +792,7 @@ fn take_in(cx: &mut Context<'_, Feed>) -> bool {
     is_done
 }
 
-fn set_gap(author: UserId, gap: Option<Gap>, cx: &mut Context<'_, Feed>) {
+fn set_gap(author: UserId, gap: Option<FeedGap>, cx: &mut Context<'_, Feed>) {
     if let Some(before) = cx.get::<Gaps>(&author) {
         cx.remove::<GapEnds>(&(before.end(), author));
     }
@@ -832,7 +840,7 @@ fn remove_author(author: UserId, cx: &mut Context<'_, Feed>) {
 const READ_GAPS: usize = 32;
 
 /// How far back a page reaches.
-struct PageReach {
+struct FeedPageBounds {
     before: PostId,
     /// The number of posts that fill the page.
     count: usize,
@@ -842,7 +850,7 @@ struct PageReach {
     newest: BTreeSet<PostId>,
 }
 
-impl PageReach {
+impl FeedPageBounds {
     fn take(&mut self, post: PostId) {
         self.newest.insert(post);
         if self.newest.len() > self.count {

@@ -126,7 +126,7 @@ impl UncheckedPage {
         if newest.is_unmeasured {
             cx.gather(&feed, MeasureGaps {});
         }
-        let mut merge = Merge::new(&newest, limit.items());
+        let mut merge = FeedPageMerge::new(&newest, limit.items());
         let mut steps = 1 + HYDRATION_STEPS_MAX;
         let mut sources = newest.sources.clone();
         let each = posts_of_each(sources.authors.len(), limit);
@@ -208,7 +208,7 @@ pub async fn members_feed(
     for _ in 0..ROUNDS_MAX {
         let Some(Cursor(before)) = cursor else { break };
         let Some(limit) = wanted.limit.left(hydrated.items.len()) else { break };
-        let mut merge = Merge::empty(limit.items());
+        let mut merge = FeedPageMerge::empty(limit.items());
         let asked = users.iter().map(|it| (*it, before)).collect();
         ask(&mut merge, asked, posts_of_each(users.len(), limit), cx).await?;
         let unfinished = merge.unfinished();
@@ -335,7 +335,7 @@ pub struct FeedCandidate {
 
 /// Posts of one page from several sources. One that two of them have counts once.
 #[derive(Debug)]
-pub struct Merge {
+pub struct FeedPageMerge {
     /// Most posts on the page.
     items_max: usize,
     /// The sources have no posts for the page that are older than this one.
@@ -345,7 +345,7 @@ pub struct Merge {
     cuts: BTreeMap<UserId, PostId>,
 }
 
-impl Merge {
+impl FeedPageMerge {
     /// Begins with what the feed knows.
     pub fn new(newest: &NewestPosts, items_max: usize) -> Self {
         let posts = newest.posts.iter().map(|it| (it.post, it.author)).collect();
@@ -413,7 +413,7 @@ pub(crate) fn positions(authors: &[UserId], newest: &NewestPosts) -> Vec<(UserId
 
 /// Queries authors for posts, each from its own position. Returns the number of steps taken.
 async fn ask(
-    merge: &mut Merge,
+    merge: &mut FeedPageMerge,
     asked: Vec<(UserId, PostId)>,
     limit: PageLimit,
     cx: &RequestContext,

@@ -7,10 +7,10 @@ use std::mem;
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::Id;
-use workload::{Call, Done, Rng, holds};
+use workload::{Call, CallOutcome, Rng, holds};
 
 use crate::feeds::feed::{FeedId, MeasureGaps, Newest, NewestPosts};
-use crate::feeds::home_feed::{Merge, positions};
+use crate::feeds::home_feed::{FeedPageMerge, positions};
 use crate::follows::api::{Follow, FollowerId};
 use crate::posts::api::{AuthorId, PostId, PostIds, PostIdsPage};
 
@@ -22,19 +22,19 @@ const PAGES: u32 = 12;
 
 /// A client that makes pages as the home feed does, call by call, while others publish.
 #[derive(Debug)]
-pub(super) struct Newcomers {
+pub(super) struct FeedPagingWorkload {
     author: UserId,
     first: u128,
     /// The number of pages that all newcomers have read so far.
     pages: u32,
-    step: NewcomerStep,
+    step: FeedPagingStep,
     /// The posts that the current reader has seen.
     shown: BTreeSet<PostId>,
 }
 
 /// The call that comes next, or is under way.
 #[derive(Debug, Default)]
-enum NewcomerStep {
+enum FeedPagingStep {
     Follow,
     Measure,
     #[default]
@@ -43,9 +43,9 @@ enum NewcomerStep {
     AskAuthor(PageLimit, NewestPosts, PostId),
 }
 
-impl Newcomers {
+impl FeedPagingWorkload {
     pub(super) fn new(author: UserId, first: u128) -> Self {
-        Self { author, first, pages: 0, step: NewcomerStep::Follow, shown: BTreeSet::new() }
+        Self { author, first, pages: 0, step: FeedPagingStep::Follow, shown: BTreeSet::new() }
     }
 
     fn reader(&self) -> UserId {
@@ -55,19 +55,19 @@ impl Newcomers {
     pub(super) fn next(&mut self, chance: &mut Rng) -> Option<Call> {
         let feed = FeedId(self.reader());
         match self.step {
-            NewcomerStep::Follow => (self.pages < NEWCOMERS * PAGES)
+            FeedPagingStep::Follow => (self.pages < NEWCOMERS * PAGES)
                 .then(|| Call::command(&FollowerId(feed.0), &Follow { user: self.author })),
-            NewcomerStep::Measure => Some(Call::command(&feed, &MeasureGaps {})),
-            NewcomerStep::Choose => {
+            FeedPagingStep::Measure => Some(Call::command(&feed, &MeasureGaps {})),
+            FeedPagingStep::Choose => {
                 // A long page reaches back into the gap, a short one soon does not.
                 let limit = PageLimit::try_from(*chance.pick(&[1, 20])).expect("within its range");
-                self.step = NewcomerStep::AskFeed(limit);
+                self.step = FeedPagingStep::AskFeed(limit);
                 self.next(chance)
             }
-            NewcomerStep::AskFeed(limit) => {
+            FeedPagingStep::AskFeed(limit) => {
                 Some(Call::query(&feed, &Newest { before: PostId::MAX, item: None, limit }))
             }
-            NewcomerStep::AskAuthor(limit, _, before) => {
+            FeedPagingStep::AskAuthor(limit, _, before) => {
                 Some(Call::query(&AuthorId(self.author), &PostIds { before, limit }))
             }
         }
@@ -76,27 +76,29 @@ impl Newcomers {
     /// `kept` has the posts that no client has tried to delete.
     pub(super) fn learn(
         &mut self,
-        done: &Done,
+        done: &CallOutcome,
         kept: &BTreeMap<UserId, BTreeSet<PostId>>,
     ) -> Result<(), String> {
-        holds(!matches!(done, Done::Refusal(_)), || format!("{:?} is refused", self.step))?;
+        holds(!matches!(done, CallOutcome::Refusal(_)), || format!("{:?} is refused", self.step))?;
         let (limit, newest, pulled) = match mem::take(&mut self.step) {
-            NewcomerStep::Follow | NewcomerStep::Measure | NewcomerStep::Choose => return Ok(()),
-            NewcomerStep::AskFeed(limit) => {
+            FeedPagingStep::Follow | FeedPagingStep::Measure | FeedPagingStep::Choose => {
+                return Ok(());
+            }
+            FeedPagingStep::AskFeed(limit) => {
                 let Some(newest) = done.reply::<NewestPosts>() else { return Ok(()) };
                 let sources = positions(&newest.sources.authors, &newest);
                 if let Some((_, before)) = sources.into_iter().find(|it| it.0 == self.author) {
-                    self.step = NewcomerStep::AskAuthor(limit, newest, before);
+                    self.step = FeedPagingStep::AskAuthor(limit, newest, before);
                     return Ok(());
                 }
                 (limit, newest, PostIdsPage { posts: Vec::new(), next: None })
             }
-            NewcomerStep::AskAuthor(limit, newest, _) => {
+            FeedPagingStep::AskAuthor(limit, newest, _) => {
                 let Some(pulled) = done.reply() else { return Ok(()) };
                 (limit, newest, pulled)
             }
         };
-        let mut merge = Merge::new(&newest, limit.items());
+        let mut merge = FeedPageMerge::new(&newest, limit.items());
         merge.add(self.author, pulled);
         let (page, next) = merge.page();
         let page: BTreeSet<PostId> = page.into_iter().map(|it| it.post).collect();
@@ -114,10 +116,10 @@ impl Newcomers {
         self.pages += 1;
         if self.pages.is_multiple_of(PAGES) {
             self.shown.clear();
-            self.step = NewcomerStep::Follow;
+            self.step = FeedPagingStep::Follow;
         } else if newest.is_unmeasured {
             // This page ends at the time of the feed's clock, and the clocks of a simulation jump back.
-            self.step = NewcomerStep::Measure;
+            self.step = FeedPagingStep::Measure;
         } else if newest.ends.len() == newest.sources.authors.len() {
             // A pulled source has no entry in `ends`.
             self.shown.append(&mut page);

@@ -5,19 +5,22 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{Open, PasswordHash, UserId};
 use base::page::PageLimit;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Caller, Data, Id};
-use workload::{Call, Done, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
+use workload::{
+    Call, CallOutcome, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
+};
 
 use crate::blocks::api::{Block, BlockerId, FindHidden, Mute, Unblock, Unmute};
 use crate::feeds::fan_out::{Backlog, FanOutId};
 use crate::feeds::feed::{FeedId, ITEMS_MAX, MeasureGaps};
 use crate::feeds::home_feed::{FeedOrder, HomeFeed, HomeItem};
-use crate::feeds::newcomer_workload::Newcomers;
+use crate::feeds::newcomer_workload::FeedPagingWorkload;
 use crate::follows::api::{Follow, FollowError, FollowerId, Unfollow};
 use crate::follows::workload::followed;
 use crate::posts::api::{
-    AddShare, AuthorId, Delete, Lookup, PostId, PostIds, PostRef, Publish, Published,
+    AddShare, AuthorId, Delete, Lookup, PostId, PostIds, PostRef, Publish, PublishedPost,
     PullAboveFollowers, RemoveShare,
 };
 use crate::posts::workload::archive;
@@ -29,12 +32,12 @@ const USERS_FROM: u128 = 4_000_000;
 const NEWCOMERS_FROM: u128 = USERS_FROM + 100_000;
 
 /// How often one author publishes more than a feed keeps.
-const NOISE: Odds = Odds(40_000);
+const NOISE: Probability = Probability(40_000);
 
 /// Pages in which a long feed is read, or a few more.
 const PAGES: u128 = 50;
 
-pub fn workload(chance: &mut Rng, settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, settings: &SettingValues) -> Box<dyn Workload> {
     Box::new(FeedsWorkload::new(chance, settings.get::<PullAboveFollowers>()))
 }
 
@@ -50,7 +53,7 @@ struct FeedsWorkload {
     /// An author who publishes more than a feed keeps before others do anything.
     noisy: Option<UserId>,
     pending: PendingOperations<FeedAction>,
-    newcomers: Newcomers,
+    newcomers: FeedPagingWorkload,
     /// Posts that their authors know of, and that no client has tried to delete.
     published: BTreeMap<UserId, BTreeSet<PostId>>,
 }
@@ -73,11 +76,11 @@ impl FeedsWorkload {
             crowd: None,
             noisy: None,
             pending: PendingOperations::default(),
-            newcomers: Newcomers::new(UserId(Id(USERS_FROM)), NEWCOMERS_FROM),
+            newcomers: FeedPagingWorkload::new(UserId(Id(USERS_FROM)), NEWCOMERS_FROM),
             published: BTreeMap::new(),
         };
         let sizes = [250, 254, 257, pull_above_followers - 4, pull_above_followers + 1, 520];
-        let with_crowd = chance.hits(Odds(250_000));
+        let with_crowd = chance.hits(Probability(250_000));
         let (size, author) = (*chance.pick(&sizes), chance.below(reading.authors));
         if with_crowd {
             reading.crowd = Some((reading.author(author), size));
@@ -131,7 +134,11 @@ impl FeedsWorkload {
     }
 
     /// Checks that an author has all published posts and no pending fan-out, and returns the posts.
-    fn check_author(&self, author: UserId, view: &mut View<'_>) -> Result<Vec<PostId>, String> {
+    fn check_author(
+        &self,
+        author: UserId,
+        view: &mut SettledWorld<'_>,
+    ) -> Result<Vec<PostId>, String> {
         let posts: Vec<_> = archive(view, AuthorId(author))?.into_keys().collect();
         let published = self.published.get(&author).cloned().unwrap_or_default();
         let is_lost = published.iter().any(|post| !posts.contains(post));
@@ -165,7 +172,7 @@ struct ExpectedEntry {
 fn entries(
     author: UserId,
     archives: &BTreeMap<UserId, Vec<PostId>>,
-    view: &mut View<'_>,
+    view: &mut SettledWorld<'_>,
 ) -> Result<BTreeMap<PostId, ExpectedEntry>, String> {
     let (of, limit) = (AuthorId(author), PageLimit::MAX);
     let own = archives[&author].iter().map(|post| (*post, ExpectedEntry { shown: *post, author }));
@@ -190,7 +197,7 @@ fn entries(
 fn check_reader(
     reader: UserId,
     entries: &BTreeMap<UserId, BTreeMap<PostId, ExpectedEntry>>,
-    view: &mut View<'_>,
+    view: &mut SettledWorld<'_>,
 ) -> Result<(), String> {
     let mut follows = followed(view, reader)?;
     follows.insert(reader);
@@ -301,24 +308,24 @@ impl Workload for FeedsWorkload {
         Some(call)
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         if client == self.clients {
             return self.newcomers.learn(done, &self.published);
         }
         let operation = self.pending.end(client);
-        if let Done::Refusal(refusal) = done {
+        if let CallOutcome::Refusal(refusal) = done {
             let is_blocked = matches!(FollowError::decode(refusal), Ok(FollowError::Blocked));
             let is_follow = matches!(operation, FeedAction::Follow);
             holds(is_follow && is_blocked, || format!("{operation:?} is refused"))?;
         }
         let FeedAction::Publish(author) = operation else { return Ok(()) };
-        if let Some(Published { post }) = done.reply() {
+        if let Some(PublishedPost { post }) = done.reply() {
             self.published.entry(author).or_default().insert(post);
         }
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let mut archives = BTreeMap::new();
         for number in 0..self.authors {
             let author = self.author(number);

@@ -7,7 +7,8 @@ use base::accounts::api::{AllUsers, UserId};
 use base::closing::go_on;
 use base::page::PageLimit;
 use base::suspension::{
-    Mark, Marked, MarkedCount, Suspension, Sweep, forget_suspension, marked_count, unmark,
+    Marked, MarkedCount, Suspension, SuspensionMark, SuspensionSweep, forget_suspension,
+    marked_count, unmark,
 };
 use entity::builtin::prelude::*;
 
@@ -65,7 +66,7 @@ const ACCEPTED_MAX: usize = 100;
 /// The follow and the follow requests between two users.
 #[data]
 #[derive(Copy)]
-pub struct Relation {
+pub struct FollowRelation {
     /// Whether the user follows the other one.
     pub is_following: bool,
     /// Whether the user has requested to follow the other one.
@@ -78,14 +79,14 @@ pub struct Relation {
 #[data]
 pub struct FollowingPage {
     /// In the order of their ids, at most as many as wanted.
-    pub users: Vec<Followed>,
+    pub users: Vec<FollowedUser>,
     /// The cursor of the next page.
     pub next: Option<UserId>,
 }
 
 /// A user who is followed.
 #[data(json)]
-pub struct Followed {
+pub struct FollowedUser {
     /// Who.
     pub user: UserId,
     /// Since when.
@@ -122,7 +123,7 @@ pub struct Follower {
 
 tables! {
     /// Users whom this user follows.
-    1: pub Follows "follows": UserId => Since;
+    1: pub Follows "follows": UserId => FollowedSince;
     /// Blocks by the user and of the user: who blocks, and whom.
     ///
     /// The follower knows them itself, so that a follow that comes at the same moment as a block does not outlive it.
@@ -142,7 +143,7 @@ streams! {
 
 /// Since when a user is followed.
 #[data(json)]
-pub struct Since {
+pub struct FollowedSince {
     /// When it began.
     pub time: Time,
 }
@@ -210,7 +211,7 @@ impl Follower {
         limit: PageLimit,
     ) -> FollowingPage {
         let page = cx.page::<Follows>(after.as_ref(), limit.items());
-        let Page { items, next } = page.map(|(user, it)| Followed { user, since: it.time });
+        let Page { items, next } = page.map(|(user, it)| FollowedUser { user, since: it.time });
         FollowingPage { users: items, next }
     }
 
@@ -227,8 +228,8 @@ impl Follower {
         cx: &Context,
         /// The other one.
         user: UserId,
-    ) -> Relation {
-        Relation {
+    ) -> FollowRelation {
+        FollowRelation {
             is_following: cx.get::<Follows>(&user).is_some(),
             is_requested: cx.get::<Requested>(&user).is_some(),
             has_requested: cx.get::<Requests>(&user).is_some(),
@@ -469,9 +470,9 @@ impl Follower {
         /// Most users wanted: 1 to 100, 20 when not given.
         #[serde(default)]
         limit: PageLimit,
-    ) -> Page<Followed, UserId> {
+    ) -> Page<FollowedUser, UserId> {
         let page = cx.page::<Requests>(after.as_ref(), limit.items());
-        page.map(|(user, request)| Followed { user, since: request.time() })
+        page.map(|(user, request)| FollowedUser { user, since: request.time() })
     }
 
     /// Tells the followed users of a suspension of this one, or of its end.
@@ -480,7 +481,7 @@ impl Follower {
         &mut self,
         cx: &mut Context,
         /// The progress of the sweep.
-        sweep: Sweep,
+        sweep: SuspensionSweep,
     ) {
         let next = |sweep| SweepFollows { sweep };
         let rows = sweep.page::<Follows, _, _>(UserId, |it| it.0, next, cx);
@@ -499,9 +500,9 @@ impl Follower {
         &mut self,
         cx: &mut Context,
         /// The followed user, and whether they are suspended.
-        mark: Mark,
+        mark: SuspensionMark,
     ) {
-        let Mark { user, is_suspended } = mark;
+        let SuspensionMark { user, is_suspended } = mark;
         if let Some(since) = cx.get::<Follows>(&user)
             && mark.store(cx)
         {
@@ -530,7 +531,7 @@ impl Follower {
     /// Begins to follow a user who is not followed yet.
     fn begin(&mut self, user: UserId, cx: &mut Context<'_, Self>) {
         self.following_count += 1;
-        cx.put::<Follows>(&user, &Since { time: cx.now() });
+        cx.put::<Follows>(&user, &FollowedSince { time: cx.now() });
         cx.append::<Changes>(&FollowsEvent::Followed { user });
         cx.publish(&UserFollowed { follower: cx.key().0, user });
     }

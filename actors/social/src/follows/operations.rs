@@ -9,7 +9,7 @@ use entity::builtin::prelude::*;
 
 use crate::blocks::api::{BlockedError, check_blocked, hidden, relation};
 use crate::follows::follower::{
-    FindRelation, Follow, FollowError, Followed, FollowerId, Following, ListRequests,
+    FindRelation, Follow, FollowError, FollowedUser, FollowerId, Following, ListRequests,
     RequestFollow, Unfollow,
 };
 use crate::posts::api::{AuthorId, FindFollowers};
@@ -146,7 +146,7 @@ async fn following(
     Ok((listed(page.users), page.next))
 }
 
-fn listed(users: Vec<Followed>) -> Vec<ListedUser> {
+fn listed(users: Vec<FollowedUser>) -> Vec<ListedUser> {
     users.into_iter().map(|it| ListedUser { user: it.user, since: Some(it.since) }).collect()
 }
 

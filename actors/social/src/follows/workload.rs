@@ -5,8 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::Id;
-use entity::setting::Settings;
-use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
+use entity::setting::SettingValues;
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
+};
 
 use crate::follows::follower::{Counts, Follow, FollowerId, Following, Unfollow};
 use crate::posts::api::{AuthorId, Counts as AuthorCounts};
@@ -15,9 +18,9 @@ use crate::posts::api::{AuthorId, Counts as AuthorCounts};
 const USERS_FROM: u128 = 2_000_000;
 
 /// A follower and the followed user.
-type Pair = (UserId, UserId);
+type FollowPair = (UserId, UserId);
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     Box::new(FollowsWorkload::new(chance))
 }
 
@@ -25,11 +28,11 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 struct FollowsWorkload {
     clients: usize,
     users: u64,
-    pending: PendingOperations<(Pair, bool)>,
+    pending: PendingOperations<(FollowPair, bool)>,
     /// Pairs with a request in flight.
-    busy: BTreeSet<Pair>,
+    busy: BTreeSet<FollowPair>,
     /// Whether the one follows the other; `None` when it is unknown.
-    last: BTreeMap<Pair, Option<bool>>,
+    last: BTreeMap<FollowPair, Option<bool>>,
 }
 
 impl FollowsWorkload {
@@ -50,7 +53,7 @@ impl FollowsWorkload {
 }
 
 /// The users that a user follows.
-pub fn followed(view: &mut View<'_>, follower: UserId) -> Result<BTreeSet<UserId>, String> {
+pub fn followed(view: &mut SettledWorld<'_>, follower: UserId) -> Result<BTreeSet<UserId>, String> {
     let mut found = BTreeSet::new();
     let mut after = None;
     loop {
@@ -86,17 +89,17 @@ impl Workload for FollowsWorkload {
         Some(if is_follow { follow } else { unfollow })
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let (pair, is_follow) = self.pending.end(client);
         self.busy.remove(&pair);
-        let fate = Fate::of(done);
-        holds(fate != Fate::Refused, || format!("{pair:?} was refused"))?;
+        let fate = OperationFate::of(done);
+        holds(fate != OperationFate::Refused, || format!("{pair:?} was refused"))?;
         let last = self.last.entry(pair).or_insert(Some(false));
-        *last = last.and((fate == Fate::Done).then_some(is_follow));
+        *last = last.and((fate == OperationFate::Done).then_some(is_follow));
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let mut followers: BTreeMap<UserId, u32> = BTreeMap::new();
         for number in 0..self.users {
             let user = self.user(number);
@@ -125,7 +128,7 @@ impl Workload for FollowsWorkload {
                 format!("{user} counts {counted} followers, and {expected} follow")
             });
             let asked = self.last.keys().filter(|(_, followed)| *followed == user);
-            asked.fold(checked.map_err(Wrong::from), |it, (follower, _)| it.under(follower))?;
+            asked.fold(checked.map_err(Violation::from), |it, (follower, _)| it.under(follower))?;
         }
         Ok(())
     }

@@ -11,16 +11,19 @@ use entity::builtin::prelude::*;
 
 use crate::blocks::api::hidden;
 use crate::notifications::dispatcher::Delivery;
-use crate::notifications::inbox::{FindNotifications, FoundLine, FoundNotifications, ListedLine};
+use crate::notifications::inbox::{
+    CurrentNotification, CurrentNotifications, FindNotifications, ListedNotification,
+};
 use crate::notifications::targets::ListTargets;
 use crate::notifications::types::{
-    COMMENT, DispatcherId, InboxId, Line, MENTION, NotificationId, PASSWORD_RESET, POST, excerpt,
+    COMMENT, DispatcherId, InboxId, MENTION, NotificationId, NotificationSummary, PASSWORD_RESET,
+    POST, excerpt,
 };
 use crate::posts::api::{PostId, PostRef, look_up};
 use crate::reactions::api::{CommentOrder, ListComments};
 
 /// The accounts that a reader may see.
-pub type People = BTreeMap<UserId, NamedUser>;
+pub type VisibleUsers = BTreeMap<UserId, NamedUser>;
 
 /// A user with their names.
 #[json]
@@ -35,33 +38,34 @@ pub struct NamedUser {
 
 /// A notification whose excerpt is what the caller may read now.
 pub(super) struct CheckedNotification {
-    pub(super) listed: ListedLine,
+    pub(super) listed: ListedNotification,
     /// Whether the caller may see what its latest actor has done. If not, the excerpt is empty.
     is_visible: bool,
 }
 
 /// Whether a worker still sends a delivery, and in which form.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Sendable {
+pub enum SendDecision {
     /// Sends it, with its notifications as they are now.
-    Current(Box<Delivery>, People),
+    Current(Box<Delivery>, VisibleUsers),
     /// Sends nothing: all of it was read, withdrawn, or is closed to the user, or its device was removed.
     Obsolete,
 }
 
 /// Brings a delivery up to date just before it is sent. The caller is its user.
-pub async fn sendable(delivery: &Delivery, cx: &RequestContext) -> Result<Sendable, Problem> {
+pub async fn sendable(delivery: &Delivery, cx: &RequestContext) -> Result<SendDecision, Problem> {
     if probe::mutant!(DeliveryUnchecked) {
-        return Ok(Sendable::Current(Box::new(delivery.clone()), People::new()));
+        return Ok(SendDecision::Current(Box::new(delivery.clone()), VisibleUsers::new()));
     }
     if delivery.address.of_person().is_none() {
         let devices = cx.ask(&DispatcherId(delivery.user), &ListTargets {}).await?.items;
         if devices.iter().all(|it| it.target != delivery.target) {
-            return Ok(Sendable::Obsolete);
+            return Ok(SendDecision::Obsolete);
         }
     }
     // Lines without an actor have no text of a user, and codes and reset links are in no inbox.
-    let is_of_user = |it: &&Line| !it.actors.is_empty() && it.category.as_str() != PASSWORD_RESET;
+    let is_of_user =
+        |it: &&NotificationSummary| !it.actors.is_empty() && it.category.as_str() != PASSWORD_RESET;
     let (of_users, others): (Vec<_>, Vec<_>) = delivery.lines.iter().partition(is_of_user);
     let known = tracked(&of_users, cx).await?;
     let mut found: Vec<_> = others.into_iter().cloned().map(unread).collect();
@@ -70,7 +74,7 @@ pub async fn sendable(delivery: &Delivery, cx: &RequestContext) -> Result<Sendab
     let (checked, people) = check(found, cx).await?;
 
     let mut lines = BTreeMap::new();
-    for CheckedNotification { listed: ListedLine { mut line, .. }, is_visible } in checked {
+    for CheckedNotification { listed: ListedNotification { mut line, .. }, is_visible } in checked {
         let had_actors = !line.actors.is_empty();
         line.actors = line.actors.split_off(usize::from(had_actors && !is_visible));
         line.actors.retain(|it| people.contains_key(it));
@@ -81,15 +85,18 @@ pub async fn sendable(delivery: &Delivery, cx: &RequestContext) -> Result<Sendab
     let lines: Vec<_> =
         delivery.lines.iter().filter_map(|it| lines.remove(&it.notification)).collect();
     if lines.is_empty() {
-        return Ok(Sendable::Obsolete);
+        return Ok(SendDecision::Obsolete);
     }
-    Ok(Sendable::Current(Box::new(Delivery { lines, ..delivery.clone() }), people))
+    Ok(SendDecision::Current(Box::new(Delivery { lines, ..delivery.clone() }), people))
 }
 
 /// The current state of some lines in the caller's inbox.
-async fn tracked(lines: &[&Line], cx: &RequestContext) -> Result<FoundNotifications, Problem> {
+async fn tracked(
+    lines: &[&NotificationSummary],
+    cx: &RequestContext,
+) -> Result<CurrentNotifications, Problem> {
     if lines.is_empty() {
-        return Ok(FoundNotifications::default());
+        return Ok(CurrentNotifications::default());
     }
     let inbox = InboxId(UserId(cx.account()?));
     let asked: BTreeSet<_> = lines.iter().map(|it| it.notification).collect();
@@ -101,9 +108,9 @@ async fn tracked(lines: &[&Line], cx: &RequestContext) -> Result<FoundNotificati
 pub(super) async fn current(
     notifications: BTreeSet<NotificationId>,
     cx: &RequestContext,
-) -> Result<Option<FoundNotifications>, Problem> {
+) -> Result<Option<CurrentNotifications>, Problem> {
     if notifications.is_empty() {
-        return Ok(Some(FoundNotifications::default()));
+        return Ok(Some(CurrentNotifications::default()));
     }
     let inbox = InboxId(UserId(cx.account()?));
     let find = FindNotifications { notifications: notifications.into_iter().collect() };
@@ -112,9 +119,9 @@ pub(super) async fn current(
 
 /// Applies the rule to notifications, each in its place.
 pub(super) async fn check(
-    mut found: Vec<FoundLine>,
+    mut found: Vec<CurrentNotification>,
     cx: &RequestContext,
-) -> Result<(Vec<CheckedNotification>, People), Problem> {
+) -> Result<(Vec<CheckedNotification>, VisibleUsers), Problem> {
     find_comments(&mut found, cx).await?;
     let reader = UserId(cx.account()?);
     let users: BTreeSet<UserId> = found.iter().flat_map(|it| it.listed.line.people()).collect();
@@ -124,10 +131,10 @@ pub(super) async fn check(
     let named = |AccountProfile { user, handle, display_name, .. }| {
         (user, NamedUser { user, handle, display_name })
     };
-    let people: People = profiles.into_iter().flatten().map(named).collect();
+    let people: VisibleUsers = profiles.into_iter().flatten().map(named).collect();
     let posts = look_up(&found.iter().filter_map(source).collect::<Vec<_>>(), cx).await?;
 
-    let text = |found: &FoundLine| {
+    let text = |found: &CurrentNotification| {
         let line = &found.listed.line;
         let is_hidden = line.actors.first().is_some_and(|it| !people.contains_key(it));
         if is_hidden || unknown_comment_on(found).is_some() {
@@ -149,7 +156,7 @@ pub(super) async fn check(
 }
 
 /// The post whose text a notification shows. A group whose latest notice was withdrawn shows none.
-fn source(found: &FoundLine) -> Option<PostRef> {
+fn source(found: &CurrentNotification) -> Option<PostRef> {
     let line = &found.listed.line;
     if line.excerpt.is_empty() || probe::mutant!(NotificationListUnchecked) {
         return None;
@@ -162,13 +169,18 @@ fn source(found: &FoundLine) -> Option<PostRef> {
 
 /// Finds the comments that older notifications quote: of the latest comments on the post, the one that the actor
 /// wrote closest to the time of the notification. A deleted comment is not found.
-async fn find_comments(found: &mut [FoundLine], cx: &RequestContext) -> Result<(), Problem> {
+async fn find_comments(
+    found: &mut [CurrentNotification],
+    cx: &RequestContext,
+) -> Result<(), Problem> {
     let list =
         ListComments { order: CommentOrder::Newest, cursor: None, limit: PageLimit::default() };
     let posts = found.iter().filter_map(unknown_comment_on);
     let pages = cx.ask_many_recent(posts.map(|post| (post, list.clone()))).await?;
     let unknown = found.iter_mut().filter(|it| unknown_comment_on(it).is_some());
-    for (FoundLine { listed: ListedLine { line, .. }, comment }, Ok(page)) in unknown.zip(pages) {
+    for (CurrentNotification { listed: ListedNotification { line, .. }, comment }, Ok(page)) in
+        unknown.zip(pages)
+    {
         let shown = page.items.into_iter().filter(|it| !it.is_deleted).map(|it| it.comment);
         let own = shown.filter(|it| line.actors.first() == Some(&it.author)).map(|it| it.post);
         *comment = own.min_by_key(|it| it.0.time().0.abs_diff(line.at.0));
@@ -177,20 +189,23 @@ async fn find_comments(found: &mut [FoundLine], cx: &RequestContext) -> Result<(
 }
 
 /// The answered post, if a notification quotes a comment without naming it.
-fn unknown_comment_on(found: &FoundLine) -> Option<PostId> {
+fn unknown_comment_on(found: &CurrentNotification) -> Option<PostId> {
     let line = &found.listed.line;
     let is_quote = line.category.as_str() == COMMENT && !line.excerpt.is_empty();
     line.subject.filter(|_| is_quote && found.comment.is_none()).map(|it| it.post)
 }
 
 /// A line that no edit or deletion reaches is sent without its text, unless that is read from a post.
-fn untracked(mut line: Line) -> FoundLine {
+fn untracked(mut line: NotificationSummary) -> CurrentNotification {
     if ![COMMENT, MENTION, POST].contains(&line.category.as_str()) {
         line.excerpt.clear();
     }
     unread(line)
 }
 
-fn unread(line: Line) -> FoundLine {
-    FoundLine { listed: ListedLine { line, is_seen: false, is_read: false }, comment: None }
+fn unread(line: NotificationSummary) -> CurrentNotification {
+    CurrentNotification {
+        listed: ListedNotification { line, is_seen: false, is_read: false },
+        comment: None,
+    }
 }

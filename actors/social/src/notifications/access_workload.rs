@@ -7,13 +7,16 @@ use base::accounts::api::{Open, PasswordHash, UserId};
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
 use crate::blocks::api::{Block, BlockerId};
-use crate::notifications::access::{Sendable, sendable};
+use crate::notifications::access::{SendDecision, sendable};
 use crate::notifications::dispatcher::Delivery;
-use crate::notifications::inbox::{InboxChange, ListNotifications, ListedLine, NotificationList};
+use crate::notifications::inbox::{
+    InboxChange, ListNotifications, ListedNotification, NotificationList,
+};
 use crate::notifications::my_notifications::{
     MyNotifications, NotificationEvent, NotificationsChannel,
 };
@@ -22,7 +25,7 @@ use crate::notifications::types::{
     COMMENT, Category, InboxId, Language, MENTION, NotificationId, POST, SubscriberId,
 };
 use crate::posts::api::{
-    AuthorId, Delete, EditPost, Mention, PostId, PostRef, PublishPost, Published, Visibility,
+    AuthorId, Delete, EditPost, Mention, PostId, PostRef, PublishPost, PublishedPost, Visibility,
 };
 
 /// The reader. The authors have the next ids.
@@ -59,9 +62,9 @@ pub(super) struct QuotesWorkload {
     texts: u64,
     pending: PendingOperations<QuoteAction>,
     posts: BTreeMap<PostId, QuotedPostModel>,
-    blocks: BTreeMap<UserId, Fate>,
+    blocks: BTreeMap<UserId, OperationFate>,
     /// Each notification as it was first seen: what a stream or a job still holds.
-    copies: BTreeMap<NotificationId, ListedLine>,
+    copies: BTreeMap<NotificationId, ListedNotification>,
 }
 
 fn author(client: usize) -> UserId {
@@ -96,7 +99,7 @@ impl QuotesWorkload {
         self.pending.begin(client, QuoteAction::Change(post));
         let known = self.posts.get_mut(&post).expect("it was chosen from them");
         (known.text, known.is_certain) = (None, false);
-        if chance.hits(Odds(400_000)) {
+        if chance.hits(Probability(400_000)) {
             return Call::command(&AuthorId(known.author), &Delete { post });
         }
         let is_mentioned = known.category == MENTION && chance.flips();
@@ -112,11 +115,12 @@ impl QuotesWorkload {
             let group = if known.category == COMMENT { known.answered } else { *post };
             let id = NotificationId::of(&Category::new(known.category), &group.to_string());
             let text = known.text.as_deref().filter(|_| block.is_none());
-            (known.is_certain && block != Some(&Fate::Unknown)).then_some((id, known, text))
+            (known.is_certain && block != Some(&OperationFate::Unknown))
+                .then_some((id, known, text))
         })
     }
 
-    fn check_reader(&self, view: &mut View<'_>) -> Result<(), String> {
+    fn check_reader(&self, view: &mut SettledWorld<'_>) -> Result<(), String> {
         let reader = Caller::Account(READER.0);
         let page =
             view.perform(&reader, &MyNotifications { cursor: None, limit: PageLimit::MAX })?;
@@ -143,9 +147,9 @@ impl QuotesWorkload {
 
 /// The text that the live channel shows for an old change.
 fn replayed(
-    copy: &ListedLine,
+    copy: &ListedNotification,
     reader: &Caller,
-    view: &mut View<'_>,
+    view: &mut SettledWorld<'_>,
 ) -> Result<Option<String>, String> {
     let changes = [InboxChange::Changed(copy.clone())];
     Ok(match view.run(reader, async |cx| NotificationsChannel::show(&changes, &cx).await)?.pop() {
@@ -155,11 +159,15 @@ fn replayed(
 }
 
 /// The text that a worker sends for an old job.
-fn sent(copy: &ListedLine, reader: &Caller, view: &mut View<'_>) -> Result<Option<String>, String> {
+fn sent(
+    copy: &ListedNotification,
+    reader: &Caller,
+    view: &mut SettledWorld<'_>,
+) -> Result<Option<String>, String> {
     let delivery = Delivery::example(copy.line.clone(), Language::default());
     match view.run(reader, async |cx| sendable(&delivery, &cx).await)? {
-        Sendable::Current(mut delivery, _) => Ok(delivery.lines.pop().map(|it| it.excerpt)),
-        Sendable::Obsolete => Ok(None),
+        SendDecision::Current(mut delivery, _) => Ok(delivery.lines.pop().map(|it| it.excerpt)),
+        SendDecision::Obsolete => Ok(None),
     }
 }
 
@@ -180,13 +188,13 @@ impl Workload for QuotesWorkload {
 
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let user = author(client);
-        if chance.hits(Odds(300_000)) {
+        if chance.hits(Probability(300_000)) {
             self.pending.begin(client, QuoteAction::Look);
             let list = ListNotifications { cursor: None, limit: PageLimit::MAX };
             return Some(Call::query(&InboxId(READER), &list));
         }
-        if chance.hits(Odds(10_000)) && !self.blocks.contains_key(&user) {
-            self.blocks.insert(user, Fate::Unknown);
+        if chance.hits(Probability(10_000)) && !self.blocks.contains_key(&user) {
+            self.blocks.insert(user, OperationFate::Unknown);
             self.pending.begin(client, QuoteAction::Block(user));
             return Some(Call::command(&BlockerId(READER), &Block { user }));
         }
@@ -206,16 +214,16 @@ impl Workload for QuotesWorkload {
         Some(self.change(client, post, body, chance))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let (fate, operation) = (Fate::of(done), self.pending.end(client));
-        holds(fate != Fate::Refused, || format!("{operation:?} is refused"))?;
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let (fate, operation) = (OperationFate::of(done), self.pending.end(client));
+        holds(fate != OperationFate::Refused, || format!("{operation:?} is refused"))?;
         match operation {
             QuoteAction::Publish(known) => {
-                self.posts.extend(done.reply().map(|Published { post }| (post, known)));
+                self.posts.extend(done.reply().map(|PublishedPost { post }| (post, known)));
             }
             QuoteAction::Change(post) => {
                 self.posts.get_mut(&post).expect("it was published").is_certain =
-                    fate == Fate::Done;
+                    fate == OperationFate::Done;
             }
             QuoteAction::Block(user) => {
                 self.blocks.insert(user, fate);
@@ -229,7 +237,7 @@ impl Workload for QuotesWorkload {
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         self.check_reader(view).under(&READER)
     }
 }

@@ -5,13 +5,13 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use base::accounts::api::{Digest, LABEL_CHARS_MAX, Secret, UserId};
+use base::accounts::api::{LABEL_CHARS_MAX, TokenDigest, TokenSecret, UserId};
 use base::jobs::api::QueueId;
 use base::text::{read_hex, text, write_hex};
 use entity::builtin::prelude::*;
 use entity::digest::sha256;
 use entity::id::ID_TEXT_CHARS;
-use entity::sealing::{Credentials, is_sealed};
+use entity::sealing::{CredentialVisitor, is_sealed};
 
 use crate::notifications::old_layouts::TargetV2;
 use crate::notifications::types::{DispatcherId, digest};
@@ -259,18 +259,21 @@ impl Table for Targets {
     const NAME: &'static str = "targets";
     const TAG: u8 = 3;
     type Key = TargetId;
-    type Row = Target;
-    const CREDENTIALS: Credentials<Target> = Some(|row, visit| match &mut row.address {
-        Address::WebPush { auth, .. } => visit("Web Push subscription", auth),
-        Address::Mail { .. } | Address::Phone { .. } => visit("address secret", &mut row.secret),
-        // A device token is of no use without the operator's key for that service.
-        Address::Apns { .. } | Address::Fcm { .. } => {}
-    });
+    type Row = DeliveryTarget;
+    const CREDENTIALS: CredentialVisitor<DeliveryTarget> =
+        Some(|row, visit| match &mut row.address {
+            Address::WebPush { auth, .. } => visit("Web Push subscription", auth),
+            Address::Mail { .. } | Address::Phone { .. } => {
+                visit("address secret", &mut row.secret)
+            }
+            // A device token is of no use without the operator's key for that service.
+            Address::Apns { .. } | Address::Fcm { .. } => {}
+        });
 }
 
 /// A device or an address.
 #[data(json, secret, version = 3, release = 5, previous = TargetV2)]
-pub struct Target {
+pub struct DeliveryTarget {
     pub(super) address: Address,
     pub(super) label: String,
     /// The seed of the confirmation code and of the unsubscribe token.
@@ -300,7 +303,7 @@ pub struct SentCodes {
     count: u32,
 }
 
-impl Target {
+impl DeliveryTarget {
     pub(super) fn view(self, target: TargetId) -> TargetView {
         let Self { address, label, is_confirmed, added_at, .. } = self;
         let (channel, address) = (address.channel(), address.of_person().map(str::to_owned));
@@ -314,8 +317,8 @@ impl Target {
     }
 
     /// The secret of an address, unless it is locked. That of a device is not sealed, so it must open nothing.
-    pub(super) fn secret(&self) -> Option<Secret> {
-        self.address.of_person().and(self.secret[..].try_into().ok()).map(Secret)
+    pub(super) fn secret(&self) -> Option<TokenSecret> {
+        self.address.of_person().and(self.secret[..].try_into().ok()).map(TokenSecret)
     }
 
     pub(super) fn code(&self) -> String {
@@ -379,7 +382,7 @@ pub struct MailAddress {
 /// A reset link that was sent.
 #[data]
 pub struct ResetLink {
-    pub(super) digest: Digest,
+    pub(super) digest: TokenDigest,
     pub(super) expires_at: Time,
 }
 
@@ -396,7 +399,7 @@ pub struct UnsubscribeToken {
     /// At which address.
     pub target: TargetId,
     /// A secret that appears only in the mails.
-    pub secret: Secret,
+    pub secret: TokenSecret,
 }
 
 /// The text is no token.
@@ -417,7 +420,7 @@ impl FromStr for UnsubscribeToken {
     fn from_str(text: &str) -> Result<Self, NoUnsubscribeToken> {
         let parts = text.split_at_checked(ID_TEXT_CHARS).and_then(|(user, rest)| {
             let (target, secret) = rest.split_at_checked(ID_TEXT_CHARS)?;
-            Some((user.parse().ok()?, target.parse().ok()?, Secret(read_hex(secret)?)))
+            Some((user.parse().ok()?, target.parse().ok()?, TokenSecret(read_hex(secret)?)))
         });
         let (user, target, secret) = parts.ok_or(NoUnsubscribeToken)?;
         Ok(Self { user, target, secret })
@@ -436,7 +439,7 @@ text!(UnsubscribeToken);
 /// The account of a device. It has none until one registers it.
 #[data(json)]
 #[derive(Default)]
-pub struct Device {
+pub struct DeviceOwner {
     user: Option<UserId>,
     /// The latest registration, whose account has the device. Its id says when it was.
     registration: Id,
@@ -451,7 +454,7 @@ pub struct TargetMoved {
 }
 
 #[actor("notifications.device", key = TargetId)]
-impl Device {
+impl DeviceOwner {
     /// Assigns the device to the account that has registered it. The previous account loses it.
     #[command(1)]
     fn claim(

@@ -5,24 +5,25 @@ use base::closing::go_on;
 use entity::builtin::prelude::*;
 
 use crate::notifications::dispatcher::{
-    DeliveryLane, Dispatcher, FollowedUsers, NotifiedCategories, Preferences, StrangerBudgets,
-    remove_target, targets,
+    DeliveryLane, FollowedUsers, NotificationDispatcher, NotifiedCategories, Preferences,
+    StrangerBudgets, remove_target, targets,
 };
 use crate::notifications::inbox::{
-    Changes, HiddenActors, Inbox, Items, KeyOrder, Keys, UNLISTED_MAX, Unlisted,
+    Changes, HiddenActors, Items, KeyOrder, Keys, NotificationInbox, UNLISTED_MAX, Unlisted,
 };
 use crate::notifications::mail_address::remove_mail_address;
 use crate::notifications::subscriber::{
-    AUTHORS_MAX, Authors, IgnoreAuthor, JoinedTopics, LeftAllTopic, Subscriber, TOPICS_MAX,
+    AUTHORS_MAX, Authors, IgnoreAuthor, JoinedTopics, LeftAllTopic, NotificationSubscriber,
+    TOPICS_MAX,
 };
-use crate::notifications::topic::{Announcements, Leave, Members, Topic};
+use crate::notifications::topic::{Announcements, Leave, Members, NotificationTopic};
 use crate::notifications::types::{CATEGORIES_MAX, SubscriberId, TopicName};
 
 /// Most rows of each table removed by one command.
 const PAGE: usize = 500;
 
 #[handlers(closing)]
-impl Inbox {
+impl NotificationInbox {
     /// Empties the inbox, page by page, because the account was deleted.
     #[command(11, frees_space)]
     fn empty_inbox(
@@ -59,7 +60,7 @@ impl Inbox {
 }
 
 #[handlers(closing)]
-impl Dispatcher {
+impl NotificationDispatcher {
     /// Removes devices, addresses, preferences, and what waits to be sent, because the account was deleted.
     #[command(13, frees_space)]
     fn cease_to_send(
@@ -92,7 +93,7 @@ impl Dispatcher {
 }
 
 #[handlers(closing)]
-impl Subscriber {
+impl NotificationSubscriber {
     /// Leaves all authors and topics, because the account was deleted.
     #[command(5, frees_space)]
     fn leave_all(
@@ -118,7 +119,7 @@ impl Subscriber {
 }
 
 #[handlers(closing)]
-impl Topic {
+impl NotificationTopic {
     /// Ends the topic of a deleted author, after a delay in which its users receive the withdrawals of the posts.
     #[command(5, frees_space)]
     fn end_topic(

@@ -10,22 +10,24 @@ use entity::builtin::prelude::*;
 
 use crate::follows::api::{CopyFollows, FollowerId};
 use crate::notifications::address::{
-    Address, Channel, GiveUp, MailAddresses, SentCodes, TARGETS_MAX, Target, TargetId, Targets,
+    Address, Channel, DeliveryTarget, GiveUp, MailAddresses, SentCodes, TARGETS_MAX, TargetId,
+    Targets,
 };
 use crate::notifications::types::{
     CATEGORIES, CATEGORIES_MAX, Category, CategoryPreference, DeliveryId, DispatcherId, InboxId,
-    Language, Line, MailChoice, NotificationId, PreferencesError, SetPreferences, Urgency,
+    Language, MailChoice, NotificationId, NotificationSummary, PreferencesError, SetPreferences,
+    Urgency,
 };
 
 /// Most deliveries that a user can look up. The oldest are forgotten.
 pub const DELIVERIES_MAX: usize = 100;
 
-pub(super) type Cx<'a> = Context<'a, Dispatcher>;
+pub(super) type Cx<'a> = Context<'a, NotificationDispatcher>;
 
 /// The delivery state of one user.
 #[data]
 #[derive(Default)]
-pub struct Dispatcher {
+pub struct NotificationDispatcher {
     /// By [`DeliveryLane`].
     #[serde(rename = "mediums")]
     pub(super) lanes: [LaneState; 4],
@@ -44,11 +46,11 @@ tables! {
     /// The categories in which the user has had a notification. They are listed among the preferences.
     2: pub NotifiedCategories "told_categories": Category => ();
     /// Notifications that wait for their lane.
-    4: pub Held "held": (u8, NotificationId) => Line;
+    4: pub Held "held": (u8, NotificationId) => NotificationSummary;
     /// The latest deliveries.
     6: pub Deliveries "deliveries": DeliveryId => SentDelivery;
     /// Notifications that go to the next lane unless they are opened.
-    5: pub Awaited "awaited": NotificationId => Unopened;
+    5: pub Awaited "awaited": NotificationId => UnopenedNotification;
     /// Users whom the user follows or has answered. The user's own id is in it once the follows from before this table were requested.
     7: pub FollowedUsers "followed_users": UserId => ();
     /// The messages that were sent for strangers, by the number of the lane.
@@ -110,13 +112,13 @@ pub enum DeliveryState {
     Held, Awaited, Deliveries, MailAddresses, FollowedUsers, StrangerBudgets), handlers(closing,
     mail_address, targets)
 )]
-impl Dispatcher {
+impl NotificationDispatcher {
     /// Sends a notification on the channels that the user wants, now or later.
     #[command(1)]
     fn dispatch(
         &mut self,
         cx: &mut Context,
-        line: Line,
+        line: NotificationSummary,
         /// Whether it may wait.
         urgency: Urgency,
     ) {
@@ -144,7 +146,7 @@ impl Dispatcher {
         cx: &mut Context,
         notification: NotificationId,
         /// The new content. `None` cancels the sending: the notification was read or withdrawn.
-        line: Option<Line>,
+        line: Option<NotificationSummary>,
     ) {
         for lane in DeliveryLane::ALL {
             self.amend_held(lane, notification, line.as_ref(), cx);
@@ -206,19 +208,21 @@ impl Dispatcher {
 
     /// Reports what became of a delivery. Only the first report of each counts.
     #[command(11, frees_space)]
-    fn note_delivery(&mut self, cx: &mut Context, delivery: DeliveryId, outcome: Outcome) {
+    fn note_delivery(&mut self, cx: &mut Context, delivery: DeliveryId, outcome: DeliveryOutcome) {
         let Some(sent) = cx.get::<Deliveries>(&delivery) else { return };
         if !matches!(sent.state, DeliveryState::Queued | DeliveryState::Opened) {
             return;
         }
 
         let failure = match outcome {
-            Outcome::Sent => None,
-            Outcome::TargetGone => {
+            DeliveryOutcome::Sent => None,
+            DeliveryOutcome::TargetGone => {
                 remove_target(sent.target, cx);
                 Some("the device or address is gone".to_owned())
             }
-            Outcome::Failed { reason } => Some(reason.chars().take(REASON_CHARS_MAX).collect()),
+            DeliveryOutcome::Failed { reason } => {
+                Some(reason.chars().take(REASON_CHARS_MAX).collect())
+            }
         };
         let is_opened = sent.state == DeliveryState::Opened;
         let state = match &failure {
@@ -280,7 +284,7 @@ impl Dispatcher {
     }
 }
 
-impl Dispatcher {
+impl NotificationDispatcher {
     /// Sets a timer for the next thing that is due, unless an earlier one is set.
     fn schedule_wake_up(&mut self, cx: &mut Cx<'_>) {
         let lanes = self.lanes.iter().filter_map(|it| it.due);
@@ -297,7 +301,7 @@ pub(super) fn preferences(cx: &Cx<'_>) -> SetPreferences {
     cx.get::<Preferences>(&()).unwrap_or_default()
 }
 
-pub(super) fn targets(cx: &Cx<'_>) -> Vec<(TargetId, Target)> {
+pub(super) fn targets(cx: &Cx<'_>) -> Vec<(TargetId, DeliveryTarget)> {
     cx.scan_all::<Targets>(TARGETS_MAX)
 }
 
@@ -399,7 +403,7 @@ impl DeliveryLane {
         self as usize
     }
 
-    fn leads_to(self, target: &Target) -> bool {
+    fn leads_to(self, target: &DeliveryTarget) -> bool {
         let is_of = match target.address.channel() {
             Channel::WebPush | Channel::Apns | Channel::Fcm => self == Self::Push,
             Channel::Mail => matches!(self, Self::Mail | Self::Digest),
@@ -458,7 +462,7 @@ impl LaneState {
     }
 
     /// The lines that wait in the lane.
-    fn lines(&self, lane: DeliveryLane, cx: &Cx<'_>) -> Vec<Line> {
+    fn lines(&self, lane: DeliveryLane, cx: &Cx<'_>) -> Vec<NotificationSummary> {
         if self.held == 0 {
             return Vec::new();
         }
@@ -474,9 +478,14 @@ impl LaneState {
     }
 }
 
-impl Dispatcher {
+impl NotificationDispatcher {
     /// Sends a notification on all lanes at once, whatever the hour.
-    fn send_everywhere(&mut self, line: &Line, preferences: &SetPreferences, cx: &mut Cx<'_>) {
+    fn send_everywhere(
+        &mut self,
+        line: &NotificationSummary,
+        preferences: &SetPreferences,
+        cx: &mut Cx<'_>,
+    ) {
         let preference = preferences.of(&line.category);
         for lane in DeliveryLane::CHAIN {
             if lane.is_wanted(&preference, Urgency::Urgent) {
@@ -490,7 +499,7 @@ impl Dispatcher {
     fn pass_on(
         &mut self,
         after: Option<DeliveryLane>,
-        line: &Line,
+        line: &NotificationSummary,
         preferences: &SetPreferences,
         cx: &mut Cx<'_>,
     ) {
@@ -503,7 +512,7 @@ impl Dispatcher {
     fn hold(
         &mut self,
         via: DeliveryLane,
-        line: &Line,
+        line: &NotificationSummary,
         preferences: &SetPreferences,
         cx: &mut Cx<'_>,
     ) {
@@ -541,7 +550,7 @@ impl Dispatcher {
         &mut self,
         via: DeliveryLane,
         notification: NotificationId,
-        line: Option<&Line>,
+        line: Option<&NotificationSummary>,
         cx: &mut Cx<'_>,
     ) {
         let key = (via.number(), notification);
@@ -578,7 +587,7 @@ impl Dispatcher {
     }
 
     /// Takes everything out of a lane: the latest first, and those of strangers last.
-    fn take_held(&mut self, lane: DeliveryLane, cx: &mut Cx<'_>) -> Vec<Line> {
+    fn take_held(&mut self, lane: DeliveryLane, cx: &mut Cx<'_>) -> Vec<NotificationSummary> {
         let state = &mut self.lanes[lane.index()];
         let mut lines = state.lines(lane, cx);
         (state.held, state.more, state.due) = (0, 0, None);
@@ -631,28 +640,28 @@ impl Dispatcher {
 /// Notifications that a lane sends in one delivery.
 pub(super) struct DeliveryBatch {
     pub(super) lane: DeliveryLane,
-    pub(super) lines: Vec<Line>,
+    pub(super) lines: Vec<NotificationSummary>,
     more: u32,
     pub(super) urgency: Urgency,
 }
 
 impl DeliveryBatch {
     /// As many notifications as fit into one delivery, in their order. Others are counted.
-    fn of(lane: DeliveryLane, mut lines: Vec<Line>, more: u32) -> Self {
+    fn of(lane: DeliveryLane, mut lines: Vec<NotificationSummary>, more: u32) -> Self {
         let left = u32::try_from(lines.len().saturating_sub(LINES_MAX)).unwrap_or(u32::MAX);
         lines.truncate(LINES_MAX);
         Self { lane, lines, more: more.saturating_add(left), urgency: Urgency::Normal }
     }
 
     /// One notification that does not wait.
-    pub(super) fn urgent(via: DeliveryLane, line: Line) -> Self {
+    pub(super) fn urgent(via: DeliveryLane, line: NotificationSummary) -> Self {
         Self { lane: via, lines: vec![line], more: 0, urgency: Urgency::Urgent }
     }
 
     /// The delivery for one device or address.
     pub(super) fn delivery(
         &self,
-        target: &Target,
+        target: &DeliveryTarget,
         preferences: &SetPreferences,
         cx: &mut Cx<'_>,
     ) -> Delivery {
@@ -680,7 +689,7 @@ impl DeliveryBatch {
 /// The lane behind `after` that a notification tries next.
 fn next_lane(
     after: Option<DeliveryLane>,
-    line: &Line,
+    line: &NotificationSummary,
     preferences: &SetPreferences,
     cx: &Cx<'_>,
 ) -> Option<DeliveryLane> {
@@ -706,7 +715,7 @@ const REASON_CHARS_MAX: usize = 200;
 
 /// The result of a delivery.
 #[data(json)]
-pub enum Outcome {
+pub enum DeliveryOutcome {
     /// The provider has taken it.
     Sent,
     /// The provider knows that the device or address is gone for good (404, 410): it is removed.
@@ -731,8 +740,8 @@ pub struct SentDelivery {
 
 /// A notification that was sent and not opened.
 #[data]
-pub struct Unopened {
-    line: Line,
+pub struct UnopenedNotification {
+    line: NotificationSummary,
     /// The lane that has sent it.
     #[serde(rename = "medium")]
     lane: u8,
@@ -760,8 +769,8 @@ impl SentDelivery {
     }
 }
 
-impl Unopened {
-    fn with(self, line: Line) -> Self {
+impl UnopenedNotification {
+    fn with(self, line: NotificationSummary) -> Self {
         Self { line, ..self }
     }
 
@@ -770,7 +779,7 @@ impl Unopened {
     }
 }
 
-impl Dispatcher {
+impl NotificationDispatcher {
     /// Keeps a delivery for the user to look up. The oldest one is forgotten if there are too many.
     fn note_sent(&mut self, delivery: &Delivery, lane: DeliveryLane, cx: &mut Cx<'_>) {
         cx.put::<Deliveries>(&delivery.delivery, &SentDelivery::new(delivery, lane));
@@ -814,7 +823,8 @@ impl Dispatcher {
             let has_room = !is_new || self.awaited < room;
             if has_room && next_lane(Some(batch.lane), line, preferences, cx).is_some() {
                 let due = cx.now() + FALLBACK_AFTER;
-                Unopened { line: line.clone(), lane: batch.lane.number(), living, due }.keep(cx);
+                UnopenedNotification { line: line.clone(), lane: batch.lane.number(), living, due }
+                    .keep(cx);
                 self.awaited += u32::from(is_new);
             }
         }
@@ -921,12 +931,12 @@ pub struct StrangerBudget {
 }
 
 /// The latest actor of a notification, if that is a stranger.
-fn stranger(line: &Line, cx: &Cx<'_>) -> Option<UserId> {
+fn stranger(line: &NotificationSummary, cx: &Cx<'_>) -> Option<UserId> {
     line.actors.first().copied().filter(|it| cx.get::<FollowedUsers>(it).is_none())
 }
 
 /// Reports to the inbox if a new notification is by a followed user. The first one starts a copy of all follows.
-fn classify(line: &Line, cx: &mut Cx<'_>) {
+fn classify(line: &NotificationSummary, cx: &mut Cx<'_>) {
     if line.actors.is_empty() {
         return;
     }
@@ -979,7 +989,7 @@ pub struct Delivery {
     /// The destination address.
     pub address: Address,
     /// The notifications to send, the latest first and strangers last: 1 to [`LINES_MAX`].
-    pub lines: Vec<Line>,
+    pub lines: Vec<NotificationSummary>,
     /// How many more notifications there are.
     pub more: u32,
     /// The user's language.
@@ -999,7 +1009,7 @@ impl Delivery {
     pub const PURPOSE: &str = "delivery";
 
     /// A mail with one notification to a made-up user, for previews and tests.
-    pub fn example(line: Line, language: Language) -> Self {
+    pub fn example(line: NotificationSummary, language: Language) -> Self {
         Self {
             delivery: DeliveryId(Id(1)),
             user: UserId(Id(9)),

@@ -11,8 +11,8 @@ use crate::notifications::dispatcher::{
     Amend, Dispatch, DropAll, Hide, KeepNotification, NoteOpened,
 };
 use crate::notifications::types::{
-    COMMENT, Category, DispatcherId, InboxId, Line, NAMED_MAX, Notice, NoticeError, NotificationId,
-    Reword, Subject, Withdraw, digest, excerpt,
+    COMMENT, Category, DispatcherId, InboxId, NAMED_MAX, Notice, NoticeError, NotificationId,
+    NotificationSummary, Reword, Subject, Withdraw, digest, excerpt,
 };
 use crate::posts::api::PostId;
 
@@ -28,7 +28,7 @@ pub const KEYS_MAX: u64 = 2_000;
 /// Most changes of an inbox that are kept for clients that reconnect. Clients that missed more read the list.
 pub const CHANGES_MAX: u64 = 256;
 
-type Cx<'a> = Context<'a, Inbox>;
+type Cx<'a> = Context<'a, NotificationInbox>;
 
 /// The inbox of a user.
 ///
@@ -36,7 +36,7 @@ type Cx<'a> = Context<'a, Inbox>;
 /// group. So what was seen and what was read are positions, and marking everything writes no rows.
 #[data(json)]
 #[derive(Default)]
-pub struct Inbox {
+pub struct NotificationInbox {
     /// Rows of [`Items`].
     items: u32,
     counts: InboxCounts,
@@ -52,11 +52,11 @@ pub struct Inbox {
 
 tables! {
     /// Notifications by place: the latest has the largest.
-    1: pub Items "items": Id => Item;
+    1: pub Items "items": Id => NotificationRow;
     /// The position of each notification in [`Items`].
     2: pub Places "places": NotificationId => Id;
     /// Digests of the keys of the notices received, for deduplication.
-    3: pub Keys "keys": Id => ToldKey;
+    3: pub Keys "keys": Id => NoticeDeduplicationRow;
     /// Keys in the order in which they came.
     4: pub KeyOrder "key_order": u64 => Id;
     /// The comments that notifications quote, by the key of the notice that is shown.
@@ -72,7 +72,7 @@ tables! {
 /// The deduplication record of a received notice.
 #[data]
 #[derive(Copy)]
-pub struct ToldKey {
+pub struct NoticeDeduplicationRow {
     /// Notices are numbered from 1.
     pub(super) number: u64,
     pub(super) is_withdrawn: bool,
@@ -86,7 +86,7 @@ streams! {
 #[data]
 pub enum InboxChange {
     /// A notification is new, or has changed.
-    Changed(ListedLine),
+    Changed(ListedNotification),
     Archived(NotificationId),
     Counts(InboxCounts),
 }
@@ -94,7 +94,7 @@ pub enum InboxChange {
 #[data]
 pub struct NotificationList {
     /// The latest first, at most as many as were wanted.
-    pub items: Vec<ListedLine>,
+    pub items: Vec<ListedNotification>,
     /// The cursor of the next page, if there is one.
     pub next: Option<Id>,
     /// The counts of the whole inbox.
@@ -102,8 +102,8 @@ pub struct NotificationList {
 }
 
 #[data]
-pub struct ListedLine {
-    pub line: Line,
+pub struct ListedNotification {
+    pub line: NotificationSummary,
     /// Whether it was shown in the list, even if it was not read.
     pub is_seen: bool,
     pub is_read: bool,
@@ -130,7 +130,7 @@ refusals! {
     "notifications.inbox", key = InboxId, tables(Items, Places, Keys, KeyOrder, HiddenActors,
     QuotedComments, Unlisted, StrangerItems), streams(Changes), handlers(closing)
 )]
-impl Inbox {
+impl NotificationInbox {
     /// Adds a notice to the inbox and dispatches it. A notice with a known key is ignored.
     #[command(1)]
     fn notify(&mut self, cx: &mut Context, mut notice: Notice) -> Result<(), NoticeError> {
@@ -169,7 +169,7 @@ impl Inbox {
         let found = find(group, cx);
         let number = match (cx.get::<Keys>(&key), &found) {
             (Some(told), _) if !told.is_withdrawn => {
-                cx.put::<Keys>(&key, &ToldKey { is_withdrawn: true, ..told });
+                cx.put::<Keys>(&key, &NoticeDeduplicationRow { is_withdrawn: true, ..told });
                 told.number
             }
             // A notification may outlive its key.
@@ -330,11 +330,11 @@ impl Inbox {
         cx: &Context,
         /// At most 100.
         notifications: Vec<NotificationId>,
-    ) -> FoundNotifications {
+    ) -> CurrentNotifications {
         let (mut items, mut missing) = (Vec::new(), BTreeSet::new());
         for notification in notifications {
             match find(notification, cx) {
-                Some((place, item)) => items.push(FoundLine {
+                Some((place, item)) => items.push(CurrentNotification {
                     listed: self.listed(place, &item),
                     comment: cx.get::<QuotedComments>(&item.shown),
                 }),
@@ -354,11 +354,12 @@ impl Inbox {
             if is_withdrawn {
                 withdrawn.push(item.notification);
             } else {
-                let listed = ListedLine { line: item.line(), is_seen: false, is_read: false };
-                items.push(FoundLine { listed, comment });
+                let listed =
+                    ListedNotification { line: item.line(), is_seen: false, is_read: false };
+                items.push(CurrentNotification { listed, comment });
             }
         }
-        FoundNotifications { items, withdrawn, unlisted: self.hidden.clone() }
+        CurrentNotifications { items, withdrawn, unlisted: self.hidden.clone() }
     }
 
     /// Hides a user: their notices leave the inbox, and new ones are ignored.
@@ -408,7 +409,7 @@ impl Inbox {
 
         let key = suspension_key(actor, &item);
         let number = self.remember(key, cx.get::<Keys>(&key), cx);
-        cx.put::<Keys>(&key, &ToldKey { number, is_withdrawn: !is_suspended });
+        cx.put::<Keys>(&key, &NoticeDeduplicationRow { number, is_withdrawn: !is_suspended });
         cx.put::<Items>(&place, &item);
     }
 
@@ -433,15 +434,15 @@ impl Inbox {
     }
 }
 
-impl Inbox {
+impl NotificationInbox {
     /// Gives a notice its number, and remembers its key. The oldest one is forgotten if there are too many.
-    fn remember(&mut self, key: Id, told: Option<ToldKey>, cx: &mut Cx<'_>) -> u64 {
+    fn remember(&mut self, key: Id, told: Option<NoticeDeduplicationRow>, cx: &mut Cx<'_>) -> u64 {
         if let Some(told) = told {
             cx.remove::<KeyOrder>(&told.number);
         }
         self.keys += 1;
         let number = self.keys;
-        cx.put::<Keys>(&key, &ToldKey { number, is_withdrawn: false });
+        cx.put::<Keys>(&key, &NoticeDeduplicationRow { number, is_withdrawn: false });
         cx.put::<KeyOrder>(&number, &key);
         if let Some(oldest) = number.checked_sub(KEYS_MAX)
             && let Some(key) = cx.get::<KeyOrder>(&oldest)
@@ -453,7 +454,7 @@ impl Inbox {
     }
 
     /// Puts a notice into its group, at the end of the list.
-    fn list(&mut self, notice: Notice, number: u64, cx: &mut Cx<'_>) -> Line {
+    fn list(&mut self, notice: Notice, number: u64, cx: &mut Cx<'_>) -> NotificationSummary {
         let group = NotificationId::of(&notice.category, &notice.group);
         let (comment, mut is_kept) = (quoted_comment(&notice), false);
         let item = match find(group, cx) {
@@ -462,12 +463,12 @@ impl Inbox {
                 is_kept = cx.get::<StrangerItems>(&place).is_none() && !self.is_read(place, &item);
                 self.remove(place, &item, cx);
                 if self.is_read(place, &item) {
-                    Item::new(notice, number, cx.now())
+                    NotificationRow::new(notice, number, cx.now())
                 } else {
                     item.with(notice, cx.now())
                 }
             }
-            None => Item::new(notice, number, cx.now()),
+            None => NotificationRow::new(notice, number, cx.now()),
         };
         let place = cx.id();
         if let Some(comment) = comment {
@@ -480,7 +481,7 @@ impl Inbox {
         item.line()
     }
 
-    fn add(&mut self, place: Id, item: &Item, cx: &mut Cx<'_>) {
+    fn add(&mut self, place: Id, item: &NotificationRow, cx: &mut Cx<'_>) {
         cx.put::<Items>(&place, item);
         cx.put::<Places>(&item.notification, &place);
         self.items += 1;
@@ -496,7 +497,7 @@ impl Inbox {
         self.report_counts(cx);
     }
 
-    pub(super) fn remove(&mut self, place: Id, item: &Item, cx: &mut Cx<'_>) {
+    pub(super) fn remove(&mut self, place: Id, item: &NotificationRow, cx: &mut Cx<'_>) {
         cx.remove::<Items>(&place);
         cx.remove::<Places>(&item.notification);
         if cx.get::<QuotedComments>(&item.shown).is_some() {
@@ -511,10 +512,10 @@ impl Inbox {
     fn leave(
         &mut self,
         place: Id,
-        item: &Item,
-        left: Option<Item>,
+        item: &NotificationRow,
+        left: Option<NotificationRow>,
         cx: &mut Cx<'_>,
-    ) -> Option<Line> {
+    ) -> Option<NotificationSummary> {
         let Some(left) = left else {
             self.remove(place, item, cx);
             self.report_gone(item.notification, cx);
@@ -525,7 +526,7 @@ impl Inbox {
         (!self.is_read(place, &left)).then_some(left.line())
     }
 
-    fn read(&mut self, place: Id, mut item: Item, cx: &mut Cx<'_>) {
+    fn read(&mut self, place: Id, mut item: NotificationRow, cx: &mut Cx<'_>) {
         if self.is_read(place, &item) {
             return;
         }
@@ -537,25 +538,25 @@ impl Inbox {
     }
 
     /// Takes an item out of the counts that it is in.
-    fn uncount(&mut self, place: Id, item: &Item) {
+    fn uncount(&mut self, place: Id, item: &NotificationRow) {
         self.counts.unread -= u32::from(!self.is_read(place, item));
         self.counts.unseen -= u32::from(!self.is_seen(place, item));
     }
 
-    fn is_read(&self, place: Id, item: &Item) -> bool {
+    fn is_read(&self, place: Id, item: &NotificationRow) -> bool {
         item.is_read || place <= self.read_until
     }
 
-    fn is_seen(&self, place: Id, item: &Item) -> bool {
+    fn is_seen(&self, place: Id, item: &NotificationRow) -> bool {
         self.is_read(place, item) || place <= self.seen_until
     }
 
-    fn listed(&self, place: Id, item: &Item) -> ListedLine {
+    fn listed(&self, place: Id, item: &NotificationRow) -> ListedNotification {
         let (is_seen, is_read) = (self.is_seen(place, item), self.is_read(place, item));
-        ListedLine { line: item.line(), is_seen, is_read }
+        ListedNotification { line: item.line(), is_seen, is_read }
     }
 
-    fn report_changed(&self, place: Id, item: &Item, cx: &mut Cx<'_>) {
+    fn report_changed(&self, place: Id, item: &NotificationRow, cx: &mut Cx<'_>) {
         cx.append::<Changes>(&InboxChange::Changed(self.listed(place, item)));
     }
 
@@ -570,18 +571,18 @@ impl Inbox {
 }
 
 /// A notification and its place.
-fn find(notification: NotificationId, cx: &Cx<'_>) -> Option<(Id, Item)> {
+fn find(notification: NotificationId, cx: &Cx<'_>) -> Option<(Id, NotificationRow)> {
     let place = cx.get::<Places>(&notification)?;
     Some((place, cx.get::<Items>(&place).expect("every place has an item")))
 }
 
 /// A notification: what is new in a group since the user has read it last.
 #[data(json)]
-pub struct Item {
+pub struct NotificationRow {
     pub(super) notification: NotificationId,
     category: Category,
     /// Who has done it, the latest first: at most [`ACTORS_MAX`].
-    actors: Vec<Actor>,
+    actors: Vec<NotificationActor>,
     /// How many others have.
     others: u32,
     /// How many notices are in it.
@@ -600,7 +601,7 @@ pub struct Item {
 /// A user who has done something, perhaps several times.
 #[data(json)]
 #[derive(Copy)]
-pub struct Actor {
+pub struct NotificationActor {
     user: UserId,
     times: u32,
 }
@@ -610,13 +611,13 @@ fn key_of(category: &Category, key: &str) -> Id {
     digest(&["key", category.as_str(), key])
 }
 
-impl Item {
+impl NotificationRow {
     /// The item of a group with one notice, which has a number in its inbox.
     pub fn new(notice: Notice, number: u64, at: Time) -> Self {
         let notification = NotificationId::of(&notice.category, &notice.group);
         let shown = key_of(&notice.category, &notice.key);
         let Notice { category, actor, subject, excerpt, link, .. } = notice;
-        let actors = actor.map(|user| Actor { user, times: 1 }).into_iter().collect();
+        let actors = actor.map(|user| NotificationActor { user, times: 1 }).into_iter().collect();
         let (others, notices, from, is_read) = (0, 1, number, false);
         Self {
             notification,
@@ -639,9 +640,9 @@ impl Item {
     pub fn with(self, notice: Notice, at: Time) -> Self {
         let latest = Self::new(notice, self.from, at);
         let (mut actors, mut others) = (self.actors, self.others);
-        if let Some(Actor { user, .. }) = latest.actors.first().copied() {
+        if let Some(NotificationActor { user, .. }) = latest.actors.first().copied() {
             let known = actors.iter().position(|it| it.user == user).map(|it| actors.remove(it));
-            actors.insert(0, Actor { user, times: known.map_or(0, |it| it.times) + 1 });
+            actors.insert(0, NotificationActor { user, times: known.map_or(0, |it| it.times) + 1 });
         }
         if actors.len() > ACTORS_MAX {
             actors.pop();
@@ -724,10 +725,10 @@ impl Item {
     }
 
     /// The notification as a list or a message shows it.
-    pub fn line(&self) -> Line {
+    pub fn line(&self) -> NotificationSummary {
         let named = self.actors.iter().take(NAMED_MAX).map(|it| it.user).collect::<Vec<_>>();
         let others = u32::try_from(self.actors.len() - named.len()).unwrap_or(u32::MAX);
-        Line {
+        NotificationSummary {
             notification: self.notification,
             category: self.category.clone(),
             actors: named,
@@ -749,18 +750,18 @@ pub(super) const UNLISTED_MAX: usize = 200;
 /// Notifications as they are now.
 #[data]
 #[derive(Default)]
-pub struct FoundNotifications {
+pub struct CurrentNotifications {
     /// Those that still exist, at most 100.
-    pub items: Vec<FoundLine>,
+    pub items: Vec<CurrentNotification>,
     /// Those that were never listed and are withdrawn, at most 100.
     pub withdrawn: Vec<NotificationId>,
     /// The categories that are sent but not listed, at most 64.
     pub unlisted: Vec<Category>,
 }
 
-impl FoundNotifications {
+impl CurrentNotifications {
     /// Whether the inbox has no record of a line that may still hold: older inboxes lack what they did not list.
-    pub(super) fn is_untracked(&self, line: &Line) -> bool {
+    pub(super) fn is_untracked(&self, line: &NotificationSummary) -> bool {
         self.unlisted.contains(&line.category)
             && !self.withdrawn.contains(&line.notification)
             && !self.items.iter().any(|it| it.listed.line.notification == line.notification)
@@ -769,8 +770,8 @@ impl FoundNotifications {
 
 /// A notification with the reference to its text.
 #[data]
-pub struct FoundLine {
-    pub listed: ListedLine,
+pub struct CurrentNotification {
+    pub listed: ListedNotification,
     /// The comment of its latest actor that it quotes. Older notifications have none.
     pub comment: Option<PostId>,
 }
@@ -781,7 +782,7 @@ pub struct UnlistedItem {
     /// The group that it would be in.
     group: NotificationId,
     comment: Option<PostId>,
-    pub(super) item: Item,
+    pub(super) item: NotificationRow,
     /// A withdrawn one is kept without its text, so that waiting jobs leave it out.
     is_withdrawn: bool,
 }
@@ -792,10 +793,11 @@ fn quoted_comment(notice: &Notice) -> Option<PostId> {
 }
 
 /// Keeps a notice that is not listed, as a notification of its own: a group would never be read, and grow for ever.
-fn add_unlisted(notice: Notice, number: u64, cx: &mut Cx<'_>) -> Item {
+fn add_unlisted(notice: Notice, number: u64, cx: &mut Cx<'_>) -> NotificationRow {
     let (group, comment) =
         (NotificationId::of(&notice.category, &notice.group), quoted_comment(&notice));
-    let item = Item::new(Notice { group: notice.key.clone(), ..notice }, number, cx.now());
+    let item =
+        NotificationRow::new(Notice { group: notice.key.clone(), ..notice }, number, cx.now());
     let next = cx.scan_back::<Unlisted>(&u64::MAX, 1).first().map_or(0, |(last, _)| last + 1);
     cx.put::<Unlisted>(
         &next,
@@ -808,11 +810,11 @@ fn add_unlisted(notice: Notice, number: u64, cx: &mut Cx<'_>) -> Item {
 }
 
 /// Replaces each unlisted notification by its remainder, and sends the changes to the dispatcher.
-fn amend_unlisted(cx: &mut Cx<'_>, left: impl Fn(&UnlistedItem) -> Option<Item>) {
+fn amend_unlisted(cx: &mut Cx<'_>, left: impl Fn(&UnlistedItem) -> Option<NotificationRow>) {
     let rows = cx.scan_all::<Unlisted>(UNLISTED_MAX).into_iter();
     for (number, row) in rows.filter(|(_, it)| !it.is_withdrawn) {
         let (notification, left) = (row.item.notification, left(&row));
-        let line = left.as_ref().map(Item::line);
+        let line = left.as_ref().map(NotificationRow::line);
         match left {
             Some(item) if item == row.item => continue,
             Some(item) => cx.put::<Unlisted>(&number, &UnlistedItem { item, ..row }),
@@ -826,7 +828,7 @@ fn amend_unlisted(cx: &mut Cx<'_>, left: impl Fn(&UnlistedItem) -> Option<Item>)
 }
 
 /// Whether the owner of the inbox is not to see a user.
-fn is_hidden(user: UserId, cx: &Context<'_, Inbox>) -> bool {
+fn is_hidden(user: UserId, cx: &Context<'_, NotificationInbox>) -> bool {
     cx.get::<HiddenActors>(&user).is_some()
 }
 
@@ -864,13 +866,17 @@ pub fn mark_actor<E: Entity>(
 }
 
 /// Whether a group has ceased to count an actor, because of a suspension.
-fn is_uncounted(actor: UserId, item: &Item, cx: &Context<'_, Inbox>) -> bool {
+fn is_uncounted(
+    actor: UserId,
+    item: &NotificationRow,
+    cx: &Context<'_, NotificationInbox>,
+) -> bool {
     let mark = cx.get::<Keys>(&suspension_key(actor, item));
     mark.is_some_and(|it| !it.is_withdrawn && it.number >= item.from)
 }
 
 /// A suspension is remembered like a notice, once for all notices of its actor in a group.
-fn suspension_key(actor: UserId, item: &Item) -> Id {
+fn suspension_key(actor: UserId, item: &NotificationRow) -> Id {
     digest(&["suspended", &item.notification.to_string(), &actor.to_string()])
 }
 
@@ -882,7 +888,10 @@ pub(super) struct AbsentActors {
 
 impl AbsentActors {
     /// Checks some notifications and all unread ones. It finds none if the inbox does not answer.
-    pub(super) async fn of(found: &[FoundLine], cx: &RequestContext) -> Result<Self, Problem> {
+    pub(super) async fn of(
+        found: &[CurrentNotification],
+        cx: &RequestContext,
+    ) -> Result<Self, Problem> {
         let notifications = found.iter().map(|it| it.listed.line.notification).collect();
         let question = (InboxId(UserId(cx.account()?)), ListActors { notifications });
         let answer = cx.ask_reachable([question]).await?.pop().flatten();
@@ -900,7 +909,7 @@ impl AbsentActors {
     }
 
     /// A notification without its absent actors. `None` if it has no others.
-    pub(super) fn apply(&self, mut found: FoundLine) -> Option<FoundLine> {
+    pub(super) fn apply(&self, mut found: CurrentNotification) -> Option<CurrentNotification> {
         let line = &mut found.listed.line;
         let is_absent = |it: &UserId| self.absent.contains(it);
         let list = self.lists.get(&line.notification).filter(|it| it.actors.iter().any(is_absent));
@@ -931,7 +940,7 @@ impl AbsentActors {
     }
 
     /// The cursor of the page behind a notification.
-    pub(super) fn place(&self, found: &FoundLine) -> Option<Id> {
+    pub(super) fn place(&self, found: &CurrentNotification) -> Option<Id> {
         self.lists.get(&found.listed.line.notification).map(|it| it.place)
     }
 }
@@ -966,7 +975,7 @@ pub struct StrangerItem {
 }
 
 /// Counts a notification with actors among those of strangers, until the dispatcher says otherwise.
-fn mark(place: Id, item: &Item, cx: &mut Cx<'_>) {
+fn mark(place: Id, item: &NotificationRow, cx: &mut Cx<'_>) {
     let actor = match item.line().actors[..] {
         [] => return,
         [only] => Some(only),
@@ -984,7 +993,7 @@ fn unmark(place: Id, cx: &mut Cx<'_>) {
 
 /// The notification that falls out of a full inbox: the oldest of the stranger who has most, or of all strangers, if
 /// they are above their share; else the oldest of all.
-fn displaced(cx: &mut Cx<'_>) -> Option<(Id, Item)> {
+fn displaced(cx: &mut Cx<'_>) -> Option<(Id, NotificationRow)> {
     let rows = cx.scan_all::<StrangerItems>(ITEMS_MAX + 1);
     let mut by_actor = BTreeMap::<UserId, (usize, Id)>::new();
     for (place, actor) in rows.iter().filter_map(|(place, it)| Some((*place, it.actor?))) {

@@ -7,8 +7,8 @@ use std::fmt;
 use std::str::FromStr;
 
 use base::accounts::api::{
-    ChangePassword, Credentials, Digest, FindOwner, HandleName, Password, PasswordError,
-    PasswordHash, PasswordWrongError, ProfileError, RESET_TTL, ReadStanding, Secret, Standing,
+    ChangePassword, Credentials, FindOwner, HandleName, Password, PasswordError, PasswordHash,
+    PasswordWrongError, ProfileError, RESET_TTL, ReadStanding, Standing, TokenDigest, TokenSecret,
     UserId,
 };
 use base::outcome::{PARTLY_DONE, partly_done};
@@ -20,10 +20,12 @@ use entity::id::ID_TEXT_CHARS;
 use crate::notifications::address::{
     Address, MailAddress, MailAddresses, ResetLink, TargetId, Targets,
 };
-use crate::notifications::dispatcher::{Cx, Delivery, DeliveryLane, Dispatcher, preferences};
-use crate::notifications::inbox::Item;
+use crate::notifications::dispatcher::{
+    Cx, Delivery, DeliveryLane, NotificationDispatcher, preferences,
+};
+use crate::notifications::inbox::NotificationRow;
 use crate::notifications::types::{
-    DeliveryId, DispatcherId, Line, Notice, PASSWORD_RESET, Urgency,
+    DeliveryId, DispatcherId, Notice, NotificationSummary, PASSWORD_RESET, Urgency,
 };
 
 /// The page of the app that a reset link opens. The token follows as the fragment, which browsers do not send.
@@ -79,7 +81,7 @@ pub struct MailAddressView {
 #[schemars(inline, extend("pattern" = "^[0-7][0-9a-hjkmnp-tv-z]{25}[0-9a-f]{64}$"))]
 pub struct ResetToken {
     user: UserId,
-    secret: Secret,
+    secret: TokenSecret,
 }
 
 /// The accounts that have one mail address.
@@ -91,7 +93,7 @@ pub struct MailIndex {
 }
 
 #[handlers(mail_address)]
-impl Dispatcher {
+impl NotificationDispatcher {
     /// Makes a confirmed mail target the address of the account. Links to the address before are void.
     #[command(20)]
     fn set_mail_address(
@@ -129,7 +131,7 @@ impl Dispatcher {
         &mut self,
         cx: &mut Context,
         /// The seed of the link's secret.
-        seed: Secret,
+        seed: TokenSecret,
     ) {
         let row = with_valid_links(cx).filter(|it| it.links.len() < RESET_LINKS_MAX);
         let Some(mut row) = row else { return };
@@ -137,7 +139,7 @@ impl Dispatcher {
         // The seed may have come in a stored message, so the secret depends on the sealing key too.
         let keyed = cx.seal("reset link", seed.0.to_vec());
         // Accounts with one address get the same seed, and so may a later request with the same `Idempotency-Key`.
-        let secret = Secret(sha256(&[&keyed[..], &cx.id().0.to_be_bytes()].concat()));
+        let secret = TokenSecret(sha256(&[&keyed[..], &cx.id().0.to_be_bytes()].concat()));
         let expires_at = cx.now() + RESET_TTL;
         row.links.push(ResetLink { digest: secret.digest(), expires_at });
         cx.put::<MailAddresses>(&(), &row);
@@ -153,7 +155,7 @@ impl Dispatcher {
         &mut self,
         cx: &mut Context,
         /// The digest of the link's secret.
-        digest: Digest,
+        digest: TokenDigest,
     ) -> Result<(), ResetLinkError> {
         let links = with_valid_links(cx).map_or_default(|it| it.links);
         if !links.iter().any(|it| it.digest.is(&digest)) {
@@ -242,10 +244,14 @@ fn void_links(cx: &mut Cx<'_>) {
 }
 
 fn reset_mail(address: Address, token: &ResetToken, expires_at: Time, cx: &mut Cx<'_>) -> Delivery {
-    let line = Item::new(Notice::new(PASSWORD_RESET, PASSWORD_RESET), 0, cx.now()).line();
-    // As the actor, the account has its handle in the mail: one mailbox may serve several accounts.
     let line =
-        Line { actors: vec![token.user], link: Some(format!("{RESET_PAGE}#{token}")), ..line };
+        NotificationRow::new(Notice::new(PASSWORD_RESET, PASSWORD_RESET), 0, cx.now()).line();
+    // As the actor, the account has its handle in the mail: one mailbox may serve several accounts.
+    let line = NotificationSummary {
+        actors: vec![token.user],
+        link: Some(format!("{RESET_PAGE}#{token}")),
+        ..line
+    };
     Delivery {
         delivery: DeliveryId(cx.id()),
         user: token.user,
@@ -273,7 +279,7 @@ impl FromStr for ResetToken {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let token = text.split_at_checked(ID_TEXT_CHARS).and_then(|(user, secret)| {
-            Some(Self { user: user.parse().ok()?, secret: Secret(read_hex(secret)?) })
+            Some(Self { user: user.parse().ok()?, secret: TokenSecret(read_hex(secret)?) })
         });
         token.ok_or("expected the token of a reset link: all that follows the # in it")
     }
@@ -328,7 +334,8 @@ async fn request_reset_link(
     account: String,
 ) -> Result<(), Problem> {
     let account = account.trim();
-    let (index, send) = (index_of(account), SendResetLink { seed: Secret(cx.secret().await?) });
+    let (index, send) =
+        (index_of(account), SendResetLink { seed: TokenSecret(cx.secret().await?) });
     cx.ask(&index, &CheckMailRelay {}).await?;
     let owner = match account.trim_start_matches('@').parse::<HandleName>() {
         Ok(handle) => cx.try_ask(&handle, &FindOwner {}).await?.ok(),

@@ -26,20 +26,21 @@ use files::videos::api::{VideoEnded, VideoState};
 
 use crate::blocks::api::{UserBlocked, UserHidden, UserShown};
 use crate::follows::api::{UserFollowed, UserUnfollowed};
-use crate::notifications::address::{Device, UNSUBSCRIBE_PATH};
+use crate::notifications::address::{DeviceOwner, UNSUBSCRIBE_PATH};
 use crate::notifications::closing::{CeaseToSend, EmptyInbox, EndTopic, LeaveAll};
 use crate::notifications::dispatcher::{
-    Dispatcher, ListDeliveries, NoteFollows, ReadPreferences, StrangerMails, StrangerPushes,
-    StrangerTexts,
+    ListDeliveries, NoteFollows, NotificationDispatcher, ReadPreferences, StrangerMails,
+    StrangerPushes, StrangerTexts,
 };
 use crate::notifications::inbox::{
-    ArchiveNotification, HideActor, Inbox, MarkAllRead, MarkOpened, MarkRead, MarkSeen, Notify,
-    ShowActor, WithdrawGroups,
+    ArchiveNotification, HideActor, MarkAllRead, MarkOpened, MarkRead, MarkSeen, NotificationInbox,
+    Notify, ShowActor, WithdrawGroups,
 };
 use crate::notifications::mail_address::{MailIndex, ResetByMail, VoidResetLinks};
 use crate::notifications::my_notifications::{MyNotifications, NotificationsChannel};
 use crate::notifications::subscriber::{
-    HearOf, IgnoreAuthor, JoinAllTopic, JoinTopic, LeaveTopic, ListAuthors, ListTopics, Subscriber,
+    HearOf, IgnoreAuthor, JoinAllTopic, JoinTopic, LeaveTopic, ListAuthors, ListTopics,
+    NotificationSubscriber,
 };
 use crate::notifications::targets::{
     AddAddress, AskToUnsubscribe, ConfirmAddress, EndDevices, ListTargets, RemoveTarget,
@@ -48,7 +49,9 @@ use crate::notifications::targets::{
 use crate::notifications::template::{
     DeleteTemplate, ListTemplates, PreviewTemplate, SetTemplate, TemplateBook,
 };
-use crate::notifications::topic::{Broadcast, ReadBroadcasts, Topic, announce_post, withdraw_post};
+use crate::notifications::topic::{
+    Broadcast, NotificationTopic, ReadBroadcasts, announce_post, withdraw_post,
+};
 use crate::notifications::types::{
     COMMENT, Category, DispatcherId, InboxId, Notice, NotificationId, SetPreferences, SubscriberId,
     TopicId, follow_notice,
@@ -73,11 +76,11 @@ pub mod api {
 
 pub fn service() -> Service {
     let service = Service::new("notifications")
-        .entity::<Inbox>()
-        .entity::<Dispatcher>()
-        .entity::<Subscriber>()
-        .entity::<Topic>()
-        .entity::<Device>()
+        .entity::<NotificationInbox>()
+        .entity::<NotificationDispatcher>()
+        .entity::<NotificationSubscriber>()
+        .entity::<NotificationTopic>()
+        .entity::<DeviceOwner>()
         .entity::<TemplateBook>()
         .entity::<MailIndex>()
         .setting::<ResetByMail>()

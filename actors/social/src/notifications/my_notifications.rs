@@ -6,10 +6,10 @@ use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
-use crate::notifications::access::{NamedUser, People, check, current};
+use crate::notifications::access::{NamedUser, VisibleUsers, check, current};
 use crate::notifications::inbox::{
-    AbsentActors, Changes, FoundLine, ITEMS_MAX, Inbox, InboxChange, InboxCounts,
-    ListNotifications, ListedLine,
+    AbsentActors, Changes, CurrentNotification, ITEMS_MAX, InboxChange, InboxCounts,
+    ListNotifications, ListedNotification, NotificationInbox,
 };
 use crate::notifications::template::path;
 use crate::notifications::types::{COMMENT, Category, InboxId, NotificationId, Subject};
@@ -94,9 +94,9 @@ async fn my_notifications(
 
 /// Only comments need a second query: other notifications name their source in the list.
 async fn with_comments(
-    items: Vec<ListedLine>,
+    items: Vec<ListedNotification>,
     cx: &RequestContext,
-) -> Result<Vec<FoundLine>, Problem> {
+) -> Result<Vec<CurrentNotification>, Problem> {
     let lines = items.iter().map(|it| &it.line);
     let comments = lines.filter(|it| it.category.as_str() == COMMENT).map(|it| it.notification);
     let comments = current(comments.collect(), cx).await?.unwrap_or_default().items.into_iter();
@@ -104,7 +104,7 @@ async fn with_comments(
         comments.map(|it| (it.listed.line.notification, it)).collect();
     let found = items.into_iter().map(|listed| {
         let current = comments.remove(&listed.line.notification);
-        current.unwrap_or(FoundLine { listed, comment: None })
+        current.unwrap_or(CurrentNotification { listed, comment: None })
     });
     Ok(found.collect())
 }
@@ -112,15 +112,15 @@ async fn with_comments(
 /// Shows notifications as the caller may see them, each in its place. An actor who is gone or hidden is counted among
 /// the others.
 async fn show(
-    found: Vec<FoundLine>,
+    found: Vec<CurrentNotification>,
     cx: &RequestContext,
 ) -> Result<Vec<NotificationItem>, Problem> {
     let (checked, people) = check(found, cx).await?;
     Ok(checked.into_iter().map(|it| item(it.listed, &people)).collect())
 }
 
-fn item(listed: ListedLine, people: &People) -> NotificationItem {
-    let ListedLine { line, is_seen, is_read } = listed;
+fn item(listed: ListedNotification, people: &VisibleUsers) -> NotificationItem {
+    let ListedNotification { line, is_seen, is_read } = listed;
     let actors: Vec<_> = line.actors.iter().filter_map(|it| people.get(it).cloned()).collect();
     let gone = u32::try_from(line.actors.len() - actors.len()).unwrap_or(u32::MAX);
     NotificationItem {
@@ -160,7 +160,7 @@ impl Channel for NotificationsChannel {
         "The user's notifications and how many are new, on whatever device they are read.";
     const AUDIENCE: Audience = Audience::Owner;
     const VIEW: View = View::PerReader;
-    type Kind = Inbox;
+    type Kind = NotificationInbox;
     type Stream = Changes;
     type Shown = NotificationEvent;
 
@@ -190,10 +190,12 @@ impl Channel for NotificationsChannel {
         let shown: BTreeMap<_, _> =
             show(found, cx).await?.into_iter().map(|it| (it.notification, it)).collect();
         let events = items.iter().map(|it| match it {
-            InboxChange::Changed(ListedLine { line, .. }) => match shown.get(&line.notification) {
-                Some(item) => NotificationEvent::Changed(item.clone()),
-                None => NotificationEvent::Archived(line.notification),
-            },
+            InboxChange::Changed(ListedNotification { line, .. }) => {
+                match shown.get(&line.notification) {
+                    Some(item) => NotificationEvent::Changed(item.clone()),
+                    None => NotificationEvent::Archived(line.notification),
+                }
+            }
             InboxChange::Archived(notification) => NotificationEvent::Archived(*notification),
             InboxChange::Counts(counts) => NotificationEvent::Counts(visible.unwrap_or(*counts)),
         });
@@ -201,8 +203,8 @@ impl Channel for NotificationsChannel {
     }
 }
 
-fn without_text(listed: &ListedLine) -> FoundLine {
+fn without_text(listed: &ListedNotification) -> CurrentNotification {
     let mut listed = listed.clone();
     listed.line.excerpt.clear();
-    FoundLine { listed, comment: None }
+    CurrentNotification { listed, comment: None }
 }

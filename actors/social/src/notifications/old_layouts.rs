@@ -1,33 +1,34 @@
 //! Stored layouts of notifications of earlier releases, with their conversions.
 
-use base::accounts::api::Secret;
+use base::accounts::api::TokenSecret;
 use entity::builtin::prelude::*;
 
-use crate::notifications::address::{Address, SentCode, Target};
+use crate::notifications::address::{Address, DeliveryTarget, SentCode};
 
 base::old_layouts! {
     written
-    pub struct TargetV2(secret, version = 2, previous = TargetV1) for Target {
+    pub struct TargetV2(secret, version = 2, previous = DeliveryTargetV1) for DeliveryTarget {
         address: Address, label: String, secret: Vec<u8>, is_confirmed: bool, code: Option<SentCode>, added_at: Time, registration: Id;
         session_created_at = None
     }
 }
 
-/// [`Target`] up to release 3, which sealed nothing.
+/// [`DeliveryTarget`] up to release 3, which sealed nothing.
 #[data(json)]
-pub struct TargetV1 {
+pub struct DeliveryTargetV1 {
     address: Address,
     label: String,
-    secret: Secret,
+    secret: TokenSecret,
     is_confirmed: bool,
     code: Option<SentCode>,
     added_at: Time,
     registration: Id,
 }
 
-impl From<TargetV1> for TargetV2 {
-    fn from(old: TargetV1) -> Self {
-        let TargetV1 { address, label, secret, is_confirmed, code, added_at, registration } = old;
+impl From<DeliveryTargetV1> for TargetV2 {
+    fn from(old: DeliveryTargetV1) -> Self {
+        let DeliveryTargetV1 { address, label, secret, is_confirmed, code, added_at, registration } =
+            old;
         let secret = secret.0.to_vec();
         Self { address, label, secret, is_confirmed, code, added_at, registration }
     }

@@ -21,7 +21,7 @@ pub const TOPICS_MAX: usize = 100;
 /// The subscriptions of one user; all of them are in tables.
 #[data]
 #[derive(Default)]
-pub struct Subscriber {}
+pub struct NotificationSubscriber {}
 
 tables! {
     /// Authors of whose posts the user is notified.
@@ -63,7 +63,7 @@ refusals! {
     "notifications.subscriber", key = SubscriberId, tables(Authors, JoinedTopics, LeftAllTopic),
     handlers(closing)
 )]
-impl Subscriber {
+impl NotificationSubscriber {
     /// Subscribes to the posts of an author. A repeat changes nothing.
     #[command(1)]
     fn hear_author(&mut self, cx: &mut Context, user: UserId) -> Result<(), AuthorError> {
@@ -168,7 +168,7 @@ impl Subscriber {
 }
 
 /// Whether the user is in the topic `all` by default.
-fn is_in_all_topic(cx: &Context<'_, Subscriber>) -> bool {
+fn is_in_all_topic(cx: &Context<'_, NotificationSubscriber>) -> bool {
     cx.get::<LeftAllTopic>(&()).is_none()
 }
 

@@ -1,7 +1,7 @@
 //! The devices and addresses of a user: registration, confirmation by a code, and unsubscribing.
 
 use base::accounts::api::{
-    LABEL_CHARS_MAX, ListSessions, Secret, SessionId, SessionList, SessionsEnded, UserId,
+    LABEL_CHARS_MAX, ListSessions, SessionId, SessionList, SessionsEnded, TokenSecret, UserId,
     VerifySessionError,
 };
 use base::text::escape_html;
@@ -10,13 +10,14 @@ use entity::reply::Content;
 use entity::sealing::is_sealed;
 
 use crate::notifications::address::{
-    Address, CODE_TTL, Claim, SentCode, TARGETS_MAX, Target, TargetError, TargetId, TargetMoved,
-    TargetView, Targets, UnsubscribeToken,
+    Address, CODE_TTL, Claim, DeliveryTarget, SentCode, TARGETS_MAX, TargetError, TargetId,
+    TargetMoved, TargetView, Targets, UnsubscribeToken,
 };
 use crate::notifications::dispatcher::{
-    Cx, Delivery, DeliveryBatch, DeliveryLane, Dispatcher, preferences, remove_target, targets,
+    Cx, Delivery, DeliveryBatch, DeliveryLane, NotificationDispatcher, preferences, remove_target,
+    targets,
 };
-use crate::notifications::inbox::Item;
+use crate::notifications::inbox::NotificationRow;
 use crate::notifications::types::{CODE, DispatcherId, Notice};
 
 /// Most codes that may be tried until another one has to be sent.
@@ -25,7 +26,7 @@ const TRIES_MAX: u32 = 5;
 /// Whether a code was right. A wrong one is counted, so it is no refusal.
 #[data]
 #[derive(Copy)]
-pub enum CodeOutcome {
+pub enum TargetCodeOutcome {
     Confirmed,
     /// The code does not match.
     Wrong,
@@ -68,7 +69,7 @@ refusals! {
 }
 
 #[handlers(targets)]
-impl Dispatcher {
+impl NotificationDispatcher {
     /// Registers a device or an address. A repeat replaces its label.
     #[command(6)]
     fn add_target(
@@ -78,7 +79,7 @@ impl Dispatcher {
         /// The user's name for it: at most 100 characters.
         label: String,
         /// The seed of the confirmation code and of the unsubscribe token.
-        secret: Secret,
+        secret: TokenSecret,
     ) -> Result<TargetView, TargetError> {
         let address = address.normalized()?;
         let chars = label.chars().count();
@@ -95,10 +96,10 @@ impl Dispatcher {
         let code = if is_confirmed { None } else { Some(self.codes.next(cx.now())?) };
 
         // Mails that were sent have the old secret in them.
-        let kept = before.as_ref().filter(|it| it.is_confirmed).and_then(Target::secret);
+        let kept = before.as_ref().filter(|it| it.is_confirmed).and_then(DeliveryTarget::secret);
         let secret = kept.unwrap_or(secret).0.to_vec();
         let added_at = before.map_or(cx.now(), |it| it.added_at);
-        let target = Target {
+        let target = DeliveryTarget {
             address,
             label,
             secret,
@@ -132,7 +133,7 @@ impl Dispatcher {
         let view = self.add_target(cx, add.address, add.label, add.secret)?;
         let target = cx.get::<Targets>(&view.target).expect("it was added");
         let session_created_at = Some(session_created_at);
-        cx.put::<Targets>(&view.target, &Target { session_created_at, ..target });
+        cx.put::<Targets>(&view.target, &DeliveryTarget { session_created_at, ..target });
         Ok(view)
     }
 
@@ -161,18 +162,20 @@ impl Dispatcher {
         target: TargetId,
         /// The code: at most 6 digits.
         code: String,
-    ) -> CodeOutcome {
-        let Some(row) = cx.get::<Targets>(&target) else { return CodeOutcome::Unknown };
+    ) -> TargetCodeOutcome {
+        let Some(row) = cx.get::<Targets>(&target) else { return TargetCodeOutcome::Unknown };
         if row.is_confirmed {
-            return CodeOutcome::Confirmed;
+            return TargetCodeOutcome::Confirmed;
         }
         let sent = row.code.filter(|it| cx.now() < it.until && it.tries < TRIES_MAX);
-        let Some(sent) = sent.filter(|_| !is_sealed(&row.secret)) else { return CodeOutcome::Over };
+        let Some(sent) = sent.filter(|_| !is_sealed(&row.secret)) else {
+            return TargetCodeOutcome::Over;
+        };
 
         let is_confirmed = code == row.code();
         let code = (!is_confirmed).then_some(SentCode { tries: sent.tries + 1, ..sent });
-        cx.put::<Targets>(&target, &Target { is_confirmed, code, ..row });
-        if is_confirmed { CodeOutcome::Confirmed } else { CodeOutcome::Wrong }
+        cx.put::<Targets>(&target, &DeliveryTarget { is_confirmed, code, ..row });
+        if is_confirmed { TargetCodeOutcome::Confirmed } else { TargetCodeOutcome::Wrong }
     }
 
     /// Removes a device or an address: nothing is sent there any more.
@@ -202,11 +205,11 @@ impl Dispatcher {
         &mut self,
         cx: &mut Context,
         target: TargetId,
-        secret: Secret,
+        secret: TokenSecret,
     ) -> Result<(), UnsubscribeError> {
         let row = mail_target(target, &secret, cx)?;
         // The target stays, so that a repeat finds it. To get mails again, the user adds the address again.
-        cx.put::<Targets>(&target, &Target { is_confirmed: false, code: None, ..row });
+        cx.put::<Targets>(&target, &DeliveryTarget { is_confirmed: false, code: None, ..row });
         Ok(())
     }
 
@@ -222,7 +225,7 @@ impl Dispatcher {
         &self,
         cx: &Context,
         target: TargetId,
-        secret: Secret,
+        secret: TokenSecret,
     ) -> Result<MailTarget, UnsubscribeError> {
         let target = mail_target(target, &secret, cx)?;
         let address = target.address.of_person().unwrap_or_default().to_owned();
@@ -230,10 +233,10 @@ impl Dispatcher {
     }
 }
 
-impl Dispatcher {
-    fn send_code(&mut self, target: &Target, cx: &mut Cx<'_>) {
+impl NotificationDispatcher {
+    fn send_code(&mut self, target: &DeliveryTarget, cx: &mut Cx<'_>) {
         let notice = Notice { excerpt: target.code(), ..Notice::new(CODE, CODE) };
-        let line = Item::new(notice, 0, cx.now()).line();
+        let line = NotificationRow::new(notice, 0, cx.now()).line();
         let delivery =
             DeliveryBatch::urgent(DeliveryLane::Mail, line).delivery(target, &preferences(cx), cx);
         let delivery = Delivery { expires_at: cx.now() + CODE_TTL, ..delivery };
@@ -242,8 +245,12 @@ impl Dispatcher {
 }
 
 /// The address that a mail was sent to, for a reader who knows its secret.
-fn mail_target(id: TargetId, secret: &Secret, cx: &Cx<'_>) -> Result<Target, UnsubscribeError> {
-    let is_known = |it: Secret| it.digest().is(&secret.digest());
+fn mail_target(
+    id: TargetId,
+    secret: &TokenSecret,
+    cx: &Cx<'_>,
+) -> Result<DeliveryTarget, UnsubscribeError> {
+    let is_known = |it: TokenSecret| it.digest().is(&secret.digest());
     let target = cx.get::<Targets>(&id).filter(|it| it.secret().is_some_and(is_known));
     target.ok_or(UnsubscribeError::Unknown)
 }
@@ -266,7 +273,7 @@ async fn add_address(
     let user = UserId(cx.account()?);
     let address = address.normalized()?;
     let session = session.filter(|_| address.of_person().is_none());
-    let add = AddTarget { address, label, secret: Secret(cx.secret().await?) };
+    let add = AddTarget { address, label, secret: TokenSecret(cx.secret().await?) };
     if let Some(session) = session
         && let Some(view) = cx.if_supported(add_device(user, session, add.clone(), cx)).await?
     {
@@ -309,16 +316,16 @@ async fn confirm_address(
     let code = code.trim().to_owned();
     let outcome = cx.call(&dispatcher, &TryCode { target, code }).await?;
     match outcome {
-        CodeOutcome::Confirmed => Ok(()),
-        CodeOutcome::Wrong => Err(CodeError::Wrong.into()),
-        CodeOutcome::Over => Err(CodeError::Over.into()),
-        CodeOutcome::Unknown => Err(CodeError::Unknown.into()),
+        TargetCodeOutcome::Confirmed => Ok(()),
+        TargetCodeOutcome::Wrong => Err(CodeError::Wrong.into()),
+        TargetCodeOutcome::Over => Err(CodeError::Over.into()),
+        TargetCodeOutcome::Unknown => Err(CodeError::Unknown.into()),
     }
 }
 
 /// An address that gets no more mails.
 #[json]
-pub struct Unsubscribed {
+pub struct UnsubscribedAddress {
     /// The address: at most 254 bytes.
     pub unsubscribed: String,
 }
@@ -329,11 +336,11 @@ async fn unsubscribe(
     cx: &RequestContext,
     /// The token, from the mail.
     token: UnsubscribeToken,
-) -> Result<Unsubscribed, Problem> {
+) -> Result<UnsubscribedAddress, Problem> {
     let unsubscribed = token.address(cx).await?;
     let UnsubscribeToken { user, target, secret } = token;
     cx.call(&DispatcherId(user), &StopMail { target, secret }).await?;
-    Ok(Unsubscribed { unsubscribed })
+    Ok(UnsubscribedAddress { unsubscribed })
 }
 
 /// Shows a page with a button that ends the notifications to a mail address. It changes nothing by itself: programs

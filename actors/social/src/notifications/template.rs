@@ -7,10 +7,11 @@ use base::accounts::api::{HandleName, UserId};
 use base::text::{escape_html, without_direction_controls};
 use entity::builtin::prelude::*;
 
-use crate::notifications::access::{NamedUser, People};
+use crate::notifications::access::{NamedUser, VisibleUsers};
 use crate::notifications::dispatcher::Delivery;
 use crate::notifications::types::{
-    CODE, Category, Language, Line, NotificationId, PASSWORD_RESET, SUMMARY, TemplateBookId,
+    CODE, Category, Language, NotificationId, NotificationSummary, PASSWORD_RESET, SUMMARY,
+    TemplateBookId,
 };
 
 /// Longest text of a template, in characters.
@@ -435,7 +436,7 @@ impl Delivery {
 #[derive(Clone, Debug, Default)]
 pub struct MessageContext {
     /// The accounts that the delivery names, unless they are gone.
-    pub people: People,
+    pub people: VisibleUsers,
     /// The reply to [`Delivery::templates`].
     pub templates: Vec<SetTemplate>,
     /// The origin of the app, such as `https://example.org`.
@@ -483,7 +484,7 @@ pub fn compose(delivery: &Delivery, known: &MessageContext) -> Message {
 }
 
 /// The path in the app that a notification leads to.
-pub(super) fn path(line: &Line, people: &People) -> String {
+pub(super) fn path(line: &NotificationSummary, people: &VisibleUsers) -> String {
     if let Some(link) = &line.link {
         return link.clone();
     }
@@ -501,7 +502,7 @@ struct MessageLine {
 }
 
 impl MessageLine {
-    fn of(line: &Line, language: &Language, known: &MessageContext) -> Self {
+    fn of(line: &NotificationSummary, language: &Language, known: &MessageContext) -> Self {
         let gone = words(language).user;
         let mut names =
             line.actors.iter().map(|it| known.people.get(it).map_or(gone.to_owned(), name));
@@ -625,7 +626,7 @@ async fn preview_template(
     let people = (1..).map(|it| UserId(Id(it))).zip(names).map(person).collect();
     let known = MessageContext { people, templates: vec![template], origin: String::new() };
     let message = |(actors, others): (u128, u32)| {
-        let line = Line {
+        let line = NotificationSummary {
             notification: NotificationId(Id(1)),
             category: category.clone(),
             actors: (1..=actors).map(|it| UserId(Id(it))).collect(),

@@ -25,7 +25,7 @@ const PAGE: usize = 500;
 /// The cursor is a user's id, not an index, so concurrent joins and leaves cause no duplicate or missed notice.
 #[data]
 #[derive(Default)]
-pub struct Topic {
+pub struct NotificationTopic {
     users: u64,
     /// How many announcements there ever were. They are numbered from 1.
     added: u64,
@@ -95,7 +95,7 @@ impl TopicId {
 }
 
 #[actor("notifications.topic", key = TopicId, tables(Members, Announcements), handlers(closing))]
-impl Topic {
+impl NotificationTopic {
     /// Adds a user to a topic. A repeat changes nothing.
     #[command(1)]
     fn join(&mut self, cx: &mut Context, user: UserId) {
@@ -184,7 +184,7 @@ impl Topic {
 
 /// A broadcast that has begun.
 #[json]
-pub struct Broadcasted {
+pub struct StartedBroadcast {
     /// Which one. The topic says how far it is.
     pub announcement: Id,
     /// When it was created.
@@ -206,7 +206,7 @@ async fn broadcast(
     /// Whether it goes out at once, whatever the hour.
     #[serde(default)]
     urgency: Urgency,
-) -> Result<Broadcasted, Problem> {
+) -> Result<StartedBroadcast, Problem> {
     let announcement = cx.request().await?;
     let chars = text.chars().count();
     if chars > EXCERPT_CHARS_MAX || is_blank(&text) {
@@ -221,7 +221,7 @@ async fn broadcast(
     notice.check().map_err(|_other_text_is_ours| AnnounceError::Link)?;
     let told = AnnouncementContent::Notice(notice);
     cx.call(&topic.topic(), &Announce { announcement, told }).await?;
-    Ok(Broadcasted { announcement, created_at: announcement.time() })
+    Ok(StartedBroadcast { announcement, created_at: announcement.time() })
 }
 
 /// Asks how many users a topic has, and how far its latest broadcasts are.

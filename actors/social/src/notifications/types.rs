@@ -244,7 +244,7 @@ impl NotificationId {
 
 /// A notification as a list or a message shows it.
 #[data(json)]
-pub struct Line {
+pub struct NotificationSummary {
     pub notification: NotificationId,
     /// What it is about.
     pub category: Category,
@@ -262,7 +262,7 @@ pub struct Line {
     pub at: Time,
 }
 
-impl Line {
+impl NotificationSummary {
     /// The accounts whose handles are needed to show it.
     pub fn people(&self) -> impl Iterator<Item = UserId> {
         self.actors.iter().copied().chain(self.subject.map(|it| it.author))

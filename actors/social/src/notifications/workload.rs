@@ -3,20 +3,21 @@
 
 use std::collections::BTreeMap;
 
-use base::accounts::api::{Secret, UserId};
+use base::accounts::api::{TokenSecret, UserId};
 use base::jobs::api::ReadPartition;
 use base::page::PageLimit;
 use entity::Id;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
 use crate::notifications::access_workload::QuotesWorkload;
 use crate::notifications::address::{Address, Channel};
 use crate::notifications::dispatcher::ListDeliveries;
 use crate::notifications::inbox::{
-    ArchiveNotification, ListNotifications, ListedLine, MarkRead, MarkSeen, Notify,
+    ArchiveNotification, ListNotifications, ListedNotification, MarkRead, MarkSeen, Notify,
 };
 use crate::notifications::targets::AddTarget;
 use crate::notifications::types::{Category, DispatcherId, InboxId, Notice, NotificationId};
@@ -31,7 +32,7 @@ const KEYS: u64 = 18;
 const CATEGORY: &str = "simulated";
 
 /// The workload of notifications: this one, or that of their texts.
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     let notifying = NotificationsWorkload {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=5),
@@ -61,8 +62,8 @@ struct NotificationsWorkload {
     users: u64,
     pending: PendingOperations<InboxAction>,
     /// The best that is known of all attempts with a key.
-    notified: BTreeMap<UserNoticeKey, Fate>,
-    archived: BTreeMap<UserNoticeKey, Fate>,
+    notified: BTreeMap<UserNoticeKey, OperationFate>,
+    archived: BTreeMap<UserNoticeKey, OperationFate>,
 }
 
 /// Half of the keys are lines of their own, the other half are in one group, each with another actor.
@@ -83,7 +84,7 @@ impl NotificationsWorkload {
         UserId(Id(USERS_FROM + u128::from(number)))
     }
 
-    fn check_user(&self, user: UserId, view: &mut View<'_>) -> Result<u64, String> {
+    fn check_user(&self, user: UserId, view: &mut SettledWorld<'_>) -> Result<u64, String> {
         let (mut lines, mut cursor) = (BTreeMap::new(), None);
         let counts = loop {
             let limit = PageLimit::try_from(7).map_err(|error| error.to_string())?;
@@ -97,7 +98,7 @@ impl NotificationsWorkload {
                 break page.counts;
             }
         };
-        let count = |is: fn(&&ListedLine) -> bool| lines.values().filter(is).count();
+        let count = |is: fn(&&ListedNotification) -> bool| lines.values().filter(is).count();
         let expected = (count(|it| !it.is_read), count(|it| !it.is_seen));
         holds((counts.unread as usize, counts.unseen as usize) == expected, || {
             format!("{user} has {counts:?}, and {expected:?} are there")
@@ -110,20 +111,20 @@ impl NotificationsWorkload {
     fn check_lines(
         &self,
         user: UserId,
-        lines: &BTreeMap<NotificationId, ListedLine>,
+        lines: &BTreeMap<NotificationId, ListedNotification>,
     ) -> Result<(), String> {
         let (mut least, mut most) = (0, 0);
         for ((_, key), fate) in self.notified.iter().filter(|((it, _), _)| *it == user) {
             if !key.is_multiple_of(2) {
-                least += usize::from(*fate == Fate::Done);
+                least += usize::from(*fate == OperationFate::Done);
                 most += 1;
                 continue;
             }
             let is_there = lines.contains_key(&line(*key));
             let archived = self.archived.get(&(user, *key));
             let is_right = match archived {
-                Some(Fate::Done) => !is_there,
-                Some(Fate::Refused | Fate::Unknown) => true,
+                Some(OperationFate::Done) => !is_there,
+                Some(OperationFate::Refused | OperationFate::Unknown) => true,
                 None => fate.allows(is_there.into()),
             };
             holds(is_right, || format!("{key} of {user} is {fate:?}, {archived:?}: {is_there}"))?;
@@ -135,7 +136,7 @@ impl NotificationsWorkload {
     }
 
     /// Checks that each key was enqueued once. Returns the number of jobs.
-    fn check_deliveries(&self, user: UserId, view: &mut View<'_>) -> Result<u64, String> {
+    fn check_deliveries(&self, user: UserId, view: &mut SettledWorld<'_>) -> Result<u64, String> {
         let deliveries = view.ask(&DispatcherId(user), &ListDeliveries {})?.items;
         let mut sent = BTreeMap::<NotificationId, u64>::new();
         for notification in deliveries.iter().flat_map(|it| &it.notifications) {
@@ -149,7 +150,7 @@ impl NotificationsWorkload {
                     format!("{key} of {user} is {fate:?}, and was enqueued {count} times")
                 })?;
             } else {
-                least += u64::from(*fate == Fate::Done);
+                least += u64::from(*fate == OperationFate::Done);
                 most += 1;
             }
         }
@@ -170,7 +171,7 @@ impl Workload for NotificationsWorkload {
         let device = |number| {
             let user = self.user(number);
             let address = Address::Fcm { token: user.to_string() };
-            let add = AddTarget { address, label: String::new(), secret: Secret([0; 32]) };
+            let add = AddTarget { address, label: String::new(), secret: TokenSecret([0; 32]) };
             Call::command(&DispatcherId(user), &add)
         };
         (0..self.users).map(device).collect()
@@ -180,19 +181,19 @@ impl Workload for NotificationsWorkload {
         let user = self.user(chance.below(self.users));
         let inbox = InboxId(user);
         let own = self.notified.iter().filter(|((it, key), fate)| {
-            *it == user && key.is_multiple_of(2) && **fate == Fate::Done
+            *it == user && key.is_multiple_of(2) && **fate == OperationFate::Done
         });
         let known: Vec<u64> = own.map(|((_, key), _)| *key).collect();
-        if known.is_empty() || chance.hits(Odds(600_000)) {
+        if known.is_empty() || chance.hits(Probability(600_000)) {
             let key = chance.below(KEYS);
-            self.notified.entry((user, key)).or_insert(Fate::Unknown);
+            self.notified.entry((user, key)).or_insert(OperationFate::Unknown);
             self.pending.begin(client, InboxAction::Notify((user, key)));
             return Some(Call::command(&inbox, &Notify { notice: notice(key) }));
         }
         let key = *chance.pick(&known);
         let notification = line(key);
-        if chance.hits(Odds(200_000)) {
-            self.archived.entry((user, key)).or_insert(Fate::Unknown);
+        if chance.hits(Probability(200_000)) {
+            self.archived.entry((user, key)).or_insert(OperationFate::Unknown);
             self.pending.begin(client, InboxAction::Archive((user, key)));
             return Some(Call::command(&inbox, &ArchiveNotification { notification }));
         }
@@ -204,19 +205,19 @@ impl Workload for NotificationsWorkload {
         })
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let fate = Fate::of(done);
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let fate = OperationFate::of(done);
         match self.pending.end(client) {
             InboxAction::Notify(told) => {
-                holds(fate != Fate::Refused, || format!("{told:?} is refused"))?;
-                if fate == Fate::Done {
+                holds(fate != OperationFate::Refused, || format!("{told:?} is refused"))?;
+                if fate == OperationFate::Done {
                     self.notified.insert(told, fate);
                 }
             }
             InboxAction::Archive(told) => {
                 // Refused if another client has archived it already.
-                if fate != Fate::Unknown {
-                    self.archived.insert(told, Fate::Done);
+                if fate != OperationFate::Unknown {
+                    self.archived.insert(told, OperationFate::Done);
                 }
             }
             InboxAction::Read => {}
@@ -224,7 +225,7 @@ impl Workload for NotificationsWorkload {
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let mut deliveries = 0;
         for number in 0..self.users {
             let user = self.user(number);

@@ -4,7 +4,7 @@
 
 use base::accounts::api::UserId;
 use base::closing::{PAUSE, go_on};
-use base::suspension::{Mark, Sweep, forget_suspension, unmark};
+use base::suspension::{SuspensionMark, SuspensionSweep, forget_suspension, unmark};
 use entity::builtin::prelude::*;
 
 use crate::polls::poll::{
@@ -47,7 +47,7 @@ impl PollOwner {
         &mut self,
         cx: &mut Context,
         /// The progress of the sweep.
-        sweep: Sweep,
+        sweep: SuspensionSweep,
     ) {
         let next = |sweep| SweepVotes { sweep };
         let rows = sweep.page::<VotedIn, _, _>(PollId, |it| it.0, next, cx);
@@ -100,7 +100,7 @@ impl Poll {
         &mut self,
         cx: &mut Context,
         /// The voter, and whether they are suspended.
-        mark: Mark,
+        mark: SuspensionMark,
     ) {
         if let Some(Vote { choice }) = cx.get::<Votes>(&mark.user)
             && let Some(chosen) = self.choices.get_mut(usize::from(choice))

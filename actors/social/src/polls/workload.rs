@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::UserId;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Caller, Data, Id};
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
 use crate::polls::poll::{MyPolls, Open, OpenPoll, PollId, PollOwnerId, Results, Vote, VoteError};
@@ -35,7 +36,7 @@ struct VoteAttempt {
     is_late: bool,
 }
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     Box::new(PollsWorkload::new(chance))
 }
 
@@ -45,9 +46,9 @@ struct PollsWorkload {
     voters: u64,
     pending: PendingOperations<PollClientAction>,
     /// The outcome of opening each poll.
-    polls: BTreeMap<PollId, Fate>,
+    polls: BTreeMap<PollId, OperationFate>,
     /// The outcomes of all attempts that were not refused, by poll and voter.
-    votes: BTreeMap<(PollId, UserId), Vec<(u8, Fate)>>,
+    votes: BTreeMap<(PollId, UserId), Vec<(u8, OperationFate)>>,
     /// The polls and voters of votes that were refused as repeats.
     told: BTreeSet<(PollId, UserId)>,
     /// Polls that are known to be closed.
@@ -70,7 +71,7 @@ impl PollsWorkload {
     fn open(&mut self, client: usize, chance: &mut Rng) -> Call {
         let poll = PollId(Id(IDS_FROM + self.polls.len() as u128));
         // The outcome is unknown until the reply arrives.
-        self.polls.insert(poll, Fate::Unknown);
+        self.polls.insert(poll, OperationFate::Unknown);
         self.pending.begin(client, PollClientAction::Opening(poll));
         let wanted = OpenPoll {
             question: "Which?".to_owned(),
@@ -97,23 +98,26 @@ impl Workload for PollsWorkload {
     }
 
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
-        let done = self.polls.iter().filter(|(_, fate)| **fate == Fate::Done);
+        let done = self.polls.iter().filter(|(_, fate)| **fate == OperationFate::Done);
         let opened: Vec<PollId> = done.map(|(poll, _)| *poll).collect();
-        if opened.is_empty() || chance.hits(Odds(100_000)) {
+        if opened.is_empty() || chance.hits(Probability(100_000)) {
             return Some(self.open(client, chance));
         }
         let poll = *chance.pick(&opened);
         Some(self.vote(client, poll, chance))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let fate = Fate::of(done);
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let fate = OperationFate::of(done);
         match (self.pending.end(client), done) {
             (PollClientAction::Opening(poll), _) => {
-                holds(fate != Fate::Refused, || format!("{poll} is not opened"))?;
+                holds(fate != OperationFate::Refused, || format!("{poll} is not opened"))?;
                 self.polls.insert(poll, fate);
             }
-            (PollClientAction::Voting(VoteAttempt { poll, voter, .. }), Done::Refusal(refusal)) => {
+            (
+                PollClientAction::Voting(VoteAttempt { poll, voter, .. }),
+                CallOutcome::Refusal(refusal),
+            ) => {
                 match VoteError::decode(refusal).map_err(|error| error.to_string())? {
                     VoteError::Voted => self.told.insert((poll, voter)),
                     VoteError::Closed => self.closed.insert(poll),
@@ -123,7 +127,7 @@ impl Workload for PollsWorkload {
                 };
             }
             (PollClientAction::Voting(VoteAttempt { poll, voter, choice, is_late }), _) => {
-                let is_wrong = is_late && fate == Fate::Done;
+                let is_wrong = is_late && fate == OperationFate::Done;
                 holds(!is_wrong, || format!("{poll} took a vote when it was closed"))?;
                 self.votes.entry((poll, voter)).or_default().push((choice, fate));
             }
@@ -131,10 +135,10 @@ impl Workload for PollsWorkload {
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for action in self.pending.unfinished() {
             if let PollClientAction::Voting(VoteAttempt { poll, voter, choice, .. }) = *action {
-                self.votes.entry((poll, voter)).or_default().push((choice, Fate::Unknown));
+                self.votes.entry((poll, voter)).or_default().push((choice, OperationFate::Unknown));
             }
         }
         for (poll, voter) in &self.told {
@@ -146,7 +150,7 @@ impl Workload for PollsWorkload {
             holds(fate.allows(mine.contains(poll).into()), || {
                 format!("{poll} is {fate:?}: {mine:?}")
             })?;
-            if *fate == Fate::Done {
+            if *fate == OperationFate::Done {
                 self.check_poll(*poll, view).under(poll)?;
             }
         }
@@ -156,10 +160,11 @@ impl Workload for PollsWorkload {
 
 impl PollsWorkload {
     /// Compares the votes of a poll with what voters know.
-    fn check_poll(&self, poll: PollId, view: &mut View<'_>) -> Result<(), String> {
+    fn check_poll(&self, poll: PollId, view: &mut SettledWorld<'_>) -> Result<(), String> {
         let (mut least, mut most) = ([0; CHOICES as usize], [0; CHOICES as usize]);
         for ((_, voter), attempts) in self.votes.iter().filter(|((it, _), _)| *it == poll) {
-            let done: Vec<_> = attempts.iter().filter(|(_, fate)| *fate == Fate::Done).collect();
+            let done: Vec<_> =
+                attempts.iter().filter(|(_, fate)| *fate == OperationFate::Done).collect();
             holds(done.len() <= 1, || format!("{voter} has voted in {poll}: {attempts:?}"))?;
             // An account has one vote, whatever became of its other attempts.
             let possible: BTreeSet<_> = match done.first() {

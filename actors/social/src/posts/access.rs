@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{AccountProfile, Profile, UserId};
 use entity::builtin::prelude::*;
-use entity::operation::Answers;
+use entity::operation::QueryResults;
 use entity::{Kind, Query};
 
 use crate::blocks::api::{BlockedError, BlockerId, FOUND_MAX, FindHidden, HiddenUser};
@@ -177,7 +177,7 @@ impl PostReader {
         &self,
         questions: Vec<(<Q::Kind as Kind>::Key, Q)>,
         cx: &RequestContext,
-    ) -> Result<Answers<Q>, Problem> {
+    ) -> Result<QueryResults<Q>, Problem> {
         if self.is_cached {
             cx.ask_many_recent(questions).await
         } else {
@@ -243,7 +243,7 @@ fn lookups(posts: &[PostRef]) -> impl Iterator<Item = (AuthorId, Lookup)> {
     wanted.into_iter().flat_map(|(author, posts)| Lookup::all(author, posts))
 }
 
-fn by_id(answers: Answers<Lookup>) -> BTreeMap<PostId, PostView> {
+fn by_id(answers: QueryResults<Lookup>) -> BTreeMap<PostId, PostView> {
     let mut found = BTreeMap::new();
     for answer in answers {
         let answer = answer.expect("each question has as many posts as a lookup may have");

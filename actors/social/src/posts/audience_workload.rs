@@ -7,13 +7,14 @@ use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::{Caller, Id};
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
 use crate::posts::author::{AddFollower, AddShare, PostIds, RemoveShare};
 use crate::posts::operations::UserPostHistory;
 use crate::posts::types::{
-    AuthorId, Lookup, Mention, PostId, PostRef, PostView, PublishPost, Published, Visibility,
+    AuthorId, Lookup, Mention, PostId, PostRef, PostView, PublishPost, PublishedPost, Visibility,
 };
 
 /// The first author of this workload, and the first reader.
@@ -42,8 +43,8 @@ struct AudiencePostModel {
 /// Outcomes of a share and of its removal.
 #[derive(Clone, Copy, Debug)]
 struct ShareModel {
-    begun: Fate,
-    ended: Option<Fate>,
+    begun: OperationFate,
+    ended: Option<OperationFate>,
 }
 
 #[derive(Debug, Default)]
@@ -52,7 +53,7 @@ pub(super) struct AudienceWorkload {
     authors: u64,
     pending: PendingOperations<AudienceAction>,
     posts: BTreeMap<PostId, AudiencePostModel>,
-    follows: BTreeMap<(AuthorId, UserId), Fate>,
+    follows: BTreeMap<(AuthorId, UserId), OperationFate>,
     shares: BTreeMap<(AuthorId, PostId), ShareModel>,
 }
 
@@ -81,7 +82,7 @@ impl AudienceWorkload {
 
     fn follow(&mut self, client: usize, author: AuthorId, chance: &mut Rng) -> Call {
         let follower = reader(chance.below(READERS));
-        self.follows.entry((author, follower)).or_insert(Fate::Unknown);
+        self.follows.entry((author, follower)).or_insert(OperationFate::Unknown);
         self.pending.begin(client, AudienceAction::Follow(author, follower));
         Call::command(&author, &AddFollower { follower })
     }
@@ -91,13 +92,15 @@ impl AudienceWorkload {
         let of = PostRef { author: self.posts[&post].author.0, post };
         match self.shares.get_mut(&(author, post)) {
             None => {
-                self.shares
-                    .insert((author, post), ShareModel { begun: Fate::Unknown, ended: None });
+                self.shares.insert(
+                    (author, post),
+                    ShareModel { begun: OperationFate::Unknown, ended: None },
+                );
                 self.pending.begin(client, AudienceAction::Share(author, post));
                 Some(Call::command(&author, &AddShare { of }))
             }
-            Some(shared @ ShareModel { begun: Fate::Done, ended: None }) => {
-                shared.ended = Some(Fate::Unknown);
+            Some(shared @ ShareModel { begun: OperationFate::Done, ended: None }) => {
+                shared.ended = Some(OperationFate::Unknown);
                 self.pending.begin(client, AudienceAction::Unshare(author, post));
                 Some(Call::command(&author, &RemoveShare { post }))
             }
@@ -111,13 +114,13 @@ impl AudienceWorkload {
         match post.visibility {
             Visibility::Public => Some(true),
             _ if post.mentioned == by => Some(true),
-            Visibility::Followers if follow == Some(&Fate::Unknown) => None,
+            Visibility::Followers if follow == Some(&OperationFate::Unknown) => None,
             Visibility::Followers => Some(follow.is_some()),
             Visibility::Mentioned => Some(false),
         }
     }
 
-    fn check_post(&self, post: PostId, view: &mut View<'_>) -> Result<(), String> {
+    fn check_post(&self, post: PostId, view: &mut SettledWorld<'_>) -> Result<(), String> {
         let known = &self.posts[&post];
         for by in (0..READERS).map(reader) {
             let read = UserPostHistory { user: known.author.0, post };
@@ -130,7 +133,7 @@ impl AudienceWorkload {
         Ok(())
     }
 
-    fn check_author(&self, author: AuthorId, view: &mut View<'_>) -> Result<(), String> {
+    fn check_author(&self, author: AuthorId, view: &mut SettledWorld<'_>) -> Result<(), String> {
         let listed = listed(view, author)?;
         for (post, known) in self.posts.iter().filter(|(_, it)| it.author == author) {
             let is_listed = listed.iter().any(|it| it.post == *post);
@@ -143,8 +146,8 @@ impl AudienceWorkload {
             let count = of.count() as u64;
             let is_right = match shared.ended {
                 None => shared.begun.allows(count),
-                Some(Fate::Unknown) => count <= 1,
-                Some(Fate::Done | Fate::Refused) => count == 0,
+                Some(OperationFate::Unknown) => count <= 1,
+                Some(OperationFate::Done | OperationFate::Refused) => count == 0,
             };
             holds(is_right, || format!("{author} shares {post} {count} times: {shared:?}"))?;
         }
@@ -157,7 +160,7 @@ fn reader(number: u64) -> UserId {
 }
 
 /// An author's posts as feeds get them.
-fn listed(view: &mut View<'_>, author: AuthorId) -> Result<Vec<PostView>, String> {
+fn listed(view: &mut SettledWorld<'_>, author: AuthorId) -> Result<Vec<PostView>, String> {
     let (mut listed, mut before) = (Vec::new(), PostId::MAX);
     loop {
         let page = view.ask(&author, &PostIds { before, limit: PageLimit::MAX })?;
@@ -176,27 +179,27 @@ impl Workload for AudienceWorkload {
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let author = AuthorId(UserId(Id(AUTHORS_FROM + u128::from(chance.below(self.authors)))));
         let posts: Vec<PostId> = self.posts.keys().copied().collect();
-        if !posts.is_empty() && chance.hits(Odds(400_000)) {
+        if !posts.is_empty() && chance.hits(Probability(400_000)) {
             let post = *chance.pick(&posts);
             if let Some(call) = self.share(client, author, post) {
                 return Some(call);
             }
         }
-        if chance.hits(Odds(100_000)) {
+        if chance.hits(Probability(100_000)) {
             return Some(self.follow(client, author, chance));
         }
         Some(self.publish(client, author, chance))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let (operation, fate) = (self.pending.end(client), Fate::of(done));
-        holds(fate != Fate::Refused, || format!("{operation:?} was refused"))?;
-        if fate == Fate::Unknown {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let (operation, fate) = (self.pending.end(client), OperationFate::of(done));
+        holds(fate != OperationFate::Refused, || format!("{operation:?} was refused"))?;
+        if fate == OperationFate::Unknown {
             return Ok(());
         }
         match operation {
             AudienceAction::Publish(known) => {
-                let Published { post } = done.reply().expect("it was published");
+                let PublishedPost { post } = done.reply().expect("it was published");
                 self.posts.insert(post, known);
             }
             AudienceAction::Follow(author, reader) => {
@@ -212,7 +215,7 @@ impl Workload for AudienceWorkload {
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for post in self.posts.keys() {
             self.check_post(*post, view).under(post)?;
         }

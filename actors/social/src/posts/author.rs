@@ -24,9 +24,9 @@ use crate::posts::markup::tags;
 use crate::posts::tag::{AddToTag, RemoveFromTag};
 use crate::posts::types::{
     AuthorCounts, AuthorId, BODY_CHARS_MAX, EDITS_MAX, FOLLOWERS_INLINE_MAX, FOLLOWERS_PAGE_MAX,
-    Found, LOOKUP_MAX, Lookup, LookupError, PINS_MAX, POSTED_MAX, PinError, Post, PostCommented,
-    PostDeleted, PostId, PostMentioned, PostRef, PostView, PostsPage, PublishError, PublishPost,
-    Published, Revision, TEXTS_BYTES_MAX, UnknownPostError, files,
+    LOOKUP_MAX, Lookup, LookupError, PINS_MAX, POSTED_MAX, PinError, Post, PostCommented,
+    PostDeleted, PostId, PostLookupResult, PostMentioned, PostRef, PostRevision, PostView,
+    PostsPage, PublishError, PublishPost, PublishedPost, TEXTS_BYTES_MAX, UnknownPostError, files,
 };
 
 /// Whether posts come into the public feed, which is shown to everyone: 1 for yes, 0 for no.
@@ -86,7 +86,7 @@ tables! {
     /// The shares by the posts that they pass on.
     9: pub SharedPosts "shared_posts": PostId => PostId;
     /// Earlier texts of posts, by post and number of the edit.
-    6: pub Revisions "revisions": (PostId, u32) => Revision;
+    6: pub Revisions "revisions": (PostId, u32) => PostRevision;
     /// The readers whom edits have added to posts that are not public.
     42: pub Newcomers "newcomers": PostId => AddedReaders;
     /// The pinned posts. One that is taken down keeps its row until a new pin needs the place.
@@ -175,7 +175,7 @@ impl Author {
         /// The text, at most 4096 characters, one of them visible at least.
         #[schemars(length(min = 1, max = BODY_CHARS_MAX))]
         body: String,
-    ) -> Result<Published, PublishError> {
+    ) -> Result<PublishedPost, PublishError> {
         self.add_post(PublishPost::of(body), None, cx)
     }
 
@@ -184,7 +184,7 @@ impl Author {
         &mut self,
         publish: PublishPost,
         cx: &mut Context,
-    ) -> Result<Published, PublishError> {
+    ) -> Result<PublishedPost, PublishError> {
         self.add_post(publish, None, cx)
     }
 
@@ -197,7 +197,7 @@ impl Author {
         post: PublishPost,
         /// The application's own fields.
         custom: Custom,
-    ) -> Result<Published, PublishError> {
+    ) -> Result<PublishedPost, PublishError> {
         self.add_post(post, Some(custom), cx)
     }
 
@@ -303,7 +303,7 @@ impl Author {
     }
 
     #[query(1)]
-    fn lookup(&self, lookup: Lookup, cx: &Context) -> Result<Found, LookupError> {
+    fn lookup(&self, lookup: Lookup, cx: &Context) -> Result<PostLookupResult, LookupError> {
         let count = lookup.posts.len();
         if count > LOOKUP_MAX {
             return Err(LookupError::Count { count: count as u64 });
@@ -313,7 +313,7 @@ impl Author {
         let own = |post| stored(post, cx).map(|row| shown((post, row)));
         let read = |post| own(post).or_else(|| read_share(post, cx));
         let posts = lookup.posts.into_iter().map(|post| read(post).filter(|_| is_shown));
-        Ok(Found { posts: posts.collect() })
+        Ok(PostLookupResult { posts: posts.collect() })
     }
 
     /// Asks for one post.
@@ -555,7 +555,7 @@ impl Author {
         publish: PublishPost,
         custom: Option<Custom>,
         cx: &mut Context<'_, Self>,
-    ) -> Result<Published, PublishError> {
+    ) -> Result<PublishedPost, PublishError> {
         publish.check()?;
 
         let (author, post) = (cx.key().0, PostId(cx.id()));
@@ -590,7 +590,7 @@ impl Author {
             cx.send_many(public, &deliver);
             self.deliver(&deliver, cx);
         }
-        Ok(Published { post })
+        Ok(PublishedPost { post })
     }
 
     /// Stores a post in its table.
@@ -813,7 +813,10 @@ pub(super) fn forget_revisions(post: PostId, row: &Post, cx: &mut Context<'_, Au
 }
 
 /// The texts that a post had before, oldest first.
-pub(super) fn revisions(post: PostId, cx: &Context<'_, Author>) -> Vec<((PostId, u32), Revision)> {
+pub(super) fn revisions(
+    post: PostId,
+    cx: &Context<'_, Author>,
+) -> Vec<((PostId, u32), PostRevision)> {
     let mut rows = cx.scan::<Revisions>(&(post, 0), EDITS_MAX as usize);
     rows.retain(|((it, _), _)| *it == post);
     rows

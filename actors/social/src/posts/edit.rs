@@ -15,9 +15,9 @@ use crate::posts::author::{
 };
 use crate::posts::markup::{MENTIONS_MAX, mentions};
 use crate::posts::types::{
-    ChangePost, Details, EDITS_MAX, Mention, Post, PostEdited, PostHistory, PostId, PostNarrowed,
-    PostRef, PostView, PublishError, PublishPost, Revision, UnknownPostError, Visibility,
-    WARNING_CHARS_MAX,
+    ChangePost, EDITS_MAX, Mention, Post, PostDetails, PostEdited, PostHistory, PostId,
+    PostNarrowed, PostRef, PostRevision, PostView, PublishError, PublishPost, UnknownPostError,
+    Visibility, WARNING_CHARS_MAX,
 };
 
 #[handlers(edit)]
@@ -270,13 +270,13 @@ impl Post {
             details.edited_at = Some(cx.now());
             details.edits += 1;
         }
-        let details = (details != Details::default()).then(|| Box::new(details));
+        let details = (details != PostDetails::default()).then(|| Box::new(details));
         Ok(Self { body: text.body, details })
     }
 
-    fn revision(self, post: PostId) -> Revision {
+    fn revision(self, post: PostId) -> PostRevision {
         let details = self.details.unwrap_or_default();
         let created_at = details.edited_at.unwrap_or(post.0.time());
-        Revision { body: self.body, warning: details.warning, created_at }
+        PostRevision { body: self.body, warning: details.warning, created_at }
     }
 }

@@ -26,7 +26,7 @@ impl BucketId {
 /// One bucket of the index.
 #[data(json)]
 #[derive(Default)]
-pub struct Bucket {}
+pub struct PostIndexBucket {}
 
 tables! {
     /// The author of each post that is not deleted.
@@ -37,7 +37,7 @@ tables! {
 
 // Command 2 is retired.
 #[actor("posts.index", key = BucketId, tables(PostAuthors, IndexedSlots))]
-impl Bucket {
+impl PostIndexBucket {
     /// Adds a post to the index, or removes it. A repeat changes nothing.
     #[command(1, frees_space)]
     fn note_author(

@@ -29,10 +29,10 @@ pub fn tags(text: &str) -> Vec<TagName> {
 }
 
 /// Parses a name from the texts before and after its sign. Returns its length in bytes too.
-pub type Read<T> = fn(&str, &str) -> Option<(usize, T)>;
+pub type MarkupNameParser<T> = fn(&str, &str) -> Option<(usize, T)>;
 
 /// The names behind some signs with their byte ranges, unless the sign is within a link, a word, a path or a query.
-pub fn marked<T>(text: &str, signs: &[char], read: Read<T>) -> Vec<(Range<usize>, T)> {
+pub fn marked<T>(text: &str, signs: &[char], read: MarkupNameParser<T>) -> Vec<(Range<usize>, T)> {
     let mut found = Vec::new();
     let mut from = 0;
     for link in links(text).into_iter().chain(std::iter::once(text.len()..text.len())) {

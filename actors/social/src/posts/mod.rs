@@ -35,11 +35,11 @@ use crate::posts::author::{
     mention_notices,
 };
 use crate::posts::channel::PostsChannel;
-use crate::posts::index::Bucket;
+use crate::posts::index::PostIndexBucket;
 use crate::posts::operations::{
     CreatePost, GetPost, ListPosts, TagPosts, UpdatePost, UserCounts, UserPostHistory,
 };
-use crate::posts::tag::Tag;
+use crate::posts::tag::HashtagTimeline;
 use crate::posts::types::{
     AuthorId, PostCommented, PostDeleted, PostEdited, PostMentioned, PostNarrowed, PostPublished,
     PostRef, PostRestored, PostTakenDown,
@@ -68,8 +68,8 @@ pub fn service() -> Service {
     with_routes(Service::new("posts"))
         .needs("accounts")
         .entity::<Author>()
-        .entity::<Tag>()
-        .entity::<Bucket>()
+        .entity::<HashtagTimeline>()
+        .entity::<PostIndexBucket>()
         .searchable(searchable::posts::<Archive>())
         .searchable(searchable::posts::<CommentArchive>())
         .searchable(searchable::hashtags())

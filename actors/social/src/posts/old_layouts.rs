@@ -2,24 +2,24 @@
 
 use base::accounts::api::UserId;
 use base::custom::Custom;
-use base::released::Patched;
+use base::released::LegacyPatchField;
 use entity::Time;
 
 use crate::posts::types::{
-    Attachment, ChangePost, Details, Mention, Post, PostEdited, PostId, PostPublished, PostRef,
+    Attachment, ChangePost, Mention, Post, PostDetails, PostEdited, PostId, PostPublished, PostRef,
     PostView, Visibility,
 };
 
 base::old_layouts! {
     written
     pub struct ChangePostV1 for ChangePost {
-        post: PostId, body: Option<String>, mentions: Vec<Mention>, warning: Patched<String>, custom: Patched<Custom>;
+        post: PostId, body: Option<String>, mentions: Vec<Mention>, warning: LegacyPatchField<String>, custom: LegacyPatchField<Custom>;
         if_match = None
     }
 }
 
 base::old_layouts! {
-    struct DetailsV1 for Details {
+    struct DetailsV1 for PostDetails {
         reply_to: Option<PostRef>, edited_at: Option<Time>, warning: Option<String>, mentions: Vec<Mention>, edits: u32,
         visibility: Visibility, quote: Option<PostRef>, attachments: Vec<Attachment>;
         custom = None

@@ -2,11 +2,11 @@
 
 use base::suspension::Suspension;
 use entity::Table;
-use entity::search::{Document, Related, Searchable};
+use entity::search::{Document, RelatedRows, Searchable};
 
 use crate::posts::author::{Author, Locked};
 use crate::posts::markup::{TagName, tags};
-use crate::posts::tag::{Barred, Tag, Tagged};
+use crate::posts::tag::{Barred, HashtagTimeline, Tagged};
 use crate::posts::types::{Attachment, AuthorId, Post, PostId};
 
 /// The posts of a table, unless their author is suspended.
@@ -19,7 +19,12 @@ pub(super) fn hashtags() -> Searchable {
     Searchable::entities(hashtag).reads::<Tagged>().reads::<Barred>()
 }
 
-fn post(AuthorId(author): AuthorId, id: PostId, row: Post, related: &Related) -> Option<Document> {
+fn post(
+    AuthorId(author): AuthorId,
+    id: PostId,
+    row: Post,
+    related: &RelatedRows,
+) -> Option<Document> {
     if related.last::<Suspension>().is_some() {
         return None;
     }
@@ -47,7 +52,7 @@ fn post(AuthorId(author): AuthorId, id: PostId, row: Post, related: &Related) ->
     })
 }
 
-fn hashtag(name: TagName, _: Tag, related: &Related) -> Option<Document> {
+fn hashtag(name: TagName, _: HashtagTimeline, related: &RelatedRows) -> Option<Document> {
     let (latest, _) = related.last::<Tagged>().filter(|_| related.last::<Barred>().is_none())?;
     let name = String::from(name);
     let (kind, at, names) = ("tag", latest.0.time(), vec![name.clone()]);

@@ -41,7 +41,7 @@ pub struct TagUsage {
 /// A hashtag. All of it is in its tables.
 #[data]
 #[derive(Default)]
-pub struct Tag {}
+pub struct HashtagTimeline {}
 
 tables! {
     /// Posts with the tag, and their authors.
@@ -51,7 +51,7 @@ tables! {
 }
 
 #[actor("posts.tag", key = TagName, tables(Tagged, Barred))]
-impl Tag {
+impl HashtagTimeline {
     /// Bars the hashtag, or lifts the bar. A barred tag lists no posts, so it neither trends nor is suggested.
     #[command(3)]
     fn bar_tag(
@@ -120,7 +120,11 @@ impl Tag {
 }
 
 /// The latest posts before one. A barred tag lists none.
-fn newest(before: PostId, limit: usize, cx: &Context<'_, Tag>) -> Vec<(PostId, UserId)> {
+fn newest(
+    before: PostId,
+    limit: usize,
+    cx: &Context<'_, HashtagTimeline>,
+) -> Vec<(PostId, UserId)> {
     let is_barred = cx.get::<Barred>(&()).is_some();
     if is_barred { Vec::new() } else { cx.scan_back::<Tagged>(&before, limit) }
 }

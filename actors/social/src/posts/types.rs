@@ -7,7 +7,7 @@ use base::text::is_blank;
 use entity::builtin::prelude::*;
 use entity::limits::ANSWER_BYTES_MAX;
 use entity::route::present;
-use entity::search::Readers;
+use entity::search::DocumentReaders;
 use files::media::api::{DESCRIPTION_CHARS_MAX, FileId};
 
 use crate::polls::api::PollId;
@@ -130,14 +130,18 @@ impl Visibility {
     }
 
     /// The author and those whom it [admits](Self::admits), as the search index stores them. None is everyone.
-    pub(super) fn audience(self, author: UserId, mentions: &[Mention]) -> Option<Vec<Readers>> {
+    pub(super) fn audience(
+        self,
+        author: UserId,
+        mentions: &[Mention],
+    ) -> Option<Vec<DocumentReaders>> {
         let followers = match self {
             Self::Public => return None,
-            Self::Followers => Some(Readers::FollowersOf(author.0)),
+            Self::Followers => Some(DocumentReaders::FollowersOf(author.0)),
             Self::Mentioned => None,
         };
         let named = mentions.iter().map(|it| it.user).chain([author]);
-        Some(named.map(|it| Readers::Account(it.0)).chain(followers).collect())
+        Some(named.map(|it| DocumentReaders::Account(it.0)).chain(followers).collect())
     }
 
     /// The widest audience of an account's posts.
@@ -235,7 +239,7 @@ pub struct ChangePost {
 
 /// What was published.
 #[data(json)]
-pub struct Published {
+pub struct PublishedPost {
     /// The new post.
     pub post: PostId,
 }
@@ -244,13 +248,13 @@ pub struct Published {
 #[data(json)]
 pub struct PostHistory {
     /// Oldest first, at most [`EDITS_MAX`]. The text of today is not among them.
-    pub items: Vec<Revision>,
+    pub items: Vec<PostRevision>,
 }
 
 /// A text that a post had.
 #[data(json)]
 #[schemars(rename = "PostRevision")]
-pub struct Revision {
+pub struct PostRevision {
     /// The text, at most 4096 characters.
     pub body: String,
     /// Its content warning, at most 200 characters.
@@ -280,7 +284,7 @@ impl Lookup {
 
 /// What was found.
 #[data(json, version = 3)]
-pub struct Found {
+pub struct PostLookupResult {
     /// The posts in the order asked, at most [`LOOKUP_MAX`]; nothing where the author has no such one.
     pub posts: Vec<Option<PostView>>,
 }
@@ -494,13 +498,13 @@ pub struct Post {
     /// At most [`BODY_CHARS_MAX`] characters. Empty only if files are attached.
     pub body: String,
     /// `None` for a public post with only a text, as most are.
-    pub details: Option<Box<Details>>,
+    pub details: Option<Box<PostDetails>>,
 }
 
 /// What a post may have besides a text.
 #[data(json)]
 #[derive(Default)]
-pub struct Details {
+pub struct PostDetails {
     /// The post that it answers.
     pub reply_to: Option<PostRef>,
     /// When its text was changed last.
@@ -527,8 +531,8 @@ impl Post {
     pub(super) fn view(self, post: PostId) -> PostView {
         let view = PostView::new(post, self.body);
         let Some(details) = self.details else { return view };
-        let Details { reply_to, edited_at, warning, mentions, .. } = *details;
-        let Details { visibility, quote, attachments, custom, .. } = *details;
+        let PostDetails { reply_to, edited_at, warning, mentions, .. } = *details;
+        let PostDetails { visibility, quote, attachments, custom, .. } = *details;
         PostView {
             reply_to,
             edited_at,
@@ -559,7 +563,7 @@ impl Post {
     pub(super) fn published(&self, of: PostRef) -> PostPublished {
         let PostRef { author, post } = of;
         let (visibility, body) = (self.visibility(), self.public_body().to_owned());
-        let Details { reply_to, warning, custom, .. } =
+        let PostDetails { reply_to, warning, custom, .. } =
             self.details.as_deref().cloned().unwrap_or_default();
         let (warning, mentions, custom) =
             if self.is_public() { (warning, self.mentioned(), custom) } else { Default::default() };
@@ -697,7 +701,7 @@ impl PublishPost {
     pub(super) fn row(self, custom: Option<Custom>) -> Post {
         let Self { body, reply_to, warning, mentions, visibility, quote, attachments } = self;
         let (edited_at, edits) = (None, 0);
-        let details = Details {
+        let details = PostDetails {
             reply_to,
             edited_at,
             warning,
@@ -708,7 +712,7 @@ impl PublishPost {
             attachments,
             custom,
         };
-        let details = Some(details).filter(|it| *it != Details::default()).map(Box::new);
+        let details = Some(details).filter(|it| *it != PostDetails::default()).map(Box::new);
         Post { body, details }
     }
 }

@@ -10,7 +10,9 @@ use std::cmp::Reverse;
 
 use base::accounts::api::{CLOSED_SETTLES_AFTER, UserId};
 use base::page::PageLimit;
-use base::suspension::{Mark, PAGE_PAUSE, PAGE_ROWS, Suspension, Sweep, is_suspended};
+use base::suspension::{
+    PAGE_PAUSE, PAGE_ROWS, Suspension, SuspensionMark, SuspensionSweep, is_suspended,
+};
 use entity::builtin::prelude::*;
 
 use crate::follows::api::{FollowerId, MarkFollowed, SweepFollows};
@@ -173,10 +175,10 @@ impl Author {
         &mut self,
         cx: &mut Context,
         /// The follower, and whether they are suspended.
-        mark: Mark,
+        mark: SuspensionMark,
     ) {
         if cx.get::<Followers>(&mark.user).is_some() {
-            let Mark { user, is_suspended } = mark;
+            let SuspensionMark { user, is_suspended } = mark;
             if mark.store(cx) {
                 mark_actor(cx.key().0, follow_notice(user), is_suspended, cx);
             }
@@ -258,21 +260,22 @@ pub enum SweepAuthor {
     /// Begins all sweeps of the user.
     All,
     /// Continues with the posts.
-    Posts(Sweep),
+    Posts(SuspensionSweep),
     /// Continues with the comments.
-    Comments(Sweep),
+    Comments(SuspensionSweep),
     /// Continues with the followers.
-    Followers(Sweep),
+    Followers(SuspensionSweep),
 }
 
 /// Begins the sweeps of all entities of the user.
 pub(super) fn begin_sweeps(cx: &mut Context<'_, Author>) {
-    let (user, sweep) = (cx.key().0, Sweep { is_suspended: is_suspended(cx), before: None });
+    let (user, sweep) =
+        (cx.key().0, SuspensionSweep { is_suspended: is_suspended(cx), before: None });
     cx.send(&FollowerId(user), &SweepFollows { sweep });
     cx.send(&PollOwnerId(user), &SweepVotes { sweep });
     cx.send(&ReactorId(user), &SweepReactions { sweep });
     // A first page would store the standing, which may be outdated by then.
-    let sweep = Sweep { before: Some(Id::MAX), ..sweep };
+    let sweep = SuspensionSweep { before: Some(Id::MAX), ..sweep };
     for part in [SweepAuthor::Posts, SweepAuthor::Comments, SweepAuthor::Followers] {
         cx.send(&cx.key(), &part(sweep));
     }

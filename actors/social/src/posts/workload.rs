@@ -5,20 +5,21 @@ use std::collections::BTreeMap;
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::Id;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
 use crate::posts::audience_workload::AudienceWorkload;
 use crate::posts::author::{Counts, Delete, Posts, Publish};
-use crate::posts::types::{AuthorId, PostId, Published};
+use crate::posts::types::{AuthorId, PostId, PublishedPost};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 3_000_000;
 
 /// The workload of posts: either publishing and deletion, or audiences.
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     // Drawn before the choice, so that the seeds which run this workload keep their meaning.
     let publishing = PostsWorkload::new(chance);
     if chance.flips() {
@@ -34,7 +35,7 @@ struct PostsWorkload {
     operations: u64,
     pending: PendingOperations<PostAction>,
     /// The outcome of each publication, by author and text.
-    published: BTreeMap<(AuthorId, String), Fate>,
+    published: BTreeMap<(AuthorId, String), OperationFate>,
     posts: BTreeMap<PostId, PostModel>,
 }
 
@@ -48,7 +49,7 @@ enum PostAction {
 struct PostModel {
     author: AuthorId,
     body: String,
-    deleted: Option<Fate>,
+    deleted: Option<OperationFate>,
 }
 
 impl PostsWorkload {
@@ -80,12 +81,12 @@ impl PostsWorkload {
         let mut kept: Vec<_> = kept.collect();
         let chosen = chance.index(kept.len().max(1));
         let (post, state) = kept.get_mut(chosen)?;
-        state.deleted = Some(Fate::Unknown);
+        state.deleted = Some(OperationFate::Unknown);
         self.pending.begin(client, PostAction::Delete(**post));
         Some(Call::command(&state.author, &Delete { post: **post }))
     }
 
-    fn check_author(&self, author: AuthorId, view: &mut View<'_>) -> Result<(), String> {
+    fn check_author(&self, author: AuthorId, view: &mut SettledWorld<'_>) -> Result<(), String> {
         let archive = archive(view, author)?;
         let counted = view.ask(&author, &Counts {})?.posts;
         holds(counted as usize == archive.len(), || {
@@ -100,9 +101,9 @@ impl PostsWorkload {
         for ((_, body), fate) in self.published.iter().filter(|((it, _), _)| *it == author) {
             let count = left.remove(body).unwrap_or(0);
             let is_allowed = match deleted.remove(body).flatten() {
-                None | Some(Fate::Refused) => fate.allows(count),
-                Some(Fate::Done) => count == 0,
-                Some(Fate::Unknown) => count <= 1,
+                None | Some(OperationFate::Refused) => fate.allows(count),
+                Some(OperationFate::Done) => count == 0,
+                Some(OperationFate::Unknown) => count <= 1,
             };
             holds(is_allowed, || format!("{body} is {fate:?} and there are {count} of it"))?;
         }
@@ -111,7 +112,10 @@ impl PostsWorkload {
 }
 
 /// All posts of an author that are not deleted, and their texts.
-pub fn archive(view: &mut View<'_>, of: AuthorId) -> Result<BTreeMap<PostId, String>, String> {
+pub fn archive(
+    view: &mut SettledWorld<'_>,
+    of: AuthorId,
+) -> Result<BTreeMap<PostId, String>, String> {
     let mut found = BTreeMap::new();
     let mut before = None;
     loop {
@@ -133,18 +137,20 @@ impl Workload for PostsWorkload {
     }
 
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
-        let is_deletion = chance.hits(Odds(300_000));
+        let is_deletion = chance.hits(Probability(300_000));
         let deletion = if is_deletion { self.delete(client, chance) } else { None };
         Some(deletion.unwrap_or_else(|| self.publish(client, chance)))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let fate = Fate::of(done);
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let fate = OperationFate::of(done);
         match self.pending.end(client) {
             PostAction::Publish(author, body) => {
                 let is_blank = body.trim().is_empty();
-                holds(is_blank || fate != Fate::Refused, || format!("{body} was refused"))?;
-                if let Some(Published { post }) = done.reply() {
+                holds(is_blank || fate != OperationFate::Refused, || {
+                    format!("{body} was refused")
+                })?;
+                if let Some(PublishedPost { post }) = done.reply() {
                     let state = PostModel { author, body: body.clone(), deleted: None };
                     let before = self.posts.insert(post, state);
                     holds(before.is_none(), || format!("two posts are {post}"))?;
@@ -152,14 +158,14 @@ impl Workload for PostsWorkload {
                 self.published.insert((author, body), fate);
             }
             PostAction::Delete(post) => {
-                holds(fate != Fate::Refused, || format!("{post} was gone"))?;
+                holds(fate != OperationFate::Refused, || format!("{post} was gone"))?;
                 self.posts.get_mut(&post).expect("it was published").deleted = Some(fate);
             }
         }
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for number in 0..self.authors {
             let author = AuthorId(UserId(Id(USERS_FROM + u128::from(number))));
             self.check_author(author, view).under(&author)?;

@@ -7,10 +7,11 @@ use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::Id;
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
-use crate::posts::api::{AuthorId, Delete, PostId, PostRef, PublishPost, Published};
+use crate::posts::api::{AuthorId, Delete, PostId, PostRef, PublishPost, PublishedPost};
 use crate::reactions::post::{CountReactions, ListComments};
 use crate::reactions::types::{CommentEntry, CommentOrder};
 
@@ -28,7 +29,7 @@ enum CommentAction {
 struct CommentModel {
     author: UserId,
     reply_to: Option<PostId>,
-    deleted: Option<Fate>,
+    deleted: Option<OperationFate>,
 }
 
 #[derive(Debug)]
@@ -59,7 +60,7 @@ impl CommentsWorkload {
         Call::command(&AuthorId(author), &publish)
     }
 
-    fn check_post(&self, post: PostId, view: &mut View<'_>) -> Result<(), String> {
+    fn check_post(&self, post: PostId, view: &mut SettledWorld<'_>) -> Result<(), String> {
         let listed = comments(view, post, CommentOrder::Oldest)?;
         let mut newest = comments(view, post, CommentOrder::Newest)?;
         newest.reverse();
@@ -80,9 +81,9 @@ impl CommentsWorkload {
             let found = found.map(|it| it.is_deleted);
             let as_deleted = found == has_comments.then_some(true);
             let is_right = match known.deleted {
-                None | Some(Fate::Refused) => found == Some(false),
-                Some(Fate::Done) => as_deleted,
-                Some(Fate::Unknown) => found == Some(false) || as_deleted,
+                None | Some(OperationFate::Refused) => found == Some(false),
+                Some(OperationFate::Done) => as_deleted,
+                Some(OperationFate::Unknown) => found == Some(false) || as_deleted,
             };
             holds(is_right, || format!("{comment} is {known:?}, and below {post} {found:?}"))?;
         }
@@ -93,7 +94,7 @@ impl CommentsWorkload {
 
 /// All comments on a post.
 fn comments(
-    view: &mut View<'_>,
+    view: &mut SettledWorld<'_>,
     post: PostId,
     order: CommentOrder,
 ) -> Result<Vec<CommentEntry>, String> {
@@ -117,28 +118,28 @@ impl Workload for CommentsWorkload {
         let kept = self.posts.iter().filter(|(_, it)| it.deleted.is_none());
         let kept: Vec<_> =
             kept.map(|(post, it)| PostRef { author: it.author, post: *post }).collect();
-        if kept.is_empty() || chance.hits(Odds(50_000)) {
+        if kept.is_empty() || chance.hits(Probability(50_000)) {
             return Some(self.publish(client, None, chance));
         }
         let of = *chance.pick(&kept);
-        if !chance.hits(Odds(250_000)) {
+        if !chance.hits(Probability(250_000)) {
             return Some(self.publish(client, Some(of), chance));
         }
-        self.posts.get_mut(&of.post).expect("it is kept").deleted = Some(Fate::Unknown);
+        self.posts.get_mut(&of.post).expect("it is kept").deleted = Some(OperationFate::Unknown);
         self.pending.begin(client, CommentAction::Delete(of.post));
         Some(Call::command(&AuthorId(of.author), &Delete { post: of.post }))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let (operation, fate) = (self.pending.end(client), Fate::of(done));
-        holds(fate != Fate::Refused, || format!("{operation:?} was refused"))?;
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let (operation, fate) = (self.pending.end(client), OperationFate::of(done));
+        holds(fate != OperationFate::Refused, || format!("{operation:?} was refused"))?;
         match operation {
             CommentAction::Delete(post) => {
                 self.posts.get_mut(&post).expect("it was published").deleted = Some(fate);
             }
             CommentAction::Publish { author, reply_to } => {
                 let reply_to = reply_to.map(|it| it.post);
-                if let Some(Published { post }) = done.reply() {
+                if let Some(PublishedPost { post }) = done.reply() {
                     self.posts.insert(post, CommentModel { author, reply_to, deleted: None });
                 } else if let Some(post) = reply_to {
                     *self.unknown.entry(post).or_default() += 1;
@@ -148,7 +149,7 @@ impl Workload for CommentsWorkload {
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for operation in self.pending.unfinished() {
             if let CommentAction::Publish { reply_to: Some(PostRef { post, .. }), .. } = operation {
                 *self.unknown.entry(*post).or_default() += 1;

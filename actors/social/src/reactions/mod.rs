@@ -27,7 +27,9 @@ use crate::reactions::operations::{
     Ancestors, OwnReactions, PostComments, PostEngagement, PostReactors, ReactToPost, RemoveComment,
 };
 use crate::reactions::post::{CloseReactions, NoteTakenDown, OpenComment, ReactedPost, Restrict};
-use crate::reactions::reactor::{Reactor, Unreact, UnreactAll, liked, shared, unliked, unshared};
+use crate::reactions::reactor::{
+    ReactingUser, Unreact, UnreactAll, liked, shared, unliked, unshared,
+};
 use crate::reactions::thread::PostChannel;
 use crate::reactions::types::{PostLiked, PostShared, PostUnliked, PostUnshared, ReactorId};
 
@@ -44,7 +46,7 @@ pub fn service() -> Service {
     const REACTION: &str = "/v2/users/{user}/posts/{post}/reactions/{reaction}";
     Service::new("reactions")
         .entity::<ReactedPost>()
-        .entity::<Reactor>()
+        .entity::<ReactingUser>()
         .publishes::<PostLiked>()
         .publishes::<PostUnliked>()
         .publishes::<PostShared>()

@@ -4,23 +4,23 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
 use base::page::PageLimit;
-use base::suspension::Mark;
+use base::suspension::SuspensionMark;
 use entity::builtin::prelude::*;
 
 use crate::notifications::api::{InboxId, Notice, Notify};
 use crate::posts::api::{AuthorId, PostId, PostRef, RemoveShare};
 use crate::reactions::types::{
     CHANGES_MAX, CLEARED_MAX, COUNTS_INTERVAL, CommentEntry, CommentOrder, CommentState,
-    ForgetPost, Parent, PostCounts, PostDeletedError, PostLiked, PostShared, PostUnliked,
-    PostUnshared, RESTRICTED_MAX, Reaction, ReactorId, RestrictedComments,
+    ForgetPost, PostCounts, PostDeletedError, PostLiked, PostShared, PostUnliked, PostUnshared,
+    RESTRICTED_MAX, Reaction, ReactorId, RestrictedComments, ThreadParent,
 };
 
 /// The reactions and comments of a post. It exists from the first reaction or comment on.
 #[data(json)]
 #[derive(Default)]
 pub struct ReactedPost {
-    totals: Totals,
-    comments: Below,
+    totals: ReactionTotals,
+    comments: PublicCommentCounts,
     /// The post's place in its thread, if it is a comment.
     place: Option<CommentPlace>,
     /// Whether the post is deleted. It stays so, and takes no more reactions.
@@ -33,20 +33,20 @@ pub struct ReactedPost {
 
 tables! {
     /// Users who have reacted.
-    1: pub Users "users": (Reaction, UserId) => Place;
+    1: pub Users "users": (Reaction, UserId) => ReactionPosition;
     /// Reactions to the post, in the order of time.
     2: pub Latest "latest": (Reaction, Id) => UserId;
     /// Comments on the post, oldest first.
-    4: pub CommentsBelow "comments": PostId => Comment;
-    /// Has one row for the few posts that have [`Limits`].
-    5: pub Limited "limited": () => Limits;
-    /// The rows of [`CommentsBelow`] that are not public, and therefore not in [`Below`].
+    4: pub CommentsBelow "comments": PostId => CommentRow;
+    /// Has one row for the few posts that have [`PostRestrictions`].
+    5: pub Limited "limited": () => PostRestrictions;
+    /// The rows of [`CommentsBelow`] that are not public, and therefore not in [`PublicCommentCounts`].
     6: pub Uncounted "uncounted": PostId => ();
 }
 
 /// The position of a reaction in chronological order.
 #[data(json)]
-pub struct Place {
+pub struct ReactionPosition {
     /// Later reactions have larger ones.
     pub id: Id,
 }
@@ -90,7 +90,7 @@ impl ReactedPost {
 
         let id = cx.id();
         *self.totals.of(reaction) += 1;
-        cx.put::<Users>(&(reaction, user), &Place { id });
+        cx.put::<Users>(&(reaction, user), &ReactionPosition { id });
         cx.put::<Latest>(&(reaction, id), &user);
 
         let (post, actor) = (cx.key(), user);
@@ -112,7 +112,7 @@ impl ReactedPost {
         user: UserId,
         reaction: Reaction,
     ) {
-        let Some(Place { id }) = cx.get::<Users>(&(reaction, user)) else { return };
+        let Some(ReactionPosition { id }) = cx.get::<Users>(&(reaction, user)) else { return };
 
         cx.remove::<Users>(&(reaction, user));
         self.uncount(reaction, id, cx);
@@ -143,7 +143,7 @@ impl ReactedPost {
     #[command(4, frees_space)]
     fn clear_reactions(&mut self, cx: &mut Context) {
         let rows = cx.scan_all::<Users>(CLEARED_MAX);
-        for &((reaction, user), Place { id }) in &rows {
+        for &((reaction, user), ReactionPosition { id }) in &rows {
             // Reactions of suspended users have left the totals already.
             *self.totals.of(reaction) = self.totals.get(reaction).saturating_sub(1);
             cx.remove::<Users>(&(reaction, user));
@@ -170,10 +170,12 @@ impl ReactedPost {
     /// Leaves a user's like and share out of the counts, or counts them again. It publishes no event.
     /// The rows in [`Users`] stay.
     #[command(13)]
-    fn mark_reactor(&mut self, cx: &mut Context, mark: Mark) {
-        let (Mark { user, is_suspended }, before) = (mark, self.totals);
+    fn mark_reactor(&mut self, cx: &mut Context, mark: SuspensionMark) {
+        let (SuspensionMark { user, is_suspended }, before) = (mark, self.totals);
         for reaction in [Reaction::Like, Reaction::Share] {
-            let Some(Place { id }) = cx.get::<Users>(&(reaction, user)) else { continue };
+            let Some(ReactionPosition { id }) = cx.get::<Users>(&(reaction, user)) else {
+                continue;
+            };
             if is_suspended {
                 self.uncount(reaction, id, cx);
             } else if cx.get::<Latest>(&(reaction, id)).is_none() {
@@ -254,13 +256,13 @@ impl ReactedPost {
 /// How many reactions of each kind a post or a user has.
 #[data(json)]
 #[derive(Copy, Default)]
-pub struct Totals {
+pub struct ReactionTotals {
     likes: u32,
     shares: u32,
     bookmarks: u32,
 }
 
-impl Totals {
+impl ReactionTotals {
     pub(crate) fn get(self, reaction: Reaction) -> u32 {
         match reaction {
             Reaction::Like => self.likes,
@@ -310,7 +312,7 @@ pub enum Authorship {
 /// The restrictions that keep a post from being shown to everyone.
 #[data]
 #[derive(Copy, Default)]
-pub struct Limits {
+pub struct PostRestrictions {
     /// Its author, if it is not public.
     restricted_by: Option<UserId>,
     is_removed: bool,
@@ -323,7 +325,7 @@ impl ReactedPost {
     /// counted.
     #[command(8)]
     fn restrict(&mut self, cx: &mut Context, author: UserId) {
-        self.limit(Limits { restricted_by: Some(author), ..limits(cx) }, cx);
+        self.limit(PostRestrictions { restricted_by: Some(author), ..limits(cx) }, cx);
         if let Some(place) = self.place {
             place.send(cx);
         }
@@ -333,7 +335,7 @@ impl ReactedPost {
     #[command(14)]
     #[data(release = 5)]
     fn unrestrict(&mut self, cx: &mut Context) {
-        self.limit(Limits { restricted_by: None, ..limits(cx) }, cx);
+        self.limit(PostRestrictions { restricted_by: None, ..limits(cx) }, cx);
         if let Some(place) = self.place {
             place.send(cx);
         }
@@ -342,7 +344,7 @@ impl ReactedPost {
     /// Permanently removes the comment from its thread, on request of the author of a post above it.
     #[command(9, frees_space)]
     fn remove_from_thread(&mut self, cx: &mut Context) {
-        self.limit(Limits { is_removed: true, ..limits(cx) }, cx);
+        self.limit(PostRestrictions { is_removed: true, ..limits(cx) }, cx);
         if let Some(place) = self.place {
             let comment = PostRef { author: place.author, post: cx.key() };
             let notice = Notice::of_comment(comment, place.reply_to);
@@ -373,7 +375,7 @@ impl ReactedPost {
         /// Whether it is taken down now.
         is_taken_down: bool,
     ) {
-        self.limit(Limits { is_taken_down, ..limits(cx) }, cx);
+        self.limit(PostRestrictions { is_taken_down, ..limits(cx) }, cx);
     }
 
     /// Reads the place of the post in its thread.
@@ -458,7 +460,7 @@ impl ReactedPost {
             }
         };
 
-        let entry = |(post, Comment { author, is_deleted })| CommentEntry {
+        let entry = |(post, CommentRow { author, is_deleted })| CommentEntry {
             comment: PostRef { author, post },
             is_deleted,
         };
@@ -478,19 +480,19 @@ impl ReactedPost {
 
     /// Returns which post this one answers.
     #[query(4)]
-    fn find_parent(&self) -> Parent {
-        Parent { reply_to: self.place.map(|it| it.reply_to) }
+    fn find_parent(&self) -> ThreadParent {
+        ThreadParent { reply_to: self.place.map(|it| it.reply_to) }
     }
 }
 
 impl ReactedPost {
     /// Whether threads show it as a gap at most.
     fn is_hidden(&self, cx: &Context<'_, Self>) -> bool {
-        let Limits { is_removed, is_taken_down, .. } = limits(cx);
+        let PostRestrictions { is_removed, is_taken_down, .. } = limits(cx);
         self.is_deleted || is_removed || is_taken_down
     }
 
-    fn limit(&mut self, limits: Limits, cx: &mut Context<'_, Self>) {
+    fn limit(&mut self, limits: PostRestrictions, cx: &mut Context<'_, Self>) {
         cx.put::<Limited>(&(), &limits);
         self.report_to_parent(cx);
     }
@@ -501,14 +503,14 @@ fn is_restricted(cx: &Context<'_, ReactedPost>) -> bool {
     limits(cx).restricted_by.is_some()
 }
 
-fn limits(cx: &Context<'_, ReactedPost>) -> Limits {
+fn limits(cx: &Context<'_, ReactedPost>) -> PostRestrictions {
     cx.get::<Limited>(&()).unwrap_or_default()
 }
 
 /// The number of public comments on a post. A count or a gap would reveal the other comments to strangers.
 #[data(json)]
 #[derive(Copy, Default)]
-pub struct Below {
+pub struct PublicCommentCounts {
     /// Comments that are not deleted.
     shown: u32,
     /// Gaps: deleted comments that have comments of their own.
@@ -530,12 +532,12 @@ pub struct CommentPlace {
 /// A comment, or the gap that it left.
 #[data]
 #[derive(Copy)]
-pub struct Comment {
+pub struct CommentRow {
     pub author: UserId,
     pub is_deleted: bool,
 }
 
-impl Below {
+impl PublicCommentCounts {
     /// The comments of one kind, to be changed together with the rows that are counted.
     fn of(&mut self, is_deleted: bool) -> &mut u32 {
         if is_deleted { &mut self.gaps } else { &mut self.shown }
@@ -545,7 +547,7 @@ impl Below {
 impl ReactedPost {
     /// Reports the state of this comment to its parent, if that has changed.
     fn report_to_parent(&mut self, cx: &mut Context<'_, Self>) {
-        let state = match (self.is_hidden(cx), self.comments == Below::default()) {
+        let state = match (self.is_hidden(cx), self.comments == PublicCommentCounts::default()) {
             (false, _) => CommentState::Shown,
             (true, false) => CommentState::Gap,
             (true, true) => CommentState::Gone,
@@ -562,7 +564,7 @@ impl ReactedPost {
         comment: PostRef,
         state: CommentState,
         cx: &mut Context<'_, Self>,
-    ) -> Option<Comment> {
+    ) -> Option<CommentRow> {
         let PostRef { author, post } = comment;
         let before = cx.get::<CommentsBelow>(&post);
         if let Some(before) = before {
@@ -572,8 +574,8 @@ impl ReactedPost {
             }
         }
         let row = match state {
-            CommentState::Shown => Some(Comment { author, is_deleted: false }),
-            CommentState::Gap => Some(Comment { author, is_deleted: true }),
+            CommentState::Shown => Some(CommentRow { author, is_deleted: false }),
+            CommentState::Gap => Some(CommentRow { author, is_deleted: true }),
             CommentState::Gone => None,
         };
         match &row {
@@ -581,7 +583,7 @@ impl ReactedPost {
             None => cx.remove::<CommentsBelow>(&post),
         }
 
-        let is_shown = |row: Option<Comment>| row.is_some_and(|it| !it.is_deleted);
+        let is_shown = |row: Option<CommentRow>| row.is_some_and(|it| !it.is_deleted);
         let change = match (is_shown(before), is_shown(row)) {
             (false, true) => Some(ThreadChange::Commented(comment)),
             (true, false) => Some(ThreadChange::CommentDeleted(comment)),
@@ -594,7 +596,7 @@ impl ReactedPost {
     }
 
     /// Reports a change of the comment counts to the channel and to the parent.
-    fn report_comments(&mut self, before: Below, cx: &mut Context<'_, Self>) {
+    fn report_comments(&mut self, before: PublicCommentCounts, cx: &mut Context<'_, Self>) {
         if self.comments.shown != before.shown {
             self.counted(cx);
         }

@@ -5,15 +5,17 @@ use std::collections::BTreeSet;
 use base::accounts::api::UserId;
 use base::closing::go_on;
 use base::page::PageLimit;
-use base::suspension::{Suspension, Sweep, forget_suspension};
+use base::suspension::{Suspension, SuspensionSweep, forget_suspension};
 use entity::builtin::prelude::*;
 
 use crate::notifications::api::{InboxId, Notice, Notify, Subject, Withdraw, mark_actor};
 use crate::posts::api::{PostId, PostRef};
-use crate::reactions::post::{AddReaction, MarkReactor, Place, RemoveReaction, Totals};
+use crate::reactions::post::{
+    AddReaction, MarkReactor, ReactionPosition, ReactionTotals, RemoveReaction,
+};
 use crate::reactions::types::{
-    FOUND_MAX, ForgetPost, OwnError, OwnFound, OwnPage, OwnReaction, PostLiked, PostShared,
-    PostUnliked, PostUnshared, REACTIONS_MAX, ReactError, Reaction, ReactorId,
+    FOUND_MAX, ForgetPost, OwnError, OwnReaction, OwnReactionList, PostLiked, PostShared,
+    PostUnliked, PostUnshared, REACTIONS_MAX, ReactError, ReactedPostsPage, Reaction, ReactorId,
 };
 
 /// Rows read at once to find reactions to the posts of a page. These are neighbours in time, so mostly it takes one
@@ -26,26 +28,26 @@ const PAGE: usize = 100;
 /// The reactions of a user.
 #[data]
 #[derive(Default)]
-pub struct Reactor {
-    totals: Totals,
+pub struct ReactingUser {
+    totals: ReactionTotals,
 }
 
 tables! {
     /// The reactions by post.
-    1: pub Given "given": (PostId, Reaction) => Place;
+    1: pub Given "given": (PostId, Reaction) => ReactionPosition;
     /// The user's reactions in the order of time, each with the author of its post.
     2: pub GivenLatest "given_latest": (Reaction, Id) => PostRef;
 }
 
 /// A post to which a user has reacted.
 #[data]
-pub struct Reacted {
+pub struct ReactionRow {
     /// Nothing if the user has no reaction to it.
     pub of: Option<PostRef>,
 }
 
 #[actor("reactions.user", key = ReactorId, tables(Given, GivenLatest, Suspension))]
-impl Reactor {
+impl ReactingUser {
     /// Reacts to a post. A repeat changes nothing. It does not check that the post exists.
     #[command(1)]
     fn react(
@@ -63,7 +65,7 @@ impl Reactor {
 
         let id = cx.id();
         *self.totals.of(reaction) += 1;
-        cx.put::<Given>(&(of.post, reaction), &Place { id });
+        cx.put::<Given>(&(of.post, reaction), &ReactionPosition { id });
         cx.put::<GivenLatest>(&(reaction, id), &of);
 
         let add = AddReaction { author: of.author, user: cx.key().0, reaction };
@@ -110,13 +112,15 @@ impl Reactor {
         cx: &Context,
         /// At most [`FOUND_MAX`].
         posts: Vec<PostId>,
-    ) -> Result<OwnFound, OwnError> {
+    ) -> Result<OwnReactionList, OwnError> {
         let count = posts.len();
         if count > FOUND_MAX {
             return Err(OwnError::Count { count: count as u64 });
         }
         let wanted: BTreeSet<PostId> = posts.into_iter().collect();
-        let Some(first) = wanted.first() else { return Ok(OwnFound { reactions: Vec::new() }) };
+        let Some(first) = wanted.first() else {
+            return Ok(OwnReactionList { reactions: Vec::new() });
+        };
         let rows = cx.scan::<Given>(&(*first, Reaction::Like), READ_ROWS);
         let read_to = rows.last().filter(|_| rows.len() == READ_ROWS).map(|(key, _)| *key);
         let mut found: Vec<_> = rows.into_iter().map(|(key, _)| key).collect();
@@ -127,7 +131,7 @@ impl Reactor {
         }
         found.retain(|(post, _)| wanted.contains(post));
         let own = |(post, reaction)| OwnReaction { post, reaction };
-        Ok(OwnFound { reactions: found.into_iter().map(own).collect() })
+        Ok(OwnReactionList { reactions: found.into_iter().map(own).collect() })
     }
 
     /// Reads the posts to which the user has reacted in one way, the latest reaction first.
@@ -141,19 +145,19 @@ impl Reactor {
         /// Most posts wanted: 1 to 100, 20 when not given.
         #[serde(default)]
         limit: PageLimit,
-    ) -> OwnPage {
+    ) -> ReactedPostsPage {
         let before = (reaction, before.unwrap_or(Id::MAX));
         let mut rows = cx.scan_back::<GivenLatest>(&before, limit.items() + 1);
         rows.retain(|((it, _), _)| *it == reaction);
         let Page { items, next } = Page::of_rows(rows, limit.items()).map(|(_, of)| of);
-        OwnPage { posts: items, next: next.map(|(_, id)| id) }
+        ReactedPostsPage { posts: items, next: next.map(|(_, id)| id) }
     }
 
     /// Reads a post to which the user has reacted.
     #[query(3)]
-    fn find_reacted(&self, cx: &Context, post: PostId) -> Reacted {
+    fn find_reacted(&self, cx: &Context, post: PostId) -> ReactionRow {
         let of = |it| cx.get::<GivenLatest>(&(it, find(post, it, cx)?));
-        Reacted { of: Reaction::ALL.into_iter().find_map(of) }
+        ReactionRow { of: Reaction::ALL.into_iter().find_map(of) }
     }
 
     /// Takes back all reactions, page by page, because the account was deleted.
@@ -175,11 +179,11 @@ impl Reactor {
 
     /// Propagates a suspension, or its end, to the posts to which the user has reacted.
     #[command(5)]
-    fn sweep_reactions(&mut self, cx: &mut Context, sweep: Sweep) {
+    fn sweep_reactions(&mut self, cx: &mut Context, sweep: SuspensionSweep) {
         let (key, next) = (|id| (PostId(id), Reaction::Like), |sweep| SweepReactions { sweep });
         let mut rows = sweep.page::<Given, _, _>(key, |(post, _)| post.0, next, cx);
         let mark = sweep.mark(cx.key().0);
-        for &((_, reaction), Place { id }) in &rows {
+        for &((_, reaction), ReactionPosition { id }) in &rows {
             let Some(of) = cx.get::<GivenLatest>(&(reaction, id)) else { continue };
             let category = match reaction {
                 Reaction::Like => "like",
@@ -194,7 +198,7 @@ impl Reactor {
     }
 }
 
-impl Reactor {
+impl ReactingUser {
     fn remove(&mut self, post: PostId, reaction: Reaction, id: Id, cx: &mut Context<'_, Self>) {
         *self.totals.of(reaction) -= 1;
         cx.remove::<Given>(&(post, reaction));
@@ -203,8 +207,8 @@ impl Reactor {
 }
 
 /// The place of a reaction to a post in the order of time, if there is one.
-fn find(post: PostId, reaction: Reaction, cx: &Context<'_, Reactor>) -> Option<Id> {
-    cx.get::<Given>(&(post, reaction)).map(|Place { id }| id)
+fn find(post: PostId, reaction: Reaction, cx: &Context<'_, ReactingUser>) -> Option<Id> {
+    cx.get::<Given>(&(post, reaction)).map(|ReactionPosition { id }| id)
 }
 
 // Notices of reactions: authors are notified of likes and shares of their posts, one line per post.

@@ -174,7 +174,7 @@ pub struct CommentEntry {
 
 /// The parent of a post in its thread.
 #[data]
-pub struct Parent {
+pub struct ThreadParent {
     /// Nothing if the post is no comment.
     pub reply_to: Option<PostRef>,
 }
@@ -187,7 +187,7 @@ pub struct ForgetPost {
 
 /// A user's reactions to some posts.
 #[data]
-pub struct OwnFound {
+pub struct OwnReactionList {
     /// In the order of posts; at most three for each requested post.
     pub reactions: Vec<OwnReaction>,
 }
@@ -201,7 +201,7 @@ pub struct OwnReaction {
 
 /// Some of the posts to which a user has reacted.
 #[data]
-pub struct OwnPage {
+pub struct ReactedPostsPage {
     /// The latest reaction first, at most as many as wanted.
     pub posts: Vec<PostRef>,
     /// The cursor of the next page.

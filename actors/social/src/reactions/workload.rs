@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::Id;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
-use crate::posts::api::{AuthorId, Delete, PostId, PostRef, Publish, Published};
+use crate::posts::api::{AuthorId, Delete, PostId, PostRef, Publish, PublishedPost};
 use crate::reactions::comment_workload::CommentsWorkload;
 use crate::reactions::post::{CountReactions, ListReactors};
 use crate::reactions::reactor::{FindOwn, ListOwn, React, Unreact};
@@ -24,7 +25,7 @@ const USERS_FROM: u128 = 7_000_000;
 const AUTHOR: UserId = UserId(Id(USERS_FROM));
 
 /// The workload of reactions: either likes, shares and bookmarks, or comments.
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     if chance.flips() {
         return Box::new(CommentsWorkload::new(chance));
     }
@@ -39,13 +40,13 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 }
 
 /// A user, a post, and one kind of reaction.
-type Triple = (UserId, PostId, Reaction);
+type ReactionTriple = (UserId, PostId, Reaction);
 
 #[derive(Clone, Copy, Debug)]
 enum ReactionAction {
     Publish,
     Delete(PostId),
-    Change(Triple, bool),
+    Change(ReactionTriple, bool),
 }
 
 #[derive(Debug)]
@@ -54,11 +55,11 @@ struct ReactionsWorkload {
     users: u64,
     pending: PendingOperations<ReactionAction>,
     /// Known posts, and what became of their deletion.
-    posts: BTreeMap<PostId, Option<Fate>>,
+    posts: BTreeMap<PostId, Option<OperationFate>>,
     /// Reactions with a request in flight.
-    busy: BTreeSet<Triple>,
+    busy: BTreeSet<ReactionTriple>,
     /// Whether the reaction exists; `None` when it is unknown.
-    last: BTreeMap<Triple, Option<bool>>,
+    last: BTreeMap<ReactionTriple, Option<bool>>,
 }
 
 impl ReactionsWorkload {
@@ -69,7 +70,8 @@ impl ReactionsWorkload {
 
     fn change(&mut self, client: usize, post: PostId, chance: &mut Rng) -> Call {
         let user = self.user(chance.below(self.users));
-        let (reaction, is_react) = (*chance.pick(&Reaction::ALL), chance.hits(Odds(650_000)));
+        let (reaction, is_react) =
+            (*chance.pick(&Reaction::ALL), chance.hits(Probability(650_000)));
         let triple = (user, post, reaction);
         if !self.busy.insert(triple) {
             // Another request is in flight: of two at once it is unknown which came last.
@@ -86,8 +88,8 @@ impl ReactionsWorkload {
 
     fn check_post(
         post: PostId,
-        given: &BTreeSet<Triple>,
-        view: &mut View<'_>,
+        given: &BTreeSet<ReactionTriple>,
+        view: &mut SettledWorld<'_>,
     ) -> Result<(), String> {
         let counts = view.ask(&post, &CountReactions {})?;
         for reaction in Reaction::ALL {
@@ -110,7 +112,11 @@ impl ReactionsWorkload {
     }
 
     /// A user's reactions, according to both lists of the user.
-    fn check_user(&self, user: UserId, view: &mut View<'_>) -> Result<BTreeSet<Triple>, String> {
+    fn check_user(
+        &self,
+        user: UserId,
+        view: &mut SettledWorld<'_>,
+    ) -> Result<BTreeSet<ReactionTriple>, String> {
         let mut listed = BTreeSet::new();
         for reaction in Reaction::ALL {
             let found = own(view, user, reaction)?;
@@ -128,9 +134,9 @@ impl ReactionsWorkload {
         for ((_, post, reaction), last) in self.last.iter().filter(|((it, _, _), _)| *it == user) {
             let is = found.contains(&(user, *post, *reaction));
             let expected = match self.posts[post] {
-                Some(Fate::Done) => Some(false),
-                Some(Fate::Unknown) => None,
-                Some(Fate::Refused) | None => *last,
+                Some(OperationFate::Done) => Some(false),
+                Some(OperationFate::Unknown) => None,
+                Some(OperationFate::Refused) | None => *last,
             };
             holds(expected.is_none_or(|it| it == is), || {
                 format!("{reaction:?} of {user} to {post} should be {expected:?}, and is {is}")
@@ -142,7 +148,7 @@ impl ReactionsWorkload {
 
 /// The users who have reacted to a post.
 fn reactors(
-    view: &mut View<'_>,
+    view: &mut SettledWorld<'_>,
     post: PostId,
     reaction: Reaction,
 ) -> Result<BTreeSet<UserId>, String> {
@@ -161,7 +167,11 @@ fn reactors(
 }
 
 /// The posts to which a user has reacted.
-fn own(view: &mut View<'_>, user: UserId, reaction: Reaction) -> Result<BTreeSet<PostId>, String> {
+fn own(
+    view: &mut SettledWorld<'_>,
+    user: UserId,
+    reaction: Reaction,
+) -> Result<BTreeSet<PostId>, String> {
     let (mut found, mut before) = (BTreeSet::new(), None);
     loop {
         let list = ListOwn { reaction, before, limit: PageLimit::default() };
@@ -182,26 +192,26 @@ impl Workload for ReactionsWorkload {
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let kept = self.posts.iter().filter(|(_, deleted)| deleted.is_none());
         let kept: Vec<PostId> = kept.map(|(post, _)| *post).collect();
-        if kept.is_empty() || chance.hits(Odds(50_000)) {
+        if kept.is_empty() || chance.hits(Probability(50_000)) {
             self.pending.begin(client, ReactionAction::Publish);
             return Some(Call::command(&AuthorId(AUTHOR), &Publish { body: "Like me".to_owned() }));
         }
         let post = *chance.pick(&kept);
-        if !chance.hits(Odds(30_000)) {
+        if !chance.hits(Probability(30_000)) {
             return Some(self.change(client, post, chance));
         }
-        self.posts.insert(post, Some(Fate::Unknown));
+        self.posts.insert(post, Some(OperationFate::Unknown));
         self.pending.begin(client, ReactionAction::Delete(post));
         Some(Call::command(&AuthorId(AUTHOR), &Delete { post }))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let fate = Fate::of(done);
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
+        let fate = OperationFate::of(done);
         let operation = self.pending.end(client);
-        holds(fate != Fate::Refused, || format!("{operation:?} was refused"))?;
+        holds(fate != OperationFate::Refused, || format!("{operation:?} was refused"))?;
         match operation {
             ReactionAction::Publish => {
-                self.posts.extend(done.reply().map(|Published { post }| (post, None)));
+                self.posts.extend(done.reply().map(|PublishedPost { post }| (post, None)));
             }
             ReactionAction::Delete(post) => {
                 self.posts.insert(post, Some(fate));
@@ -209,13 +219,13 @@ impl Workload for ReactionsWorkload {
             ReactionAction::Change(triple, is_react) => {
                 self.busy.remove(&triple);
                 let last = self.last.entry(triple).or_insert(Some(false));
-                *last = last.and((fate == Fate::Done).then_some(is_react));
+                *last = last.and((fate == OperationFate::Done).then_some(is_react));
             }
         }
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let mut given = BTreeSet::new();
         for number in 0..self.users {
             let user = self.user(number);

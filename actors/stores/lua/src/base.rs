@@ -2,8 +2,10 @@
 
 use std::iter;
 
-use crate::machine::{Arguments, LuaFault, Machine, Outcome, RESULTS_MAX, Results, one};
-use crate::value::{Native, TableId, Value};
+use crate::machine::{
+    LuaFault, LuaResult, LuaReturnValues, LuaVm, NativeArguments, RESULTS_MAX, one,
+};
+use crate::value::{LuaValue, NativeFunction, TableId};
 use crate::{collector, compile, number};
 
 /// Cost of setting up the compiler.
@@ -11,13 +13,15 @@ const COMPILER_STEPS: usize = 20_000;
 /// Most bytes of the name of a loaded source in an error, as in Lua.
 const CHUNK_NAME_BYTES_MAX: usize = 43;
 
-pub(crate) static FUNCTIONS: &[Native] = &[
+pub(crate) static FUNCTIONS: &[NativeFunction] = &[
     ("assert", assert),
     ("collectgarbage", collector::control),
     ("error", error),
     ("gcinfo", |vm, _| one(vm.meter.bytes() / 1024)),
     ("getmetatable", get_metatable),
-    ("ipairs", |vm, it| Ok(vec![Value::Native(&NEXT_ITEM), it.table(vm, 0)?.into(), 0.0.into()])),
+    ("ipairs", |vm, it| {
+        Ok(vec![LuaValue::Native(&NEXT_ITEM), it.table(vm, 0)?.into(), 0.0.into()])
+    }),
     ("load", load),
     ("loadstring", |vm, it| {
         let source = it.text(vm, 0)?;
@@ -25,7 +29,7 @@ pub(crate) static FUNCTIONS: &[Native] = &[
         load_source(vm, &source, &chunk)
     }),
     ("next", next),
-    ("pairs", |vm, it| Ok(vec![Value::Native(&NEXT), it.table(vm, 0)?.into(), Value::Nil])),
+    ("pairs", |vm, it| Ok(vec![LuaValue::Native(&NEXT), it.table(vm, 0)?.into(), LuaValue::Nil])),
     ("pcall", pcall),
     ("rawequal", |vm, it| one(it.any(vm, 0)?.is(&it.any(vm, 1)?, &vm.meter))),
     ("rawget", |vm, it| one(vm.get(it.table(vm, 0)?, it.any(vm, 1)?))),
@@ -41,22 +45,22 @@ pub(crate) static FUNCTIONS: &[Native] = &[
     ("unpack", unpack),
     ("xpcall", xpcall),
 ];
-static NEXT: Native = ("next", next);
-static NEXT_ITEM: Native = ("ipairs", |vm, it| {
+static NEXT: NativeFunction = ("next", next);
+static NEXT_ITEM: NativeFunction = ("ipairs", |vm, it| {
     let index = it.integer(vm, 1)? + 1;
     let value = vm.get(it.table(vm, 0)?, index);
     Ok(if value.is_nil() { Vec::new() } else { vec![index.into(), value] })
 });
 
-fn assert(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn assert(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     match (it.any(vm, 0)?.is_true(), it.get(1)) {
         (true, _) => Ok(it.values.clone()),
-        (false, Value::Nil) => Err(vm.error("assertion failed!")),
+        (false, LuaValue::Nil) => Err(vm.error("assertion failed!")),
         (false, _) => Err(vm.error(&*it.text(vm, 1)?)),
     }
 }
 
-fn error(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn error(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     Err(match (vm.to_text(&it.get(0))?, it.integer_or(vm, 1, 1)?) {
         (Some(message), level @ 1..) => vm.error_at(level as usize, &message),
         _ => LuaFault::Error(it.get(0)),
@@ -64,18 +68,18 @@ fn error(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 }
 
 /// As in Redis, the error of a command arrives as its text.
-fn pcall(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn pcall(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let function = it.any(vm, 0)?;
     Ok(match vm.catch(|vm| vm.call(&function, it.values[1..].iter().cloned()))? {
         Ok(results) => iter::once(true.into()).chain(results).collect(),
-        Err(Value::Table(table)) if matches!(vm.field(table, "err"), Value::Text(_)) => {
+        Err(LuaValue::Table(table)) if matches!(vm.field(table, "err"), LuaValue::Text(_)) => {
             vec![false.into(), vm.field(table, "err")]
         }
         Err(error) => vec![false.into(), error],
     })
 }
 
-fn xpcall(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn xpcall(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let handler = it.any(vm, 1)?;
     let error = match vm.catch(|vm| vm.call(&it.get(0), []))? {
         Ok(results) => return Ok(iter::once(true.into()).chain(results).collect()),
@@ -88,19 +92,19 @@ fn xpcall(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     Ok(vec![false.into(), outcome])
 }
 
-fn get_metatable(vm: &mut Machine<'_>, it: &Arguments) -> Results {
-    let Some(metatable) = vm.metatable(&it.any(vm, 0)?)? else { return one(Value::Nil) };
+fn get_metatable(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
+    let Some(metatable) = vm.metatable(&it.any(vm, 0)?)? else { return one(LuaValue::Nil) };
     match vm.field(metatable, "__metatable") {
-        Value::Nil => one(metatable),
+        LuaValue::Nil => one(metatable),
         substitute => one(substitute),
     }
 }
 
-fn set_metatable(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn set_metatable(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let table = it.table(vm, 0)?;
     let metatable = match it.values.get(1) {
-        Some(Value::Nil) => None,
-        Some(Value::Table(metatable)) => Some(*metatable),
+        Some(LuaValue::Nil) => None,
+        Some(LuaValue::Table(metatable)) => Some(*metatable),
         _ => return Err(it.bad(vm, 1, "nil or table expected")),
     };
     if !vm.metamethod(&table.into(), "__metatable")?.is_nil() {
@@ -112,7 +116,7 @@ fn set_metatable(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 }
 
 /// Compiles the pieces that a function returns.
-fn load(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn load(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (reader, chunk) = (it.function(vm, 0)?, chunk_name(vm, it, b"=(load)")?);
     let mut source = vm.buffer()?;
     let loaded = vm.catch(|vm| {
@@ -127,11 +131,11 @@ fn load(vm: &mut Machine<'_>, it: &Arguments) -> Results {
             }
         }
     })?;
-    Ok(loaded.unwrap_or_else(|error| vec![Value::Nil, error]))
+    Ok(loaded.unwrap_or_else(|error| vec![LuaValue::Nil, error]))
 }
 
 /// Name of a loaded source in errors: the second argument, or else `default`.
-fn chunk_name(vm: &Machine<'_>, it: &Arguments, default: &[u8]) -> Outcome<String> {
+fn chunk_name(vm: &LuaVm<'_>, it: &NativeArguments, default: &[u8]) -> LuaResult<String> {
     let given = (!it.get(1).is_nil()).then(|| it.text(vm, 1)).transpose()?;
     let name = given.as_deref().unwrap_or(default);
     let length =
@@ -144,26 +148,26 @@ fn chunk_name(vm: &Machine<'_>, it: &Arguments, default: &[u8]) -> Outcome<Strin
 }
 
 /// Takes source only. The compiler cannot be interrupted, so its worst case is paid beforehand.
-fn load_source(vm: &mut Machine<'_>, source: &[u8], chunk: &str) -> Results {
+fn load_source(vm: &mut LuaVm<'_>, source: &[u8], chunk: &str) -> LuaReturnValues {
     vm.charge(COMPILER_STEPS + source.len() * (16 + source.len() / 128))?;
     match compile::compile(chunk, source) {
         Ok((code, bytes)) => {
             vm.meter.reserve(4 * bytes)?;
             one(vm.main(code)?)
         }
-        Err(error) => Ok(vec![Value::Nil, vm.string(error)?]),
+        Err(error) => Ok(vec![LuaValue::Nil, vm.string(error)?]),
     }
 }
 
-fn next(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn next(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let table = it.table(vm, 0)?;
     let position = vm.table(table).position_after(&it.get(1), &vm.meter);
     let mut position = position.ok_or_else(|| vm.error("invalid key to 'next'"))?;
-    Ok(vm.pair(table, &mut position)?.map_or_else(|| vec![Value::Nil], |it| vec![it.0, it.1]))
+    Ok(vm.pair(table, &mut position)?.map_or_else(|| vec![LuaValue::Nil], |it| vec![it.0, it.1]))
 }
 
-fn select(vm: &mut Machine<'_>, it: &Arguments) -> Results {
-    if matches!(it.get(0), Value::Text(text) if text.starts_with(b"#")) {
+fn select(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
+    if matches!(it.get(0), LuaValue::Text(text) if text.starts_with(b"#")) {
         return one(it.values.len() - 1);
     }
     let (index, count) = (it.integer(vm, 0)?, it.values.len() as i64);
@@ -173,7 +177,7 @@ fn select(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     }
 }
 
-fn to_number(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn to_number(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let number = match it.integer_or(vm, 1, 10)? {
         10 => vm.to_number(&it.any(vm, 0)?),
         base @ 2..=36 => {
@@ -187,14 +191,14 @@ fn to_number(vm: &mut Machine<'_>, it: &Arguments) -> Results {
         }
         _ => return Err(it.bad(vm, 1, "base out of range")),
     };
-    one(number.map_or(Value::Nil, Value::Number))
+    one(number.map_or(LuaValue::Nil, LuaValue::Number))
 }
 
 /// A table or a function shows its number within the run, where Lua shows an address.
-fn to_string(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn to_string(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let value = it.any(vm, 0)?;
     if let Some(text) = vm.to_text(&value)? {
-        return one(Value::Text(text));
+        return one(LuaValue::Text(text));
     }
     let handler = vm.metamethod(&value, "__tostring")?;
     if !handler.is_nil() {
@@ -202,17 +206,17 @@ fn to_string(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     }
     vm.meter.spend(10);
     one(vm.string(match value {
-        Value::Boolean(is) => is.to_string(),
-        Value::Table(TableId(id)) | Value::Closure(id) | Value::Thread(id) => {
+        LuaValue::Boolean(is) => is.to_string(),
+        LuaValue::Table(TableId(id)) | LuaValue::Closure(id) | LuaValue::Thread(id) => {
             format!("{}: {id:#010x}", value.type_name())
         }
-        Value::Native((name, _)) => format!("function: builtin {name}"),
-        Value::Null => "userdata: (nil)".to_owned(),
+        LuaValue::Native((name, _)) => format!("function: builtin {name}"),
+        LuaValue::Null => "userdata: (nil)".to_owned(),
         _ => "nil".to_owned(),
     })?)
 }
 
-fn unpack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn unpack(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (table, first) = (it.table(vm, 0)?, it.integer_or(vm, 1, 1)?);
     let last = it.integer_or(vm, 2, vm.table(table).array().len() as i64)?;
     if last - first >= RESULTS_MAX as i64 {

@@ -5,15 +5,15 @@
 
 use std::mem;
 
-use crate::machine::{Arguments, Closure, Machine, Outcome, Results, Upvalue, one};
-use crate::value::{TableId, Value};
+use crate::machine::{Closure, LuaResult, LuaReturnValues, LuaVm, NativeArguments, Upvalue, one};
+use crate::value::{LuaValue, TableId};
 
 /// Least growth of the memory between two collections. Most scripts end before the first.
 const GROWTH_BYTES_MIN: usize = 1 << 20;
 /// Least growth for each slot, free ones too, so that allocation pays for the sweep.
 const SLOT_GROWTH_BYTES: usize = 16;
 
-pub(crate) struct Collector {
+pub(crate) struct GarbageCollector {
     /// The memory above which the next collection is due.
     pub(crate) due_bytes: usize,
     /// That amount of memory, in percent of the live memory after the last collection.
@@ -22,14 +22,14 @@ pub(crate) struct Collector {
     step_multiplier: i64,
 }
 
-impl Default for Collector {
+impl Default for GarbageCollector {
     fn default() -> Self {
         Self { due_bytes: GROWTH_BYTES_MIN, pause: 200, step_multiplier: 200 }
     }
 }
 
 /// `collectgarbage`
-pub(crate) fn control(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn control(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let option = if it.get(0).is_nil() { vm.text("collect")? } else { it.text(vm, 0)? };
     let number = it.integer_or(vm, 1, 0)?;
     match &*option {
@@ -46,9 +46,9 @@ pub(crate) fn control(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     }
 }
 
-impl Machine<'_> {
+impl LuaVm<'_> {
     /// Frees what the script cannot reach.
-    pub(crate) fn collect(&mut self) -> Outcome<()> {
+    pub(crate) fn collect(&mut self) -> LuaResult<()> {
         for weak in self.mark()? {
             self.remove_unreachable(weak)?;
         }
@@ -63,9 +63,10 @@ impl Machine<'_> {
     }
 
     /// Marks what is reachable, and returns the weak tables among that. The closure of each frame is on the stack.
-    fn mark(&mut self) -> Outcome<Vec<TableId>> {
+    fn mark(&mut self) -> LuaResult<Vec<TableId>> {
         let (mut pending, mut weak) = (self.stack.clone(), Vec::new());
-        pending.extend(self.string_metatable.into_iter().chain([self.globals]).map(Value::Table));
+        pending
+            .extend(self.string_metatable.into_iter().chain([self.globals]).map(LuaValue::Table));
         pending.extend(self.redis.functions.iter().map(|(_, callback)| callback.clone()));
         let mut upvalues: Vec<_> = self.open_upvalues.iter().map(|(_, id)| *id).collect();
         loop {
@@ -78,10 +79,10 @@ impl Machine<'_> {
                 }
             }
             match pending.pop() {
-                Some(Value::Table(id)) if self.tables.mark(id.0) => {
+                Some(LuaValue::Table(id)) if self.tables.mark(id.0) => {
                     weak.extend(self.trace_table(id, &mut pending)?);
                 }
-                Some(Value::Closure(id) | Value::Thread(id)) if self.closures.mark(id) => {
+                Some(LuaValue::Closure(id) | LuaValue::Thread(id)) if self.closures.mark(id) => {
                     match &self.closures[id] {
                         Closure::Lua(_, captured) => upvalues.extend_from_slice(captured),
                         Closure::Coroutine(it) => it.trace(&mut pending, &mut upvalues),
@@ -95,11 +96,15 @@ impl Machine<'_> {
     }
 
     /// Adds what a table keeps alive to `pending`, and returns the table if it is weak.
-    fn trace_table(&self, table: TableId, pending: &mut Vec<Value>) -> Outcome<Option<TableId>> {
+    fn trace_table(
+        &self,
+        table: TableId,
+        pending: &mut Vec<LuaValue>,
+    ) -> LuaResult<Option<TableId>> {
         let (metatable, mut position) = (self.table(table).metatable, 0);
-        pending.extend(metatable.map(Value::Table));
+        pending.extend(metatable.map(LuaValue::Table));
         let is_weak = match metatable.map(|it| self.field(it, "__mode")) {
-            Some(Value::Text(mode)) => {
+            Some(LuaValue::Text(mode)) => {
                 self.meter.spend(mode.len());
                 b"kv".map(|it| mode.contains(&it))
             }
@@ -115,7 +120,7 @@ impl Machine<'_> {
         Ok(is_weak.contains(&true).then_some(table))
     }
 
-    fn remove_unreachable(&mut self, table: TableId) -> Outcome<()> {
+    fn remove_unreachable(&mut self, table: TableId) -> LuaResult<()> {
         let (mut keys, mut position) = (Vec::new(), 0);
         while let Some((key, value)) = self.pair(table, &mut position)? {
             if self.is_unmarked(&key) || self.is_unmarked(&value) {
@@ -123,13 +128,13 @@ impl Machine<'_> {
             }
         }
         keys.into_iter()
-            .try_for_each(|key| self.edit(table, |it, meter| it.set(key, Value::Nil, meter)))
+            .try_for_each(|key| self.edit(table, |it, meter| it.set(key, LuaValue::Nil, meter)))
     }
 
-    fn is_unmarked(&self, value: &Value) -> bool {
+    fn is_unmarked(&self, value: &LuaValue) -> bool {
         match value {
-            Value::Table(id) => !self.tables.is_marked(id.0),
-            Value::Closure(id) | Value::Thread(id) => !self.closures.is_marked(*id),
+            LuaValue::Table(id) => !self.tables.is_marked(id.0),
+            LuaValue::Closure(id) | LuaValue::Thread(id) => !self.closures.is_marked(*id),
             _ => false,
         }
     }

@@ -1,4 +1,4 @@
-//! Bytecode: made by Lua's compiler, and read into [`Code`]. Scripts cannot supply bytecode.
+//! Bytecode: made by Lua's compiler, and read into [`FunctionPrototype`]. Scripts cannot supply bytecode.
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -6,7 +6,7 @@ use std::rc::Rc;
 use mlua::chunk::ChunkMode;
 use mlua::{Lua, LuaOptions, StdLib};
 
-use crate::value::{Text, Value};
+use crate::value::{LuaString, LuaValue};
 
 /// Longest source. The compiler cannot be interrupted, and is quadratic in constants that collide.
 const SOURCE_BYTES_MAX: usize = 256 << 10;
@@ -15,7 +15,7 @@ const WORDS_MAX: usize = 30_000;
 /// Most of `and`, `or`, `elseif` and `break` in a source: each walks the list of those before it.
 const JUMPS_MAX: usize = 5_000;
 
-pub(crate) struct Code {
+pub(crate) struct FunctionPrototype {
     /// The name of its source in errors.
     pub(crate) chunk: Rc<str>,
     pub(crate) parameter_count: usize,
@@ -25,17 +25,20 @@ pub(crate) struct Code {
     /// It takes `...` as the table `arg`, as in Lua 5.0.
     pub(crate) needs_arg: bool,
     pub(crate) instructions: Vec<u32>,
-    pub(crate) constants: Vec<Value>,
+    pub(crate) constants: Vec<LuaValue>,
     pub(crate) children: Vec<Rc<Self>>,
     /// The source line of each instruction.
     pub(crate) lines: Vec<u32>,
     /// Names, and the instructions for which they hold.
-    pub(crate) locals: Vec<(Text, Range<usize>)>,
-    pub(crate) upvalue_names: Vec<Text>,
+    pub(crate) locals: Vec<(LuaString, Range<usize>)>,
+    pub(crate) upvalue_names: Vec<LuaString>,
 }
 
 /// Compiles a source, and returns the code with the size of its bytecode.
-pub(crate) fn compile(chunk: &str, source: &[u8]) -> Result<(Rc<Code>, usize), String> {
+pub(crate) fn compile(
+    chunk: &str,
+    source: &[u8],
+) -> Result<(Rc<FunctionPrototype>, usize), String> {
     const HEADER_BYTES: usize = 12;
     check_size(source)?;
     let lua = Lua::new_with(StdLib::NONE, LuaOptions::new()).expect("no unsafe library");
@@ -67,10 +70,10 @@ fn check_size(source: &[u8]) -> Result<(), String> {
 struct BytecodeReader<'a>(&'a [u8]);
 
 impl BytecodeReader<'_> {
-    fn code(&mut self, chunk: &Rc<str>) -> Rc<Code> {
+    fn code(&mut self, chunk: &Rc<str>) -> Rc<FunctionPrototype> {
         let (_source, _first_line, _last_line) = (self.text(), self.word(), self.word());
         let [upvalues, parameters, variadic, registers] = self.take();
-        Rc::new(Code {
+        Rc::new(FunctionPrototype {
             chunk: Rc::clone(chunk),
             parameter_count: parameters.into(),
             register_count: registers.into(),
@@ -86,12 +89,12 @@ impl BytecodeReader<'_> {
         })
     }
 
-    fn constant(&mut self) -> Value {
+    fn constant(&mut self) -> LuaValue {
         match self.take() {
-            [0] => Value::Nil,
-            [1] => Value::Boolean(self.take() != [0]),
-            [3] => Value::Number(f64::from_ne_bytes(self.take())),
-            _ => Value::Text(self.text()),
+            [0] => LuaValue::Nil,
+            [1] => LuaValue::Boolean(self.take() != [0]),
+            [3] => LuaValue::Number(f64::from_ne_bytes(self.take())),
+            _ => LuaValue::Text(self.text()),
         }
     }
 
@@ -99,11 +102,11 @@ impl BytecodeReader<'_> {
         (0..self.word()).map(|_| item(self)).collect()
     }
 
-    fn text(&mut self) -> Text {
+    fn text(&mut self) -> LuaString {
         let length = usize::from_ne_bytes(self.take());
         let (with_zero, rest) = self.0.split_at(length);
         self.0 = rest;
-        Text::constant(&with_zero[..length.saturating_sub(1)])
+        LuaString::constant(&with_zero[..length.saturating_sub(1)])
     }
 
     fn word(&mut self) -> u32 {

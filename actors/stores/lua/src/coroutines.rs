@@ -5,24 +5,24 @@
 use std::{iter, mem};
 
 use crate::machine::{
-    Arguments, CallFrame, Closure, LuaFault, Machine, Outcome, Results, Upvalue, one,
+    CallFrame, Closure, LuaFault, LuaResult, LuaReturnValues, LuaVm, NativeArguments, Upvalue, one,
 };
-use crate::value::{Native, Value};
+use crate::value::{LuaValue, NativeFunction};
 
-pub(crate) static FUNCTIONS: &[Native] = &[
-    ("create", |vm, it| one(Value::Thread(create(vm, it)?))),
+pub(crate) static FUNCTIONS: &[NativeFunction] = &[
+    ("create", |vm, it| one(LuaValue::Thread(create(vm, it)?))),
     ("resume", |vm, it| {
         Ok(match vm.resume(thread(vm, it)?, &it.values[1..])? {
             Ok(results) => iter::once(true.into()).chain(results).collect(),
             Err(error) => vec![false.into(), error],
         })
     }),
-    ("running", |vm, _| one(vm.running.map_or(Value::Nil, |it| Value::Thread(it.id)))),
+    ("running", |vm, _| one(vm.running.map_or(LuaValue::Nil, |it| LuaValue::Thread(it.id)))),
     ("status", |vm, it| {
         let status = vm.status(thread(vm, it)?);
         one(vm.string(status)?)
     }),
-    ("wrap", |vm, it| one(Value::Closure(create(vm, it)?))),
+    ("wrap", |vm, it| one(LuaValue::Closure(create(vm, it)?))),
     // Where a coroutine can yield, the machine suspends it instead of calling this.
     (
         "yield",
@@ -40,7 +40,7 @@ pub(crate) enum Coroutine {
 /// The part of the machine that belongs to a coroutine. Places count from its function, which is all that a new one has.
 #[derive(Default)]
 pub(crate) struct SavedCoroutine {
-    stack: Vec<Value>,
+    stack: Vec<LuaValue>,
     frames: Vec<CallFrame>,
     /// Closed while the coroutine is suspended, since its closures may be called from elsewhere.
     open_upvalues: Vec<(usize, usize)>,
@@ -68,7 +68,7 @@ impl Coroutine {
     }
 
     /// Adds what it keeps alive.
-    pub(crate) fn trace(&self, values: &mut Vec<Value>, upvalues: &mut Vec<usize>) {
+    pub(crate) fn trace(&self, values: &mut Vec<LuaValue>, upvalues: &mut Vec<usize>) {
         if let Self::Suspended(saved) = self {
             values.extend_from_slice(&saved.stack);
             upvalues.extend(saved.open_upvalues.iter().map(|(_, id)| id));
@@ -76,7 +76,7 @@ impl Coroutine {
     }
 }
 
-fn create(vm: &mut Machine<'_>, it: &Arguments) -> Outcome<usize> {
+fn create(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaResult<usize> {
     if !vm.is_lua_function(&it.get(0)) {
         return Err(it.bad(vm, 0, "Lua function expected"));
     }
@@ -84,16 +84,16 @@ fn create(vm: &mut Machine<'_>, it: &Arguments) -> Outcome<usize> {
     Ok(vm.closures.add(Closure::Coroutine(Coroutine::Suspended(saved)), &vm.meter)?)
 }
 
-fn thread(vm: &Machine<'_>, it: &Arguments) -> Outcome<usize> {
+fn thread(vm: &LuaVm<'_>, it: &NativeArguments) -> LuaResult<usize> {
     match it.get(0) {
-        Value::Thread(id) => Ok(id),
+        LuaValue::Thread(id) => Ok(id),
         _ => Err(it.bad(vm, 0, "coroutine expected")),
     }
 }
 
-impl Machine<'_> {
+impl LuaVm<'_> {
     /// Calls the function of `coroutine.wrap` that is at `place`.
-    pub(crate) fn call_wrapped(&mut self, id: usize, place: usize) -> Results {
+    pub(crate) fn call_wrapped(&mut self, id: usize, place: usize) -> LuaReturnValues {
         let arguments = self.stack.split_off(place + 1);
         self.resume(id, &arguments)?.or_else(|error| {
             Err(self.to_text(&error)?.map_or(LuaFault::Error(error), |it| self.error(&*it)))
@@ -105,7 +105,7 @@ impl Machine<'_> {
     }
 
     /// Takes the running coroutine off the stack, and leaves the arguments of the `yield` at `place` as its results.
-    pub(crate) fn suspend(&mut self, place: usize, wanted: Option<usize>) -> Outcome<()> {
+    pub(crate) fn suspend(&mut self, place: usize, wanted: Option<usize>) -> LuaResult<()> {
         let ActiveCoroutine { id, start, .. } = self.running.expect("it can yield");
         let own = self.open_upvalues.partition_point(|(at, _)| *at < start);
         let open_upvalues =
@@ -124,7 +124,11 @@ impl Machine<'_> {
     }
 
     /// Runs a coroutine until it yields or ends, and catches its error.
-    fn resume(&mut self, id: usize, arguments: &[Value]) -> Outcome<Result<Vec<Value>, Value>> {
+    fn resume(
+        &mut self,
+        id: usize,
+        arguments: &[LuaValue],
+    ) -> LuaResult<Result<Vec<LuaValue>, LuaValue>> {
         let bytes = self.coroutine(id).bytes();
         let Coroutine::Suspended(saved) = self.coroutine(id) else {
             let status = self.status(id);
@@ -146,7 +150,7 @@ impl Machine<'_> {
     }
 
     /// Puts a coroutine on the stack. `values` are the arguments of its function, or the results of its `yield`.
-    fn restore(&mut self, saved: SavedCoroutine, values: &[Value]) -> Outcome<()> {
+    fn restore(&mut self, saved: SavedCoroutine, values: &[LuaValue]) -> LuaResult<()> {
         let start = self.stack.len();
         let place = start + saved.stack.len();
         self.stack.extend(saved.stack);

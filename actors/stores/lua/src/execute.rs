@@ -3,10 +3,10 @@
 use std::cmp::Ordering;
 use std::rc::Rc;
 
-use crate::compile::Code;
-use crate::machine::{CallFrame, Closure, LuaFault, Machine, Outcome, Upvalue};
-use crate::meter::{BudgetMeter, Buffer, STEP_BYTES};
-use crate::value::{TableId, Text, Value};
+use crate::compile::FunctionPrototype;
+use crate::machine::{CallFrame, Closure, LuaFault, LuaResult, LuaVm, Upvalue};
+use crate::meter::{BudgetMeter, MeteredBuffer, STEP_BYTES};
+use crate::value::{LuaString, LuaValue, TableId};
 use crate::{globals, number};
 
 const MOVE: u32 = 0;
@@ -21,7 +21,7 @@ const SET_UPVALUE: u32 = 8;
 const SET_TABLE: u32 = 9;
 const NEW_TABLE: u32 = 10;
 const METHOD: u32 = 11;
-/// The first of those in [`Arithmetic::ALL`].
+/// The first of those in [`ArithmeticOperator::ALL`].
 const ADD: u32 = 12;
 const NEGATE: u32 = 18;
 const NOT: u32 = 19;
@@ -82,9 +82,9 @@ impl Instruction {
     }
 }
 
-impl Machine<'_> {
+impl LuaVm<'_> {
     /// Runs until only `floor` frames are left.
-    pub(crate) fn execute(&mut self, floor: usize) -> Outcome<()> {
+    pub(crate) fn execute(&mut self, floor: usize) -> LuaResult<()> {
         while self.frames.len() > floor {
             let (code, base) = (Rc::clone(&self.frame().code), self.frame().base);
             let it = self.run_to_call(&code, base)?;
@@ -118,7 +118,7 @@ impl Machine<'_> {
     }
 
     /// Runs the innermost function up to a call or a return, and returns that.
-    fn run_to_call(&mut self, code: &Code, base: usize) -> Outcome<Instruction> {
+    fn run_to_call(&mut self, code: &FunctionPrototype, base: usize) -> LuaResult<Instruction> {
         let mut next = self.frame().next;
         loop {
             self.charge(1)?;
@@ -134,7 +134,7 @@ impl Machine<'_> {
                 MOVE => self.stack[a] = self.stack[base + it.b()].clone(),
                 LOAD_CONSTANT => self.stack[a] = code.constants[it.wide()].clone(),
                 LOAD_BOOLEAN => {
-                    self.stack[a] = Value::Boolean(it.b() != 0);
+                    self.stack[a] = LuaValue::Boolean(it.b() != 0);
                     next += usize::from(it.c() != 0);
                 }
                 ADD..=NEGATE => self.stack[a] = self.calculate(it, code, base)?,
@@ -171,13 +171,18 @@ impl Machine<'_> {
     }
 
     /// Runs an instruction that does not branch.
-    fn transfer(&mut self, it: Instruction, code: &Code, base: usize) -> Outcome<()> {
+    fn transfer(
+        &mut self,
+        it: Instruction,
+        code: &FunctionPrototype,
+        base: usize,
+    ) -> LuaResult<()> {
         let (a, b) = (base + it.a(), base + it.b());
         self.meter.spend(1);
         match it.operation() {
             LOAD_NIL => {
                 self.meter.spend((b - a) / 2);
-                self.stack[a..=b].fill(Value::Nil);
+                self.stack[a..=b].fill(LuaValue::Nil);
             }
             GET_UPVALUE => self.stack[a] = self.upvalue(it.b()).clone(),
             SET_UPVALUE => *self.upvalue(it.b()) = self.stack[a].clone(),
@@ -195,11 +200,11 @@ impl Machine<'_> {
                 self.assign(a, key, self.operand(it.c(), code, base))?;
             }
             NEW_TABLE => self.stack[a] = self.new_table()?.into(),
-            NOT => self.stack[a] = Value::Boolean(!self.stack[b].is_true()),
+            NOT => self.stack[a] = LuaValue::Boolean(!self.stack[b].is_true()),
             LENGTH => {
                 self.stack[a] = match &self.stack[b] {
-                    Value::Text(text) => text.len().into(),
-                    Value::Table(table) => self.table(*table).array().len().into(),
+                    LuaValue::Text(text) => text.len().into(),
+                    LuaValue::Table(table) => self.table(*table).array().len().into(),
                     other => return Err(self.type_error("get length of", other, Some(b))),
                 };
             }
@@ -218,7 +223,7 @@ impl Machine<'_> {
         self.meter.spend(wanted.unwrap_or(extra.len()));
         if let Some(wanted) = wanted {
             for to in a..a + wanted {
-                self.stack[to] = extra.next().map_or(Value::Nil, |it| self.stack[it].clone());
+                self.stack[to] = extra.next().map_or(LuaValue::Nil, |it| self.stack[it].clone());
             }
         } else {
             self.stack.truncate(a);
@@ -226,11 +231,18 @@ impl Machine<'_> {
         }
     }
 
-    fn calculate(&mut self, it: Instruction, code: &Code, base: usize) -> Outcome<Value> {
-        let operator = Arithmetic::ALL[(it.operation() - ADD) as usize];
+    fn calculate(
+        &mut self,
+        it: Instruction,
+        code: &FunctionPrototype,
+        base: usize,
+    ) -> LuaResult<LuaValue> {
+        let operator = ArithmeticOperator::ALL[(it.operation() - ADD) as usize];
         let operands = [it.b(), if it.operation() == NEGATE { it.b() } else { it.c() }];
         match operands.map(|it| self.operand(it, code, base)) {
-            [Value::Number(x), Value::Number(y)] => Ok(operator.apply(x, y, &self.meter).into()),
+            [LuaValue::Number(x), LuaValue::Number(y)] => {
+                Ok(operator.apply(x, y, &self.meter).into())
+            }
             values => {
                 let places = operands.map(|it| (it < FIRST_CONSTANT).then_some(base + it));
                 self.coerce_and_calculate(operator, &values, places)
@@ -238,7 +250,12 @@ impl Machine<'_> {
         }
     }
 
-    fn compare(&mut self, it: Instruction, code: &Code, base: usize) -> Outcome<bool> {
+    fn compare(
+        &mut self,
+        it: Instruction,
+        code: &FunctionPrototype,
+        base: usize,
+    ) -> LuaResult<bool> {
         let (left, right) = (self.operand(it.b(), code, base), self.operand(it.c(), code, base));
         self.meter.spend(1);
         match it.operation() {
@@ -248,30 +265,30 @@ impl Machine<'_> {
         }
     }
 
-    fn prepare_loop(&mut self, a: usize) -> Outcome<()> {
+    fn prepare_loop(&mut self, a: usize) -> LuaResult<()> {
         let number = |offset: usize, name| {
             let number = self.to_number(&self.stack[a + offset]);
             number.ok_or_else(|| self.error(format!("'for' {name} must be a number")))
         };
         let (start, limit) = (number(0, "initial value")?, number(1, "limit")?);
         let step = number(2, "step")?;
-        self.stack[a..a + 3].clone_from_slice(&[start - step, limit, step].map(Value::Number));
+        self.stack[a..a + 3].clone_from_slice(&[start - step, limit, step].map(LuaValue::Number));
         Ok(())
     }
 
     fn advance_loop(&mut self, a: usize) -> bool {
-        let [Value::Number(index), Value::Number(limit), Value::Number(step), visible] =
+        let [LuaValue::Number(index), LuaValue::Number(limit), LuaValue::Number(step), visible] =
             &mut self.stack[a..a + 4]
         else {
             unreachable!("the loop was prepared")
         };
         *index += *step;
-        *visible = Value::Number(*index);
+        *visible = LuaValue::Number(*index);
         if *step > 0.0 { index <= limit } else { index >= limit }
     }
 
     /// Calls the iterator of a generic `for`, and returns whether the loop continues.
-    fn iterate(&mut self, a: usize, count: usize) -> Outcome<bool> {
+    fn iterate(&mut self, a: usize, count: usize) -> LuaResult<bool> {
         let [function, state, control] = [0, 1, 2].map(|it| self.stack[a + it].clone());
         let mut results = self.call(&function, [state, control])?.into_iter();
         self.meter.spend(count);
@@ -280,8 +297,10 @@ impl Machine<'_> {
         Ok(!self.stack[a + 2].is_nil())
     }
 
-    fn store_list(&mut self, a: usize, count: usize, batch: usize) -> Outcome<()> {
-        let Value::Table(table) = self.stack[a] else { unreachable!("a constructor has a table") };
+    fn store_list(&mut self, a: usize, count: usize, batch: usize) -> LuaResult<()> {
+        let LuaValue::Table(table) = self.stack[a] else {
+            unreachable!("a constructor has a table")
+        };
         if count > 0 {
             self.stack.truncate(a + 1 + count);
         }
@@ -292,7 +311,7 @@ impl Machine<'_> {
     }
 
     /// Makes a closure. Each capture names a register or an upvalue of the running function.
-    fn capture(&mut self, code: &Rc<Code>, captures: &[u32]) -> Outcome<Value> {
+    fn capture(&mut self, code: &Rc<FunctionPrototype>, captures: &[u32]) -> LuaResult<LuaValue> {
         let upvalues = captures.iter().map(|it| Instruction(*it)).map(|it| {
             if it.operation() == GET_UPVALUE {
                 return Ok(self.frame().upvalues[it.b()]);
@@ -305,11 +324,11 @@ impl Machine<'_> {
             }
             Ok(self.open_upvalues[at].1)
         });
-        let closure = Closure::Lua(Rc::clone(code), upvalues.collect::<Outcome<_>>()?);
+        let closure = Closure::Lua(Rc::clone(code), upvalues.collect::<LuaResult<_>>()?);
         self.closure(closure)
     }
 
-    fn upvalue(&mut self, index: usize) -> &mut Value {
+    fn upvalue(&mut self, index: usize) -> &mut LuaValue {
         let id = self.frame().upvalues[index];
         match &mut self.upvalues[id] {
             Upvalue::Open(place) => &mut self.stack[*place],
@@ -317,7 +336,7 @@ impl Machine<'_> {
         }
     }
 
-    fn operand(&self, operand: usize, code: &Code, base: usize) -> Value {
+    fn operand(&self, operand: usize, code: &FunctionPrototype, base: usize) -> LuaValue {
         match operand.checked_sub(FIRST_CONSTANT) {
             Some(index) => code.constants[index].clone(),
             None => self.stack[base + operand].clone(),
@@ -333,7 +352,12 @@ impl Machine<'_> {
     }
 
     /// The error for a value of the wrong type, with its name if it is in a register at `place`.
-    pub(crate) fn type_error(&self, verb: &str, value: &Value, place: Option<usize>) -> LuaFault {
+    pub(crate) fn type_error(
+        &self,
+        verb: &str,
+        value: &LuaValue,
+        place: Option<usize>,
+    ) -> LuaFault {
         let kind = value.type_name();
         self.error(match place.and_then(|it| self.name_of(it)) {
             Some(name) => format!("attempt to {verb} {name} (a {kind} value)"),
@@ -351,7 +375,7 @@ impl Machine<'_> {
         };
         let constant =
             |kind, index: Option<usize>| match index.and_then(|it| code.constants.get(it)) {
-                Some(Value::Text(name)) => Some(format!("{kind} '{}'", name.quote())),
+                Some(LuaValue::Text(name)) => Some(format!("{kind} '{}'", name.quote())),
                 _ => Some(format!("{kind} '?'")),
             };
         local(register).or_else(|| {
@@ -375,7 +399,7 @@ impl Machine<'_> {
 const CHAIN_MAX: usize = 100;
 
 #[derive(Clone, Copy)]
-pub(crate) enum Arithmetic {
+pub(crate) enum ArithmeticOperator {
     Add,
     Subtract,
     Multiply,
@@ -385,7 +409,7 @@ pub(crate) enum Arithmetic {
     Negate,
 }
 
-impl Arithmetic {
+impl ArithmeticOperator {
     /// In the order of their instructions.
     const ALL: [Self; 7] = [
         Self::Add,
@@ -415,35 +439,35 @@ impl Arithmetic {
     }
 }
 
-impl Machine<'_> {
-    pub(crate) fn to_number(&self, value: &Value) -> Option<f64> {
+impl LuaVm<'_> {
+    pub(crate) fn to_number(&self, value: &LuaValue) -> Option<f64> {
         match value {
-            Value::Number(number) => Some(*number),
-            Value::Text(text) => number::parse(text, &self.meter),
+            LuaValue::Number(number) => Some(*number),
+            LuaValue::Text(text) => number::parse(text, &self.meter),
             _ => None,
         }
     }
 
-    pub(crate) fn to_text(&self, value: &Value) -> Outcome<Option<Text>> {
+    pub(crate) fn to_text(&self, value: &LuaValue) -> LuaResult<Option<LuaString>> {
         Ok(match value {
-            Value::Text(text) => Some(text.clone()),
-            Value::Number(it) => {
+            LuaValue::Text(text) => Some(text.clone()),
+            LuaValue::Number(it) => {
                 Some(self.text(number::general(*it, number::DIGITS, &self.meter))?)
             }
             _ => None,
         })
     }
 
-    pub(crate) fn metatable(&mut self, value: &Value) -> Outcome<Option<TableId>> {
+    pub(crate) fn metatable(&mut self, value: &LuaValue) -> LuaResult<Option<TableId>> {
         match value {
-            Value::Table(table) => Ok(self.table(*table).metatable),
-            Value::Text(_) => globals::string_metatable(self).map(Some),
+            LuaValue::Table(table) => Ok(self.table(*table).metatable),
+            LuaValue::Text(_) => globals::string_metatable(self).map(Some),
             _ => Ok(None),
         }
     }
 
-    pub(crate) fn metamethod(&mut self, value: &Value, event: &str) -> Outcome<Value> {
-        let Some(metatable) = self.metatable(value)? else { return Ok(Value::Nil) };
+    pub(crate) fn metamethod(&mut self, value: &LuaValue, event: &str) -> LuaResult<LuaValue> {
+        let Some(metatable) = self.metatable(value)? else { return Ok(LuaValue::Nil) };
         self.charge(3)?;
         Ok(self.field(metatable, event))
     }
@@ -451,20 +475,20 @@ impl Machine<'_> {
     /// `object[key]`. `place` is that of the object on the stack, for the text of an error.
     pub(crate) fn index(
         &mut self,
-        mut object: Value,
-        key: &Value,
+        mut object: LuaValue,
+        key: &LuaValue,
         mut place: Option<usize>,
-    ) -> Outcome<Value> {
+    ) -> LuaResult<LuaValue> {
         for _ in 0..CHAIN_MAX {
-            if let Value::Table(table) = object {
+            if let LuaValue::Table(table) = object {
                 let value = self.table(table).get(key, &self.meter);
                 if !value.is_nil() {
                     return Ok(value);
                 }
             }
             match self.metamethod(&object, "__index")? {
-                Value::Nil if matches!(object, Value::Table(_)) => return Ok(Value::Nil),
-                Value::Nil => return Err(self.type_error("index", &object, place)),
+                LuaValue::Nil if matches!(object, LuaValue::Table(_)) => return Ok(LuaValue::Nil),
+                LuaValue::Nil => return Err(self.type_error("index", &object, place)),
                 it if it.is_function() => return self.call_for_one(&it, [object, key.clone()]),
                 it => (object, place) = (it, None),
             }
@@ -473,17 +497,17 @@ impl Machine<'_> {
     }
 
     /// `object[key] = value`, for the object at `place`.
-    fn assign(&mut self, place: usize, key: Value, value: Value) -> Outcome<()> {
+    fn assign(&mut self, place: usize, key: LuaValue, value: LuaValue) -> LuaResult<()> {
         let (mut object, mut place) = (self.stack[place].clone(), Some(place));
         for _ in 0..CHAIN_MAX {
             let handler = self.metamethod(&object, "__newindex")?;
-            if let Value::Table(table) = object
+            if let LuaValue::Table(table) = object
                 && (handler.is_nil() || !self.get(table, key.clone()).is_nil())
             {
                 return self.set(table, key, value);
             }
             match handler {
-                Value::Nil => return Err(self.type_error("index", &object, place)),
+                LuaValue::Nil => return Err(self.type_error("index", &object, place)),
                 it if it.is_function() => return self.call(&it, [object, key, value]).map(drop),
                 it => (object, place) = (it, None),
             }
@@ -493,10 +517,10 @@ impl Machine<'_> {
 
     fn coerce_and_calculate(
         &mut self,
-        operator: Arithmetic,
-        values: &[Value; 2],
+        operator: ArithmeticOperator,
+        values: &[LuaValue; 2],
         places: [Option<usize>; 2],
-    ) -> Outcome<Value> {
+    ) -> LuaResult<LuaValue> {
         let culprit = match values.each_ref().map(|it| self.to_number(it)) {
             [Some(x), Some(y)] => return Ok(operator.apply(x, y, &self.meter).into()),
             [left, _] => usize::from(left.is_some()),
@@ -508,15 +532,15 @@ impl Machine<'_> {
     }
 
     /// Joins the values on the stack from `first` to `last`, from the right.
-    fn concatenate(&mut self, first: usize, mut last: usize) -> Outcome<Value> {
-        let is_plain = |it: &Value| matches!(it, Value::Text(_) | Value::Number(_));
+    fn concatenate(&mut self, first: usize, mut last: usize) -> LuaResult<LuaValue> {
+        let is_plain = |it: &LuaValue| matches!(it, LuaValue::Text(_) | LuaValue::Number(_));
         while last > first {
             let run = self.stack[first..=last].iter().rev().take_while(|it| is_plain(it)).count();
             let start = last + 1 - run.max(2);
             self.stack[start] = if run >= 2 {
                 let parts =
                     self.stack[start..=last].iter().filter_map(|it| self.to_text(it).transpose());
-                Buffer::joined(&parts.collect::<Outcome<Vec<_>>>()?, &self.meter)?.into()
+                MeteredBuffer::joined(&parts.collect::<LuaResult<Vec<_>>>()?, &self.meter)?.into()
             } else {
                 let culprit = start + usize::from(is_plain(&self.stack[start]));
                 let pair = [self.stack[start].clone(), self.stack[last].clone()];
@@ -529,29 +553,29 @@ impl Machine<'_> {
         Ok(std::mem::take(&mut self.stack[first]))
     }
 
-    fn is_equal(&mut self, left: &Value, right: &Value) -> Outcome<bool> {
+    fn is_equal(&mut self, left: &LuaValue, right: &LuaValue) -> LuaResult<bool> {
         match (left, right) {
-            (Value::Table(a), Value::Table(b)) if a != b => {
+            (LuaValue::Table(a), LuaValue::Table(b)) if a != b => {
                 Ok(self.call_shared_metamethod("__eq", left, right)? == Some(true))
             }
             _ => Ok(left.is(right, &self.meter)),
         }
     }
 
-    pub(crate) fn is_less(&mut self, left: &Value, right: &Value) -> Outcome<bool> {
+    pub(crate) fn is_less(&mut self, left: &LuaValue, right: &LuaValue) -> LuaResult<bool> {
         match (left, right) {
-            (Value::Number(x), Value::Number(y)) => Ok(x < y),
-            (Value::Text(a), Value::Text(b)) => Ok(self.order(a, b).is_lt()),
+            (LuaValue::Number(x), LuaValue::Number(y)) => Ok(x < y),
+            (LuaValue::Text(a), LuaValue::Text(b)) => Ok(self.order(a, b).is_lt()),
             _ => self
                 .call_shared_metamethod("__lt", left, right)?
                 .map_or_else(|| self.unordered(left, right), Ok),
         }
     }
 
-    fn is_less_or_equal(&mut self, left: &Value, right: &Value) -> Outcome<bool> {
+    fn is_less_or_equal(&mut self, left: &LuaValue, right: &LuaValue) -> LuaResult<bool> {
         match (left, right) {
-            (Value::Number(x), Value::Number(y)) => Ok(x <= y),
-            (Value::Text(a), Value::Text(b)) => Ok(self.order(a, b).is_le()),
+            (LuaValue::Number(x), LuaValue::Number(y)) => Ok(x <= y),
+            (LuaValue::Text(a), LuaValue::Text(b)) => Ok(self.order(a, b).is_le()),
             _ => match self.call_shared_metamethod("__le", left, right)? {
                 Some(answer) => Ok(answer),
                 None => (self.call_shared_metamethod("__lt", right, left)?)
@@ -565,7 +589,7 @@ impl Machine<'_> {
         left.cmp(right)
     }
 
-    fn unordered(&self, left: &Value, right: &Value) -> Outcome<bool> {
+    fn unordered(&self, left: &LuaValue, right: &LuaValue) -> LuaResult<bool> {
         Err(self.error(match (left.type_name(), right.type_name()) {
             (left, right) if left == right => format!("attempt to compare two {left} values"),
             (left, right) => format!("attempt to compare {left} with {right}"),
@@ -573,7 +597,7 @@ impl Machine<'_> {
     }
 
     /// Calls the metamethod of the first operand that has one.
-    fn delegate(&mut self, event: &str, operands: &[Value; 2]) -> Outcome<Option<Value>> {
+    fn delegate(&mut self, event: &str, operands: &[LuaValue; 2]) -> LuaResult<Option<LuaValue>> {
         for operand in operands {
             let handler = self.metamethod(operand, event)?;
             if !handler.is_nil() {
@@ -587,9 +611,9 @@ impl Machine<'_> {
     fn call_shared_metamethod(
         &mut self,
         event: &str,
-        left: &Value,
-        right: &Value,
-    ) -> Outcome<Option<bool>> {
+        left: &LuaValue,
+        right: &LuaValue,
+    ) -> LuaResult<Option<bool>> {
         let (handler, other) = (self.metamethod(left, event)?, self.metamethod(right, event)?);
         if handler.is_nil() || !handler.is(&other, &self.meter) {
             return Ok(None);

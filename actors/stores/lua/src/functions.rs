@@ -2,25 +2,25 @@
 
 use std::rc::Rc;
 
-use crate::api::Function;
-use crate::machine::{Arguments, Machine, Outcome, Results};
-use crate::programs::Program;
+use crate::api::LibraryFunction;
+use crate::machine::{LuaResult, LuaReturnValues, LuaVm, NativeArguments};
+use crate::programs::LuaProgram;
 use crate::redis::{self, refuse};
-use crate::value::{Native, TableId, Text, Value};
+use crate::value::{LuaString, LuaValue, NativeFunction, TableId};
 use crate::{globals, shebang};
 
-static FUNCTIONS: &[Native] = &[("log", redis::log), ("register_function", register)];
+static FUNCTIONS: &[NativeFunction] = &[("log", redis::log), ("register_function", register)];
 
 #[derive(Default)]
 struct FunctionRegistration {
-    name: Option<Text>,
-    callback: Option<Value>,
-    description: Option<Text>,
+    name: Option<LuaString>,
+    callback: Option<LuaValue>,
+    description: Option<LuaString>,
     flags: Vec<String>,
 }
 
 /// Runs the body, and then gives its functions the usual globals.
-pub(crate) fn load(vm: &mut Machine<'_>, library: &Program) -> Outcome<()> {
+pub(crate) fn load(vm: &mut LuaVm<'_>, library: &LuaProgram) -> LuaResult<()> {
     let body = vm.main(Rc::clone(&library.code))?;
     vm.redis.is_loading = true;
     vm.call(&body, [])?;
@@ -28,22 +28,22 @@ pub(crate) fn load(vm: &mut Machine<'_>, library: &Program) -> Outcome<()> {
     if vm.redis.functions.is_empty() {
         return Err(refuse(vm, "No functions registered"));
     }
-    vm.define(vm.globals, "redis", Value::Nil)
+    vm.define(vm.globals, "redis", LuaValue::Nil)
 }
 
-pub(crate) fn library(vm: &mut Machine<'_>) -> Outcome<TableId> {
+pub(crate) fn library(vm: &mut LuaVm<'_>) -> LuaResult<TableId> {
     let table = redis::library(vm, FUNCTIONS)?;
     globals::guard(vm, table)?;
     Ok(table)
 }
 
-fn register(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn register(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     if !vm.redis.is_loading {
         let message = "redis.register_function can only be called on FUNCTION LOAD command";
         return Err(refuse(vm, message));
     }
     let given = match &it.values[..] {
-        [Value::Table(table)] => named(vm, *table)?,
+        [LuaValue::Table(table)] => named(vm, *table)?,
         [_] => {
             let message = "calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).";
             return Err(refuse(vm, message));
@@ -69,11 +69,11 @@ fn register(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let description = given.description.map(|it| it.quote().into_owned());
     vm.meter.reserve(256 + name.len() + description.as_ref().map_or(0, String::len))?;
     let name = String::from_utf8_lossy(&name).into_owned();
-    vm.redis.functions.push((Function { name, description, flags: given.flags }, callback));
+    vm.redis.functions.push((LibraryFunction { name, description, flags: given.flags }, callback));
     Ok(Vec::new())
 }
 
-fn named(vm: &mut Machine<'_>, table: TableId) -> Outcome<FunctionRegistration> {
+fn named(vm: &mut LuaVm<'_>, table: TableId) -> LuaResult<FunctionRegistration> {
     let (mut given, mut position) = (FunctionRegistration::default(), 0);
     while let Some((key, value)) = vm.pair(table, &mut position)? {
         match &*text(vm, &key, "named argument key given")? {
@@ -92,15 +92,15 @@ fn named(vm: &mut Machine<'_>, table: TableId) -> Outcome<FunctionRegistration> 
 }
 
 /// Each flag once, in the order of [`shebang::FLAGS`].
-fn flags(vm: &mut Machine<'_>, list: &Value) -> Outcome<Vec<String>> {
-    let Value::Table(list) = list else {
+fn flags(vm: &mut LuaVm<'_>, list: &LuaValue) -> LuaResult<Vec<String>> {
+    let LuaValue::Table(list) = list else {
         let message =
             "flags argument to redis.register_function must be a table representing function flags";
         return Err(refuse(vm, message));
     };
     let given = vm.table(*list).array();
     vm.charge(10 * given.len())?;
-    let is = |value: &Value, flag: &str| matches!(value, Value::Text(it) if it.eq_ignore_ascii_case(flag.as_bytes()));
+    let is = |value: &LuaValue, flag: &str| matches!(value, LuaValue::Text(it) if it.eq_ignore_ascii_case(flag.as_bytes()));
     if !given.iter().all(|it| shebang::FLAGS.iter().any(|flag| is(it, flag))) {
         return Err(refuse(vm, "unknown flag given"));
     }
@@ -108,13 +108,13 @@ fn flags(vm: &mut Machine<'_>, list: &Value) -> Outcome<Vec<String>> {
     Ok(flags.map(str::to_owned).collect())
 }
 
-fn text(vm: &mut Machine<'_>, value: &Value, what: &str) -> Outcome<Text> {
+fn text(vm: &mut LuaVm<'_>, value: &LuaValue, what: &str) -> LuaResult<LuaString> {
     vm.to_text(value)?
         .ok_or_else(|| refuse(vm, &format!("{what} to redis.register_function must be a string")))
 }
 
-fn function(vm: &mut Machine<'_>, value: &Value, what: &str) -> Outcome<Value> {
+fn function(vm: &mut LuaVm<'_>, value: &LuaValue, what: &str) -> LuaResult<LuaValue> {
     Some(value.clone())
-        .filter(Value::is_function)
+        .filter(LuaValue::is_function)
         .ok_or_else(|| refuse(vm, &format!("{what} to redis.register_function must be a function")))
 }

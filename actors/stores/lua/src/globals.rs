@@ -2,8 +2,8 @@
 
 use std::f64::consts::PI;
 
-use crate::machine::{LuaFault, Machine, Outcome, one};
-use crate::value::{Native, TableId, Value};
+use crate::machine::{LuaFault, LuaResult, LuaVm, one};
+use crate::value::{LuaValue, NativeFunction, TableId};
 use crate::{base, coroutines, functions, json, math, msgpack, redis, strings, structs, tables};
 
 /// The globals besides the functions of [`base`], and `KEYS` and `ARGV`.
@@ -21,15 +21,15 @@ const NAMES: [&str; 11] = [
     "table",
 ];
 
-static OS: [Native; 1] = [("clock", |vm, _| one(vm.meter.seconds()))];
-static GUARD: [Native; 1] = [("__index", |vm, it| Err(nonexistent(vm, &it.get(1))))];
+static OS: [NativeFunction; 1] = [("clock", |vm, _| one(vm.meter.seconds()))];
+static GUARD: [NativeFunction; 1] = [("__index", |vm, it| Err(nonexistent(vm, &it.get(1))))];
 
 /// Reads a global. One that does not exist is an error.
-pub(crate) fn get(vm: &mut Machine<'_>, name: &Value) -> Outcome<Value> {
+pub(crate) fn get(vm: &mut LuaVm<'_>, name: &LuaValue) -> LuaResult<LuaValue> {
     match vm.table(vm.globals).get(name, &vm.meter) {
-        Value::Nil => {
+        LuaValue::Nil => {
             let value = match name {
-                Value::Text(name) => make(vm, name)?,
+                LuaValue::Text(name) => make(vm, name)?,
                 _ => None,
             };
             let value = value.ok_or_else(|| nonexistent(vm, name))?;
@@ -40,7 +40,7 @@ pub(crate) fn get(vm: &mut Machine<'_>, name: &Value) -> Outcome<Value> {
     }
 }
 
-pub(crate) fn string_metatable(vm: &mut Machine<'_>) -> Outcome<TableId> {
+pub(crate) fn string_metatable(vm: &mut LuaVm<'_>) -> LuaResult<TableId> {
     if let Some(metatable) = vm.string_metatable {
         return Ok(metatable);
     }
@@ -51,22 +51,25 @@ pub(crate) fn string_metatable(vm: &mut Machine<'_>) -> Outcome<TableId> {
 }
 
 /// A read-only table of functions.
-pub(crate) fn library(vm: &mut Machine<'_>, functions: &'static [Native]) -> Outcome<TableId> {
+pub(crate) fn library(
+    vm: &mut LuaVm<'_>,
+    functions: &'static [NativeFunction],
+) -> LuaResult<TableId> {
     let table = vm.new_table()?;
     vm.edit(table, |it, _| it.is_readonly = true)?;
-    functions.iter().try_for_each(|it| vm.define(table, it.0, Value::Native(it)))?;
+    functions.iter().try_for_each(|it| vm.define(table, it.0, LuaValue::Native(it)))?;
     Ok(table)
 }
 
 /// Makes reading a missing field an error.
-pub(crate) fn guard(vm: &mut Machine<'_>, table: TableId) -> Outcome<()> {
+pub(crate) fn guard(vm: &mut LuaVm<'_>, table: TableId) -> LuaResult<()> {
     let metatable = library(vm, &GUARD)?;
     vm.edit(table, |it, _| it.metatable = Some(metatable))
 }
 
-fn make(vm: &mut Machine<'_>, name: &[u8]) -> Outcome<Option<Value>> {
+fn make(vm: &mut LuaVm<'_>, name: &[u8]) -> LuaResult<Option<LuaValue>> {
     if vm.redis.is_loading {
-        return (name == b"redis").then(|| functions::library(vm).map(Value::Table)).transpose();
+        return (name == b"redis").then(|| functions::library(vm).map(LuaValue::Table)).transpose();
     }
     let table = match name {
         b"_G" => all(vm)?,
@@ -90,14 +93,14 @@ fn make(vm: &mut Machine<'_>, name: &[u8]) -> Outcome<Option<Value>> {
             return Ok(base::FUNCTIONS
                 .iter()
                 .find(|it| it.0.as_bytes() == name)
-                .map(Value::Native));
+                .map(LuaValue::Native));
         }
     };
     Ok(Some(table.into()))
 }
 
 /// `_G`, which a script can traverse.
-fn all(vm: &mut Machine<'_>) -> Outcome<TableId> {
+fn all(vm: &mut LuaVm<'_>) -> LuaResult<TableId> {
     for name in base::FUNCTIONS.iter().map(|it| it.0).chain(NAMES) {
         get(vm, &vm.string(name)?)?;
     }
@@ -105,8 +108,8 @@ fn all(vm: &mut Machine<'_>) -> Outcome<TableId> {
     Ok(vm.globals)
 }
 
-fn nonexistent(vm: &Machine<'_>, name: &Value) -> LuaFault {
-    let name = if let Value::Text(name) = name { name.quote() } else { "?".into() };
+fn nonexistent(vm: &LuaVm<'_>, name: &LuaValue) -> LuaFault {
+    let name = if let LuaValue::Text(name) = name { name.quote() } else { "?".into() };
     let message = format!("Script attempted to access nonexistent global variable '{name}'");
     vm.error_on(vm.position(1), message.as_bytes())
 }

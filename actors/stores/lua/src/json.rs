@@ -3,10 +3,10 @@
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 
-use crate::machine::{Arguments, Closure, LuaFault, Machine, Outcome, Results, one};
-use crate::meter::Buffer;
+use crate::machine::{Closure, LuaFault, LuaResult, LuaReturnValues, LuaVm, NativeArguments, one};
+use crate::meter::MeteredBuffer;
 use crate::table::array_index;
-use crate::value::{Native, TableId, Value};
+use crate::value::{LuaValue, NativeFunction, TableId};
 use crate::{globals, number};
 
 /// Deepest nesting, whatever the settings say. Bounds the thread's stack. Redis has 1,000.
@@ -14,7 +14,7 @@ pub(crate) const DEPTH_MAX: i64 = 200;
 const ANY: RangeInclusive<i64> = 0..=i32::MAX as i64;
 const POSITIVE: RangeInclusive<i64> = 1..=i32::MAX as i64;
 
-static FUNCTIONS: &[Native] = &[
+static FUNCTIONS: &[NativeFunction] = &[
     ("decode", decode),
     ("decode_invalid_numbers", |vm, it| one(switch(vm, it, |it| &mut it.decodes_invalid)?)),
     ("decode_max_depth", |vm, it| one(limit(vm, it, 0, POSITIVE, |it| &mut it.decode_depth)?)),
@@ -67,16 +67,16 @@ impl Default for CjsonSettings {
     }
 }
 
-pub(crate) fn library(vm: &mut Machine<'_>) -> Outcome<TableId> {
+pub(crate) fn library(vm: &mut LuaVm<'_>) -> LuaResult<TableId> {
     let table = globals::library(vm, FUNCTIONS)?;
-    vm.define(table, "null", Value::Null)?;
+    vm.define(table, "null", LuaValue::Null)?;
     vm.define(table, "_NAME", vm.string("cjson")?)?;
     vm.define(table, "_VERSION", vm.string("2.1.0")?)?;
     Ok(table)
 }
 
 /// `cjson.new`: the library again, writable and with settings of its own.
-fn new(vm: &mut Machine<'_>, _: &Arguments) -> Results {
+fn new(vm: &mut LuaVm<'_>, _: &NativeArguments) -> LuaReturnValues {
     let (table, settings) = (library(vm)?, Rc::default());
     vm.edit(table, |it, _| it.is_readonly = false)?;
     for native in FUNCTIONS {
@@ -87,14 +87,14 @@ fn new(vm: &mut Machine<'_>, _: &Arguments) -> Results {
 }
 
 fn switch(
-    vm: &mut Machine<'_>,
-    it: &Arguments,
+    vm: &mut LuaVm<'_>,
+    it: &NativeArguments,
     setting: fn(&mut CjsonSettings) -> &mut bool,
-) -> Outcome<Value> {
+) -> LuaResult<LuaValue> {
     match it.get(0) {
-        Value::Nil => {}
-        Value::Boolean(is) => *setting(&mut vm.json) = is,
-        Value::Text(word) if matches!(&*word, b"on" | b"off") => {
+        LuaValue::Nil => {}
+        LuaValue::Boolean(is) => *setting(&mut vm.json) = is,
+        LuaValue::Text(word) if matches!(&*word, b"on" | b"off") => {
             *setting(&mut vm.json) = *word == *b"on";
         }
         _ => return Err(it.bad(vm, 0, "invalid option")),
@@ -103,12 +103,12 @@ fn switch(
 }
 
 fn limit(
-    vm: &mut Machine<'_>,
-    it: &Arguments,
+    vm: &mut LuaVm<'_>,
+    it: &NativeArguments,
     index: usize,
     range: RangeInclusive<i64>,
     setting: fn(&mut CjsonSettings) -> &mut i64,
-) -> Outcome<Value> {
+) -> LuaResult<LuaValue> {
     let old = *setting(&mut vm.json);
     let new = it.integer_or(vm, index, old)?;
     if !range.contains(&new) {
@@ -119,29 +119,29 @@ fn limit(
     Ok(new.into())
 }
 
-fn encode(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn encode(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let [value] = &it.values[..] else { return Err(it.bad(vm, 0, "expected 1 argument")) };
     let mut out = vm.buffer()?;
     write(vm, value, 1, &mut out)?;
     one(out)
 }
 
-fn write(vm: &Machine<'_>, value: &Value, depth: i64, out: &mut Buffer) -> Outcome<()> {
+fn write(vm: &LuaVm<'_>, value: &LuaValue, depth: i64, out: &mut MeteredBuffer) -> LuaResult<()> {
     vm.charge(4)?;
     match value {
-        Value::Nil | Value::Null => Ok(out.push(b"null")?),
-        Value::Boolean(is) => Ok(out.push(if *is { b"true" } else { b"false" })?),
-        Value::Number(it) if !it.is_finite() && !vm.json.encodes_invalid => {
+        LuaValue::Nil | LuaValue::Null => Ok(out.push(b"null")?),
+        LuaValue::Boolean(is) => Ok(out.push(if *is { b"true" } else { b"false" })?),
+        LuaValue::Number(it) if !it.is_finite() && !vm.json.encodes_invalid => {
             Err(refuse(vm, value, "must not be NaN or Inf"))
         }
-        Value::Number(it) => {
+        LuaValue::Number(it) => {
             Ok(out.push(number::general(*it, vm.json.digits as usize, &vm.meter).as_bytes())?)
         }
-        Value::Text(text) => write_string(vm, text, out),
-        Value::Table(_) if depth > vm.json.encode_depth.min(DEPTH_MAX) => {
+        LuaValue::Text(text) => write_string(vm, text, out),
+        LuaValue::Table(_) if depth > vm.json.encode_depth.min(DEPTH_MAX) => {
             Err(vm.error(format!("Cannot serialise, excessive nesting ({depth})")))
         }
-        Value::Table(table) => match array_length(vm, *table)? {
+        LuaValue::Table(table) => match array_length(vm, *table)? {
             0 => write_object(vm, *table, depth + 1, out),
             length => {
                 for index in 1..=length {
@@ -151,14 +151,14 @@ fn write(vm: &Machine<'_>, value: &Value, depth: i64, out: &mut Buffer) -> Outco
                 Ok(out.push(b"]")?)
             }
         },
-        Value::Closure(_) | Value::Native(_) | Value::Thread(_) => {
+        LuaValue::Closure(_) | LuaValue::Native(_) | LuaValue::Thread(_) => {
             Err(refuse(vm, value, "type not supported"))
         }
     }
 }
 
 /// Zero for an object.
-fn array_length(vm: &Machine<'_>, table: TableId) -> Outcome<i64> {
+fn array_length(vm: &LuaVm<'_>, table: TableId) -> LuaResult<i64> {
     let (mut position, mut count, mut length) = (0, 0, 0);
     while let Some((key, _)) = vm.pair(table, &mut position)? {
         let Some(index) = array_index(&key) else { return Ok(0) };
@@ -172,7 +172,12 @@ fn array_length(vm: &Machine<'_>, table: TableId) -> Outcome<i64> {
     }
 }
 
-fn write_object(vm: &Machine<'_>, table: TableId, depth: i64, out: &mut Buffer) -> Outcome<()> {
+fn write_object(
+    vm: &LuaVm<'_>,
+    table: TableId,
+    depth: i64,
+    out: &mut MeteredBuffer,
+) -> LuaResult<()> {
     let (mut position, mut separator) = (0, &b""[..]);
     out.push(b"{")?;
     while let Some((key, value)) = vm.pair(table, &mut position)? {
@@ -187,7 +192,7 @@ fn write_object(vm: &Machine<'_>, table: TableId, depth: i64, out: &mut Buffer) 
     Ok(out.push(b"}")?)
 }
 
-fn write_string(vm: &Machine<'_>, mut text: &[u8], out: &mut Buffer) -> Outcome<()> {
+fn write_string(vm: &LuaVm<'_>, mut text: &[u8], out: &mut MeteredBuffer) -> LuaResult<()> {
     vm.charge(text.len() / 6)?;
     out.push(b"\"")?;
     while let Some(at) = text.iter().position(|it| matches!(it, ..32 | b'"' | b'\\' | b'/' | 127)) {
@@ -204,7 +209,7 @@ fn write_string(vm: &Machine<'_>, mut text: &[u8], out: &mut Buffer) -> Outcome<
     Ok(out.push(b"\"")?)
 }
 
-fn refuse(vm: &Machine<'_>, value: &Value, why: &str) -> LuaFault {
+fn refuse(vm: &LuaVm<'_>, value: &LuaValue, why: &str) -> LuaFault {
     vm.error(format!("Cannot serialise {}: {why}", value.type_name()))
 }
 
@@ -225,26 +230,26 @@ const ESCAPES: [(u8, u8); 8] = [
 enum JsonToken {
     /// One of `{}[]:,`.
     Mark(u8),
-    Scalar(Value),
+    Scalar(LuaValue),
     End,
     Invalid(&'static str),
 }
 
-struct Decoder<'a, 'b> {
-    vm: &'a mut Machine<'b>,
+struct CjsonDecoder<'a, 'b> {
+    vm: &'a mut LuaVm<'b>,
     text: &'a [u8],
     at: usize,
     /// Where the last token began, or where it went wrong.
     token_at: usize,
 }
 
-pub(crate) fn decode(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn decode(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     if it.values.len() != 1 {
         return Err(it.bad(vm, 0, "expected 1 argument"));
     }
     let text = it.text(vm, 0)?;
     vm.charge(text.len() / 6)?;
-    let mut decoder = Decoder { vm, text: &text, at: 0, token_at: 0 };
+    let mut decoder = CjsonDecoder { vm, text: &text, at: 0, token_at: 0 };
     let first = decoder.token()?;
     let value = decoder.value(first, 1)?;
     match decoder.token()? {
@@ -253,8 +258,8 @@ pub(crate) fn decode(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     }
 }
 
-impl Decoder<'_, '_> {
-    fn value(&mut self, first: JsonToken, depth: i64) -> Outcome<Value> {
+impl CjsonDecoder<'_, '_> {
+    fn value(&mut self, first: JsonToken, depth: i64) -> LuaResult<LuaValue> {
         let (end, after_item) = match first {
             JsonToken::Scalar(value) => return Ok(value),
             JsonToken::Mark(b'[') => (b']', "comma or array end"),
@@ -285,8 +290,8 @@ impl Decoder<'_, '_> {
     }
 
     /// Takes the colon too.
-    fn key(&mut self, token: JsonToken) -> Outcome<Value> {
-        let JsonToken::Scalar(key @ Value::Text(_)) = token else {
+    fn key(&mut self, token: JsonToken) -> LuaResult<LuaValue> {
+        let JsonToken::Scalar(key @ LuaValue::Text(_)) = token else {
             return Err(self.expected("object key string", &token));
         };
         match self.token()? {
@@ -295,7 +300,7 @@ impl Decoder<'_, '_> {
         }
     }
 
-    fn token(&mut self) -> Outcome<JsonToken> {
+    fn token(&mut self) -> LuaResult<JsonToken> {
         self.vm.charge(4)?;
         let rest = self.text[self.at..].trim_ascii_start();
         self.token_at = self.text.len() - rest.len();
@@ -314,7 +319,7 @@ impl Decoder<'_, '_> {
         let is_lenient = self.vm.json.decodes_invalid;
         Ok(match word {
             b"true" | b"false" => JsonToken::Scalar((word == b"true").into()),
-            b"null" => JsonToken::Scalar(Value::Null),
+            b"null" => JsonToken::Scalar(LuaValue::Null),
             _ => match number::parse(word, &self.vm.meter) {
                 Some(number) if word[0] != b'.' && (is_lenient || is_strict(word)) => {
                     JsonToken::Scalar(number.into())
@@ -327,7 +332,7 @@ impl Decoder<'_, '_> {
         })
     }
 
-    fn string(&mut self) -> Outcome<JsonToken> {
+    fn string(&mut self) -> LuaResult<JsonToken> {
         let mut out = self.vm.buffer()?;
         let problem = loop {
             let rest = &self.text[self.at..];
@@ -368,9 +373,9 @@ impl Decoder<'_, '_> {
             JsonToken::Mark(b']') => "T_ARR_END",
             JsonToken::Mark(b':') => "T_COLON",
             JsonToken::Mark(_) => "T_COMMA",
-            JsonToken::Scalar(Value::Text(_)) => "T_STRING",
-            JsonToken::Scalar(Value::Number(_)) => "T_NUMBER",
-            JsonToken::Scalar(Value::Boolean(_)) => "T_BOOLEAN",
+            JsonToken::Scalar(LuaValue::Text(_)) => "T_STRING",
+            JsonToken::Scalar(LuaValue::Number(_)) => "T_NUMBER",
+            JsonToken::Scalar(LuaValue::Boolean(_)) => "T_BOOLEAN",
             JsonToken::Scalar(_) => "T_NULL",
             JsonToken::End => "T_END",
             JsonToken::Invalid(problem) => problem,

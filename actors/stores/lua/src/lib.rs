@@ -45,6 +45,8 @@ mod tables;
 mod tests;
 mod value;
 
-pub use api::{Function, Host, Run, Stop, load_library, run, sha1_hex};
+pub use api::{
+    BudgetExceeded, LibraryFunction, ScriptHost, ScriptInvocation, load_library, run, sha1_hex,
+};
 pub use meter::MEMORY_BYTES_MAX;
-pub use programs::{Program, SourceKind};
+pub use programs::{LuaProgram, SourceKind};

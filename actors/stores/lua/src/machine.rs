@@ -5,13 +5,13 @@ use std::mem;
 use std::ops::{Index, IndexMut};
 use std::rc::Rc;
 
-use crate::api::{Host, Stop};
-use crate::collector::Collector;
-use crate::compile::Code;
+use crate::api::{BudgetExceeded, ScriptHost};
+use crate::collector::GarbageCollector;
+use crate::compile::FunctionPrototype;
 use crate::coroutines::{ActiveCoroutine, Coroutine};
-use crate::meter::{BudgetMeter, Buffer};
-use crate::table::Table;
-use crate::value::{Native, TableId, Text, Value};
+use crate::meter::{BudgetMeter, MeteredBuffer};
+use crate::table::LuaTable;
+use crate::value::{LuaString, LuaValue, NativeFunction, TableId};
 use crate::{json, redis, search};
 
 /// Most calls of Lua functions that are under way.
@@ -30,26 +30,26 @@ const YIELD_STEPS: u64 = 10_000;
 /// Why a computation ends early.
 pub(crate) enum LuaFault {
     /// `pcall` catches this.
-    Error(Value),
+    Error(LuaValue),
     /// Nothing catches this.
-    Stop(Stop),
+    Stop(BudgetExceeded),
 }
 
-pub(crate) type Outcome<T> = Result<T, LuaFault>;
+pub(crate) type LuaResult<T> = Result<T, LuaFault>;
 
-pub(crate) struct Machine<'a> {
+pub(crate) struct LuaVm<'a> {
     pub(crate) meter: Rc<BudgetMeter>,
-    pub(crate) host: &'a mut dyn Host,
+    pub(crate) host: &'a mut dyn ScriptHost,
     /// The host is due a yield point when fewer steps than these are left.
     yields_below: Cell<u64>,
     /// Ends with the registers of the running function, or with the results of a call if their number is open.
-    pub(crate) stack: Vec<Value>,
+    pub(crate) stack: Vec<LuaValue>,
     /// An error leaves the frames in place until it is caught, so that its line is known.
     pub(crate) frames: Vec<CallFrame>,
-    pub(crate) tables: Arena<Table>,
+    pub(crate) tables: Arena<LuaTable>,
     pub(crate) closures: Arena<Closure>,
     pub(crate) upvalues: Arena<Upvalue>,
-    pub(crate) collector: Collector,
+    pub(crate) collector: GarbageCollector,
     /// Places on the stack, in ascending order, with the upvalues that refer to them.
     pub(crate) open_upvalues: Vec<(usize, usize)>,
     pub(crate) globals: TableId,
@@ -65,7 +65,7 @@ pub(crate) struct Machine<'a> {
 
 /// A call of a Lua function.
 pub(crate) struct CallFrame {
-    pub(crate) code: Rc<Code>,
+    pub(crate) code: Rc<FunctionPrototype>,
     pub(crate) upvalues: Rc<[usize]>,
     /// The place of the function on the stack, and of its results. Then comes `...`, then the registers.
     pub(crate) place: usize,
@@ -77,22 +77,22 @@ pub(crate) struct CallFrame {
 }
 
 pub(crate) enum Closure {
-    Lua(Rc<Code>, Rc<[usize]>),
+    Lua(Rc<FunctionPrototype>, Rc<[usize]>),
     /// A coroutine. Called, it is the function of `coroutine.wrap`.
     Coroutine(Coroutine),
     /// A function of `cjson.new`, with the settings of its instance.
-    Json(&'static Native, Rc<Cell<json::CjsonSettings>>),
+    Json(&'static NativeFunction, Rc<Cell<json::CjsonSettings>>),
     /// The iterator of `string.gmatch`.
     Matches {
-        subject: Text,
-        pattern: Text,
+        subject: LuaString,
+        pattern: LuaString,
         start: usize,
     },
 }
 
 pub(crate) enum Upvalue {
     Open(usize),
-    Closed(Value),
+    Closed(LuaValue),
 }
 
 impl Closure {
@@ -105,15 +105,15 @@ impl Closure {
     }
 }
 
-impl From<Stop> for LuaFault {
-    fn from(stop: Stop) -> Self {
+impl From<BudgetExceeded> for LuaFault {
+    fn from(stop: BudgetExceeded) -> Self {
         Self::Stop(stop)
     }
 }
 
-impl<'a> Machine<'a> {
-    pub(crate) fn new(steps: u64, seed: u64, host: &'a mut dyn Host) -> Self {
-        let mut globals = Table::default();
+impl<'a> LuaVm<'a> {
+    pub(crate) fn new(steps: u64, seed: u64, host: &'a mut dyn ScriptHost) -> Self {
+        let mut globals = LuaTable::default();
         globals.is_readonly = true;
         Self {
             meter: BudgetMeter::new(steps, host.memory_bytes_max()),
@@ -121,10 +121,10 @@ impl<'a> Machine<'a> {
             yields_below: steps.into(),
             stack: Vec::with_capacity(64),
             frames: Vec::new(),
-            tables: Arena::new(Table::bytes).with_root(globals),
+            tables: Arena::new(LuaTable::bytes).with_root(globals),
             closures: Arena::new(Closure::bytes),
             upvalues: Arena::new(|_| 0),
-            collector: Collector::default(),
+            collector: GarbageCollector::default(),
             open_upvalues: Vec::new(),
             globals: TableId(0),
             string_metatable: None,
@@ -138,7 +138,7 @@ impl<'a> Machine<'a> {
     }
 
     /// Takes steps, and gives the host its yield points. Every long loop calls this.
-    pub(crate) fn charge(&self, steps: usize) -> Result<(), Stop> {
+    pub(crate) fn charge(&self, steps: usize) -> Result<(), BudgetExceeded> {
         self.meter.charge(steps)?;
         if self.meter.steps_left() < self.yields_below.get() {
             self.yields_below.set(self.meter.steps_left().saturating_sub(YIELD_STEPS));
@@ -148,12 +148,12 @@ impl<'a> Machine<'a> {
     }
 }
 
-impl Machine<'_> {
+impl LuaVm<'_> {
     pub(crate) fn call(
         &mut self,
-        function: &Value,
-        arguments: impl IntoIterator<Item = Value>,
-    ) -> Results {
+        function: &LuaValue,
+        arguments: impl IntoIterator<Item = LuaValue>,
+    ) -> LuaReturnValues {
         self.nested(|vm| {
             let place = vm.stack.len();
             vm.stack.push(function.clone());
@@ -164,7 +164,10 @@ impl Machine<'_> {
     }
 
     /// Runs the frames that `begin` adds, and takes what they leave on the stack.
-    pub(crate) fn nested(&mut self, begin: impl FnOnce(&mut Self) -> Outcome<()>) -> Results {
+    pub(crate) fn nested(
+        &mut self,
+        begin: impl FnOnce(&mut Self) -> LuaResult<()>,
+    ) -> LuaReturnValues {
         if self.nesting == NESTING_MAX {
             return Err(self.error("C stack overflow"));
         }
@@ -180,17 +183,17 @@ impl Machine<'_> {
 
     pub(crate) fn call_for_one<const N: usize>(
         &mut self,
-        function: &Value,
-        arguments: [Value; N],
-    ) -> Outcome<Value> {
+        function: &LuaValue,
+        arguments: [LuaValue; N],
+    ) -> LuaResult<LuaValue> {
         Ok(self.call(function, arguments)?.into_iter().next().unwrap_or_default())
     }
 
     /// Catches the error of a call.
     pub(crate) fn catch(
         &mut self,
-        call: impl FnOnce(&mut Self) -> Results,
-    ) -> Result<Result<Vec<Value>, Value>, Stop> {
+        call: impl FnOnce(&mut Self) -> LuaReturnValues,
+    ) -> Result<Result<Vec<LuaValue>, LuaValue>, BudgetExceeded> {
         let (place, frame_count) = (self.stack.len(), self.frames.len());
         match call(self) {
             Ok(results) => Ok(Ok(results)),
@@ -205,7 +208,7 @@ impl Machine<'_> {
     }
 
     /// Calls the value at `place` with all above it. A Lua function gets a frame; any other has run on return.
-    pub(crate) fn enter(&mut self, place: usize, wanted: Option<usize>) -> Outcome<()> {
+    pub(crate) fn enter(&mut self, place: usize, wanted: Option<usize>) -> LuaResult<()> {
         self.charge(3 + self.stack.len() - place)?;
         if !self.stack[place].is_function() {
             let callee = self.stack[place].clone();
@@ -217,9 +220,11 @@ impl Machine<'_> {
             self.stack.insert(place, handler);
         }
         let results = match self.stack[place] {
-            Value::Native(("yield", _)) if self.can_yield() => return self.suspend(place, wanted),
-            Value::Native(native) => self.call_native(native, place)?,
-            Value::Closure(id) => match &self.closures[id] {
+            LuaValue::Native(("yield", _)) if self.can_yield() => {
+                return self.suspend(place, wanted);
+            }
+            LuaValue::Native(native) => self.call_native(native, place)?,
+            LuaValue::Closure(id) => match &self.closures[id] {
                 Closure::Lua(code, upvalues) => {
                     let (code, upvalues) = (Rc::clone(code), Rc::clone(upvalues));
                     let base = place + 1;
@@ -252,23 +257,23 @@ impl Machine<'_> {
     }
 
     /// The arguments stay on the stack, where the collector finds them.
-    fn call_native(&mut self, (name, function): &Native, place: usize) -> Results {
+    fn call_native(&mut self, (name, function): &NativeFunction, place: usize) -> LuaReturnValues {
         let values = self.stack[place + 1..].to_vec();
-        function(self, &Arguments { name, values })
+        function(self, &NativeArguments { name, values })
     }
 
-    pub(crate) fn is_lua_function(&self, value: &Value) -> bool {
-        matches!(value, Value::Closure(id) if matches!(self.closures[*id], Closure::Lua(..)))
+    pub(crate) fn is_lua_function(&self, value: &LuaValue) -> bool {
+        matches!(value, LuaValue::Closure(id) if matches!(self.closures[*id], Closure::Lua(..)))
     }
 
-    fn push_frame(&mut self, mut frame: CallFrame) -> Outcome<()> {
+    fn push_frame(&mut self, mut frame: CallFrame) -> LuaResult<()> {
         if self.frames.len() >= FRAMES_MAX || self.stack.len() > STACK_VALUES_MAX {
             return Err(self.error("stack overflow"));
         }
         let (code, first) = (&frame.code, frame.place + 1);
         let fixed_end = first + code.parameter_count;
         if code.is_variadic {
-            self.stack.resize(self.stack.len().max(fixed_end), Value::Nil);
+            self.stack.resize(self.stack.len().max(fixed_end), LuaValue::Nil);
             frame.base = self.stack.len();
             self.stack.extend_from_within(first..fixed_end);
         } else {
@@ -280,7 +285,7 @@ impl Machine<'_> {
             self.stack.push(arg.into());
         }
         self.meter.spend(code.register_count / 2);
-        self.stack.resize(frame.base + code.register_count, Value::Nil);
+        self.stack.resize(frame.base + code.register_count, LuaValue::Nil);
         self.frames.push(frame);
         Ok(())
     }
@@ -291,7 +296,7 @@ impl Machine<'_> {
             let end = frame.base + frame.code.register_count;
             self.meter.spend(end.saturating_sub(place) / 2);
             self.stack.truncate(place + wanted);
-            self.stack.resize(end, Value::Nil);
+            self.stack.resize(end, LuaValue::Nil);
         }
     }
 
@@ -303,87 +308,96 @@ impl Machine<'_> {
     }
 }
 
-impl Machine<'_> {
-    pub(crate) fn buffer(&self) -> Result<Buffer, Stop> {
-        Buffer::new(&self.meter)
+impl LuaVm<'_> {
+    pub(crate) fn buffer(&self) -> Result<MeteredBuffer, BudgetExceeded> {
+        MeteredBuffer::new(&self.meter)
     }
 
-    pub(crate) fn text(&self, bytes: impl AsRef<[u8]>) -> Result<Text, Stop> {
+    pub(crate) fn text(&self, bytes: impl AsRef<[u8]>) -> Result<LuaString, BudgetExceeded> {
         let mut buffer = self.buffer()?;
         buffer.push(bytes.as_ref())?;
         Ok(buffer.into())
     }
 
-    pub(crate) fn string(&self, bytes: impl AsRef<[u8]>) -> Outcome<Value> {
-        Ok(Value::Text(self.text(bytes)?))
+    pub(crate) fn string(&self, bytes: impl AsRef<[u8]>) -> LuaResult<LuaValue> {
+        Ok(LuaValue::Text(self.text(bytes)?))
     }
 
-    pub(crate) fn strings(&mut self, all: &[&[u8]]) -> Outcome<Value> {
-        let values = all.iter().map(|it| self.string(it)).collect::<Outcome<_>>()?;
+    pub(crate) fn strings(&mut self, all: &[&[u8]]) -> LuaResult<LuaValue> {
+        let values = all.iter().map(|it| self.string(it)).collect::<LuaResult<_>>()?;
         Ok(self.list(values)?.into())
     }
 
-    pub(crate) fn main(&mut self, code: Rc<Code>) -> Outcome<Value> {
+    pub(crate) fn main(&mut self, code: Rc<FunctionPrototype>) -> LuaResult<LuaValue> {
         self.closure(Closure::Lua(code, Rc::default()))
     }
 
-    pub(crate) fn closure(&mut self, closure: Closure) -> Outcome<Value> {
-        Ok(Value::Closure(self.closures.add(closure, &self.meter)?))
+    pub(crate) fn closure(&mut self, closure: Closure) -> LuaResult<LuaValue> {
+        Ok(LuaValue::Closure(self.closures.add(closure, &self.meter)?))
     }
 
-    pub(crate) fn new_table(&mut self) -> Outcome<TableId> {
+    pub(crate) fn new_table(&mut self) -> LuaResult<TableId> {
         self.meter.spend(4);
-        Ok(TableId(self.tables.add(Table::default(), &self.meter)?))
+        Ok(TableId(self.tables.add(LuaTable::default(), &self.meter)?))
     }
 
-    pub(crate) fn list(&mut self, values: Vec<Value>) -> Outcome<TableId> {
+    pub(crate) fn list(&mut self, values: Vec<LuaValue>) -> LuaResult<TableId> {
         let table = self.new_table()?;
         self.edit(table, |it, meter| it.set_list(0, values, meter))?;
         Ok(table)
     }
 
     /// A table with one field.
-    pub(crate) fn tagged(&mut self, name: &str, value: impl Into<Value>) -> Outcome<Value> {
+    pub(crate) fn tagged(&mut self, name: &str, value: impl Into<LuaValue>) -> LuaResult<LuaValue> {
         let table = self.new_table()?;
         self.define(table, name, value)?;
         Ok(table.into())
     }
 
-    pub(crate) fn table(&self, table: TableId) -> &Table {
+    pub(crate) fn table(&self, table: TableId) -> &LuaTable {
         &self.tables[table.0]
     }
 
-    pub(crate) fn get(&self, table: TableId, key: impl Into<Value>) -> Value {
+    pub(crate) fn get(&self, table: TableId, key: impl Into<LuaValue>) -> LuaValue {
         self.table(table).get(&key.into(), &self.meter)
     }
 
-    pub(crate) fn field(&self, table: TableId, name: &str) -> Value {
+    pub(crate) fn field(&self, table: TableId, name: &str) -> LuaValue {
         self.table(table).field(name, &self.meter)
     }
 
     /// The pair at or after `position`, which starts at 0.
-    pub(crate) fn pair(&self, table: TableId, at: &mut usize) -> Outcome<Option<(Value, Value)>> {
+    pub(crate) fn pair(
+        &self,
+        table: TableId,
+        at: &mut usize,
+    ) -> LuaResult<Option<(LuaValue, LuaValue)>> {
         self.charge(2)?;
         Ok(self.table(table).pair_from(at, &self.meter))
     }
 
     /// Assigns for a script, without metamethods.
-    pub(crate) fn set(&mut self, table: TableId, key: Value, value: Value) -> Outcome<()> {
+    pub(crate) fn set(&mut self, table: TableId, key: LuaValue, value: LuaValue) -> LuaResult<()> {
         self.check_writable(table)?;
         match key {
-            Value::Nil => Err(self.error("table index is nil")),
-            Value::Number(number) if number.is_nan() => Err(self.error("table index is NaN")),
+            LuaValue::Nil => Err(self.error("table index is nil")),
+            LuaValue::Number(number) if number.is_nan() => Err(self.error("table index is NaN")),
             _ => self.edit(table, |it, meter| it.set(key, value, meter)),
         }
     }
 
     /// Sets a field, also in a read-only table.
-    pub(crate) fn define(&mut self, of: TableId, name: &str, to: impl Into<Value>) -> Outcome<()> {
+    pub(crate) fn define(
+        &mut self,
+        of: TableId,
+        name: &str,
+        to: impl Into<LuaValue>,
+    ) -> LuaResult<()> {
         let key = self.string(name)?;
         self.edit(of, |it, meter| it.set(key, to.into(), meter))
     }
 
-    pub(crate) fn check_writable(&self, table: TableId) -> Outcome<()> {
+    pub(crate) fn check_writable(&self, table: TableId) -> LuaResult<()> {
         if self.table(table).is_readonly {
             return Err(self.error("Attempt to modify a readonly table"));
         }
@@ -394,8 +408,8 @@ impl Machine<'_> {
     pub(crate) fn edit<T>(
         &mut self,
         table: TableId,
-        change: impl FnOnce(&mut Table, &BudgetMeter) -> T,
-    ) -> Outcome<T> {
+        change: impl FnOnce(&mut LuaTable, &BudgetMeter) -> T,
+    ) -> LuaResult<T> {
         let table = &mut self.tables[table.0];
         let before = table.bytes();
         let result = change(table, &self.meter);
@@ -406,7 +420,7 @@ impl Machine<'_> {
     }
 }
 
-impl Machine<'_> {
+impl LuaVm<'_> {
     /// The source and line at which the innermost Lua function is, for level 1; that of its caller for 2.
     pub(crate) fn position(&self, level: usize) -> Option<String> {
         let frame = self.frames.get(self.frames.len().checked_sub(level)?)?;
@@ -462,7 +476,7 @@ impl<T> Arena<T> {
         self
     }
 
-    pub(crate) fn add(&mut self, object: T, meter: &BudgetMeter) -> Result<usize, Stop> {
+    pub(crate) fn add(&mut self, object: T, meter: &BudgetMeter) -> Result<usize, BudgetExceeded> {
         meter.reserve(Self::SLOT_BYTES + (self.bytes)(&object))?;
         let id = self.free.pop().unwrap_or_else(|| {
             self.slots.push((None, false));
@@ -510,65 +524,65 @@ impl<T> IndexMut<usize> for Arena<T> {
 /// Most results of one call, as in Lua.
 pub(crate) const RESULTS_MAX: usize = 8_000;
 
-pub(crate) type Results = Outcome<Vec<Value>>;
+pub(crate) type LuaReturnValues = LuaResult<Vec<LuaValue>>;
 
 /// The arguments of a function of a library, checked with the words of Lua. Indexes count from 0.
-pub(crate) struct Arguments {
+pub(crate) struct NativeArguments {
     /// The name of the function, for errors.
     pub(crate) name: &'static str,
-    pub(crate) values: Vec<Value>,
+    pub(crate) values: Vec<LuaValue>,
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "it is what functions of libraries end with")]
-pub(crate) fn one(value: impl Into<Value>) -> Results {
+pub(crate) fn one(value: impl Into<LuaValue>) -> LuaReturnValues {
     Ok(vec![value.into()])
 }
 
-impl Arguments {
-    pub(crate) fn get(&self, index: usize) -> Value {
+impl NativeArguments {
+    pub(crate) fn get(&self, index: usize) -> LuaValue {
         self.values.get(index).cloned().unwrap_or_default()
     }
 
-    pub(crate) fn any(&self, vm: &Machine<'_>, index: usize) -> Outcome<Value> {
+    pub(crate) fn any(&self, vm: &LuaVm<'_>, index: usize) -> LuaResult<LuaValue> {
         self.values.get(index).cloned().ok_or_else(|| self.bad(vm, index, "value expected"))
     }
 
-    pub(crate) fn number(&self, vm: &Machine<'_>, index: usize) -> Outcome<f64> {
+    pub(crate) fn number(&self, vm: &LuaVm<'_>, index: usize) -> LuaResult<f64> {
         vm.charge(1)?;
         vm.to_number(&self.get(index)).ok_or_else(|| self.expected(vm, index, "number"))
     }
 
     /// Within ±2⁶², so that sums of two do not overflow.
-    pub(crate) fn integer(&self, vm: &Machine<'_>, index: usize) -> Outcome<i64> {
+    pub(crate) fn integer(&self, vm: &LuaVm<'_>, index: usize) -> LuaResult<i64> {
         Ok((self.number(vm, index)? as i64).clamp(1 - (1 << 62), (1 << 62) - 1))
     }
 
-    pub(crate) fn integer_or(&self, vm: &Machine<'_>, index: usize, or: i64) -> Outcome<i64> {
+    pub(crate) fn integer_or(&self, vm: &LuaVm<'_>, index: usize, or: i64) -> LuaResult<i64> {
         if self.get(index).is_nil() { Ok(or) } else { self.integer(vm, index) }
     }
 
-    pub(crate) fn text(&self, vm: &Machine<'_>, index: usize) -> Outcome<Text> {
+    pub(crate) fn text(&self, vm: &LuaVm<'_>, index: usize) -> LuaResult<LuaString> {
         vm.to_text(&self.get(index))?.ok_or_else(|| self.expected(vm, index, "string"))
     }
 
-    pub(crate) fn table(&self, vm: &Machine<'_>, index: usize) -> Outcome<TableId> {
+    pub(crate) fn table(&self, vm: &LuaVm<'_>, index: usize) -> LuaResult<TableId> {
         match self.get(index) {
-            Value::Table(table) => Ok(table),
+            LuaValue::Table(table) => Ok(table),
             _ => Err(self.expected(vm, index, "table")),
         }
     }
 
-    pub(crate) fn function(&self, vm: &Machine<'_>, index: usize) -> Outcome<Value> {
-        let function = Some(self.get(index)).filter(Value::is_function);
+    pub(crate) fn function(&self, vm: &LuaVm<'_>, index: usize) -> LuaResult<LuaValue> {
+        let function = Some(self.get(index)).filter(LuaValue::is_function);
         function.ok_or_else(|| self.expected(vm, index, "function"))
     }
 
-    pub(crate) fn expected(&self, vm: &Machine<'_>, index: usize, kind: &str) -> LuaFault {
-        let found = self.values.get(index).map_or("no value", Value::type_name);
+    pub(crate) fn expected(&self, vm: &LuaVm<'_>, index: usize, kind: &str) -> LuaFault {
+        let found = self.values.get(index).map_or("no value", LuaValue::type_name);
         self.bad(vm, index, &format!("{kind} expected, got {found}"))
     }
 
-    pub(crate) fn bad(&self, vm: &Machine<'_>, index: usize, why: &str) -> LuaFault {
+    pub(crate) fn bad(&self, vm: &LuaVm<'_>, index: usize, why: &str) -> LuaFault {
         vm.error(format!("bad argument #{} to '{}' ({why})", index + 1, self.name))
     }
 }

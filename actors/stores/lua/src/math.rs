@@ -1,9 +1,9 @@
 //! The libraries `math` and `bit`.
 
-use crate::machine::{Arguments, Machine, Outcome, Results, one};
-use crate::value::{Native, Value};
+use crate::machine::{LuaResult, LuaReturnValues, LuaVm, NativeArguments, one};
+use crate::value::{LuaValue, NativeFunction};
 
-pub(crate) static FUNCTIONS: &[Native] = &[
+pub(crate) static FUNCTIONS: &[NativeFunction] = &[
     ("abs", |vm, it| one(it.number(vm, 0)?.abs())),
     ("acos", |vm, it| one(it.number(vm, 0)?.acos())),
     ("asin", |vm, it| one(it.number(vm, 0)?.asin())),
@@ -42,7 +42,7 @@ pub(crate) static FUNCTIONS: &[Native] = &[
     ("tanh", |vm, it| one(it.number(vm, 0)?.tanh())),
 ];
 
-pub(crate) static BIT_FUNCTIONS: &[Native] = &[
+pub(crate) static BIT_FUNCTIONS: &[NativeFunction] = &[
     ("arshift", |vm, it| shift(vm, it, i32::wrapping_shr)),
     ("band", |vm, it| combine(vm, it, |a, b| a & b)),
     ("bnot", |vm, it| one(f64::from(!bits(it.number(vm, 0)?)))),
@@ -57,11 +57,11 @@ pub(crate) static BIT_FUNCTIONS: &[Native] = &[
     ("tohex", to_hex),
 ];
 
-fn fold(vm: &Machine<'_>, it: &Arguments, join: impl Fn(f64, f64) -> f64) -> Outcome<f64> {
+fn fold(vm: &LuaVm<'_>, it: &NativeArguments, join: impl Fn(f64, f64) -> f64) -> LuaResult<f64> {
     (1..it.values.len()).try_fold(it.number(vm, 0)?, |all, at| Ok(join(all, it.number(vm, at)?)))
 }
 
-fn remainder(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn remainder(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (dividend, divisor) = (it.number(vm, 0)?, it.number(vm, 1)?);
     // Long division, with up to one round for each bit between the exponents.
     vm.meter.spend(exponent_bits(dividend).abs_diff(exponent_bits(divisor)) as usize);
@@ -72,7 +72,7 @@ fn exponent_bits(number: f64) -> i64 {
     (number.to_bits() >> 52 & 0x7ff) as i64
 }
 
-fn split_exponent(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn split_exponent(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let number = it.number(vm, 0)?;
     let exponent = match number {
         _ if number.is_normal() => exponent_bits(number) - 1022,
@@ -90,7 +90,7 @@ fn scale(number: f64, exponent: i64) -> f64 {
 }
 
 /// The generator is `lrand48` of POSIX, so a seed gives the numbers that it gives in Redis.
-fn random(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn random(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     vm.random = vm.random.wrapping_mul(0x5_deec_e66d).wrapping_add(11) % (1 << 48);
     let fraction = f64::from((vm.random >> 17) as i32 % i32::MAX) / f64::from(i32::MAX);
     let (low, high) = match it.values.len() {
@@ -110,17 +110,17 @@ fn bits(number: f64) -> i32 {
     number.round_ties_even() as i64 as i32
 }
 
-fn combine(vm: &Machine<'_>, it: &Arguments, join: fn(i32, i32) -> i32) -> Results {
+fn combine(vm: &LuaVm<'_>, it: &NativeArguments, join: fn(i32, i32) -> i32) -> LuaReturnValues {
     one(f64::from(bits(fold(vm, it, |a, b| join(bits(a), bits(b)).into())?)))
 }
 
-fn shift(vm: &Machine<'_>, it: &Arguments, apply: fn(i32, u32) -> i32) -> Results {
+fn shift(vm: &LuaVm<'_>, it: &NativeArguments, apply: fn(i32, u32) -> i32) -> LuaReturnValues {
     one(f64::from(apply(bits(it.number(vm, 0)?), bits(it.number(vm, 1)?) as u32 & 31)))
 }
 
-fn to_hex(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn to_hex(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (number, width) = (bits(it.number(vm, 0)?), it.integer_or(vm, 1, 8)?);
     let digits = if width < 0 { format!("{number:08X}") } else { format!("{number:08x}") };
     vm.meter.spend(10);
-    one(Value::Text(vm.text(&digits[8 - width.unsigned_abs().min(8) as usize..])?))
+    one(LuaValue::Text(vm.text(&digits[8 - width.unsigned_abs().min(8) as usize..])?))
 }

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::ops::Deref;
 use std::rc::Rc;
 
-use crate::api::Stop;
+use crate::api::BudgetExceeded;
 
 /// Default for the most memory of a run, in bytes: room for the longest value as an argument, in a reply, and as the result.
 pub const MEMORY_BYTES_MAX: usize = 256 << 20;
@@ -58,19 +58,19 @@ impl BudgetMeter {
     }
 
     /// Takes steps, and fails if the budget is exceeded.
-    pub(crate) fn charge(&self, steps: usize) -> Result<(), Stop> {
+    pub(crate) fn charge(&self, steps: usize) -> Result<(), BudgetExceeded> {
         self.spend(steps);
-        if self.steps.get() < 0 { Err(Stop::Steps) } else { Ok(()) }
+        if self.steps.get() < 0 { Err(BudgetExceeded::Steps) } else { Ok(()) }
     }
 
     /// Takes memory, and the steps for filling it.
-    pub(crate) fn reserve(&self, bytes: usize) -> Result<(), Stop> {
+    pub(crate) fn reserve(&self, bytes: usize) -> Result<(), BudgetExceeded> {
         self.reserve_at(bytes, STEP_BYTES)
     }
 
-    fn reserve_at(&self, bytes: usize, step_bytes: usize) -> Result<(), Stop> {
+    fn reserve_at(&self, bytes: usize, step_bytes: usize) -> Result<(), BudgetExceeded> {
         if bytes > self.bytes_left() {
-            return Err(Stop::Memory);
+            return Err(BudgetExceeded::Memory);
         }
         self.bytes.set(self.bytes.get() + bytes);
         self.charge(if bytes < FRESH_BYTES_MIN {
@@ -86,14 +86,14 @@ impl BudgetMeter {
 }
 
 /// Bytes that are paid for before they are written, and given back when they are dropped.
-pub(crate) struct Buffer {
+pub(crate) struct MeteredBuffer {
     bytes: Vec<u8>,
     /// None for constants, which outlive the run.
     meter: Option<Rc<BudgetMeter>>,
 }
 
-impl Buffer {
-    pub(crate) fn new(meter: &Rc<BudgetMeter>) -> Result<Self, Stop> {
+impl MeteredBuffer {
+    pub(crate) fn new(meter: &Rc<BudgetMeter>) -> Result<Self, BudgetExceeded> {
         meter.spend(BUFFER_STEPS);
         meter.reserve(BUFFER_BYTES)?;
         Ok(Self { bytes: Vec::new(), meter: Some(Rc::clone(meter)) })
@@ -103,7 +103,7 @@ impl Buffer {
     pub(crate) fn joined(
         parts: &[impl Deref<Target = [u8]>],
         meter: &Rc<BudgetMeter>,
-    ) -> Result<Self, Stop> {
+    ) -> Result<Self, BudgetExceeded> {
         let (mut buffer, length) = (Self::new(meter)?, parts.iter().map(|it| it.len()).sum());
         meter.spend(3 * parts.len());
         meter.reserve_at(length, COPY_STEP_BYTES)?;
@@ -118,13 +118,13 @@ impl Buffer {
         Self { bytes: bytes.to_vec(), meter: None }
     }
 
-    pub(crate) fn push(&mut self, bytes: &[u8]) -> Result<(), Stop> {
+    pub(crate) fn push(&mut self, bytes: &[u8]) -> Result<(), BudgetExceeded> {
         self.pay(bytes.len())?;
         self.bytes.extend_from_slice(bytes);
         Ok(())
     }
 
-    pub(crate) fn repeat(&mut self, bytes: &[u8], count: usize) -> Result<(), Stop> {
+    pub(crate) fn repeat(&mut self, bytes: &[u8], count: usize) -> Result<(), BudgetExceeded> {
         self.pay(bytes.len().saturating_mul(count))?;
         self.bytes.append(&mut bytes.repeat(count));
         Ok(())
@@ -138,7 +138,7 @@ impl Buffer {
         self.bytes.shrink_to_fit();
     }
 
-    fn pay(&self, bytes: usize) -> Result<(), Stop> {
+    fn pay(&self, bytes: usize) -> Result<(), BudgetExceeded> {
         self.meter.as_ref().map_or(Ok(()), |meter| {
             meter.spend(1);
             meter.reserve(bytes)
@@ -146,7 +146,7 @@ impl Buffer {
     }
 }
 
-impl Deref for Buffer {
+impl Deref for MeteredBuffer {
     type Target = [u8];
 
     fn deref(&self) -> &[u8] {
@@ -154,7 +154,7 @@ impl Deref for Buffer {
     }
 }
 
-impl Drop for Buffer {
+impl Drop for MeteredBuffer {
     fn drop(&mut self) {
         if let Some(meter) = &self.meter {
             meter.release(BUFFER_BYTES + self.bytes.len());

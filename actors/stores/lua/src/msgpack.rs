@@ -1,16 +1,16 @@
 //! The library `cmsgpack`. It has neither the binary nor the extension types.
 
-use crate::machine::{Arguments, Machine, Outcome, RESULTS_MAX, Results, one};
-use crate::meter::Buffer;
+use crate::machine::{LuaResult, LuaReturnValues, LuaVm, NativeArguments, RESULTS_MAX, one};
+use crate::meter::MeteredBuffer;
 use crate::table::array_index;
-use crate::value::{Native, TableId, Value};
+use crate::value::{LuaValue, NativeFunction, TableId};
 
 /// A table at this depth is packed as nil, as in Redis. That ends cycles.
 const PACK_DEPTH_MAX: usize = 16;
 /// Deepest nesting that is unpacked. Bounds the thread's stack.
 const UNPACK_DEPTH_MAX: usize = 200;
 
-pub(crate) static FUNCTIONS: &[Native] = &[
+pub(crate) static FUNCTIONS: &[NativeFunction] = &[
     ("pack", pack),
     ("unpack", |vm, it| Ok(unpack(vm, &it.text(vm, 0)?, usize::MAX)?.0)),
     ("unpack_limit", |vm, it| {
@@ -23,7 +23,7 @@ pub(crate) static FUNCTIONS: &[Native] = &[
     }),
 ];
 
-fn pack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn pack(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     if it.values.is_empty() {
         return Err(vm.error("bad argument #0 to 'pack' (MessagePack pack needs input.)"));
     }
@@ -32,12 +32,12 @@ fn pack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     one(out)
 }
 
-fn write(vm: &Machine<'_>, value: &Value, depth: usize, out: &mut Buffer) -> Outcome<()> {
+fn write(vm: &LuaVm<'_>, value: &LuaValue, depth: usize, out: &mut MeteredBuffer) -> LuaResult<()> {
     vm.charge(2)?;
     match value {
-        Value::Boolean(is) => head(0xc2 + u8::from(*is), 0, 0, out),
-        Value::Number(number) => write_number(*number, out),
-        Value::Text(text) => {
+        LuaValue::Boolean(is) => head(0xc2 + u8::from(*is), 0, 0, out),
+        LuaValue::Number(number) => write_number(*number, out),
+        LuaValue::Text(text) => {
             match text.len() as u64 {
                 length @ ..32 => head(0xa0 + length as u8, 0, 0, out),
                 length @ ..0x100 => head(0xd9, length, 1, out),
@@ -46,12 +46,12 @@ fn write(vm: &Machine<'_>, value: &Value, depth: usize, out: &mut Buffer) -> Out
             }?;
             Ok(out.push(text)?)
         }
-        Value::Table(table) if depth < PACK_DEPTH_MAX => write_table(vm, *table, depth + 1, out),
+        LuaValue::Table(table) if depth < PACK_DEPTH_MAX => write_table(vm, *table, depth + 1, out),
         _ => head(0xc0, 0, 0, out),
     }
 }
 
-fn write_number(number: f64, out: &mut Buffer) -> Outcome<()> {
+fn write_number(number: f64, out: &mut MeteredBuffer) -> LuaResult<()> {
     let (integer, single) = (number as i64, number as f32);
     if integer as f64 != number || integer == i64::MAX {
         return if f64::from(single) == number {
@@ -74,7 +74,12 @@ fn write_number(number: f64, out: &mut Buffer) -> Outcome<()> {
     head(mark, integer as u64, size, out)
 }
 
-fn write_table(vm: &Machine<'_>, table: TableId, depth: usize, out: &mut Buffer) -> Outcome<()> {
+fn write_table(
+    vm: &LuaVm<'_>,
+    table: TableId,
+    depth: usize,
+    out: &mut MeteredBuffer,
+) -> LuaResult<()> {
     let (mut position, mut count, mut is_array) = (0, 0, true);
     while let Some((key, _)) = vm.pair(table, &mut position)? {
         is_array &= array_index(&key) == Some(count);
@@ -97,13 +102,13 @@ fn write_table(vm: &Machine<'_>, table: TableId, depth: usize, out: &mut Buffer)
 }
 
 /// Writes a mark, and the lowest `size` bytes of a number.
-fn head(mark: u8, number: u64, size: usize, out: &mut Buffer) -> Outcome<()> {
+fn head(mark: u8, number: u64, size: usize, out: &mut MeteredBuffer) -> LuaResult<()> {
     out.push(&[mark])?;
     Ok(out.push(&number.to_be_bytes()[8 - size..])?)
 }
 
 /// The offset of what is left, -1 at the end, and then the values.
-fn unpack_some(vm: &mut Machine<'_>, bytes: &[u8], limit: i64, offset: i64) -> Results {
+fn unpack_some(vm: &mut LuaVm<'_>, bytes: &[u8], limit: i64, offset: i64) -> LuaReturnValues {
     let length = bytes.len();
     if limit < 0 || offset < 0 {
         let text =
@@ -117,12 +122,12 @@ fn unpack_some(vm: &mut Machine<'_>, bytes: &[u8], limit: i64, offset: i64) -> R
         return Ok(unpack(vm, bytes, usize::MAX)?.0);
     }
     let (mut values, left) = unpack(vm, rest, limit as usize)?;
-    values.insert(0, if left == 0 { Value::Number(-1.0) } else { (length - left).into() });
+    values.insert(0, if left == 0 { LuaValue::Number(-1.0) } else { (length - left).into() });
     Ok(values)
 }
 
 /// Up to `limit` values, and how many bytes are left.
-fn unpack(vm: &mut Machine<'_>, mut bytes: &[u8], limit: usize) -> Outcome<(Vec<Value>, usize)> {
+fn unpack(vm: &mut LuaVm<'_>, mut bytes: &[u8], limit: usize) -> LuaResult<(Vec<LuaValue>, usize)> {
     let mut values = Vec::new();
     while !bytes.is_empty() && values.len() < limit {
         if values.len() == RESULTS_MAX {
@@ -133,15 +138,15 @@ fn unpack(vm: &mut Machine<'_>, mut bytes: &[u8], limit: usize) -> Outcome<(Vec<
     Ok((values, bytes.len()))
 }
 
-fn read(vm: &mut Machine<'_>, bytes: &mut &[u8], depth: usize) -> Outcome<Value> {
+fn read(vm: &mut LuaVm<'_>, bytes: &mut &[u8], depth: usize) -> LuaResult<LuaValue> {
     vm.charge(3)?;
     let mark = take(vm, bytes, 1)?[0];
-    let mut number = |size: u64| -> Outcome<u64> {
+    let mut number = |size: u64| -> LuaResult<u64> {
         Ok(take(vm, bytes, size)?.iter().fold(0, |all, it| all << 8 | u64::from(*it)))
     };
     let count = match mark {
         ..0x80 | 0xe0.. => return Ok(f64::from(mark as i8).into()),
-        0xc0 => return Ok(Value::Nil),
+        0xc0 => return Ok(LuaValue::Nil),
         0xc2 | 0xc3 => return Ok((mark == 0xc3).into()),
         0xca => return Ok(f64::from(f32::from_bits(number(4)? as u32)).into()),
         0xcb => return Ok(f64::from_bits(number(8)?).into()),
@@ -172,6 +177,6 @@ fn read(vm: &mut Machine<'_>, bytes: &mut &[u8], depth: usize) -> Outcome<Value>
     Ok(table.into())
 }
 
-fn take<'a>(vm: &Machine<'_>, bytes: &mut &'a [u8], count: u64) -> Outcome<&'a [u8]> {
+fn take<'a>(vm: &LuaVm<'_>, bytes: &mut &'a [u8], count: u64) -> LuaResult<&'a [u8]> {
     bytes.split_off(..count as usize).ok_or_else(|| vm.error("Missing bytes in input."))
 }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::machine::{Machine, Outcome};
+use crate::machine::{LuaResult, LuaVm};
 
 /// Longest pattern. Bounds the items, and with them the choices that are open.
 const PATTERN_BYTES_MAX: usize = 32 << 10;
@@ -58,7 +58,7 @@ struct BacktrackPoint {
 }
 
 impl<'a> LuaPattern<'a> {
-    pub(crate) fn parse(vm: &Machine<'_>, text: &'a [u8]) -> Outcome<Self> {
+    pub(crate) fn parse(vm: &LuaVm<'_>, text: &'a [u8]) -> LuaResult<Self> {
         if text.len() > PATTERN_BYTES_MAX {
             return Err(vm.error("pattern too complex"));
         }
@@ -120,10 +120,10 @@ impl<'a> LuaPattern<'a> {
     /// The first match that begins at or after `start`.
     pub(crate) fn find(
         &mut self,
-        vm: &Machine<'_>,
+        vm: &LuaVm<'_>,
         text: &[u8],
         start: usize,
-    ) -> Outcome<Option<Range<usize>>> {
+    ) -> LuaResult<Option<Range<usize>>> {
         for start in start..=if self.is_anchored { start } else { text.len() } {
             if let Some(end) = self.match_at(vm, text, start)? {
                 return Ok(Some(start..end));
@@ -132,7 +132,7 @@ impl<'a> LuaPattern<'a> {
         Ok(None)
     }
 
-    fn match_at(&mut self, vm: &Machine<'_>, text: &[u8], mut at: usize) -> Outcome<Option<usize>> {
+    fn match_at(&mut self, vm: &LuaVm<'_>, text: &[u8], mut at: usize) -> LuaResult<Option<usize>> {
         self.choices.clear();
         let mut item = 0;
         while item < self.items.len() {
@@ -151,11 +151,11 @@ impl<'a> LuaPattern<'a> {
     /// Matches one item, and returns its end.
     fn advance(
         &mut self,
-        vm: &Machine<'_>,
+        vm: &LuaVm<'_>,
         text: &[u8],
         item: usize,
         at: usize,
-    ) -> Outcome<Option<usize>> {
+    ) -> LuaResult<Option<usize>> {
         let mut end = at;
         match self.items[item] {
             PatternItem::One(class) => return Ok(class.is_at(vm, text, at)?.then_some(at + 1)),
@@ -198,7 +198,7 @@ impl<'a> LuaPattern<'a> {
     }
 
     /// Changes the count of the last repetition that has another, and returns the item and the place after it.
-    fn backtrack(&mut self, vm: &Machine<'_>, text: &[u8]) -> Outcome<Option<(usize, usize)>> {
+    fn backtrack(&mut self, vm: &LuaVm<'_>, text: &[u8]) -> LuaResult<Option<(usize, usize)>> {
         while let Some(choice) = self.choices.last_mut() {
             match self.items[choice.item] {
                 PatternItem::Greedy(..) if choice.end > choice.start => choice.end -= 1,
@@ -237,7 +237,7 @@ impl<'a> CharacterClass<'a> {
         }
     }
 
-    fn is_at(self, vm: &Machine<'_>, text: &[u8], at: usize) -> Outcome<bool> {
+    fn is_at(self, vm: &LuaVm<'_>, text: &[u8], at: usize) -> LuaResult<bool> {
         let Some(&byte) = text.get(at) else { return Ok(false) };
         vm.charge(if let Self::Set(set) = self { 1 + set.len() / 3 } else { 1 })?;
         Ok(match self {

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::compile::{Code, compile};
+use crate::compile::{FunctionPrototype, compile};
 use crate::shebang;
 
 /// Most bytecode in the cache of a thread. Decoded, it takes about four times as much.
@@ -22,19 +22,19 @@ pub enum SourceKind {
 }
 
 /// A compiled script or library.
-pub struct Program {
+pub struct LuaProgram {
     /// The SHA-1 of a script, or the name in the shebang of a library.
     pub name: String,
     /// The flags of a script, if it has a shebang.
     pub flags: Option<Vec<String>>,
-    pub(crate) code: Rc<Code>,
+    pub(crate) code: Rc<FunctionPrototype>,
     bytes: usize,
 }
 
 /// Programs by the SHA-1 of their sources. A full cache is emptied.
 #[derive(Default)]
 struct ProgramCache {
-    entries: BTreeMap<(SourceKind, String), Rc<Program>>,
+    entries: BTreeMap<(SourceKind, String), Rc<LuaProgram>>,
     bytes: usize,
 }
 
@@ -42,7 +42,7 @@ thread_local! {
     static CACHE: RefCell<ProgramCache> = RefCell::default();
 }
 
-impl Program {
+impl LuaProgram {
     /// Compiles the source that has this SHA-1. `source` is not called if the thread's cache has the program.
     ///
     /// Fails with the error for the client, with its code.
@@ -79,7 +79,7 @@ impl Program {
 }
 
 impl ProgramCache {
-    fn insert(&mut self, key: (SourceKind, String), program: &Rc<Program>) {
+    fn insert(&mut self, key: (SourceKind, String), program: &Rc<LuaProgram>) {
         let flag_bytes: usize = program.flags.iter().flatten().map(String::len).sum();
         let bytes = PROGRAM_BYTES + program.bytes + program.name.len() + flag_bytes;
         if self.bytes + bytes > BYTES_MAX {

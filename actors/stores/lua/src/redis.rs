@@ -1,12 +1,12 @@
 //! The library `redis`.
 
 use resp::number::format_double;
-use resp::{Protocol, Reply};
+use resp::{RespReply, RespVersion};
 
-use crate::api::{Function, Host, sha1_hex};
-use crate::machine::{Arguments, LuaFault, Machine, Outcome, Results, one};
+use crate::api::{LibraryFunction, ScriptHost, sha1_hex};
+use crate::machine::{LuaFault, LuaResult, LuaReturnValues, LuaVm, NativeArguments, one};
 use crate::meter::STEP_BYTES;
-use crate::value::{Native, TableId, Value};
+use crate::value::{LuaValue, NativeFunction, TableId};
 use crate::{convert, globals};
 
 /// Cost of a command, besides its words and its reply.
@@ -27,7 +27,7 @@ const CONSTANTS: [(&str, i64); 10] = [
     ("REPL_ALL", 3),
 ];
 
-pub(crate) static FUNCTIONS: &[Native] = &[
+pub(crate) static FUNCTIONS: &[NativeFunction] = &[
     ("acl_check_cmd", |vm, it| {
         match with_call(vm, it, |host, words| host.permits(words))?.flatten() {
             Ok(is_permitted) => one(is_permitted),
@@ -37,7 +37,7 @@ pub(crate) static FUNCTIONS: &[Native] = &[
     // This and `debug` act only under a debugger, and there is none.
     ("breakpoint", |_, _| one(false)),
     ("call", |vm, it| match command(vm, it)? {
-        Reply::Error(text) => Err(vm.error_reply(&text)),
+        RespReply::Error(text) => Err(vm.error_reply(&text)),
         reply => one(convert::from_reply(vm, reply)?),
     }),
     ("debug", |_, _| Ok(Vec::new())),
@@ -52,7 +52,7 @@ pub(crate) static FUNCTIONS: &[Native] = &[
     ("setresp", set_protocol),
     ("sha1hex", sha1),
     ("status_reply", |vm, it| match &it.values[..] {
-        [text @ Value::Text(_)] => one(vm.tagged("ok", text.clone())?),
+        [text @ LuaValue::Text(_)] => one(vm.tagged("ok", text.clone())?),
         _ => misused(vm),
     }),
 ];
@@ -60,32 +60,35 @@ pub(crate) static FUNCTIONS: &[Native] = &[
 #[derive(Default)]
 pub(crate) struct RedisLibraryState {
     /// The protocol that `redis.setresp` has chosen.
-    pub(crate) protocol: Protocol,
+    pub(crate) protocol: RespVersion,
     /// The body of a library is running.
     pub(crate) is_loading: bool,
     /// The functions that the library has registered, with their callbacks.
-    pub(crate) functions: Vec<(Function, Value)>,
+    pub(crate) functions: Vec<(LibraryFunction, LuaValue)>,
 }
 
-pub(crate) fn library(vm: &mut Machine<'_>, functions: &'static [Native]) -> Outcome<TableId> {
+pub(crate) fn library(
+    vm: &mut LuaVm<'_>,
+    functions: &'static [NativeFunction],
+) -> LuaResult<TableId> {
     let table = globals::library(vm, functions)?;
     CONSTANTS.iter().try_for_each(|(name, value)| vm.define(table, name, *value))?;
     vm.define(table, "REDIS_VERSION", vm.string("7.4.0")?)?;
     Ok(table)
 }
 
-fn command(vm: &mut Machine<'_>, it: &Arguments) -> Outcome<Reply> {
+fn command(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaResult<RespReply> {
     let protocol = vm.redis.protocol;
     let reply = with_call(vm, it, |host, words| host.call(words, protocol))?;
-    Ok(reply.unwrap_or_else(|text| Reply::Error(text.to_owned())))
+    Ok(reply.unwrap_or_else(|text| RespReply::Error(text.to_owned())))
 }
 
 /// Hands the arguments to the host as the words of a call, or returns the error for them.
 fn with_call<T>(
-    vm: &mut Machine<'_>,
-    it: &Arguments,
-    ask: impl FnOnce(&mut dyn Host, &[&[u8]]) -> T,
-) -> Outcome<Result<T, &'static str>> {
+    vm: &mut LuaVm<'_>,
+    it: &NativeArguments,
+    ask: impl FnOnce(&mut dyn ScriptHost, &[&[u8]]) -> T,
+) -> LuaResult<Result<T, &'static str>> {
     let refusal = |text| Ok(Err(text));
     if it.values.is_empty() {
         return refusal("ERR Please specify at least one argument for this redis lib call");
@@ -93,8 +96,8 @@ fn with_call<T>(
     let mut texts = Vec::with_capacity(it.values.len());
     for value in &it.values {
         texts.push(match value {
-            Value::Text(text) => text.clone(),
-            Value::Number(it) => {
+            LuaValue::Text(text) => text.clone(),
+            LuaValue::Number(it) => {
                 vm.charge(NUMBER_STEPS)?;
                 // Adding zero turns -0 into 0.
                 vm.text(format_double(it + 0.0))?
@@ -108,8 +111,8 @@ fn with_call<T>(
 }
 
 /// A message of one word gets the code `ERR`.
-fn error_reply(vm: &mut Machine<'_>, it: &Arguments) -> Results {
-    let [Value::Text(text)] = &it.values[..] else { return misused(vm) };
+fn error_reply(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
+    let [LuaValue::Text(text)] = &it.values[..] else { return misused(vm) };
     let text = text.quote();
     vm.charge(10 + text.len() / 2)?;
     let text = text.strip_prefix('-').unwrap_or(&text);
@@ -118,12 +121,12 @@ fn error_reply(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     one(vm.tagged("err", text)?)
 }
 
-fn misused(vm: &mut Machine<'_>) -> Results {
+fn misused(vm: &mut LuaVm<'_>) -> LuaReturnValues {
     one(vm.tagged("err", vm.string("ERR wrong number or type of arguments")?)?)
 }
 
 /// Checks its arguments, and writes nothing.
-pub(crate) fn log(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn log(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     match vm.to_number(&it.get(0)).map(|it| it as i64) {
         _ if it.values.len() < 2 => Err(refuse(vm, "redis.log() requires two arguments or more.")),
         None => Err(refuse(vm, "First argument must be a number (log level).")),
@@ -133,7 +136,7 @@ pub(crate) fn log(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 }
 
 /// Checks its argument. Every write is replicated.
-fn set_replication(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn set_replication(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     const INVALID: &str =
         "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.";
     match vm.to_number(&it.get(0)).map(|it| it as i64) {
@@ -143,19 +146,19 @@ fn set_replication(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     }
 }
 
-fn set_protocol(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn set_protocol(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     vm.redis.protocol = match vm.to_number(&it.get(0)).map(|it| it as i64) {
         _ if it.values.len() != 1 => {
             return Err(refuse(vm, "redis.setresp() requires one argument."));
         }
-        Some(2) => Protocol::Resp2,
-        Some(3) => Protocol::Resp3,
+        Some(2) => RespVersion::Resp2,
+        Some(3) => RespVersion::Resp3,
         _ => return Err(refuse(vm, "RESP version must be 2 or 3.")),
     };
     Ok(Vec::new())
 }
 
-fn sha1(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn sha1(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let [value] = &it.values[..] else { return Err(refuse(vm, "wrong number of arguments")) };
     let text = vm.to_text(value)?;
     let bytes = text.as_deref().unwrap_or_default();
@@ -163,6 +166,6 @@ fn sha1(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     one(vm.string(sha1_hex(bytes))?)
 }
 
-pub(crate) fn refuse(vm: &mut Machine<'_>, message: &str) -> LuaFault {
+pub(crate) fn refuse(vm: &mut LuaVm<'_>, message: &str) -> LuaFault {
     vm.error_reply(&format!("ERR {message}"))
 }

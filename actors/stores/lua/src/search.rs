@@ -2,11 +2,11 @@
 
 use std::ops::Range;
 
-use crate::machine::{Arguments, Closure, Machine, Outcome, Results, one};
-use crate::meter::Buffer;
+use crate::machine::{Closure, LuaResult, LuaReturnValues, LuaVm, NativeArguments, one};
+use crate::meter::MeteredBuffer;
 use crate::pattern::{LuaPattern, PatternCapture};
 use crate::strings::offset;
-use crate::value::Value;
+use crate::value::LuaValue;
 
 /// A match, and what it was found in.
 struct PatternMatch<'a> {
@@ -15,17 +15,17 @@ struct PatternMatch<'a> {
     captures: &'a [PatternCapture],
 }
 
-pub(crate) fn find(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn find(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (text, needle) = (it.text(vm, 0)?, it.text(vm, 1)?);
     let start = offset(&text, it.integer_or(vm, 2, 1)?);
     vm.charge(needle.len())?;
     let bounds = |range: &Range<usize>| vec![(range.start + 1).into(), range.end.into()];
     if it.get(3).is_true() || !needle.iter().any(|it| b"^$*+?.([%-".contains(it)) {
         let range = find_plain(vm, &text, &needle, start)?;
-        return range.map_or_else(|| one(Value::Nil), |it| Ok(bounds(&it)));
+        return range.map_or_else(|| one(LuaValue::Nil), |it| Ok(bounds(&it)));
     }
     let mut pattern = LuaPattern::parse(vm, &needle)?;
-    let Some(range) = pattern.find(vm, &text, start)? else { return one(Value::Nil) };
+    let Some(range) = pattern.find(vm, &text, start)? else { return one(LuaValue::Nil) };
     let mut results = bounds(&range);
     if !pattern.captures.is_empty() {
         results
@@ -35,11 +35,11 @@ pub(crate) fn find(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 }
 
 fn find_plain(
-    vm: &Machine<'_>,
+    vm: &LuaVm<'_>,
     text: &[u8],
     needle: &[u8],
     mut at: usize,
-) -> Outcome<Option<Range<usize>>> {
+) -> LuaResult<Option<Range<usize>>> {
     let Some(first) = needle.first() else { return Ok(Some(at..at)) };
     loop {
         let skipped = text[at..].iter().position(|it| it == first);
@@ -53,16 +53,16 @@ fn find_plain(
     }
 }
 
-pub(crate) fn capture(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn capture(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (text, pattern) = (it.text(vm, 0)?, it.text(vm, 1)?);
     let mut pattern = LuaPattern::parse(vm, &pattern)?;
     match pattern.find(vm, &text, offset(&text, it.integer_or(vm, 2, 1)?))? {
         Some(range) => PatternMatch { text: &text, range, captures: &pattern.captures }.values(vm),
-        None => one(Value::Nil),
+        None => one(LuaValue::Nil),
     }
 }
 
-pub(crate) fn iterate(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn iterate(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (subject, mut pattern) = (it.text(vm, 0)?, it.text(vm, 1)?);
     // Here a caret is no anchor.
     if pattern.starts_with(b"^") {
@@ -72,7 +72,7 @@ pub(crate) fn iterate(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 }
 
 /// Calls the iterator of `gmatch` that is closure `id`.
-pub(crate) fn next_match(vm: &mut Machine<'_>, id: usize) -> Results {
+pub(crate) fn next_match(vm: &mut LuaVm<'_>, id: usize) -> LuaReturnValues {
     let Closure::Matches { subject, pattern, start } = &vm.closures[id] else {
         unreachable!("the caller has looked")
     };
@@ -85,10 +85,13 @@ pub(crate) fn next_match(vm: &mut Machine<'_>, id: usize) -> Results {
     values
 }
 
-pub(crate) fn replace(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn replace(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (text, pattern) = (it.text(vm, 0)?, it.text(vm, 1)?);
-    let replacement = vm.to_text(&it.get(2))?.map_or_else(|| it.get(2), Value::Text);
-    if matches!(replacement, Value::Nil | Value::Boolean(_) | Value::Thread(_) | Value::Null) {
+    let replacement = vm.to_text(&it.get(2))?.map_or_else(|| it.get(2), LuaValue::Text);
+    if matches!(
+        replacement,
+        LuaValue::Nil | LuaValue::Boolean(_) | LuaValue::Thread(_) | LuaValue::Null
+    ) {
         return Err(it.bad(vm, 2, "string/function/table expected"));
     }
     let mut pattern = LuaPattern::parse(vm, &pattern)?;
@@ -109,11 +112,11 @@ pub(crate) fn replace(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 
 impl PatternMatch<'_> {
     /// The captures, or the whole match if there is none.
-    fn values(&self, vm: &Machine<'_>) -> Results {
+    fn values(&self, vm: &LuaVm<'_>) -> LuaReturnValues {
         (0..self.captures.len().max(1)).map(|index| self.value(vm, index)).collect()
     }
 
-    fn value(&self, vm: &Machine<'_>, index: usize) -> Outcome<Value> {
+    fn value(&self, vm: &LuaVm<'_>, index: usize) -> LuaResult<LuaValue> {
         match self.captures.get(index) {
             Some(PatternCapture::Text(range)) => vm.string(&self.text[range.clone()]),
             Some(PatternCapture::Position(at)) => Ok((at + 1).into()),
@@ -126,10 +129,15 @@ impl PatternMatch<'_> {
         &self.text[self.range.clone()]
     }
 
-    fn substitute(&self, vm: &mut Machine<'_>, with: &Value, out: &mut Buffer) -> Outcome<()> {
+    fn substitute(
+        &self,
+        vm: &mut LuaVm<'_>,
+        with: &LuaValue,
+        out: &mut MeteredBuffer,
+    ) -> LuaResult<()> {
         let value = match with {
-            Value::Text(template) => return self.expand(vm, template, out),
-            Value::Table(_) => vm.index(with.clone(), &self.value(vm, 0)?, None)?,
+            LuaValue::Text(template) => return self.expand(vm, template, out),
+            LuaValue::Table(_) => vm.index(with.clone(), &self.value(vm, 0)?, None)?,
             _ => vm.call(with, self.values(vm)?)?.into_iter().next().unwrap_or_default(),
         };
         match vm.to_text(&value)? {
@@ -139,7 +147,12 @@ impl PatternMatch<'_> {
         }
     }
 
-    fn expand(&self, vm: &Machine<'_>, mut template: &[u8], out: &mut Buffer) -> Outcome<()> {
+    fn expand(
+        &self,
+        vm: &LuaVm<'_>,
+        mut template: &[u8],
+        out: &mut MeteredBuffer,
+    ) -> LuaResult<()> {
         vm.charge(template.len() / 8)?;
         while let Some(at) = template.iter().position(|it| *it == b'%') {
             out.push(&template[..at])?;

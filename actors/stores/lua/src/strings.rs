@@ -1,11 +1,11 @@
 //! The library `string`.
 
-use crate::machine::{Arguments, Machine, Outcome, RESULTS_MAX, Results, one};
-use crate::meter::Buffer;
-use crate::value::Native;
+use crate::machine::{LuaResult, LuaReturnValues, LuaVm, NativeArguments, RESULTS_MAX, one};
+use crate::meter::MeteredBuffer;
+use crate::value::NativeFunction;
 use crate::{number, search};
 
-pub(crate) static FUNCTIONS: &[Native] = &[
+pub(crate) static FUNCTIONS: &[NativeFunction] = &[
     ("byte", byte),
     ("char", char),
     // As in Redis, nothing loads bytecode. So its signature is all that is given out.
@@ -41,7 +41,7 @@ fn slice(text: &[u8], first: i64, last: i64) -> &[u8] {
     text.get(offset(text, first)..end).unwrap_or_default()
 }
 
-fn byte(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn byte(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (text, first) = (it.text(vm, 0)?, it.integer_or(vm, 1, 1)?);
     let bytes = slice(&text, first, it.integer_or(vm, 2, first)?);
     if bytes.len() > RESULTS_MAX {
@@ -50,7 +50,7 @@ fn byte(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     Ok(bytes.iter().map(|it| f64::from(*it).into()).collect())
 }
 
-fn char(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn char(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let mut buffer = vm.buffer()?;
     for index in 0..it.values.len() {
         let byte = u8::try_from(it.integer(vm, index)?).ok();
@@ -59,7 +59,7 @@ fn char(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     one(buffer)
 }
 
-fn changed(vm: &Machine<'_>, it: &Arguments, change: fn(&mut [u8])) -> Results {
+fn changed(vm: &LuaVm<'_>, it: &NativeArguments, change: fn(&mut [u8])) -> LuaReturnValues {
     let mut buffer = vm.buffer()?;
     buffer.push(&it.text(vm, 0)?)?;
     vm.charge(buffer.len() / 16)?;
@@ -75,7 +75,7 @@ struct FormatDirective<'a> {
     conversion: u8,
 }
 
-pub(crate) fn format(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn format(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (template, mut out, mut index) = (it.text(vm, 0)?, vm.buffer()?, 0);
     vm.charge(template.len() / 4)?;
     let mut rest = &template[..];
@@ -96,7 +96,7 @@ pub(crate) fn format(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 }
 
 impl<'a> FormatDirective<'a> {
-    fn read(vm: &Machine<'_>, rest: &mut &'a [u8]) -> Outcome<Self> {
+    fn read(vm: &LuaVm<'_>, rest: &mut &'a [u8]) -> LuaResult<Self> {
         let flags = take(rest, 6, |it| b"-+ #0".contains(it));
         if flags.len() > 5 {
             return Err(vm.error("invalid format (repeated flags)"));
@@ -114,7 +114,13 @@ impl<'a> FormatDirective<'a> {
         Ok(Self { flags, width, precision, conversion })
     }
 
-    fn write(&self, vm: &Machine<'_>, it: &Arguments, at: usize, out: &mut Buffer) -> Outcome<()> {
+    fn write(
+        &self,
+        vm: &LuaVm<'_>,
+        it: &NativeArguments,
+        at: usize,
+        out: &mut MeteredBuffer,
+    ) -> LuaResult<()> {
         match self.conversion {
             b'c' => self.pad("", &[it.integer(vm, at)? as u8], b" ", out),
             b's' => {
@@ -143,7 +149,7 @@ impl<'a> FormatDirective<'a> {
         }
     }
 
-    fn integer(&self, value: f64, out: &mut Buffer) -> Outcome<()> {
+    fn integer(&self, value: f64, out: &mut MeteredBuffer) -> LuaResult<()> {
         let (signed, least) = (value as i64, self.precision.unwrap_or(1));
         let unsigned = if value < 0.0 { signed as u64 } else { value as u64 };
         let mark = |mark| if self.has(b'#') && unsigned != 0 { mark } else { "" };
@@ -161,7 +167,13 @@ impl<'a> FormatDirective<'a> {
         self.pad(prefix, digits.as_bytes(), filler, out)
     }
 
-    fn pad(&self, prefix: &str, body: &[u8], filler: &[u8], out: &mut Buffer) -> Outcome<()> {
+    fn pad(
+        &self,
+        prefix: &str,
+        body: &[u8],
+        filler: &[u8],
+        out: &mut MeteredBuffer,
+    ) -> LuaResult<()> {
         let missing = self.width.saturating_sub(prefix.len() + body.len());
         let [before, within, after] = match filler {
             _ if self.has(b'-') => [0, 0, missing],
@@ -190,7 +202,7 @@ fn take<'a>(rest: &mut &'a [u8], most: usize, is_wanted: impl Fn(&u8) -> bool) -
     rest.split_off(..count).unwrap_or_default()
 }
 
-fn quote(text: &[u8], out: &mut Buffer) -> Outcome<()> {
+fn quote(text: &[u8], out: &mut MeteredBuffer) -> LuaResult<()> {
     out.push(b"\"")?;
     for byte in text {
         match byte {

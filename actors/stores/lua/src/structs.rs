@@ -1,12 +1,13 @@
 //! The library `struct`, with the sizes and the byte order of x86-64 on every machine.
 
-use crate::machine::{Arguments, Machine, Outcome, RESULTS_MAX, Results, one};
-use crate::value::{Native, Value};
+use crate::machine::{LuaResult, LuaReturnValues, LuaVm, NativeArguments, RESULTS_MAX, one};
+use crate::value::{LuaValue, NativeFunction};
 
 /// Widest integer, as in Redis. Only its lowest eight bytes count.
 const INTEGER_BYTES_MAX: usize = 32;
 
-pub(crate) static FUNCTIONS: &[Native] = &[("pack", pack), ("size", size), ("unpack", unpack)];
+pub(crate) static FUNCTIONS: &[NativeFunction] =
+    &[("pack", pack), ("size", size), ("unpack", unpack)];
 
 /// The rest of a format, and what its options have set.
 struct StructFormat<'a> {
@@ -30,10 +31,10 @@ impl<'a> StructFormat<'a> {
     /// The next field, which comes after `offset` bytes.
     fn next(
         &mut self,
-        vm: &Machine<'_>,
-        it: &Arguments,
+        vm: &LuaVm<'_>,
+        it: &NativeArguments,
         offset: usize,
-    ) -> Outcome<Option<StructField>> {
+    ) -> LuaResult<Option<StructField>> {
         while let Some(&letter) = self.rest.split_off_first() {
             vm.charge(4)?;
             let size = match letter {
@@ -62,7 +63,7 @@ impl<'a> StructFormat<'a> {
         Ok(None)
     }
 
-    fn set(&mut self, vm: &Machine<'_>, it: &Arguments, option: u8) -> Outcome<()> {
+    fn set(&mut self, vm: &LuaVm<'_>, it: &NativeArguments, option: u8) -> LuaResult<()> {
         match option {
             b' ' => {}
             b'<' | b'>' => self.is_big_endian = option == b'>',
@@ -78,7 +79,7 @@ impl<'a> StructFormat<'a> {
         Ok(())
     }
 
-    fn count(&mut self, vm: &Machine<'_>, default: usize) -> Outcome<usize> {
+    fn count(&mut self, vm: &LuaVm<'_>, default: usize) -> LuaResult<usize> {
         let length = self.rest.iter().take_while(|it| it.is_ascii_digit()).count();
         if length > 9 {
             return Err(vm.error("integral size overflow"));
@@ -95,7 +96,7 @@ impl<'a> StructFormat<'a> {
     }
 }
 
-fn pack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn pack(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (text, mut out, mut index) = (it.text(vm, 0)?, vm.buffer()?, 0);
     let mut format = StructFormat::new(&text);
     while let Some(StructField { letter, size, padding }) = format.next(vm, it, out.len())? {
@@ -126,7 +127,7 @@ fn pack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     one(out)
 }
 
-fn size(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn size(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (text, mut total) = (it.text(vm, 0)?, 0);
     let mut format = StructFormat::new(&text);
     while let Some(field) = format.next(vm, it, total)? {
@@ -138,7 +139,7 @@ fn size(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     one(total)
 }
 
-fn unpack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn unpack(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (text, data, mut values) = (it.text(vm, 0)?, it.text(vm, 1)?, Vec::new());
     let at = usize::try_from(it.integer_or(vm, 2, 1)? - 1).ok();
     let mut at = at.ok_or_else(|| it.bad(vm, 2, "offset must be 1 or greater"))?;
@@ -168,13 +169,13 @@ fn unpack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     Ok(values)
 }
 
-fn read_number(format: &StructFormat<'_>, letter: u8, field: &[u8]) -> Value {
+fn read_number(format: &StructFormat<'_>, letter: u8, field: &[u8]) -> LuaValue {
     let mut bytes = [0; INTEGER_BYTES_MAX];
     bytes[..field.len()].copy_from_slice(field);
     format.reorder(&mut bytes[..field.len()]);
     let bits = u64::from_le_bytes(bytes.as_chunks().0[0]);
     let unused = 64 - 8 * field.len().clamp(1, 8);
-    Value::Number(match letter {
+    LuaValue::Number(match letter {
         b'f' => f32::from_bits(bits as u32).into(),
         b'd' => f64::from_bits(bits),
         b'a'..=b'z' => ((bits << unused) as i64 >> unused) as f64,

@@ -4,45 +4,45 @@
 use std::mem;
 
 use crate::meter::BudgetMeter;
-use crate::value::{TableId, Value, hash_bytes};
+use crate::value::{LuaValue, TableId, hash_bytes};
 
 #[derive(Default)]
-pub(crate) struct Table {
+pub(crate) struct LuaTable {
     /// May have holes, but does not end in one.
-    array: Vec<Value>,
+    array: Vec<LuaValue>,
     /// Has no key from 1 to one past the array. A removed entry keeps its key, so that `next` can continue from it.
-    entries: Vec<(Value, Value)>,
+    entries: Vec<(LuaValue, LuaValue)>,
     /// Open addressing, at most half full: positions in `entries`, from 1 on.
     slots: Vec<u32>,
     pub(crate) metatable: Option<TableId>,
     pub(crate) is_readonly: bool,
 }
 
-impl Table {
-    pub(crate) fn array(&self) -> &[Value] {
+impl LuaTable {
+    pub(crate) fn array(&self) -> &[LuaValue] {
         &self.array
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        (self.array.capacity() + 2 * self.entries.capacity()) * size_of::<Value>()
+        (self.array.capacity() + 2 * self.entries.capacity()) * size_of::<LuaValue>()
             + self.slots.len() * size_of::<u32>()
     }
 
-    pub(crate) fn get(&self, key: &Value, meter: &BudgetMeter) -> Value {
+    pub(crate) fn get(&self, key: &LuaValue, meter: &BudgetMeter) -> LuaValue {
         if let Some(value) = array_index(key).and_then(|it| self.array.get(it)) {
             return value.clone();
         }
-        self.find(key, meter).map_or(Value::Nil, |it| self.entries[it].1.clone())
+        self.find(key, meter).map_or(LuaValue::Nil, |it| self.entries[it].1.clone())
     }
 
-    pub(crate) fn field(&self, name: &str, meter: &BudgetMeter) -> Value {
-        let is_key = |key: &Value| matches!(key, Value::Text(it) if **it == *name.as_bytes());
+    pub(crate) fn field(&self, name: &str, meter: &BudgetMeter) -> LuaValue {
+        let is_key = |key: &LuaValue| matches!(key, LuaValue::Text(it) if **it == *name.as_bytes());
         let found = self.probe(|| hash_bytes(name.as_bytes()), is_key, meter);
-        found.map_or(Value::Nil, |it| self.entries[it].1.clone())
+        found.map_or(LuaValue::Nil, |it| self.entries[it].1.clone())
     }
 
     /// `key` is neither nil nor NaN.
-    pub(crate) fn set(&mut self, key: Value, value: Value, meter: &BudgetMeter) {
+    pub(crate) fn set(&mut self, key: LuaValue, value: LuaValue, meter: &BudgetMeter) {
         match array_index(&key) {
             Some(index) if index < self.array.len() => {
                 self.array[index] = value;
@@ -61,7 +61,7 @@ impl Table {
     }
 
     /// Sets the keys after `offset`. Nils between the values become holes, so `#{1, nil, 3}` is 3.
-    pub(crate) fn set_list(&mut self, offset: usize, values: Vec<Value>, meter: &BudgetMeter) {
+    pub(crate) fn set_list(&mut self, offset: usize, values: Vec<LuaValue>, meter: &BudgetMeter) {
         let end = offset + values.len();
         self.array.reserve(end.saturating_sub(self.array.len()));
         while self.array.len() < end {
@@ -74,14 +74,14 @@ impl Table {
     }
 
     /// `index` counts from 0, and is within the array.
-    pub(crate) fn insert(&mut self, index: usize, value: Value, meter: &BudgetMeter) {
+    pub(crate) fn insert(&mut self, index: usize, value: LuaValue, meter: &BudgetMeter) {
         meter.spend((self.array.len() - index) / 4);
         self.array.insert(index, value);
         self.settle(meter);
     }
 
     /// `index` counts from 0, and is within the array.
-    pub(crate) fn remove(&mut self, index: usize, meter: &BudgetMeter) -> Value {
+    pub(crate) fn remove(&mut self, index: usize, meter: &BudgetMeter) -> LuaValue {
         meter.spend((self.array.len() - index) / 4);
         let value = self.array.remove(index);
         self.trim();
@@ -89,7 +89,7 @@ impl Table {
     }
 
     /// The position of the pair after that of `key`, for [`Self::pair_from`]. None if the table never had the key.
-    pub(crate) fn position_after(&self, key: &Value, meter: &BudgetMeter) -> Option<usize> {
+    pub(crate) fn position_after(&self, key: &LuaValue, meter: &BudgetMeter) -> Option<usize> {
         if key.is_nil() {
             return Some(0);
         }
@@ -105,13 +105,13 @@ impl Table {
         &self,
         position: &mut usize,
         meter: &BudgetMeter,
-    ) -> Option<(Value, Value)> {
+    ) -> Option<(LuaValue, LuaValue)> {
         loop {
             meter.spend(1);
             let at = *position;
             *position += 1;
             let (key, value) = if let Some(value) = self.array.get(at) {
-                (&Value::from(at + 1), value)
+                (&LuaValue::from(at + 1), value)
             } else {
                 let (key, value) = self.entries.get(at - self.array.len())?;
                 (key, value)
@@ -133,23 +133,23 @@ impl Table {
         }
     }
 
-    fn take_successor(&mut self, meter: &BudgetMeter) -> Value {
-        let found = self.find(&Value::from(self.array.len() + 1), meter);
-        found.map_or(Value::Nil, |at| mem::take(&mut self.entries[at]).1)
+    fn take_successor(&mut self, meter: &BudgetMeter) -> LuaValue {
+        let found = self.find(&LuaValue::from(self.array.len() + 1), meter);
+        found.map_or(LuaValue::Nil, |at| mem::take(&mut self.entries[at]).1)
     }
 
     fn trim(&mut self) {
         while self.array.pop_if(|it| it.is_nil()).is_some() {}
     }
 
-    fn find(&self, key: &Value, meter: &BudgetMeter) -> Option<usize> {
+    fn find(&self, key: &LuaValue, meter: &BudgetMeter) -> Option<usize> {
         self.probe(|| key.hash(), |it| it.is(key, meter), meter)
     }
 
     fn probe(
         &self,
         hash: impl Fn() -> u64,
-        is_key: impl Fn(&Value) -> bool,
+        is_key: impl Fn(&LuaValue) -> bool,
         meter: &BudgetMeter,
     ) -> Option<usize> {
         let mask = self.slots.len().checked_sub(1)?;
@@ -169,7 +169,7 @@ impl Table {
         if self.slots.len() > 1 << 15 { 5 } else { 1 }
     }
 
-    fn add(&mut self, key: Value, value: Value, meter: &BudgetMeter) {
+    fn add(&mut self, key: LuaValue, value: LuaValue, meter: &BudgetMeter) {
         if 2 * self.entries.len() >= self.slots.len() {
             meter.spend(8 + self.entries.len());
             self.entries.retain(|(_, value)| !value.is_nil());
@@ -192,8 +192,8 @@ impl Table {
 }
 
 /// Where an array would have the key, from 0 on.
-pub(crate) fn array_index(key: &Value) -> Option<usize> {
-    let Value::Number(number) = *key else { return None };
+pub(crate) fn array_index(key: &LuaValue) -> Option<usize> {
+    let LuaValue::Number(number) = *key else { return None };
     let index = number as u32;
     (f64::from(index) == number).then(|| (index as usize).checked_sub(1))?
 }

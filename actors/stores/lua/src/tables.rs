@@ -1,9 +1,9 @@
 //! The library `table`.
 
-use crate::machine::{Arguments, Machine, Outcome, Results, one};
-use crate::value::{Native, TableId, Value};
+use crate::machine::{LuaResult, LuaReturnValues, LuaVm, NativeArguments, one};
+use crate::value::{LuaValue, NativeFunction, TableId};
 
-pub(crate) static FUNCTIONS: &[Native] = &[
+pub(crate) static FUNCTIONS: &[NativeFunction] = &[
     ("concat", concat),
     ("foreach", for_each),
     ("foreachi", for_each_item),
@@ -14,11 +14,11 @@ pub(crate) static FUNCTIONS: &[Native] = &[
     ("sort", sort),
 ];
 
-fn length(vm: &Machine<'_>, table: TableId) -> i64 {
+fn length(vm: &LuaVm<'_>, table: TableId) -> i64 {
     vm.table(table).array().len() as i64
 }
 
-fn concat(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn concat(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let table = it.table(vm, 0)?;
     let separator = if it.get(1).is_nil() { vm.text("")? } else { it.text(vm, 1)? };
     let (first, last) = (it.integer_or(vm, 2, 1)?, it.integer_or(vm, 3, length(vm, table))?);
@@ -37,7 +37,7 @@ fn concat(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     one(joined)
 }
 
-fn for_each(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn for_each(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (table, function, mut position) = (it.table(vm, 0)?, it.function(vm, 1)?, 0);
     while let Some(pair) = vm.pair(table, &mut position)? {
         let result = vm.call_for_one(&function, pair.into())?;
@@ -48,7 +48,7 @@ fn for_each(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     Ok(Vec::new())
 }
 
-fn for_each_item(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn for_each_item(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (table, function) = (it.table(vm, 0)?, it.function(vm, 1)?);
     for index in 1..=length(vm, table) {
         let result = vm.call_for_one(&function, [index.into(), vm.get(table, index)])?;
@@ -59,7 +59,7 @@ fn for_each_item(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     Ok(Vec::new())
 }
 
-fn insert(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn insert(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let table = it.table(vm, 0)?;
     let count = length(vm, table);
     let (position, value) = match it.values.len() {
@@ -79,17 +79,17 @@ fn insert(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     Ok(Vec::new())
 }
 
-fn largest_key(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn largest_key(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let (table, mut position, mut largest) = (it.table(vm, 0)?, 0, 0.0);
     while let Some((key, _)) = vm.pair(table, &mut position)? {
-        if let Value::Number(key) = key {
+        if let LuaValue::Number(key) = key {
             largest = key.max(largest);
         }
     }
     one(largest)
 }
 
-fn remove(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn remove(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let table = it.table(vm, 0)?;
     let position = it.integer_or(vm, 1, length(vm, table))?;
     if !(1..=length(vm, table)).contains(&position) {
@@ -99,7 +99,7 @@ fn remove(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     one(vm.edit(table, |it, meter| it.remove(position as usize - 1, meter))?)
 }
 
-fn sort(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+fn sort(vm: &mut LuaVm<'_>, it: &NativeArguments) -> LuaReturnValues {
     let table = it.table(vm, 0)?;
     let comparator = if it.get(1).is_nil() { None } else { Some(it.function(vm, 1)?) };
     vm.check_writable(table)?;
@@ -121,11 +121,11 @@ fn sort(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 
 /// The sorts of the standard library cannot stop, and may panic if the order is not total.
 fn merge(
-    vm: &mut Machine<'_>,
-    (mut left, mut right): (&[Value], &[Value]),
-    comparator: Option<&Value>,
-    merged: &mut Vec<Value>,
-) -> Outcome<()> {
+    vm: &mut LuaVm<'_>,
+    (mut left, mut right): (&[LuaValue], &[LuaValue]),
+    comparator: Option<&LuaValue>,
+    merged: &mut Vec<LuaValue>,
+) -> LuaResult<()> {
     vm.charge(2 * (left.len() + right.len()))?;
     while let ([a, ..], [b, ..]) = (left, right) {
         vm.charge(1)?;

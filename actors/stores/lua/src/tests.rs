@@ -5,9 +5,12 @@ use std::panic::{self, AssertUnwindSafe};
 use std::rc::Rc;
 use std::thread;
 
-use resp::{Protocol, Reply};
+use resp::{RespReply, RespVersion};
 
-use crate::{Function, Host, Program, Run, SourceKind, Stop, load_library, run, sha1_hex};
+use crate::{
+    BudgetExceeded, LibraryFunction, LuaProgram, ScriptHost, ScriptInvocation, SourceKind,
+    load_library, run, sha1_hex,
+};
 
 /// A small part of the budget that a store gives.
 const STEPS: u64 = 20_000_000;
@@ -18,16 +21,18 @@ struct Commands {
     yield_count: Cell<u64>,
 }
 
-impl Host for Commands {
-    fn call(&mut self, words: &[&[u8]], _: Protocol) -> Reply {
+impl ScriptHost for Commands {
+    fn call(&mut self, words: &[&[u8]], _: RespVersion) -> RespReply {
         match words {
             [b"count", rest @ ..] => rest.len().into(),
-            [b"echo", word] => Reply::bulk(word),
-            [b"get", _] => Reply::Null,
-            [b"ping"] => Reply::Status("PONG".into()),
-            [b"types"] => Reply::Array(types()),
+            [b"echo", word] => RespReply::bulk(word),
+            [b"get", _] => RespReply::Null,
+            [b"ping"] => RespReply::Status("PONG".into()),
+            [b"types"] => RespReply::Array(types()),
             [b"unwind"] => panic::resume_unwind(Box::new(7u8)),
-            _ => Reply::Error("ERR Wrong number of args calling Redis command from script".into()),
+            _ => RespReply::Error(
+                "ERR Wrong number of args calling Redis command from script".into(),
+            ),
         }
     }
 
@@ -40,35 +45,41 @@ impl Host for Commands {
     }
 }
 
-fn types() -> Vec<Reply> {
+fn types() -> Vec<RespReply> {
     vec![
-        Reply::fields([("a", 1.5.into())]),
-        Reply::Set(vec!["b".into()]),
-        Reply::Boolean(false),
-        Reply::BigNumber("7".into()),
-        Reply::Verbatim(*b"txt", b"c".into()),
+        RespReply::fields([("a", 1.5.into())]),
+        RespReply::Set(vec!["b".into()]),
+        RespReply::Boolean(false),
+        RespReply::BigNumber("7".into()),
+        RespReply::Verbatim(*b"txt", b"c".into()),
     ]
 }
 
-fn compiled(kind: SourceKind, source: &[u8]) -> Result<Rc<Program>, String> {
-    Program::cached(kind, &sha1_hex(source), || source.to_vec())
+fn compiled(kind: SourceKind, source: &[u8]) -> Result<Rc<LuaProgram>, String> {
+    LuaProgram::cached(kind, &sha1_hex(source), || source.to_vec())
 }
 
-fn input(program: &Program) -> Run<'_> {
-    Run { program, function: None, keys: &[b"k"], arguments: &[b"a"], seed: 1 }
+fn input(program: &LuaProgram) -> ScriptInvocation<'_> {
+    ScriptInvocation { program, function: None, keys: &[b"k"], arguments: &[b"a"], seed: 1 }
 }
 
-fn eval(source: impl AsRef<[u8]>, arguments: &[&[u8]], steps: &mut u64) -> Result<Reply, Stop> {
+fn eval(
+    source: impl AsRef<[u8]>,
+    arguments: &[&[u8]],
+    steps: &mut u64,
+) -> Result<RespReply, BudgetExceeded> {
     match compiled(SourceKind::Script, source.as_ref()) {
-        Ok(script) => run(Run { arguments, ..input(&script) }, steps, &mut Commands::default()),
-        Err(error) => Ok(Reply::Error(error)),
+        Ok(script) => {
+            run(ScriptInvocation { arguments, ..input(&script) }, steps, &mut Commands::default())
+        }
+        Err(error) => Ok(RespReply::Error(error)),
     }
 }
 
 /// The reply in RESP2, in the form of `recorded.txt`.
 fn shown(source: &str) -> String {
     let mut bytes = Vec::new();
-    eval(source, &[b"a"], &mut { STEPS }).unwrap().write(Protocol::Resp2, &mut bytes);
+    eval(source, &[b"a"], &mut { STEPS }).unwrap().write(RespVersion::Resp2, &mut bytes);
     let escape = |it: &u8| match it {
         b' '..=b'~' => char::from(*it).to_string(),
         _ => format!("\\x{it:02x}"),
@@ -88,7 +99,7 @@ fn scripts_get_the_replies_of_redis() {
 #[test]
 fn replies_are_converted_by_the_protocol_of_the_script() {
     let source = "redis.setresp(3) return redis.call('types')";
-    assert_eq!(eval(source, &[], &mut { STEPS }), Ok(Reply::Array(types())));
+    assert_eq!(eval(source, &[], &mut { STEPS }), Ok(RespReply::Array(types())));
     assert_eq!(shown("redis.setresp(3) return redis.call('get', 'k') == nil"), ":1|");
     assert_eq!(shown("return redis.call('types')"), "*5|*2|$1|a|$3|1.5|*1|$1|b|:0|$1|7|$1|c|");
 }
@@ -130,7 +141,11 @@ fn endless_work_spends_the_budget_and_cannot_be_caught() {
     ];
     for case in cases {
         let (source, mut steps) = (format!("local s = ('1'):rep(1e5) {case}"), 200_000);
-        assert_eq!((eval(&source, &[], &mut steps), steps), (Err(Stop::Steps), 0), "{case}");
+        assert_eq!(
+            (eval(&source, &[], &mut steps), steps),
+            (Err(BudgetExceeded::Steps), 0),
+            "{case}"
+        );
     }
 }
 
@@ -145,14 +160,14 @@ fn running_out_of_memory_cannot_be_caught() {
         "collectgarbage('stop') for i = 1, 299 do local t = {('a'):rep(1e6)} end",
     ];
     for source in cases {
-        assert_eq!(eval(source, &[], &mut { u64::MAX }), Err(Stop::Memory), "{source}");
+        assert_eq!(eval(source, &[], &mut { u64::MAX }), Err(BudgetExceeded::Memory), "{source}");
     }
 }
 
 #[test]
 fn millions_of_small_tables_run_out_of_memory() {
     let source = "local t = {} for i = 1, 1e9 do t[i] = {i} end";
-    assert_eq!(eval(source, &[], &mut { u64::MAX }), Err(Stop::Memory));
+    assert_eq!(eval(source, &[], &mut { u64::MAX }), Err(BudgetExceeded::Memory));
 }
 
 #[test]
@@ -179,7 +194,7 @@ fn short_lived_objects_are_freed() {
             "local function churn() {churn} return gcinfo() end return select(2, pcall(churn))"
         );
         let kilobytes = eval(source, &[], &mut { STEPS });
-        assert!(matches!(kilobytes, Ok(Reply::Integer(..1_100))), "{case}: {kilobytes:?}");
+        assert!(matches!(kilobytes, Ok(RespReply::Integer(..1_100))), "{case}: {kilobytes:?}");
     }
 }
 
@@ -195,7 +210,7 @@ fn long_work_has_yield_points() {
     for source in cases {
         let script = compiled(SourceKind::Script, source.as_bytes()).unwrap();
         let mut host = Commands::default();
-        assert_eq!(run(input(&script), &mut 200_000, &mut host), Err(Stop::Steps));
+        assert_eq!(run(input(&script), &mut 200_000, &mut host), Err(BudgetExceeded::Steps));
         assert!(host.yield_count.get() >= 19, "{source}");
     }
 }
@@ -215,7 +230,7 @@ fn a_source_is_read_again_only_after_the_cache_was_full() {
             read_count += 1;
             b"return 1".to_vec()
         };
-        Program::cached(SourceKind::Script, "name", read).unwrap();
+        LuaProgram::cached(SourceKind::Script, "name", read).unwrap();
         assert_eq!(read_count, expected);
     }
 }
@@ -277,7 +292,7 @@ fn a_run_depends_on_no_earlier_one() {
         cjson.encode_number_precision(2)
         return seen";
     let [first, second] = [STEPS; 2].map(|mut steps| (eval(source, &[], &mut steps), steps));
-    assert!(matches!(first.0, Ok(Reply::Array(_))));
+    assert!(matches!(first.0, Ok(RespReply::Array(_))));
     assert_eq!(first, second);
 }
 
@@ -326,20 +341,24 @@ fn functions_are_registered_and_called() {
         redis.register_function{function_name = 'g', callback = function() return KEYS end, flags = {'no-writes'}, description = 'd'}";
     let (library, mut host) = (compiled(SourceKind::Library, source).unwrap(), Commands::default());
     let functions = load_library(&library, &mut { STEPS }, &mut host).unwrap();
-    let g = Function {
+    let g = LibraryFunction {
         name: "g".into(),
         description: Some("d".into()),
         flags: vec!["no-writes".into()],
     };
     assert_eq!((&*library.name, &functions[1..]), ("lib", &[g][..]));
     let mut call = |name| {
-        run(Run { function: Some(name), ..input(&library) }, &mut { STEPS }, &mut host).unwrap()
+        run(ScriptInvocation { function: Some(name), ..input(&library) }, &mut { STEPS }, &mut host)
+            .unwrap()
     };
     for _ in 0..2 {
-        assert_eq!(call("f"), Reply::Array(vec![Reply::Integer(1), "k".into(), "a".into()]));
+        assert_eq!(
+            call("f"),
+            RespReply::Array(vec![RespReply::Integer(1), "k".into(), "a".into()])
+        );
     }
     let error = "ERR user_function:4: Script attempted to access nonexistent global variable 'KEYS' script: g, on @user_function:4.";
-    assert_eq!(call("g"), Reply::Error(error.into()));
+    assert_eq!(call("g"), RespReply::Error(error.into()));
 }
 
 #[test]
@@ -376,7 +395,7 @@ fn fuzz_with(name: &'static str, source: &str, seeds: &[&[u8]]) {
     fuzz::target(name).seeds(seeds).bytes_max(256).growth(4_096).run(|bytes| {
         let parts: Vec<_> = bytes.splitn(2, |it| *it == b'~').collect();
         let reply = eval(source, &parts, &mut 20_000);
-        assert!(matches!(reply, Ok(Reply::Null) | Err(_)), "{reply:?}");
+        assert!(matches!(reply, Ok(RespReply::Null) | Err(_)), "{reply:?}");
     });
 }
 

@@ -1,4 +1,4 @@
-//! Values. Tables and closures are numbers in the [`Machine`], so cycles leak nothing and no address shows.
+//! Values. Tables and closures are numbers in the [`LuaVm`], so cycles leak nothing and no address shows.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -6,24 +6,24 @@ use std::ops::Deref;
 use std::ptr;
 use std::rc::Rc;
 
-use crate::machine::{Arguments, Machine, Outcome};
-use crate::meter::{BudgetMeter, Buffer, STEP_BYTES};
+use crate::machine::{LuaResult, LuaVm, NativeArguments};
+use crate::meter::{BudgetMeter, MeteredBuffer, STEP_BYTES};
 
 /// Most bytes of a script's string that an error repeats.
 const QUOTE_BYTES_MAX: usize = 64 << 10;
 
 #[derive(Clone, Default)]
-pub(crate) enum Value {
+pub(crate) enum LuaValue {
     #[default]
     Nil,
     Boolean(bool),
     Number(f64),
-    Text(Text),
+    Text(LuaString),
     Table(TableId),
     Closure(usize),
     /// A coroutine, by its number among the closures.
     Thread(usize),
-    Native(&'static Native),
+    Native(&'static NativeFunction),
     /// `cjson.null`
     Null,
 }
@@ -32,13 +32,14 @@ pub(crate) enum Value {
 pub(crate) struct TableId(pub(crate) usize);
 
 /// A function of a library, with its name.
-pub(crate) type Native = (&'static str, fn(&mut Machine<'_>, &Arguments) -> Outcome<Vec<Value>>);
+pub(crate) type NativeFunction =
+    (&'static str, fn(&mut LuaVm<'_>, &NativeArguments) -> LuaResult<Vec<LuaValue>>);
 
 /// A string, with its hash once it has been a key.
 #[derive(Clone)]
-pub(crate) struct Text(Rc<(Buffer, OnceCell<u64>)>);
+pub(crate) struct LuaString(Rc<(MeteredBuffer, OnceCell<u64>)>);
 
-impl Value {
+impl LuaValue {
     pub(crate) fn is_nil(&self) -> bool {
         matches!(self, Self::Nil)
     }
@@ -95,10 +96,10 @@ impl Value {
     }
 }
 
-impl Text {
+impl LuaString {
     /// A string that is not counted as memory of a run.
     pub(crate) fn constant(bytes: &[u8]) -> Self {
-        Buffer::constant(bytes).into()
+        MeteredBuffer::constant(bytes).into()
     }
 
     /// For the text of an error.
@@ -120,7 +121,7 @@ pub(crate) fn mix(bits: u64) -> u64 {
     bits ^ (bits >> 31)
 }
 
-impl Deref for Text {
+impl Deref for LuaString {
     type Target = [u8];
 
     fn deref(&self) -> &[u8] {
@@ -128,44 +129,44 @@ impl Deref for Text {
     }
 }
 
-impl From<Buffer> for Text {
-    fn from(mut buffer: Buffer) -> Self {
+impl From<MeteredBuffer> for LuaString {
+    fn from(mut buffer: MeteredBuffer) -> Self {
         buffer.shrink();
         Self(Rc::new((buffer, OnceCell::new())))
     }
 }
 
-impl From<Buffer> for Value {
-    fn from(buffer: Buffer) -> Self {
+impl From<MeteredBuffer> for LuaValue {
+    fn from(buffer: MeteredBuffer) -> Self {
         Self::Text(buffer.into())
     }
 }
 
-impl From<bool> for Value {
+impl From<bool> for LuaValue {
     fn from(is: bool) -> Self {
         Self::Boolean(is)
     }
 }
 
-impl From<f64> for Value {
+impl From<f64> for LuaValue {
     fn from(number: f64) -> Self {
         Self::Number(number)
     }
 }
 
-impl From<usize> for Value {
+impl From<usize> for LuaValue {
     fn from(count: usize) -> Self {
         Self::Number(count as f64)
     }
 }
 
-impl From<i64> for Value {
+impl From<i64> for LuaValue {
     fn from(number: i64) -> Self {
         Self::Number(number as f64)
     }
 }
 
-impl From<TableId> for Value {
+impl From<TableId> for LuaValue {
     fn from(table: TableId) -> Self {
         Self::Table(table)
     }

@@ -1,44 +1,46 @@
 //! Encodes a value in the plainest encoding of its type. Redis chooses a compact one when it loads the value.
 
 use crate::tag;
-use crate::value::{Field, Value};
+use crate::value::{RdbHashField, RdbValue};
 
 /// Bytes that are being written.
 #[derive(Default)]
 pub(crate) struct RdbOutput(pub(crate) Vec<u8>);
 
 /// The encoding in which [`RdbOutput::value`] writes a value.
-pub(crate) fn tag_of(value: &Value) -> u8 {
+pub(crate) fn tag_of(value: &RdbValue) -> u8 {
     match value {
-        Value::String(_) => tag::STRING,
-        Value::List(_) => tag::LIST,
-        Value::Set(_) => tag::SET,
-        Value::SortedSet(_) => tag::SORTED_SET,
-        Value::Hash(fields) => earliest_expiry(fields).map_or(tag::HASH, |_| tag::HASH_EXPIRING),
-        Value::Stream(_) => tag::STREAM_COUNTED,
+        RdbValue::String(_) => tag::STRING,
+        RdbValue::List(_) => tag::LIST,
+        RdbValue::Set(_) => tag::SET,
+        RdbValue::SortedSet(_) => tag::SORTED_SET,
+        RdbValue::Hash(fields) => earliest_expiry(fields).map_or(tag::HASH, |_| tag::HASH_EXPIRING),
+        RdbValue::Stream(_) => tag::STREAM_COUNTED,
     }
 }
 
-fn earliest_expiry(fields: &[Field]) -> Option<u64> {
+fn earliest_expiry(fields: &[RdbHashField]) -> Option<u64> {
     fields.iter().filter_map(|it| it.expires_at).min()
 }
 
 impl RdbOutput {
-    pub(crate) fn value(&mut self, value: &Value) -> &mut Self {
+    pub(crate) fn value(&mut self, value: &RdbValue) -> &mut Self {
         match value {
-            Value::String(bytes) => self.string(bytes),
-            Value::List(items) | Value::Set(items) => self.counted(items, |to, it| to.string(it)),
-            Value::SortedSet(members) => {
+            RdbValue::String(bytes) => self.string(bytes),
+            RdbValue::List(items) | RdbValue::Set(items) => {
+                self.counted(items, |to, it| to.string(it))
+            }
+            RdbValue::SortedSet(members) => {
                 self.counted(members, |to, it| to.string(&it.0).bytes(&it.1.to_le_bytes()))
             }
-            Value::Hash(fields) => match earliest_expiry(fields) {
+            RdbValue::Hash(fields) => match earliest_expiry(fields) {
                 None => self.counted(fields, |to, it| to.string(&it.name).string(&it.value)),
                 Some(earliest) => self.time(earliest).counted(fields, |to, it| {
                     let offset = it.expires_at.map_or(0, |at| at - earliest + 1);
                     to.length(offset).string(&it.name).string(&it.value)
                 }),
             },
-            Value::Stream(stream) => self.stream(stream),
+            RdbValue::Stream(stream) => self.stream(stream),
         }
     }
 

@@ -6,7 +6,7 @@ use crate::tag::{REDIS_VERSIONS, VALKEY_VERSIONS};
 
 /// Why a file or a payload is refused.
 #[derive(Debug)]
-pub enum Error {
+pub enum RdbError {
     /// The file has no RDB header.
     Header,
     /// The version of the format is unknown.
@@ -30,17 +30,17 @@ pub enum Error {
 }
 
 /// Refuses a part of the input unless it is valid.
-pub(crate) fn ensure(is_valid: bool, part: &'static str) -> Result<(), Error> {
-    is_valid.then_some(()).ok_or(Error::Malformed(part))
+pub(crate) fn ensure(is_valid: bool, part: &'static str) -> Result<(), RdbError> {
+    is_valid.then_some(()).ok_or(RdbError::Malformed(part))
 }
 
-impl From<io::Error> for Error {
+impl From<io::Error> for RdbError {
     fn from(error: io::Error) -> Self {
         if error.kind() == io::ErrorKind::UnexpectedEof { Self::Truncated } else { Self::Io(error) }
     }
 }
 
-impl fmt::Display for Error {
+impl fmt::Display for RdbError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Header => f.write_str(
@@ -68,4 +68,4 @@ impl fmt::Display for Error {
     }
 }
 
-impl std::error::Error for Error {}
+impl std::error::Error for RdbError {}

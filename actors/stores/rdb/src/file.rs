@@ -6,19 +6,19 @@ use crc_fast::CrcAlgorithm::Crc64Redis;
 use crc_fast::Digest;
 
 use crate::encode::{RdbOutput, tag_of};
-use crate::error::Error;
+use crate::error::RdbError;
 use crate::input::RdbInput;
 use crate::packed::number;
 use crate::tag;
-use crate::value::Value;
+use crate::value::RdbValue;
 
 /// A record of an RDB file.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Item {
+pub enum RdbItem {
     /// A key with its value.
-    Key(Key, Value),
+    Key(RdbKey, RdbValue),
     /// A key whose value cannot be had, and why.
-    Unsupported(Key, String),
+    Unsupported(RdbKey, String),
     /// The source of a function library.
     Library(Vec<u8>),
     /// The name under which a module has saved data outside of keys, such as the definitions of indexes.
@@ -27,7 +27,7 @@ pub enum Item {
 
 /// A key without its value.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Key {
+pub struct RdbKey {
     /// The number of its database.
     pub database: u64,
     pub name: Vec<u8>,
@@ -36,7 +36,7 @@ pub struct Key {
 }
 
 /// Reads a file. Only its end proves that the items before it were intact.
-pub struct Reader<R> {
+pub struct RdbReader<R> {
     from: ChecksumReader<R>,
     version: u16,
     database: u64,
@@ -46,35 +46,35 @@ pub struct Reader<R> {
 /// Computes the checksum of what is read through it.
 struct ChecksumReader<R>(R, Digest);
 
-pub struct Writer<W: Write> {
+pub struct RdbWriter<W: Write> {
     to: BufWriter<W>,
     version: u16,
     database: Option<u64>,
 }
 
-impl<R: Read> Reader<R> {
+impl<R: Read> RdbReader<R> {
     /// Reads the header. Each item may take up to `memory_bytes_max`.
-    pub fn new(from: R, memory_bytes_max: usize) -> Result<Self, Error> {
+    pub fn new(from: R, memory_bytes_max: usize) -> Result<Self, RdbError> {
         let (mut from, mut header) = (ChecksumReader(from, Digest::new(Crc64Redis)), [0; 9]);
         from.read_exact(&mut header)?;
         let (digits, known) = match header.strip_prefix(b"REDIS") {
             Some(digits) => (digits, tag::REDIS_VERSIONS),
-            None => (header.strip_prefix(b"VALKEY").ok_or(Error::Header)?, tag::VALKEY_VERSIONS),
+            None => (header.strip_prefix(b"VALKEY").ok_or(RdbError::Header)?, tag::VALKEY_VERSIONS),
         };
         let version = number(digits)?;
         let reader = Self { from, version, database: 0, memory_bytes_max };
-        known.contains(&version).then_some(reader).ok_or(Error::Version(version))
+        known.contains(&version).then_some(reader).ok_or(RdbError::Version(version))
     }
 
     /// Reads the next item, or verifies the end of the file.
-    pub fn item(&mut self) -> Result<Option<Item>, Error> {
+    pub fn item(&mut self) -> Result<Option<RdbItem>, RdbError> {
         let mut input = RdbInput::new(&mut self.from, self.version, self.memory_bytes_max);
         let mut expiry = None;
         loop {
             match input.byte()? {
                 tag::SLOT_SIZES => input.skip_lengths(3)?,
-                tag::LIBRARY => return Ok(Some(Item::Library(input.string()?))),
-                tag::MODULE_DATA => return Ok(Some(Item::ModuleData(input.skip_module()?))),
+                tag::LIBRARY => return Ok(Some(RdbItem::Library(input.string()?))),
+                tag::MODULE_DATA => return Ok(Some(RdbItem::ModuleData(input.skip_module()?))),
                 tag::IDLE_TIME => input.skip_lengths(1)?,
                 tag::FREQUENCY => drop(input.bytes(1)?),
                 tag::PROPERTY => drop((input.string()?, input.string()?)),
@@ -85,29 +85,29 @@ impl<R: Read> Reader<R> {
                 }
                 tag::DATABASE => self.database = input.length()?,
                 tag::END => return self.verify().map(|()| None),
-                opcode @ 0x80.. => return Err(Error::Tag(opcode)),
+                opcode @ 0x80.. => return Err(RdbError::Tag(opcode)),
                 tag => {
                     let (name, expires_at) = (input.string()?, expiry.take());
-                    let key = Key { database: self.database, name, expires_at };
+                    let key = RdbKey { database: self.database, name, expires_at };
                     match input.value(tag) {
                         // Old releases of Redis have left such keys, and it skips them too.
                         Ok(value) if value.is_empty() => {}
-                        Err(error @ Error::Unsupported(_)) => {
-                            return Ok(Some(Item::Unsupported(key, error.to_string())));
+                        Err(error @ RdbError::Unsupported(_)) => {
+                            return Ok(Some(RdbItem::Unsupported(key, error.to_string())));
                         }
-                        value => return Ok(Some(Item::Key(key, value?))),
+                        value => return Ok(Some(RdbItem::Key(key, value?))),
                     }
                 }
             }
         }
     }
 
-    fn verify(&mut self) -> Result<(), Error> {
+    fn verify(&mut self) -> Result<(), RdbError> {
         let computed = self.from.1.finalize();
         let mut input = RdbInput::new(&mut self.from, self.version, 0);
         // With `rdbchecksum no` Redis writes 0.
         let is_right = [computed, 0].contains(&u64::from_le_bytes(input.array()?));
-        if is_right { input.end() } else { Err(Error::Checksum) }
+        if is_right { input.end() } else { Err(RdbError::Checksum) }
     }
 }
 
@@ -117,7 +117,7 @@ impl<R: Read> Read for ChecksumReader<R> {
     }
 }
 
-impl<W: Read + Write + Seek> Writer<W> {
+impl<W: Read + Write + Seek> RdbWriter<W> {
     /// Begins in an empty file, which has no valid header until it is finished.
     pub fn new(mut to: W) -> io::Result<Self> {
         to.write_all(&[0; 9])?;
@@ -125,7 +125,7 @@ impl<W: Read + Write + Seek> Writer<W> {
     }
 
     /// Writes a key. Redis refuses a file that has one twice.
-    pub fn key(&mut self, key: &Key, value: &Value) -> io::Result<()> {
+    pub fn key(&mut self, key: &RdbKey, value: &RdbValue) -> io::Result<()> {
         let (mut output, tag) = (RdbOutput::default(), tag_of(value));
         if self.database.replace(key.database) != Some(key.database) {
             output.bytes(&[tag::DATABASE]).length(key.database);

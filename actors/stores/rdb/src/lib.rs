@@ -17,6 +17,6 @@ mod tag;
 mod tests;
 mod value;
 
-pub use error::Error;
+pub use error::RdbError;
 pub use packed::PADDED_LENGTHS;
-pub use value::{Delivery, Field, Group, Stream, Value};
+pub use value::{RdbConsumerGroup, RdbHashField, RdbPendingEntry, RdbStream, RdbValue};

@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use crate::error::{Error, ensure};
+use crate::error::{RdbError, ensure};
 use crate::input::RdbInput;
 
 const END: u8 = 0xFF;
@@ -14,18 +14,18 @@ const ZIPLIST_HEAD_BYTES: usize = 10;
 pub const PADDED_LENGTHS: [usize; 3] = [16_378, 2_097_146, 268_435_450];
 
 impl RdbInput<'_> {
-    pub(crate) fn listpack(&mut self) -> Result<Vec<Vec<u8>>, Error> {
+    pub(crate) fn listpack(&mut self) -> Result<Vec<Vec<u8>>, RdbError> {
         self.framed("listpack", LISTPACK_HEAD_BYTES, listpack_element)
     }
 
-    pub(crate) fn ziplist(&mut self) -> Result<Vec<Vec<u8>>, Error> {
+    pub(crate) fn ziplist(&mut self) -> Result<Vec<Vec<u8>>, RdbError> {
         self.framed("ziplist", ZIPLIST_HEAD_BYTES, ziplist_element)
     }
 
-    pub(crate) fn integer_set(&mut self) -> Result<Vec<Vec<u8>>, Error> {
+    pub(crate) fn integer_set(&mut self) -> Result<Vec<Vec<u8>>, RdbError> {
         const PART: &str = "integer set";
         let bytes = self.string()?;
-        let (head, body) = bytes.split_at_checked(8).ok_or(Error::Malformed(PART))?;
+        let (head, body) = bytes.split_at_checked(8).ok_or(RdbError::Malformed(PART))?;
         let (width, count) = (little_endian(&head[..4]), little_endian(&head[4..]));
         ensure(matches!(width, 2 | 4 | 8) && body.len() / width == count, PART)?;
         self.elements(PART, body, |rest| integer(rest, width))
@@ -37,10 +37,10 @@ impl RdbInput<'_> {
         part: &'static str,
         head_bytes: usize,
         element: fn(&mut &[u8]) -> Option<Vec<u8>>,
-    ) -> Result<Vec<Vec<u8>>, Error> {
+    ) -> Result<Vec<Vec<u8>>, RdbError> {
         let bytes = self.string()?;
         let Some((head, [body @ .., END])) = bytes.split_at_checked(head_bytes) else {
-            return Err(Error::Malformed(part));
+            return Err(RdbError::Malformed(part));
         };
         let (size, count) = (little_endian(&head[..4]), little_endian(&head[head_bytes - 2..]));
         let elements = self.elements(part, body, element)?;
@@ -53,10 +53,10 @@ impl RdbInput<'_> {
         part: &'static str,
         mut rest: &[u8],
         element: impl Fn(&mut &[u8]) -> Option<Vec<u8>>,
-    ) -> Result<Vec<Vec<u8>>, Error> {
+    ) -> Result<Vec<Vec<u8>>, RdbError> {
         let mut elements = Vec::new();
         while !rest.is_empty() {
-            let element = element(&mut rest).ok_or(Error::Malformed(part))?;
+            let element = element(&mut rest).ok_or(RdbError::Malformed(part))?;
             self.reserve(element.len())?;
             elements.push(element);
         }
@@ -65,8 +65,8 @@ impl RdbInput<'_> {
 }
 
 /// The number that an element spells.
-pub(crate) fn number<T: FromStr>(element: &[u8]) -> Result<T, Error> {
-    str::from_utf8(element).ok().and_then(|it| it.parse().ok()).ok_or(Error::Malformed("number"))
+pub(crate) fn number<T: FromStr>(element: &[u8]) -> Result<T, RdbError> {
+    str::from_utf8(element).ok().and_then(|it| it.parse().ok()).ok_or(RdbError::Malformed("number"))
 }
 
 fn listpack_element(rest: &mut &[u8]) -> Option<Vec<u8>> {

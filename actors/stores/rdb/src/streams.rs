@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use crate::encode::RdbOutput;
-use crate::error::{Error, ensure};
+use crate::error::{RdbError, ensure};
 use crate::input::RdbInput;
 use crate::packed::{Listpack, number};
 use crate::tag;
-use crate::value::{Delivery, Group, Stream};
+use crate::value::{RdbConsumerGroup, RdbPendingEntry, RdbStream};
 
 /// Flags of an entry: it is deleted; it has the field names of its node, so it lists only values.
 const DELETED: u64 = 1;
@@ -23,28 +23,28 @@ const COUNT_MAX: u64 = i64::MAX.unsigned_abs();
 const NODE: &str = "stream node";
 const GROUP: &str = "consumer group";
 
-type Entry = (u128, Vec<Vec<u8>>);
+type RdbStreamEntry = (u128, Vec<Vec<u8>>);
 
 /// The elements of a node that are not read yet.
 struct StreamNodeReader(std::vec::IntoIter<Vec<u8>>);
 
 impl StreamNodeReader {
-    fn string(&mut self) -> Result<Vec<u8>, Error> {
-        self.0.next().ok_or(Error::Malformed(NODE))
+    fn string(&mut self) -> Result<Vec<u8>, RdbError> {
+        self.0.next().ok_or(RdbError::Malformed(NODE))
     }
 
-    fn integer(&mut self) -> Result<u64, Error> {
+    fn integer(&mut self) -> Result<u64, RdbError> {
         number(&self.string()?).map(i64::cast_unsigned)
     }
 
     /// A count, and `width` strings for each.
-    fn strings(&mut self, width: u64) -> Result<Vec<Vec<u8>>, Error> {
+    fn strings(&mut self, width: u64) -> Result<Vec<Vec<u8>>, RdbError> {
         (0..self.integer()?.saturating_mul(width)).map(|_| self.string()).collect()
     }
 }
 
 impl RdbInput<'_> {
-    pub(crate) fn stream(&mut self, tag: u8) -> Result<Stream, Error> {
+    pub(crate) fn stream(&mut self, tag: u8) -> Result<RdbStream, RdbError> {
         let entries: Vec<_> = self.counted(Self::node)?.into_iter().flatten().collect();
         let (count, last_id) = (self.length()?, self.id()?);
         let (_first_id, deleted_id, added) = match tag {
@@ -71,11 +71,11 @@ impl RdbInput<'_> {
         if tag >= tag::STREAM_PRODUCERS {
             self.skip_producers()?;
         }
-        Ok(Stream { entries, last_id, deleted_id, added, groups })
+        Ok(RdbStream { entries, last_id, deleted_id, added, groups })
     }
 
-    fn node(&mut self) -> Result<Vec<Entry>, Error> {
-        let base = self.string()?.try_into().or(Err(Error::Malformed(NODE)))?;
+    fn node(&mut self) -> Result<Vec<RdbStreamEntry>, RdbError> {
+        let base = self.string()?.try_into().or(Err(RdbError::Malformed(NODE)))?;
         let (time, sequence) = halves(u128::from_be_bytes(base));
         let mut node = StreamNodeReader(self.listpack()?.into_iter());
         let (live, deleted, names) = (node.integer()?, node.integer()?, node.strings(1)?);
@@ -101,8 +101,8 @@ impl RdbInput<'_> {
         ensure(node.0.len() == 0 && entries.len() as u64 == live, NODE).map(|()| entries)
     }
 
-    fn group(&mut self, tag: u8) -> Result<Group, Error> {
-        let mut group = Group { last_id: self.id()?, ..Group::default() };
+    fn group(&mut self, tag: u8) -> Result<RdbConsumerGroup, RdbError> {
+        let mut group = RdbConsumerGroup { last_id: self.id()?, ..RdbConsumerGroup::default() };
         if tag >= tag::STREAM_COUNTED {
             group.entries_read = Some(self.length()?).filter(|it| *it <= COUNT_MAX);
         }
@@ -114,8 +114,10 @@ impl RdbInput<'_> {
         let mut assign = |input: &mut Self, consumer: &[u8]| {
             input.counted(|it| {
                 let id = it.raw_id()?;
-                let (at, count) = unowned.remove(&id).ok_or(Error::Malformed(GROUP))?;
-                group.pending.insert(id, Delivery { consumer: consumer.to_vec(), at, count });
+                let (at, count) = unowned.remove(&id).ok_or(RdbError::Malformed(GROUP))?;
+                group
+                    .pending
+                    .insert(id, RdbPendingEntry { consumer: consumer.to_vec(), at, count });
                 it.reserve(consumer.len())
             })
         };
@@ -135,7 +137,7 @@ impl RdbInput<'_> {
     }
 
     /// Passes over the recent ids of `XADD IDMP`, an option that stores do not have.
-    fn skip_producers(&mut self) -> Result<(), Error> {
+    fn skip_producers(&mut self) -> Result<(), RdbError> {
         self.skip_lengths(2)?;
         self.counted(|it| {
             it.string()?;
@@ -144,17 +146,17 @@ impl RdbInput<'_> {
         self.skip_lengths(2)
     }
 
-    fn id(&mut self) -> Result<u128, Error> {
+    fn id(&mut self) -> Result<u128, RdbError> {
         Ok(id(self.length()?, self.length()?))
     }
 
-    fn raw_id(&mut self) -> Result<u128, Error> {
+    fn raw_id(&mut self) -> Result<u128, RdbError> {
         self.array().map(u128::from_be_bytes)
     }
 }
 
 impl RdbOutput {
-    pub(crate) fn stream(&mut self, stream: &Stream) -> &mut Self {
+    pub(crate) fn stream(&mut self, stream: &RdbStream) -> &mut Self {
         let (entries, mut size) = (&stream.entries, (0, 0));
         let nodes = entries.chunk_by(|entry, _| {
             size = (size.0 + 1, size.1 + entry.1.iter().map(Vec::len).sum::<usize>());
@@ -168,7 +170,7 @@ impl RdbOutput {
         self.counted(&stream.groups, |to, (name, group)| to.string(name).group(group))
     }
 
-    fn node(&mut self, entries: &[Entry]) -> &mut Self {
+    fn node(&mut self, entries: &[RdbStreamEntry]) -> &mut Self {
         let (base, names) = (entries[0].0, || entries[0].1.iter().step_by(2));
         let mut node = Listpack::default();
         for count in [entries.len(), 0, names().len()] {
@@ -195,7 +197,7 @@ impl RdbOutput {
         self.string(&base.to_be_bytes()).string(&node.finish())
     }
 
-    fn group(&mut self, group: &Group) -> &mut Self {
+    fn group(&mut self, group: &RdbConsumerGroup) -> &mut Self {
         let mut owned = BTreeMap::<_, Vec<_>>::new();
         self.id(group.last_id).length(group.entries_read.unwrap_or(u64::MAX));
         self.counted(&group.pending, |to, (id, it)| {

@@ -3,8 +3,8 @@
 use std::io::Cursor;
 
 use crate::encode::RdbOutput;
-use crate::file::{Item, Key, Reader, Writer};
-use crate::{Error, Stream, Value, payload, tag};
+use crate::file::{RdbItem, RdbKey, RdbReader, RdbWriter};
+use crate::{RdbError, RdbStream, RdbValue, payload, tag};
 
 const MEMORY_BYTES_MAX: usize = 10_000;
 
@@ -21,18 +21,18 @@ fn joined<T>(items: impl IntoIterator<Item = T>, show: impl Fn(T) -> String) -> 
     items.into_iter().map(show).collect::<Vec<_>>().join(" ")
 }
 
-fn show(mut value: Value) -> String {
+fn show(mut value: RdbValue) -> String {
     let text = |it: Vec<u8>| it.escape_ascii().to_string();
     let id = |it: u128| format!("{}-{}", it >> 64, it % (1 << 64));
     value.sort();
     match value {
-        Value::String(bytes) => text(bytes),
-        Value::List(items) | Value::Set(items) => joined(items, text),
-        Value::SortedSet(members) => joined(members, |it| format!("{} {}", text(it.0), it.1)),
-        Value::Hash(fields) => {
+        RdbValue::String(bytes) => text(bytes),
+        RdbValue::List(items) | RdbValue::Set(items) => joined(items, text),
+        RdbValue::SortedSet(members) => joined(members, |it| format!("{} {}", text(it.0), it.1)),
+        RdbValue::Hash(fields) => {
             joined(fields, |it| format!("{} {} {:?}", text(it.name), text(it.value), it.expires_at))
         }
-        Value::Stream(stream) => {
+        RdbValue::Stream(stream) => {
             let entries =
                 joined(stream.entries, |it| format!("{} {}", id(it.0), joined(it.1, text)));
             let groups = joined(stream.groups, |(name, group)| {
@@ -46,24 +46,24 @@ fn show(mut value: Value) -> String {
     }
 }
 
-fn items(file: &[u8]) -> Result<Vec<Item>, Error> {
-    let mut reader = Reader::new(file, MEMORY_BYTES_MAX)?;
+fn items(file: &[u8]) -> Result<Vec<RdbItem>, RdbError> {
+    let mut reader = RdbReader::new(file, MEMORY_BYTES_MAX)?;
     std::iter::from_fn(|| reader.item().transpose()).collect()
 }
 
 /// A file with all supported values that were recorded, and its items.
-fn sample() -> (Vec<u8>, Vec<Item>) {
-    let (mut file, mut items) = (Vec::new(), vec![Item::Library(b"source".to_vec())]);
-    let mut writer = Writer::new(Cursor::new(&mut file)).unwrap();
+fn sample() -> (Vec<u8>, Vec<RdbItem>) {
+    let (mut file, mut items) = (Vec::new(), vec![RdbItem::Library(b"source".to_vec())]);
+    let mut writer = RdbWriter::new(Cursor::new(&mut file)).unwrap();
     writer.library(b"source").unwrap();
     for (at, value) in (0_u8..).zip(recorded().flat_map(|it| payload::value(&it.2, usize::MAX))) {
-        let key = Key {
+        let key = RdbKey {
             database: (at / 8).into(),
             name: vec![at],
             expires_at: (at % 2 == 0).then_some(7),
         };
         writer.key(&key, &value).unwrap();
-        items.push(Item::Key(key, value));
+        items.push(RdbItem::Key(key, value));
     }
     assert_eq!(writer.finish().unwrap(), 12);
     (file, items)
@@ -83,7 +83,7 @@ fn a_file_is_read_on_behind_each_type() {
         let (body, end) = bytes.split_at(bytes.len() - 10);
         let header = if end[0] == 80 { b"VALKEY080" } else { b"REDIS0014" };
         let file = [header, &body[..1], b"\x01k", &body[1..], b"\xF5\x01f\xFF", &[0; 8]].concat();
-        assert_eq!(items(&file).unwrap()[1..], [Item::Library(b"f".to_vec())], "{commands}");
+        assert_eq!(items(&file).unwrap()[1..], [RdbItem::Library(b"f".to_vec())], "{commands}");
     }
 }
 
@@ -92,32 +92,32 @@ fn every_cut_and_every_changed_byte_of_a_file_is_noticed() {
     let (file, expected) = sample();
     assert_eq!(items(&file).unwrap(), expected);
     for at in 0..file.len() {
-        assert!(matches!(items(&file[..at]), Err(Error::Truncated)), "cut at {at}");
+        assert!(matches!(items(&file[..at]), Err(RdbError::Truncated)), "cut at {at}");
         let mut changed = file.clone();
         changed[at] ^= 1 << (at % 8);
         assert!(items(&changed).is_err(), "changed at {at}");
     }
-    assert!(matches!(items(&[&file[..], b"*1"].concat()), Err(Error::Trailing)));
-    assert!(matches!(items(b"REDIS0016"), Err(Error::Version(16))));
-    assert!(matches!(items(b"VALKEY082"), Err(Error::Version(82))));
+    assert!(matches!(items(&[&file[..], b"*1"].concat()), Err(RdbError::Trailing)));
+    assert!(matches!(items(b"REDIS0016"), Err(RdbError::Version(16))));
+    assert!(matches!(items(b"VALKEY082"), Err(RdbError::Version(82))));
 }
 
 #[test]
 fn values_that_no_key_can_hold_are_refused() {
     let stream = |ids: &[u128], last_id, added| {
         let entries = ids.iter().map(|it| (*it, vec![vec![1], vec![2]])).collect();
-        Value::Stream(Stream { entries, last_id, added, ..Stream::default() })
+        RdbValue::Stream(RdbStream { entries, last_id, added, ..RdbStream::default() })
     };
     for (value, expected) in [
-        (Value::List(Vec::new()), "empty collection"),
-        (Value::Set(vec![vec![1], vec![2], vec![1]]), "repeat of a member"),
-        (Value::SortedSet(vec![(vec![1], f64::NAN)]), "score"),
+        (RdbValue::List(Vec::new()), "empty collection"),
+        (RdbValue::Set(vec![vec![1], vec![2], vec![1]]), "repeat of a member"),
+        (RdbValue::SortedSet(vec![(vec![1], f64::NAN)]), "score"),
         (stream(&[2, 2], 2, 2), "order of a stream"),
         (stream(&[2], 1, 1), "order of a stream"),
         (stream(&[2], 2, 0), "length of a stream"),
     ] {
         let decoded = payload::value(&payload::of(&value), MEMORY_BYTES_MAX);
-        assert!(matches!(decoded, Err(Error::Malformed(it)) if it == expected), "{decoded:?}");
+        assert!(matches!(decoded, Err(RdbError::Malformed(it)) if it == expected), "{decoded:?}");
     }
 }
 
@@ -128,7 +128,7 @@ fn a_compressed_string_counts_with_its_whole_size() {
     body.length(compressed.len() as u64).length(MEMORY_BYTES_MAX as u64).bytes(&compressed);
     let bytes = payload::seal(body.0, 9);
     assert!(payload::value(&bytes, 2 * MEMORY_BYTES_MAX).is_ok());
-    assert!(matches!(payload::value(&bytes, MEMORY_BYTES_MAX), Err(Error::TooLarge(_))));
+    assert!(matches!(payload::value(&bytes, MEMORY_BYTES_MAX), Err(RdbError::TooLarge(_))));
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn arbitrary_payloads_are_refused_or_survive_encoding() {
 #[test]
 fn arbitrary_files_are_read_within_bounds() {
     fuzz::target("rdb-file").seeds([sample().0]).run(|file| {
-        if let Ok(mut reader) = Reader::new(file, MEMORY_BYTES_MAX) {
+        if let Ok(mut reader) = RdbReader::new(file, MEMORY_BYTES_MAX) {
             assert!(std::iter::from_fn(|| reader.item().ok()?).count() < file.len());
         }
     });

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 /// The value of a key. Names within a decoded value are unique, and no score is NaN.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Value {
+pub enum RdbValue {
     /// Also a bitmap or a `HyperLogLog`.
     String(Vec<u8>),
     /// Items from left to right.
@@ -12,14 +12,14 @@ pub enum Value {
     Set(Vec<Vec<u8>>),
     /// Members with their scores; also a geo index.
     SortedSet(Vec<(Vec<u8>, f64)>),
-    Hash(Vec<Field>),
+    Hash(Vec<RdbHashField>),
     /// Entries and consumer groups.
-    Stream(Stream),
+    Stream(RdbStream),
 }
 
 /// A field of a hash.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub struct Field {
+pub struct RdbHashField {
     pub name: Vec<u8>,
     pub value: Vec<u8>,
     /// Its own expiry.
@@ -28,7 +28,7 @@ pub struct Field {
 
 /// A stream. An id has the milliseconds in its upper half, and the sequence number in its lower one.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Stream {
+pub struct RdbStream {
     /// Rising ids, each with its fields and values in turn.
     pub entries: Vec<(u128, Vec<Vec<u8>>)>,
     /// No entry is above this id.
@@ -38,11 +38,11 @@ pub struct Stream {
     /// How many entries were ever added.
     pub added: u64,
     /// Consumer groups by name.
-    pub groups: BTreeMap<Vec<u8>, Group>,
+    pub groups: BTreeMap<Vec<u8>, RdbConsumerGroup>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Group {
+pub struct RdbConsumerGroup {
     /// The id of the last entry that was delivered.
     pub last_id: u128,
     /// How many entries have been read, if that is known.
@@ -50,12 +50,12 @@ pub struct Group {
     /// When each consumer was last seen.
     pub consumers: BTreeMap<Vec<u8>, u64>,
     /// Unacknowledged entries by id. They may have been deleted from the stream.
-    pub pending: BTreeMap<u128, Delivery>,
+    pub pending: BTreeMap<u128, RdbPendingEntry>,
 }
 
 /// The last delivery of a pending entry.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Delivery {
+pub struct RdbPendingEntry {
     /// One of the consumers of the group.
     pub consumer: Vec<u8>,
     /// In milliseconds since 1970.
@@ -64,7 +64,7 @@ pub struct Delivery {
     pub count: u64,
 }
 
-impl Value {
+impl RdbValue {
     /// Whether it is a collection that no key can hold, because it has no element.
     pub fn is_empty(&self) -> bool {
         match self {

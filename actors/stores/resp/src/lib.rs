@@ -4,4 +4,4 @@ pub mod number;
 pub mod reply;
 pub mod request;
 
-pub use reply::{Protocol, Reply};
+pub use reply::{RespReply, RespVersion};

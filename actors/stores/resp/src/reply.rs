@@ -4,7 +4,7 @@ use crate::number::format_double;
 
 /// The version of RESP that a connection or a script speaks.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub enum Protocol {
+pub enum RespVersion {
     /// Until `HELLO 3`.
     #[default]
     Resp2,
@@ -14,7 +14,7 @@ pub enum Protocol {
 
 /// A reply. RESP2 has the nearest type for those that it lacks.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Reply {
+pub enum RespReply {
     /// A short text, such as `OK`. Line breaks are sent as spaces.
     Status(String),
     /// A code and a message, such as `ERR syntax error`. Line breaks are sent as spaces.
@@ -47,7 +47,7 @@ pub enum Reply {
 }
 
 /// Destination of an encoded reply.
-pub trait Sink {
+pub trait RespSink {
     /// Appends bytes of the protocol.
     fn frame(&mut self, bytes: &[u8]);
 
@@ -57,13 +57,13 @@ pub trait Sink {
     }
 }
 
-impl Sink for Vec<u8> {
+impl RespSink for Vec<u8> {
     fn frame(&mut self, bytes: &[u8]) {
         self.extend_from_slice(bytes);
     }
 }
 
-impl Reply {
+impl RespReply {
     /// `OK`
     pub fn ok() -> Self {
         Self::Status("OK".to_owned())
@@ -84,8 +84,8 @@ impl Reply {
     }
 
     /// Appends the encoding.
-    pub fn write(&self, protocol: Protocol, to: &mut dyn Sink) {
-        let is_resp3 = protocol == Protocol::Resp3;
+    pub fn write(&self, protocol: RespVersion, to: &mut dyn RespSink) {
+        let is_resp3 = protocol == RespVersion::Resp3;
         let mut items = |mark, items: &[Self]| {
             length(if is_resp3 { mark } else { b'*' }, items.len(), to);
             for item in items {
@@ -127,11 +127,11 @@ impl Reply {
 }
 
 /// Appends the head of an array whose `count` items follow.
-pub fn write_array_head(count: usize, to: &mut dyn Sink) {
+pub fn write_array_head(count: usize, to: &mut dyn RespSink) {
     length(b'*', count, to);
 }
 
-fn line(mark: u8, text: &str, to: &mut dyn Sink) {
+fn line(mark: u8, text: &str, to: &mut dyn RespSink) {
     to.frame(&[mark]);
     if text.contains(['\r', '\n']) {
         to.frame(text.replace(['\r', '\n'], " ").as_bytes());
@@ -141,18 +141,18 @@ fn line(mark: u8, text: &str, to: &mut dyn Sink) {
     to.frame(b"\r\n");
 }
 
-fn string(mark: u8, bytes: &[u8], to: &mut dyn Sink) {
+fn string(mark: u8, bytes: &[u8], to: &mut dyn RespSink) {
     length(mark, bytes.len(), to);
     to.content(bytes);
     to.frame(b"\r\n");
 }
 
-fn length(mark: u8, count: usize, to: &mut dyn Sink) {
+fn length(mark: u8, count: usize, to: &mut dyn RespSink) {
     integer(mark, i64::try_from(count).expect("a length in memory"), to);
 }
 
 /// Without `format!`, which would take a third of the time of a short reply.
-fn integer(mark: u8, number: i64, to: &mut dyn Sink) {
+fn integer(mark: u8, number: i64, to: &mut dyn RespSink) {
     let mut bytes = *b"......................\r\n";
     let (mut at, mut rest) = (bytes.len() - 2, number.unsigned_abs());
     let mut push = |byte| {
@@ -173,50 +173,50 @@ fn integer(mark: u8, number: i64, to: &mut dyn Sink) {
     to.frame(&bytes[at..]);
 }
 
-impl From<i64> for Reply {
+impl From<i64> for RespReply {
     fn from(number: i64) -> Self {
         Self::Integer(number)
     }
 }
 
-impl From<u64> for Reply {
+impl From<u64> for RespReply {
     fn from(count: u64) -> Self {
         Self::Integer(count.try_into().unwrap_or(i64::MAX))
     }
 }
 
-impl From<usize> for Reply {
+impl From<usize> for RespReply {
     fn from(count: usize) -> Self {
         Self::from(count as u64)
     }
 }
 
 /// As an integer, which is how commands say yes and no in both versions.
-impl From<bool> for Reply {
+impl From<bool> for RespReply {
     fn from(is: bool) -> Self {
         Self::Integer(is.into())
     }
 }
 
-impl From<f64> for Reply {
+impl From<f64> for RespReply {
     fn from(number: f64) -> Self {
         Self::Double(number)
     }
 }
 
-impl From<Vec<u8>> for Reply {
+impl From<Vec<u8>> for RespReply {
     fn from(bytes: Vec<u8>) -> Self {
         Self::Bulk(bytes)
     }
 }
 
-impl From<&str> for Reply {
+impl From<&str> for RespReply {
     fn from(text: &str) -> Self {
         Self::bulk(text)
     }
 }
 
-impl<T: Into<Self>> From<Option<T>> for Reply {
+impl<T: Into<Self>> From<Option<T>> for RespReply {
     fn from(value: Option<T>) -> Self {
         value.map_or(Self::Null, Into::into)
     }
@@ -229,18 +229,18 @@ mod tests {
     #[test]
     fn replies_have_a_form_in_both_versions() {
         let cases = [
-            (Reply::Error("ERR a\r\n+b".into()), "-ERR a  +b|", "-ERR a  +b|"),
-            (Reply::Integer(i64::MIN), ":-9223372036854775808|", ":-9223372036854775808|"),
-            (Reply::bulk(""), "$0||", "$0||"),
-            (Reply::Null, "$-1|", "_|"),
-            (Reply::NullArray, "*-1|", "_|"),
-            (Reply::fields([("a", 1.5.into())]), "*2|$1|a|$3|1.5|", "%1|$1|a|,1.5|"),
-            (Reply::Set(vec![Reply::Boolean(true)]), "*1|:1|", "~1|#t|"),
-            (Reply::Push(vec![Reply::BigNumber("7".into())]), "*1|$1|7|", ">1|(7|"),
-            (Reply::Verbatim(*b"txt", b"a".into()), "$1|a|", "=5|txt:a|"),
+            (RespReply::Error("ERR a\r\n+b".into()), "-ERR a  +b|", "-ERR a  +b|"),
+            (RespReply::Integer(i64::MIN), ":-9223372036854775808|", ":-9223372036854775808|"),
+            (RespReply::bulk(""), "$0||", "$0||"),
+            (RespReply::Null, "$-1|", "_|"),
+            (RespReply::NullArray, "*-1|", "_|"),
+            (RespReply::fields([("a", 1.5.into())]), "*2|$1|a|$3|1.5|", "%1|$1|a|,1.5|"),
+            (RespReply::Set(vec![RespReply::Boolean(true)]), "*1|:1|", "~1|#t|"),
+            (RespReply::Push(vec![RespReply::BigNumber("7".into())]), "*1|$1|7|", ">1|(7|"),
+            (RespReply::Verbatim(*b"txt", b"a".into()), "$1|a|", "=5|txt:a|"),
         ];
         for (reply, resp2, resp3) in cases {
-            for (protocol, expected) in [(Protocol::Resp2, resp2), (Protocol::Resp3, resp3)] {
+            for (protocol, expected) in [(RespVersion::Resp2, resp2), (RespVersion::Resp3, resp3)] {
                 let mut bytes = Vec::new();
                 reply.write(protocol, &mut bytes);
                 assert_eq!(String::from_utf8(bytes).unwrap().replace("\r\n", "|"), expected);

@@ -23,19 +23,19 @@ const UNAUTHENTICATED_MAX: (usize, usize) = (10, 16 << 10);
 /// Bytes that are allocated for a call at first. Most calls need no more.
 const SHORT_CALL_BYTES: usize = 192;
 
-/// Bytes of a count or a length in a [`Call`].
+/// Bytes of a count or a length in a [`RespCall`].
 const LENGTH_BYTES: usize = 4;
 
 /// The name of a command with its arguments: their count, then the length and the bytes of each. Calls can be put behind
 /// each other, and are read by [`split_call`].
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Call(Vec<u8>);
+pub struct RespCall(Vec<u8>);
 
 /// A parsed request of a client.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Request {
+pub enum RespRequest {
     /// A call with one word at least.
-    Call(Call),
+    Call(RespCall),
     /// A call above a limit, with the error for it. The parser skips the rest of it.
     TooLarge(String),
 }
@@ -46,20 +46,20 @@ pub struct ProtocolError(pub String);
 
 /// Parses the bytes of one connection.
 #[derive(Debug, Default)]
-pub struct Parser {
+pub struct RespParser {
     /// Whether the client may send more than it takes to authenticate.
     pub is_authenticated: bool,
     /// The beginning of a line.
     line: Vec<u8>,
     /// The beginning of a call; none while one is skipped.
-    call: Option<Call>,
+    call: Option<RespCall>,
     /// Arguments of the call whose length has not come yet.
     arguments: usize,
     /// Bytes of the argument that have not come yet, with its line break.
     missing: usize,
 }
 
-impl Call {
+impl RespCall {
     /// A call of these words.
     pub fn of(words: &[impl AsRef<[u8]>]) -> Self {
         let mut call = Self::default();
@@ -116,9 +116,9 @@ fn split_length(bytes: &mut &[u8]) -> Option<usize> {
     Some(u32::from_le_bytes(*length) as usize)
 }
 
-impl Parser {
+impl RespParser {
     /// Consumes `input` up to the end of the next request, or all of it.
-    pub fn next(&mut self, input: &mut &[u8]) -> Result<Option<Request>, ProtocolError> {
+    pub fn next(&mut self, input: &mut &[u8]) -> Result<Option<RespRequest>, ProtocolError> {
         while !input.is_empty() {
             let request = if self.missing > 0 { self.content(input)? } else { self.line(input)? };
             if request.is_some() {
@@ -128,10 +128,10 @@ impl Parser {
         Ok(None)
     }
 
-    fn content(&mut self, input: &mut &[u8]) -> Result<Option<Request>, ProtocolError> {
+    fn content(&mut self, input: &mut &[u8]) -> Result<Option<RespRequest>, ProtocolError> {
         let (bytes, rest) = input.split_at(self.missing.min(input.len()));
         (*input, self.missing) = (rest, self.missing - bytes.len());
-        let Some(Call(call)) = &mut self.call else { return Ok(None) };
+        let Some(RespCall(call)) = &mut self.call else { return Ok(None) };
         call.extend_from_slice(bytes);
         if self.missing > 0 {
             return Ok(None);
@@ -140,10 +140,10 @@ impl Parser {
             return Err(error("expected a line break behind a bulk string"));
         }
         call.truncate(call.len() - 2);
-        Ok(self.call.take_if(|_| self.arguments == 0).map(Request::Call))
+        Ok(self.call.take_if(|_| self.arguments == 0).map(RespRequest::Call))
     }
 
-    fn line(&mut self, input: &mut &[u8]) -> Result<Option<Request>, ProtocolError> {
+    fn line(&mut self, input: &mut &[u8]) -> Result<Option<RespRequest>, ProtocolError> {
         let end = input.iter().position(|it| *it == b'\n');
         let (bytes, rest) = input.split_at(end.map_or(input.len(), |it| it + 1));
         *input = rest;
@@ -161,7 +161,7 @@ impl Parser {
         self.whole_line(&line)
     }
 
-    fn whole_line(&mut self, line: &[u8]) -> Result<Option<Request>, ProtocolError> {
+    fn whole_line(&mut self, line: &[u8]) -> Result<Option<RespRequest>, ProtocolError> {
         let number = || parse_integer(line[1..].strip_suffix(b"\r\n")?);
         match (line[0], self.arguments) {
             (b'*', 0) => {
@@ -172,7 +172,7 @@ impl Parser {
             (_, 0) => {
                 let words = split(line);
                 let words = words.ok_or_else(|| error("unbalanced quotes in request"))?;
-                Ok((!words.is_empty()).then(|| Request::Call(Call::of(&words))))
+                Ok((!words.is_empty()).then(|| RespRequest::Call(RespCall::of(&words))))
             }
             (b'$', _) => {
                 let bytes = number().and_then(|it| usize::try_from(it).ok());
@@ -183,7 +183,7 @@ impl Parser {
         }
     }
 
-    fn begin_call(&mut self, count: usize) -> Result<Option<Request>, ProtocolError> {
+    fn begin_call(&mut self, count: usize) -> Result<Option<RespRequest>, ProtocolError> {
         if !self.is_authenticated && count > UNAUTHENTICATED_MAX.0 {
             return Err(error("unauthenticated multibulk length"));
         }
@@ -191,11 +191,11 @@ impl Parser {
         if count > ARGUMENTS_MAX {
             return Ok(self.skip(&format!("{ARGUMENTS_MAX} arguments")));
         }
-        self.call.insert(Call(Vec::with_capacity(SHORT_CALL_BYTES))).push_length(count);
+        self.call.insert(RespCall(Vec::with_capacity(SHORT_CALL_BYTES))).push_length(count);
         Ok(None)
     }
 
-    fn begin_argument(&mut self, bytes: usize) -> Result<Option<Request>, ProtocolError> {
+    fn begin_argument(&mut self, bytes: usize) -> Result<Option<RespRequest>, ProtocolError> {
         if !self.is_authenticated && bytes > UNAUTHENTICATED_MAX.1 {
             return Err(error("unauthenticated bulk length"));
         }
@@ -212,9 +212,9 @@ impl Parser {
     }
 
     #[expect(clippy::unnecessary_wraps, reason = "it is the result of each caller")]
-    fn skip(&mut self, limit: &str) -> Option<Request> {
+    fn skip(&mut self, limit: &str) -> Option<RespRequest> {
         self.call = None;
-        Some(Request::TooLarge(format!("ERR request too large: more than {limit}")))
+        Some(RespRequest::TooLarge(format!("ERR request too large: more than {limit}")))
     }
 }
 
@@ -274,16 +274,16 @@ mod tests {
 
     /// Parses bytes that arrive in pieces of some size.
     fn parse(bytes: &[u8], piece_bytes: usize) -> Vec<String> {
-        let mut parser = Parser { is_authenticated: true, ..Parser::default() };
+        let mut parser = RespParser { is_authenticated: true, ..RespParser::default() };
         let mut found = Vec::new();
         for mut piece in bytes.chunks(piece_bytes) {
             while !piece.is_empty() {
                 match parser.next(&mut piece) {
                     Ok(None) => {}
-                    Ok(Some(Request::Call(call))) => {
+                    Ok(Some(RespRequest::Call(call))) => {
                         found.push(call.words().join(&b'|').escape_ascii().to_string());
                     }
-                    Ok(Some(Request::TooLarge(_))) => found.push("too large".to_owned()),
+                    Ok(Some(RespRequest::TooLarge(_))) => found.push("too large".to_owned()),
                     Err(ProtocolError(error)) => return [found, vec![error[20..].into()]].concat(),
                 }
             }
@@ -324,7 +324,9 @@ mod tests {
     #[test]
     fn strangers_send_little() {
         for mut input in [&b"*11\r\n"[..], b"*1\r\n$20000\r\n"] {
-            assert!(Parser::default().next(&mut input).unwrap_err().0.contains("unauthenticated"));
+            assert!(
+                RespParser::default().next(&mut input).unwrap_err().0.contains("unauthenticated")
+            );
         }
     }
 

@@ -8,7 +8,7 @@ use base::jobs::api::QueueId;
 use base::schedules::api::ScheduleName;
 use base::zone::Zone;
 use entity::builtin::prelude::*;
-use files::objects::api::Condition;
+use files::objects::api::ObjectPrecondition;
 
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
@@ -258,13 +258,15 @@ pub struct LastFile {
 }
 
 /// The number of the file that takes new events, and the condition under which it is written.
-pub fn next_file(last: Option<LastFile>) -> (u32, Condition) {
+pub fn next_file(last: Option<LastFile>) -> (u32, ObjectPrecondition) {
     match last {
         Some(LastFile { number, is_full: false, .. }) if probe::mutant!(LoadUnconditional) => {
-            (number, Condition::Any)
+            (number, ObjectPrecondition::Any)
         }
-        Some(LastFile { number, etag, is_full: false }) => (number, Condition::Matches(etag)),
-        Some(LastFile { number, is_full: true, .. }) => (number + 1, Condition::Absent),
-        None => (1, Condition::Absent),
+        Some(LastFile { number, etag, is_full: false }) => {
+            (number, ObjectPrecondition::Matches(etag))
+        }
+        Some(LastFile { number, is_full: true, .. }) => (number + 1, ObjectPrecondition::Absent),
+        None => (1, ObjectPrecondition::Absent),
     }
 }

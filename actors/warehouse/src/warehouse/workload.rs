@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 use base::accounts::api::UserId;
 use entity::Id;
 use entity::digest::hex;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use files::objects::api::{
-    Condition, DeleteObjects, DeletedKey, FindObject, FoundObject, LISTED_MAX, ListObjects,
-    NewBody, ObjectList, ObjectPlace, PutObject, StorageId, SupersedeObject,
+    DeleteObjects, DeletedKey, FindObject, FoundObject, LISTED_MAX, ListObjects, NewBody,
+    ObjectList, ObjectPlace, ObjectPrecondition, PutObject, StorageId, SupersedeObject,
 };
-use workload::{Call, Done, Odds, Rng, View, Workload, Wrong, holds};
+use workload::{Call, CallOutcome, Probability, Rng, SettledWorld, Violation, Workload, holds};
 
 use crate::warehouse::types::{BATCH_BUCKET, LastFile, next_file};
 
@@ -25,31 +25,33 @@ const FILE_EVENTS: usize = 4;
 /// Clients that load. One more sends.
 const LOADERS: usize = 2;
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     let (loaders, sending, acknowledged) = Default::default();
-    let (calls_left, naming) =
-        (chance.within(10..=400), if chance.below(2) == 0 { Naming::Same } else { Naming::Next });
+    let (calls_left, naming) = (
+        chance.within(10..=400),
+        if chance.below(2) == 0 { MergedFileNumbering::Same } else { MergedFileNumbering::Next },
+    );
     Box::new(WarehouseWorkload { calls_left, naming, loaders, sending, acknowledged })
 }
 
 #[derive(Debug)]
 struct WarehouseWorkload {
     calls_left: u64,
-    naming: Naming,
-    loaders: [Loader; LOADERS],
+    naming: MergedFileNumbering,
+    loaders: [LoaderModel; LOADERS],
     sending: Vec<u8>,
     acknowledged: BTreeSet<u8>,
 }
 
 /// The number of a merged file. Under the same number, only the condition of [`next_file`] keeps two loaders apart.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Naming {
+enum MergedFileNumbering {
     Same,
     Next,
 }
 
 #[derive(Debug, Default)]
-struct Loader {
+struct LoaderModel {
     step: LoaderStep,
     batch: String,
     /// The events of the batch that no file has, as far as they were read.
@@ -83,14 +85,14 @@ fn find(key: &str) -> FindObject {
     FindObject { place: place(key), version: None }
 }
 
-fn put(key: &str, events: Vec<u8>, condition: Condition) -> PutObject {
+fn put(key: &str, events: Vec<u8>, condition: ObjectPrecondition) -> PutObject {
     let (headers, metadata, tags, checksum) = Default::default();
     let (place, etag, body) = (place(key), hex(&events), NewBody::Inline(events));
     PutObject { place, body, etag, headers, metadata, tags, checksum, condition }
 }
 
-impl Loader {
-    fn call(&self, naming: Naming) -> Call {
+impl LoaderModel {
+    fn call(&self, naming: MergedFileNumbering) -> Call {
         match self.step {
             LoaderStep::ListBatches => Call::query(&OWNER, &list("batch/")),
             LoaderStep::ReadBatch => Call::query(&OWNER, &find(&self.batch)),
@@ -101,13 +103,14 @@ impl Loader {
             LoaderStep::Write => {
                 let (last, before) = self.last.clone().unzip();
                 let (number, condition) = next_file(last);
-                let before = before.filter(|_| condition != Condition::Absent).unwrap_or_default();
+                let before =
+                    before.filter(|_| condition != ObjectPrecondition::Absent).unwrap_or_default();
                 let (key, events) =
                     (|it: u32| format!("file/{it:06}"), [before, self.new.clone()].concat());
-                if naming == Naming::Same {
+                if naming == MergedFileNumbering::Same {
                     return Call::command(&OWNER, &put(&key(number), events, condition));
                 }
-                let old = (condition != Condition::Absent).then(|| key(number));
+                let old = (condition != ObjectPrecondition::Absent).then(|| key(number));
                 let put = put(&key(number + u32::from(old.is_some())), events, condition);
                 let last_in = Some("file/".to_owned());
                 Call::command(&OWNER, &SupersedeObject { put, old, last_in, kept_seconds: 1 })
@@ -120,7 +123,7 @@ impl Loader {
     }
 
     /// Applies an outcome, and returns the next step. On `None` the loader restarts.
-    fn learn(&mut self, done: &Done) -> Option<LoaderStep> {
+    fn learn(&mut self, done: &CallOutcome) -> Option<LoaderStep> {
         match self.step {
             LoaderStep::ListBatches => {
                 self.batch = done.reply::<ObjectList>()?.objects.into_iter().next()?.key;
@@ -142,7 +145,7 @@ impl Loader {
                 self.last = Some((LastFile { number, etag: object.etag, is_full }, events));
             }
             LoaderStep::Write => {
-                return matches!(done, Done::Reply(_)).then_some(LoaderStep::Delete);
+                return matches!(done, CallOutcome::Reply(_)).then_some(LoaderStep::Delete);
             }
             LoaderStep::Delete => return None,
         }
@@ -162,27 +165,30 @@ impl Workload for WarehouseWorkload {
             let first = chance.below(40).try_into().expect("small");
             self.sending = vec![first, first + 1];
             let key = format!("batch/{}", self.calls_left);
-            return Some(Call::command(&OWNER, &put(&key, self.sending.clone(), Condition::Any)));
+            return Some(Call::command(
+                &OWNER,
+                &put(&key, self.sending.clone(), ObjectPrecondition::Any),
+            ));
         };
-        if chance.hits(Odds(30_000)) {
-            *loader = Loader::default();
+        if chance.hits(Probability(30_000)) {
+            *loader = LoaderModel::default();
         }
         Some(loader.call(self.naming))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         if let Some(loader) = self.loaders.get_mut(client) {
             match loader.learn(done) {
                 Some(step) => loader.step = step,
-                None => *loader = Loader::default(),
+                None => *loader = LoaderModel::default(),
             }
-        } else if matches!(done, Done::Reply(_)) {
+        } else if matches!(done, CallOutcome::Reply(_)) {
             self.acknowledged.extend(&self.sending);
         }
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let (mut filed, mut waiting) = (Vec::new(), Vec::new());
         for (prefix, events) in [("file/", &mut filed), ("batch/", &mut waiting)] {
             let listed = view.ask_or_refusal(&OWNER, &list(prefix))?;

@@ -3,12 +3,12 @@
 use std::collections::VecDeque;
 
 use entity::limits::{BODY_BYTES_MAX, ENTITY_KEY_BYTES_MAX};
-use entity::registry::{HandlerResult, KindDescriptor, Outcome};
+use entity::registry::{EncodedOutcome, HandlerResult, KindDescriptor};
 use entity::transaction::RowRequest;
-use entity::{Address, Durability, Key, Time};
+use entity::{Durability, EntityAddress, Key, Time};
 
 use super::idempotency::{IdempotencyKeyUsage, KeyedRequest, ReplyLocation, ReplyLookup};
-use super::interface::Admission;
+use super::interface::CommandAdmission;
 use super::journals::JournalStage;
 use super::lag::SenderHash;
 use super::operator::{ShardRequestError, is_for_shard, is_understood};
@@ -20,34 +20,37 @@ use super::view::{CommittedSource, FetchedRows, ShardReader};
 use crate::ledger::Ledger;
 use crate::limits::KEY_BYTES_MAX;
 use crate::reply::{self, InternalReply};
-use crate::request::{Answer, CHECKPOINT_BYTES_MAX, Failure, Request, RequestId, Verb};
-use crate::slots::{ShardId, Slot};
+use crate::request::{
+    CHECKPOINT_BYTES_MAX, EntityRequest, RequestId, RequestKind, ShardFailure, ShardResponse,
+};
+use crate::slots::{HashSlot, ShardId};
 
 impl Executor {
     /// Admission control: checks the shard's phase and load, and the request's size and tag.
-    pub(super) fn admit(&self, request: &Request) -> Result<(), Failure> {
+    pub(super) fn admit(&self, request: &EntityRequest) -> Result<(), ShardFailure> {
         if !matches!(self.phase, ExecutorPhase::Serving) || !self.has_shard_of(&request.to) {
-            return Err(Failure::Moved);
+            return Err(ShardFailure::Moved);
         }
-        let is_command = matches!(request.verb, Verb::Command(_));
+        let is_command = matches!(request.verb, RequestKind::Command(_));
         let knobs = &self.setup.knobs;
         let is_full = is_command && self.outbox.bytes() > knobs.outbox_bytes_soft;
         let has_no_room = !self.queue.has_room_for(request, knobs.queue_max);
         probe::sometimes!(OutboxFull, is_full);
         probe::sometimes!(QueueFull, has_no_room);
         if is_full || has_no_room || probe::buggify!(RequestRefused) {
-            return Err(Failure::Overloaded);
+            return Err(ShardFailure::Overloaded);
         }
         within("entity's name", request.to.key.len(), ENTITY_KEY_BYTES_MAX)?;
         within("body", request.body.len(), BODY_BYTES_MAX)?;
-        if let Verb::Command(id @ RequestId::Outside { key, .. }) = &request.verb {
+        if let RequestKind::Command(id @ RequestId::Outside { key, .. }) = &request.verb {
             within("Idempotency-Key", key.len(), KEY_BYTES_MAX)?;
             within("request", id.checkpoint().len(), CHECKPOINT_BYTES_MAX)?;
         }
         if is_for_shard(&request.to) {
-            return if is_understood(request) { Ok(()) } else { Err(Failure::Malformed) };
+            return if is_understood(request) { Ok(()) } else { Err(ShardFailure::Malformed) };
         }
-        let descriptor = self.setup.registry.kind(request.to.kind).ok_or(Failure::Malformed)?;
+        let descriptor =
+            self.setup.registry.kind(request.to.kind).ok_or(ShardFailure::Malformed)?;
         if self.is_inspection(request) && (descriptor.is_key)(&request.to.key) {
             return Ok(());
         }
@@ -57,22 +60,22 @@ impl Executor {
             descriptor.query(request.tag)
         };
         let known = known.filter(|_| (descriptor.is_key)(&request.to.key));
-        let known = known.ok_or(Failure::Malformed)?;
-        let is_keyed = matches!(request.verb, Verb::Command(RequestId::Outside { .. }));
+        let known = known.ok_or(ShardFailure::Malformed)?;
+        let is_keyed = matches!(request.verb, RequestKind::Command(RequestId::Outside { .. }));
         match self.admission {
-            Admission::None if is_command => Err(Failure::Overloaded),
+            CommandAdmission::None if is_command => Err(ShardFailure::Overloaded),
             // A repeat needs no space, so a command with an idempotency key is refused only after its lookup.
-            Admission::Freeing if !known.frees_space && !is_keyed => {
+            CommandAdmission::Freeing if !known.frees_space && !is_keyed => {
                 probe::sometimes!(StorageFullReported);
-                Err(Failure::StorageFull)
+                Err(ShardFailure::StorageFull)
             }
-            Admission::All | Admission::None | Admission::Freeing => Ok(()),
+            CommandAdmission::All | CommandAdmission::None | CommandAdmission::Freeing => Ok(()),
         }
     }
 
     /// Whether the disk is too full for a command that has been admitted.
-    fn lacks_space_for(&self, request: &Request) -> bool {
-        matches!(self.admission, Admission::Freeing)
+    fn lacks_space_for(&self, request: &EntityRequest) -> bool {
+        matches!(self.admission, CommandAdmission::Freeing)
             && !is_for_shard(&request.to)
             && self
                 .descriptor(request.to.kind)
@@ -80,7 +83,7 @@ impl Executor {
                 .is_some_and(|it| !it.frees_space)
     }
 
-    fn has_shard_of(&self, address: &Address) -> bool {
+    fn has_shard_of(&self, address: &EntityAddress) -> bool {
         if is_for_shard(address) {
             return ShardId::from_bytes(&address.key) == Some(self.setup.shard);
         }
@@ -92,18 +95,19 @@ impl Executor {
         &mut self,
         ledger: &mut dyn Ledger,
         ticket: u64,
-        request: &Request,
+        request: &EntityRequest,
         id: &RequestId,
         fetched: &FetchedRows,
     ) -> AttemptResult {
-        let slot = Slot::of(&request.to.key);
+        let slot = HashSlot::of(&request.to.key);
         let usage = match self.look_up(ledger, slot, id, fetched) {
             Ok(RepeatLookup::New(Some(_))) if self.lacks_space_for(request) => {
-                return self.settle(ticket, Answer::Failure(Failure::StorageFull));
+                return self.settle(ticket, ShardResponse::Failure(ShardFailure::StorageFull));
             }
             Ok(RepeatLookup::New(usage)) => usage,
             Ok(RepeatLookup::Known(
-                answer @ (Answer::Outcome(_) | Answer::Failure(Failure::Repeated(_))),
+                answer @ (ShardResponse::Outcome(_)
+                | ShardResponse::Failure(ShardFailure::Repeated(_))),
             )) => {
                 // The record of the first attempt may still be in flight.
                 return self.settle_effect(ticket, answer, None);
@@ -116,11 +120,11 @@ impl Executor {
             Err(ShardRequestError::Row(want)) => return AttemptResult::Miss(want),
             Err(ShardRequestError::Detached) => return AttemptResult::Detached,
             Err(ShardRequestError::Failure(failure)) => {
-                return self.settle(ticket, Answer::Failure(failure));
+                return self.settle(ticket, ShardResponse::Failure(failure));
             }
         };
         self.keep_reply(request, id, usage, time, &outcome);
-        self.settle_effect(ticket, Answer::Outcome(outcome), sender)
+        self.settle_effect(ticket, ShardResponse::Outcome(outcome), sender)
     }
 
     /// Commands that free space pass a full disk and a lagging link.
@@ -132,9 +136,9 @@ impl Executor {
     fn effect(
         &mut self,
         ledger: &dyn Ledger,
-        request: &Request,
+        request: &EntityRequest,
         fetched: &FetchedRows,
-    ) -> Result<(Outcome, Time, Option<SenderHash>), ShardRequestError> {
+    ) -> Result<(EncodedOutcome, Time, Option<SenderHash>), ShardRequestError> {
         if is_for_shard(&request.to) {
             let outcome = self.obey(ledger, request, fetched)?;
             return Ok((outcome, self.next_time(Time::default()), None));
@@ -153,7 +157,7 @@ impl Executor {
             .get(run.to)
             .is_some_and(|it| matches!(it.stage, JournalStage::Refused))
         {
-            return Err(ShardRequestError::Failure(Failure::StorageFull));
+            return Err(ShardRequestError::Failure(ShardFailure::StorageFull));
         }
         match self.execute(ledger, &run, fetched) {
             CommandResult::Miss(want) => Err(ShardRequestError::Row(want)),
@@ -164,18 +168,20 @@ impl Executor {
                 }
                 Err(ShardRequestError::Detached)
             }
-            CommandResult::Panicked(_) => Err(ShardRequestError::Failure(Failure::Panicked)),
+            CommandResult::Panicked(_) => Err(ShardRequestError::Failure(ShardFailure::Panicked)),
             CommandResult::Failed(failure) => Err(ShardRequestError::Failure(failure)),
-            CommandResult::Refused { refusal, time } => Ok((Outcome::Refusal(refusal), time, None)),
+            CommandResult::Refused { refusal, time } => {
+                Ok((EncodedOutcome::Refusal(refusal), time, None))
+            }
             CommandResult::Replied { reply, time, effects, changed } => {
                 let sender = (!effects.messages.is_empty()).then(|| SenderHash::of(&run.to.key));
                 if sender.is_some_and(|it| self.exceeds_lag(it, &effects.messages))
                     && self.is_refusable(&run)
                 {
-                    return Err(ShardRequestError::Failure(Failure::Overloaded));
+                    return Err(ShardRequestError::Failure(ShardFailure::Overloaded));
                 }
                 self.accept(&run, effects, changed, time);
-                Ok((Outcome::Reply(reply), time, sender))
+                Ok((EncodedOutcome::Reply(reply), time, sender))
             }
         }
     }
@@ -184,7 +190,7 @@ impl Executor {
     fn look_up(
         &mut self,
         ledger: &dyn Ledger,
-        slot: Slot,
+        slot: HashSlot,
         id: &RequestId,
         fetched: &FetchedRows,
     ) -> Result<RepeatLookup, RowRequest> {
@@ -194,15 +200,17 @@ impl Executor {
                 self.replies.acknowledge(*sender, *acknowledged, now);
                 Ok(match self.replies.look_up(*sender, *number, *birth, now) {
                     ReplyLookup::New => RepeatLookup::New(None),
-                    ReplyLookup::Handled(outcome) => RepeatLookup::Known(
-                        reply::open(sealer, outcome)
-                            .map_or(Answer::Failure(Failure::Expired), Answer::Outcome),
-                    ),
+                    ReplyLookup::Handled(outcome) => {
+                        RepeatLookup::Known(reply::open(sealer, outcome).map_or(
+                            ShardResponse::Failure(ShardFailure::Expired),
+                            ShardResponse::Outcome,
+                        ))
+                    }
                     ReplyLookup::Forgotten => {
-                        RepeatLookup::Known(Answer::Failure(Failure::Expired))
+                        RepeatLookup::Known(ShardResponse::Failure(ShardFailure::Expired))
                     }
                     ReplyLookup::TooMany => {
-                        RepeatLookup::Known(Answer::Failure(Failure::Overloaded))
+                        RepeatLookup::Known(ShardResponse::Failure(ShardFailure::Overloaded))
                     }
                 })
             }
@@ -217,11 +225,11 @@ impl Executor {
 
     fn keep_reply(
         &mut self,
-        request: &Request,
+        request: &EntityRequest,
         id: &RequestId,
         usage: Option<IdempotencyKeyUsage>,
         time: Time,
-        outcome: &Outcome,
+        outcome: &EncodedOutcome,
     ) {
         match id {
             RequestId::Inside { sender, number, .. } => {
@@ -252,7 +260,7 @@ impl Executor {
                 self.replies.keep(reply, ReplyLocation::Row(row));
             }
             RequestId::Outside { account, key, fingerprint, .. } => {
-                let slot = Slot::of(&request.to.key);
+                let slot = HashSlot::of(&request.to.key);
                 let usage = usage.expect("looked up before it ran");
                 self.key_expiry.learn(slot, &usage);
                 let (sealer, checkpoint) = (self.sealer(), id.checkpoint());
@@ -272,7 +280,7 @@ impl Executor {
         &mut self,
         ledger: &mut dyn Ledger,
         ticket: u64,
-        request: &Request,
+        request: &EntityRequest,
         fetched: &FetchedRows,
     ) -> AttemptResult {
         let answered = if is_for_shard(&request.to) {
@@ -281,11 +289,11 @@ impl Executor {
             self.ask_entity(ledger, request, fetched)
         };
         match answered {
-            Ok(outcome) => self.settle(ticket, Answer::Outcome(outcome)),
+            Ok(outcome) => self.settle(ticket, ShardResponse::Outcome(outcome)),
             Err(ShardRequestError::Row(want)) => AttemptResult::Miss(want),
             Err(ShardRequestError::Detached) => AttemptResult::Detached,
             Err(ShardRequestError::Failure(failure)) => {
-                self.settle(ticket, Answer::Failure(failure))
+                self.settle(ticket, ShardResponse::Failure(failure))
             }
         }
     }
@@ -293,9 +301,9 @@ impl Executor {
     fn ask_entity(
         &mut self,
         ledger: &dyn Ledger,
-        request: &Request,
+        request: &EntityRequest,
         fetched: &FetchedRows,
-    ) -> Result<Outcome, ShardRequestError> {
+    ) -> Result<EncodedOutcome, ShardRequestError> {
         let time = self.time.max(self.now);
         let run = CommandRun {
             to: &request.to,
@@ -309,7 +317,7 @@ impl Executor {
             return self.inspect(ledger, &run, fetched);
         }
         if self.quarantines.state(run.to) >= Some(QuarantineState::Closed) {
-            return Err(ShardRequestError::Failure(Failure::Quarantined));
+            return Err(ShardRequestError::Failure(ShardFailure::Quarantined));
         }
         self.bring_in(ledger, &run, fetched, true)?;
         match self
@@ -319,9 +327,11 @@ impl Executor {
         {
             HandlerResult::Done { outcome, .. } => Ok(outcome),
             HandlerResult::Miss(want) => Err(ShardRequestError::Row(absolute(&request.to, want))),
-            HandlerResult::Limit(limit) => Err(ShardRequestError::Failure(Failure::Limit(limit))),
-            HandlerResult::Panicked(_) => Err(ShardRequestError::Failure(Failure::Panicked)),
-            HandlerResult::Malformed => Err(ShardRequestError::Failure(Failure::Malformed)),
+            HandlerResult::Limit(limit) => {
+                Err(ShardRequestError::Failure(ShardFailure::Limit(limit)))
+            }
+            HandlerResult::Panicked(_) => Err(ShardRequestError::Failure(ShardFailure::Panicked)),
+            HandlerResult::Malformed => Err(ShardRequestError::Failure(ShardFailure::Malformed)),
         }
     }
 
@@ -337,7 +347,7 @@ impl Executor {
         self.setup.registry.kind(kind).expect("checked when the command arrived")
     }
 
-    pub(super) fn durability(&self, address: &Address) -> Durability {
+    pub(super) fn durability(&self, address: &EntityAddress) -> Durability {
         self.descriptor(address.kind).durability(&address.key)
     }
 
@@ -350,7 +360,7 @@ impl Executor {
     }
 
     /// Releases an answer that reports no effect, once all state that it read is durable.
-    pub(super) fn settle(&mut self, ticket: u64, answer: Answer) -> AttemptResult {
+    pub(super) fn settle(&mut self, ticket: u64, answer: ShardResponse) -> AttemptResult {
         let waiting = PendingAnswer { ticket, answer, effect: false, sender: None };
         self.hold(waiting);
         AttemptResult::Done
@@ -360,10 +370,10 @@ impl Executor {
     fn settle_effect(
         &mut self,
         ticket: u64,
-        answer: Answer,
+        answer: ShardResponse,
         sender: Option<SenderHash>,
     ) -> AttemptResult {
-        let is_refusal = matches!(answer, Answer::Outcome(Outcome::Refusal(_)));
+        let is_refusal = matches!(answer, ShardResponse::Outcome(EncodedOutcome::Refusal(_)));
         if is_refusal && probe::mutant!(RefusalEarly) {
             self.answer(ticket, answer);
             return AttemptResult::Done;
@@ -395,11 +405,11 @@ pub(super) enum RepeatLookup {
     /// The command is new. Holds the bookkeeping of its idempotency key, if it has one.
     New(Option<IdempotencyKeyUsage>),
     /// The command is not executed, and gets this answer.
-    Known(Answer),
+    Known(ShardResponse),
 }
 
-fn within(what: &'static str, bytes: usize, bytes_max: usize) -> Result<(), Failure> {
-    if bytes > bytes_max { Err(Failure::TooLong { what, bytes_max }) } else { Ok(()) }
+fn within(what: &'static str, bytes: usize, bytes_max: usize) -> Result<(), ShardFailure> {
+    if bytes > bytes_max { Err(ShardFailure::TooLong { what, bytes_max }) } else { Ok(()) }
 }
 
 // Pending answers. For linearizability, an answer waits until all state that it read is durable, and until the
@@ -409,7 +419,7 @@ fn within(what: &'static str, bytes: usize, bytes_max: usize) -> Result<(), Fail
 #[derive(Debug)]
 pub(super) struct PendingAnswer {
     pub(super) ticket: u64,
-    pub(super) answer: Answer,
+    pub(super) answer: ShardResponse,
     /// Whether the answer reports an effect of its own, whose outcome is unknown until it is
     /// released.
     pub(super) effect: bool,

@@ -4,25 +4,25 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use entity::registry::ChangedState;
-use entity::transaction::{Effects, Message};
-use entity::{Address, Durability, Id, Time};
+use entity::transaction::{EntityMessage, HandlerEffects};
+use entity::{Durability, EntityAddress, Id, Time};
 
 use super::interface::ExecutorOutput;
-use super::journals::{JournalStage, OpenJournal, Rows};
+use super::journals::{JournalRowIter, JournalStage, OpenJournal};
 use super::run::CommandRun;
 use super::scheduler::WorkItem;
 use super::shard::{Executor, ExecutorPhase};
-use super::stored::{WakeUp, WakeUpV1, encode};
-use crate::envelope::{Envelope, Parcel, Refused};
+use super::stored::{StoredWakeUp, StoredWakeUpV1, encode};
+use crate::envelope::{Envelope, Parcel, RefusalCommand};
 use crate::journal::JournalState;
 use crate::ledger::Ledger;
 use crate::limits::BATCH_BYTES_EAGER;
-use crate::record::{Fence, Record, Write};
+use crate::record::{Fence, Record, RowWrite};
 use crate::reply::InternalReply;
-use crate::request::{Answer, Failure};
-use crate::slots::{ShardId, Slot};
+use crate::request::{ShardFailure, ShardResponse};
+use crate::slots::{HashSlot, ShardId};
 use crate::storage;
-use crate::stream::{ChangeMark, Publication, StreamId};
+use crate::stream::{ChangeMark, CommittedStreamItem, StreamId};
 use crate::trace::Trace;
 
 impl Executor {
@@ -30,7 +30,7 @@ impl Executor {
     pub(super) fn accept(
         &mut self,
         run: &CommandRun<'_>,
-        mut effects: Effects,
+        mut effects: HandlerEffects,
         changed: Option<ChangedState>,
         time: Time,
     ) {
@@ -55,7 +55,7 @@ impl Executor {
         for (stream, offset, item) in appended {
             let key = (run.place, StreamId { entity: address.clone(), stream });
             if self.followed.contains(&key) {
-                self.batch.publications.push(Publication { of: key.1, offset, item });
+                self.batch.publications.push(CommittedStreamItem { of: key.1, offset, item });
             }
         }
         for (event, body) in effects.events {
@@ -71,16 +71,21 @@ impl Executor {
         for wake_up in effects.wake_ups {
             ids += 1;
             let id = Id::of_record(time, self.setup.shard.0, ids);
-            let key = storage::wake_up(Slot::of(&address.key), wake_up.at, id);
+            let key = storage::wake_up(HashSlot::of(&address.key), wake_up.at, id);
             let (command, body) = (wake_up.command, wake_up.body.to_vec());
-            let stored = WakeUpV1 { to: address.clone(), command, body };
+            let stored = StoredWakeUpV1 { to: address.clone(), command, body };
             self.batch.write(key.clone(), Some(encode(&stored, self.setup.release)));
             self.spans.set_wake_up(&key, wake_up.at.since(time));
-            self.wake_ups.insert((wake_up.at, key), WakeUp::from(stored));
+            self.wake_ups.insert((wake_up.at, key), StoredWakeUp::from(stored));
         }
     }
 
-    fn accept_rows(&mut self, run: &CommandRun<'_>, durability: Durability, effects: &mut Effects) {
+    fn accept_rows(
+        &mut self,
+        run: &CommandRun<'_>,
+        durability: Durability,
+        effects: &mut HandlerEffects,
+    ) {
         if effects.rows.is_empty() {
             return;
         }
@@ -94,7 +99,7 @@ impl Executor {
                 self.batch.push(key, row);
             }
         } else if self.is_large(effects) {
-            let rows: Rows = Box::new(rows.into_iter());
+            let rows: JournalRowIter = Box::new(rows.into_iter());
             self.journals.open.insert(
                 run.to.clone(),
                 OpenJournal::new(JournalStage::Merging(rows.peekable()), 0),
@@ -132,7 +137,7 @@ impl Executor {
     }
 
     /// Puts a message into the envelopes of the open record, one for each shard among its targets.
-    fn send(&mut self, from: &Address, message: Message) {
+    fn send(&mut self, from: &EntityAddress, message: EntityMessage) {
         let mut targets: BTreeMap<ShardId, Vec<Vec<u8>>> = BTreeMap::new();
         for target in message.targets {
             targets.entry(self.setup.directory.shard_of(&target)).or_default().push(target);
@@ -145,8 +150,10 @@ impl Executor {
                 command: message.command,
                 body: message.body.to_vec(),
                 targets,
-                refused: refused
-                    .map(|(command, body)| Refused { command: *command, body: body.to_vec() }),
+                refused: refused.map(|(command, body)| RefusalCommand {
+                    command: *command,
+                    body: body.to_vec(),
+                }),
             };
             self.batch.send_traced(to, parcel, self.spans.context());
         }
@@ -181,7 +188,7 @@ impl Executor {
         for (from, position) in self.inbox.take_advanced() {
             let (key, value) =
                 (storage::link_in(from), Some(encode(&position, self.setup.release)));
-            writes.push(Write { key, value });
+            writes.push(RowWrite { key, value });
             handled.push((from, position.handled));
         }
         let stay = probe::buggify!(RemovalsLate);
@@ -219,7 +226,7 @@ impl Executor {
         parcels: BTreeMap<ShardId, Vec<Parcel>>,
         mut traces: BTreeMap<ShardId, Vec<(u32, Trace)>>,
         time: Time,
-        writes: &mut Vec<Write>,
+        writes: &mut Vec<RowWrite>,
     ) -> Vec<(ShardId, u64)> {
         let (own, incarnation) = (self.setup.shard, self.setup.incarnation);
         let mut sent = Vec::new();
@@ -280,14 +287,14 @@ impl Executor {
         for (sequence, waiting) in self.answers.drain() {
             let without_effect = !waiting.effect || sequence.is_some_and(|it| it >= lost);
             probe::sometimes!(UnknownReported, !without_effect);
-            let failure = if without_effect { Failure::Moved } else { Failure::Unknown };
-            self.answer(waiting.ticket, Answer::Failure(failure));
+            let failure = if without_effect { ShardFailure::Moved } else { ShardFailure::Unknown };
+            self.answer(waiting.ticket, ShardResponse::Failure(failure));
         }
-        self.end_record_spans(u64::MAX, Some(Failure::Moved.class().code));
+        self.end_record_spans(u64::MAX, Some(ShardFailure::Moved.class().code));
         for work in self.queue.drain() {
             match work {
                 WorkItem::Request { ticket, .. } => {
-                    self.answer(ticket, Answer::Failure(Failure::Moved));
+                    self.answer(ticket, ShardResponse::Failure(ShardFailure::Moved));
                 }
                 WorkItem::Link(_) | WorkItem::WakeUp(_) => {}
             }
@@ -301,9 +308,9 @@ impl Executor {
 #[derive(Debug, Default)]
 pub(super) struct OpenRecord {
     /// Rows in the order of writing.
-    pub(super) writes: Vec<Write>,
+    pub(super) writes: Vec<RowWrite>,
     /// The entities whose rows were written without their handlers, until the row cache has dropped them.
-    pub(super) overwritten: Vec<Address>,
+    pub(super) overwritten: Vec<EntityAddress>,
     /// Time of the first reply to an internal command, and the row that stores all such replies.
     replies: Option<(Time, Vec<u8>)>,
     /// Messages by receiving shard, in the order of sending.
@@ -311,7 +318,7 @@ pub(super) struct OpenRecord {
     /// Trace contexts of the sampled messages, by receiving shard and index.
     pub(super) traces: BTreeMap<ShardId, Vec<(u32, Trace)>>,
     /// Stream items that followers get once the record has committed.
-    pub(super) publications: Vec<Publication>,
+    pub(super) publications: Vec<CommittedStreamItem>,
     /// Entities that have changed, if a node follows them.
     pub(super) changed: Vec<ChangeMark>,
     /// How many commands had an effect.
@@ -330,14 +337,14 @@ impl OpenRecord {
         if let Some((_, kind, entity, _)) = storage::entity_of(&key)
             && self.overwritten.last().is_none_or(|it| it.kind != kind || it.key != entity)
         {
-            self.overwritten.push(Address { kind, key: entity.to_vec() });
+            self.overwritten.push(EntityAddress { kind, key: entity.to_vec() });
         }
         self.push(key, value);
     }
 
     /// Adds a write that the entity in memory and the row cache already have, and returns its index.
     fn push(&mut self, key: Bytes, value: Option<Bytes>) -> usize {
-        let write = Write { key, value };
+        let write = RowWrite { key, value };
         self.bytes += write.bytes();
         self.writes.push(write);
         self.writes.len() - 1
@@ -361,9 +368,9 @@ impl OpenRecord {
     }
 
     /// Takes out the row of replies, if there are any.
-    fn take_replies(&mut self) -> Option<Write> {
+    fn take_replies(&mut self) -> Option<RowWrite> {
         let (first, row) = self.replies.take()?;
-        Some(Write { key: storage::replies_inside(first), value: Some(row.into()) })
+        Some(RowWrite { key: storage::replies_inside(first), value: Some(row.into()) })
     }
 
     /// Adds a message that continues a trace, if there is one.
@@ -404,7 +411,7 @@ pub(super) struct CommitPipeline {
 #[derive(Debug)]
 pub(super) struct InFlightRecord {
     pub(super) sequence: u64,
-    pub(super) publications: Vec<Publication>,
+    pub(super) publications: Vec<CommittedStreamItem>,
     pub(super) changed: Vec<ChangeMark>,
     /// Envelopes that may then be sent: receiver, number.
     pub(super) sent: Vec<(ShardId, u64)>,

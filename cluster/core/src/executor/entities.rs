@@ -7,9 +7,9 @@ use std::ops::Bound::{Excluded, Included};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use entity::Address;
+use entity::EntityAddress;
 use entity::registry::EntityActivation;
-use entity::transaction::{Order, Range, Read, RowSource};
+use entity::transaction::{Range, RowReadResult, RowSource, ScanOrder};
 use hashbrown::HashTable;
 
 /// The entities in memory, with clock eviction.
@@ -50,7 +50,7 @@ impl EntityCache {
     }
 
     /// Hashes the address of an entity.
-    pub(super) fn place(&self, address: &Address) -> EntityHash {
+    pub(super) fn place(&self, address: &EntityAddress) -> EntityHash {
         // The hash is stable within one build, which is enough for a table in memory.
         let mut hasher = DefaultHasher::new();
         (self.seed, address.kind).hash(&mut hasher);
@@ -62,7 +62,7 @@ impl EntityCache {
     pub(super) fn get(
         &mut self,
         place: EntityHash,
-        address: &Address,
+        address: &EntityAddress,
     ) -> Option<&mut CachedEntity> {
         let cached = self.buckets.get_mut(&place.0)?.iter_mut().find(|it| it.is(address))?;
         cached.used = true;
@@ -70,7 +70,7 @@ impl EntityCache {
     }
 
     /// Whether the entity is in memory.
-    pub(super) fn contains(&mut self, place: EntityHash, address: &Address) -> bool {
+    pub(super) fn contains(&mut self, place: EntityHash, address: &EntityAddress) -> bool {
         self.get(place, address).is_some()
     }
 
@@ -78,7 +78,7 @@ impl EntityCache {
     pub(super) fn insert(
         &mut self,
         place: EntityHash,
-        address: &Address,
+        address: &EntityAddress,
         live: Box<dyn EntityActivation>,
     ) {
         let (key, kind) = (address.key.clone().into(), address.kind);
@@ -101,7 +101,11 @@ impl EntityCache {
     }
 
     /// Takes an entity out, until it is [put](Self::put) back.
-    pub(super) fn take(&mut self, place: EntityHash, address: &Address) -> Option<CachedEntity> {
+    pub(super) fn take(
+        &mut self,
+        place: EntityHash,
+        address: &EntityAddress,
+    ) -> Option<CachedEntity> {
         let cached = self.buckets.get_mut(&place.0)?.extract_if(.., |it| it.is(address)).next()?;
         self.count -= 1;
         Some(cached)
@@ -120,7 +124,12 @@ impl EntityCache {
     /// Evicts entities until at most `max` are left or none is evictable, those not recently used first. Entities with
     /// an uncommitted head stay, and so do those that `stays` selects. An evicted ephemeral entity loses its state; its
     /// callers refill it.
-    pub(super) fn evict(&mut self, max: usize, committed: u64, stays: impl Fn(&Address) -> bool) {
+    pub(super) fn evict(
+        &mut self,
+        max: usize,
+        committed: u64,
+        stays: impl Fn(&EntityAddress) -> bool,
+    ) {
         // Two passes: the first clears the reference bit, the second evicts.
         let mut looks = 2 * self.buckets.len();
         while self.count > max && looks > 0 {
@@ -150,12 +159,12 @@ impl EntityCache {
 }
 
 impl CachedEntity {
-    fn is(&self, address: &Address) -> bool {
+    fn is(&self, address: &EntityAddress) -> bool {
         self.kind == address.kind && *self.key == *address.key
     }
 
-    fn address(&self) -> Address {
-        Address { kind: self.kind, key: self.key.to_vec() }
+    fn address(&self) -> EntityAddress {
+        EntityAddress { kind: self.kind, key: self.key.to_vec() }
     }
 }
 
@@ -230,17 +239,17 @@ impl EphemeralRows {
 }
 
 impl RowSource for EphemeralRows {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        Read::Ready(self.find(key))
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
+        RowReadResult::Ready(self.find(key))
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         let keys = self.keys.range::<[u8], _>((Included(&range.from[..]), Excluded(&range.to[..])));
         let rows =
             keys.map(|key| (Bytes::copy_from_slice(key), self.find(key).expect("it is indexed")));
-        Read::Ready(match range.order {
-            Order::Up => rows.take(range.limit).collect(),
-            Order::Down => rows.rev().take(range.limit).collect(),
+        RowReadResult::Ready(match range.order {
+            ScanOrder::Up => rows.take(range.limit).collect(),
+            ScanOrder::Down => rows.rev().take(range.limit).collect(),
         })
     }
 }

@@ -7,18 +7,18 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use entity::kind::Offset;
-use entity::{Address, Data, Release, Time, data};
+use entity::{Data, EntityAddress, Release, Time, data};
 
 use super::shard::Executor;
 use super::stored::encode;
 use crate::events::{
-    CONSUMERS_MAX, ConsumerList, ConsumerView, ERASED_TAG, EraseEvents, EventsKeptHours,
-    EventsKeptMib, ForgetConsumer, PositionError, Published, StorePosition, event_log,
+    CONSUMERS_MAX, ConsumerList, ConsumerView, ERASED_TAG, EraseEvents, EventLogEntry,
+    EventsKeptHours, EventsKeptMib, ForgetConsumer, PositionError, StorePosition, event_log,
     is_consumer_name,
 };
-use crate::record::Write;
-use crate::storage::{self, Class};
-use crate::stream::Publication;
+use crate::record::RowWrite;
+use crate::storage::{self, RowClass};
+use crate::stream::CommittedStreamItem;
 
 /// Most events of one segment.
 const SEGMENT_EVENTS: u64 = 1_024;
@@ -32,7 +32,7 @@ const RESTORED_MIN: Offset = Offset(1 << 50);
 /// Consecutive events of the log.
 #[data(json)]
 #[derive(Copy)]
-pub(super) struct Segment {
+pub(super) struct EventLogSegment {
     /// Its last event.
     pub(super) last: Offset,
     /// Size of its events, in bytes.
@@ -51,23 +51,23 @@ pub struct EventGap {
 
 impl EventGap {
     /// Notes a write that is restored.
-    pub fn note(&mut self, write: &Write) {
-        if storage::class_of(&write.key) == Some(Class::EventSegment as u8)
-            && let Some(Ok(segment)) = write.value.as_deref().map(Segment::decode)
+    pub fn note(&mut self, write: &RowWrite) {
+        if storage::class_of(&write.key) == Some(RowClass::EventSegment as u8)
+            && let Some(Ok(segment)) = write.value.as_deref().map(EventLogSegment::decode)
         {
             self.after = self.after.max(segment.last);
         }
     }
 
     /// The write that makes offsets continue above `now`.
-    pub fn until(&self, now: Time) -> Write {
+    pub fn until(&self, now: Time) -> RowWrite {
         let first = Offset(self.after.0 + 1);
-        let gap = Segment { last: first.max(Offset(now.0)), bytes: 0, at: now };
-        Write { key: storage::event_segment(first), value: Some(encode(&gap, Release::NEWEST)) }
+        let gap = EventLogSegment { last: first.max(Offset(now.0)), bytes: 0, at: now };
+        RowWrite { key: storage::event_segment(first), value: Some(encode(&gap, Release::NEWEST)) }
     }
 }
 
-impl Segment {
+impl EventLogSegment {
     fn is_gap(&self) -> bool {
         self.bytes == 0
     }
@@ -77,7 +77,7 @@ impl Segment {
 #[derive(Debug, Default)]
 pub(super) struct EventLog {
     /// Oldest first, each with its first event.
-    segments: VecDeque<(Offset, Segment)>,
+    segments: VecDeque<(Offset, EventLogSegment)>,
     /// Total size of the segments, in bytes.
     bytes: u64,
     /// The last event that was ever published.
@@ -97,7 +97,7 @@ struct EventRetention {
 
 impl EventLog {
     /// Loads a stored segment. Segments must be loaded in order.
-    pub(super) fn load(&mut self, first: Offset, segment: Segment) {
+    pub(super) fn load(&mut self, first: Offset, segment: EventLogSegment) {
         if !segment.is_gap() {
             self.last = segment.last;
         }
@@ -121,7 +121,7 @@ impl EventLog {
     }
 
     /// The segments that have events.
-    fn filled(&self) -> impl Iterator<Item = &(Offset, Segment)> {
+    fn filled(&self) -> impl Iterator<Item = &(Offset, EventLogSegment)> {
         self.segments.iter().filter(|(_, it)| !it.is_gap())
     }
 
@@ -147,10 +147,11 @@ impl EventLog {
             Some((first, segment))
                 if !segment.is_gap() && segment.last.0 + 1 - first.0 < events_max =>
             {
-                *segment = Segment { last: self.last, bytes: segment.bytes + bytes, at };
+                *segment = EventLogSegment { last: self.last, bytes: segment.bytes + bytes, at };
             }
             Some(_) | None => {
-                self.segments.push_back((self.last, Segment { last: self.last, bytes, at }));
+                self.segments
+                    .push_back((self.last, EventLogSegment { last: self.last, bytes, at }));
             }
         }
         self.last
@@ -166,7 +167,7 @@ impl EventLog {
     }
 
     /// The log's bookkeeping writes for a record: the segment that has grown, and removals.
-    fn take_writes(&mut self, now: Time, kept: EventRetention, release: Release) -> Vec<Write> {
+    fn take_writes(&mut self, now: Time, kept: EventRetention, release: Release) -> Vec<RowWrite> {
         let appended = std::mem::take(&mut self.appended);
         let mut writes = Vec::new();
         if appended == 0 {
@@ -174,7 +175,7 @@ impl EventLog {
         }
         let grown = self.segments.iter().rev();
         let grown = grown.take_while(|(_, it)| it.last.0 + appended > self.last.0);
-        writes.extend(grown.map(|(first, segment)| Write {
+        writes.extend(grown.map(|(first, segment)| RowWrite {
             key: storage::event_segment(*first),
             value: Some(encode(segment, release)),
         }));
@@ -182,7 +183,7 @@ impl EventLog {
         while left > 0 && self.is_oldest_due(now, kept) {
             let (first, mut oldest) = self.segments[0];
             if oldest.is_gap() {
-                writes.push(Write { key: storage::event_segment(first), value: None });
+                writes.push(RowWrite { key: storage::event_segment(first), value: None });
                 self.segments.pop_front();
                 continue;
             }
@@ -190,7 +191,7 @@ impl EventLog {
             let removed = to.0 + 1 - first.0;
             let events = (first.0..=to.0).map(|it| storage::event(Offset(it)));
             let keys = events.chain([storage::event_segment(first)]);
-            writes.extend(keys.map(|key| Write { key, value: None }));
+            writes.extend(keys.map(|key| RowWrite { key, value: None }));
             let bytes = oldest.bytes * removed / (oldest.last.0 + 1 - first.0);
             (self.bytes, oldest.bytes, left) =
                 (self.bytes - bytes, oldest.bytes - bytes, left - removed);
@@ -201,7 +202,7 @@ impl EventLog {
             // The remainder is stored as a new segment, from which another activation can continue.
             let first = Offset(to.0 + 1);
             let (key, value) = (storage::event_segment(first), Some(encode(&oldest, release)));
-            writes.push(Write { key, value });
+            writes.push(RowWrite { key, value });
             self.segments[0] = (first, oldest);
         }
         writes
@@ -222,17 +223,17 @@ impl EventLog {
 
 impl Executor {
     /// Appends an event to the log.
-    pub(super) fn log_event(&mut self, from: &Address, at: Time, event: u16, body: &[u8]) {
+    pub(super) fn log_event(&mut self, from: &EntityAddress, at: Time, event: u16, body: &[u8]) {
         if self.retention().bytes_max == 0 {
             return;
         }
-        let published = Published { at, event, from: from.clone(), body: body.to_vec() };
+        let published = EventLogEntry { at, event, from: from.clone(), body: body.to_vec() };
         let row = encode(&published, self.setup.release);
         let offset = self.events.append(at, row.len() as u64);
         self.write_row(storage::event(offset), Some(row.clone()));
         let of = event_log(self.setup.shard);
         if self.is_followed(&of) {
-            self.batch.publications.push(Publication { of, offset, item: row });
+            self.batch.publications.push(CommittedStreamItem { of, offset, item: row });
         }
     }
 
@@ -241,7 +242,7 @@ impl Executor {
         for (offset, at) in erase.events {
             if self.events.filled().any(|(first, it)| (*first..=it.last).contains(&offset)) {
                 let from = event_log(self.setup.shard).entity;
-                let erased = Published { at, event: ERASED_TAG, from, body: Vec::new() };
+                let erased = EventLogEntry { at, event: ERASED_TAG, from, body: Vec::new() };
                 let row = encode(&erased, self.setup.release);
                 self.write_row(storage::event(offset), Some(row));
             }
@@ -249,7 +250,7 @@ impl Executor {
     }
 
     /// The log's bookkeeping writes for the open record.
-    pub(super) fn take_event_writes(&mut self, now: Time) -> Vec<Write> {
+    pub(super) fn take_event_writes(&mut self, now: Time) -> Vec<RowWrite> {
         let kept = self.retention();
         self.events.take_writes(now, kept, self.setup.release)
     }
@@ -285,9 +286,9 @@ impl Executor {
 
     /// The rows that give the child of a split the same consumers, so that a consumer that ignores the child shows lag.
     /// After a restore the child also gets a gap: the old cluster may have had a shard of its number.
-    pub(super) fn inherited_consumers(&self) -> Vec<Write> {
+    pub(super) fn inherited_consumers(&self) -> Vec<RowWrite> {
         let value = Some(encode(&Offset(0), self.setup.release));
-        let row = |it: &String| Write { key: storage::event_position(it), value: value.clone() };
+        let row = |it: &String| RowWrite { key: storage::event_position(it), value: value.clone() };
         let end = self.events.end();
         let gap = (end >= RESTORED_MIN).then(|| EventGap::default().until(Time(end.0)));
         self.events.positions.keys().map(row).chain(gap).collect()
@@ -320,7 +321,8 @@ mod tests {
         for _ in 0..10_000 {
             log.append(now, 100);
             let writes = log.take_writes(now, kept, Release::NEWEST);
-            let is_event = |key: &bytes::Bytes| storage::class_of(key) == Some(Class::Event as u8);
+            let is_event =
+                |key: &bytes::Bytes| storage::class_of(key) == Some(RowClass::Event as u8);
             let gone = writes.iter().filter(|it| it.value.is_none() && is_event(&it.key)).count();
             removed += gone;
             if gone == 0 {
@@ -352,10 +354,10 @@ mod tests {
     fn a_gap_is_no_lag_and_stays_as_long_as_the_events_behind_it() {
         let (mut log, mut gap, now) = (log(3, 0), EventGap::default(), Time(1 << 51));
         gap.note(&log.take_writes(Time(0), KEPT, Release::NEWEST)[0]);
-        let Write { key, value } = gap.until(now);
+        let RowWrite { key, value } = gap.until(now);
         log.load(
             storage::event_segment_of(&key).unwrap(),
-            Segment::decode(&value.unwrap()).unwrap(),
+            EventLogSegment::decode(&value.unwrap()).unwrap(),
         );
         for (name, position) in [("a", 1), ("b", 3), ("c", 11)] {
             log.load_position(name.to_owned(), Offset(position));

@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use entity::registry::Outcome;
+use entity::registry::EncodedOutcome;
 use entity::sealing::Sealer;
-use entity::transaction::{Read, RowRequest};
+use entity::transaction::{RowReadResult, RowRequest};
 use entity::{Id, Key, Time};
 
 use crate::executor::commands::RepeatLookup;
@@ -20,10 +20,10 @@ use crate::executor::view::ShardReader;
 use crate::limits::{
     COMMAND_AGE_MAX, IDEMPOTENCY_KEY_TTL, INSIDE_KEPT, OUTSIDE_KEYS_MAX, SENDER_WINDOW, SKEW_MAX,
 };
-use crate::record::Write;
+use crate::record::RowWrite;
 use crate::reply::InternalReply;
-use crate::request::{Answer, Failure, FirstCommand, UNCOUNTED_PREFIX};
-use crate::slots::Slot;
+use crate::request::{FirstCommand, ShardFailure, ShardResponse, UNCOUNTED_PREFIX};
+use crate::slots::HashSlot;
 use crate::storage;
 
 /// Replies by sender and number.
@@ -51,7 +51,7 @@ struct SenderReplies {
 
 #[derive(Clone, Debug)]
 struct CachedReply {
-    outcome: Outcome,
+    outcome: EncodedOutcome,
     storage: ReplyLocation,
 }
 
@@ -71,7 +71,7 @@ pub(super) enum ReplyLookup {
     /// The command is new: execute it.
     New,
     /// It was handled, with this outcome.
-    Handled(Outcome),
+    Handled(EncodedOutcome),
     /// It may have been handled, but its outcome is forgotten.
     Forgotten,
     /// The sender has too many commands that it has not acknowledged.
@@ -112,7 +112,7 @@ impl ReplyCache {
     }
 
     /// The reply to a later command of the same sender. Only a mutant uses it.
-    fn highest(&self, sender: u64, number: u64) -> Option<Outcome> {
+    fn highest(&self, sender: u64, number: u64) -> Option<EncodedOutcome> {
         let kept = self.senders.get(&sender)?;
         let later = usize::try_from(number.checked_sub(kept.acknowledged)?).ok()?;
         kept.replies.iter().skip(later).flatten().last().map(|it| it.outcome.clone())
@@ -223,14 +223,14 @@ impl ReplyCache {
     }
 
     /// The writes for the next record: at most `limit` removals, and the acknowledged numbers of senders.
-    pub(super) fn take_removals(&mut self, limit: usize) -> Vec<Write> {
+    pub(super) fn take_removals(&mut self, limit: usize) -> Vec<RowWrite> {
         let count = limit.min(self.removals.len());
-        let removed = self.removals.drain(..count).map(|key| Write { key, value: None });
+        let removed = self.removals.drain(..count).map(|key| RowWrite { key, value: None });
         let mut writes: Vec<_> = removed.collect();
         for sender in std::mem::take(&mut self.acknowledged) {
             let value =
                 Some(Bytes::copy_from_slice(&self.senders[&sender].acknowledged.to_be_bytes()));
-            writes.push(Write { key: storage::acknowledged(sender), value });
+            writes.push(RowWrite { key: storage::acknowledged(sender), value });
         }
         writes
     }
@@ -276,7 +276,7 @@ const SWEPT: usize = 2;
 
 /// The idempotency key of a request, with its scope and fingerprint.
 pub(super) struct KeyedRequest<'a> {
-    pub(super) slot: Slot,
+    pub(super) slot: HashSlot,
     pub(super) account: Id,
     pub(super) key: &'a str,
     pub(super) fingerprint: &'a [u8],
@@ -290,23 +290,23 @@ pub(super) struct IdempotencyKeyUsage {
     /// Number of the account's keys, without this one.
     count: u32,
     /// Writes that remove expired keys and update the counts of their accounts.
-    sweep: Vec<Write>,
+    sweep: Vec<RowWrite>,
     /// A time before which no key of the slot expires, if the scan has found one.
     none_expires_until: Option<Time>,
 }
 
 /// For each slot that was scanned, a time before which none of its keys expires. Keys added later expire later.
 #[derive(Debug, Default)]
-pub(super) struct KeyExpiryCache(BTreeMap<Slot, Time>);
+pub(super) struct KeyExpiryCache(BTreeMap<HashSlot, Time>);
 
 impl KeyExpiryCache {
     /// Whether no key of a slot can have expired.
-    fn has_none_expired(&self, slot: Slot, now: Time) -> bool {
+    fn has_none_expired(&self, slot: HashSlot, now: Time) -> bool {
         self.0.get(&slot).is_some_and(|until| now < *until)
     }
 
     /// Caches the earliest expiry that a lookup has found.
-    pub(super) fn learn(&mut self, slot: Slot, usage: &IdempotencyKeyUsage) {
+    pub(super) fn learn(&mut self, slot: HashSlot, usage: &IdempotencyKeyUsage) {
         if let Some(until) = usage.none_expires_until {
             self.0.insert(slot, until);
         }
@@ -329,8 +329,8 @@ pub(super) fn look_up(
         let (at, answer) = match reply.map(|it| KeyedReply::decode(&it).expect("written by `keep`"))
         {
             Ok(it) if it.fingerprint == fingerprint => (it.at, answer_to_repeat(it, checkpoint)),
-            Ok(it) => (it.at, Answer::Failure(Failure::KeyReused)),
-            Err(at) => (at, Answer::Failure(Failure::Expired)),
+            Ok(it) => (it.at, ShardResponse::Failure(ShardFailure::KeyReused)),
+            Err(at) => (at, ShardResponse::Failure(ShardFailure::Expired)),
         };
         let ttl = if probe::mutant!(KeysShortlived) {
             Duration::from_secs(1)
@@ -352,18 +352,18 @@ pub(super) fn look_up(
     // A refused command sweeps nothing. So a key that sweeps is accepted above the limit, or expired uncounted rows
     // could block the sweep for ever.
     if usage.count >= OUTSIDE_KEYS_MAX && weight(key) > 0 && usage.sweep.is_empty() {
-        return Ok(RepeatLookup::Known(Answer::Failure(Failure::TooManyKeys)));
+        return Ok(RepeatLookup::Known(ShardResponse::Failure(ShardFailure::TooManyKeys)));
     }
     Ok(RepeatLookup::New(Some(usage)))
 }
 
 /// Only the attempt that stored a reply knows which command produced it. Any other attempt needs the stored checkpoint.
-fn answer_to_repeat(stored: KeyedReply, checkpoint: &[u8]) -> Answer {
+fn answer_to_repeat(stored: KeyedReply, checkpoint: &[u8]) -> ShardResponse {
     if stored.checkpoint == checkpoint || probe::mutant!(ReplyOfOtherCommand) {
-        return Answer::Outcome(stored.outcome);
+        return ShardResponse::Outcome(stored.outcome);
     }
     let first = FirstCommand { checkpoint: stored.checkpoint, outcome: stored.outcome };
-    Answer::Failure(Failure::Repeated(Box::new(first)))
+    ShardResponse::Failure(ShardFailure::Repeated(Box::new(first)))
 }
 
 /// The contribution of a key to its account's count.
@@ -373,7 +373,7 @@ fn weight(key: &str) -> u32 {
 
 impl IdempotencyKeyUsage {
     fn sweep(&mut self, key: Bytes) {
-        self.sweep.push(Write { key, value: None });
+        self.sweep.push(RowWrite { key, value: None });
     }
 
     /// Sweeps out expired keys of the slot, and returns how many of them were the account's own.
@@ -386,7 +386,9 @@ impl IdempotencyKeyUsage {
         let slot = used.slot;
         let mut swept = BTreeMap::<Id, u32>::new();
         let oldest = storage::oldest_replies(slot, probe::knob!(SweptKeys, SWEPT));
-        let Read::Ready(rows) = reader.scan(&oldest) else { return Err(RowRequest::Rows(oldest)) };
+        let RowReadResult::Ready(rows) = reader.scan(&oldest) else {
+            return Err(RowRequest::Rows(oldest));
+        };
         if rows.is_empty() {
             self.none_expires_until = Some(now + IDEMPOTENCY_KEY_TTL);
         }
@@ -411,15 +413,20 @@ impl IdempotencyKeyUsage {
     }
 
     /// Returns the writes that store a reply, with those of the sweep.
-    pub(super) fn keep(self, used: &KeyedRequest<'_>, time: Time, outcome: &Outcome) -> Vec<Write> {
+    pub(super) fn keep(
+        self,
+        used: &KeyedRequest<'_>,
+        time: Time,
+        outcome: &EncodedOutcome,
+    ) -> Vec<RowWrite> {
         let KeyedRequest { slot, account, key, fingerprint, checkpoint, sealer } = *used;
         let row_key = storage::reply_outside(slot, account, key);
         let reply = KeyedReply::encode(time, fingerprint, checkpoint, outcome);
         let reply = KeyedReply::seal(sealer, &row_key, reply);
         let mut writes = self.sweep;
-        writes.push(Write { key: row_key, value: Some(reply) });
+        writes.push(RowWrite { key: row_key, value: Some(reply) });
         let age = storage::reply_age(slot, time, account, key);
-        writes.push(Write { key: age, value: Some(Bytes::new()) });
+        writes.push(RowWrite { key: age, value: Some(Bytes::new()) });
         writes.push(count_row(slot, account, self.count + weight(key)));
         writes
     }
@@ -431,19 +438,19 @@ fn left(count: u32, swept: u32) -> u32 {
     count.saturating_sub(swept)
 }
 
-fn count_row(slot: Slot, account: Id, count: u32) -> Write {
+fn count_row(slot: HashSlot, account: Id, count: u32) -> RowWrite {
     let value = (count > 0).then(|| Bytes::copy_from_slice(&count.to_be_bytes()));
-    Write { key: storage::reply_count(slot, account), value }
+    RowWrite { key: storage::reply_count(slot, account), value }
 }
 
-fn count(reader: &ShardReader<'_>, slot: Slot, account: Id) -> Result<u32, RowRequest> {
+fn count(reader: &ShardReader<'_>, slot: HashSlot, account: Id) -> Result<u32, RowRequest> {
     let row = get(reader, &storage::reply_count(slot, account))?;
     Ok(row.map_or(0, |row| u32::from_bytes(&row).expect("written by `count_row`")))
 }
 
 fn get(reader: &ShardReader<'_>, key: &Bytes) -> Result<Option<Bytes>, RowRequest> {
     match reader.get(key) {
-        Read::Ready(row) => Ok(row),
-        Read::Miss => Err(RowRequest::Row(key.to_vec())),
+        RowReadResult::Ready(row) => Ok(row),
+        RowReadResult::Miss => Err(RowRequest::Row(key.to_vec())),
     }
 }

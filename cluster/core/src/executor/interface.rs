@@ -6,11 +6,11 @@ use bytes::Bytes;
 use entity::Release;
 use entity::registry::Registry;
 
-use super::load::Load;
+use super::load::ShardLoadSample;
 use crate::limits;
-use crate::request::{Answer, Request};
-use crate::slots::{Directory, ShardId};
-use crate::stream::{ChangeMark, Publication, StreamId};
+use crate::request::{EntityRequest, ShardResponse};
+use crate::slots::{ShardId, SlotDirectory};
+use crate::stream::{ChangeMark, CommittedStreamItem, StreamId};
 
 /// Dependencies and settings of an executor.
 #[derive(Clone, Debug)]
@@ -20,7 +20,7 @@ pub struct ExecutorSetup {
     pub incarnation: u64,
     pub registry: Arc<Registry>,
     /// The mapping of slots to shards.
-    pub directory: Arc<Directory>,
+    pub directory: Arc<SlotDirectory>,
     /// The finalized release, whose layouts may be written.
     pub release: Release,
     /// Seed of the random numbers that handlers see.
@@ -30,7 +30,7 @@ pub struct ExecutorSetup {
 
 /// The commands that a shard admits, depending on the state of its disk.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Admission {
+pub enum CommandAdmission {
     All,
     /// No commands: the disk does not keep up.
     None,
@@ -45,7 +45,7 @@ pub enum ExecutorInput {
     Request {
         /// Chosen by the driver.
         ticket: u64,
-        request: Request,
+        request: EntityRequest,
     },
     /// An envelope from another shard, sealed.
     Envelope(Bytes),
@@ -69,7 +69,7 @@ pub enum ExecutorInput {
     /// The splits that the meta group knows of.
     Splits {
         /// The directory after those that are complete.
-        directory: Arc<Directory>,
+        directory: Arc<SlotDirectory>,
         /// The shard that is being split.
         splitting: Option<ShardId>,
     },
@@ -79,7 +79,7 @@ pub enum ExecutorInput {
 #[derive(Clone, Debug)]
 pub enum ExecutorOutput {
     /// The answer to a request.
-    Answer { ticket: u64, answer: Answer },
+    Answer { ticket: u64, answer: ShardResponse },
     /// An envelope for another shard, sealed.
     Envelope { to: ShardId, envelope: Bytes },
     /// Acknowledges the handled envelopes of another shard.
@@ -90,7 +90,7 @@ pub enum ExecutorOutput {
         number: u64,
     },
     /// An item of a followed stream has committed.
-    Published(Publication),
+    Published(CommittedStreamItem),
     /// A change of this entity has committed.
     Changed(ChangeMark),
     /// This activation has ended. Serving the shard again needs a new executor.
@@ -121,7 +121,7 @@ pub struct ExecutorStatus {
     /// Dead letters that an operator has neither redriven nor deleted.
     pub dead_letters: u64,
     /// Its recent load.
-    pub load: Load,
+    pub load: ShardLoadSample,
 }
 
 /// The limits for batching and back-pressure. Correctness depends on none of them.

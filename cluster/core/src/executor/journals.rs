@@ -14,12 +14,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use entity::limits::INLINE_EFFECTS_BYTES_MAX;
-use entity::registry::{HandlerResult, Outcome};
-use entity::transaction::{Effects, Limit, Order, Part, Range, RowRequest};
-use entity::{Address, Durability, Time};
+use entity::registry::{EncodedOutcome, HandlerResult};
+use entity::transaction::{
+    EntityRowType, HandlerEffects, Range, RowRequest, ScanOrder, TransactionLimit,
+};
+use entity::{Durability, EntityAddress, Time};
 
 use super::entities::EphemeralRows;
-use super::interface::Admission;
+use super::interface::CommandAdmission;
 use super::shard::Executor;
 use super::stored::encode;
 use crate::journal::{JournalHeader, JournalState, pack, unpack};
@@ -35,10 +37,10 @@ const PRESSURE_PAUSE: Duration = Duration::from_millis(10);
 
 /// The journals of a shard.
 #[derive(Default)]
-pub(super) struct Journals {
-    pub(super) open: BTreeMap<Address, OpenJournal>,
+pub(super) struct ShardJournals {
+    pub(super) open: BTreeMap<EntityAddress, OpenJournal>,
     /// Entities whose next work is blocked until a journal or a suspension ends.
-    pub(super) held: BTreeSet<Address>,
+    pub(super) held: BTreeSet<EntityAddress>,
     /// See [`Executor::wind_down`].
     pub(super) is_winding_down: bool,
 }
@@ -56,24 +58,24 @@ pub(super) struct OpenJournal {
     fetched: Option<Vec<(Bytes, Bytes)>>,
 }
 
-pub(super) type Rows = Box<dyn Iterator<Item = (Vec<u8>, Option<Bytes>)> + Send>;
+pub(super) type JournalRowIter = Box<dyn Iterator<Item = (Vec<u8>, Option<Bytes>)> + Send>;
 
 pub(super) enum JournalStage {
     /// The rows of a command are being written as parts.
-    Staging(Peekable<Rows>),
+    Staging(Peekable<JournalRowIter>),
     /// All parts are written, and the command gets another turn to commit.
     Staged,
     /// The disk filled up during staging, and the command gets another turn to be refused.
     Refused,
     Applying,
     /// The rows of a volatile entity are being saved.
-    Saving(Peekable<Rows>),
+    Saving(Peekable<JournalRowIter>),
     /// Saved rows are being read back, unless volatile entities are suspended.
     Restoring(EphemeralRows),
     /// The parts are void, and are being removed.
     Removing,
     /// The rows of a command go into an ephemeral entity. Nothing is stored.
-    Merging(Peekable<Rows>),
+    Merging(Peekable<JournalRowIter>),
     /// The entity is served again once the last record has committed.
     Ending,
 }
@@ -84,7 +86,7 @@ impl OpenJournal {
     }
 }
 
-impl Journals {
+impl ShardJournals {
     /// Consumes the result of a fetch, or returns it if no journal waits for it.
     pub(super) fn fetched(&mut self, ticket: u64, fetched: FetchResult) -> Option<FetchResult> {
         match (self.open.values_mut().find(|it| it.fetch == Some(ticket)), fetched) {
@@ -109,7 +111,7 @@ impl Executor {
     }
 
     /// Whether the next work of an entity has to wait. The work is retried when that may have changed.
-    pub(super) fn holds_back(&mut self, address: &Address) -> bool {
+    pub(super) fn holds_back(&mut self, address: &EntityAddress) -> bool {
         let has_journal =
             self.journals.open.contains_key(address) && !probe::mutant!(JournalOvertaken);
         let is_held = (has_journal || self.is_suspended(address))
@@ -124,11 +126,11 @@ impl Executor {
     /// next run of the handler returns the result without them.
     pub(super) fn stage(
         &mut self,
-        address: &Address,
-        (ran, mut effects): (HandlerResult, Effects),
-    ) -> Option<(HandlerResult, Effects)> {
+        address: &EntityAddress,
+        (ran, mut effects): (HandlerResult, HandlerEffects),
+    ) -> Option<(HandlerResult, HandlerEffects)> {
         if !self.is_large(&effects)
-            || !matches!(ran, HandlerResult::Done { outcome: Outcome::Reply(_), .. })
+            || !matches!(ran, HandlerResult::Done { outcome: EncodedOutcome::Reply(_), .. })
             || self.durability(address) == Durability::Ephemeral
         {
             return Some((ran, effects));
@@ -137,20 +139,21 @@ impl Executor {
         if self.descriptor(address.kind).has_credentials() {
             let fits = effects.bytes <= INLINE_EFFECTS_BYTES_MAX;
             return Some((
-                if fits { ran } else { HandlerResult::Limit(Limit::EffectsBytes) },
+                if fits { ran } else { HandlerResult::Limit(TransactionLimit::EffectsBytes) },
                 effects,
             ));
         }
         // Streams are read without going through their entity's queue, so their writes stay in the command's record.
         let mut rows = take(&mut effects.rows);
-        (effects.rows, effects.table_bytes) = (rows.split_off(&[Part::Stream as u8][..]), 0);
+        (effects.rows, effects.table_bytes) =
+            (rows.split_off(&[EntityRowType::Stream as u8][..]), 0);
         self.detaching.results.insert(address.clone(), (ran, effects));
-        let rows: Rows = Box::new(rows.into_iter());
+        let rows: JournalRowIter = Box::new(rows.into_iter());
         self.enter(address, JournalStage::Staging(rows.peekable()), Some(JournalState::Void));
         None
     }
 
-    pub(super) fn is_large(&self, effects: &Effects) -> bool {
+    pub(super) fn is_large(&self, effects: &HandlerEffects) -> bool {
         effects.is_bulk
             && effects.table_bytes > JOURNAL_ABOVE_PARTS * self.setup.knobs.journal_part_bytes
     }
@@ -158,7 +161,7 @@ impl Executor {
     /// Ends the turn of a command that may have a journal. Returns whether it has one.
     pub(super) fn decide_journal(
         &mut self,
-        address: &Address,
+        address: &EntityAddress,
         next: JournalStage,
         state: JournalState,
     ) -> bool {
@@ -175,7 +178,7 @@ impl Executor {
     /// Begins a stage, and writes or removes the header in the open record.
     pub(super) fn enter(
         &mut self,
-        address: &Address,
+        address: &EntityAddress,
         stage: JournalStage,
         header: Option<JournalState>,
     ) {
@@ -189,8 +192,8 @@ impl Executor {
     }
 
     /// The journals that can take a step now.
-    pub(super) fn due_journals(&self) -> impl Iterator<Item = &Address> {
-        let may_write = self.admission != Admission::None;
+    pub(super) fn due_journals(&self) -> impl Iterator<Item = &EntityAddress> {
+        let may_write = self.admission != CommandAdmission::None;
         let may_save = may_write && !self.splits.is_copy_behind();
         // Journals use at most half of the records in flight; the rest is reserved for commands of durable entities.
         let may_pipeline = self.flight.count() < self.setup.knobs.records_in_flight_max / 2;
@@ -210,7 +213,7 @@ impl Executor {
     }
 
     pub(super) fn journals_paused_until(&self) -> Option<Time> {
-        let is_paused = self.admission == Admission::None && !self.journals.open.is_empty();
+        let is_paused = self.admission == CommandAdmission::None && !self.journals.open.is_empty();
         is_paused.then(|| self.now + PRESSURE_PAUSE)
     }
 
@@ -246,12 +249,12 @@ impl Executor {
     fn step_journal(
         &mut self,
         ledger: &mut dyn Ledger,
-        of: &Address,
+        of: &EntityAddress,
         journal: &mut OpenJournal,
     ) -> bool {
         match (&mut journal.stage, journal.fetched.take()) {
             (JournalStage::Staging(_), _)
-                if journal.is_refusable && self.admission == Admission::Freeing =>
+                if journal.is_refusable && self.admission == CommandAdmission::Freeing =>
             {
                 journal.stage = JournalStage::Refused;
                 self.queue.reattached(of.clone(), self.flight.committed, Duration::ZERO);
@@ -277,7 +280,7 @@ impl Executor {
             ) => {
                 let mut range = storage::journal_parts(of, journal.next, JOURNAL_STEP_PARTS);
                 if matches!(stage, JournalStage::Removing) {
-                    range = Range { order: Order::Down, limit: 1, ..range };
+                    range = Range { order: ScanOrder::Down, limit: 1, ..range };
                 }
                 ledger.fetch(*journal.fetch.insert(self.ticket()), RowRequest::Rows(range));
             }
@@ -305,8 +308,10 @@ impl Executor {
             }
             (JournalStage::Ending, _) => {
                 // The overlay may still hold older versions of these rows, for pending fetches of other entities.
-                self.overlay
-                    .forget(&storage::join(&storage::entity_prefix(of), &[Part::Row as u8]));
+                self.overlay.forget(&storage::join(
+                    &storage::entity_prefix(of),
+                    &[EntityRowType::Row as u8],
+                ));
                 return false;
             }
         }
@@ -314,7 +319,12 @@ impl Executor {
     }
 
     /// Returns whether all rows are written.
-    fn write_parts(&mut self, of: &Address, rows: &mut Peekable<Rows>, next: &mut u64) -> bool {
+    fn write_parts(
+        &mut self,
+        of: &EntityAddress,
+        rows: &mut Peekable<JournalRowIter>,
+        next: &mut u64,
+    ) -> bool {
         let bytes_max = self.setup.knobs.journal_part_bytes;
         for part in (0..JOURNAL_STEP_PARTS).map_while(|_| pack(of, rows, bytes_max)) {
             self.batch.write(storage::journal_part(of, *next), Some(part));
@@ -324,7 +334,7 @@ impl Executor {
     }
 
     /// Returns the number of the next part.
-    fn apply_parts(&mut self, of: &Address, parts: Vec<(Bytes, Bytes)>) -> u64 {
+    fn apply_parts(&mut self, of: &EntityAddress, parts: Vec<(Bytes, Bytes)>) -> u64 {
         let (prefix, next) = (storage::entity_prefix(of), end_of(&parts));
         if parts.len() < JOURNAL_STEP_PARTS {
             self.enter(of, JournalStage::Ending, None);

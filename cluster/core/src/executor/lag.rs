@@ -8,13 +8,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use entity::Time;
-use entity::transaction::Message;
+use entity::transaction::EntityMessage;
 
 use super::commands::PendingAnswer;
 use super::shard::Executor;
 use crate::envelope::Parcel;
 use crate::limits::{LINK_LAG_HARD, LINK_LAG_SOFT, LINK_SILENCE, REPLY_DELAY_MAX};
-use crate::request::Answer;
+use crate::request::ShardResponse;
 
 /// Time over which the pace of a receiver is measured.
 const SAMPLE_TIME: Duration = Duration::from_millis(250);
@@ -47,7 +47,7 @@ impl SenderHash {
 impl Executor {
     /// Whether one of a command's messages would go to a link that is above [`LINK_LAG_HARD`] for its sender. A
     /// single message always passes, so that a user can block another during their own large fan-out.
-    pub(super) fn exceeds_lag(&self, sender: SenderHash, messages: &[Message]) -> bool {
+    pub(super) fn exceeds_lag(&self, sender: SenderHash, messages: &[EntityMessage]) -> bool {
         self.outbox.lagging(LINK_LAG_HARD, self.now).any(|(to, link)| {
             let targets = messages.iter().flat_map(|it| &it.targets);
             let added = targets.filter(|it| self.setup.directory.shard_of(it) == to).count();
@@ -112,7 +112,7 @@ pub(super) struct DelayedReplies {
 #[derive(Debug)]
 struct DelayedReply {
     ticket: u64,
-    answer: Answer,
+    answer: ShardResponse,
     sender: SenderHash,
     since: Time,
 }
@@ -261,13 +261,13 @@ impl SenderBacklog {
 
 #[cfg(test)]
 mod tests {
-    use entity::Address;
+    use entity::EntityAddress;
 
     use super::*;
 
     fn parcel(message_count: usize) -> [Parcel; 1] {
         let (from, targets) =
-            (Address { kind: 1, key: Vec::new() }, vec![Vec::new(); message_count]);
+            (EntityAddress { kind: 1, key: Vec::new() }, vec![Vec::new(); message_count]);
         [Parcel { from, kind: 1, command: 1, body: Vec::new(), targets, refused: None }]
     }
 

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use entity::{Address, Caller, Time};
+use entity::{Caller, EntityAddress, Time};
 
 use crate::envelope::{Envelope, Parcel};
 use crate::executor::lag::LagMeter;
 use crate::executor::messages::InboundMessage;
 use crate::executor::stored::LinkIn;
 use crate::limits::RESEND_AFTER;
-use crate::record::Write;
+use crate::record::RowWrite;
 use crate::slots::ShardId;
 use crate::storage;
 use crate::trace::Trace;
@@ -115,7 +115,7 @@ impl LinkOutbox {
     }
 
     /// Adds a new envelope, and returns the writes that store it.
-    pub(super) fn push(&mut self, to: ShardId, number: u64, envelope: Bytes) -> [Write; 2] {
+    pub(super) fn push(&mut self, to: ShardId, number: u64, envelope: Bytes) -> [RowWrite; 2] {
         let link = self.links.entry(to).or_default();
         assert_eq!(number, link.last + 1, "numbers have no gaps");
         link.last = number;
@@ -123,8 +123,8 @@ impl LinkOutbox {
         link.envelopes.push_back((number, envelope.clone()));
         let last = Bytes::copy_from_slice(&number.to_be_bytes());
         [
-            Write { key: storage::outbox(to, number), value: Some(envelope) },
-            Write { key: storage::link_out(to), value: Some(last) },
+            RowWrite { key: storage::outbox(to, number), value: Some(envelope) },
+            RowWrite { key: storage::link_out(to), value: Some(last) },
         ]
     }
 
@@ -210,9 +210,9 @@ impl LinkOutbox {
     }
 
     /// Rows to be removed by the next record, at most `limit`.
-    pub(super) fn take_removals(&mut self, limit: usize) -> Vec<Write> {
+    pub(super) fn take_removals(&mut self, limit: usize) -> Vec<RowWrite> {
         let count = limit.min(self.removals.len());
-        self.removals.drain(..count).map(|key| Write { key, value: None }).collect()
+        self.removals.drain(..count).map(|key| RowWrite { key, value: None }).collect()
     }
 }
 
@@ -252,7 +252,7 @@ pub(super) struct InboundEnvelope {
     /// Each parcel without its targets, and with its sender as the caller.
     parcels: Vec<(Parcel, Caller)>,
     /// The index of each message's parcel, and its receiver.
-    messages: Vec<(usize, Address)>,
+    messages: Vec<(usize, EntityAddress)>,
     /// Trace contexts, keyed by message index.
     traces: BTreeMap<usize, Trace>,
 }
@@ -264,7 +264,7 @@ impl InboundEnvelope {
         let mut messages = Vec::with_capacity(count);
         let parcels = envelope.parcels.into_iter().enumerate().map(|(index, mut parcel)| {
             let (kind, targets) = (parcel.kind, std::mem::take(&mut parcel.targets));
-            messages.extend(targets.into_iter().map(|key| (index, Address { kind, key })));
+            messages.extend(targets.into_iter().map(|key| (index, EntityAddress { kind, key })));
             let caller = Caller::Entity(parcel.from.clone());
             (parcel, caller)
         });
@@ -296,7 +296,7 @@ impl InboundEnvelope {
         self.traces.get(&n).copied()
     }
 
-    pub(super) fn receivers(&self) -> impl Iterator<Item = &Address> {
+    pub(super) fn receivers(&self) -> impl Iterator<Item = &EntityAddress> {
         self.messages.iter().map(|it| &it.1)
     }
 
@@ -386,7 +386,7 @@ impl LinkInbox {
     }
 
     /// The receiver of the next message of a link that is in the work queue.
-    pub(super) fn next_receiver(&self, from: ShardId) -> &Address {
+    pub(super) fn next_receiver(&self, from: ShardId) -> &EntityAddress {
         let (envelope, n) = self.head(from).expect("a link in line has a head");
         envelope.message(n).to
     }

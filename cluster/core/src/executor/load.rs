@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::mem::take;
 use std::time::Duration;
 
-use entity::{Address, Time, data};
+use entity::{EntityAddress, Time, data};
 
 /// The window over which rates are measured.
 const WINDOW: Duration = Duration::from_secs(5);
@@ -22,16 +22,16 @@ const HOT_MAX: usize = 5;
 /// The load of a shard in the last seconds.
 #[data]
 #[derive(Default)]
-pub struct Load {
+pub struct ShardLoadSample {
     /// Requests and messages per second.
     pub per_second: u64,
     /// The entities that get most of them, the hottest first; five at most.
-    pub hot: Vec<HotEntity>,
+    pub hot: Vec<HotEntitySample>,
 }
 
 /// An entity that gets much of the load of its shard.
 #[data(json)]
-pub struct HotEntity {
+pub struct HotEntitySample {
     /// Its kind and key.
     pub entity: String,
     /// Requests and messages per second, estimated from a sample.
@@ -50,12 +50,12 @@ struct LoadWindow {
     began: Time,
     count: u64,
     /// Misra-Gries summary of the most frequent entities.
-    sampled: BTreeMap<Address, u64>,
+    sampled: BTreeMap<EntityAddress, u64>,
 }
 
 impl LoadMeter {
     /// Counts a request or a message.
-    pub(super) fn count(&mut self, to: &Address, now: Time) {
+    pub(super) fn count(&mut self, to: &EntityAddress, now: Time) {
         if now < self.open.began || now.since(self.open.began) >= WINDOW {
             self.closed = take(&mut self.open);
             self.open.began = now;
@@ -78,19 +78,23 @@ impl LoadMeter {
     }
 
     /// The last whole window, if that is recent.
-    pub(super) fn report(&self, now: Time, show: impl Fn(&Address) -> String) -> Load {
+    pub(super) fn report(
+        &self,
+        now: Time,
+        show: impl Fn(&EntityAddress) -> String,
+    ) -> ShardLoadSample {
         let is_last = |it: &&LoadWindow| (WINDOW..=2 * WINDOW).contains(&now.since(it.began));
         let Some(window) = [&self.open, &self.closed].into_iter().find(is_last) else {
-            return Load::default();
+            return ShardLoadSample::default();
         };
         let mut hot: Vec<_> = window.sampled.iter().filter(|(_, count)| **count > 1).collect();
         hot.sort_by_key(|(_, count)| Reverse(**count));
-        let entity = |(to, count): (&Address, &u64)| HotEntity {
+        let entity = |(to, count): (&EntityAddress, &u64)| HotEntitySample {
             entity: show(to),
             per_second: count * SAMPLED_EVERY / WINDOW.as_secs(),
         };
         let hot = hot.into_iter().take(HOT_MAX).map(entity).collect();
-        Load { per_second: window.count.div_ceil(WINDOW.as_secs()), hot }
+        ShardLoadSample { per_second: window.count.div_ceil(WINDOW.as_secs()), hot }
     }
 }
 
@@ -103,11 +107,11 @@ mod tests {
         let (mut meter, at) = (LoadMeter::default(), |millis: u64| Time((9_000 + millis) * 1_000));
         for millis in 0..6_000_u64 {
             let key = if millis % 4 == 0 { vec![] } else { millis.to_be_bytes().to_vec() };
-            meter.count(&Address { kind: 1, key }, at(millis));
+            meter.count(&EntityAddress { kind: 1, key }, at(millis));
         }
         let load = meter.report(at(6_000), |it| it.key.len().to_string());
         assert_eq!((load.per_second, load.hot.len(), &*load.hot[0].entity), (1_000, 1, "0"));
         assert!((200..=250).contains(&load.hot[0].per_second), "{load:?}");
-        assert_eq!(meter.report(at(16_000), |_| String::new()), Load::default());
+        assert_eq!(meter.report(at(16_000), |_| String::new()), ShardLoadSample::default());
     }
 }

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use entity::application::ApplicationError;
 use entity::kind::APPLICATION_TAGS;
 use entity::limits::ENTITY_KEY_BYTES_MAX;
-use entity::registry::Entry;
-use entity::{Address, Caller, Id, Problem, Refusal, Time};
+use entity::registry::RequestDescriptor;
+use entity::{Caller, EntityAddress, Id, Problem, Refusal, Time};
 
 use super::interface::ExecutorOutput;
 use super::links::{InboundEnvelope, resend_after};
@@ -18,30 +18,30 @@ use super::run::{CommandResult, CommandRun};
 use super::scheduler::{AttemptResult, WorkItem};
 use super::shard::Executor;
 use super::split::LinkWaitReason;
-use super::stored::{WakeUp, decode, encode};
+use super::stored::{StoredWakeUp, decode, encode};
 use super::view::FetchedRows;
-use crate::envelope::{DeadLetter, Parcel, Refused};
+use crate::envelope::{DeadLetter, Parcel, RefusalCommand};
 use crate::ledger::Ledger;
 use crate::limits::{FINALIZE_GRACE, LET_THROUGH};
-use crate::operator::{TrackMessages, Tracked};
-use crate::request::Failure;
-use crate::slots::{META, ShardId, Slot};
+use crate::operator::{MessageLocations, TrackMessages};
+use crate::request::ShardFailure;
+use crate::slots::{HashSlot, META, ShardId};
 use crate::storage;
 
 /// A single message, borrowed from its envelope or its stored row.
 pub(super) struct InboundMessage<'a> {
-    pub(super) from: &'a Address,
-    pub(super) to: &'a Address,
+    pub(super) from: &'a EntityAddress,
+    pub(super) to: &'a EntityAddress,
     pub(super) command: u16,
     pub(super) body: &'a [u8],
-    pub(super) refused: Option<&'a Refused>,
+    pub(super) refused: Option<&'a RefusalCommand>,
     /// Time of the record that sent it.
     pub(super) sent: Time,
 }
 
 impl<'a> InboundMessage<'a> {
     /// The message of a stored row. A timer is one from the entity to itself.
-    pub(super) fn of(key: &Bytes, row: &'a WakeUp) -> Self {
+    pub(super) fn of(key: &Bytes, row: &'a StoredWakeUp) -> Self {
         Self {
             from: row.from.as_ref().unwrap_or(&row.to),
             to: &row.to,
@@ -75,7 +75,7 @@ impl Executor {
             AttemptResult::Done
         } else if is_held && !self.has_parking_room(&message.to.key) {
             // The link must not block until an operator releases the entity.
-            self.give_up(message, &Failure::Quarantined.problem());
+            self.give_up(message, &ShardFailure::Quarantined.problem());
             AttemptResult::Done
         } else if self.needs_mailbox(from, message.to) {
             self.load.count(message.to, self.now);
@@ -133,7 +133,7 @@ impl Executor {
         self.next_time(sent);
         if is_due {
             probe::sometimes!(MessageForwarded);
-            let heir = self.setup.directory.heir(self.setup.shard, Slot::of(&to.key));
+            let heir = self.setup.directory.heir(self.setup.shard, HashSlot::of(&to.key));
             let (kind, body, targets) = (to.kind, body.to_vec(), vec![to.key.clone()]);
             let (from, refused) = (from.clone(), refused.cloned());
             let parcel = Parcel { from, kind, command, body, targets, refused };
@@ -236,11 +236,11 @@ impl Executor {
                 let problem = command(&refusal).expect("encoded by the contract's entity");
                 self.give_up(message, &problem);
             }
-            CommandResult::Failed(Failure::Overloaded) => {
+            CommandResult::Failed(ShardFailure::Overloaded) => {
                 self.is_backing_off = true;
                 return Some(AttemptResult::Postpone);
             }
-            CommandResult::Failed(Failure::Malformed) if self.is_application_upgrading() => {
+            CommandResult::Failed(ShardFailure::Malformed) if self.is_application_upgrading() => {
                 if matches!(caller, Caller::Itself) {
                     return Some(AttemptResult::Hold);
                 }
@@ -252,7 +252,7 @@ impl Executor {
                 self.give_up(message, &entity::operation::not_finalized());
             }
             CommandResult::Panicked(text) => {
-                return self.failed(message, &run, &Failure::Panicked, &text, may_wait);
+                return self.failed(message, &run, &ShardFailure::Panicked, &text, may_wait);
             }
             CommandResult::Failed(failure) => {
                 return self.failed(message, &run, &failure, "", may_wait);
@@ -278,7 +278,7 @@ impl Executor {
             let (service, needed) = ("of the sender".into(), format!("the kind with id {kind}"));
             return Some(ApplicationError::ServiceMissing { service, needed }.problem());
         }
-        (!self.is_understood(message)).then(|| Failure::Malformed.problem())
+        (!self.is_understood(message)).then(|| ShardFailure::Malformed.problem())
     }
 
     /// Keeps failed work that a corrected program could run, and treats any other as undeliverable.
@@ -286,18 +286,18 @@ impl Executor {
         &mut self,
         message: &InboundMessage<'_>,
         run: &CommandRun<'_>,
-        failure: &Failure,
+        failure: &ShardFailure,
         panic: &str,
         may_wait: bool,
     ) -> Option<AttemptResult> {
         let may_wait = may_wait && self.setup.shard != META && !probe::mutant!(QuarantineDropsWork);
         // A sender that has requested refusals gets one, like the caller of a request.
-        if may_wait && *failure == Failure::Panicked && message.refused.is_none() {
+        if may_wait && *failure == ShardFailure::Panicked && message.refused.is_none() {
             self.note_panic(run, panic);
-        } else if may_wait && *failure == Failure::Unreadable {
+        } else if may_wait && *failure == ShardFailure::Unreadable {
             let cause = "cannot load the state: it is damaged, or its Default or upgrade panics";
             self.quarantine_for(run, cause);
-        } else if may_wait && *failure == Failure::Quarantined {
+        } else if may_wait && *failure == ShardFailure::Quarantined {
             self.quarantine_partly(run, "is disabled until this node is restarted");
         } else {
             self.give_up(message, &failure.problem());
@@ -357,7 +357,7 @@ impl Executor {
         })
     }
 
-    fn command_entry(&self, message: &InboundMessage<'_>) -> &Entry {
+    fn command_entry(&self, message: &InboundMessage<'_>) -> &RequestDescriptor {
         let command = self.descriptor(message.to.kind).command(message.command);
         command.expect("looked up before it ran")
     }
@@ -431,7 +431,7 @@ pub(super) struct EntityMailboxes {
 struct EntityMailbox {
     /// Key of its first row, which is kept among the due wake-ups.
     first: Bytes,
-    rest: BTreeMap<Bytes, WakeUp>,
+    rest: BTreeMap<Bytes, StoredWakeUp>,
     /// Whether timers that become due are appended to it, so that they do not overtake older ones.
     takes_timers: bool,
 }
@@ -451,14 +451,17 @@ impl EntityMailboxes {
     }
 
     /// The rows of a mailbox after the first one.
-    pub(super) fn line(&self, key: &[u8]) -> impl Iterator<Item = (&Bytes, &WakeUp)> + use<'_> {
+    pub(super) fn line(
+        &self,
+        key: &[u8],
+    ) -> impl Iterator<Item = (&Bytes, &StoredWakeUp)> + use<'_> {
         self.lines.get(key).into_iter().flat_map(|it| &it.rest)
     }
 }
 
 impl Executor {
     /// Whether a message of a link to this receiver has to go through a mailbox.
-    pub(super) fn needs_mailbox(&self, link: ShardId, to: &Address) -> bool {
+    pub(super) fn needs_mailbox(&self, link: ShardId, to: &EntityAddress) -> bool {
         let has_one = self.mailboxes.lines.contains_key(&to.key)
             && !is_for_shard(to)
             && !probe::mutant!(MailboxOvertaken);
@@ -501,12 +504,17 @@ impl Executor {
     }
 
     /// Stores the next message of a link among the wake-ups, and advances the link.
-    fn store_message(&mut self, link: ShardId, message: &InboundMessage<'_>) -> (Bytes, WakeUp) {
+    fn store_message(
+        &mut self,
+        link: ShardId,
+        message: &InboundMessage<'_>,
+    ) -> (Bytes, StoredWakeUp) {
         let InboundMessage { from, to, command, body, refused, sent } = *message;
         let at = self.next_time(sent);
-        let key = storage::wake_up(Slot::of(&to.key), at, Id::of_record(at, self.setup.shard.0, 0));
+        let key =
+            storage::wake_up(HashSlot::of(&to.key), at, Id::of_record(at, self.setup.shard.0, 0));
         let (to, from, refused) = (to.clone(), Some(from.clone()), refused.cloned());
-        let row = WakeUp { to, command, body: body.into(), from, refused };
+        let row = StoredWakeUp { to, command, body: body.into(), from, refused };
         self.batch.write(key.clone(), Some(encode(&row, self.setup.release)));
         self.spans.put_off(&key, self.inbox.head(link).and_then(|(it, n)| it.trace(n)));
         self.advance_link(link);
@@ -528,7 +536,7 @@ impl Executor {
     }
 
     /// Puts rows that were parked into the mailbox of their key.
-    pub(super) fn refill_mailbox(&mut self, of: &[u8], rows: BTreeMap<Bytes, WakeUp>) {
+    pub(super) fn refill_mailbox(&mut self, of: &[u8], rows: BTreeMap<Bytes, StoredWakeUp>) {
         for (key, row) in rows {
             if let Some(work) = self.add_to_mailbox(key, row) {
                 self.queue.push(work);
@@ -555,14 +563,14 @@ impl Executor {
     }
 
     /// Takes a row out of those that are due.
-    fn take_due(&mut self, key: &Bytes) -> WakeUp {
+    fn take_due(&mut self, key: &Bytes) -> StoredWakeUp {
         let row = self.due.remove(key).expect("it stands in line");
         self.leave_mailbox(key, &row);
         row
     }
 
     /// If a row is the first of its mailbox, schedules the next one.
-    fn leave_mailbox(&mut self, key: &Bytes, row: &WakeUp) {
+    fn leave_mailbox(&mut self, key: &Bytes, row: &StoredWakeUp) {
         let line = self.mailboxes.lines.get_mut(&row.to.key);
         let Some(line) = line.filter(|it| it.first == *key) else { return };
         self.mailboxes.bytes -= bytes_of(row);
@@ -580,7 +588,7 @@ impl Executor {
         }
     }
 
-    fn add_to_mailbox(&mut self, key: Bytes, row: WakeUp) -> Option<WorkItem> {
+    fn add_to_mailbox(&mut self, key: Bytes, row: StoredWakeUp) -> Option<WorkItem> {
         self.mailboxes.bytes += bytes_of(&row);
         if let Some(line) = self.mailboxes.lines.get_mut(&row.to.key) {
             line.takes_timers |= row.from.is_none();
@@ -599,7 +607,7 @@ impl Executor {
 }
 
 /// The memory of a message, in bytes. Timers count as zero, since their number has its own limit.
-pub(super) fn bytes_of(row: &WakeUp) -> usize {
+pub(super) fn bytes_of(row: &StoredWakeUp) -> usize {
     let refused = row.refused.as_ref().map_or(0, |it| it.body.len());
     if row.from.is_some() { OVERHEAD_BYTES + row.body.len() + refused } else { 0 }
 }
@@ -610,8 +618,8 @@ pub(super) fn bytes_of(row: &WakeUp) -> usize {
 // that has had the slot, in the order of the splits, and waits there for the envelopes that it finds at first.
 
 impl Executor {
-    pub(super) fn track(&self, TrackMessages { key, previous }: TrackMessages) -> Tracked {
-        let (own, directory, slot) = (self.setup.shard, &self.setup.directory, Slot::of(&key));
+    pub(super) fn track(&self, TrackMessages { key, previous }: TrackMessages) -> MessageLocations {
+        let (own, directory, slot) = (self.setup.shard, &self.setup.directory, HashSlot::of(&key));
         // For a shard that has never had the slot, this is the first one that has.
         let heir = |of: &ShardId| (*of != directory.shard(slot)).then(|| directory.heir(*of, slot));
         let next = heir(&own);
@@ -624,6 +632,6 @@ impl Executor {
             receivers.filter_map(|to| Some((to, *last.get(&to)?))).collect()
         };
         envelopes.retain(|(to, number)| !self.outbox.is_acknowledged(*to, *number));
-        Tracked { envelopes, has_mailbox: self.mailboxes.contains(&key), next }
+        MessageLocations { envelopes, has_mailbox: self.mailboxes.contains(&key), next }
     }
 }

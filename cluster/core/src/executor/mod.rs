@@ -34,12 +34,12 @@ mod volatile;
 
 pub use events::EventGap;
 pub use interface::{
-    Admission, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup, ExecutorStatus,
+    CommandAdmission, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup, ExecutorStatus,
 };
-pub use load::{HotEntity, Load};
-pub use monitor::{FaultCause, HandlerFault, HandlerRun, Monitor};
+pub use load::{HotEntitySample, ShardLoadSample};
+pub use monitor::{FaultCause, HandlerFault, HandlerMonitor, HandlerRun};
 pub use replica::ReplicaSnapshot;
 pub use run::{DetachedRun, FinishedRun, Workers};
 pub use shard::Executor;
-pub(crate) use split::{Control, Routing};
+pub(crate) use split::{SplitControlMessage, SplitRouting};
 pub(crate) use stored::LinkIn;

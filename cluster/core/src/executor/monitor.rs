@@ -9,11 +9,11 @@ use std::fmt;
 
 use bytes::Bytes;
 use entity::registry::{HandlerResult, Registry};
-use entity::transaction::{Range, Read, RowSource, TransactionScope};
-use entity::{Address, Time, data};
+use entity::transaction::{Range, RowReadResult, RowSource, TransactionScope};
+use entity::{EntityAddress, Time, data};
 
 /// Watches handlers. The calls for one run come from the thread that runs it, and have to take only nanoseconds.
-pub trait Monitor: Send + Sync {
+pub trait HandlerMonitor: Send + Sync {
     /// Called when this thread begins a run.
     fn begin(&self, run: &HandlerRun<'_>);
 
@@ -36,7 +36,7 @@ pub trait Monitor: Send + Sync {
 /// One run of a handler.
 #[derive(Clone, Copy, Debug)]
 pub struct HandlerRun<'a> {
-    pub entity: &'a Address,
+    pub entity: &'a EntityAddress,
     /// The tag of the command or query.
     pub tag: u16,
     /// Whether it is a query.
@@ -50,7 +50,7 @@ pub struct HandlerRun<'a> {
 /// A run of a handler that has not returned.
 #[data]
 pub struct HandlerFault {
-    pub entity: Address,
+    pub entity: EntityAddress,
     /// The tag of the command or query.
     pub tag: u16,
     /// Whether it was a query.
@@ -102,7 +102,11 @@ impl HandlerRun<'_> {
     }
 
     /// Runs code of the entity that reads no rows.
-    pub(super) fn watch<T>(&self, monitor: Option<&dyn Monitor>, work: impl FnOnce() -> T) -> T {
+    pub(super) fn watch<T>(
+        &self,
+        monitor: Option<&dyn HandlerMonitor>,
+        work: impl FnOnce() -> T,
+    ) -> T {
         let _guard = monitor.map(|it| {
             it.begin(self);
             EndOnDrop(it)
@@ -113,7 +117,7 @@ impl HandlerRun<'_> {
     /// Runs the handler. Also returns whether the monitor has ended it at a yield point.
     pub(super) fn watch_handler(
         &self,
-        monitor: Option<&dyn Monitor>,
+        monitor: Option<&dyn HandlerMonitor>,
         scope: &TransactionScope<'_>,
         handler: impl FnOnce(&TransactionScope<'_>) -> HandlerResult,
     ) -> (HandlerResult, bool) {
@@ -125,7 +129,7 @@ impl HandlerRun<'_> {
     }
 }
 
-struct EndOnDrop<'a>(&'a dyn Monitor);
+struct EndOnDrop<'a>(&'a dyn HandlerMonitor);
 
 impl Drop for EndOnDrop<'_> {
     fn drop(&mut self) {
@@ -135,7 +139,7 @@ impl Drop for EndOnDrop<'_> {
 
 struct MonitoredRows<'a> {
     rows: &'a dyn RowSource,
-    monitor: &'a dyn Monitor,
+    monitor: &'a dyn HandlerMonitor,
     is_overdue: Cell<bool>,
 }
 
@@ -149,11 +153,11 @@ impl MonitoredRows<'_> {
 }
 
 impl RowSource for MonitoredRows<'_> {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         self.read(|| self.rows.get(key))
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         self.read(|| self.rows.scan(range))
     }
 

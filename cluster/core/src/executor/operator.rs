@@ -4,54 +4,54 @@ use bytes::Bytes;
 use entity::event::EventType;
 use entity::inspection::{HIDDEN, StateFormat};
 use entity::limits::ENTITY_KEY_BYTES_MAX;
-use entity::registry::{KindDescriptor, Outcome, Show};
-use entity::transaction::{Order, Range, Read, RowRequest, RowSource};
+use entity::registry::{EncodedOutcome, KindDescriptor, ToJsonFn};
+use entity::transaction::{Range, RowReadResult, RowRequest, RowSource, ScanOrder};
 use entity::{
-    Address, Caller, Command, Data, DataError, Id, Key, Kind, Offset, Query, Refusal,
+    Caller, Command, Data, DataError, EntityAddress, Id, Key, Kind, Offset, Query, Refusal,
     Release as ClusterRelease, Time,
 };
 
 use super::messages::InboundMessage;
 use super::run::{CommandRun, absolute};
 use super::shard::Executor;
-use super::stored::{QuarantineState, WakeUp, decode};
+use super::stored::{QuarantineState, StoredWakeUp, decode};
 use super::view::{DurableRows, FetchedRows, ShardReader};
 use crate::credentials::{FindLocked, Reseal};
 use crate::envelope::{DeadLetter, Parcel};
 use crate::events::{
-    ERASED_NAME, ERASED_TAG, EVENTS_PAGE, EraseEvents, EventPage, EventView, ForgetConsumer,
-    ListConsumers, Published, ReadEvents, StorePosition,
+    ERASED_NAME, ERASED_TAG, EVENTS_PAGE, EraseEvents, EventLogEntry, EventPage, EventView,
+    ForgetConsumer, ListConsumers, ReadEvents, StorePosition,
 };
 use crate::inspect::{
-    EntityContents, FindDeadLetters, FoundDeadLetters, PAGE_MAX, ReadEntity, TablePage,
+    DeadLetterSearchStep, EntityContents, FindDeadLetters, PAGE_MAX, ReadEntity, TablePage,
 };
 use crate::ledger::Ledger;
 use crate::limits::SPLIT_PAGE_ROWS;
-use crate::meta::Meta;
+use crate::meta::MetaEntity;
 use crate::operator::{
     DEAD_LETTERS_PAGE, DISCARDED, DeadLetterError, DeadLetterPage, DeadLetterView, Discard,
     DiscardPendingWork, ListDeadLetters, ListPendingWork, ListQuarantined, ManageEntityError,
-    MeasureSlot, Measured, PENDING_PAGE, PendingPage, PendingView, QUARANTINED_PAGE,
-    QuarantineEntity, QuarantinedPage, QuarantinedView, ReadState, Redrive, Release, ReleaseError,
-    ReportFault, ShardState, Tick, TrackMessages,
+    MeasureSlot, PENDING_PAGE, PendingPage, PendingView, QUARANTINED_PAGE, QuarantineEntity,
+    QuarantinedPage, QuarantinedView, ReadState, Redrive, Release, ReleaseError, ReportFault,
+    RowSizeMeasurement, ShardState, Tick, TrackMessages,
 };
-use crate::request::{Failure, Request, Verb};
+use crate::request::{EntityRequest, RequestKind, ShardFailure};
 use crate::slots::{SLOTS, ShardId, Shards};
 use crate::storage;
 use crate::stream::{
-    Lengths, PAGE_BYTES_MAX, PAGE_ITEMS_MAX, POSITIONS_MAX, Positions, ReadStream, StreamId,
+    PAGE_BYTES_MAX, PAGE_ITEMS_MAX, POSITIONS_MAX, Positions, ReadStream, StreamId, StreamLengths,
     StreamPage,
 };
 
 /// Whether a request is for the shard itself.
-pub(super) fn is_for_shard(address: &Address) -> bool {
+pub(super) fn is_for_shard(address: &EntityAddress) -> bool {
     address.kind == Shards::TAG
 }
 
 /// Whether a shard understands a request.
-pub(super) fn is_understood(request: &Request) -> bool {
+pub(super) fn is_understood(request: &EntityRequest) -> bool {
     let known: &[u16] = match request.verb {
-        Verb::Command(_) => &[
+        RequestKind::Command(_) => &[
             Redrive::TAG,
             Discard::TAG,
             Release::TAG,
@@ -64,7 +64,7 @@ pub(super) fn is_understood(request: &Request) -> bool {
             DiscardPendingWork::TAG,
             ReportFault::TAG,
         ],
-        Verb::Query => &[
+        RequestKind::Query => &[
             ListDeadLetters::TAG,
             ListQuarantined::TAG,
             Positions::TAG,
@@ -89,19 +89,19 @@ pub(super) enum ShardRequestError {
     /// Its handler runs detached, or it waits for a journal.
     Detached,
     /// The request fails with this.
-    Failure(Failure),
+    Failure(ShardFailure),
 }
 
-type Done<R, E> = Result<Result<R, E>, ShardRequestError>;
+type ShardRequestResult<R, E> = Result<Result<R, E>, ShardRequestError>;
 
 impl Executor {
     /// Executes a command that is addressed to the shard itself.
     pub(super) fn obey(
         &mut self,
         ledger: &dyn Ledger,
-        request: &Request,
+        request: &EntityRequest,
         fetched: &FetchedRows,
-    ) -> Result<Outcome, ShardRequestError> {
+    ) -> Result<EncodedOutcome, ShardRequestError> {
         match request.tag {
             Redrive::TAG => {
                 let Redrive { id } = read(&request.body)?;
@@ -135,9 +135,9 @@ impl Executor {
     pub(super) fn report(
         &self,
         ledger: &dyn Ledger,
-        request: &Request,
+        request: &EntityRequest,
         fetched: &FetchedRows,
-    ) -> Result<Outcome, ShardRequestError> {
+    ) -> Result<EncodedOutcome, ShardRequestError> {
         match request.tag {
             ListDeadLetters::TAG => {
                 let ListDeadLetters { after } = read(&request.body)?;
@@ -193,7 +193,7 @@ impl Executor {
                 let measured = measure(&self.reader(ledger, fetched), read(&request.body)?)?;
                 Ok(outcome::<_, entity::Never>(&Ok(measured)))
             }
-            _ => Err(ShardRequestError::Failure(Failure::Malformed)),
+            _ => Err(ShardRequestError::Failure(ShardFailure::Malformed)),
         }
     }
 
@@ -202,15 +202,15 @@ impl Executor {
         &self,
         reader: &ShardReader<'_>,
         query: &Positions,
-    ) -> Result<Lengths, ShardRequestError> {
+    ) -> Result<StreamLengths, ShardRequestError> {
         if query.streams.len() > POSITIONS_MAX {
-            return Err(ShardRequestError::Failure(Failure::Malformed));
+            return Err(ShardRequestError::Failure(ShardFailure::Malformed));
         }
         let lasts = query.streams.iter().map(|of| match of.entity.kind {
             Shards::TAG => Ok(self.events.last()),
             _ => self.position(reader, of),
         });
-        Ok(Lengths { lasts: lasts.collect::<Result<_, _>>()? })
+        Ok(StreamLengths { lasts: lasts.collect::<Result<_, _>>()? })
     }
 
     /// Offset of the last item of a stream.
@@ -220,15 +220,14 @@ impl Executor {
         of: &StreamId,
     ) -> Result<Offset, ShardRequestError> {
         if !self.has_key(&of.entity.key) {
-            return Err(ShardRequestError::Failure(Failure::Moved));
+            return Err(ShardRequestError::Failure(ShardFailure::Moved));
         }
         let key = storage::stream_length(of);
         match reader.get(&key) {
-            Read::Ready(None) => Ok(Offset(0)),
-            Read::Ready(Some(bytes)) => {
-                Offset::from_bytes(&bytes).ok_or(ShardRequestError::Failure(Failure::Unreadable))
-            }
-            Read::Miss => Err(ShardRequestError::Row(RowRequest::Row(key.to_vec()))),
+            RowReadResult::Ready(None) => Ok(Offset(0)),
+            RowReadResult::Ready(Some(bytes)) => Offset::from_bytes(&bytes)
+                .ok_or(ShardRequestError::Failure(ShardFailure::Unreadable)),
+            RowReadResult::Miss => Err(ShardRequestError::Row(RowRequest::Row(key.to_vec()))),
         }
     }
 
@@ -241,8 +240,8 @@ impl Executor {
         let limit = probe::knob!(LettersPage, DEAD_LETTERS_PAGE);
         let range = storage::dead_letters(after, limit);
         let rows = match self.reader(ledger, fetched).scan(&range) {
-            Read::Ready(rows) => rows,
-            Read::Miss => return Err(ShardRequestError::Row(RowRequest::Rows(range))),
+            RowReadResult::Ready(rows) => rows,
+            RowReadResult::Miss => return Err(ShardRequestError::Row(RowRequest::Rows(range))),
         };
         let views = rows.iter().map(|(key, row)| {
             let id = storage::dead_letter_of(key).expect("written by `give_up`");
@@ -275,7 +274,7 @@ impl Executor {
         }
     }
 
-    pub(super) fn show(&self, address: &Address) -> String {
+    pub(super) fn show(&self, address: &EntityAddress) -> String {
         match self.setup.registry.kind(address.kind) {
             Some(descriptor) => {
                 format!("{} {}", descriptor.name, (descriptor.show_key)(&address.key))
@@ -290,12 +289,14 @@ impl Executor {
         ledger: &dyn Ledger,
         id: Id,
         fetched: &FetchedRows,
-    ) -> Done<DeadLetter, DeadLetterError> {
+    ) -> ShardRequestResult<DeadLetter, DeadLetterError> {
         let key = storage::dead_letter(id);
         let row = match self.reader(ledger, fetched).get(&key) {
-            Read::Ready(Some(row)) => row,
-            Read::Ready(None) => return Ok(Err(DeadLetterError::Unknown)),
-            Read::Miss => return Err(ShardRequestError::Row(RowRequest::Row(key.to_vec()))),
+            RowReadResult::Ready(Some(row)) => row,
+            RowReadResult::Ready(None) => return Ok(Err(DeadLetterError::Unknown)),
+            RowReadResult::Miss => {
+                return Err(ShardRequestError::Row(RowRequest::Row(key.to_vec())));
+            }
         };
         self.write_row(key, None);
         self.count_dead_letters(-1);
@@ -323,8 +324,8 @@ impl Executor {
         let from = Offset(after.map_or(1, |it| it.0.saturating_add(1)));
         let range = storage::events(from, EVENTS_PAGE);
         let rows = match reader.scan(&range) {
-            Read::Ready(rows) => rows,
-            Read::Miss => return Err(ShardRequestError::Row(RowRequest::Rows(range))),
+            RowReadResult::Ready(rows) => rows,
+            RowReadResult::Miss => return Err(ShardRequestError::Row(RowRequest::Rows(range))),
         };
         let view = |(key, row): &(Bytes, Bytes)| {
             let offset = storage::stream_offset(key).expect("written by `log_event`");
@@ -335,8 +336,8 @@ impl Executor {
         Ok(EventPage { events, last, next })
     }
 
-    fn view_event(&self, offset: Offset, published: Published) -> EventView {
-        let Published { at, event, from, body } = published;
+    fn view_event(&self, offset: Offset, published: EventLogEntry) -> EventView {
+        let EventLogEntry { at, event, from, body } = published;
         if event == ERASED_TAG {
             let [name, from, body] = [ERASED_NAME, "", "{}"].map(str::to_owned);
             return EventView { offset, at, name, from, body };
@@ -354,7 +355,7 @@ impl Executor {
     }
 
     fn quarantined(&self) -> QuarantinedPage {
-        let view = |(entity, since, reason): (&Address, _, &String)| {
+        let view = |(entity, since, reason): (&EntityAddress, _, &String)| {
             let descriptor = self.descriptor(entity.kind);
             let (kind, key) = (descriptor.name.to_owned(), (descriptor.show_key)(&entity.key));
             QuarantinedView { kind, key, since, panic: reason.clone() }
@@ -364,7 +365,10 @@ impl Executor {
     }
 
     /// Executes a command about the quarantine or the pending work of an entity.
-    fn manage_entity(&mut self, request: &Request) -> Result<Outcome, ShardRequestError> {
+    fn manage_entity(
+        &mut self,
+        request: &EntityRequest,
+    ) -> Result<EncodedOutcome, ShardRequestError> {
         let done = match request.tag {
             Release::TAG => {
                 let Release { kind, key } = read(&request.body)?;
@@ -386,23 +390,23 @@ impl Executor {
                 let ReportFault { fault } = read(&request.body)?;
                 self.check_shard(&fault.entity).map(|()| self.note_fault(&fault))
             }
-            _ => return Err(ShardRequestError::Failure(Failure::Malformed)),
+            _ => return Err(ShardRequestError::Failure(ShardFailure::Malformed)),
         };
         Ok(outcome(&done))
     }
 
     /// The address of an entity of this shard.
-    fn locate(&self, kind: &str, key: &str) -> Result<Address, ManageEntityError> {
+    fn locate(&self, kind: &str, key: &str) -> Result<EntityAddress, ManageEntityError> {
         let descriptor =
-            self.setup.registry.kinds().find(|it| it.name == kind && it.tag != Meta::TAG);
+            self.setup.registry.kinds().find(|it| it.name == kind && it.tag != MetaEntity::TAG);
         let address =
-            descriptor.and_then(|it| Some(Address { kind: it.tag, key: (it.key_of)(key)? }));
+            descriptor.and_then(|it| Some(EntityAddress { kind: it.tag, key: (it.key_of)(key)? }));
         let address = address.filter(|it| it.key.len() <= ENTITY_KEY_BYTES_MAX);
         let address = address.ok_or(ManageEntityError::Unknown)?;
         self.check_shard(&address).map(|()| address)
     }
 
-    fn check_shard(&self, entity: &Address) -> Result<(), ManageEntityError> {
+    fn check_shard(&self, entity: &EntityAddress) -> Result<(), ManageEntityError> {
         match self.setup.directory.shard_for(entity) {
             Some(shard) if shard == self.setup.shard => Ok(()),
             Some(ShardId(shard)) => Err(ManageEntityError::OtherShard { shard }),
@@ -414,10 +418,11 @@ impl Executor {
 fn measure(
     reader: &ShardReader<'_>,
     MeasureSlot { from, end }: MeasureSlot,
-) -> Result<Measured, ShardRequestError> {
+) -> Result<RowSizeMeasurement, ShardRequestError> {
     let to = end.min(SLOTS).to_bytes();
-    let range = Range { from: from.min(to.clone()), to, order: Order::Up, limit: SPLIT_PAGE_ROWS };
-    let Read::Ready(mut rows) = reader.scan(&range) else {
+    let range =
+        Range { from: from.min(to.clone()), to, order: ScanOrder::Up, limit: SPLIT_PAGE_ROWS };
+    let RowReadResult::Ready(mut rows) = reader.scan(&range) else {
         return Err(ShardRequestError::Row(RowRequest::Rows(range)));
     };
     let slot_of = |(key, _): &(Bytes, Bytes)| u16::from_bytes(key.first_chunk::<2>()?);
@@ -425,7 +430,11 @@ fn measure(
     rows.retain(|it| slot_of(it) == slot);
     let bytes = rows.iter().map(|(key, row)| (key.len() + row.len()) as u64).sum();
     let last = rows.last().filter(|_| rows.len() == range.limit);
-    Ok(Measured { slot, bytes, next: last.map(|(key, _)| storage::join(key, &[0]).to_vec()) })
+    Ok(RowSizeMeasurement {
+        slot,
+        bytes,
+        next: last.map(|(key, _)| storage::join(key, &[0]).to_vec()),
+    })
 }
 
 fn page(
@@ -439,8 +448,8 @@ fn page(
         _ => storage::stream_items(&wanted.of, wanted.from, limit),
     };
     let rows = match reader.scan(&range) {
-        Read::Ready(rows) => rows,
-        Read::Miss => return Err(ShardRequestError::Row(RowRequest::Rows(range))),
+        RowReadResult::Ready(rows) => rows,
+        RowReadResult::Miss => return Err(ShardRequestError::Row(RowRequest::Rows(range))),
     };
     let mut bytes = 0;
     let fits = |(_, item): &(Bytes, Bytes)| {
@@ -451,18 +460,18 @@ fn page(
     let items = rows.into_iter().take_while(fits);
     let items = items.map(|(key, item)| Some((storage::stream_offset(&key)?, item.to_vec())));
     let items =
-        items.collect::<Option<_>>().ok_or(ShardRequestError::Failure(Failure::Unreadable))?;
+        items.collect::<Option<_>>().ok_or(ShardRequestError::Failure(ShardFailure::Unreadable))?;
     Ok(StreamPage { last, items })
 }
 
 fn read<D: Data>(body: &Bytes) -> Result<D, ShardRequestError> {
-    D::decode(body).or(Err(ShardRequestError::Failure(Failure::Malformed)))
+    D::decode(body).or(Err(ShardRequestError::Failure(ShardFailure::Malformed)))
 }
 
-fn outcome<R: Data, E: Refusal>(result: &Result<R, E>) -> Outcome {
+fn outcome<R: Data, E: Refusal>(result: &Result<R, E>) -> EncodedOutcome {
     match result {
-        Ok(reply) => Outcome::Reply(reply.encoded(ClusterRelease::NEWEST)),
-        Err(refusal) => Outcome::Refusal(refusal.encoded(ClusterRelease::NEWEST)),
+        Ok(reply) => EncodedOutcome::Reply(reply.encoded(ClusterRelease::NEWEST)),
+        Err(refusal) => EncodedOutcome::Refusal(refusal.encoded(ClusterRelease::NEWEST)),
     }
 }
 
@@ -477,9 +486,9 @@ const EXAMINED_MAX: usize = 256;
 
 impl Executor {
     /// Whether a request is a [`ReadEntity`]. A kind's own query with that tag takes precedence.
-    pub(super) fn is_inspection(&self, request: &Request) -> bool {
+    pub(super) fn is_inspection(&self, request: &EntityRequest) -> bool {
         request.tag == ReadEntity::TAG
-            && request.verb == Verb::Query
+            && request.verb == RequestKind::Query
             && request.caller == Caller::Operator
             && self.descriptor(request.to.kind).query(request.tag).is_none()
     }
@@ -490,9 +499,9 @@ impl Executor {
         ledger: &dyn Ledger,
         run: &CommandRun<'_>,
         fetched: &FetchedRows,
-    ) -> Result<Outcome, ShardRequestError> {
-        let read =
-            ReadEntity::decode(run.body).or(Err(ShardRequestError::Failure(Failure::Malformed)))?;
+    ) -> Result<EncodedOutcome, ShardRequestError> {
+        let read = ReadEntity::decode(run.body)
+            .or(Err(ShardRequestError::Failure(ShardFailure::Malformed)))?;
         if self.holds_back(run.to) {
             return Err(ShardRequestError::Detached);
         }
@@ -526,7 +535,7 @@ impl Executor {
         if has_crashed {
             omit_old_layouts(&mut contents, descriptor);
         }
-        Ok(Outcome::Reply(contents.encoded(self.setup.release)))
+        Ok(EncodedOutcome::Reply(contents.encoded(self.setup.release)))
     }
 
     /// The head and the rows of an entity that cannot be brought into memory.
@@ -539,7 +548,7 @@ impl Executor {
         read: &ReadEntity,
     ) -> Result<(Vec<u8>, Vec<TablePage>), ShardRequestError> {
         let (rows, key) = (&self.reader(ledger, fetched), storage::head(run.to));
-        let Read::Ready(head) = rows.get(&key) else {
+        let RowReadResult::Ready(head) = rows.get(&key) else {
             return Err(ShardRequestError::Row(RowRequest::Row(key.to_vec())));
         };
         let tables = pages(format, read, run.to, &DurableRows { rows, entity: run.to })?;
@@ -547,7 +556,7 @@ impl Executor {
     }
 
     /// The next wake-ups of an entity, and the number of all.
-    fn timers(&self, of: &Address) -> (Vec<(Time, u16, Vec<u8>)>, u64) {
+    fn timers(&self, of: &EntityAddress) -> (Vec<(Time, u16, Vec<u8>)>, u64) {
         let (mut timers, mut count, mut bytes) = (Vec::new(), 0, 0);
         for (key, wake_up) in self.pending(of).into_iter().filter(|it| it.1.from.is_none()) {
             let at = storage::wake_up_at(key).expect("written by `accept`");
@@ -575,7 +584,7 @@ fn omit_old_layouts(contents: &mut EntityContents, descriptor: &KindDescriptor) 
         omit(body, descriptor.command(*tag).map(|it| it.show(&UNKNOWN)));
     }
     let Some(format) = &descriptor.format else { return };
-    let error = |show: Show| show(&UNKNOWN).err().map(|it| it.to_string());
+    let error = |show: ToJsonFn| show(&UNKNOWN).err().map(|it| it.to_string());
     omit(&mut contents.head, error(format.head));
     for page in &mut contents.tables {
         let table = format.tables.iter().find(|it| it.tag == page.tag).expect("it was read");
@@ -588,7 +597,7 @@ fn omit_old_layouts(contents: &mut EntityContents, descriptor: &KindDescriptor) 
 fn pages(
     format: &StateFormat,
     read: &ReadEntity,
-    of: &Address,
+    of: &EntityAddress,
     state: &dyn RowSource,
 ) -> Result<Vec<TablePage>, ShardRequestError> {
     let (mut pages, mut bytes) = (Vec::new(), 0);
@@ -599,7 +608,7 @@ fn pages(
             Some(_) => continue,
         };
         let range = table.range(from, limit + 1);
-        let Read::Ready(rows) = state.scan(&range) else {
+        let RowReadResult::Ready(rows) = state.scan(&range) else {
             return Err(ShardRequestError::Row(absolute(of, RowRequest::Rows(range))));
         };
         let mut page = TablePage { tag: table.tag, rows: Vec::new(), next: None };
@@ -620,9 +629,9 @@ fn pages(
 fn find_dead_letters(
     reader: &ShardReader<'_>,
     find: &FindDeadLetters,
-) -> Result<FoundDeadLetters, ShardRequestError> {
+) -> Result<DeadLetterSearchStep, ShardRequestError> {
     let range = storage::dead_letters(find.after, EXAMINED_MAX);
-    let Read::Ready(rows) = reader.scan(&range) else {
+    let RowReadResult::Ready(rows) = reader.scan(&range) else {
         return Err(ShardRequestError::Row(RowRequest::Rows(range)));
     };
     let (mut letters, mut bytes) = (Vec::new(), 0);
@@ -634,16 +643,16 @@ fn find_dead_letters(
             letters.push((id, letter));
         }
         if index + 1 == EXAMINED_MAX || bytes >= INSPECTION_BYTES_MAX {
-            return Ok(FoundDeadLetters { letters, next: Some(id) });
+            return Ok(DeadLetterSearchStep { letters, next: Some(id) });
         }
     }
-    Ok(FoundDeadLetters { letters, next: None })
+    Ok(DeadLetterSearchStep { letters, next: None })
 }
 
 impl Executor {
     /// The timers and waiting messages of an entity, in their order. Timers have no index by entity, which every command
     /// would pay for.
-    pub(super) fn pending(&self, of: &Address) -> Vec<(&Bytes, &WakeUp)> {
+    pub(super) fn pending(&self, of: &EntityAddress) -> Vec<(&Bytes, &StoredWakeUp)> {
         let timers = self.wake_ups.iter().map(|((_, key), it)| (key, it));
         let waiting = self.mailboxes.line(&of.key).chain(self.quarantines.parked(&of.key));
         let all = timers.chain(&self.due).chain(waiting);
@@ -654,12 +663,12 @@ impl Executor {
     }
 
     /// If `after` has run meanwhile, so has everything before it, and the page begins with the first entry.
-    fn pending_page(&self, of: &Address, after: Option<Id>) -> PendingPage {
+    fn pending_page(&self, of: &EntityAddress, after: Option<Id>) -> PendingPage {
         let all = self.pending(of);
         let last = all.iter().position(|it| storage::wake_up_id(it.0) == after);
         let rest = &all[last.map_or(0, |it| it + 1)..];
         let registry = &self.setup.registry;
-        let view = |(key, row): &(&Bytes, &WakeUp)| PendingView {
+        let view = |(key, row): &(&Bytes, &StoredWakeUp)| PendingView {
             id: storage::wake_up_id(key).expect("written by the executor"),
             due_at: storage::wake_up_at(key).expect("written by the executor"),
             command: (self.descriptor(of.kind).command(row.command))
@@ -674,7 +683,7 @@ impl Executor {
     }
 
     /// Deletes a timer, or refuses a waiting message. Returns whether the entity had it.
-    fn discard_pending(&mut self, of: &Address, id: Id) -> bool {
+    fn discard_pending(&mut self, of: &EntityAddress, id: Id) -> bool {
         let found = self.pending(of).into_iter().find(|it| storage::wake_up_id(it.0) == Some(id));
         let Some((key, row)) = found.map(|(key, row)| (key.clone(), row.clone())) else {
             return false;

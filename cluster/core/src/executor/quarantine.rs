@@ -11,13 +11,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use entity::{Address, Caller, Time};
+use entity::{Caller, EntityAddress, Time};
 
 use super::messages::bytes_of;
 use super::monitor::HandlerFault;
 use super::run::CommandRun;
 use super::shard::Executor;
-use super::stored::{QuarantineState, Quarantined, WakeUp, encode};
+use super::stored::{QuarantineRecord, QuarantineState, StoredWakeUp, encode};
 use crate::limits::{FAULT_AGE_MAX, PANICS_MAX};
 use crate::slots::META;
 use crate::storage;
@@ -33,17 +33,17 @@ const SWEPT_MAX: usize = 16;
 
 /// The quarantines of a shard.
 #[derive(Default)]
-pub(super) struct Quarantines {
-    pub(super) entities: BTreeMap<Address, Quarantined>,
+pub(super) struct ShardQuarantines {
+    pub(super) entities: BTreeMap<EntityAddress, QuarantineRecord>,
     /// Partial quarantines. An entity with a full quarantine has none.
-    partial: BTreeMap<Address, PartialQuarantine>,
+    partial: BTreeMap<EntityAddress, PartialQuarantine>,
     /// When entities were released. A node that was down may still report a fault from before.
-    released: BTreeMap<Address, Time>,
+    released: BTreeMap<EntityAddress, Time>,
     /// Released entities whose work stays parked until this record has committed. If that work ended the process
     /// earlier, the release would be retried at each next leader.
-    releasing: BTreeMap<Address, u64>,
+    releasing: BTreeMap<EntityAddress, u64>,
     /// Consecutive panics of the timer or message that has its entity's turn.
-    pub(super) panics: BTreeMap<Address, u32>,
+    pub(super) panics: BTreeMap<EntityAddress, u32>,
     /// Parked work, keyed by the receiver's entity key.
     parked: BTreeMap<Vec<u8>, ParkedWork>,
     parked_bytes: usize,
@@ -55,18 +55,18 @@ struct PartialQuarantine {
     /// The reason of the first work that was parked.
     reason: String,
     /// Senders whose messages are parked. `None` means the entity's timers.
-    senders: BTreeSet<Option<Address>>,
+    senders: BTreeSet<Option<EntityAddress>>,
 }
 
 #[derive(Default)]
 struct ParkedWork {
-    rows: BTreeMap<Bytes, WakeUp>,
-    senders: BTreeSet<Address>,
+    rows: BTreeMap<Bytes, StoredWakeUp>,
+    senders: BTreeSet<EntityAddress>,
     bytes: usize,
 }
 
-impl Quarantines {
-    pub(super) fn load(&mut self, row: Quarantined) {
+impl ShardQuarantines {
+    pub(super) fn load(&mut self, row: QuarantineRecord) {
         if row.state == QuarantineState::Released {
             self.released.insert(row.entity, row.since);
         } else {
@@ -75,28 +75,28 @@ impl Quarantines {
     }
 
     /// Drops the entities of other shards, after loading.
-    pub(super) fn retain(&mut self, is_own: impl Fn(&Address) -> bool) {
+    pub(super) fn retain(&mut self, is_own: impl Fn(&EntityAddress) -> bool) {
         self.entities.retain(|it, _| is_own(it));
         self.released.retain(|it, _| is_own(it));
     }
 
     /// Whether the entity was released recently, so that work from its quarantine may remain.
-    pub(super) fn was_released(&self, entity: &Address) -> bool {
+    pub(super) fn was_released(&self, entity: &EntityAddress) -> bool {
         self.released.contains_key(entity)
     }
 
-    pub(super) fn state(&self, entity: &Address) -> Option<QuarantineState> {
+    pub(super) fn state(&self, entity: &EntityAddress) -> Option<QuarantineState> {
         self.entities.get(entity).map(|it| it.state)
     }
 
     /// When its whole or partial quarantine began.
-    pub(super) fn since(&self, entity: &Address) -> Option<Time> {
+    pub(super) fn since(&self, entity: &EntityAddress) -> Option<Time> {
         let whole = self.entities.get(entity).map(|it| it.since);
         whole.or_else(|| self.partial.get(entity).map(|it| it.since))
     }
 
     /// Each quarantined entity, since when, and why.
-    pub(super) fn all(&self) -> impl Iterator<Item = (&Address, Time, &String)> {
+    pub(super) fn all(&self) -> impl Iterator<Item = (&EntityAddress, Time, &String)> {
         let whole = self.entities.iter().map(|(entity, it)| (entity, it.since, &it.reason));
         whole.chain(self.partial.iter().map(|(entity, it)| (entity, it.since, &it.reason)))
     }
@@ -106,7 +106,7 @@ impl Quarantines {
     }
 
     /// Whether a timer, or a message of this sender, has to be parked.
-    pub(super) fn holds(&self, to: &Address, from: Option<&Address>) -> bool {
+    pub(super) fn holds(&self, to: &EntityAddress, from: Option<&EntityAddress>) -> bool {
         let is_behind = |from| self.parked.get(&to.key).is_some_and(|it| it.senders.contains(from));
         self.entities.contains_key(to)
             || self.releasing.contains_key(to)
@@ -114,7 +114,7 @@ impl Quarantines {
             || from.is_some_and(is_behind)
     }
 
-    pub(super) fn park(&mut self, key: Bytes, row: WakeUp) {
+    pub(super) fn park(&mut self, key: Bytes, row: StoredWakeUp) {
         let (parked, bytes) = (self.parked.entry(row.to.key.clone()).or_default(), bytes_of(&row));
         parked.bytes += bytes;
         self.parked_bytes += bytes;
@@ -124,7 +124,10 @@ impl Quarantines {
     }
 
     /// The parked rows of the entities with a key.
-    pub(super) fn parked(&self, key: &[u8]) -> impl Iterator<Item = (&Bytes, &WakeUp)> + use<'_> {
+    pub(super) fn parked(
+        &self,
+        key: &[u8],
+    ) -> impl Iterator<Item = (&Bytes, &StoredWakeUp)> + use<'_> {
         self.parked.get(key).into_iter().flat_map(|it| &it.rows)
     }
 }
@@ -188,7 +191,7 @@ impl Executor {
     /// Logs a quarantine, and returns the truncated reason.
     fn log_quarantine(
         &self,
-        entity: &Address,
+        entity: &EntityAddress,
         command: Option<&str>,
         mut reason: String,
     ) -> String {
@@ -215,7 +218,7 @@ impl Executor {
 
     /// Whether this shard may quarantine the entity. The meta entity is exempt, because nothing could be released
     /// without it.
-    fn may_quarantine(&self, entity: &Address) -> bool {
+    fn may_quarantine(&self, entity: &EntityAddress) -> bool {
         let own = self.setup.shard;
         own != META && self.setup.directory.shard_for(entity) == Some(own)
     }
@@ -223,7 +226,7 @@ impl Executor {
     /// Quarantines an entity in the open record. An existing quarantine that is at least as strict is unchanged.
     pub(super) fn quarantine(
         &mut self,
-        entity: &Address,
+        entity: &EntityAddress,
         command: Option<&str>,
         reason: String,
         state: QuarantineState,
@@ -233,7 +236,7 @@ impl Executor {
         }
         probe::sometimes!(Quarantined);
         let reason = self.log_quarantine(entity, command, reason);
-        let row = Quarantined { entity: entity.clone(), since: self.time(), reason, state };
+        let row = QuarantineRecord { entity: entity.clone(), since: self.time(), reason, state };
         self.batch.write(storage::quarantine(entity), Some(encode(&row, self.setup.release)));
         self.batch.commands += 1;
         self.quarantines.panics.remove(entity);
@@ -243,7 +246,7 @@ impl Executor {
     }
 
     /// Ends a quarantine in the open record. Returns whether there was one.
-    pub(super) fn release(&mut self, entity: &Address) -> bool {
+    pub(super) fn release(&mut self, entity: &EntityAddress) -> bool {
         if self.quarantines.partial.remove(entity).is_none() {
             let Some(row) = self.quarantines.entities.remove(entity) else { return false };
             self.store_release(row);
@@ -252,7 +255,7 @@ impl Executor {
         true
     }
 
-    fn store_release(&mut self, row: Quarantined) {
+    fn store_release(&mut self, row: QuarantineRecord) {
         let (since, release) = (self.next_time(Time::default()), self.setup.release);
         let released = &mut self.quarantines.released;
         let expired = released.extract_if(.., |_, at| since.since(*at) > FAULT_AGE_MAX);
@@ -260,7 +263,7 @@ impl Executor {
             self.batch.write(storage::quarantine(&entity), None);
         }
         released.insert(row.entity.clone(), since);
-        let row = Quarantined { since, state: QuarantineState::Released, ..row };
+        let row = QuarantineRecord { since, state: QuarantineState::Released, ..row };
         // The previous release would misread this row as an active quarantine.
         let stored = release.is_finalized().then(|| encode(&row, release));
         self.batch.write(storage::quarantine(&row.entity), stored);

@@ -5,8 +5,8 @@
 
 use bytes::Bytes;
 use entity::Key;
-use entity::sealing::{Resealed, Sealer, purpose_of};
-use entity::transaction::{Order, Part, Range, Read, RowRequest};
+use entity::sealing::{ResealedRow, Sealer, purpose_of};
+use entity::transaction::{EntityRowType, Range, RowReadResult, RowRequest, ScanOrder};
 
 use super::operator::ShardRequestError;
 use super::shard::Executor;
@@ -15,9 +15,9 @@ use super::view::{FetchedRows, UncommittedValue};
 use crate::credentials::{LockedCredential, LockedCredentials, cursor};
 use crate::ledger::{FetchResult, Ledger};
 use crate::limits::BATCH_BYTES;
-use crate::request::Failure;
+use crate::request::ShardFailure;
 use crate::slots::META;
-use crate::storage::{self, Class};
+use crate::storage::{self, RowClass};
 
 /// Rows of one read. Few, because most rows after a credential are discarded.
 const READ_ROWS: usize = 32;
@@ -30,8 +30,8 @@ const STEP_ROWS_MAX: usize = 100;
 
 /// Progress of this activation's resealing pass.
 #[derive(Debug, Default)]
-pub(super) struct Resealing {
-    /// The row of [`Class::SealedUnder`].
+pub(super) struct ResealProgress {
+    /// The row of [`RowClass::SealedUnder`].
     pub(super) mark: Option<Bytes>,
     /// The key at which the pass resumes.
     from: Vec<u8>,
@@ -81,12 +81,16 @@ impl Executor {
         fetched: &FetchedRows,
     ) -> Result<bool, ShardRequestError> {
         let mark = self.own_mark().filter(|_| !self.is_being_filled());
-        let mark = mark.ok_or(ShardRequestError::Failure(Failure::Malformed))?;
+        let mark = mark.ok_or(ShardRequestError::Failure(ShardFailure::Malformed))?;
         if self.resealing.is_done {
             return Ok(false);
         }
-        let page =
-            self.credential_rows(ledger, fetched, &self.resealing.from, Some(Class::ReplyOutside))?;
+        let page = self.credential_rows(
+            ledger,
+            fetched,
+            &self.resealing.from,
+            Some(RowClass::ReplyOutside),
+        )?;
         let mut writes = Vec::new();
         for (key, row) in page.rows {
             let (new_key, new_row) = if storage::class_of(&key).is_some() {
@@ -133,7 +137,7 @@ impl Executor {
         let Some(first) = self.resealing.first_locked.as_deref() else { return Ok(found) };
         let page = self.credential_rows(ledger, fetched, from.max(first), None)?;
         for (key, row) in page.rows {
-            let (_, Resealed { key_text, locked, .. }) = self.resealed(&key, &row);
+            let (_, ResealedRow { key_text, locked, .. }) = self.resealed(&key, &row);
             if let Some((_, kind, entity, _)) = storage::entity_of(&key)
                 && !locked.is_empty()
             {
@@ -152,7 +156,7 @@ impl Executor {
     }
 
     /// The key prefix of a row's table, and the row as it is to be stored. An unreadable row stays, and counts as locked.
-    fn resealed<'k>(&self, key: &'k [u8], row: &Bytes) -> (&'k [u8], Resealed) {
+    fn resealed<'k>(&self, key: &'k [u8], row: &Bytes) -> (&'k [u8], ResealedRow) {
         let resealed = storage::entity_of(key).and_then(|(_, kind, entity, rest)| {
             let ([_, tag], own) = rest.split_first_chunk()?;
             let reseal = self.descriptor(kind).tables.iter().find(|it| it.tag == *tag)?.reseal?;
@@ -162,7 +166,7 @@ impl Executor {
         });
         resealed.unwrap_or_else(|| {
             let (row, locked) = (row.clone(), vec!["an unreadable row".to_owned()]);
-            (key, Resealed { key: Vec::new(), key_text: String::new(), row, locked })
+            (key, ResealedRow { key: Vec::new(), key_text: String::new(), row, locked })
         })
     }
 
@@ -172,7 +176,7 @@ impl Executor {
         ledger: &dyn Ledger,
         fetched: &FetchedRows,
         from: &[u8],
-        class: Option<Class>,
+        class: Option<RowClass>,
     ) -> Result<CredentialRowPage, ShardRequestError> {
         let slots = self.setup.directory.range(self.setup.shard);
         let (mut from, to) = (from.to_vec().max(slots.start.to_bytes()), slots.end.to_bytes());
@@ -182,16 +186,16 @@ impl Executor {
                 return Ok(CredentialRowPage { rows, next: None });
             }
             // Only committed rows determine where to resume: an uncommitted one may come after rows that were not read.
-            let (order, limit) = (Order::Up, READ_ROWS);
+            let (order, limit) = (ScanOrder::Up, READ_ROWS);
             let range = Range { from: from.clone(), to: to.clone(), order, limit };
             let committed = match fetched.get(&RowRequest::Rows(range.clone())) {
                 Some(FetchResult::Rows(rows)) => rows.clone(),
                 Some(FetchResult::Row(_)) | None => match ledger.scan(&range) {
-                    Read::Ready(rows) => rows,
-                    Read::Miss if read == 0 => {
+                    RowReadResult::Ready(rows) => rows,
+                    RowReadResult::Miss if read == 0 => {
                         return Err(ShardRequestError::Row(RowRequest::Rows(range)));
                     }
-                    Read::Miss => break,
+                    RowReadResult::Miss => break,
                 },
             };
             let is_last = committed.len() < limit;
@@ -220,12 +224,12 @@ impl Executor {
     }
 
     /// None if the row of this key must be read; otherwise the next key worth seeking to.
-    fn skip_from(&self, key: &[u8], class: Option<Class>) -> Option<Vec<u8>> {
+    fn skip_from(&self, key: &[u8], class: Option<RowClass>) -> Option<Vec<u8>> {
         let (slot, kind) = <(u16, u16)>::from_bytes(&key[..4]).expect("every key has both");
         let descriptor = self.setup.registry.kind(kind).filter(|it| it.has_credentials());
         if let Some((descriptor, (.., rest))) = descriptor.zip(storage::entity_of(key)) {
             let tables = descriptor.tables.iter().filter(|it| it.reseal.is_some());
-            let starts = tables.map(|it| [Part::Row as u8, it.tag]);
+            let starts = tables.map(|it| [EntityRowType::Row as u8, it.tag]);
             let start = starts.filter(|it| rest.starts_with(it) || rest < &it[..]).min();
             let (entity, start) = (&key[..key.len() - rest.len()], start.unwrap_or([u8::MAX; 2]));
             return (!rest.starts_with(&start)).then(|| [entity, &start].concat());

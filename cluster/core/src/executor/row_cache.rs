@@ -14,8 +14,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound::{Excluded, Unbounded};
 
 use bytes::Bytes;
-use entity::Address;
-use entity::transaction::{Order, Part, Range, Read, RowSource};
+use entity::EntityAddress;
+use entity::transaction::{EntityRowType, Range, RowReadResult, RowSource, ScanOrder};
 
 use super::entities::EntityHash;
 use super::shard::Executor;
@@ -45,14 +45,14 @@ pub(super) struct ReadThroughRows<'a> {
     /// The rows behind the cache.
     pub(super) rows: &'a dyn RowSource,
     pub(super) place: EntityHash,
-    pub(super) entity: &'a Address,
+    pub(super) entity: &'a EntityAddress,
     /// Sequence number of the open record.
     pub(super) sequence: u64,
 }
 
-/// The cached rows of one entity. Keys begin with a [`Part`].
+/// The cached rows of one entity. Keys begin with a [`EntityRowType`].
 struct EntityRows {
-    address: Address,
+    address: EntityAddress,
     /// Stream lengths, keyed by stream tag.
     lengths: Vec<(u8, Option<Bytes>)>,
     /// Keys without a row, the oldest first.
@@ -90,7 +90,7 @@ impl RowCache {
     pub(super) fn write(
         &mut self,
         place: EntityHash,
-        address: &Address,
+        address: &EntityAddress,
         rows: &BTreeMap<Vec<u8>, Option<Bytes>>,
     ) {
         self.change(place, address, |cached| {
@@ -117,12 +117,17 @@ impl RowCache {
         probe::bound!("stale reads of the row cache", u64::from(is_stale), 0u64);
     }
 
-    fn of(&self, place: EntityHash, address: &Address) -> Option<&EntityRows> {
+    fn of(&self, place: EntityHash, address: &EntityAddress) -> Option<&EntityRows> {
         self.entities.get(&place).map(|it| &**it).filter(|it| it.address == *address)
     }
 
     /// Changes the rows of an entity, and adds it first if it is not cached.
-    fn fill(&mut self, place: EntityHash, address: &Address, fill: impl FnOnce(&mut EntityRows)) {
+    fn fill(
+        &mut self,
+        place: EntityHash,
+        address: &EntityAddress,
+        fill: impl FnOnce(&mut EntityRows),
+    ) {
         if self.of(place, address).is_none() {
             self.remove(place);
             let (lengths, absent, tables) = Default::default();
@@ -137,7 +142,7 @@ impl RowCache {
     fn change(
         &mut self,
         place: EntityHash,
-        address: &Address,
+        address: &EntityAddress,
         change: impl FnOnce(&mut EntityRows),
     ) {
         if let Some(cached) = self.entities.get_mut(&place).filter(|it| it.address == *address) {
@@ -157,14 +162,14 @@ impl ReadThroughRows<'_> {
     /// Reads from the cache. Simulations compare each hit with the rows behind it.
     fn look_up<T: PartialEq>(
         &self,
-        cached: impl FnOnce(&EntityRows) -> Read<T>,
-        stored: impl FnOnce() -> Read<T>,
-    ) -> Read<T> {
+        cached: impl FnOnce(&EntityRows) -> RowReadResult<T>,
+        stored: impl FnOnce() -> RowReadResult<T>,
+    ) -> RowReadResult<T> {
         let mut cache = self.cache.borrow_mut();
-        let found = cache.of(self.place, self.entity).map_or(Read::Miss, cached);
+        let found = cache.of(self.place, self.entity).map_or(RowReadResult::Miss, cached);
         if probe::IS_SIMULATED
-            && let Read::Ready(hit) = &found
-            && matches!(stored(), Read::Ready(it) if it != *hit)
+            && let RowReadResult::Ready(hit) = &found
+            && matches!(stored(), RowReadResult::Ready(it) if it != *hit)
         {
             cache.differed_in.get_or_insert(self.sequence);
         }
@@ -177,30 +182,33 @@ impl ReadThroughRows<'_> {
 }
 
 impl RowSource for ReadThroughRows<'_> {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        if let hit @ Read::Ready(_) = self.look_up(|it| it.get(key), || self.rows.get(key)) {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
+        if let hit @ RowReadResult::Ready(_) = self.look_up(|it| it.get(key), || self.rows.get(key))
+        {
             return hit;
         }
         let read = self.rows.get(key);
         match (&read, stream_of(key)) {
-            (Read::Ready(length), Some(stream)) => {
+            (RowReadResult::Ready(length), Some(stream)) => {
                 // A copy, because a slice of a record would keep all of it in memory.
                 self.fill(|it| {
                     it.set_length(stream, length.as_deref().map(Bytes::copy_from_slice));
                 });
             }
-            (Read::Ready(None), None) => self.fill(|it| it.add_absent(key)),
-            (Read::Ready(Some(_)), None) | (Read::Miss, _) => {}
+            (RowReadResult::Ready(None), None) => self.fill(|it| it.add_absent(key)),
+            (RowReadResult::Ready(Some(_)), None) | (RowReadResult::Miss, _) => {}
         }
         read
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        if let hit @ Read::Ready(_) = self.look_up(|it| it.scan(range), || self.rows.scan(range)) {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
+        if let hit @ RowReadResult::Ready(_) =
+            self.look_up(|it| it.scan(range), || self.rows.scan(range))
+        {
             return hit;
         }
         let read = self.rows.scan(range);
-        if let Read::Ready(rows) = &read
+        if let RowReadResult::Ready(rows) = &read
             && let Some(table) = TablePrefix::of_scan(range, rows)
         {
             self.fill(|it| {
@@ -217,22 +225,22 @@ impl RowSource for ReadThroughRows<'_> {
 }
 
 impl EntityRows {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         if let Some(stream) = stream_of(key) {
             let found = self.lengths.iter().find(|it| it.0 == stream);
-            found.map_or(Read::Miss, |it| Read::Ready(it.1.clone()))
+            found.map_or(RowReadResult::Miss, |it| RowReadResult::Ready(it.1.clone()))
         } else if let Some(table) = self.tables.iter().find(|it| it.covers(key)) {
-            Read::Ready(table.find(key).ok().map(|at| table.rows[at].1.clone()))
+            RowReadResult::Ready(table.find(key).ok().map(|at| table.rows[at].1.clone()))
         } else if self.absent.iter().any(|it| it == key) {
-            Read::Ready(None)
+            RowReadResult::Ready(None)
         } else {
-            Read::Miss
+            RowReadResult::Miss
         }
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         let table = self.tables.iter().find(|it| it.covers(&range.from));
-        table.map_or(Read::Miss, |it| it.scan(range))
+        table.map_or(RowReadResult::Miss, |it| it.scan(range))
     }
 
     fn write(&mut self, key: &[u8], row: Option<&Bytes>) {
@@ -277,7 +285,7 @@ impl TablePrefix {
     /// Copies the result of a scan, if that has begun at the start of a table and is small.
     fn of_scan(range: &Range, rows: &[(Bytes, Bytes)]) -> Option<Self> {
         let start = <[u8; 2]>::try_from(&range.from[..]).ok()?;
-        if start[0] != Part::Row as u8 || range.order != Order::Up {
+        if start[0] != EntityRowType::Row as u8 || range.order != ScanOrder::Up {
             return None;
         }
         // A scan that has reached its limit proves nothing about the keys after its last row.
@@ -302,16 +310,18 @@ impl TablePrefix {
     }
 
     /// Reads a range whose first key it covers.
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         let rows = &self.rows[self.rows.partition_point(|it| it.0 < range.from)..];
         let rows = rows[..rows.partition_point(|it| it.0 < range.to)].iter();
         let is_whole = range.to <= self.end;
         match range.order {
-            Order::Up if is_whole || rows.len() >= range.limit => {
-                Read::Ready(rows.take(range.limit).cloned().collect())
+            ScanOrder::Up if is_whole || rows.len() >= range.limit => {
+                RowReadResult::Ready(rows.take(range.limit).cloned().collect())
             }
-            Order::Down if is_whole => Read::Ready(rows.rev().take(range.limit).cloned().collect()),
-            Order::Up | Order::Down => Read::Miss,
+            ScanOrder::Down if is_whole => {
+                RowReadResult::Ready(rows.rev().take(range.limit).cloned().collect())
+            }
+            ScanOrder::Up | ScanOrder::Down => RowReadResult::Miss,
         }
     }
 
@@ -342,7 +352,7 @@ impl TablePrefix {
 /// The tag of the stream whose length has this key.
 fn stream_of(key: &[u8]) -> Option<u8> {
     let [part, stream] = <[u8; 2]>::try_from(key).ok()?;
-    (part == Part::Stream as u8).then_some(stream)
+    (part == EntityRowType::Stream as u8).then_some(stream)
 }
 
 fn row_bytes(key: &[u8], row: &[u8]) -> usize {
@@ -359,7 +369,7 @@ mod tests {
     fn read<T>(
         cache: &mut RowCache,
         rows: &EphemeralRows,
-        entity: &Address,
+        entity: &EntityAddress,
         read: impl FnOnce(&dyn RowSource) -> T,
     ) -> T {
         let place = EntityCache::new(1).place(entity);
@@ -369,15 +379,15 @@ mod tests {
     #[test]
     fn cached_reads_are_those_of_the_rows() {
         let (mut cache, mut rows) = (RowCache::new(usize::MAX), EphemeralRows::new(1));
-        let entity = &Address { kind: 1, key: vec![7] };
+        let entity = &EntityAddress { kind: 1, key: vec![7] };
         let place = EntityCache::new(1).place(entity);
         for step in 0..10_000_u32 {
             let [tag, at, from, to, limit, choice, size, ..] = sha256(&step.to_be_bytes());
             let tag = tag % 2;
             let key = |number: u8| match number % 12 {
-                0 => vec![Part::Stream as u8, tag],
-                1..=3 => vec![Part::Row as u8, tag],
-                it => vec![Part::Row as u8, tag, it],
+                0 => vec![EntityRowType::Stream as u8, tag],
+                1..=3 => vec![EntityRowType::Row as u8, tag],
+                it => vec![EntityRowType::Row as u8, tag, it],
             };
             let bytes = if size == 0 { CACHED_TABLE_BYTES_MAX } else { 1 };
             let row = (choice % 3 > 0).then(|| Bytes::from(vec![choice; bytes]));
@@ -387,9 +397,9 @@ mod tests {
 
             let (from, to) = (key(from), key(to));
             assert_eq!(read(&mut cache, &rows, entity, |it| it.get(&to)), rows.get(&to));
-            if from < to && from[0] == Part::Row as u8 {
-                let to = to.min(vec![Part::Row as u8, tag + 1]);
-                let order = if choice % 4 == 0 { Order::Down } else { Order::Up };
+            if from < to && from[0] == EntityRowType::Row as u8 {
+                let to = to.min(vec![EntityRowType::Row as u8, tag + 1]);
+                let order = if choice % 4 == 0 { ScanOrder::Down } else { ScanOrder::Up };
                 let range = Range { from, to, order, limit: usize::from(limit % 10) };
                 assert_eq!(
                     read(&mut cache, &rows, entity, |it| it.scan(&range)),
@@ -404,9 +414,9 @@ mod tests {
     fn it_stays_within_its_budget() {
         let (mut cache, mut rows) = (RowCache::new(10_000), EphemeralRows::new(1));
         rows.write(&[1, 1, 1], Some(vec![0; 1_000].into()));
-        let range = Range { from: vec![1, 1], to: vec![1, 2], order: Order::Up, limit: 9 };
+        let range = Range { from: vec![1, 1], to: vec![1, 2], order: ScanOrder::Up, limit: 9 };
         for number in 0..100_u8 {
-            let entity = Address { kind: 1, key: vec![number] };
+            let entity = EntityAddress { kind: 1, key: vec![number] };
             read(&mut cache, &rows, &entity, |it| it.scan(&range));
         }
         assert!((8_000..=10_000).contains(&cache.bytes));

@@ -7,25 +7,27 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use entity::kind::APPLICATION_TAGS;
-use entity::registry::{ChangedState, EntityActivation, HandlerResult, Outcome, Registry};
-use entity::transaction::{Effects, Range, Read, RowRequest, RowSource, TransactionScope};
-use entity::{Address, Caller, Durability, Release, Time};
+use entity::registry::{ChangedState, EncodedOutcome, EntityActivation, HandlerResult, Registry};
+use entity::transaction::{
+    HandlerEffects, Range, RowReadResult, RowRequest, RowSource, TransactionScope,
+};
+use entity::{Caller, Durability, EntityAddress, Release, Time};
 
 use super::entities::{CachedEntity, EntityHash};
-use super::monitor::{FaultCause, HandlerFault, HandlerRun, Monitor};
+use super::monitor::{FaultCause, HandlerFault, HandlerMonitor, HandlerRun};
 use super::operator::ShardRequestError;
 use super::row_cache::ReadThroughRows;
 use super::shard::Executor;
-use super::view::{CommittedSource, DurableRows, FetchedRows, Overlay, ShardReader};
+use super::view::{CommittedSource, DurableRows, FetchedRows, ShardReader, UncommittedOverlay};
 use crate::ledger::Ledger;
 use crate::limits::{DETACH_OVERHEAD, HANDLER_SLOW};
-use crate::request::Failure;
+use crate::request::ShardFailure;
 use crate::slots::META;
 use crate::storage;
 
 /// A command to run, whether it came from a request, a message or a timer.
 pub(super) struct CommandRun<'a> {
-    pub(super) to: &'a Address,
+    pub(super) to: &'a EntityAddress,
     pub(super) place: EntityHash,
     pub(super) caller: &'a Caller,
     pub(super) command: u16,
@@ -38,13 +40,13 @@ pub(super) struct CommandRun<'a> {
 #[expect(clippy::large_enum_variant, reason = "nearly every command replies")]
 pub(super) enum CommandResult {
     /// The handler replied. The caller commits or discards all of its effects together.
-    Replied { reply: Bytes, time: Time, effects: Effects, changed: Option<ChangedState> },
+    Replied { reply: Bytes, time: Time, effects: HandlerEffects, changed: Option<ChangedState> },
     /// Its handler refused.
     Refused { refusal: Bytes, time: Time },
     /// Its handler panicked with this text.
     Panicked(String),
     /// It failed without a reply or refusal from the handler.
-    Failed(Failure),
+    Failed(ShardFailure),
     /// It needs rows that are not in memory.
     Miss(RowRequest),
     /// It runs detached, or waits for a journal.
@@ -60,7 +62,7 @@ impl Executor {
         fetched: &FetchedRows,
     ) -> CommandResult {
         if self.quarantines.entities.contains_key(command.to) {
-            return CommandResult::Failed(Failure::Quarantined);
+            return CommandResult::Failed(ShardFailure::Quarantined);
         }
         // The sender has seen the cluster finalized, so adopt that release: later commands must not drop what this one
         // stores in a new layout.
@@ -80,7 +82,7 @@ impl Executor {
             return CommandResult::Detached;
         };
         match handled {
-            HandlerResult::Done { outcome: Outcome::Reply(reply), changed } => {
+            HandlerResult::Done { outcome: EncodedOutcome::Reply(reply), changed } => {
                 self.quarantines.panics.remove(command.to);
                 // A wake-up that sets one successor does not raise the count.
                 let own = usize::from(matches!(command.caller, Caller::Itself));
@@ -88,11 +90,11 @@ impl Executor {
                 let due = self.due.len() - self.mailboxes.count() + self.quarantines.parked_timers;
                 let wake_ups = self.wake_ups.len() + due + added;
                 if wake_ups > self.wake_ups_max(command.caller) && added > 0 {
-                    return CommandResult::Failed(Failure::Overloaded);
+                    return CommandResult::Failed(ShardFailure::Overloaded);
                 }
                 CommandResult::Replied { reply, time, effects, changed }
             }
-            HandlerResult::Done { outcome: Outcome::Refusal(refusal), .. } => {
+            HandlerResult::Done { outcome: EncodedOutcome::Refusal(refusal), .. } => {
                 self.quarantines.panics.remove(command.to);
                 if probe::mutant!(RefusalKept) {
                     self.accept(command, effects, None, time);
@@ -100,8 +102,8 @@ impl Executor {
                 CommandResult::Refused { refusal, time }
             }
             HandlerResult::Miss(want) => CommandResult::Miss(absolute(command.to, want)),
-            HandlerResult::Limit(limit) => CommandResult::Failed(Failure::Limit(limit)),
-            HandlerResult::Malformed => CommandResult::Failed(Failure::Malformed),
+            HandlerResult::Limit(limit) => CommandResult::Failed(ShardFailure::Limit(limit)),
+            HandlerResult::Malformed => CommandResult::Failed(ShardFailure::Malformed),
             HandlerResult::Panicked(text) => CommandResult::Panicked(text),
         }
     }
@@ -173,7 +175,7 @@ impl Executor {
         let (tag, at) = (run.command, self.time());
         let watched = HandlerRun { entity: address, tag, is_query, at, is_detached: false };
         if self.monitor.as_ref().is_some_and(|it| it.is_disabled(&watched)) {
-            return Err(ShardRequestError::Failure(Failure::Quarantined));
+            return Err(ShardRequestError::Failure(ShardFailure::Quarantined));
         }
         if self.entities.contains(run.place, address) {
             return Ok(());
@@ -182,8 +184,10 @@ impl Executor {
         if self.durability(address) == Durability::Durable {
             let key = storage::head(address);
             match self.reader(ledger, fetched).get(&key) {
-                Read::Ready(bytes) => head = bytes,
-                Read::Miss => return Err(ShardRequestError::Row(RowRequest::Row(key.to_vec()))),
+                RowReadResult::Ready(bytes) => head = bytes,
+                RowReadResult::Miss => {
+                    return Err(ShardRequestError::Row(RowRequest::Row(key.to_vec())));
+                }
             }
         }
         // The entity's `Default` or an upgrade may run.
@@ -198,10 +202,11 @@ impl Executor {
     pub(super) fn activate(
         &mut self,
         place: EntityHash,
-        address: &Address,
+        address: &EntityAddress,
         head: Option<&[u8]>,
-    ) -> Result<(), Failure> {
-        let mut live = (self.descriptor(address.kind).load)(head).or(Err(Failure::Unreadable))?;
+    ) -> Result<(), ShardFailure> {
+        let mut live =
+            (self.descriptor(address.kind).load)(head).or(Err(ShardFailure::Unreadable))?;
         if let Some(interceptor) = &self.setup.registry.interceptor {
             live = interceptor.wrap(address.kind, live);
         }
@@ -214,7 +219,7 @@ impl Executor {
 }
 
 /// Converts a request for rows from the entity's keys to the shard's.
-pub(super) fn absolute(address: &Address, want: RowRequest) -> RowRequest {
+pub(super) fn absolute(address: &EntityAddress, want: RowRequest) -> RowRequest {
     match want {
         RowRequest::Row(key) => RowRequest::Row(storage::entity_key(address, &key)),
         RowRequest::Rows(range) => {
@@ -246,7 +251,7 @@ pub trait Workers: Send {
     }
 
     /// Notes the time that a handler has taken within a step. The port measures detached runs itself.
-    fn charge(&mut self, to: &Address, caller: &Caller, took: Duration);
+    fn charge(&mut self, to: &EntityAddress, caller: &Caller, took: Duration);
 
     /// Notes how long a request has waited for its turn.
     fn note_wait(&self, _waited: Duration) {}
@@ -254,18 +259,18 @@ pub trait Workers: Send {
 
 /// A detached run of a handler, with all of its inputs except the committed rows.
 pub struct DetachedRun {
-    to: Address,
+    to: EntityAddress,
     caller: Caller,
     handler: HandlerId,
     body: Bytes,
     now: Time,
-    effects: Effects,
+    effects: HandlerEffects,
     cached: CachedEntity,
     durability: Durability,
-    overlay: Overlay,
+    overlay: UncommittedOverlay,
     fetched: FetchedRows,
     registry: Arc<Registry>,
-    monitor: Option<Arc<dyn Monitor>>,
+    monitor: Option<Arc<dyn HandlerMonitor>>,
     shard: u32,
     release: Release,
 }
@@ -287,7 +292,7 @@ pub(super) struct DetachedRuns {
     /// The handlers whose last run was slow, for whatever entity.
     slow: BTreeSet<HandlerId>,
     /// The results that wait for the next attempt of their work.
-    pub(super) results: BTreeMap<Address, (HandlerResult, Effects)>,
+    pub(super) results: BTreeMap<EntityAddress, (HandlerResult, HandlerEffects)>,
     /// The time that handlers have taken within this step.
     pub(super) spent: Duration,
 }
@@ -296,11 +301,11 @@ pub(super) struct DetachedRuns {
 struct TimeSlicedRows<'a>(&'a dyn RowSource, &'a dyn Fn() -> bool);
 
 impl RowSource for TimeSlicedRows<'_> {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         self.0.get(key)
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         self.0.scan(range)
     }
 
@@ -314,7 +319,7 @@ impl RowSource for TimeSlicedRows<'_> {
 }
 
 impl HandlerId {
-    fn of(self, entity: &Address, at: Time, is_detached: bool) -> HandlerRun<'_> {
+    fn of(self, entity: &EntityAddress, at: Time, is_detached: bool) -> HandlerRun<'_> {
         HandlerRun { entity, tag: self.tag, is_query: self.is_query, at, is_detached }
     }
 
@@ -322,7 +327,7 @@ impl HandlerId {
         self,
         entity: &dyn EntityActivation,
         scope: &TransactionScope<'_>,
-        effects: &mut Effects,
+        effects: &mut HandlerEffects,
         body: &[u8],
     ) -> HandlerResult {
         if self.is_query {
@@ -334,7 +339,7 @@ impl HandlerId {
 }
 
 impl DetachedRun {
-    pub fn address(&self) -> &Address {
+    pub fn address(&self) -> &EntityAddress {
         &self.to
     }
 
@@ -365,7 +370,7 @@ impl DetachedRun {
             self.handler.run(&*self.cached.live, scope, &mut self.effects, &self.body)
         });
         let fault = is_overdue.then(|| watched.fault(FaultCause::Timeout));
-        if !matches!(ran, HandlerResult::Done { outcome: Outcome::Reply(_), .. }) {
+        if !matches!(ran, HandlerResult::Done { outcome: EncodedOutcome::Reply(_), .. }) {
             // Freed on this thread: there may be millions of rows, which would stall the shard's thread.
             self.effects.rows.clear();
         }
@@ -405,7 +410,7 @@ impl DetachedRuns {
         }
     }
 
-    fn charge(&mut self, to: &Address, caller: &Caller, took: Duration) {
+    fn charge(&mut self, to: &EntityAddress, caller: &Caller, took: Duration) {
         if let Some(workers) = &mut self.workers {
             workers.charge(to, caller, took);
         }
@@ -452,7 +457,7 @@ impl Executor {
         fetched: &FetchedRows,
         now: Time,
         is_query: bool,
-    ) -> Option<(HandlerResult, Effects)> {
+    ) -> Option<(HandlerResult, HandlerEffects)> {
         if let Some(result) = self.detaching.results.remove(run.to) {
             return Some(result);
         }
@@ -475,7 +480,7 @@ impl Executor {
         handler: HandlerId,
         fetched: &FetchedRows,
         now: Time,
-    ) -> Option<(HandlerResult, Effects)> {
+    ) -> Option<(HandlerResult, HandlerEffects)> {
         let (mut effects, has_yielded) = (self.no_effects(now), Cell::new(false));
         let may_yield = self.may_detach(run) && !probe::mutant!(YieldIgnored);
         let (began, workers) = (self.detaching.elapsed(), self.detaching.workers.take());
@@ -510,8 +515,8 @@ impl Executor {
         (!has_yielded.get()).then_some((ran, effects))
     }
 
-    fn no_effects(&self, now: Time) -> Effects {
-        Effects { chance: self.setup.chance ^ now.0, ..Effects::default() }
+    fn no_effects(&self, now: Time) -> HandlerEffects {
+        HandlerEffects { chance: self.setup.chance ^ now.0, ..HandlerEffects::default() }
     }
 
     fn is_slow(&mut self, run: &CommandRun<'_>, handler: HandlerId) -> bool {
@@ -539,7 +544,7 @@ impl Executor {
     ) -> DetachedRun {
         let mut overlay = self.overlay.copy_of(&storage::entity_prefix(run.to));
         if probe::mutant!(DetachedMissesUncommitted) {
-            overlay = Overlay::default();
+            overlay = UncommittedOverlay::default();
         }
         DetachedRun {
             to: run.to.clone(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use entity::transaction::RowRequest;
-use entity::{Address, Caller, Id, Time};
+use entity::{Caller, EntityAddress, Id, Time};
 
 use super::journals::JournalStage;
 use super::operator::is_for_shard;
@@ -15,7 +15,7 @@ use crate::fair::{FairQueue, ITEM_COST};
 use crate::journal::JournalState;
 use crate::ledger::{FetchResult, Ledger};
 use crate::limits::{LOG_BYTE_NANOS, QUEUE_RESERVED, STEP_TIME};
-use crate::request::{Answer, Failure, Request, Verb};
+use crate::request::{EntityRequest, RequestKind, ShardFailure, ShardResponse};
 use crate::slots::ShardId;
 use crate::storage;
 
@@ -104,14 +104,14 @@ impl Executor {
         }
     }
 
-    fn resume(&mut self, ledger: &mut dyn Ledger, address: &Address, turn: WorkTurn) {
+    fn resume(&mut self, ledger: &mut dyn Ledger, address: &EntityAddress, turn: WorkTurn) {
         match self.attempt(ledger, &turn) {
             AttemptResult::Done | AttemptResult::Hold => self.unblock(address),
             AttemptResult::Miss(want) => match turn.work {
                 WorkItem::Request { ticket, at, .. }
                     if turn.fetched.len() >= FETCHES_MIN && self.now.since(at) > FETCHING_MAX =>
                 {
-                    self.answer(ticket, Answer::Failure(Failure::Overloaded));
+                    self.answer(ticket, ShardResponse::Failure(ShardFailure::Overloaded));
                     self.unblock(address);
                 }
                 WorkItem::Request { .. } | WorkItem::Link(_) | WorkItem::WakeUp(_) => {
@@ -126,7 +126,7 @@ impl Executor {
         }
     }
 
-    fn unblock(&mut self, address: &Address) {
+    fn unblock(&mut self, address: &EntityAddress) {
         // Discards the result that a command has left behind by expiring during its detached run.
         self.detaching.results.remove(address);
         self.decide_journal(address, JournalStage::Removing, JournalState::Void);
@@ -134,7 +134,7 @@ impl Executor {
     }
 
     /// Blocks an entity until its detached run ends.
-    fn await_run(&mut self, address: &Address, mut turn: WorkTurn) {
+    fn await_run(&mut self, address: &EntityAddress, mut turn: WorkTurn) {
         if let WorkItem::Request { begin_by, .. } = &mut turn.work
             && !self.journals.held.contains(address)
         {
@@ -150,7 +150,7 @@ impl Executor {
     fn block(
         &mut self,
         ledger: &mut dyn Ledger,
-        address: &Address,
+        address: &EntityAddress,
         turn: WorkTurn,
         want: RowRequest,
     ) {
@@ -179,7 +179,7 @@ impl Executor {
     }
 
     /// The entity that a work item addresses. The shard itself has an address too.
-    fn concerns(&self, work: &WorkItem) -> Address {
+    fn concerns(&self, work: &WorkItem) -> EntityAddress {
         match work {
             WorkItem::Request { request, .. } => request.to.clone(),
             WorkItem::Link(from) => self.inbox.next_receiver(*from).clone(),
@@ -193,15 +193,15 @@ impl Executor {
             && self.detaching.elapsed() > begin_by
             && !probe::mutant!(DeadlineIgnored)
         {
-            self.answer(ticket, Answer::Failure(Failure::Overloaded));
+            self.answer(ticket, ShardResponse::Failure(ShardFailure::Overloaded));
             return AttemptResult::Done;
         }
         let (spent, bytes) = (self.detaching.spent, self.batch.bytes);
         self.begin_span(&turn.work);
         let attempt = match &turn.work {
             WorkItem::Request { ticket, request, .. } => match &request.verb {
-                Verb::Query => self.ask(ledger, *ticket, request, fetched),
-                Verb::Command(id) => self.command(ledger, *ticket, request, id, fetched),
+                RequestKind::Query => self.ask(ledger, *ticket, request, fetched),
+                RequestKind::Command(id) => self.command(ledger, *ticket, request, id, fetched),
             },
             WorkItem::Link(from) => self.message(ledger, *from, fetched),
             WorkItem::WakeUp(key) => self.wake_up(ledger, key, fetched),
@@ -217,7 +217,7 @@ impl Executor {
 #[derive(Clone, Debug)]
 pub(super) enum WorkItem {
     /// A request from outside, with its arrival time. The ticket identifies it in the answer.
-    Request { ticket: u64, request: Box<Request>, at: Time, begin_by: Duration },
+    Request { ticket: u64, request: Box<EntityRequest>, at: Time, begin_by: Duration },
     /// The next message of the link from a shard.
     Link(ShardId),
     /// A wake-up that is due, or the first message of a mailbox, by its key.
@@ -239,7 +239,7 @@ impl FairShareKey {
         usize::from(!matches!(self, Self::Account(_)))
     }
 
-    fn of(request: &Request) -> Self {
+    fn of(request: &EntityRequest) -> Self {
         if let Caller::Account(id) = request.caller
             && !probe::mutant!(CallersShareQueue)
         {
@@ -274,14 +274,14 @@ pub(super) struct WorkQueue {
     /// The time charged to each side.
     spent: [Duration; 2],
     /// Entities whose handler runs detached.
-    detached: BTreeSet<Address>,
+    detached: BTreeSet<EntityAddress>,
     /// Entities whose first waiter can run again.
-    resumable: VecDeque<Address>,
+    resumable: VecDeque<EntityAddress>,
     /// Whether the last turn went to a resumable entity.
     has_resumed: bool,
-    blocked: BTreeMap<Address, BlockedEntity>,
+    blocked: BTreeMap<EntityAddress, BlockedEntity>,
     /// The entity and the rows of each pending fetch, by ticket.
-    fetches: BTreeMap<u64, (Address, RowRequest)>,
+    fetches: BTreeMap<u64, (EntityAddress, RowRequest)>,
     /// Work that must wait until the outbox is shorter.
     postponed: Vec<WorkItem>,
     /// When the oldest of it was postponed.
@@ -323,7 +323,7 @@ impl BlockedEntity {
 pub(super) enum NextWork {
     Ready(WorkItem),
     /// The first waiter of an entity.
-    Resumed(Address, WorkTurn),
+    Resumed(EntityAddress, WorkTurn),
 }
 
 impl WorkQueue {
@@ -338,7 +338,7 @@ impl WorkQueue {
     }
 
     /// Whether a request may be queued. Between `max` and twice that, only if its caller and entity have little queued.
-    pub(super) fn has_room_for(&self, request: &Request, max: usize) -> bool {
+    pub(super) fn has_room_for(&self, request: &EntityRequest, max: usize) -> bool {
         let own = || {
             let flow = FairShareKey::of(request);
             self.ready[flow.side()].of(flow).map_or(0, VecDeque::len)
@@ -355,18 +355,18 @@ impl WorkQueue {
     }
 
     /// Notes that a blocked entity waits for its detached run.
-    pub(super) fn detached(&mut self, address: &Address) {
+    pub(super) fn detached(&mut self, address: &EntityAddress) {
         self.detached.insert(address.clone());
         self.blocked.get_mut(address).expect("it was blocked").is_slow = true;
     }
 
     /// Whether work for this entity would wait behind detached runs.
-    pub(super) fn is_slow(&self, address: &Address) -> bool {
+    pub(super) fn is_slow(&self, address: &EntityAddress) -> bool {
         self.blocked.get(address).is_some_and(|it| it.is_slow)
     }
 
     /// Makes an entity resumable after its detached run, and charges the time of that run.
-    pub(super) fn reattached(&mut self, address: Address, committed: u64, took: Duration) {
+    pub(super) fn reattached(&mut self, address: EntityAddress, committed: u64, took: Duration) {
         self.detached.remove(&address);
         let blocked = self.blocked.get_mut(&address).expect("blocked until its run ends");
         if blocked.fetched.is_empty() {
@@ -440,7 +440,7 @@ impl WorkQueue {
 
     /// The number of entities that wait for a row although no fetch is pending.
     fn orphans(&self) -> u64 {
-        let is_awaited = |it: &Address| {
+        let is_awaited = |it: &EntityAddress| {
             self.fetches.values().any(|(address, _)| address == it)
                 || self.resumable.contains(it)
                 || self.detached.contains(it)
@@ -449,7 +449,7 @@ impl WorkQueue {
     }
 
     /// Queues work behind the waiters of an entity. Returns the work as the error if the entity is not blocked.
-    fn wait_behind(&mut self, address: &Address, work: WorkItem) -> Result<(), WorkItem> {
+    fn wait_behind(&mut self, address: &EntityAddress, work: WorkItem) -> Result<(), WorkItem> {
         let Some(blocked) = self.blocked.get_mut(address) else { return Err(work) };
         if matches!(work, WorkItem::Link(_)) {
             blocked.links.push_back(work);
@@ -461,7 +461,7 @@ impl WorkQueue {
     }
 
     /// Adds work directly to the queue of its entity.
-    pub(super) fn push_to(&mut self, address: &Address, work: WorkItem, committed: u64) {
+    pub(super) fn push_to(&mut self, address: &EntityAddress, work: WorkItem, committed: u64) {
         if let Err(work) = self.wait_behind(address, work) {
             self.block(address, WorkTurn { work, fetched: BTreeMap::new() }, committed);
             self.resumable.push_back(address.clone());
@@ -469,7 +469,7 @@ impl WorkQueue {
     }
 
     /// Blocks an entity until what `turn` needs has been fetched; `turn` comes first then.
-    pub(super) fn block(&mut self, address: &Address, turn: WorkTurn, committed: u64) {
+    pub(super) fn block(&mut self, address: &EntityAddress, turn: WorkTurn, committed: u64) {
         let new = || BlockedEntity { since: committed, ..BlockedEntity::default() };
         let blocked = self.blocked.entry(address.clone()).or_insert_with(new);
         blocked.first = Some(turn.work);
@@ -478,12 +478,12 @@ impl WorkQueue {
     }
 
     /// Notes that the rows for a blocked entity are being fetched under `ticket`.
-    pub(super) fn fetching(&mut self, ticket: u64, address: &Address, want: RowRequest) {
+    pub(super) fn fetching(&mut self, ticket: u64, address: &EntityAddress, want: RowRequest) {
         self.fetches.insert(ticket, (address.clone(), want));
     }
 
     /// Ends the turn of an entity's first waiter, so that the next one can run.
-    fn unblock(&mut self, address: &Address, committed: u64) {
+    fn unblock(&mut self, address: &EntityAddress, committed: u64) {
         let blocked = self.blocked.get_mut(address).expect("resumable entities are blocked");
         // Advance `since`, or the overlay would grow for as long as the entity has waiters.
         blocked.since = committed;
@@ -518,7 +518,7 @@ impl WorkQueue {
     }
 
     /// Whether any work waits for a row of this entity.
-    pub(super) fn is_blocked(&self, address: &Address) -> bool {
+    pub(super) fn is_blocked(&self, address: &EntityAddress) -> bool {
         self.blocked.contains_key(address)
     }
 

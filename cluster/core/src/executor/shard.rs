@@ -5,38 +5,40 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use entity::transaction::{Order, Range, RowRequest};
-use entity::{Address, Key, Time};
+use entity::transaction::{Range, RowRequest, ScanOrder};
+use entity::{EntityAddress, Key, Time};
 
 use super::commands::PendingAnswers;
 use super::commit::{CommitPipeline, OpenRecord};
 use super::entities::{EntityCache, EntityHash};
 use super::events::EventLog;
 use super::idempotency::{KeyExpiryCache, ReplyCache};
-use super::interface::{Admission, ExecutorInput, ExecutorOutput, ExecutorSetup, ExecutorStatus};
-use super::journals::Journals;
+use super::interface::{
+    CommandAdmission, ExecutorInput, ExecutorOutput, ExecutorSetup, ExecutorStatus,
+};
+use super::journals::ShardJournals;
 use super::lag::DelayedReplies;
 use super::links::{EnvelopeArrival, LinkInbox, LinkOutbox};
 use super::load::LoadMeter;
 use super::messages::EntityMailboxes;
-use super::monitor::Monitor;
-use super::quarantine::Quarantines;
-use super::resealing::Resealing;
+use super::monitor::HandlerMonitor;
+use super::quarantine::ShardQuarantines;
+use super::resealing::ResealProgress;
 use super::row_cache::RowCache;
 use super::run::DetachedRuns;
 use super::scheduler::{WorkItem, WorkQueue};
 use super::spans::ShardSpans;
 use super::split::SplitState;
-use super::stored::{Counters, WakeUp, decode};
-use super::view::Overlay;
+use super::stored::{ShardCounters, StoredWakeUp, decode};
+use super::view::UncommittedOverlay;
 use super::volatile::VolatileEntities;
 use crate::envelope::Envelope;
-use crate::ledger::{Completion, FetchResult, Ledger};
+use crate::ledger::{FetchResult, Ledger, LedgerCompletion};
 use crate::limits::ROW_CACHE_ENTITY_BYTES;
-use crate::request::{Answer, Request};
-use crate::sharing::{Residence, ResidenceStage};
+use crate::request::{EntityRequest, ShardResponse};
+use crate::sharing::{ShardGroupStage, ShardGroupState};
 use crate::slots::ShardId;
-use crate::storage::{self, Class};
+use crate::storage::{self, RowClass};
 use crate::stream::StreamId;
 
 /// Low bits of a ticket; the bits above them distinguish activations.
@@ -57,10 +59,10 @@ pub struct Executor {
     pub(super) entities: EntityCache,
     pub(super) row_cache: RowCache,
     pub(super) detaching: DetachedRuns,
-    pub(super) monitor: Option<Arc<dyn Monitor>>,
-    pub(super) journals: Journals,
+    pub(super) monitor: Option<Arc<dyn HandlerMonitor>>,
+    pub(super) journals: ShardJournals,
     pub(super) volatile: VolatileEntities,
-    pub(super) overlay: Overlay,
+    pub(super) overlay: UncommittedOverlay,
     pub(super) batch: OpenRecord,
     pub(super) flight: CommitPipeline,
     pub(super) answers: PendingAnswers,
@@ -78,23 +80,23 @@ pub struct Executor {
     pub(super) is_backing_off: bool,
     /// When a message first needed a later release. A new leader may meet old messages before it learns of that release.
     pub(super) release_missed_at: Option<Time>,
-    pub(super) wake_ups: BTreeMap<(Time, Bytes), WakeUp>,
+    pub(super) wake_ups: BTreeMap<(Time, Bytes), StoredWakeUp>,
     /// Whether wake-ups wait although they are due.
     pub(super) holds_wake_ups: bool,
     /// Due wake-ups that are in the work queue, and the first message of each mailbox.
-    pub(super) due: BTreeMap<Bytes, WakeUp>,
+    pub(super) due: BTreeMap<Bytes, StoredWakeUp>,
     /// Due wake-ups that an operator discarded while they were queued. They are dropped at their turn.
     pub(super) discarded: BTreeSet<Bytes>,
-    pub(super) quarantines: Quarantines,
-    pub(super) counters: Counters,
+    pub(super) quarantines: ShardQuarantines,
+    pub(super) counters: ShardCounters,
     pub(super) splits: SplitState,
-    pub(super) resealing: Resealing,
+    pub(super) resealing: ResealProgress,
     pub(super) load: LoadMeter,
     pub(super) spans: ShardSpans,
     /// Bounded by the node's subscriptions. Each has the hash of its entity first, so that a search compares numbers.
     pub(super) followed: BTreeSet<(EntityHash, StreamId)>,
     pub(super) reports_changes: bool,
-    pub(super) admission: Admission,
+    pub(super) admission: CommandAdmission,
     pub(super) outputs: VecDeque<ExecutorOutput>,
     last_ticket: u64,
 }
@@ -133,9 +135,9 @@ impl Executor {
             row_cache: RowCache::new(setup.knobs.live_max.saturating_mul(ROW_CACHE_ENTITY_BYTES)),
             detaching: DetachedRuns::default(),
             monitor: None,
-            journals: Journals::default(),
+            journals: ShardJournals::default(),
             volatile: VolatileEntities::default(),
-            overlay: Overlay::default(),
+            overlay: UncommittedOverlay::default(),
             batch: OpenRecord::default(),
             flight: CommitPipeline::default(),
             answers: PendingAnswers::default(),
@@ -153,15 +155,15 @@ impl Executor {
             due: BTreeMap::new(),
             mailboxes: EntityMailboxes::default(),
             discarded: BTreeSet::new(),
-            quarantines: Quarantines::default(),
-            counters: Counters::default(),
+            quarantines: ShardQuarantines::default(),
+            counters: ShardCounters::default(),
             splits: SplitState::new(&setup),
-            resealing: Resealing::default(),
+            resealing: ResealProgress::default(),
             load: LoadMeter::default(),
             spans: ShardSpans::default(),
             followed: BTreeSet::new(),
             reports_changes: false,
-            admission: Admission::All,
+            admission: CommandAdmission::All,
             outputs: VecDeque::new(),
             last_ticket: 0,
             setup,
@@ -169,7 +171,7 @@ impl Executor {
     }
 
     /// Sets the monitor that observes all runs of handlers. Call it before the first step.
-    pub fn set_monitor(&mut self, monitor: Option<Arc<dyn Monitor>>) {
+    pub fn set_monitor(&mut self, monitor: Option<Arc<dyn HandlerMonitor>>) {
         self.monitor = monitor;
     }
 
@@ -205,19 +207,19 @@ impl Executor {
     }
 
     /// Takes a request that is refused unless it has begun when [`super::Workers::elapsed`] is `begin_by`.
-    pub fn request(&mut self, ticket: u64, request: Request, begin_by: Duration) {
+    pub fn request(&mut self, ticket: u64, request: EntityRequest, begin_by: Duration) {
         match self.admit(&request) {
             Ok(()) => {
                 let request = Box::new(request);
                 self.queue.push(WorkItem::Request { ticket, request, at: self.now, begin_by });
             }
-            Err(failure) => self.answer(ticket, Answer::Failure(failure)),
+            Err(failure) => self.answer(ticket, ShardResponse::Failure(failure)),
         }
     }
 
     /// Sets which commands are admitted. Messages and wake-ups are always handled: they follow from commands that were
     /// already accepted.
-    pub fn admit_only(&mut self, admission: Admission) {
+    pub fn admit_only(&mut self, admission: CommandAdmission) {
         self.admission = admission;
     }
 
@@ -374,37 +376,39 @@ impl Executor {
         self.last_ticket
     }
 
-    pub(super) fn answer(&mut self, ticket: u64, answer: Answer) {
+    pub(super) fn answer(&mut self, ticket: u64, answer: ShardResponse) {
         self.end_request_span(ticket, &answer);
         self.outputs.push_back(ExecutorOutput::Answer { ticket, answer });
     }
 
-    fn complete(&mut self, ledger: &mut dyn Ledger, completion: Completion) {
+    fn complete(&mut self, ledger: &mut dyn Ledger, completion: LedgerCompletion) {
         if let ExecutorPhase::Ended = self.phase {
             return;
         }
         match completion {
             // The completion of an older claim arrived first, and this activation was superseded.
-            Completion::Claimed { .. } if !matches!(self.phase, ExecutorPhase::Claiming) => {
+            LedgerCompletion::Claimed { .. } if !matches!(self.phase, ExecutorPhase::Claiming) => {
                 self.end(None);
             }
-            Completion::Claimed { activation, time } => {
+            LedgerCompletion::Claimed { activation, time } => {
                 self.activation = activation;
                 self.last_ticket = activation << TICKET_BITS;
                 (self.time, self.sealed) = (time, time);
                 self.load(ledger);
             }
-            Completion::Committed { fence }
-            | Completion::Lost { fence }
-            | Completion::Unknown { fence }
+            LedgerCompletion::Committed { fence }
+            | LedgerCompletion::Lost { fence }
+            | LedgerCompletion::Unknown { fence }
                 if fence.activation != self.activation => {}
-            Completion::Committed { fence } => self.committed(fence.sequence),
-            Completion::Lost { fence } => self.end(Some(fence.sequence)),
-            Completion::NotClaimed | Completion::Unknown { .. } | Completion::Unreadable => {
+            LedgerCompletion::Committed { fence } => self.committed(fence.sequence),
+            LedgerCompletion::Lost { fence } => self.end(Some(fence.sequence)),
+            LedgerCompletion::NotClaimed
+            | LedgerCompletion::Unknown { .. }
+            | LedgerCompletion::Unreadable => {
                 self.end(None);
             }
-            Completion::Barrier { ticket, holds } => self.barrier_ended(ticket, holds),
-            Completion::Fetched { ticket, rows } => match self.phase {
+            LedgerCompletion::Barrier { ticket, holds } => self.barrier_ended(ticket, holds),
+            LedgerCompletion::Fetched { ticket, rows } => match self.phase {
                 ExecutorPhase::Loading if ticket == self.last_ticket => self.loaded(ledger, rows),
                 ExecutorPhase::Serving if self.splits.awaits(ticket) => {
                     self.splits.fetched(rows, self.now);
@@ -486,9 +490,9 @@ impl Executor {
         }
         if self.entities.count() > max {
             let (queue, registry) = (&self.queue, &self.setup.registry);
-            let descriptor = |it: &Address| registry.kind(it.kind).expect("it is in memory");
+            let descriptor = |it: &EntityAddress| registry.kind(it.kind).expect("it is in memory");
             let stays =
-                |it: &Address| queue.is_blocked(it) || (descriptor(it).is_volatile)(&it.key);
+                |it: &EntityAddress| queue.is_blocked(it) || (descriptor(it).is_volatile)(&it.key);
             self.entities.evict(max, self.flight.committed, stays);
         }
     }
@@ -504,7 +508,7 @@ impl Executor {
 
     fn read_on(&mut self, ledger: &mut dyn Ledger, from: &Bytes) {
         let (from, to) = (from.to_vec(), storage::in_memory().1.to_vec());
-        let range = Range { from, to, order: Order::Up, limit: self.setup.knobs.load_rows };
+        let range = Range { from, to, order: ScanOrder::Up, limit: self.setup.knobs.load_rows };
         ledger.fetch(self.ticket(), RowRequest::Rows(range));
     }
 
@@ -515,7 +519,7 @@ impl Executor {
         for (key, row) in &rows {
             // The shard may have left this group: the cluster metadata that placed it here may be stale.
             if storage::is_residence(key)
-                && decode::<Residence>(row).stage != ResidenceStage::Serving
+                && decode::<ShardGroupState>(row).stage != ShardGroupStage::Serving
                 && !probe::mutant!(SealIgnored)
             {
                 return self.end(None);
@@ -535,42 +539,42 @@ impl Executor {
     /// Loads one of the executor's own rows into memory.
     fn keep(&mut self, key: &Bytes, row: &Bytes) {
         let class = storage::class_of(key);
-        let is = |it: Class| class == Some(it as u8);
+        let is = |it: RowClass| class == Some(it as u8);
         let invalid = "written by the executor";
-        if is(Class::Outbox) {
+        if is(RowClass::Outbox) {
             let (to, number) = storage::outbox_of(key).expect(invalid);
             self.outbox.load(to, number, row.clone());
-        } else if is(Class::LinkOut) {
+        } else if is(RowClass::LinkOut) {
             let last = u64::from_bytes(row).expect(invalid);
             self.outbox.load_last(storage::link_of(key).expect(invalid), last);
-        } else if is(Class::LinkIn) {
+        } else if is(RowClass::LinkIn) {
             self.inbox.load(storage::link_of(key).expect(invalid), decode(row));
-        } else if is(Class::Acknowledged) {
+        } else if is(RowClass::Acknowledged) {
             let sender = storage::acknowledged_of(key).expect(invalid);
             self.replies.load_acknowledged(sender, row, self.time);
-        } else if is(Class::Counters) {
+        } else if is(RowClass::Counters) {
             self.counters = decode(row);
-        } else if is(Class::RepliesInside) {
+        } else if is(RowClass::RepliesInside) {
             if probe::mutant!(RepliesForgotten) {
                 return;
             }
             self.replies.load(storage::replies_inside_from(key).expect(invalid), row);
-        } else if is(Class::WakeUp) {
+        } else if is(RowClass::WakeUp) {
             let at: Time = storage::wake_up_at(key).expect(invalid);
             self.wake_ups.insert((at, key.clone()), decode(row));
-        } else if is(Class::EventSegment) {
+        } else if is(RowClass::EventSegment) {
             self.events.load(storage::event_segment_of(key).expect(invalid), decode(row));
-        } else if is(Class::EventPosition) {
+        } else if is(RowClass::EventPosition) {
             let consumer = storage::event_position_of(key).expect(invalid);
             self.events.load_position(consumer, decode(row));
-        } else if is(Class::Routing) {
+        } else if is(RowClass::Routing) {
             self.splits.routing = decode(row);
-        } else if is(Class::SealedUnder) {
+        } else if is(RowClass::SealedUnder) {
             self.resealing.mark = Some(row.clone());
-        } else if is(Class::Journal) {
+        } else if is(RowClass::Journal) {
             self.load_journal(decode(row));
-        } else if is(Class::Quarantine) {
-            let quarantined: super::stored::Quarantined = decode(row);
+        } else if is(RowClass::Quarantine) {
+            let quarantined: super::stored::QuarantineRecord = decode(row);
             // Skip retired kinds: their entities could never be released.
             if self.setup.registry.kind(quarantined.entity.kind).is_some() {
                 self.quarantines.load(quarantined);

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use entity::registry::Outcome;
-use entity::transaction::Effects;
-use entity::{Address, Data, Offset, Release, Time};
+use entity::registry::EncodedOutcome;
+use entity::transaction::HandlerEffects;
+use entity::{Data, EntityAddress, Offset, Release, Time};
 
 use super::scheduler::WorkItem;
 use super::shard::Executor;
-use crate::request::{Answer, Failure, Verb};
-use crate::stream::{Publication, StreamId};
-use crate::trace::{Cause, Span, SpanKind, Trace, causes, span_id};
+use crate::request::{RequestKind, ShardFailure, ShardResponse};
+use crate::stream::{CommittedStreamItem, StreamId};
+use crate::trace::{SampledCommit, Span, SpanKind, Trace, causes, span_id};
 
 /// Most spans and traced wake-ups that a shard holds. Further work is not traced.
 const HELD_MAX: usize = 4_096;
@@ -86,7 +86,7 @@ impl Executor {
         }
         let (name, kind) = match work {
             WorkItem::Request { request, .. } => {
-                let is_query = request.verb == Verb::Query;
+                let is_query = request.verb == RequestKind::Query;
                 let registry = &self.setup.registry;
                 (registry.operation(request.to.kind, request.tag, is_query), SpanKind::Server)
             }
@@ -141,34 +141,43 @@ impl Executor {
             }
         };
         let is_query =
-            matches!(work, WorkItem::Request { request, .. } if request.verb == Verb::Query);
+            matches!(work, WorkItem::Request { request, .. } if request.verb == RequestKind::Query);
         self.spans.open.insert(key, (span, (!is_query).then_some(self.now)));
     }
 
     /// Publishes a sampled command to the nodes that follow the shard, ahead of its items.
-    pub(super) fn publish_cause(&mut self, entity: &Address, effects: &Effects, time: Time) {
+    pub(super) fn publish_cause(
+        &mut self,
+        entity: &EntityAddress,
+        effects: &HandlerEffects,
+        time: Time,
+    ) {
         let Some(trace) = self.spans.context().filter(|_| self.reports_changes) else { return };
         let appended = effects.appended.iter().map(|(stream, offset, _)| {
             (StreamId { entity: entity.clone(), stream: *stream }, *offset)
         });
         let appended = appended.filter(|(it, _)| self.is_followed(it)).collect();
-        let item = Cause { trace, time, appended }.encoded(Release::NEWEST);
+        let item = SampledCommit { trace, time, appended }.encoded(Release::NEWEST);
         let of = causes(self.setup.shard);
-        self.batch.publications.push(Publication { of, offset: Offset(0), item });
+        self.batch.publications.push(CommittedStreamItem { of, offset: Offset(0), item });
     }
 
     /// Ends the span of a request.
-    pub(super) fn end_request_span(&mut self, ticket: u64, answer: &Answer) {
+    pub(super) fn end_request_span(&mut self, ticket: u64, answer: &ShardResponse) {
         let Some((mut span, handled)) =
             self.spans.open.remove(&(SpanEndTrigger::Answer(ticket), 0))
         else {
             return;
         };
         match answer {
-            Answer::Outcome(Outcome::Reply(_)) => {}
-            Answer::Outcome(Outcome::Refusal(_)) => span.text("roost.outcome", "refused"),
-            Answer::Failure(Failure::Repeated(_)) => span.text("roost.outcome", "repeated"),
-            Answer::Failure(failure) => span.error = Some(failure.class().code.to_owned()),
+            ShardResponse::Outcome(EncodedOutcome::Reply(_)) => {}
+            ShardResponse::Outcome(EncodedOutcome::Refusal(_)) => {
+                span.text("roost.outcome", "refused")
+            }
+            ShardResponse::Failure(ShardFailure::Repeated(_)) => {
+                span.text("roost.outcome", "repeated")
+            }
+            ShardResponse::Failure(failure) => span.error = Some(failure.class().code.to_owned()),
         }
         self.end_span(span, handled);
     }

@@ -15,11 +15,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use entity::transaction::{Order, Range, RowRequest};
-use entity::{Address, Key, Kind, Time, data};
+use entity::transaction::{Range, RowRequest, ScanOrder};
+use entity::{EntityAddress, Key, Kind, Time, data};
 
 use super::idempotency::ReplyCache;
-use super::interface::{Admission, ExecutorSetup};
+use super::interface::{CommandAdmission, ExecutorSetup};
 use super::operator::is_for_shard;
 use super::scheduler::WorkItem;
 use super::shard::Executor;
@@ -30,8 +30,8 @@ use crate::limits::{
     HANDOVER_BYTES_MAX, SPLIT_BACKLOG_BYTES_MAX, SPLIT_BYTES_PER_SECOND, SPLIT_CLOSING_MAX,
     SPLIT_PAGE_ROWS, SPLIT_STEP_BYTES, SPLIT_WINDOW, SUSPENSION_TTL,
 };
-use crate::record::Write;
-use crate::slots::{Directory, META, SLOTS, ShardId, Shards, Slot};
+use crate::record::RowWrite;
+use crate::slots::{HashSlot, META, SLOTS, ShardId, Shards, SlotDirectory};
 use crate::storage;
 
 /// Longest pause after a page.
@@ -43,10 +43,10 @@ const PRESSURE_PAUSE: Duration = Duration::from_millis(200);
 /// The stored state of a shard's splits.
 #[data]
 #[derive(Default)]
-pub(crate) struct Routing {
-    /// The splits that it routes messages by: [`Directory::parents`].
+pub(crate) struct SplitRouting {
+    /// The splits that it routes messages by: [`SlotDirectory::parents`].
     pub(crate) parents: Vec<ShardId>,
-    /// Senders whose [`Control::Release`] has come before their [`Control::Hold`].
+    /// Senders whose [`SplitControlMessage::Release`] has come before their [`SplitControlMessage::Hold`].
     pub(crate) released: Vec<ShardId>,
     /// Whether it still has rows of slots that it has handed over.
     pub(crate) has_leftovers: bool,
@@ -54,12 +54,12 @@ pub(crate) struct Routing {
 
 /// The in-memory state of a shard's splits.
 pub(super) struct SplitState {
-    pub(super) routing: Routing,
+    pub(super) routing: SplitRouting,
     pub(super) copied_bytes: u64,
     /// The blocked links, by their senders.
     pub(super) waiting: BTreeMap<ShardId, LinkWaitReason>,
     /// The directory of the meta group, and the shard that is being split.
-    known: Arc<Directory>,
+    known: Arc<SlotDirectory>,
     splitting: Option<ShardId>,
     walk: Option<(ScanPurpose, RangeScan)>,
     /// Number of the envelope with which the copy under way has begun.
@@ -95,7 +95,7 @@ enum ScanPurpose {
 impl SplitState {
     pub(super) fn new(setup: &ExecutorSetup) -> Self {
         Self {
-            routing: Routing::default(),
+            routing: SplitRouting::default(),
             copied_bytes: 0,
             waiting: BTreeMap::new(),
             known: Arc::clone(&setup.directory),
@@ -113,12 +113,12 @@ impl SplitState {
         }
     }
 
-    pub(super) fn learn(&mut self, directory: Arc<Directory>, splitting: Option<ShardId>) {
+    pub(super) fn learn(&mut self, directory: Arc<SlotDirectory>, splitting: Option<ShardId>) {
         (self.known, self.splitting) = (directory, splitting);
     }
 
     /// Tracks the writes of a record for the copy in progress.
-    pub(super) fn note_writes(&mut self, sequence: u64, writes: &[Write]) {
+    pub(super) fn note_writes(&mut self, sequence: u64, writes: &[RowWrite]) {
         if let Some((ScanPurpose::Copy, walk)) = &mut self.walk
             && !probe::mutant!(SplitMissesWrites)
         {
@@ -200,9 +200,9 @@ impl Executor {
         }
     }
 
-    fn stored_directory(&self) -> Arc<Directory> {
+    fn stored_directory(&self) -> Arc<SlotDirectory> {
         let founded = self.setup.directory.founded();
-        let directory = Directory::after(founded, &self.splits.routing.parents);
+        let directory = SlotDirectory::after(founded, &self.splits.routing.parents);
         Arc::new(directory.expect("the meta group has checked each split"))
     }
 
@@ -244,7 +244,7 @@ impl Executor {
             self.switch_to_next_child();
             self.begin_due_walk();
         }
-        if self.admission == Admission::None {
+        if self.admission == CommandAdmission::None {
             self.splits.reads_at = self.now + PRESSURE_PAUSE;
         }
         let may_read = self.splits.paused_until(self.now).is_none();
@@ -272,8 +272,8 @@ impl Executor {
         let next = known.parents().get(done).filter(|it| **it != self.setup.shard);
         let Some(&parent) = next else { return };
         let child = ShardId(self.setup.directory.count());
-        self.send_control(parent, &Control::Switch { child });
-        self.send_control(child, &Control::Hold);
+        self.send_control(parent, &SplitControlMessage::Switch { child });
+        self.send_control(child, &SplitControlMessage::Hold);
         self.reroute(&known.parents()[..=done]);
     }
 
@@ -289,7 +289,7 @@ impl Executor {
         let is_due = self.splits.splitting == Some(own) && self.splits.known.count() == child.0;
         if is_due && self.outbox.backlog(child).0 == 0 {
             self.splits.first_envelope = self.outbox.next_number(child);
-            self.send_control(child, &Control::Clear);
+            self.send_control(child, &SplitControlMessage::Clear);
             let slots = directory.upper_half(own).expect("the meta group has checked the split");
             self.begin_walk(ScanPurpose::Copy, &slots);
         }
@@ -354,13 +354,13 @@ impl Executor {
         false
     }
 
-    fn send_rows(&mut self, child: ShardId, rows: Vec<Write>) {
+    fn send_rows(&mut self, child: ShardId, rows: Vec<RowWrite>) {
         if rows.is_empty() {
             return;
         }
         self.splits.copied_bytes += rows.iter().map(|it| it.bytes() as u64).sum::<u64>();
-        let row = |it: Write| (it.key.to_vec(), it.value.map(|it| it.to_vec()));
-        self.send_control(child, &Control::Rows(rows.into_iter().map(row).collect()));
+        let row = |it: RowWrite| (it.key.to_vec(), it.value.map(|it| it.to_vec()));
+        self.send_control(child, &SplitControlMessage::Rows(rows.into_iter().map(row).collect()));
     }
 
     /// Hands the slots over in the open record, unless the backlog on the shard's link to itself is too large.
@@ -382,10 +382,13 @@ impl Executor {
         self.change_slots();
         let mut sent = self.outbox.unacknowledged();
         sent.insert(child, self.outbox.next_number(child));
-        self.send_control(child, &Control::Adopt { parents, sent: sent.into_iter().collect() });
+        self.send_control(
+            child,
+            &SplitControlMessage::Adopt { parents, sent: sent.into_iter().collect() },
+        );
         let moved = self.setup.directory.range(child);
         for mut parcel in unhandled {
-            parcel.targets.retain(|it| moved.contains(&Slot::of(it).0));
+            parcel.targets.retain(|it| moved.contains(&HashSlot::of(it).0));
             if !parcel.targets.is_empty() {
                 self.batch.send(child, parcel);
             }
@@ -400,12 +403,12 @@ impl Executor {
 //
 // | who has moved | earlier messages | later ones wait behind |
 // |---|---|---|
-// | the receiver | are forwarded by the parent | `Control::Hold`, until `Control::Switch` has come the old way |
-// | the sender | are in the outbox of the parent | `Control::After` |
+// | the receiver | are forwarded by the parent | `SplitControlMessage::Hold`, until `SplitControlMessage::Switch` has come the old way |
+// | the sender | are in the outbox of the parent | `SplitControlMessage::After` |
 
 /// A message from a shard to a shard.
 #[data]
-pub(crate) enum Control {
+pub(crate) enum SplitControlMessage {
     /// To a new shard: a copy begins, so it must remove the rows of an earlier attempt.
     Clear,
     /// To a new shard: copied rows. `None` removes a row.
@@ -419,7 +422,7 @@ pub(crate) enum Control {
     },
     /// The link waits until an envelope of another shard has been handled.
     After { shard: ShardId, number: u64 },
-    /// To a new shard: the link waits for a [`Control::Release`] of its sender.
+    /// To a new shard: the link waits for a [`SplitControlMessage::Release`] of its sender.
     Hold,
     /// To a parent: the sender now routes directly to this child.
     Switch { child: ShardId },
@@ -430,11 +433,11 @@ pub(crate) enum Control {
 /// The event that a blocked link waits for.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum LinkWaitReason {
-    /// The end of [`Control::Clear`].
+    /// The end of [`SplitControlMessage::Clear`].
     Clearing,
     /// The next message of the link from a shard.
     Link(ShardId),
-    /// The [`Control::Release`] of a sender.
+    /// The [`SplitControlMessage::Release`] of a sender.
     Release(ShardId),
     /// The handover, and so the next activation.
     Handover,
@@ -444,8 +447,8 @@ pub(super) enum LinkWaitReason {
 
 impl Executor {
     /// Puts a control message into the open record.
-    fn send_control(&mut self, to: ShardId, control: &Control) {
-        let from = Address { kind: Shards::TAG, key: self.setup.shard.to_bytes() };
+    fn send_control(&mut self, to: ShardId, control: &SplitControlMessage) {
+        let from = EntityAddress { kind: Shards::TAG, key: self.setup.shard.to_bytes() };
         let (body, targets) = (encode(control, self.setup.release).to_vec(), vec![to.to_bytes()]);
         let parcel = Parcel { from, kind: Shards::TAG, command: 0, body, targets, refused: None };
         self.batch.send(to, parcel);
@@ -456,42 +459,44 @@ impl Executor {
     pub(super) fn control(
         &mut self,
         from: ShardId,
-        control: Control,
+        control: SplitControlMessage,
     ) -> Result<(), LinkWaitReason> {
         match control {
-            Control::Clear => return self.clear().then_some(()).ok_or(LinkWaitReason::Clearing),
-            Control::Rows(rows) => {
+            SplitControlMessage::Clear => {
+                return self.clear().then_some(()).ok_or(LinkWaitReason::Clearing);
+            }
+            SplitControlMessage::Rows(rows) => {
                 for (key, row) in rows {
                     self.batch.write(key.into(), row.map(Into::into));
                 }
             }
-            Control::Adopt { parents, sent } => {
+            SplitControlMessage::Adopt { parents, sent } => {
                 self.reroute(&parents);
                 self.change_slots();
                 for (to, number) in sent {
-                    self.send_control(to, &Control::After { shard: from, number });
+                    self.send_control(to, &SplitControlMessage::After { shard: from, number });
                 }
             }
-            Control::After { shard, number } => {
+            SplitControlMessage::After { shard, number } => {
                 if self.inbox.handled(shard) < number && !probe::mutant!(MovedSenderOvertakes) {
                     return Err(LinkWaitReason::Link(shard));
                 }
             }
-            Control::Hold if probe::mutant!(ForwardedOvertaken) => {}
-            Control::Hold => {
+            SplitControlMessage::Hold if probe::mutant!(ForwardedOvertaken) => {}
+            SplitControlMessage::Hold => {
                 let released = &mut self.splits.routing.released;
                 let at = released.iter().position(|it| *it == from);
                 released.remove(at.ok_or(LinkWaitReason::Release(from))?);
                 self.store_routing();
             }
             // A restore may have cut the sender after the handover, and this shard before it.
-            Control::Switch { child } if child.0 >= self.setup.directory.count() => {
+            SplitControlMessage::Switch { child } if child.0 >= self.setup.directory.count() => {
                 return Err(LinkWaitReason::Handover);
             }
-            Control::Switch { child } => {
-                self.send_control(child, &Control::Release { sender: from });
+            SplitControlMessage::Switch { child } => {
+                self.send_control(child, &SplitControlMessage::Release { sender: from });
             }
-            Control::Release { sender } => {
+            SplitControlMessage::Release { sender } => {
                 self.splits.routing.released.push(sender);
                 self.resume_links(LinkWaitReason::Release(sender));
                 self.store_routing();
@@ -522,7 +527,7 @@ pub(super) struct RangeScan {
     /// Ticket and range of the read under way.
     fetch: Option<(u64, Range)>,
     /// The newest values that were not taken yet, with the record that has written them.
-    rows: BTreeMap<Bytes, (u64, Write)>,
+    rows: BTreeMap<Bytes, (u64, RowWrite)>,
     bytes: usize,
 }
 
@@ -534,7 +539,7 @@ impl RangeScan {
     }
 
     /// Tracks the writes of a record.
-    pub(super) fn note(&mut self, sequence: u64, writes: &[Write]) {
+    pub(super) fn note(&mut self, sequence: u64, writes: &[RowWrite]) {
         for write in writes {
             if self.ranges.iter().any(|(from, to)| (from..to).contains(&&write.key)) {
                 self.bytes += write.bytes();
@@ -552,7 +557,7 @@ impl RangeScan {
         let (from, to) = self.ranges.iter().find(|(_, to)| *to > self.cursor)?;
         let (from, to) = (from.max(&self.cursor).to_vec(), to.to_vec());
         let limit = probe::knob!(SplitPageRows, SPLIT_PAGE_ROWS);
-        let range = Range { from, to, order: Order::Up, limit };
+        let range = Range { from, to, order: ScanOrder::Up, limit };
         // Committed writes are found by this read or a later one.
         let read_later = self.rows.extract_if(.., |_, (sequence, _)| *sequence <= committed);
         self.bytes -= read_later.map(|(_, (_, it))| it.bytes()).sum::<usize>();
@@ -572,14 +577,14 @@ impl RangeScan {
         self.cursor = last.map_or(range.to.into(), |(key, _)| storage::join(key, &[0]));
         for (key, row) in rows {
             if !self.rows.contains_key(&key) {
-                self.note(0, &[Write { key, value: Some(row) }]);
+                self.note(0, &[RowWrite { key, value: Some(row) }]);
             }
         }
     }
 
     /// Takes about `bytes_max` of rows. Rows that the scan may still read stay, because that read could return an older
     /// value.
-    pub(super) fn take(&mut self, bytes_max: usize) -> Vec<Write> {
+    pub(super) fn take(&mut self, bytes_max: usize) -> Vec<RowWrite> {
         let (mut taken, before) = (Vec::new(), self.bytes);
         while self.has_ready() && before - self.bytes < bytes_max {
             let (_, (_, write)) = self.rows.pop_first().expect("one is ready");
@@ -615,15 +620,16 @@ mod tests {
     fn stored_bytes_do_not_change() {
         let (shard, child) = (ShardId(1), ShardId(2));
         let controls = [
-            Control::Clear,
-            Control::Rows(vec![(vec![1], Some(vec![2])), (vec![3], None)]),
-            Control::Adopt { parents: vec![shard], sent: vec![(child, 7)] },
-            Control::After { shard, number: 7 },
-            Control::Hold,
-            Control::Switch { child },
-            Control::Release { sender: shard },
+            SplitControlMessage::Clear,
+            SplitControlMessage::Rows(vec![(vec![1], Some(vec![2])), (vec![3], None)]),
+            SplitControlMessage::Adopt { parents: vec![shard], sent: vec![(child, 7)] },
+            SplitControlMessage::After { shard, number: 7 },
+            SplitControlMessage::Hold,
+            SplitControlMessage::Switch { child },
+            SplitControlMessage::Release { sender: shard },
         ];
-        let routing = Routing { parents: vec![shard], released: vec![child], has_leftovers: true };
+        let routing =
+            SplitRouting { parents: vec![shard], released: vec![child], has_leftovers: true };
         let mut rows = controls.map(|it| encode(&it, Release::NEWEST)).to_vec();
         rows.push(encode(&routing, Release::NEWEST));
         assert_eq!(sha256(&rows.concat())[..8], [57, 154, 125, 124, 71, 224, 87, 254]);

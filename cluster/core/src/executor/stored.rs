@@ -1,34 +1,34 @@
 //! Stored layouts of the executor's own rows.
 
 use bytes::Bytes;
-use entity::registry::Outcome;
+use entity::registry::EncodedOutcome;
 use entity::sealing::Sealer;
-use entity::{Address, Data, Release, Time, Upgrade, data};
+use entity::{Data, EntityAddress, Release, Time, Upgrade, data};
 
-use crate::envelope::Refused;
+use crate::envelope::RefusalCommand;
 
 /// A wake-up, or a message in a mailbox.
-#[data(version = 2, previous = WakeUpV1)]
-pub(super) struct WakeUp {
-    pub(super) to: Address,
+#[data(version = 2, previous = StoredWakeUpV1)]
+pub(super) struct StoredWakeUp {
+    pub(super) to: EntityAddress,
     pub(super) command: u16,
     pub(super) body: Vec<u8>,
     /// The sender, if it is a message.
-    pub(super) from: Option<Address>,
+    pub(super) from: Option<EntityAddress>,
     /// The command that the sender gets on a refusal.
-    pub(super) refused: Option<Refused>,
+    pub(super) refused: Option<RefusalCommand>,
 }
 
-/// A [`WakeUp`] that is no message. Timers are written in this shorter layout.
+/// A [`StoredWakeUp`] that is no message. Timers are written in this shorter layout.
 #[data]
-pub(super) struct WakeUpV1 {
-    pub(super) to: Address,
+pub(super) struct StoredWakeUpV1 {
+    pub(super) to: EntityAddress,
     pub(super) command: u16,
     pub(super) body: Vec<u8>,
 }
 
-impl From<WakeUpV1> for WakeUp {
-    fn from(WakeUpV1 { to, command, body }: WakeUpV1) -> Self {
+impl From<StoredWakeUpV1> for StoredWakeUp {
+    fn from(StoredWakeUpV1 { to, command, body }: StoredWakeUpV1) -> Self {
         Self { to, command, body, from: None, refused: None }
     }
 }
@@ -46,15 +46,15 @@ pub(crate) struct LinkIn {
 /// Counters for operators.
 #[data]
 #[derive(Copy, Default)]
-pub(super) struct Counters {
+pub(super) struct ShardCounters {
     /// Dead letters that an operator has neither redriven nor deleted.
     pub(super) dead_letters: u64,
 }
 
 /// An entity that is quarantined, or has been lately.
-#[data(version = 2, release = 5, previous = QuarantinedV1)]
-pub(super) struct Quarantined {
-    pub(super) entity: Address,
+#[data(version = 2, release = 5, previous = QuarantineRecordV1)]
+pub(super) struct QuarantineRecord {
+    pub(super) entity: EntityAddress,
     /// When it entered its current state.
     pub(super) since: Time,
     /// At most 1,000 bytes.
@@ -77,20 +77,24 @@ pub(super) enum QuarantineState {
 }
 
 #[data]
-pub(super) struct QuarantinedV1 {
-    entity: Address,
+pub(super) struct QuarantineRecordV1 {
+    entity: EntityAddress,
     since: Time,
     panic: String,
 }
 
-impl Upgrade<QuarantinedV1> for Quarantined {
+impl Upgrade<QuarantineRecordV1> for QuarantineRecord {
     /// The old layout has no cause, so assume a crash, which would also end the next leader.
-    fn up(QuarantinedV1 { entity, since, panic }: QuarantinedV1) -> Self {
+    fn up(QuarantineRecordV1 { entity, since, panic }: QuarantineRecordV1) -> Self {
         Self { entity, since, reason: panic, state: QuarantineState::Crashed }
     }
 
-    fn down(&self) -> QuarantinedV1 {
-        QuarantinedV1 { entity: self.entity.clone(), since: self.since, panic: self.reason.clone() }
+    fn down(&self) -> QuarantineRecordV1 {
+        QuarantineRecordV1 {
+            entity: self.entity.clone(),
+            since: self.since,
+            panic: self.reason.clone(),
+        }
     }
 }
 
@@ -125,7 +129,7 @@ pub(super) struct KeyedReply {
     /// The checkpoint of the command; may be empty.
     pub(super) checkpoint: Bytes,
     /// The reply or the refusal.
-    pub(super) outcome: Outcome,
+    pub(super) outcome: EncodedOutcome,
 }
 
 impl KeyedReply {
@@ -150,14 +154,14 @@ impl KeyedReply {
         at: Time,
         fingerprint: &[u8],
         checkpoint: &[u8],
-        outcome: &Outcome,
+        outcome: &EncodedOutcome,
     ) -> Bytes {
         let body = outcome.bytes();
         let mut row = Vec::with_capacity(16 + fingerprint.len() + checkpoint.len() + body.len());
         let version = if checkpoint.is_empty() { Self::VERSION } else { Self::CHECKPOINT_VERSION };
         row.extend_from_slice(&version);
         row.extend_from_slice(&at.0.to_le_bytes());
-        row.push(u8::from(matches!(outcome, Outcome::Refusal(_))));
+        row.push(u8::from(matches!(outcome, EncodedOutcome::Refusal(_))));
         row.push(u8::try_from(fingerprint.len()).expect("a digest, or nothing"));
         row.extend_from_slice(fingerprint);
         if !checkpoint.is_empty() {
@@ -187,8 +191,8 @@ impl KeyedReply {
         let (fingerprint, checkpoint, body) =
             (fingerprint.to_vec(), row.slice_ref(checkpoint), row.slice_ref(body));
         let outcome = match refused {
-            0 => Outcome::Reply(body),
-            1 => Outcome::Refusal(body),
+            0 => EncodedOutcome::Reply(body),
+            1 => EncodedOutcome::Refusal(body),
             _ => return None,
         };
         Some(Self { at: Time(u64::from_le_bytes(*at)), fingerprint, checkpoint, outcome })
@@ -201,11 +205,11 @@ mod tests {
 
     #[test]
     fn stored_bytes_do_not_change() {
-        let entity = Address { kind: 7, key: b"ann".to_vec() };
-        let wake_up = WakeUpV1 { to: entity.clone(), command: 2, body: vec![1, 0] };
-        let message = WakeUp { from: Some(entity.clone()), ..wake_up.clone().into() };
-        let quarantined: Quarantined =
-            Upgrade::up(QuarantinedV1 { entity, since: Time(5), panic: "no".into() });
+        let entity = EntityAddress { kind: 7, key: b"ann".to_vec() };
+        let wake_up = StoredWakeUpV1 { to: entity.clone(), command: 2, body: vec![1, 0] };
+        let message = StoredWakeUp { from: Some(entity.clone()), ..wake_up.clone().into() };
+        let quarantined: QuarantineRecord =
+            Upgrade::up(QuarantineRecordV1 { entity, since: Time(5), panic: "no".into() });
         let hex = |row: Bytes| row.iter().fold(String::new(), |text, it| format!("{text}{it:02x}"));
         let cases = [
             (
@@ -220,7 +224,10 @@ mod tests {
                 hex(encode(&LinkIn { handled: 3, messages: 2 }, Release::NEWEST)),
                 "010003000000000000000200000000000000",
             ),
-            (hex(encode(&Counters { dead_letters: 9 }, Release::NEWEST)), "01000900000000000000"),
+            (
+                hex(encode(&ShardCounters { dead_letters: 9 }, Release::NEWEST)),
+                "01000900000000000000",
+            ),
             (
                 hex(encode(&quarantined, Release::NEWEST)),
                 "0200616e6e0700fbffffff0300000005000000000000006e6fffffffffffff02",
@@ -230,11 +237,21 @@ mod tests {
                 "0100616e6e0700fbffffff0300000005000000000000006e6fffffffffffff",
             ),
             (
-                hex(KeyedReply::encode(Time(5), &[9; 2], &[], &Outcome::Refusal(Bytes::new()))),
+                hex(KeyedReply::encode(
+                    Time(5),
+                    &[9; 2],
+                    &[],
+                    &EncodedOutcome::Refusal(Bytes::new()),
+                )),
                 "0100050000000000000001020909",
             ),
             (
-                hex(KeyedReply::encode(Time(5), &[9; 2], &[8], &Outcome::Reply(vec![7].into()))),
+                hex(KeyedReply::encode(
+                    Time(5),
+                    &[9; 2],
+                    &[8],
+                    &EncodedOutcome::Reply(vec![7].into()),
+                )),
                 "0300050000000000000000020909010000000807",
             ),
         ];
@@ -245,7 +262,7 @@ mod tests {
 
     #[test]
     fn arbitrary_input_is_a_reply_or_none() {
-        let yes = Outcome::Reply(Bytes::from_static(b"yes"));
+        let yes = EncodedOutcome::Reply(Bytes::from_static(b"yes"));
         let seeds = [&b""[..], b"asked"].map(|it| KeyedReply::encode(Time(7), &[9; 32], it, &yes));
         fuzz::target("reply").seeds(seeds).run(|bytes| {
             let row = Bytes::copy_from_slice(bytes);
@@ -259,8 +276,10 @@ mod tests {
 
     #[test]
     fn replies_come_back_and_nothing_else_does() {
-        for outcome in [Outcome::Reply(Bytes::from_static(b"yes")), Outcome::Refusal(Bytes::new())]
-        {
+        for outcome in [
+            EncodedOutcome::Reply(Bytes::from_static(b"yes")),
+            EncodedOutcome::Refusal(Bytes::new()),
+        ] {
             let checkpoint = outcome.bytes().clone();
             let row = KeyedReply::encode(Time(7), &[9; 32], &checkpoint, &outcome);
             let reply = KeyedReply { at: Time(7), fingerprint: vec![9; 32], checkpoint, outcome };

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use entity::Address;
-use entity::transaction::{Range, Read, RowRequest, RowSource, overlay};
+use entity::EntityAddress;
+use entity::transaction::{Range, RowReadResult, RowRequest, RowSource, overlay};
 
 use crate::ledger::{FetchResult, Ledger};
 use crate::storage::{entity_key, entity_prefix, join_range};
@@ -14,7 +14,7 @@ pub(super) type FetchedRows = BTreeMap<RowRequest, FetchResult>;
 
 /// Reads the rows of a shard.
 pub(super) struct ShardReader<'a> {
-    pub(super) overlay: &'a Overlay,
+    pub(super) overlay: &'a UncommittedOverlay,
     pub(super) fetched: &'a FetchedRows,
     pub(super) committed: CommittedSource<'a>,
 }
@@ -27,16 +27,16 @@ pub(super) enum CommittedSource<'a> {
 }
 
 impl ShardReader<'_> {
-    pub(super) fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    pub(super) fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         match self.overlay.get(key) {
-            Some(UncommittedValue::Written(row)) => return Read::Ready(Some(row.clone())),
-            Some(UncommittedValue::Removed) => return Read::Ready(None),
+            Some(UncommittedValue::Written(row)) => return RowReadResult::Ready(Some(row.clone())),
+            Some(UncommittedValue::Removed) => return RowReadResult::Ready(None),
             None => {}
         }
         if !self.fetched.is_empty()
             && let Some(FetchResult::Row(row)) = self.fetched.get(&RowRequest::Row(key.to_vec()))
         {
-            return Read::Ready(row.clone());
+            return RowReadResult::Ready(row.clone());
         }
         match self.committed {
             CommittedSource::Ledger(it) => it.get(key),
@@ -44,20 +44,23 @@ impl ShardReader<'_> {
         }
     }
 
-    pub(super) fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    pub(super) fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         let want = (!self.fetched.is_empty()).then(|| RowRequest::Rows(range.clone()));
         let base = match want.and_then(|it| self.fetched.get(&it)) {
-            Some(FetchResult::Rows(rows)) => Read::Ready(rows.clone()),
+            Some(FetchResult::Rows(rows)) => RowReadResult::Ready(rows.clone()),
             Some(FetchResult::Row(_)) | None => match self.committed {
                 CommittedSource::Ledger(it) => it.scan(&self.widened(range)),
                 CommittedSource::Rows(it) => it.scan(&self.widened(range)),
             },
         };
         match base {
-            Read::Ready(rows) => {
-                Read::Ready(overlay(rows, self.overlay.range(range), range.order, range.limit))
-            }
-            Read::Miss => Read::Miss,
+            RowReadResult::Ready(rows) => RowReadResult::Ready(overlay(
+                rows,
+                self.overlay.range(range),
+                range.order,
+                range.limit,
+            )),
+            RowReadResult::Miss => RowReadResult::Miss,
         }
     }
 
@@ -70,11 +73,11 @@ impl ShardReader<'_> {
 }
 
 impl RowSource for ShardReader<'_> {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         ShardReader::get(self, key)
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         ShardReader::scan(self, range)
     }
 
@@ -90,19 +93,19 @@ impl RowSource for ShardReader<'_> {
 pub(super) struct DurableRows<'a> {
     /// The rows of the entity's shard.
     pub(super) rows: &'a dyn RowSource,
-    pub(super) entity: &'a Address,
+    pub(super) entity: &'a EntityAddress,
 }
 
 impl RowSource for DurableRows<'_> {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         self.rows.get(&entity_key(self.entity, key))
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         let prefix = entity_prefix(self.entity);
         match self.rows.scan(&join_range(&prefix, range)) {
-            Read::Ready(rows) => Read::Ready(without_prefix(rows, prefix.len())),
-            Read::Miss => Read::Miss,
+            RowReadResult::Ready(rows) => RowReadResult::Ready(without_prefix(rows, prefix.len())),
+            RowReadResult::Miss => RowReadResult::Miss,
         }
     }
 
@@ -117,7 +120,7 @@ fn without_prefix(rows: Vec<(Bytes, Bytes)>, length: usize) -> Vec<(Bytes, Bytes
 
 /// Uncommitted rows by key. A row is dropped once its record has committed and no older read is still pending.
 #[derive(Debug, Default)]
-pub(super) struct Overlay {
+pub(super) struct UncommittedOverlay {
     rows: BTreeMap<Bytes, OverlayRow>,
     /// The last record whose rows were dropped.
     retired: u64,
@@ -136,7 +139,7 @@ struct OverlayRow {
     value: Option<Bytes>,
 }
 
-impl Overlay {
+impl UncommittedOverlay {
     /// Adds a write of the record `sequence`.
     pub(super) fn write(&mut self, sequence: u64, key: Bytes, value: Option<Bytes>) {
         self.rows.insert(key, OverlayRow { sequence, value });

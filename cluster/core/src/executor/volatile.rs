@@ -9,26 +9,26 @@ use std::mem::{replace, take};
 use std::time::Duration;
 
 use bytes::Bytes;
-use entity::transaction::Part;
-use entity::{Address, Time};
+use entity::transaction::EntityRowType;
+use entity::{EntityAddress, Time};
 
 use super::entities::EphemeralRows;
 use super::idempotency::ReplyLocation;
-use super::interface::Admission;
-use super::journals::{JournalStage, Rows};
+use super::interface::CommandAdmission;
+use super::journals::{JournalRowIter, JournalStage};
 use super::shard::Executor;
 use crate::journal::{JournalState, unpack};
 use crate::limits::{JOURNAL_STEP_PARTS, SUSPENSION_TTL};
 use crate::reply;
 
 /// The key of the head among the saved rows.
-const HEAD: [u8; 1] = [Part::Head as u8];
+const HEAD: [u8; 1] = [EntityRowType::Head as u8];
 
 /// The volatile entities of a shard.
 #[derive(Default)]
 pub(super) struct VolatileEntities {
     /// The volatile entities that are in memory.
-    pub(super) live: BTreeSet<Address>,
+    pub(super) live: BTreeSet<EntityAddress>,
     pub(super) is_suspended: bool,
     /// See [`Executor::saving_steps`].
     pub(super) steps: u64,
@@ -60,14 +60,14 @@ impl Executor {
     }
 
     fn can_save(&self) -> bool {
-        self.admission != Admission::Freeing
+        self.admission != CommandAdmission::Freeing
     }
 
-    pub(super) fn is_suspended(&self, address: &Address) -> bool {
+    pub(super) fn is_suspended(&self, address: &EntityAddress) -> bool {
         self.volatile.is_suspended && self.is_volatile(address)
     }
 
-    pub(super) fn is_volatile(&self, address: &Address) -> bool {
+    pub(super) fn is_volatile(&self, address: &EntityAddress) -> bool {
         self.setup.registry.kind(address.kind).is_some_and(|it| (it.is_volatile)(&address.key))
     }
 
@@ -91,8 +91,8 @@ impl Executor {
     }
 
     /// An entity that is to be saved, and is not within a turn.
-    pub(super) fn next_to_save(&self) -> Option<&Address> {
-        let is_idle = |it: &&Address| {
+    pub(super) fn next_to_save(&self) -> Option<&EntityAddress> {
+        let is_idle = |it: &&EntityAddress| {
             !self.journals.open.contains_key(it)
                 && (!self.queue.is_blocked(it) || self.journals.held.contains(it))
         };
@@ -107,7 +107,7 @@ impl Executor {
             let cached = self.entities.take(self.entities.place(&address), &address);
             let mut cached = cached.expect("it is never evicted");
             cached.rows.write(&HEAD, Some(cached.live.head(self.setup.release)));
-            let rows: Rows = Box::new(cached.rows.into_writes());
+            let rows: JournalRowIter = Box::new(cached.rows.into_writes());
             self.enter(&address, JournalStage::Saving(rows.peekable()), Some(JournalState::Void));
         }
     }
@@ -134,7 +134,7 @@ impl Executor {
     /// Adds saved parts to `rows`. After the last part it loads the entity into memory.
     pub(super) fn restore_parts(
         &mut self,
-        of: &Address,
+        of: &EntityAddress,
         rows: &mut EphemeralRows,
         parts: &[(Bytes, Bytes)],
     ) {

@@ -65,7 +65,7 @@ pub const INCARNATIONS_MAX: u64 = 1_000;
 /// nor count.
 #[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
-pub struct Member {
+pub struct RaftMember {
     pub node: u32,
     /// The generation of its replica.
     pub life: u32,
@@ -91,11 +91,11 @@ pub struct NodeRecord {
 
 /// The replicas that are assigned to a Raft group.
 #[data(json)]
-pub struct Assignment {
+pub struct ReplicaAssignment {
     /// Counts its changes from 1.
     pub version: u64,
     /// The members, at most [`COPIES_MAX`]. The first is the preferred leader.
-    pub members: Vec<Member>,
+    pub members: Vec<RaftMember>,
 }
 
 /// Reads the newest replica generation that was allocated. It shows whether a group or some cluster metadata is newer
@@ -106,7 +106,7 @@ pub struct CountLives {}
 /// The cluster-wide state.
 #[data(json)]
 #[derive(Default)]
-pub struct Cluster {
+pub struct ClusterRecord {
     /// Its display name; empty before it is founded. At most [`NAME_BYTES_MAX`] bytes.
     pub name: String,
     /// The cluster incarnation.
@@ -161,7 +161,7 @@ pub struct Assign {
     /// 1 to [`COPIES_MAX`] nodes. The first is the preferred leader.
     pub nodes: Vec<NodeId>,
     /// The current voters as the group reports them, while an earlier change is under way.
-    pub voters: Vec<Member>,
+    pub voters: Vec<RaftMember>,
 }
 
 /// Allocates incarnations for senders of commands: numbers that are never reused.
@@ -193,7 +193,7 @@ pub struct Finalize {
 pub struct Resume {
     pub node: NodeId,
     /// Its recent starts, including this one.
-    pub starts: Starts,
+    pub starts: NodeStartHistory,
 }
 
 /// Changes a node's share of the shards and blobs.
@@ -207,7 +207,7 @@ pub struct SetWeight {
 /// The drain of a node: its data moves away, and it gets none. It keeps its weight for afterwards.
 #[data]
 #[derive(Copy, Default)]
-pub struct Drain {
+pub struct NodeDrain {
     /// Whether the node was seen to be empty.
     pub is_complete: bool,
 }
@@ -218,7 +218,7 @@ pub struct Drain {
 pub struct SetDrain {
     pub node: NodeId,
     /// None ends it.
-    pub drain: Option<Drain>,
+    pub drain: Option<NodeDrain>,
 }
 
 /// Forgets a node that is drained. Its data folder is refused from then on. A repeat has no effect.
@@ -259,16 +259,16 @@ pub struct Describe {}
 
 /// The reply to [`Describe`].
 #[data(json)]
-pub struct Description {
+pub struct ClusterDescription {
     /// The cluster-wide state.
-    pub cluster: Cluster,
+    pub cluster: ClusterRecord,
     /// At most [`NODES_MAX`], by number.
     pub nodes: Vec<(u32, NodeRecord)>,
     /// At most [`SHARDS_MAX`] and the meta group, by number.
-    pub assignments: Vec<(u32, Assignment)>,
+    pub assignments: Vec<(u32, ReplicaAssignment)>,
 }
 
-impl Member {
+impl RaftMember {
     /// Packs the member id into one number.
     pub fn id(self) -> u64 {
         u64::from(self.node) << 32 | u64::from(self.life)
@@ -390,7 +390,7 @@ pub const STARTS_KEPT: usize = 64;
 /// One start of a node.
 #[data(json)]
 #[derive(Copy)]
-pub struct Start {
+pub struct NodeStart {
     /// Counts the starts of a folder from 1.
     pub number: u64,
     /// Random, so that two copies of a data folder diverge.
@@ -400,7 +400,7 @@ pub struct Start {
 /// The last starts of a node.
 #[data(json)]
 #[derive(Default)]
-pub struct Starts {
+pub struct NodeStartHistory {
     /// The total number of starts.
     pub count: u64,
     /// The number of the last start that the cluster has confirmed.
@@ -409,7 +409,7 @@ pub struct Starts {
     pub marks: Vec<u64>,
 }
 
-impl Starts {
+impl NodeStartHistory {
     /// Records a start, and may drop the oldest mark.
     pub fn add(&mut self, mark: u64) {
         self.count += 1;
@@ -431,13 +431,13 @@ impl Starts {
     }
 
     /// The last start.
-    pub fn newest(&self) -> Option<Start> {
-        self.marks.last().map(|mark| Start { number: self.count, mark: *mark })
+    pub fn newest(&self) -> Option<NodeStart> {
+        self.marks.last().map(|mark| NodeStart { number: self.count, mark: *mark })
     }
 
     /// Whether this history may include a start. An older folder or a diverged copy does not. A start that is too old
     /// to be remembered is accepted.
-    pub fn include(&self, known: Start) -> bool {
+    pub fn include(&self, known: NodeStart) -> bool {
         let Some(since) = self.count.checked_sub(known.number) else { return false };
         let since = usize::try_from(since).unwrap_or(usize::MAX);
         self.marks.iter().rev().nth(since).is_none_or(|mark| *mark == known.mark)
@@ -449,15 +449,15 @@ mod tests {
     use super::*;
 
     /// A folder that has started with these marks.
-    fn started(marks: impl IntoIterator<Item = u64>) -> Starts {
-        let mut starts = Starts::default();
+    fn started(marks: impl IntoIterator<Item = u64>) -> NodeStartHistory {
+        let mut starts = NodeStartHistory::default();
         marks.into_iter().for_each(|mark| starts.add(mark));
         starts
     }
 
     #[test]
     fn a_folder_is_distinguished_from_its_copies() {
-        let known = Start { number: 3, mark: 30 };
+        let known = NodeStart { number: 3, mark: 30 };
         let cases = [
             ("it has not started since", vec![10, 20, 30], true),
             ("it has", vec![10, 20, 30, 40, 50], true),
@@ -475,8 +475,8 @@ mod tests {
     fn what_is_forgotten_is_believed() {
         let mut starts = started(0..=STARTS_KEPT as u64);
         assert_eq!((starts.count, starts.marks.len()), (STARTS_KEPT as u64 + 1, STARTS_KEPT));
-        assert!(starts.include(Start { number: 1, mark: 7 }), "it cannot tell");
-        assert!(!starts.include(Start { number: 2, mark: 7 }), "it remembers another mark");
+        assert!(starts.include(NodeStart { number: 1, mark: 7 }), "it cannot tell");
+        assert!(!starts.include(NodeStart { number: 2, mark: 7 }), "it remembers another mark");
         let newest = starts.newest();
         starts.add(7);
         starts.take_back();

@@ -3,21 +3,21 @@
 
 use std::collections::BTreeMap;
 
-use entity::application::{BUILTIN, Catalog};
+use entity::application::{ApplicationCatalog, BUILTIN};
 use entity::{Context, data, handlers, refusals, tables};
 
 use super::api::NODES_MAX;
-use super::state::{Meta, Nodes, is_node};
+use super::state::{MetaEntity, Nodes, is_node};
 use crate::transport::NodeId;
 
-type Cx<'a> = Context<'a, Meta>;
+type Cx<'a> = Context<'a, MetaEntity>;
 
 tables! {
     /// The catalog of the cluster, in the row 0. It is there before the cluster is founded, or never.
-    14: pub Catalogs "catalogs": u32 => Catalog;
+    14: pub Catalogs "catalogs": u32 => ApplicationCatalog;
     /// The catalog of each node's program. It is no part of the cluster metadata that nodes read, whose tables have the low
     /// tags.
-    128: pub Programs "programs": u32 => Catalog;
+    128: pub Programs "programs": u32 => ApplicationCatalog;
 }
 
 /// The application of a cluster.
@@ -53,7 +53,7 @@ refusals! {
 }
 
 #[handlers(application)]
-impl Meta {
+impl MetaEntity {
     /// Records the program that a node has started. Once all nodes run it, and it is of the cluster's releases, the
     /// cluster adopts its new kinds, tables and commands.
     #[command(31, frees_space)]
@@ -61,7 +61,7 @@ impl Meta {
         &mut self,
         cx: &mut Context,
         node: NodeId,
-        catalog: Catalog,
+        catalog: ApplicationCatalog,
     ) -> Result<(), CatalogError> {
         if self.cluster.incarnation == 0 && cx.get::<Catalogs>(&0).is_none() {
             cx.put::<Catalogs>(&0, &catalog);
@@ -82,7 +82,11 @@ impl Meta {
 
     /// Adds the catalog of the backup that the cluster is restored from.
     #[command(32)]
-    fn inherit_catalog(&mut self, cx: &mut Context, catalog: Catalog) -> Result<(), CatalogError> {
+    fn inherit_catalog(
+        &mut self,
+        cx: &mut Context,
+        catalog: ApplicationCatalog,
+    ) -> Result<(), CatalogError> {
         let merged = merged(stored(cx)?, catalog)?;
         cx.put::<Catalogs>(&0, &merged);
         Ok(())
@@ -125,23 +129,26 @@ impl Meta {
 }
 
 /// The catalog of the cluster, for a caller that may change it.
-fn stored(cx: &Cx<'_>) -> Result<Catalog, CatalogError> {
+fn stored(cx: &Cx<'_>) -> Result<ApplicationCatalog, CatalogError> {
     if !is_node(cx) {
         return Err(CatalogError::Forbidden);
     }
     cx.get::<Catalogs>(&0).ok_or(CatalogError::Builtin)
 }
 
-fn merged(program: Catalog, stored: Catalog) -> Result<Catalog, CatalogError> {
-    Catalog::check(Some(&program), Some(&stored))
+fn merged(
+    program: ApplicationCatalog,
+    stored: ApplicationCatalog,
+) -> Result<ApplicationCatalog, CatalogError> {
+    ApplicationCatalog::check(Some(&program), Some(&stored))
         .map_err(|it| CatalogError::Incompatible { why: it.to_string() })?;
     Ok(program.inheriting(stored))
 }
 
 /// The one program of a release that all nodes run.
-fn common_program(release: u16, cx: &Cx<'_>) -> Result<Catalog, CatalogError> {
+fn common_program(release: u16, cx: &Cx<'_>) -> Result<ApplicationCatalog, CatalogError> {
     let mut programs = BTreeMap::from_iter(cx.scan_all::<Programs>(NODES_MAX));
-    let mut previous: Option<(String, Catalog)> = None;
+    let mut previous: Option<(String, ApplicationCatalog)> = None;
     for (number, node) in cx.scan_all::<Nodes>(NODES_MAX) {
         let Some(program) = programs.remove(&number).filter(|it| it.release == release) else {
             return Err(CatalogError::Behind { node: node.name, release });

@@ -5,7 +5,7 @@ use std::time::Duration;
 use entity::{Context, Id, Time, data, handlers, tables};
 
 use super::api::{BackupError, MetaError};
-use super::state::{Meta, is_node};
+use super::state::{MetaEntity, is_node};
 use crate::transport::NodeId;
 
 /// Duration of the lease for making a backup, unless it is renewed.
@@ -67,7 +67,7 @@ pub enum RestoreStage {
 }
 
 #[handlers(backups)]
-impl Meta {
+impl MetaEntity {
     #[command(14, frees_space)]
     fn lease_backup(&mut self, lease: LeaseBackup, cx: &mut Context) -> Result<Id, BackupError> {
         if !is_node(cx) {

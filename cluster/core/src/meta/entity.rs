@@ -6,11 +6,11 @@ use entity::Kind;
 use entity::builtin::prelude::*;
 
 use super::api::{
-    ADDRESS_BYTES_MAX, Assign, AssignError, Assignment, BeginLife, BlobStores, COPIES_MAX, Cluster,
-    CountLives, Describe, Description, FOUNDERS_MAX, Finalize, FinalizeError, Found, FoundError,
-    INCARNATIONS_MAX, Join, JoinError, LifeError, Member, MetaError, MetaKey, MoveError,
-    NAME_BYTES_MAX, NODES_MAX, NodeRecord, PinShard, RemoveNode, Resume, ResumeError, Retire,
-    RetireError, SHARDS_MAX, STARTS_KEPT, SetBlobStores, SetDrain, SetWeight, Start,
+    ADDRESS_BYTES_MAX, Assign, AssignError, BeginLife, BlobStores, COPIES_MAX, ClusterDescription,
+    ClusterRecord, CountLives, Describe, FOUNDERS_MAX, Finalize, FinalizeError, Found, FoundError,
+    INCARNATIONS_MAX, Join, JoinError, LifeError, MetaError, MetaKey, MoveError, NAME_BYTES_MAX,
+    NODES_MAX, NodeRecord, NodeStart, PinShard, RaftMember, RemoveNode, ReplicaAssignment, Resume,
+    ResumeError, Retire, RetireError, SHARDS_MAX, STARTS_KEPT, SetBlobStores, SetDrain, SetWeight,
     TakeIncarnations, WEIGHT_MAX,
 };
 use super::application::{Catalogs, DescribeApplication, FinalizeApplication, Programs};
@@ -19,7 +19,7 @@ use super::groups::{
     GroupCount, GroupsNeeded, Homes, Leaders, Regions, ShardGroupPlacement, groups_for, home,
 };
 use super::splits::Splits;
-use super::state::{Assignments, Drains, Meta, Nodes, all, check_move, is_node};
+use super::state::{Assignments, Drains, MetaEntity, Nodes, all, check_move, is_node};
 use crate::placement::{PlacementCandidate, spread};
 use crate::sharing::{GroupId, is_shared};
 use crate::slots::{META, META_KIND, ShardId};
@@ -28,9 +28,9 @@ use crate::transport::NodeId;
 tables! {
     /// The generation of each node's replica of the meta group, voter or learner, unless it is [`FIRST_LIFE`]. A replica
     /// that gains or loses its vote keeps its member id.
-    3: pub Followers "followers": u32 => Member;
+    3: pub Followers "followers": u32 => RaftMember;
     /// The last start of each node, by its number.
-    4: pub LastStarts "starts": u32 => Start;
+    4: pub LastStarts "starts": u32 => NodeStart;
     /// The node of each pinned shard.
     6: pub Pins "pins": u32 => NodeId;
     /// The blob stores, in the row 0.
@@ -67,7 +67,7 @@ fn is_sound(node: &NodeRecord) -> bool {
     Drains, Pins, Stores, Backups, Restores, Splits, Leaders, Regions, Pauses, Catalogs, Homes,
     GroupsNeeded, Programs), handlers(application, backups, groups, splits)
 )]
-impl Meta {
+impl MetaEntity {
     #[command(1)]
     fn found(&mut self, found: Found, cx: &mut Context) -> Result<(), FoundError> {
         if !is_node(cx) {
@@ -76,10 +76,10 @@ impl Meta {
         let Found { name, shards, copies, nodes } = found;
         let release = nodes.iter().map(|it| it.release).min().unwrap_or(0);
         let incarnation = cx.get::<Restores>(&0).map_or(1, |it| it.incarnation);
-        let cluster = Cluster { name, incarnation, shards, copies, release };
+        let cluster = ClusterRecord { name, incarnation, shards, copies, release };
         if self.cluster.incarnation > 0 {
             let release = self.cluster.release;
-            let is_same = self.cluster == Cluster { release, ..cluster } && {
+            let is_same = self.cluster == ClusterRecord { release, ..cluster } && {
                 let known = cx.scan_all::<Nodes>(nodes.len());
                 let is_it = |one: &NodeRecord, it: &NodeRecord| {
                     (&one.name, one.disk) == (&it.name, it.disk)
@@ -140,7 +140,7 @@ impl Meta {
     }
 
     #[command(3, frees_space)]
-    fn begin_life(&mut self, begin: BeginLife, cx: &mut Context) -> Result<Member, LifeError> {
+    fn begin_life(&mut self, begin: BeginLife, cx: &mut Context) -> Result<RaftMember, LifeError> {
         if !is_node(cx) {
             return Err(LifeError::Forbidden);
         }
@@ -154,7 +154,7 @@ impl Meta {
         if place.is_none() && !follows {
             return Err(LifeError::Unknown);
         }
-        let member = Member { node, life: self.life() };
+        let member = RaftMember { node, life: self.life() };
         if let Some(place) = place {
             assignment.members[place] = member;
             assignment.version += 1;
@@ -187,10 +187,10 @@ impl Meta {
         let member = |node: &NodeId| {
             let follower = if shard == META.0 { follower(cx, node.0) } else { None };
             let known = kept(node).or(follower);
-            known.unwrap_or_else(|| Member { node: node.0, life: self.life() })
+            known.unwrap_or_else(|| RaftMember { node: node.0, life: self.life() })
         };
         let members = nodes.iter().map(member).collect();
-        cx.put::<Assignments>(&shard, &Assignment { version: after + 1, members });
+        cx.put::<Assignments>(&shard, &ReplicaAssignment { version: after + 1, members });
         Ok(())
     }
 
@@ -273,13 +273,13 @@ impl Meta {
     }
 
     #[query(1)]
-    fn describe(&self, _: Describe, cx: &Context) -> Description {
+    fn describe(&self, _: Describe, cx: &Context) -> ClusterDescription {
         let mut groups = BTreeMap::from_iter(all::<Assignments>(cx));
         let of_shard =
             |(shard, home): (u32, ShardGroupPlacement)| (shard, groups[&home.group].clone());
         let shards: Vec<_> = all::<Homes>(cx).into_iter().map(of_shard).collect();
         groups.extend(shards);
-        Description {
+        ClusterDescription {
             cluster: self.cluster.clone(),
             nodes: cx.scan_all::<Nodes>(NODES_MAX),
             assignments: groups.into_iter().filter(|it| !is_shared(it.0)).collect(),
@@ -388,9 +388,9 @@ impl Meta {
     }
 }
 
-const _: () = assert!(Meta::TAG == META_KIND);
+const _: () = assert!(MetaEntity::TAG == META_KIND);
 
-impl Meta {
+impl MetaEntity {
     fn place_all(&mut self, nodes: &[NodeRecord], cx: &mut Context<'_, Self>) {
         let number = |index: usize| u32::try_from(index + 1).expect("a few nodes");
         let candidates: Vec<_> = nodes
@@ -400,15 +400,15 @@ impl Meta {
             .collect();
         let groups = self.first_groups(nodes, cx).into_iter().chain([META.0]);
         for (group, placed) in spread(groups, &candidates, self.cluster.copies.into()) {
-            let member = |it: &NodeId| Member { node: it.0, life: FIRST_LIFE };
+            let member = |it: &NodeId| RaftMember { node: it.0, life: FIRST_LIFE };
             let members = placed.iter().map(member).collect();
-            cx.put::<Assignments>(&group, &Assignment { version: 1, members });
+            cx.put::<Assignments>(&group, &ReplicaAssignment { version: 1, members });
         }
     }
 
     /// Gives each shard its first group. They are dedicated if there are to be as many groups as shards.
     fn first_groups(&mut self, nodes: &[NodeRecord], cx: &mut Context<'_, Self>) -> Vec<GroupId> {
-        let Cluster { shards, copies, .. } = self.cluster;
+        let ClusterRecord { shards, copies, .. } = self.cluster;
         let count = match cx.setting::<GroupCount>() {
             0 => groups_for(nodes.iter().filter(|it| it.weight > 0).count(), copies) as u64,
             count => count,
@@ -425,12 +425,12 @@ impl Meta {
 }
 
 /// The member id under which a node follows the meta group.
-fn follower(cx: &Context<'_, Meta>, node: u32) -> Option<Member> {
+fn follower(cx: &Context<'_, MetaEntity>, node: u32) -> Option<RaftMember> {
     cx.get::<Nodes>(&node)?;
-    Some(cx.get::<Followers>(&node).unwrap_or(Member { node, life: FIRST_LIFE }))
+    Some(cx.get::<Followers>(&node).unwrap_or(RaftMember { node, life: FIRST_LIFE }))
 }
 
-type Cx<'a> = Context<'a, Meta>;
+type Cx<'a> = Context<'a, MetaEntity>;
 
 fn takes_shards(node: u32, record: &NodeRecord, cx: &Cx<'_>) -> bool {
     record.weight > 0 && cx.get::<Drains>(&node).is_none()

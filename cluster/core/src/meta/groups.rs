@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Context, Setting, Time, data, handlers, refusals, tables};
 
-use super::api::{Assignment, COPIES_MAX, Member, MoveError, NODES_MAX, SHARDS_MAX};
-use super::state::{Assignments, Drains, Meta, Nodes, all, check_move, is_node};
+use super::api::{COPIES_MAX, MoveError, NODES_MAX, RaftMember, ReplicaAssignment, SHARDS_MAX};
+use super::state::{Assignments, Drains, MetaEntity, Nodes, all, check_move, is_node};
 use crate::placement::region;
 use crate::sharing::{GroupId, SHARED_ABOVE, is_shared};
 use crate::slots::ShardId;
 use crate::transport::NodeId;
 
-type Cx<'a> = Context<'a, Meta>;
+type Cx<'a> = Context<'a, MetaEntity>;
 
 /// How many Raft groups replicate the shards. With 0 it follows the size of the cluster.
 #[derive(Debug)]
@@ -27,7 +27,7 @@ impl Setting for GroupCount {
 
 impl GroupCount {
     /// Gives each shard of a new cluster a dedicated group. With `FoundationDB` groups have no rows, and only elect leaders.
-    pub fn dedicate(settings: &mut Settings) {
+    pub fn dedicate(settings: &mut SettingValues) {
         settings.set::<Self>(Self::MAX).expect("it is in its range");
     }
 }
@@ -52,16 +52,16 @@ pub struct ShardGroupPlacement {
     /// The group that the shard has left, and when. That group keeps its log for readers that lag.
     pub former: Option<(GroupId, Time)>,
     /// The migration under way.
-    pub migration: Option<Migration>,
+    pub migration: Option<ShardMigration>,
 }
 
 /// A migration of a shard to another group.
 #[data]
-pub struct Migration {
+pub struct ShardMigration {
     /// The target, a shared group.
     pub to: GroupId,
     /// Its founding members, if it is new. Its assignment may change before they have formed the group.
-    pub founders: Vec<Member>,
+    pub founders: Vec<RaftMember>,
     /// Whether the target has caught up, so that the source is to stop the shard.
     pub is_sealing: bool,
 }
@@ -124,7 +124,7 @@ fn check_migration(cx: &Cx<'_>) -> Result<(), MigrateError> {
     if is_node(cx) { Ok(()) } else { Err(MigrateError::Forbidden) }
 }
 
-impl Meta {
+impl MetaEntity {
     /// Allocates the number of a shared group. It comes from the counter of replica generations, so cluster metadata
     /// shows whether it is older than a group.
     pub(super) fn new_group(&mut self) -> GroupId {
@@ -137,7 +137,7 @@ impl Meta {
         group: GroupId,
         nodes: &[NodeId],
         cx: &mut Cx<'_>,
-    ) -> Option<Vec<Member>> {
+    ) -> Option<Vec<RaftMember>> {
         let takes =
             |it: &&NodeId| cx.get::<Nodes>(&it.0).is_some() && cx.get::<Drains>(&it.0).is_none();
         let count = nodes.iter().filter(takes).collect::<BTreeSet<_>>().len();
@@ -146,8 +146,8 @@ impl Meta {
             return None;
         }
         let life = self.life();
-        let members: Vec<_> = nodes.iter().map(|it| Member { node: it.0, life }).collect();
-        cx.put::<Assignments>(&group, &Assignment { version: 1, members: members.clone() });
+        let members: Vec<_> = nodes.iter().map(|it| RaftMember { node: it.0, life }).collect();
+        cx.put::<Assignments>(&group, &ReplicaAssignment { version: 1, members: members.clone() });
         Some(members)
     }
 }
@@ -160,7 +160,7 @@ pub(super) fn home(shard: ShardId, cx: &Cx<'_>) -> Option<ShardGroupPlacement> {
 }
 
 #[handlers(groups)]
-impl Meta {
+impl MetaEntity {
     #[command(34, frees_space)]
     fn migrate(&mut self, migrate: Migrate, cx: &mut Context) -> Result<(), MigrateError> {
         check_migration(cx)?;
@@ -174,13 +174,13 @@ impl Meta {
                     Some(_) => Vec::new(),
                     None => self.found_group(to, &nodes, cx).ok_or(MigrateError::Changed)?,
                 };
-                home.migration = Some(Migration { to, founders, is_sealing: false });
+                home.migration = Some(ShardMigration { to, founders, is_sealing: false });
             }
             (MigrationStep::Abort, Some(it)) if !it.is_sealing => {
                 left = home.migration.take().map(|it| it.to);
             }
             (MigrationStep::Seal(to), Some(it)) if it.to == to => it.is_sealing = true,
-            (MigrationStep::Arrive, &mut Some(Migration { to, is_sealing: true, .. })) => {
+            (MigrationStep::Arrive, &mut Some(ShardMigration { to, is_sealing: true, .. })) => {
                 let former = Some((home.group, cx.now()));
                 home = ShardGroupPlacement { group: to, epoch: epoch + 1, former, migration: None };
             }

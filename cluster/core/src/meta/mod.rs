@@ -9,7 +9,9 @@ pub mod roster;
 pub mod splits;
 pub mod state;
 
-pub use api::{Assignment, Cluster, Member, MetaKey, NodeRecord, Start, Starts};
+pub use api::{
+    ClusterRecord, MetaKey, NodeRecord, NodeStart, NodeStartHistory, RaftMember, ReplicaAssignment,
+};
 pub use entity::routes;
 pub use roster::ClusterMetadata;
-pub use state::Meta;
+pub use state::MetaEntity;

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use entity::application::Catalog;
-use entity::transaction::Part;
-use entity::{Address, Data, DataError, Key, Kind, Problem, ProblemClass, Release, Table};
+use entity::application::ApplicationCatalog;
+use entity::transaction::EntityRowType;
+use entity::{Data, DataError, EntityAddress, Key, Kind, Problem, ProblemClass, Release, Table};
 
 use super::api::{
-    Assignment, BlobStores, Cluster, Drain, Member, MetaKey, NODES_MAX, NodeRecord, SHARDS_MAX,
-    Start,
+    BlobStores, ClusterRecord, MetaKey, NODES_MAX, NodeDrain, NodeRecord, NodeStart, RaftMember,
+    ReplicaAssignment, SHARDS_MAX,
 };
 use super::application::Catalogs;
 use super::backups::{BackupState, Backups, RestoreStage, Restores, SetRestore};
@@ -19,12 +19,12 @@ use super::groups::{
     GroupsNeeded, Homes, Leaders, NeedGroups, PreferRegion, Regions, ShardGroupPlacement,
     groups_for,
 };
-use super::splits::{Split, Splits};
-use super::state::{Assignments, Drains, Meta, Nodes};
+use super::splits::{ShardSplit, Splits};
+use super::state::{Assignments, Drains, MetaEntity, Nodes};
 use crate::placement::{PlacementCandidate, pin, region, spread};
-use crate::request::Failure;
+use crate::request::ShardFailure;
 use crate::sharing::{GroupId, SHARED_ABOVE, is_shared};
-use crate::slots::{Directory, META, ShardId, Shards, Slot};
+use crate::slots::{HashSlot, META, ShardId, Shards, SlotDirectory};
 use crate::storage;
 use crate::transport::NodeId;
 
@@ -34,10 +34,10 @@ const PAUSED: ProblemClass = ProblemClass { status: 503, code: "cluster_paused" 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ClusterMetadata {
     /// The cluster-wide state; its incarnation is 0 before the cluster is founded.
-    pub cluster: Cluster,
+    pub cluster: ClusterRecord,
     pub nodes: BTreeMap<NodeId, NodeRecord>,
     /// The assignment of each Raft group.
-    pub assignments: BTreeMap<GroupId, Assignment>,
+    pub assignments: BTreeMap<GroupId, ReplicaAssignment>,
     /// The placements of the shards that are in a shared group, or migrating to one.
     pub homes: BTreeMap<ShardId, ShardGroupPlacement>,
     /// The number of groups that the load has required.
@@ -45,9 +45,9 @@ pub struct ClusterMetadata {
     /// The newest replica generation that was allocated. A higher one is newer than this metadata.
     pub last_life: u32,
     /// The last known start of each node.
-    pub starts: BTreeMap<NodeId, Start>,
+    pub starts: BTreeMap<NodeId, NodeStart>,
     /// The nodes that are drained.
-    pub drains: BTreeMap<NodeId, Drain>,
+    pub drains: BTreeMap<NodeId, NodeDrain>,
     /// The nodes that operators have chosen for shards. Some may have left since.
     pub pins: BTreeMap<ShardId, NodeId>,
     /// The blob stores, if blobs were ever moved.
@@ -57,16 +57,16 @@ pub struct ClusterMetadata {
     /// The stage of the restore that founded the cluster; done if there was none.
     pub restore: RestoreStage,
     /// The splits by their new shard, also one that is under way.
-    pub splits: BTreeMap<ShardId, Split>,
+    pub splits: BTreeMap<ShardId, ShardSplit>,
     /// The region in which shards are to be led.
     pub region: Option<String>,
     /// The leaders that the load balancer prefers.
     pub leaders: BTreeMap<GroupId, NodeId>,
     pub is_paused: bool,
     /// The catalog of the [application](super::application), unless that is roost's own program.
-    pub catalog: Option<Catalog>,
-    followers: BTreeMap<NodeId, Member>,
-    directory: Option<Arc<Directory>>,
+    pub catalog: Option<ApplicationCatalog>,
+    followers: BTreeMap<NodeId, RaftMember>,
+    directory: Option<Arc<SlotDirectory>>,
 }
 
 impl ClusterMetadata {
@@ -78,7 +78,7 @@ impl ClusterMetadata {
         let prefix = prefix();
         let mut end = prefix.clone();
         // The head and the tables, but not the stored replies after them.
-        end.extend([Part::Row as u8, GroupsNeeded::TAG + 1]);
+        end.extend([EntityRowType::Row as u8, GroupsNeeded::TAG + 1]);
         (prefix, end)
     }
 
@@ -94,42 +94,42 @@ impl ClusterMetadata {
         let founded = complete.clone().next().map_or(roster.cluster.shards, |(first, _)| first.0);
         if founded > 0 {
             let parents: Vec<_> = complete.map(|(_, it)| it.parent).collect();
-            roster.directory = Directory::after(founded, &parents).map(Arc::new);
+            roster.directory = SlotDirectory::after(founded, &parents).map(Arc::new);
         }
         roster
     }
 
     fn take(&mut self, part: &[u8], row: &[u8]) {
         match part {
-            [part] if *part == Part::Head as u8 => {
-                self.cluster = match Meta::decode(row) {
+            [part] if *part == EntityRowType::Head as u8 => {
+                self.cluster = match MetaEntity::decode(row) {
                     Ok(meta) if meta.cluster.shards <= SHARDS_MAX => {
                         self.last_life = meta.last_life;
                         meta.cluster
                     }
-                    Ok(_) | Err(DataError::Invalid) => Cluster::default(),
+                    Ok(_) | Err(DataError::Invalid) => ClusterRecord::default(),
                     // The cluster is of a later release; nothing else can be decoded.
                     Err(DataError::TooNew { .. }) => {
-                        Cluster { release: u16::MAX, ..Cluster::default() }
+                        ClusterRecord { release: u16::MAX, ..ClusterRecord::default() }
                     }
                 };
             }
-            [part, table, key @ ..] if *part == Part::Row as u8 => {
+            [part, table, key @ ..] if *part == EntityRowType::Row as u8 => {
                 let Some(number) = u32::from_bytes(key) else { return };
                 if *table == Nodes::TAG {
                     let node = NodeRecord::decode(row).ok();
                     self.nodes.extend(node.map(|it| (NodeId(number), it)));
                 } else if *table == Assignments::TAG {
-                    let assignment = Assignment::decode(row).ok();
+                    let assignment = ReplicaAssignment::decode(row).ok();
                     self.assignments.extend(assignment.map(|it| (number, it)));
                 } else if *table == Followers::TAG {
-                    let follower = Member::decode(row).ok().filter(|it| it.node == number);
+                    let follower = RaftMember::decode(row).ok().filter(|it| it.node == number);
                     self.followers.extend(follower.map(|it| (NodeId(number), it)));
                 } else if *table == LastStarts::TAG {
-                    let start = Start::decode(row).ok();
+                    let start = NodeStart::decode(row).ok();
                     self.starts.extend(start.map(|it| (NodeId(number), it)));
                 } else if *table == Drains::TAG {
-                    self.drains.extend(Drain::decode(row).map(|it| (NodeId(number), it)));
+                    self.drains.extend(NodeDrain::decode(row).map(|it| (NodeId(number), it)));
                 } else if *table == Pins::TAG {
                     self.pins.extend(NodeId::decode(row).map(|it| (ShardId(number), it)));
                 } else if *table == Stores::TAG {
@@ -139,7 +139,7 @@ impl ClusterMetadata {
                 } else if *table == Restores::TAG {
                     self.restore = SetRestore::decode(row).map_or_default(|it| it.stage);
                 } else if *table == Splits::TAG {
-                    self.splits.extend(Split::decode(row).map(|it| (ShardId(number), it)));
+                    self.splits.extend(ShardSplit::decode(row).map(|it| (ShardId(number), it)));
                 } else if *table == Leaders::TAG {
                     self.leaders.extend(NodeId::decode(row).map(|it| (number, it)));
                 } else if *table == Homes::TAG {
@@ -152,7 +152,7 @@ impl ClusterMetadata {
                 } else if *table == Pauses::TAG {
                     self.is_paused = SetPause::decode(row).is_ok_and(|it| it.is_paused);
                 } else if *table == Catalogs::TAG {
-                    self.catalog = Catalog::decode(row).ok();
+                    self.catalog = ApplicationCatalog::decode(row).ok();
                 }
             }
             _ => {}
@@ -168,23 +168,24 @@ impl ClusterMetadata {
     }
 
     /// The assignment of the group of a shard.
-    pub fn assignment(&self, shard: ShardId) -> Option<&Assignment> {
+    pub fn assignment(&self, shard: ShardId) -> Option<&ReplicaAssignment> {
         self.assignments.get(&self.group_of(shard)).filter(|_| !is_shared(shard.0))
     }
 
     /// The replicas of a shard, the preferred leader first.
-    pub fn members(&self, shard: ShardId) -> Vec<Member> {
+    pub fn members(&self, shard: ShardId) -> Vec<RaftMember> {
         self.group_members(self.group_of(shard))
     }
 
     /// The members of a group, the preferred leader first.
-    pub fn group_members(&self, group: GroupId) -> Vec<Member> {
+    pub fn group_members(&self, group: GroupId) -> Vec<RaftMember> {
         self.assignments.get(&group).map_or_else(Vec::new, |it| it.members.clone())
     }
 
     /// The groups that a node is in, and as which member.
-    pub fn hosted(&self, node: NodeId) -> BTreeMap<GroupId, Member> {
-        let member = |it: &Assignment| it.members.iter().find(|it| it.node == node.0).copied();
+    pub fn hosted(&self, node: NodeId) -> BTreeMap<GroupId, RaftMember> {
+        let member =
+            |it: &ReplicaAssignment| it.members.iter().find(|it| it.node == node.0).copied();
         let hosted = self.assignments.iter();
         hosted.filter_map(|(group, it)| member(it).map(|member| (*group, member))).collect()
     }
@@ -229,33 +230,33 @@ impl ClusterMetadata {
     }
 
     /// The shard that takes an entity over with the split under way, and may have done so already.
-    pub fn next_shard_for(&self, address: &Address) -> Option<ShardId> {
+    pub fn next_shard_for(&self, address: &EntityAddress) -> Option<ShardId> {
         let (parent, child) = self.splitting()?;
         let moving = self.directory.as_ref()?.upper_half(parent)?;
-        let is_entity = ![Shards::TAG, Meta::TAG].contains(&address.kind);
-        (is_entity && moving.contains(&Slot::of(&address.key).0)).then_some(child)
+        let is_entity = ![Shards::TAG, MetaEntity::TAG].contains(&address.kind);
+        (is_entity && moving.contains(&HashSlot::of(&address.key).0)).then_some(child)
     }
 
     /// The member id under which a node follows the meta group, as voter or learner.
-    pub fn follower(&self, node: NodeId) -> Member {
-        let first = Member { node: node.0, life: FIRST_LIFE };
+    pub fn follower(&self, node: NodeId) -> RaftMember {
+        let first = RaftMember { node: node.0, life: FIRST_LIFE };
         self.followers.get(&node).copied().unwrap_or(first)
     }
 
     /// The mapping of slots to shards; none until this node knows that the cluster is founded.
-    pub fn directory(&self) -> Option<Arc<Directory>> {
+    pub fn directory(&self) -> Option<Arc<SlotDirectory>> {
         self.directory.clone()
     }
 
     /// The shard that a request to `address` belongs to. Fails with `Moved` until this node knows that the cluster is
     /// founded, or with `NoSuchShard`.
-    pub fn shard_for(&self, address: &Address) -> Result<ShardId, Failure> {
-        if address.kind == Meta::TAG {
+    pub fn shard_for(&self, address: &EntityAddress) -> Result<ShardId, ShardFailure> {
+        if address.kind == MetaEntity::TAG {
             return Ok(META);
         }
-        let directory = self.directory.as_ref().ok_or(Failure::Moved)?;
+        let directory = self.directory.as_ref().ok_or(ShardFailure::Moved)?;
         let being_filled = || ShardId::from_bytes(&address.key).filter(|it| self.has(*it));
-        directory.shard_for(address).or_else(being_filled).ok_or(Failure::NoSuchShard)
+        directory.shard_for(address).or_else(being_filled).ok_or(ShardFailure::NoSuchShard)
     }
 
     /// The cluster incarnation; 1 while the cluster is being founded.
@@ -287,11 +288,11 @@ impl ClusterMetadata {
 
     /// Checks that a program can serve the data of the cluster, as far as this node knows. The error has the code and
     /// the reason.
-    pub fn check_program(&self, program: Option<&Catalog>) -> Result<(), String> {
+    pub fn check_program(&self, program: Option<&ApplicationCatalog>) -> Result<(), String> {
         if self.cluster.incarnation == 0 && self.catalog.is_none() {
             return Ok(());
         }
-        Catalog::check(program, self.catalog.as_ref()).map_err(|it| it.to_string())
+        ApplicationCatalog::check(program, self.catalog.as_ref()).map_err(|it| it.to_string())
     }
 
     /// Fails if the cluster is paused. Call it before work that acts on external systems.
@@ -302,7 +303,7 @@ impl ClusterMetadata {
 }
 
 fn prefix() -> Vec<u8> {
-    storage::entity_prefix(&Address { kind: Meta::TAG, key: MetaKey.to_bytes() })
+    storage::entity_prefix(&EntityAddress { kind: MetaEntity::TAG, key: MetaKey.to_bytes() })
 }
 
 // Grouping of shards: how many Raft groups a cluster should have, where they should be, and which shard migrates next.
@@ -475,8 +476,8 @@ mod tests {
             let (row, rest) = rest.split_at(usize::from(length).min(rest.len()));
             let number = u32::from(number).to_be_bytes();
             let part = match table {
-                0 => vec![Part::Head as u8],
-                table => [&[Part::Row as u8, table][..], &number].concat(),
+                0 => vec![EntityRowType::Head as u8],
+                table => [&[EntityRowType::Row as u8, table][..], &number].concat(),
             };
             rows.push(([prefix(), part].concat().into(), Bytes::copy_from_slice(row)));
             bytes = rest;
@@ -487,22 +488,22 @@ mod tests {
     /// The rows arrive in snapshots from other nodes, so any bytes must be tolerated.
     #[test]
     fn arbitrary_rows_are_read() {
-        let cluster = Cluster { incarnation: 1, shards: 4, ..Cluster::default() };
-        let member = Member { node: 1, life: 2 };
-        let assignment = Assignment { version: 1, members: vec![member] };
-        let head = encoded(&Meta { cluster, ..Meta::default() });
+        let cluster = ClusterRecord { incarnation: 1, shards: 4, ..ClusterRecord::default() };
+        let member = RaftMember { node: 1, life: 2 };
+        let assignment = ReplicaAssignment { version: 1, members: vec![member] };
+        let head = encoded(&MetaEntity { cluster, ..MetaEntity::default() });
         let row =
             |table: u8, row: &[u8]| [&[table, 1, u8::try_from(row.len()).unwrap()], row].concat();
         let seeds = [
             row(0, &head),
             row(Assignments::TAG, &encoded(&assignment)),
             row(Followers::TAG, &encoded(&member)),
-            row(LastStarts::TAG, &encoded(&Start { number: 2, mark: 7 })),
+            row(LastStarts::TAG, &encoded(&NodeStart { number: 2, mark: 7 })),
         ];
         let seeds = [seeds.concat()].into_iter().chain(seeds);
         fuzz::target("roster").seeds(seeds).growth(1_024).run(|bytes| {
             let roster = ClusterMetadata::read(rows(bytes));
-            let address = Address { kind: 7, key: bytes.to_vec() };
+            let address = EntityAddress { kind: 7, key: bytes.to_vec() };
             if let Ok(shard) = roster.shard_for(&address) {
                 assert!(shard.0 < roster.cluster.shards);
                 roster.members(shard);

@@ -2,11 +2,11 @@
 
 use entity::{Context, Setting, data, handlers, refusals, tables};
 
-use super::api::{Assignment, Member, MetaError, SHARDS_MAX};
+use super::api::{MetaError, RaftMember, ReplicaAssignment, SHARDS_MAX};
 use super::backups::Backups;
 use super::groups::home;
-use super::state::{Assignments, Meta, all, is_node};
-use crate::slots::{Directory, ShardId};
+use super::state::{Assignments, MetaEntity, all, is_node};
+use crate::slots::{ShardId, SlotDirectory};
 
 /// Size above which a shard is split, in MiB of rows. 0 splits none for its size.
 #[derive(Debug)]
@@ -32,16 +32,16 @@ impl Setting for SplitAbovePerSecond {
 
 tables! {
     /// The splits, by the number of their new shard. That of a split under way is the number of shards.
-    10: pub Splits "splits": u32 => Split;
+    10: pub Splits "splits": u32 => ShardSplit;
 }
 
 #[data]
-pub struct Split {
+pub struct ShardSplit {
     /// The shard that gives away the upper half of its slots.
     pub parent: ShardId,
     /// The founding members of the new shard's group, at most five. Its assignment may change before they have formed
     /// it.
-    pub founders: Vec<Member>,
+    pub founders: Vec<RaftMember>,
 }
 
 refusals! {
@@ -59,7 +59,7 @@ refusals! {
 }
 
 #[handlers(splits)]
-impl Meta {
+impl MetaEntity {
     /// Begins a split, with a new shard in a dedicated group on the nodes of the parent. A repeat has no effect.
     #[command(17)]
     fn begin_split(
@@ -86,17 +86,20 @@ impl Meta {
         let splits = all::<Splits>(cx);
         let first_count = splits.first().map_or(child.0, |(first, _)| *first);
         let parents: Vec<_> = splits.iter().map(|(_, it)| it.parent).chain([parent]).collect();
-        Directory::after(first_count, &parents).ok_or(SplitError::Slots)?;
+        SlotDirectory::after(first_count, &parents).ok_or(SplitError::Slots)?;
         // A backup covers only the shards that existed when it began.
         let lease = cx.get::<Backups>(&0).and_then(|it| it.lease);
         if lease.is_some_and(|(_, until)| until > cx.now()) {
             return Err(SplitError::Backup);
         }
 
-        let anew = |it: &Member| Member { node: it.node, life: self.life() };
+        let anew = |it: &RaftMember| RaftMember { node: it.node, life: self.life() };
         let founders: Vec<_> = assignment.members.iter().map(anew).collect();
-        cx.put::<Assignments>(&child.0, &Assignment { version: 1, members: founders.clone() });
-        cx.put::<Splits>(&child.0, &Split { parent, founders });
+        cx.put::<Assignments>(
+            &child.0,
+            &ReplicaAssignment { version: 1, members: founders.clone() },
+        );
+        cx.put::<Splits>(&child.0, &ShardSplit { parent, founders });
         Ok(())
     }
 

@@ -3,19 +3,19 @@
 use entity::limits::SCAN_ROWS_MAX;
 use entity::{Caller, Context, Table, data, tables};
 
-use super::api::{Assignment, Cluster, Drain, MoveError, NodeRecord};
+use super::api::{ClusterRecord, MoveError, NodeDrain, NodeRecord, ReplicaAssignment};
 
 /// State of the meta entity. Nodes and assignments are in its tables.
 #[data]
 #[derive(Default)]
-pub struct Meta {
-    pub cluster: Cluster,
+pub struct MetaEntity {
+    pub cluster: ClusterRecord,
     pub(super) last_node: u32,
     pub(super) last_life: u32,
     pub(super) last_incarnation: u64,
 }
 
-impl Meta {
+impl MetaEntity {
     /// Allocates a replica generation.
     pub(super) fn life(&mut self) -> u32 {
         self.last_life += 1;
@@ -27,22 +27,22 @@ tables! {
     /// The nodes, by number.
     1: pub Nodes "nodes": u32 => NodeRecord;
     /// The assignment of each Raft group, by its number.
-    2: pub Assignments "assignments": u32 => Assignment;
+    2: pub Assignments "assignments": u32 => ReplicaAssignment;
     /// The nodes that are drained, by number.
-    5: pub Drains "drains": u32 => Drain;
+    5: pub Drains "drains": u32 => NodeDrain;
 }
 
 /// Whether the caller is a node. Nodes call as the operator, and no other caller reaches the meta group.
-pub(super) fn is_node(cx: &Context<'_, Meta>) -> bool {
+pub(super) fn is_node(cx: &Context<'_, MetaEntity>) -> bool {
     *cx.caller() == Caller::Operator
 }
 
-pub(super) fn check_move(cx: &Context<'_, Meta>) -> Result<(), MoveError> {
+pub(super) fn check_move(cx: &Context<'_, MetaEntity>) -> Result<(), MoveError> {
     if is_node(cx) { Ok(()) } else { Err(MoveError::Forbidden) }
 }
 
 /// All rows of a table, which may be more than one scan reads.
-pub(super) fn all<T: Table<Key = u32>>(cx: &Context<'_, Meta>) -> Vec<(u32, T::Row)> {
+pub(super) fn all<T: Table<Key = u32>>(cx: &Context<'_, MetaEntity>) -> Vec<(u32, T::Row)> {
     let (mut rows, mut from) = (Vec::new(), Some(0));
     while let Some(first) = from {
         let page = cx.scan::<T>(&first, SCAN_ROWS_MAX);

@@ -8,7 +8,7 @@ fn an_answer_waits_until_what_it_saw_is_durable() {
     world.shards[0].memory.script([CommitFate::Delay(3)]);
     let write = world.start(&name("a"), &Add { n: 4 });
     world.step();
-    let read = world.send(request::<Tally, _>(&name("a"), 1, &Look, Verb::Query));
+    let read = world.send(request::<Tally, _>(&name("a"), 1, &Look, RequestKind::Query));
     let refused = world.start(&name("a"), &Add { n: 101 });
     world.step();
     world.step();
@@ -27,10 +27,10 @@ fn nothing_that_was_lost_is_ever_answered() {
     world.call(&name("a"), &Add { n: 2 }).unwrap().unwrap();
     world.shards[0].memory.script([CommitFate::Rival]);
     let write = world.start(&name("a"), &Add { n: 4 });
-    let read = world.send(request::<Tally, _>(&name("a"), 1, &Look, Verb::Query));
+    let read = world.send(request::<Tally, _>(&name("a"), 1, &Look, RequestKind::Query));
     world.settle();
-    assert_eq!(world.answers.remove(&write), Some(Answer::Failure(Failure::Moved)));
-    assert_eq!(world.answers.remove(&read), Some(Answer::Failure(Failure::Moved)));
+    assert_eq!(world.answers.remove(&write), Some(ShardResponse::Failure(ShardFailure::Moved)));
+    assert_eq!(world.answers.remove(&read), Some(ShardResponse::Failure(ShardFailure::Moved)));
     assert_eq!(world.shards[0].ended, 1);
     assert_eq!(count(&mut world, "a"), 2);
 }
@@ -43,7 +43,7 @@ fn an_unknown_outcome_is_reported_and_a_retry_resolves_it() {
         world.shards[0].memory.script([fate]);
         let id = world.next_id();
         let answer = world.call_as("a", &Add { n: 4 }, id.clone());
-        assert_eq!(answer, Answer::Failure(Failure::Unknown));
+        assert_eq!(answer, ShardResponse::Failure(ShardFailure::Unknown));
         let answer = world.call_as("a", &Add { n: 4 }, id);
         assert_eq!(decode::<u64, AddError>(answer), Ok(Ok(6)), "{fate:?}");
         assert_eq!(count(&mut world, "a"), expected, "{fate:?}: once, not twice");
@@ -128,7 +128,7 @@ fn what_an_old_activation_asked_for_means_nothing_to_the_next() {
                 world.start(&name(&format!("{n}")), &Add { n: 2 });
                 world.step();
             }
-            world.send(request::<Tally, _>(&name("a"), 1, &Look, Verb::Query));
+            world.send(request::<Tally, _>(&name("a"), 1, &Look, RequestKind::Query));
             world.step();
             world.crash_on_its_seat(0);
             if round % 2 == 0 {
@@ -147,7 +147,7 @@ fn a_deposed_executor_answers_no_query() {
         let mut world = World::new(1);
         world.call(&name("a"), &Add { n: 2 }).unwrap().unwrap();
         world.shards[0].memory.seat(90).claim();
-        assert_eq!(world.ask(&name("a"), &Look), Err(Failure::Moved));
+        assert_eq!(world.ask(&name("a"), &Look), Err(ShardFailure::Moved));
     });
 }
 
@@ -161,11 +161,11 @@ fn a_record_that_committed_before_a_query_does_not_confirm_it() {
         while world.shards[0].memory.advance() {}
         world.shards[0].memory.seat(90).claim();
         // The query arrives after the takeover, and before the executor learns of its commit.
-        let read = world.send(request::<Tally, _>(&name("a"), 1, &Look, Verb::Query));
+        let read = world.send(request::<Tally, _>(&name("a"), 1, &Look, RequestKind::Query));
         world.step_without_completions(0);
         world.settle();
         assert_eq!(decode::<u64, AddError>(world.answers.remove(&write).unwrap()), Ok(Ok(2)));
-        assert_eq!(world.answers.remove(&read), Some(Answer::Failure(Failure::Moved)));
+        assert_eq!(world.answers.remove(&read), Some(ShardResponse::Failure(ShardFailure::Moved)));
     });
 }
 

@@ -10,7 +10,7 @@ use super::*;
 
 const DAY: Duration = Duration::from_hours(24);
 
-fn announce(world: &mut World, events: u64) -> Result<Result<(), AddError>, Failure> {
+fn announce(world: &mut World, events: u64) -> Result<Result<(), AddError>, ShardFailure> {
     world.call(&name("a"), &Announce { events })
 }
 

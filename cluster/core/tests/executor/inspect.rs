@@ -7,11 +7,11 @@ use std::time::Duration;
 use cluster::executor::{ExecutorLimits, FaultCause, HandlerFault};
 use cluster::inspect::{EntityContents, ReadEntity};
 use cluster::operator::{ListDeadLetters, ListQuarantined, QuarantineEntity, ReportFault};
-use cluster::request::{Failure, Request, Verb};
+use cluster::request::{EntityRequest, RequestKind, ShardFailure};
 use cluster::slots::ShardId;
 use entity::prelude::*;
 use entity::registry::Registry;
-use entity::{Address, Data, Key, Kind, Release};
+use entity::{Data, EntityAddress, Key, Kind, Release};
 
 use crate::rig::world::{World, decode, request};
 
@@ -100,9 +100,10 @@ fn broken() -> World {
     world
 }
 
-fn view(world: &mut World, lamp: u64, caller: Caller) -> Result<EntityContents, Failure> {
-    let read = request::<Lamp, _>(&lamp, ReadEntity::TAG, &ReadEntity { table: None }, Verb::Query);
-    decode::<_, Never>(world.exchange(Request { caller, ..read })).map(|Ok(it)| it)
+fn view(world: &mut World, lamp: u64, caller: Caller) -> Result<EntityContents, ShardFailure> {
+    let read =
+        request::<Lamp, _>(&lamp, ReadEntity::TAG, &ReadEntity { table: None }, RequestKind::Query);
+    decode::<_, Never>(world.exchange(EntityRequest { caller, ..read })).map(|Ok(it)| it)
 }
 
 #[test]
@@ -117,7 +118,7 @@ fn the_view_of_a_crashed_entity_runs_neither_default_nor_upgrade() {
         }
     }
     for lamp in [2_u64, 3, 4] {
-        let entity = Address { kind: Lamp::TAG, key: lamp.to_bytes() };
+        let entity = EntityAddress { kind: Lamp::TAG, key: lamp.to_bytes() };
         let (at, cause) = (world.now, FaultCause::StackOverflow);
         let fault = HandlerFault { entity, tag: 1, is_query: false, at, cause };
         world.call(&ShardId(0), &ReportFault { fault }).unwrap().unwrap();
@@ -166,7 +167,7 @@ fn the_dead_letters_of_a_shard_show_no_secret() {
 #[test]
 fn a_quarantined_entity_is_shown_before_its_release_is_finalized() {
     let mut world = broken();
-    assert_eq!(view(&mut world, 1, Caller::Anyone), Err(Failure::Malformed));
+    assert_eq!(view(&mut world, 1, Caller::Anyone), Err(ShardFailure::Malformed));
     let contents = view(&mut world, 1, Caller::Operator).unwrap();
     assert_eq!(Lamp::decode(&contents.head), Ok(Lamp::default()));
     assert!(contents.quarantined_at.is_some());

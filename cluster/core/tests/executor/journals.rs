@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use cluster::backup::ConsistentCut;
-use cluster::executor::Admission;
+use cluster::executor::CommandAdmission;
 use cluster::limits::{COMMAND_AGE_MAX, SPLIT_CLOSING_MAX, SUSPENSION_TTL};
 use cluster::record::Record;
-use cluster::request::Request;
-use cluster::slots::Directory;
-use cluster::storage::{self, Class};
+use cluster::request::EntityRequest;
+use cluster::slots::SlotDirectory;
+use cluster::storage::{self, RowClass};
 use entity::Query;
 use entity::limits::EFFECTS_BYTES_MAX;
 use workload::chance::Rng;
@@ -74,7 +74,7 @@ fn a_command_that_expires_while_it_is_staged_has_no_effect() {
     let ticket = world.start(&shelf, &Refill(40));
     world.step();
     world.pass(2 * COMMAND_AGE_MAX);
-    assert_eq!(world.answers[&ticket], Answer::Failure(Failure::Expired));
+    assert_eq!(world.answers[&ticket], ShardResponse::Failure(ShardFailure::Expired));
     assert_eq!(version(&mut world, &shelf), 0);
     assert!(!has_journal(&world));
 }
@@ -85,9 +85,9 @@ fn a_command_is_refused_if_the_disk_fills_while_it_is_staged() {
     let ticket = world.start(&shelf, &Refill(400));
     run(&mut world, 2);
     assert!(has_journal(&world));
-    world.shards[0].executor.admit_only(Admission::Freeing);
+    world.shards[0].executor.admit_only(CommandAdmission::Freeing);
     world.settle();
-    assert_eq!(world.answers[&ticket], Answer::Failure(Failure::StorageFull));
+    assert_eq!(world.answers[&ticket], ShardResponse::Failure(ShardFailure::StorageFull));
     assert_eq!(version(&mut world, &shelf), 0);
     assert!(!has_journal(&world));
 }
@@ -148,15 +148,15 @@ fn a_split_that_stalls_serves_volatile_entities_again_and_keeps_their_rows() {
         run(&mut world, 1);
         has_journal(&world)
     });
-    world.shards[0].executor.admit_only(Admission::None);
-    let ticket = world.send(request::<Shelf, _>(&other, Audit::TAG, &Audit, Verb::Query));
+    world.shards[0].executor.admit_only(CommandAdmission::None);
+    let ticket = world.send(request::<Shelf, _>(&other, Audit::TAG, &Audit, RequestKind::Query));
     run(&mut world, 50);
     assert!(is_closing && !world.answers.contains_key(&ticket));
     world.now = world.now + SPLIT_CLOSING_MAX;
     run(&mut world, 5);
     assert_eq!(decode::<u64, entity::Never>(world.answers[&ticket].clone()), Ok(Ok(0)));
 
-    world.shards[0].executor.admit_only(Admission::All);
+    world.shards[0].executor.admit_only(CommandAdmission::All);
     assert_eq!(world.call(&shelf, &Refill(40)), Ok(Ok(2)));
     world.now = world.now + SPLIT_CLOSING_MAX;
     run(&mut world, 200);
@@ -200,7 +200,7 @@ fn a_leader_that_winds_down_leaves_its_journal_to_the_next() {
 #[test]
 fn a_backup_cut_at_any_record_has_all_of_a_command_or_nothing() {
     let ([_, shelf], [_, volatile]) = (in_each_half("d"), in_each_half("v"));
-    let head = storage::head(&Address { kind: Shelf::TAG, key: shelf.to_bytes() });
+    let head = storage::head(&EntityAddress { kind: Shelf::TAG, key: shelf.to_bytes() });
     let mut versions = BTreeSet::new();
     for steps_before_split in [0, 20, 40] {
         let mut world = small_world();
@@ -263,11 +263,12 @@ fn simulate(seed: u64, prefix: &str, fault: impl Fn(&mut World, &mut Rng)) {
     let (mut commands, split_at) = (Vec::new(), chance.index(16));
     for round in 0..16 {
         let (shelf, count) = (&shelves[round % 2], chance.magnitude(1..=60));
-        let (relay, id) = (Relay(shelf.clone(), Refill(count)), Verb::Command(world.next_id()));
+        let (relay, id) =
+            (Relay(shelf.clone(), Refill(count)), RequestKind::Command(world.next_id()));
         let relay = request::<Shelf, _>(&name("a"), Relay::TAG, &relay, id);
         commands.push(if chance.flips() { relay } else { refill(&mut world, shelf, count) });
         world.send(commands[round].clone());
-        world.send(request::<Shelf, _>(shelf, Audit::TAG, &Audit, Verb::Query));
+        world.send(request::<Shelf, _>(shelf, Audit::TAG, &Audit, RequestKind::Query));
         if round == split_at {
             world.announce_split(PARENT);
         }
@@ -285,7 +286,10 @@ fn simulate(seed: u64, prefix: &str, fault: impl Fn(&mut World, &mut Rng)) {
         world.send(command);
         world.pass(Duration::from_secs(1));
     }
-    assert!(!world.answers.values().any(|it| *it == Answer::Failure(Failure::Panicked)), "{seed}");
+    assert!(
+        !world.answers.values().any(|it| *it == ShardResponse::Failure(ShardFailure::Panicked)),
+        "{seed}"
+    );
     assert_eq!(shelves.map(|it| version(&mut world, &it)), [8, 8], "seed {seed}");
     assert!(!has_journal(&world));
 }
@@ -302,7 +306,7 @@ fn restore(logs: &[Vec<Record>], at: Time) -> World {
     for (shard, log) in (0..).map(ShardId).zip(logs) {
         rows.push(log.iter().flat_map(|it| cut.writes(shard, it.clone(), 1)).collect());
     }
-    let mut world = World::restored(Directory::even(1), at, rows);
+    let mut world = World::restored(SlotDirectory::even(1), at, rows);
     world.announce_splits(Some(PARENT));
     run(&mut world, 200);
     world.end_split(PARENT);
@@ -310,7 +314,7 @@ fn restore(logs: &[Vec<Record>], at: Time) -> World {
 }
 
 fn in_each_half(prefix: &str) -> [Name; 2] {
-    let halves = Directory::after(1, &[PARENT]).unwrap();
+    let halves = SlotDirectory::after(1, &[PARENT]).unwrap();
     [0, 1].map(|shard| {
         let mut names = (0..99).map(|it| name(&format!("{prefix}{it}")));
         names.find(|it| halves.shard_of(&it.to_bytes()) == ShardId(shard)).unwrap()
@@ -338,11 +342,11 @@ fn suspend(world: &mut World) {
     assert!(is_saved);
 }
 
-fn refill(world: &mut World, shelf: &Name, count: u64) -> Request {
-    request::<Shelf, _>(shelf, Refill::TAG, &Refill(count), Verb::Command(world.next_id()))
+fn refill(world: &mut World, shelf: &Name, count: u64) -> EntityRequest {
+    request::<Shelf, _>(shelf, Refill::TAG, &Refill(count), RequestKind::Command(world.next_id()))
 }
 
-fn reply_to(world: &mut World, command: Request) -> u64 {
+fn reply_to(world: &mut World, command: EntityRequest) -> u64 {
     decode::<_, entity::Never>(world.exchange(command)).unwrap().unwrap()
 }
 
@@ -351,7 +355,7 @@ fn version(world: &mut World, shelf: &Name) -> u64 {
 }
 
 fn has_journal(world: &World) -> bool {
-    let classes = [Class::Journal, Class::JournalPart].map(|it| Some(it as u8));
+    let classes = [RowClass::Journal, RowClass::JournalPart].map(|it| Some(it as u8));
     let mut rows = world.shards.iter().flat_map(|it| it.memory.rows());
     rows.any(|it| classes.contains(&storage::class_of(it.0)))
 }

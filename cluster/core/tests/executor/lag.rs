@@ -23,7 +23,7 @@ impl SlowLink {
         let mut world =
             World::with(2, ExecutorLimits { step_commands_max: 1, ..ExecutorLimits::default() });
         let receiver = name(&world.name_in(1, 0));
-        let entity = Address { kind: Tally::TAG, key: receiver.to_bytes() };
+        let entity = EntityAddress { kind: Tally::TAG, key: receiver.to_bytes() };
         world.shards[1].executor.input(ExecutorInput::Follow(StreamId { entity, stream: 2 }));
         Self { world, receiver, pending: Vec::new(), accepted: 0, refused_count: 0 }
     }
@@ -42,9 +42,9 @@ impl SlowLink {
             self.pending.retain(|(ticket, message_count)| {
                 match self.world.answers.remove(ticket) {
                     None => return true,
-                    Some(Answer::Outcome(_)) => self.accepted += message_count,
-                    Some(Answer::Failure(failure)) => {
-                        assert_eq!(failure, Failure::Overloaded);
+                    Some(ShardResponse::Outcome(_)) => self.accepted += message_count,
+                    Some(ShardResponse::Failure(failure)) => {
+                        assert_eq!(failure, ShardFailure::Overloaded);
                         self.refused_count += 1;
                     }
                 }

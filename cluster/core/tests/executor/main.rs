@@ -29,12 +29,12 @@ use cluster::memory::{CommitFate, CompletionOrder, ReadBehavior};
 use cluster::operator::{
     DeadLetterError, DeadLetterView, Discard, ListDeadLetters, ListQuarantined, Redrive, Release,
 };
-use cluster::request::{Answer, Failure, Verb};
+use cluster::request::{RequestKind, ShardFailure, ShardResponse};
 use cluster::slots::ShardId;
 use cluster::stream::StreamId;
-use entity::registry::Outcome;
-use entity::transaction::Limit;
-use entity::{Address, Command, Id, Key, Kind, Time};
+use entity::registry::EncodedOutcome;
+use entity::transaction::TransactionLimit;
+use entity::{Command, EntityAddress, Id, Key, Kind, Time};
 use probe::{Mutant, Point, ProbeConfig, assert_kills};
 use rig::kinds::{
     Add, AddError, Announce, CountRows, ForgetLog, Forward, Later, LogOf, Look, Looks, Misbehave,

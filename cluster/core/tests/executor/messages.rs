@@ -199,10 +199,10 @@ fn a_shard_obeys_operators_only() {
         &ShardId(0),
         Discard::TAG,
         &Discard { id: Id::MIN },
-        Verb::Command(id),
+        RequestKind::Command(id),
     );
     request.caller = entity::Caller::Account(Id(1));
-    assert_eq!(world.exchange(request), Answer::Failure(Failure::Malformed));
+    assert_eq!(world.exchange(request), ShardResponse::Failure(ShardFailure::Malformed));
 }
 
 #[test]
@@ -235,7 +235,7 @@ fn full_outboxes_slow_callers_down_and_never_wait_for_each_other() {
     let mut sent = [0, 0];
     for (shard, from, to) in [(0, &near, &far), (1, &far, &near)] {
         let forward = Forward { others: vec![name(to)], n: 2, wants_refusal: false };
-        while world.call(&name(from), &forward) != Err(Failure::Overloaded) {
+        while world.call(&name(from), &forward) != Err(ShardFailure::Overloaded) {
             sent[shard] += 1;
         }
     }
@@ -269,7 +269,7 @@ fn two_shards_full_of_answers_to_each_other_go_on() {
             // queued behind requests that each cause more responses.
             let forward = Forward { others: vec![name(from); 20], n: 2, wants_refusal: true };
             let pass = Pass { to: name(to), forward };
-            while world.call(&name(from), &pass) != Err(Failure::Overloaded) {
+            while world.call(&name(from), &pass) != Err(ShardFailure::Overloaded) {
                 sent[shard] += 1;
             }
         }

@@ -1,7 +1,7 @@
 //! A command takes effect once, however often it is repeated.
 
 use bytes::Bytes;
-use cluster::executor::Admission;
+use cluster::executor::CommandAdmission;
 use cluster::request::{CHECKPOINT_BYTES_MAX, FirstCommand, RequestId};
 
 use super::*;
@@ -27,7 +27,7 @@ fn a_repeat_of_a_refusal_is_refused_again() {
     let mut world = World::new(1);
     let id = world.next_id();
     let first = world.call_as("a", &Add { n: 101 }, id.clone());
-    assert!(matches!(first, Answer::Outcome(Outcome::Refusal(_))));
+    assert!(matches!(first, ShardResponse::Outcome(EncodedOutcome::Refusal(_))));
     world.fail_over(0);
     assert_eq!(world.call_as("a", &Add { n: 2 }, id), first, "whatever it says now");
     assert_eq!(count(&mut world, "a"), 0);
@@ -39,7 +39,7 @@ fn twins_in_flight_share_one_execution() {
     world.shards[0].memory.script([CommitFate::Delay(2)]);
     let id = world.next_id();
     let twin = |world: &mut World| {
-        let verb = Verb::Command(id.clone());
+        let verb = RequestKind::Command(id.clone());
         world.send(request::<Tally, _>(&name("a"), Add::TAG, &Add { n: 4 }, verb))
     };
     let (one, other) = (twin(&mut world), twin(&mut world));
@@ -54,10 +54,10 @@ fn a_command_that_is_too_old_is_never_executed() {
     let birth = world.now;
     world.pass(Duration::from_secs(121));
     let answer = world.call_as("a", &Add { n: 4 }, inside(1, birth));
-    assert_eq!(answer, Answer::Failure(Failure::Expired));
+    assert_eq!(answer, ShardResponse::Failure(ShardFailure::Expired));
     let future = world.now + Duration::from_secs(61);
     let answer = world.call_as("a", &Add { n: 4 }, inside(2, future));
-    assert_eq!(answer, Answer::Failure(Failure::Expired), "nor one from the future");
+    assert_eq!(answer, ShardResponse::Failure(ShardFailure::Expired), "nor one from the future");
     assert_eq!(count(&mut world, "a"), 0);
 }
 
@@ -68,10 +68,13 @@ fn acknowledged_commands_are_forgotten_and_never_executed_again() {
     world.call_as("a", &Add { n: 4 }, first.clone());
     let acknowledging = RequestId::Inside { sender: SENDER, number: 2, birth, acknowledged: 1 };
     world.call_as("a", &Add { n: 2 }, acknowledging);
-    assert_eq!(world.call_as("a", &Add { n: 4 }, first.clone()), Answer::Failure(Failure::Expired));
+    assert_eq!(
+        world.call_as("a", &Add { n: 4 }, first.clone()),
+        ShardResponse::Failure(ShardFailure::Expired)
+    );
     world.fail_over(0);
     let answer = world.call_as("a", &Add { n: 4 }, first);
-    assert_eq!(answer, Answer::Failure(Failure::Expired), "the next activation knows");
+    assert_eq!(answer, ShardResponse::Failure(ShardFailure::Expired), "the next activation knows");
     assert_eq!(count(&mut world, "a"), 6);
 }
 
@@ -96,7 +99,7 @@ fn an_idempotency_key_is_kept_for_a_day() {
     world.fail_over(0);
     assert_eq!(world.call_as("a", &Add { n: 4 }, outside(1, "key", 1)), first);
     let reused = world.call_as("a", &Add { n: 6 }, outside(1, "key", 2));
-    assert_eq!(reused, Answer::Failure(Failure::KeyReused));
+    assert_eq!(reused, ShardResponse::Failure(ShardFailure::KeyReused));
     world.call_as("a", &Add { n: 4 }, outside(2, "key", 2));
     assert_eq!(count(&mut world, "a"), 8, "another account's key is another");
     world.pass(Duration::from_hours(2));
@@ -112,14 +115,14 @@ fn another_attempt_gets_the_first_checkpoint_and_no_bare_reply() {
         let first = world.call_as("a", &Add { n: 4 }, id.clone());
         world.fail_over(0);
         assert_eq!(world.call_as("a", &Add { n: 4 }, id.clone()), first, "a retry");
-        let Answer::Outcome(outcome) = first else { panic!("{first:?}") };
+        let ShardResponse::Outcome(outcome) = first else { panic!("{first:?}") };
         let first = FirstCommand { checkpoint: Bytes::copy_from_slice(id.checkpoint()), outcome };
         let answer = world.call_as("a", &Add { n: 2 }, with_checkpoint(key, "other"));
-        assert_eq!(answer, Answer::Failure(Failure::Repeated(Box::new(first))));
+        assert_eq!(answer, ShardResponse::Failure(ShardFailure::Repeated(Box::new(first))));
     }
     let long = with_checkpoint("long", vec![0; CHECKPOINT_BYTES_MAX + 1]);
     let answer = world.call_as("a", &Add { n: 2 }, long);
-    assert!(matches!(answer, Answer::Failure(Failure::TooLong { .. })), "{answer:?}");
+    assert!(matches!(answer, ShardResponse::Failure(ShardFailure::TooLong { .. })), "{answer:?}");
     assert_eq!(count(&mut world, "a"), 8);
 }
 
@@ -127,10 +130,10 @@ fn another_attempt_gets_the_first_checkpoint_and_no_bare_reply() {
 fn a_full_disk_answers_repeats() {
     let mut world = World::new(1);
     let first = world.call_as("a", &Add { n: 4 }, outside(1, "key", 1));
-    world.shards[0].executor.admit_only(Admission::Freeing);
+    world.shards[0].executor.admit_only(CommandAdmission::Freeing);
     assert_eq!(world.call_as("a", &Add { n: 4 }, outside(1, "key", 1)), first);
     let answer = world.call_as("a", &Add { n: 4 }, outside(1, "other", 1));
-    assert_eq!(answer, Answer::Failure(Failure::StorageFull));
+    assert_eq!(answer, ShardResponse::Failure(ShardFailure::StorageFull));
 }
 
 #[test]
@@ -157,7 +160,7 @@ fn a_clock_that_jumps_ahead_and_back_makes_nothing_new() {
     world.call(&name("b"), &Add { n: 2 }).unwrap().unwrap();
     world.fail_over(0);
     let again = world.call_as("a", &Add { n: 4 }, id);
-    assert!(again == first || again == Answer::Failure(Failure::Expired), "{again:?}");
+    assert!(again == first || again == ShardResponse::Failure(ShardFailure::Expired), "{again:?}");
     assert_eq!(count(&mut world, "a"), 4);
 }
 
@@ -170,7 +173,7 @@ fn an_account_has_ten_thousand_keys_a_day() {
     }
     let mut tickets = Vec::new();
     for n in 0..10_001 {
-        let verb = Verb::Command(outside(1, &n.to_string(), 1));
+        let verb = RequestKind::Command(outside(1, &n.to_string(), 1));
         let add = request::<Tally, _>(&name("a"), Add::TAG, &Add { n: 2 }, verb);
         tickets.push(world.send(add));
         if n % 1_000 == 0 {
@@ -179,10 +182,10 @@ fn an_account_has_ten_thousand_keys_a_day() {
     }
     world.settle();
     let last = world.answers.remove(&tickets[10_000]).unwrap();
-    assert_eq!(last, Answer::Failure(Failure::TooManyKeys));
+    assert_eq!(last, ShardResponse::Failure(ShardFailure::TooManyKeys));
     assert_eq!(count(&mut world, "a"), 20_000);
     let later = world.call_as("a", &Add { n: 0 }, outside(1, "+later", 1));
-    assert!(matches!(later, Answer::Outcome(_)), "{later:?}");
+    assert!(matches!(later, ShardResponse::Outcome(_)), "{later:?}");
     world.pass(Duration::from_hours(25));
     for n in 0..10 {
         world.call_as("a", &Add { n: 2 }, outside(1, &format!("new{n}"), 1));

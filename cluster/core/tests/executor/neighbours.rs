@@ -6,10 +6,12 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 use bytes::Bytes;
-use cluster::executor::{DetachedRun, FinishedRun, HandlerFault, HandlerRun, Monitor, Workers};
-use cluster::request::Request;
+use cluster::executor::{
+    DetachedRun, FinishedRun, HandlerFault, HandlerMonitor, HandlerRun, Workers,
+};
+use cluster::request::EntityRequest;
 use entity::registry::{ChangedState, EntityActivation, HandlerResult, Interceptor, Registry};
-use entity::transaction::{Effects, Range, Read, RowSource, TransactionScope};
+use entity::transaction::{HandlerEffects, Range, RowReadResult, RowSource, TransactionScope};
 use entity::{Caller, Data};
 
 use super::rig::kinds::Sheet;
@@ -44,7 +46,7 @@ impl EntityActivation for TimedActivation {
     fn run(
         &self,
         scope: &TransactionScope<'_>,
-        effects: &mut Effects,
+        effects: &mut HandlerEffects,
         command: u16,
         body: &[u8],
     ) -> HandlerResult {
@@ -79,11 +81,11 @@ impl Workers for VirtualWorkers {
         self.1.send(run).unwrap();
     }
 
-    fn charge(&mut self, _: &Address, _: &Caller, _: Duration) {}
+    fn charge(&mut self, _: &EntityAddress, _: &Caller, _: Duration) {}
 }
 
 /// A monitor that gives all runs together a second.
-impl Monitor for VirtualClock {
+impl HandlerMonitor for VirtualClock {
     fn begin(&self, _: &HandlerRun<'_>) {}
 
     fn set_reading(&self, _: bool) {}
@@ -104,11 +106,11 @@ impl Monitor for VirtualClock {
 }
 
 impl RowSource for CommittedRows<'_> {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         self.0.get(key)
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         self.0.scan(range)
     }
 }
@@ -131,10 +133,10 @@ impl ThreadedShard {
         self.clock.0.load(Relaxed)
     }
 
-    fn add(&mut self, account: u128, to: &str, n: u64) -> Request {
-        let verb = Verb::Command(self.world.next_id());
+    fn add(&mut self, account: u128, to: &str, n: u64) -> EntityRequest {
+        let verb = RequestKind::Command(self.world.next_id());
         let request = request::<Tally, _>(&name(to), Add::TAG, &Add { n }, verb);
-        Request { caller: Caller::Account(Id(account)), ..request }
+        EntityRequest { caller: Caller::Account(Id(account)), ..request }
     }
 
     fn send(&mut self, account: u128, to: &str, n: u64) -> u64 {
@@ -170,7 +172,7 @@ impl ThreadedShard {
         self.run_threads();
     }
 
-    fn answer(&mut self, ticket: u64) -> Result<u64, Failure> {
+    fn answer(&mut self, ticket: u64) -> Result<u64, ShardFailure> {
         for _ in 0..100_000 {
             if let Some(answer) = self.world.answers.remove(&ticket) {
                 return decode::<u64, AddError>(answer).map(Result::unwrap);
@@ -253,7 +255,7 @@ fn an_endless_run_with_yield_points_is_ended() {
             }
         } else {
             let request = machine.send(1, "a", u64::MAX - 1);
-            assert_eq!(machine.answer(request), Err(Failure::Panicked), "it is one of roost");
+            assert_eq!(machine.answer(request), Err(ShardFailure::Panicked), "it is one of roost");
         }
         let Ok(page) = machine.world.ask(&ShardId(0), &ListQuarantined {}).unwrap();
         let reason = page.entities.first().map(|it| it.panic.as_str());
@@ -363,7 +365,7 @@ fn a_request_is_not_begun_after_its_deadline() {
         let request = machine.add(1, "a", 10_000);
         machine.world.shards[0].executor.request(ticket, request, Duration::from_millis(20));
     }
-    let late = Err(Failure::Overloaded);
+    let late = Err(ShardFailure::Overloaded);
     assert_eq!(
         [100, 101, 102, 103].map(|it| machine.answer(it)),
         [Ok(10_000), Ok(20_000), late.clone(), late]
@@ -376,7 +378,10 @@ fn a_full_queue_refuses_only_those_that_have_filled_it() {
         ThreadedShard::new(ExecutorLimits { queue_max: 256, ..ExecutorLimits::default() });
     let flood = [2; 257].map(|n| machine.send(1, "a", n));
     let light = machine.send(2, "a", 2);
-    assert_eq!([flood[256], light].map(|it| machine.answer(it)), [Err(Failure::Overloaded), Ok(4)]);
+    assert_eq!(
+        [flood[256], light].map(|it| machine.answer(it)),
+        [Err(ShardFailure::Overloaded), Ok(4)]
+    );
 }
 
 #[test]

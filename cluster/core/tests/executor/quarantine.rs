@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cluster::executor::{FaultCause, HandlerFault, HandlerRun, Monitor};
+use cluster::executor::{FaultCause, HandlerFault, HandlerMonitor, HandlerRun};
 use cluster::operator::{
     DiscardPendingWork, ListPendingWork, ManageEntityError, PENDING_PAGE, PendingView,
     QuarantineEntity, ReleaseError, ReportFault,
@@ -92,7 +92,7 @@ impl Diary {
 /// The monitor of a node that has restarted after a fault, which has disabled its handler or not.
 struct RestartedMonitor(HandlerFault, bool);
 
-impl Monitor for RestartedMonitor {
+impl HandlerMonitor for RestartedMonitor {
     fn begin(&self, run: &HandlerRun<'_>) {
         assert_ne!(*run.entity, self.0.entity, "the process would end again");
     }
@@ -153,7 +153,7 @@ fn letter_codes(world: &mut World) -> Vec<String> {
 }
 
 fn fault(world: &World, is_query: bool) -> HandlerFault {
-    let entity = Address { kind: Diary::TAG, key: name("a").to_bytes() };
+    let entity = EntityAddress { kind: Diary::TAG, key: name("a").to_bytes() };
     let at = world.shards[0].executor.time();
     HandlerFault { entity, tag: 1, is_query, at, cause: FaultCause::StackOverflow }
 }
@@ -173,7 +173,7 @@ fn timers_and_messages_wait_and_run_in_order_after_the_release() {
             world.fail_over(0);
         }
         assert_eq!(reasons(&mut world), ["Write panicked: unlucky"]);
-        assert_eq!(world.call(&name("a"), &Write(9)), Err(Failure::Quarantined));
+        assert_eq!(world.call(&name("a"), &Write(9)), Err(ShardFailure::Quarantined));
         assert_eq!(numbers(&mut world, "a"), [0; 0], "queries are answered");
 
         release(&mut world, "a");
@@ -264,7 +264,7 @@ fn the_work_of_a_disabled_handler_waits_for_the_next_program() {
     world.shards[0].executor.set_monitor(Some(Arc::new(monitor)));
     world.pass(Duration::from_secs(3));
     dictate(&mut world, "b", "c", &[3, 4]);
-    assert_eq!(world.call(&name("d"), &Write(5)), Err(Failure::Quarantined));
+    assert_eq!(world.call(&name("d"), &Write(5)), Err(ShardFailure::Quarantined));
     assert_eq!([numbers(&mut world, "b"), numbers(&mut world, "c")], [[0; 0]; 2]);
     assert_eq!(reasons(&mut world).len(), 3);
 
@@ -353,7 +353,7 @@ fn an_operator_quarantines_an_entity_and_discards_its_work() {
     ] {
         assert_eq!(world.call(&SHARD, &QuarantineEntity { kind: kind.into(), key }), Ok(expected));
     }
-    assert_eq!(world.ask(&name("a"), &ReadDiary {}), Err(Failure::Quarantined));
+    assert_eq!(world.ask(&name("a"), &ReadDiary {}), Err(ShardFailure::Quarantined));
     world.pass(Duration::from_secs(2));
     dictate(&mut world, "b", "a", &[13, 1]);
     let all = pending(&mut world, None);
@@ -399,7 +399,7 @@ fn a_fault_of_the_last_process_is_quarantined_before_any_handler_runs() {
         world.fail_over(0);
         let command = if is_query { "ReadDiary" } else { "Write" };
         assert_eq!(reasons(&mut world), [format!("{command} overflowed its stack")]);
-        assert_eq!(world.ask(&name("a"), &ReadDiary {}), Err(Failure::Quarantined));
+        assert_eq!(world.ask(&name("a"), &ReadDiary {}), Err(ShardFailure::Quarantined));
         release(&mut world, "a");
         assert_eq!(numbers(&mut world, "a"), [1]);
     }

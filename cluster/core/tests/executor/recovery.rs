@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::backup::ConsistentCut;
 use cluster::envelope::Envelope;
-use cluster::record::{Fence, Record, Write};
-use cluster::recovery::{Recovery, Survivor, Survivors};
-use cluster::slots::Directory;
-use cluster::storage::{self, Class};
-use entity::transaction::Part;
+use cluster::record::{Fence, Record, RowWrite};
+use cluster::recovery::{RecoveryPlan, SurvivingReplica, SurvivingReplicas};
+use cluster::slots::SlotDirectory;
+use cluster::storage::{self, RowClass};
+use entity::transaction::EntityRowType;
 use entity::{Data, Table};
 use testkit::by_day_or_night;
 use workload::chance::Rng;
@@ -35,7 +35,7 @@ struct SurvivingState {
     /// The records of each shard that has a replica.
     logs: BTreeMap<ShardId, Vec<Record>>,
     /// The directory of the meta group.
-    known: Directory,
+    known: SlotDirectory,
     /// The time of the last record, which may be lost.
     ended_at: Time,
 }
@@ -142,7 +142,7 @@ fn simulate(seed: u64) {
 /// Runs a cluster, and cuts the log of each shard and the meta group somewhere in the last steps.
 fn disaster(chance: &mut Rng) -> SurvivingState {
     let (mut world, mut splitting) = (founded(), None);
-    let mut moments = vec![(Time(0), Directory::even(FOUNDED))];
+    let mut moments = vec![(Time(0), SlotDirectory::even(FOUNDED))];
     for step in 0..STEPS {
         let count = world.shards.len();
         let [one, other] = [(); 2].map(|()| ShardId(chance.index(count).try_into().unwrap()));
@@ -200,10 +200,10 @@ impl SurvivingState {
     }
 
     /// Recovers on a machine whose clock is a second behind. `histories` are the records that were not purged.
-    fn recover(&self, histories: &BTreeMap<ShardId, Vec<Record>>) -> Recovery {
-        let mut survivors = Survivors::default();
+    fn recover(&self, histories: &BTreeMap<ShardId, Vec<Record>>) -> RecoveryPlan {
+        let mut survivors = SurvivingReplicas::default();
         for (shard, log) in &self.logs {
-            let mut survivor = Survivor::default();
+            let mut survivor = SurvivingReplica::default();
             for record in log {
                 survivor.note(record);
             }
@@ -219,7 +219,7 @@ impl SurvivingState {
         survivors.recover(&self.known, self.ended_at - Duration::from_secs(1)).unwrap()
     }
 
-    fn restore(&self, recovery: &Recovery) -> World {
+    fn restore(&self, recovery: &RecoveryPlan) -> World {
         let (mut cut, mut backup) = (ConsistentCut::new(recovery.at), Vec::new());
         for shard in recovery.shards() {
             let (source, takes) = (recovery.source(shard), recovery.filter(shard));
@@ -239,7 +239,8 @@ impl SurvivingState {
     /// The messages that a surviving record has sent.
     fn sent(&self) -> BTreeSet<Message> {
         let writes = self.logs.values().flatten().flat_map(|it| &it.writes);
-        let is_envelope = |it: &&Write| storage::class_of(&it.key) == Some(Class::Outbox as u8);
+        let is_envelope =
+            |it: &&RowWrite| storage::class_of(&it.key) == Some(RowClass::Outbox as u8);
         let sealed = writes.filter(is_envelope).filter_map(|it| it.value.as_ref());
         let parcels = sealed.flat_map(|it| Envelope::open(it).unwrap().parcels);
         let messages = parcels.filter(|it| it.kind == Tally::TAG).flat_map(|parcel| {
@@ -251,13 +252,13 @@ impl SurvivingState {
 }
 
 /// How often each message has taken effect. No shard may have the rows of another one.
-fn counts(world: &World, directory: &Directory) -> BTreeMap<Message, u64> {
+fn counts(world: &World, directory: &SlotDirectory) -> BTreeMap<Message, u64> {
     let mut counts = BTreeMap::new();
     for (shard, it) in (0..).map(ShardId).zip(&world.shards) {
         for (key, row) in it.memory.rows() {
             let Some((slot, _, receiver, rest)) = storage::entity_of(key) else { continue };
             assert_eq!(directory.shard(slot), shard);
-            if let Some(n) = rest.strip_prefix(&[Part::Row as u8, Added::TAG]) {
+            if let Some(n) = rest.strip_prefix(&[EntityRowType::Row as u8, Added::TAG]) {
                 let count = <u64 as Data>::decode(row).unwrap();
                 counts.insert((receiver.to_vec(), u64::from_bytes(n).unwrap()), count);
             }
@@ -270,9 +271,9 @@ fn counts(world: &World, directory: &Directory) -> BTreeMap<Message, u64> {
 fn check_order(world: &mut World, context: &str) {
     let mut last = BTreeMap::new();
     let records = world.shards.iter_mut().flat_map(|it| it.memory.take_history());
-    for Write { key, value } in records.flat_map(|it| it.writes) {
+    for RowWrite { key, value } in records.flat_map(|it| it.writes) {
         if let (Some((_, _, receiver, [part, ..])), Some(item)) = (storage::entity_of(&key), value)
-            && *part == Part::Item as u8
+            && *part == EntityRowType::Item as u8
         {
             let n = <u64 as Data>::decode(&item).unwrap();
             let before = last.insert((receiver.to_vec(), n / 2 % ENTITIES), n);
@@ -283,7 +284,7 @@ fn check_order(world: &mut World, context: &str) {
 
 fn founded() -> World {
     World::restored(
-        Directory::even(FOUNDED),
+        SlotDirectory::even(FOUNDED),
         Time(1_000_000_000),
         vec![Vec::new(); FOUNDED as usize],
     )

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::limits::FINALIZE_GRACE;
-use cluster::request::Failure;
+use cluster::request::ShardFailure;
 use entity::Release;
 use entity::application::Application;
 use entity::prelude::*;
@@ -98,7 +98,7 @@ fn a_new_command_tells_its_shard_that_the_cluster_is_finalized() {
     assert_eq!(world.ask(&1, &IsFinalized {}), Ok(Ok(true)));
     assert_eq!(
         world.call(&2, &Ring {}),
-        Err(Failure::Malformed),
+        Err(ShardFailure::Malformed),
         "the application's release stays"
     );
 }
@@ -108,7 +108,7 @@ fn a_message_waits_a_while_for_its_release() {
     for (wait, dead_letters, rings) in [(Duration::from_secs(1), 0, 2), (2 * FINALIZE_GRACE, 1, 1)]
     {
         let mut world = upgrading();
-        assert_eq!(world.call(&2, &Ring {}), Err(Failure::Malformed));
+        assert_eq!(world.call(&2, &Ring {}), Err(ShardFailure::Malformed));
         assert_eq!(world.call(&1, &Press {}), Ok(Ok(())));
         world.pass(wait);
 

@@ -2,7 +2,7 @@
 
 use cluster::credentials::{FindLocked, Reseal, read_cursor};
 use entity::registry::Registry;
-use entity::sealing::{Credentials, Sealer, is_sealed};
+use entity::sealing::{CredentialVisitor, Sealer, is_sealed};
 use entity::{Context, Never, Table, actor, data};
 
 use super::*;
@@ -28,7 +28,7 @@ impl Table for Passwords {
     const TAG: u8 = 2;
     type Key = ();
     type Row = String;
-    const CREDENTIALS: Credentials<String> = Some(|row, visit| visit("password", row));
+    const CREDENTIALS: CredentialVisitor<String> = Some(|row, visit| visit("password", row));
 }
 
 /// Rows before and behind the password, which a pass has to skip.
@@ -64,8 +64,12 @@ fn take_over(world: &mut World, keys: &[u8]) {
     world.fail_over(0);
 }
 
-fn keep(world: &mut World, safe: u64, id: cluster::request::RequestId) -> Result<String, Failure> {
-    let keep = request::<Safe, _>(&safe, Keep::TAG, &Keep {}, Verb::Command(id));
+fn keep(
+    world: &mut World,
+    safe: u64,
+    id: cluster::request::RequestId,
+) -> Result<String, ShardFailure> {
+    let keep = request::<Safe, _>(&safe, Keep::TAG, &Keep {}, RequestKind::Command(id));
     decode::<_, Never>(world.exchange(keep)).map(Result::unwrap)
 }
 
@@ -134,7 +138,7 @@ fn a_repeat_gets_its_sealed_reply_or_is_refused() {
     let mut world = World::new(1);
     for id in [world.next_id(), outside(1, "key", 0)] {
         let known = || Ok(PASSWORD.to_owned());
-        for (key, expected) in [(1, known()), (2, Err(Failure::Expired)), (1, known())] {
+        for (key, expected) in [(1, known()), (2, Err(ShardFailure::Expired)), (1, known())] {
             take_over(&mut world, &[key]);
             assert_eq!(keep(&mut world, 1, id.clone()), expected);
             assert_eq!(plain_rows(&world), 0);

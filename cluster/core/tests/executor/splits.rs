@@ -1,7 +1,7 @@
 //! A split loses no write and no stored reply, and keeps messages in order.
 
 use cluster::operator::TrackMessages;
-use cluster::slots::Directory;
+use cluster::slots::SlotDirectory;
 
 use super::*;
 
@@ -88,7 +88,7 @@ fn a_message_is_tracked_until_it_is_handled_also_if_it_is_forwarded() {
 
 /// An entity that the split moves to the child.
 pub(crate) fn moved() -> Name {
-    let directory = Directory::after(2, &[PARENT]).unwrap();
+    let directory = SlotDirectory::after(2, &[PARENT]).unwrap();
     let mut names = (0..1_000).map(|it| name(&it.to_string()));
     names.find(|it| directory.shard_of(&it.to_bytes()) == CHILD).unwrap()
 }

@@ -1,13 +1,15 @@
 //! Streams are read whole and pushed after commit, and changes are reported.
 
 use cluster::slots::Shards;
-use cluster::stream::{ChangeMark, Lengths, POSITIONS_MAX, Positions, ReadStream, StreamPage};
+use cluster::stream::{
+    ChangeMark, POSITIONS_MAX, Positions, ReadStream, StreamLengths, StreamPage,
+};
 use entity::{Offset, Query};
 
 use super::*;
 
 fn log_of(who: &str) -> StreamId {
-    let entity = Address { kind: Tally::TAG, key: name(who).to_bytes() };
+    let entity = EntityAddress { kind: Tally::TAG, key: name(who).to_bytes() };
     StreamId { entity, stream: 2 }
 }
 
@@ -80,7 +82,7 @@ fn nodes_read_streams_by_position() {
         let page = read(&mut world, 1, 2);
         assert_eq!((page.last, offsets(&page)), (Offset(25), vec![16, 17]), "older ones are gone");
         let lasts = world.ask(&ShardId(0), &Positions { streams: vec![log_of("b"), log_of("a")] });
-        assert_eq!(lasts, Ok(Ok(Lengths { lasts: vec![Offset(0), Offset(25)] })));
+        assert_eq!(lasts, Ok(Ok(StreamLengths { lasts: vec![Offset(0), Offset(25)] })));
     }
 }
 
@@ -90,7 +92,7 @@ fn too_many_positions_are_refused() {
     let most = Positions { streams: vec![log_of("a"); POSITIONS_MAX] };
     assert!(world.ask(&ShardId(0), &most).is_ok());
     let more = Positions { streams: vec![log_of("a"); POSITIONS_MAX + 1] };
-    assert_eq!(world.ask(&ShardId(0), &more), Err(Failure::Malformed));
+    assert_eq!(world.ask(&ShardId(0), &more), Err(ShardFailure::Malformed));
 }
 
 #[test]
@@ -101,7 +103,7 @@ fn positions_show_what_was_published_before() {
     world.start(&name("a"), &Add { n: 2 });
     world.step();
     let positions = Positions { streams: vec![log_of("a")] };
-    let asked = request::<Shards, _>(&ShardId(0), Positions::TAG, &positions, Verb::Query);
+    let asked = request::<Shards, _>(&ShardId(0), Positions::TAG, &positions, RequestKind::Query);
     let ticket = world.send(asked);
     while !world.answers.contains_key(&ticket) {
         assert!(world.published.is_empty(), "published, and the answer comes later");

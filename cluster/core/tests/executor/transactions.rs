@@ -26,7 +26,7 @@ fn a_panic_is_an_error_of_its_caller_alone() {
     let mut world = World::new(1);
     world.call(&name("a"), &Add { n: 1 }).unwrap().unwrap();
     for _ in 0..10 {
-        assert_eq!(world.call(&name("a"), &Misbehave::Panic), Err(Failure::Panicked));
+        assert_eq!(world.call(&name("a"), &Misbehave::Panic), Err(ShardFailure::Panicked));
     }
     assert_eq!(world.call(&name("a"), &Add { n: 1 }), Ok(Ok(2)), "and it goes on");
 }
@@ -37,8 +37,8 @@ fn a_head_that_cannot_be_read_harms_only_its_entity() {
     world.call(&name("a"), &Add { n: 2 }).unwrap().unwrap();
     world.shards[0].memory.damage(|key| key.ends_with(&[0]) && key[2..4] == [0, 1]);
     world.fail_over(0);
-    assert_eq!(world.call(&name("a"), &Add { n: 2 }), Err(Failure::Unreadable));
-    assert_eq!(world.ask(&name("a"), &Look), Err(Failure::Unreadable));
+    assert_eq!(world.call(&name("a"), &Add { n: 2 }), Err(ShardFailure::Unreadable));
+    assert_eq!(world.ask(&name("a"), &Look), Err(ShardFailure::Unreadable));
     assert_eq!(world.call(&name("b"), &Add { n: 2 }), Ok(Ok(2)));
 }
 
@@ -107,7 +107,7 @@ fn an_ephemeral_entity_keeps_nothing_and_promises_nothing() {
     assert_eq!(world.ask(&name("a"), &Recall), Ok(Ok(Recalled(8, 2))));
     assert_eq!(world.shards[0].memory.take_history(), [], "no record was written");
     let refused = world.call(&name("a"), &Remember { n: 13 });
-    assert_eq!(refused, Err(Failure::Limit(Limit::Ephemeral)));
+    assert_eq!(refused, Err(ShardFailure::Limit(TransactionLimit::Ephemeral)));
     world.fail_over(0);
     assert_eq!(world.ask(&name("a"), &Recall), Ok(Ok(Recalled(0, 0))));
     world.call(&name("a"), &Add { n: 5 }).unwrap().unwrap();
@@ -138,12 +138,13 @@ fn a_request_that_fetches_for_too_long_makes_way_for_the_next() {
     world.call(&name("a"), &Add { n: 4 }).unwrap().unwrap();
     assert_eq!(world.ask(&name("a"), &CountRows(100)), Ok(Ok(1)), "in time");
     world.shards[0].memory.delay_fetches(1);
-    let [long, short] = [100, 5]
-        .map(|end| world.send(request::<Tally, _>(&name("a"), 3, &CountRows(end), Verb::Query)));
+    let [long, short] = [100, 5].map(|end| {
+        world.send(request::<Tally, _>(&name("a"), 3, &CountRows(end), RequestKind::Query))
+    });
     world.pass(Duration::from_secs(5));
     assert_eq!(
         decode::<u64, entity::Never>(world.answers.remove(&long).unwrap()),
-        Err(Failure::Overloaded)
+        Err(ShardFailure::Overloaded)
     );
     assert_eq!(decode::<u64, entity::Never>(world.answers.remove(&short).unwrap()), Ok(Ok(1)));
 }

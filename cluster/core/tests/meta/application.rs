@@ -6,13 +6,13 @@ use cluster::meta::application::{
     CatalogError, FinalizeApplication, InheritCatalog, RegisterProgram,
 };
 use cluster::transport::NodeId;
-use entity::application::{Application, Catalog};
+use entity::application::{Application, ApplicationCatalog};
 use entity::registry::Registry;
 use entity::{Caller, Release};
 
 use crate::rig::{MetaFixture, found, node};
 
-fn program(release: u16, kinds: &[&str]) -> Catalog {
+fn program(release: u16, kinds: &[&str]) -> ApplicationCatalog {
     let mut registry = Registry::default();
     registry.declare(Application { name: "shop", release, retired: vec!["old"] }).unwrap();
     let mut catalog = registry.catalog().unwrap().clone();
@@ -20,7 +20,11 @@ fn program(release: u16, kinds: &[&str]) -> Catalog {
     catalog
 }
 
-fn register(meta: &mut MetaFixture, node: u32, catalog: Catalog) -> Result<(), CatalogError> {
+fn register(
+    meta: &mut MetaFixture,
+    node: u32,
+    catalog: ApplicationCatalog,
+) -> Result<(), CatalogError> {
     meta.call(&RegisterProgram { node: NodeId(node), catalog })
 }
 
@@ -34,7 +38,7 @@ fn shop() -> MetaFixture {
     meta
 }
 
-fn assert_refused(meta: &mut MetaFixture, catalog: Catalog, code: &str) {
+fn assert_refused(meta: &mut MetaFixture, catalog: ApplicationCatalog, code: &str) {
     let why = meta.metadata().check_program(Some(&catalog)).unwrap_err();
     assert!(why.starts_with(code), "{why}");
     assert_eq!(register(meta, 1, catalog), Err(CatalogError::Incompatible { why }));

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use cluster::executor::{Executor, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup};
 use cluster::memory::MemoryShard;
-use cluster::meta::api::{Describe, Description, Found};
+use cluster::meta::api::{ClusterDescription, Describe, Found};
 use cluster::meta::groups::GroupCount;
-use cluster::meta::{ClusterMetadata, Meta, MetaKey, NodeRecord};
-use cluster::request::{Answer, Request, RequestId, Trace, Verb};
-use cluster::slots::{Directory, META};
-use entity::registry::{Outcome, Registry};
-use entity::{Address, Caller, Command, Data, Id, Key, Kind, Query, Release, Time};
+use cluster::meta::{ClusterMetadata, MetaEntity, MetaKey, NodeRecord};
+use cluster::request::{EntityRequest, RequestId, RequestKind, ShardResponse, Trace};
+use cluster::slots::{META, SlotDirectory};
+use entity::registry::{EncodedOutcome, Registry};
+use entity::{Caller, Command, Data, EntityAddress, Id, Key, Kind, Query, Release, Time};
 
 /// The shard of the meta group, alone.
 pub(crate) struct MetaFixture {
@@ -33,12 +33,12 @@ impl MetaFixture {
     }
 
     fn with(mut registry: Registry) -> Self {
-        registry.add::<Meta>();
+        registry.add::<MetaEntity>();
         let executor = Executor::new(ExecutorSetup {
             shard: META,
             incarnation: 1,
             registry: Arc::new(registry),
-            directory: Arc::new(Directory::even(1)),
+            directory: Arc::new(SlotDirectory::even(1)),
             release: Release::NEWEST,
             chance: 42,
             knobs: ExecutorLimits::default(),
@@ -53,23 +53,25 @@ impl MetaFixture {
         meta
     }
 
-    pub(crate) fn ask(&mut self, verb: Verb, tag: u16, body: &impl Data) -> Outcome {
+    pub(crate) fn ask(&mut self, verb: RequestKind, tag: u16, body: &impl Data) -> EncodedOutcome {
         let bytes = body.encoded(Release::NEWEST);
-        let to = Address { kind: Meta::TAG, key: MetaKey.to_bytes() };
+        let to = EntityAddress { kind: MetaEntity::TAG, key: MetaKey.to_bytes() };
         let (caller, trace) = (self.caller.clone(), Trace::default());
-        let request = Request { to, caller, verb, tag, body: bytes, trace };
+        let request = EntityRequest { to, caller, verb, tag, body: bytes, trace };
         self.step();
         self.executor.input(ExecutorInput::Request { ticket: 1, request });
         self.step().unwrap()
     }
 
-    pub(crate) fn step(&mut self) -> Option<Outcome> {
+    pub(crate) fn step(&mut self) -> Option<EncodedOutcome> {
         let mut outcome = None;
         for _ in 0..20 {
             self.executor.step(&mut self.memory.seat(0), Time(1_000_000));
             self.memory.advance();
             while let Some(output) = self.executor.output() {
-                if let ExecutorOutput::Answer { answer: Answer::Outcome(answered), .. } = output {
+                if let ExecutorOutput::Answer { answer: ShardResponse::Outcome(answered), .. } =
+                    output
+                {
                     outcome = Some(answered);
                 }
             }
@@ -77,23 +79,23 @@ impl MetaFixture {
         outcome
     }
 
-    pub(crate) fn call<C: Command<Kind = Meta>>(
+    pub(crate) fn call<C: Command<Kind = MetaEntity>>(
         &mut self,
         command: &C,
     ) -> Result<C::Reply, C::Error> {
         self.number += 1;
         let (account, key, fingerprint) = (Id(0), self.number.to_string(), [0; 32]);
         let name = RequestId::outside(account, key, fingerprint);
-        match self.ask(Verb::Command(name), C::TAG, command) {
-            Outcome::Reply(bytes) => Ok(C::Reply::decode(&bytes).unwrap()),
-            Outcome::Refusal(bytes) => Err(C::Error::decode(&bytes).unwrap()),
+        match self.ask(RequestKind::Command(name), C::TAG, command) {
+            EncodedOutcome::Reply(bytes) => Ok(C::Reply::decode(&bytes).unwrap()),
+            EncodedOutcome::Refusal(bytes) => Err(C::Error::decode(&bytes).unwrap()),
         }
     }
 
-    pub(crate) fn describe(&mut self) -> Description {
-        match self.ask(Verb::Query, Describe::TAG, &Describe {}) {
-            Outcome::Reply(bytes) => Description::decode(&bytes).unwrap(),
-            Outcome::Refusal(_) => unreachable!("it never refuses"),
+    pub(crate) fn describe(&mut self) -> ClusterDescription {
+        match self.ask(RequestKind::Query, Describe::TAG, &Describe {}) {
+            EncodedOutcome::Reply(bytes) => ClusterDescription::decode(&bytes).unwrap(),
+            EncodedOutcome::Refusal(_) => unreachable!("it never refuses"),
         }
     }
 

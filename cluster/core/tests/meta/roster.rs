@@ -5,17 +5,19 @@ use std::fs;
 use std::path::Path;
 
 use cluster::meta::api::{
-    Assign, AssignError, BackupError, BeginLife, Drain, FOUNDERS_MAX, Finalize, FinalizeError,
-    Found, FoundError, INCARNATIONS_MAX, Join, JoinError, LifeError, MetaError, MoveError,
-    NAME_BYTES_MAX, NODES_MAX, PinShard, RemoveNode, Resume, ResumeError, Retire, RetireError,
+    Assign, AssignError, BackupError, BeginLife, FOUNDERS_MAX, Finalize, FinalizeError, Found,
+    FoundError, INCARNATIONS_MAX, Join, JoinError, LifeError, MetaError, MoveError, NAME_BYTES_MAX,
+    NODES_MAX, NodeDrain, PinShard, RemoveNode, Resume, ResumeError, Retire, RetireError,
     SHARDS_MAX, SetDrain, SetWeight, TakeIncarnations, WEIGHT_MAX,
 };
 use cluster::meta::backups::{BackupState, EndBackup, LeaseBackup, RestoreStage, SetRestore};
 use cluster::meta::splits::{BeginSplit, EndSplit, SplitError};
-use cluster::meta::{ClusterMetadata, Member, Meta, MetaKey, NodeRecord, Starts};
-use cluster::slots::{Directory, META, ShardId};
+use cluster::meta::{
+    ClusterMetadata, MetaEntity, MetaKey, NodeRecord, NodeStartHistory, RaftMember,
+};
+use cluster::slots::{META, ShardId, SlotDirectory};
 use cluster::transport::NodeId;
-use entity::{Address, Caller, Id, Key, Kind, Release, Time};
+use entity::{Caller, EntityAddress, Id, Key, Kind, Release, Time};
 use probe::{Mutant, assert_kills};
 
 use crate::rig::{MetaFixture, found, node};
@@ -33,7 +35,10 @@ fn a_cluster_is_founded_once() {
         assert_eq!((assignment.version, nodes), (1, BTreeSet::from([1, 2, 3])));
     }
     let metadata = meta.metadata();
-    assert_eq!(metadata.shard_for(&Address { kind: Meta::TAG, key: MetaKey.to_bytes() }), Ok(META));
+    assert_eq!(
+        metadata.shard_for(&EntityAddress { kind: MetaEntity::TAG, key: MetaKey.to_bytes() }),
+        Ok(META)
+    );
     assert!(
         metadata.directory().is_some() && metadata.has(ShardId(3)) && !metadata.has(ShardId(4))
     );
@@ -42,7 +47,7 @@ fn a_cluster_is_founded_once() {
 #[test]
 fn nodes_are_drained_one_at_a_time_and_never_the_last() {
     let drain =
-        |node, is_complete| SetDrain { node: NodeId(node), drain: Some(Drain { is_complete }) };
+        |node, is_complete| SetDrain { node: NodeId(node), drain: Some(NodeDrain { is_complete }) };
     let mut meta = MetaFixture::founded();
     assert_eq!(meta.call(&PinShard { shard: 1, node: Some(NodeId(1)) }), Ok(()));
     assert_eq!(meta.call(&drain(1, true)), Err(MoveError::NotEmpty));
@@ -67,7 +72,7 @@ fn nodes_are_drained_one_at_a_time_and_never_the_last() {
     }
     assert_eq!(meta.call(&drain(3, false)), Err(MoveError::Last));
     assert_eq!(meta.call(&RemoveNode { node: NodeId(1) }), Ok(()));
-    let starts = Starts { count: 1, heard: 0, marks: vec![7] };
+    let starts = NodeStartHistory { count: 1, heard: 0, marks: vec![7] };
     assert_eq!(meta.call(&Resume { node: NodeId(1), starts }), Err(ResumeError::Removed));
 }
 
@@ -193,7 +198,8 @@ fn a_voter_keeps_its_member_id() {
     let back = Assign { shard: 0, after: 2, nodes: nodes([3, 4, 5]), voters: voters.clone() };
     meta.call(&back).unwrap();
     let members = meta.metadata().members(shard);
-    let of = |all: &[Member], node: u32| all.iter().find(|it| it.node == node).copied().unwrap();
+    let of =
+        |all: &[RaftMember], node: u32| all.iter().find(|it| it.node == node).copied().unwrap();
     assert_eq!(members[0], of(&voters, 3), "it has not left yet");
     assert_eq!(members[1], of(&moving, 4), "it is on its way");
     assert!(members[2].life > members[1].life, "it is new");
@@ -280,8 +286,8 @@ fn incarnations_are_given_out_once() {
 #[test]
 fn a_node_goes_on_with_the_folder_that_it_had() {
     let mut meta = MetaFixture::founded();
-    let mut starts = Starts::default();
-    let resume = |starts: &Starts| Resume { node: NodeId(2), starts: starts.clone() };
+    let mut starts = NodeStartHistory::default();
+    let resume = |starts: &NodeStartHistory| Resume { node: NodeId(2), starts: starts.clone() };
     assert_eq!(meta.call(&resume(&starts)), Err(ResumeError::Starts));
     starts.add(10);
     let old = starts.clone();
@@ -296,14 +302,14 @@ fn a_node_goes_on_with_the_folder_that_it_had() {
         assert_eq!(meta.call(&resume(other)), Err(ResumeError::Outlived));
     }
     assert_eq!(meta.call(&resume(&starts)), Ok(()));
-    let ahead = Starts { heard: starts.count + 1, ..starts.clone() };
+    let ahead = NodeStartHistory { heard: starts.count + 1, ..starts.clone() };
     assert_eq!(meta.call(&resume(&ahead)), Err(ResumeError::Ahead), "the cluster was put back");
     assert_eq!(meta.metadata().starts, [(NodeId(2), starts.newest().unwrap())].into());
     let nobody = Resume { node: NodeId(9), starts: starts.clone() };
     assert_eq!(meta.call(&nobody), Err(ResumeError::Unknown));
-    let foreign = Resume { starts: Starts { heard: 1, ..starts.clone() }, ..nobody };
+    let foreign = Resume { starts: NodeStartHistory { heard: 1, ..starts.clone() }, ..nobody };
     assert_eq!(meta.call(&foreign), Err(ResumeError::Ahead), "it has served in another cluster");
-    let long = Starts { count: 100, heard: 0, marks: vec![30; 65] };
+    let long = NodeStartHistory { count: 100, heard: 0, marks: vec![30; 65] };
     assert_eq!(meta.call(&resume(&long)), Err(ResumeError::Starts));
     meta.caller = Caller::Account(Id(1));
     assert_eq!(meta.call(&resume(&starts)), Err(ResumeError::Forbidden));
@@ -350,7 +356,10 @@ fn one_shard_at_a_time_is_split_and_none_in_a_backup() {
     for _ in 0..2 {
         meta.call(&EndSplit { child: ShardId(4) }).unwrap();
     }
-    assert_eq!(meta.metadata().directory().as_deref(), Directory::after(4, &[ShardId(0)]).as_ref());
+    assert_eq!(
+        meta.metadata().directory().as_deref(),
+        SlotDirectory::after(4, &[ShardId(0)]).as_ref()
+    );
     assert_eq!(meta.call(&split(4, 5)), Ok(()));
 }
 
@@ -379,8 +388,11 @@ fn it_is_stored_as_ever() {
     meta.call(&Assign { shard: 0, after: 1, nodes, voters: vec![] }).unwrap();
     meta.call(&TakeIncarnations { count: 10 }).unwrap();
     meta.call(&TakeIncarnations { count: 0 }).unwrap_err();
-    meta.call(&Resume { node: NodeId(2), starts: Starts { count: 3, heard: 0, marks: vec![7] } })
-        .unwrap();
+    meta.call(&Resume {
+        node: NodeId(2),
+        starts: NodeStartHistory { count: 3, heard: 0, marks: vec![7] },
+    })
+    .unwrap();
     let hex =
         |bytes: &[u8]| bytes.iter().map(|it| format!("{it:02x}")).collect::<Vec<_>>().concat();
     let rows = meta.rows().into_iter();

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use roost::application::{Application, ApplicationError, Catalog};
-use roost::operation::{Done, NOT_FINALIZED};
+use roost::application::{Application, ApplicationCatalog, ApplicationError};
+use roost::operation::{NOT_FINALIZED, StepResponse};
 use roost::prelude::*;
-use roost::registry::{HandlerResult, Outcome};
+use roost::registry::{EncodedOutcome, HandlerResult};
 use roost::service::try_registry;
 use roost::storable::Storable;
-use roost::transaction::{Effects, Limit, Range, Read, RowSource};
+use roost::transaction::{HandlerEffects, Range, RowReadResult, RowSource, TransactionLimit};
 use roost::{Command, Data, DataError, Execution, Kind, Release};
 
 use crate::scope::{NoRows, scope};
@@ -125,7 +125,7 @@ fn second() -> Service {
     Service::new("carts").entity::<Cart>()
 }
 
-fn catalog(release: u16, services: &[Service]) -> Result<Catalog, ApplicationError> {
+fn catalog(release: u16, services: &[Service]) -> Result<ApplicationCatalog, ApplicationError> {
     let mut registry = try_registry(services)?;
     registry.declare(Application { name: "shop", release, retired: vec!["old"] })?;
     Ok(registry.catalog().unwrap().clone())
@@ -149,12 +149,13 @@ fn run_on<C: Command>(
     let registry = try_registry(&[service]).unwrap();
     let scope = scope(&registry, Release::NEWEST.with_application(release), state);
     let entity = (registry.kind(C::Kind::TAG).unwrap().load)(None).unwrap();
-    entity.run(&scope, &mut Effects::default(), C::TAG, &command.encoded(Release::NEWEST))
+    entity.run(&scope, &mut HandlerEffects::default(), C::TAG, &command.encoded(Release::NEWEST))
 }
 
 /// The reply and the new head.
 fn committed(ran: HandlerResult) -> (Bytes, Bytes) {
-    let HandlerResult::Done { outcome: Outcome::Reply(reply), changed: Some(changed) } = ran else {
+    let HandlerResult::Done { outcome: EncodedOutcome::Reply(reply), changed: Some(changed) } = ran
+    else {
         panic!("the command has changed nothing")
     };
     (reply, changed.head)
@@ -201,8 +202,8 @@ fn an_unknown_case_of_a_refusal_is_no_panic() {
     let mut execution = Execution::new(&Caller::Anyone, Release::NEWEST, async |cx| {
         cx.try_call(&"ann".to_owned(), &add("tea", 1.0)).await
     });
-    let Ok(result) =
-        execution.run(|_| Ok::<_, Never>(Done::Outcome(Outcome::Refusal(bytes.clone()))));
+    let Ok(result) = execution
+        .run(|_| Ok::<_, Never>(StepResponse::Outcome(EncodedOutcome::Refusal(bytes.clone()))));
     assert_eq!(result.unwrap_err().class, NOT_FINALIZED);
 }
 
@@ -235,7 +236,7 @@ fn defects_of_an_actor_do_not_reach_the_executor() {
     );
     assert!(matches!(
         run(2, &add(&"a".repeat(70_000), 1.0)),
-        HandlerResult::Limit(Limit::HeadBytes)
+        HandlerResult::Limit(TransactionLimit::HeadBytes)
     ));
 
     let head = CartV1 { prices: [(Sku("poison".into()), 1.0)].into() }.encoded(Release::NEWEST);
@@ -249,11 +250,11 @@ fn defects_of_an_actor_do_not_reach_the_executor() {
 struct OverdueRows;
 
 impl RowSource for OverdueRows {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         NoRows.get(key)
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         NoRows.scan(range)
     }
 
@@ -325,8 +326,9 @@ fn a_program_that_would_misread_the_data_is_refused() {
         (vec![], "kind_missing"),
         (vec![second(), service!(["new", key = u8, id = 61007])], "kind_id_reused"),
     ];
-    let check =
-        |program: &Catalog, stored: &Catalog| code(Catalog::check(Some(program), Some(stored)));
+    let check = |program: &ApplicationCatalog, stored: &ApplicationCatalog| {
+        code(ApplicationCatalog::check(Some(program), Some(stored)))
+    };
     let inherited = catalog(1, &[first()]).unwrap().inheriting(stored.clone());
     for (at, (services, expected)) in cases.into_iter().enumerate() {
         assert_eq!(check(&catalog(2, &services).unwrap(), &inherited), expected, "case {at}");
@@ -334,8 +336,8 @@ fn a_program_that_would_misread_the_data_is_refused() {
     let finalized = catalog(2, &[first()]).unwrap();
     assert_eq!(check(&stored, &finalized), "release_too_old");
     assert_eq!(check(&catalog(2, &[second()]).unwrap(), &finalized), "release_not_raised");
-    assert_eq!(code(Catalog::check(None, Some(&stored))), "application_differs");
-    assert_eq!(code(Catalog::check(Some(&stored), None)), "application_differs");
+    assert_eq!(code(ApplicationCatalog::check(None, Some(&stored))), "application_differs");
+    assert_eq!(code(ApplicationCatalog::check(Some(&stored), None)), "application_differs");
 }
 
 #[test]
@@ -368,9 +370,12 @@ fn in_development_only_stored_types_need_a_new_version() {
     for (service, expected) in [(lamp!(u32, String), "ok"), (lamp!(u64, u32), "layout_changed")] {
         let mut registry = try_registry(&[service]).unwrap();
         registry.declare(Application { name: "shop", release: 1, retired: Vec::new() }).unwrap();
-        assert_eq!(code(Catalog::check(registry.catalog(), Some(&stored))), "layout_changed");
+        assert_eq!(
+            code(ApplicationCatalog::check(registry.catalog(), Some(&stored))),
+            "layout_changed"
+        );
         registry.omit_transient_layouts();
-        assert_eq!(code(Catalog::check(registry.catalog(), Some(&stored))), expected);
+        assert_eq!(code(ApplicationCatalog::check(registry.catalog(), Some(&stored))), expected);
     }
 }
 

@@ -1,9 +1,9 @@
 //! Handlers: their blocks, the requests that their parameters declare, and pages of rows.
 
 use roost::prelude::*;
-use roost::registry::{HandlerResult, Outcome};
+use roost::registry::{EncodedOutcome, HandlerResult};
 use roost::service::registry;
-use roost::transaction::{Effects, Transaction};
+use roost::transaction::{HandlerEffects, Transaction};
 use roost::{Command, Data, Kind, Query, Release};
 use serde_json::{from_value, json};
 
@@ -48,7 +48,7 @@ fn service() -> Service {
 }
 
 fn reply(ran: HandlerResult) -> bytes::Bytes {
-    let HandlerResult::Done { outcome: Outcome::Reply(reply), .. } = ran else {
+    let HandlerResult::Done { outcome: EncodedOutcome::Reply(reply), .. } = ran else {
         panic!("it has no reply")
     };
     reply
@@ -59,12 +59,17 @@ fn run<C: Command>(command: &C) -> C::Reply {
     let registry = registry(&[service()]);
     let scope = scope(&registry, Release::NEWEST, &NoRows);
     let shelf = (registry.kind(Shelf::TAG).unwrap().load)(None).unwrap();
-    let ran = shelf.run(&scope, &mut Effects::default(), C::TAG, &command.encoded(Release::NEWEST));
+    let ran = shelf.run(
+        &scope,
+        &mut HandlerEffects::default(),
+        C::TAG,
+        &command.encoded(Release::NEWEST),
+    );
     C::Reply::decode(&reply(ran)).unwrap()
 }
 
 fn in_transaction(handler: impl FnOnce(&mut Context<'_, Shelf>)) {
-    let (registry, mut effects) = (registry(&[service()]), Effects::default());
+    let (registry, mut effects) = (registry(&[service()]), HandlerEffects::default());
     let scope = scope(&registry, Release::NEWEST, &NoRows);
     handler(&mut Context::new(Transaction::new(&scope, &mut effects)));
 }

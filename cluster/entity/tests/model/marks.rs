@@ -1,12 +1,12 @@
 //! Commands, queries and events that are marked as new wait until the cluster is finalized.
 
 use entity::builtin::prelude::*;
-use entity::operation::{NOT_FINALIZED, Step, not_finalized};
-use entity::registry::{HandlerResult, Outcome};
-use entity::route::Input;
+use entity::operation::{NOT_FINALIZED, OperationStep, not_finalized};
+use entity::registry::{EncodedOutcome, HandlerResult};
+use entity::route::RouteInput;
 use entity::service::registry;
-use entity::transaction::Effects;
-use entity::{Command, Data, Execution, Kind, Progress, Release};
+use entity::transaction::HandlerEffects;
+use entity::{Command, Data, Execution, ExecutionProgress, Kind, Release};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -58,9 +58,10 @@ fn run<C: Command>(release: Release, command: &C) -> (bool, [usize; 3]) {
     let service = Service::new("house").entity::<Door>().publishes::<Opened>();
     let registry = registry(&[service.publishes::<Creaked>().on(|_: &Opened| vec![(4, Lock {})])]);
     let scope = scope(&registry, release, &NoRows);
-    let (door, mut effects) = ((registry.kind(Door::TAG).unwrap().load)(None), Effects::default());
+    let (door, mut effects) =
+        ((registry.kind(Door::TAG).unwrap().load)(None), HandlerEffects::default());
     let ran = door.unwrap().run(&scope, &mut effects, C::TAG, &command.encoded(release));
-    let HandlerResult::Done { outcome: Outcome::Reply(reply), .. } = ran else {
+    let HandlerResult::Done { outcome: EncodedOutcome::Reply(reply), .. } = ran else {
         panic!("it has no reply")
     };
     let counts = [effects.messages.len(), effects.wake_ups.len(), effects.events.len()];
@@ -82,7 +83,9 @@ fn an_operation_falls_back_without_a_step() {
                 None => cx.call(&1, &Open {}).await,
             }
         });
-        assert!(matches!(execution.resume(), Progress::Step(Step::Call(it)) if it.tag == expected));
+        assert!(
+            matches!(execution.resume(), ExecutionProgress::Step(OperationStep::Call(it)) if it.tag == expected)
+        );
     }
 }
 
@@ -90,12 +93,12 @@ fn an_operation_falls_back_without_a_step() {
 fn an_operation_without_a_fallback_and_a_new_route_are_refused() {
     let (caller, release) = (Caller::Anyone, Release::OLDEST);
     let mut execution = Execution::new(&caller, release, async |cx| LockUp {}.run(&cx).await);
-    assert_eq!(execution.resume(), Progress::Finished(Err(not_finalized())));
+    assert_eq!(execution.resume(), ExecutionProgress::Finished(Err(not_finalized())));
 
     let route = Route::command::<Lock>(Method::Post, "/lock", Of::Caller);
     assert_eq!(route.problems, [NOT_FINALIZED]);
     let mut execution = Execution::new(&caller, release, async |cx| {
-        route.run(&Input::default(), &cx).await.map(drop)
+        route.run(&RouteInput::default(), &cx).await.map(drop)
     });
-    assert_eq!(execution.resume(), Progress::Finished(Err(not_finalized())));
+    assert_eq!(execution.resume(), ExecutionProgress::Finished(Err(not_finalized())));
 }

@@ -5,10 +5,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use roost::execution::INTERNAL;
-use roost::operation::{ASKED_MAX, Done, Request, STEPS_MAX, Step, not_finalized};
+use roost::operation::{
+    ASKED_MAX, OperationStep, STEPS_MAX, StepRequest, StepResponse, not_finalized,
+};
 use roost::prelude::*;
-use roost::registry::Outcome;
-use roost::{Data, Execution, Key, Progress, Release};
+use roost::registry::EncodedOutcome;
+use roost::{Data, Execution, ExecutionProgress, Key, Release};
 
 #[data]
 #[derive(Default)]
@@ -42,16 +44,17 @@ fn start<'a, T, F: Future<Output = Result<T, Problem>> + Send + 'a>(
 fn run<T, F: Future<Output = Result<T, Problem>> + Send>(
     operation: impl FnOnce(RequestContext) -> F,
 ) -> (Result<T, Problem>, Vec<Vec<u64>>) {
-    let key = |request: &Request| u64::from_bytes(&request.to.key).unwrap();
-    let reply = |request: &Request| Outcome::Reply(key(request).encoded(Release::NEWEST));
+    let key = |request: &StepRequest| u64::from_bytes(&request.to.key).unwrap();
+    let reply =
+        |request: &StepRequest| EncodedOutcome::Reply(key(request).encoded(Release::NEWEST));
     let mut steps = Vec::new();
     let Ok(outcome) = start(operation).run(|step| {
-        Ok::<_, Never>(if let Step::Call(request) = &step {
+        Ok::<_, Never>(if let OperationStep::Call(request) = &step {
             steps.push(vec![key(request)]);
-            Done::Outcome(reply(request))
+            StepResponse::Outcome(reply(request))
         } else {
             steps.push(step.queries().iter().map(key).collect());
-            Done::Answers(step.queries().iter().map(reply).collect())
+            StepResponse::Answers(step.queries().iter().map(reply).collect())
         })
     });
     (outcome, steps)
@@ -154,9 +157,9 @@ fn an_operation_that_ignores_an_unsupported_step_is_refused() {
         drop(cx.call(&2, &Tick {}).await);
         Ok(())
     });
-    assert!(matches!(execution.resume(), Progress::Step(_)));
-    execution.complete(Done::Unsupported);
-    assert_eq!(execution.resume(), Progress::Finished(Err(not_finalized())));
+    assert!(matches!(execution.resume(), ExecutionProgress::Step(_)));
+    execution.complete(StepResponse::Unsupported);
+    assert_eq!(execution.resume(), ExecutionProgress::Finished(Err(not_finalized())));
 }
 
 #[test]
@@ -165,7 +168,7 @@ fn an_operation_goes_on_after_an_unsupported_step_that_it_handles() {
         assert_eq!(cx.if_supported(cx.call(&1, &Tick {})).await, Ok(None));
         cx.pause(Duration::ZERO).await
     });
-    let mut results = [Done::Unsupported, Done::Paused].into_iter();
+    let mut results = [StepResponse::Unsupported, StepResponse::Paused].into_iter();
     assert_eq!(execution.run(|step| results.next().ok_or(step)), Ok(Ok(())));
 }
 
@@ -175,9 +178,11 @@ fn an_operation_cannot_ignore_an_unreadable_answer() {
         drop(cx.call(&1, &Tick {}).await);
         cx.call(&2, &Tick {}).await
     });
-    assert!(matches!(execution.resume(), Progress::Step(_)));
-    execution.complete(Done::Outcome(Outcome::Reply(bytes::Bytes::new())));
-    assert!(matches!(execution.resume(), Progress::Finished(Err(it)) if it.class == INTERNAL));
+    assert!(matches!(execution.resume(), ExecutionProgress::Step(_)));
+    execution.complete(StepResponse::Outcome(EncodedOutcome::Reply(bytes::Bytes::new())));
+    assert!(
+        matches!(execution.resume(), ExecutionProgress::Finished(Err(it)) if it.class == INTERNAL)
+    );
 }
 
 #[entity::data(release = 5)]
@@ -188,5 +193,5 @@ fn an_operation_may_explain_the_refusal_of_a_new_command() {
     let mut execution = Execution::new(&Caller::Anyone, Release::OLDEST, async |cx| {
         cx.require::<Calibrate>().or(Err(DENIED.because("Half done.")))
     });
-    assert_eq!(execution.resume(), Progress::Finished(Err(DENIED.because("Half done."))));
+    assert_eq!(execution.resume(), ExecutionProgress::Finished(Err(DENIED.because("Half done."))));
 }

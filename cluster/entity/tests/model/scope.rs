@@ -2,18 +2,18 @@
 
 use bytes::Bytes;
 use entity::registry::Registry;
-use entity::transaction::{Range, Read, RowSource, TransactionScope};
+use entity::transaction::{Range, RowReadResult, RowSource, TransactionScope};
 use entity::{Caller, Durability, Release, Time};
 
 pub(crate) struct NoRows;
 
 impl RowSource for NoRows {
-    fn get(&self, _: &[u8]) -> Read<Option<Bytes>> {
-        Read::Ready(None)
+    fn get(&self, _: &[u8]) -> RowReadResult<Option<Bytes>> {
+        RowReadResult::Ready(None)
     }
 
-    fn scan(&self, _: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        Read::Ready(Vec::new())
+    fn scan(&self, _: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
+        RowReadResult::Ready(Vec::new())
     }
 }
 

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::ledger::{Completion, Ledger};
-use cluster::record::{Fence, Record, Write};
+use cluster::ledger::{Ledger, LedgerCompletion};
+use cluster::record::{Fence, Record, RowWrite};
 use entity::Time;
-use entity::transaction::{Read, RowRequest};
-use fdb::model::{FdbFaults, Model};
-use fdb::port::Error;
+use entity::transaction::{RowReadResult, RowRequest};
+use fdb::model::{FdbFaults, FdbModel};
+use fdb::port::FdbErrorCode;
 use fdb::{Fdb, RegisterError};
 use probe::{Mutant, assert_kills};
 use tasks::{ClockDrift, NodeContext};
@@ -17,10 +17,10 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::suite::{CALM, SHARD, ledger, next, open};
 
 /// Commits a row while many calls fail and another node takes over. Returns the completion, and whether the row exists.
-async fn commit_in_a_storm(seed: u64) -> (Completion, bool) {
-    let model = Model::new(seed, CALM);
+async fn commit_in_a_storm(seed: u64) -> (LedgerCompletion, bool) {
+    let model = FdbModel::new(seed, CALM);
     let fdb = open(Arc::new(model.clone()), "a", 0).await;
-    let write = Write { key: "k".into(), value: Some("v".into()) };
+    let write = RowWrite { key: "k".into(), value: Some("v".into()) };
     let records = [next(fdb.claim(SHARD, 1).await.unwrap(), vec![write])];
     model.set(FdbFaults { failures: 400, ..CALM });
     let take_over = async {
@@ -38,9 +38,9 @@ async fn storms() -> [u32; 4] {
     let mut counts = [0; 4];
     for seed in 0..300 {
         counts[match commit_in_a_storm(seed).await {
-            (Completion::Committed { .. }, true) => 0,
-            (Completion::Lost { .. }, false) => 1,
-            (Completion::Unknown { .. }, _) => 2,
+            (LedgerCompletion::Committed { .. }, true) => 0,
+            (LedgerCompletion::Lost { .. }, false) => 1,
+            (LedgerCompletion::Unknown { .. }, _) => 2,
             _ => 3,
         }] += 1;
     }
@@ -56,17 +56,17 @@ async fn what_is_told_of_a_commit_is_true_however_late_it_lands() {
 #[tokio::test(start_paused = true)]
 async fn an_outage_of_an_hour_is_shown_and_outlived() {
     for (outage, state) in [
-        (Error::LOCKED, "locked"),
-        (Error::THROTTLED[5], "throttled"),
-        (Error::TIMED_OUT, "unreachable"),
+        (FdbErrorCode::LOCKED, "locked"),
+        (FdbErrorCode::THROTTLED[5], "throttled"),
+        (FdbErrorCode::TIMED_OUT, "unreachable"),
     ] {
-        let model = Model::new(1, CALM);
+        let model = FdbModel::new(1, CALM);
         let fdb = open(Arc::new(model.clone()), "a", 0).await;
         let record = next(fdb.claim(SHARD, 1).await.unwrap(), Vec::new());
         model.set(FdbFaults { outage: Some(outage), ..CALM });
         assert_eq!(
             fdb.commit(SHARD, std::slice::from_ref(&record)).await,
-            [Completion::Lost { fence: record.fence }]
+            [LedgerCompletion::Lost { fence: record.fence }]
         );
         assert_eq!(fdb.register(false).await, Err(RegisterError::Unavailable(outage)));
         timeout(Duration::from_hours(1), fdb.probe()).await.unwrap_err();
@@ -83,21 +83,21 @@ async fn an_outage_of_an_hour_is_shown_and_outlived() {
 
 #[tokio::test(start_paused = true)]
 async fn commits_go_on_while_read_versions_are_delayed() {
-    let model = Model::new(1, CALM);
+    let model = FdbModel::new(1, CALM);
     let fdb = open(Arc::new(model.clone()), "a", 0).await;
     let records = [next(fdb.claim(SHARD, 1).await.unwrap(), Vec::new())];
     model.throttle(Duration::from_secs(7));
     let probes = timeout(Duration::from_mins(1), fdb.probe());
     let (ends, _) = tokio::join!(fdb.commit(SHARD, &records), probes);
-    assert_eq!(ends, [Completion::Committed { fence: records[0].fence }]);
+    assert_eq!(ends, [LedgerCompletion::Committed { fence: records[0].fence }]);
     assert_eq!((fdb.health().state(), fdb.health().failure), ("throttled", None));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_short_failure_leaves_the_node_ready() {
-    let model = Model::new(1, CALM);
+    let model = FdbModel::new(1, CALM);
     let fdb = open(Arc::new(model.clone()), "a", 0).await;
-    for outage in [Error::UPGRADED, Error::THROTTLED[0], Error::TIMED_OUT] {
+    for outage in [FdbErrorCode::UPGRADED, FdbErrorCode::THROTTLED[0], FdbErrorCode::TIMED_OUT] {
         model.set(FdbFaults { outage: Some(outage), ..CALM });
         timeout(Duration::from_secs(9), fdb.probe()).await.unwrap_err();
         assert_eq!(fdb.health().failure, None);
@@ -106,7 +106,7 @@ async fn a_short_failure_leaves_the_node_ready() {
 
 #[tokio::test(start_paused = true)]
 async fn scans_give_way_and_do_not_starve() {
-    let model = Model::new(1, CALM);
+    let model = FdbModel::new(1, CALM);
     let fdb = open(Arc::new(model.clone()), "a", 0).await;
     model.throttle(Duration::from_millis(10));
     let mut times = Vec::new();
@@ -123,13 +123,15 @@ async fn scans_give_way_and_do_not_starve() {
 #[tokio::test(start_paused = true)]
 async fn a_hot_shard_refuses_a_commit_and_an_upgrade_leaves_it_in_doubt() {
     let fence = Fence { activation: 1, sequence: 1 };
-    for (code, end) in [(1235, Completion::Lost { fence }), (1039, Completion::Unknown { fence })] {
-        let model = Model::new(1, FdbFaults { read: Duration::from_millis(100), ..CALM });
+    for (code, end) in
+        [(1235, LedgerCompletion::Lost { fence }), (1039, LedgerCompletion::Unknown { fence })]
+    {
+        let model = FdbModel::new(1, FdbFaults { read: Duration::from_millis(100), ..CALM });
         let fdb = open(Arc::new(model.clone()), "a", 0).await;
         let records = [next(fdb.claim(SHARD, 1).await.unwrap(), Vec::new())];
         let fail_after_the_read = async {
             sleep(Duration::from_millis(10)).await;
-            model.set(FdbFaults { outage: Some(Error(code)), ..CALM });
+            model.set(FdbFaults { outage: Some(FdbErrorCode(code)), ..CALM });
         };
         let (ends, ()) = tokio::join!(fdb.commit(SHARD, &records), fail_after_the_read);
         assert_eq!((ends, fdb.health().errors), (vec![end], 0));
@@ -138,26 +140,26 @@ async fn a_hot_shard_refuses_a_commit_and_an_upgrade_leaves_it_in_doubt() {
 
 #[tokio::test(start_paused = true)]
 async fn no_shard_is_claimed_below_the_prefix_of_another_cluster() {
-    let fdb = Fdb::new(Arc::new(Model::new(1, CALM)), "a", ("1", "test"), 0);
-    assert_eq!(fdb.claim(SHARD, 1).await, Err(Error::FOREIGN));
+    let fdb = Fdb::new(Arc::new(FdbModel::new(1, CALM)), "a", ("1", "test"), 0);
+    assert_eq!(fdb.claim(SHARD, 1).await, Err(FdbErrorCode::FOREIGN));
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_idle_activation_notices_the_next() {
-    let fdb = open(Arc::new(Model::new(1, CALM)), "a", 0).await;
+    let fdb = open(Arc::new(FdbModel::new(1, CALM)), "a", 0).await;
     let mut idle =
         ledger(&fdb, SHARD, 1).with_heartbeat(&NodeContext::new(1, ClockDrift::default()));
     idle.claim();
     sleep(Duration::from_secs(5)).await;
-    assert!(matches!((idle.poll(), idle.poll()), (Some(Completion::Claimed { .. }), None)));
+    assert!(matches!((idle.poll(), idle.poll()), (Some(LedgerCompletion::Claimed { .. }), None)));
     fdb.claim(SHARD, 2).await.unwrap();
     sleep(Duration::from_millis(1_100)).await;
-    assert_eq!(idle.poll(), Some(Completion::Unreadable));
+    assert_eq!(idle.poll(), Some(LedgerCompletion::Unreadable));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_commit_that_a_claim_overtakes_is_lost() {
-    let model = Model::new(1, CALM);
+    let model = FdbModel::new(1, CALM);
     let fdb = open(Arc::new(model.clone()), "a", 0).await;
     let records = [next(fdb.claim(SHARD, 1).await.unwrap(), Vec::new())];
     model.set(FdbFaults { commit: Duration::from_secs(1), ..CALM });
@@ -167,30 +169,30 @@ async fn a_commit_that_a_claim_overtakes_is_lost() {
         fdb.claim(SHARD, 2).await.unwrap();
     };
     let (ends, ()) = tokio::join!(fdb.commit(SHARD, &records), take_over);
-    assert_eq!(ends, [Completion::Lost { fence: records[0].fence }]);
+    assert_eq!(ends, [LedgerCompletion::Lost { fence: records[0].fence }]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_fetch_that_a_commit_overtakes_leaves_the_cache_current() {
-    let model = Model::new(1, CALM);
+    let model = FdbModel::new(1, CALM);
     let mut ledger = ledger(&open(Arc::new(model.clone()), "a", 1 << 20).await, SHARD, 1);
     ledger.claim();
     sleep(Duration::from_secs(1)).await;
-    let Some(Completion::Claimed { activation, time }) = ledger.poll() else {
+    let Some(LedgerCompletion::Claimed { activation, time }) = ledger.poll() else {
         panic!("the claim failed")
     };
     model.set(FdbFaults { read: Duration::from_millis(200), ..CALM });
     ledger.fetch(1, RowRequest::Row("k".into()));
     sleep(Duration::from_millis(10)).await;
     model.set(CALM);
-    let writes = vec![Write { key: "k".into(), value: Some("v".into()) }];
+    let writes = vec![RowWrite { key: "k".into(), value: Some("v".into()) }];
     ledger.commit(Record {
         fence: Fence { activation, sequence: 1 },
         time: Time(time.0 + 1),
         writes,
     });
     sleep(Duration::from_secs(1)).await;
-    assert_eq!(ledger.get(b"k"), Read::Ready(Some("v".into())));
+    assert_eq!(ledger.get(b"k"), RowReadResult::Ready(Some("v".into())));
 }
 
 #[tokio::main(flavor = "current_thread", start_paused = true)]

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use boot::probe::{Probe, WriteProbe};
+use boot::probe::{ProbeEntity, WriteProbe};
 use cluster::executor::{Executor, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup};
-use cluster::request::{Answer, Request, Trace, Verb};
+use cluster::request::{EntityRequest, RequestKind, ShardResponse, Trace};
 use cluster::sender::CommandIdAllocator;
-use cluster::slots::{Directory, ShardId};
-use entity::registry::{Outcome, Registry};
-use entity::{Address, Caller, Command, Data, Key, Kind, Release, Time};
+use cluster::slots::{ShardId, SlotDirectory};
+use entity::registry::{EncodedOutcome, Registry};
+use entity::{Caller, Command, Data, EntityAddress, Key, Kind, Release, Time};
 use fdb::Fdb;
-use fdb::model::Model;
+use fdb::model::FdbModel;
 use tokio::time::{Instant, timeout};
 use workload::chance::Rng;
 
@@ -26,8 +26,8 @@ const ENTITIES: u64 = 50_000;
 /// Takes the shard over, and writes to random entities. Returns the time until it serves, and commands per second.
 async fn activation(fdb: &Fdb, number: u64) -> (Duration, f64) {
     let (shard, mut registry) = (ShardId(0), Registry::default());
-    registry.add::<Probe>();
-    let (registry, directory) = (Arc::new(registry), Arc::new(Directory::even(1)));
+    registry.add::<ProbeEntity>();
+    let (registry, directory) = (Arc::new(registry), Arc::new(SlotDirectory::even(1)));
     let (release, knobs) = (Release::NEWEST, ExecutorLimits::default());
     let mut executor = Executor::new(ExecutorSetup {
         shard,
@@ -54,17 +54,26 @@ async fn activation(fdb: &Fdb, number: u64) -> (Duration, f64) {
             let Some((name, id)) = sender.name(shard, now) else { break };
             ticket += 1;
             sent.insert(ticket, name);
-            let to = Address { kind: Probe::TAG, key: chance.below(ENTITIES).to_bytes() };
-            let (caller, verb, tag) = (Caller::Operator, Verb::Command(id), WriteProbe::TAG);
-            let request =
-                Request { to, caller, verb, tag, body: body.clone(), trace: Trace::default() };
+            let to =
+                EntityAddress { kind: ProbeEntity::TAG, key: chance.below(ENTITIES).to_bytes() };
+            let (caller, verb, tag) = (Caller::Operator, RequestKind::Command(id), WriteProbe::TAG);
+            let request = EntityRequest {
+                to,
+                caller,
+                verb,
+                tag,
+                body: body.clone(),
+                trace: Trace::default(),
+            };
             executor.input(ExecutorInput::Request { ticket, request });
         }
         executor.step(&mut ledger, now);
         let before = answered;
         while let Some(output) = executor.output() {
-            let ExecutorOutput::Answer { ticket, answer: Answer::Outcome(Outcome::Reply(_)) } =
-                output
+            let ExecutorOutput::Answer {
+                ticket,
+                answer: ShardResponse::Outcome(EncodedOutcome::Reply(_)),
+            } = output
             else {
                 panic!("{output:?}")
             };
@@ -90,7 +99,7 @@ pub(crate) async fn measure(fdb: &Fdb) -> [(Duration, f64); 2] {
 #[tokio::test(start_paused = true)]
 async fn round_trips_allow_5000_commands_a_second_even_without_a_cache() {
     for cache_bytes in [1 << 30, 0] {
-        let fdb = open(Arc::new(Model::new(1, CALM)), "a", cache_bytes).await;
+        let fdb = open(Arc::new(FdbModel::new(1, CALM)), "a", cache_bytes).await;
         for (opening, rate) in measure(&fdb).await {
             assert!(opening < Duration::from_millis(100) && rate > 5_000.0);
         }

@@ -3,14 +3,14 @@
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
-use fdb::port::Database;
+use fdb::port::FdbDatabasePort;
 use tokio::runtime::Runtime;
 
 use crate::rate;
 use crate::suite::{check_largest_record, check_prefixes, conform, open};
 
 /// The database, and a name that no earlier run has had.
-fn database() -> Option<(Arc<dyn Database>, String)> {
+fn database() -> Option<(Arc<dyn FdbDatabasePort>, String)> {
     let file = testkit::tool("ROOST_TEST_FDB_CLUSTER_FILE")?;
     Some((
         fdb_client::open(file.as_ref()).unwrap(),

@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use cluster::transport::{Class, NodeId};
+use cluster::transport::{MessageClass, NodeId};
 use tokio::time::sleep;
 
 use super::identities::{self, SECRET, identity_at, now};
 use super::world::{Node, World, place, simulate};
-use crate::identity::{Authority, Identity};
+use crate::identity::{ClusterAuthority, NodeIdentity};
 use crate::limits::{CLOCK_SKEW_MAX, HELLO_MAX, PAUSE_MAX};
 
 const DAY: Duration = Duration::from_hours(24);
@@ -16,8 +16,8 @@ const DAY: Duration = Duration::from_hours(24);
 /// Both nodes send to each other for a while, and neither receives anything.
 async fn stay_apart(one: &Node, three: &Node) {
     for _ in 0..50 {
-        one.say(3, Class::Usual);
-        three.say(1, Class::Usual);
+        one.say(3, MessageClass::Usual);
+        three.say(1, MessageClass::Usual);
         sleep(Duration::from_millis(100)).await;
     }
     assert_eq!((one.heard.count(), three.heard.count()), (0, 0));
@@ -51,8 +51,8 @@ fn certificates_begin_and_end() {
     }
 }
 
-fn vouched(cluster: &str, secret: &[u8]) -> Identity {
-    let authority = Authority::of(cluster, secret).expect("a long secret");
+fn vouched(cluster: &str, secret: &[u8]) -> NodeIdentity {
+    let authority = ClusterAuthority::of(cluster, secret).expect("a long secret");
     authority.issue(NodeId(3), now()).expect("a certificate")
 }
 
@@ -77,13 +77,13 @@ fn other_clusters_are_refused() {
 fn a_peer_without_an_id_causes_a_warning_only_if_it_stays_so() {
     simulate(1, async |world| {
         let (one, three) = (world.start(1), world.start_as(3, identities::identity(0), place(3)));
-        one.say(3, Class::Usual);
+        one.say(3, MessageClass::Usual);
         sleep(HELLO_MAX).await;
         assert_eq!(world.trace.count(&["waiting for peer to start"]), 1);
         assert_eq!(world.trace.count(&["WARN"]), 0);
 
         for _ in 0..20 {
-            one.say(3, Class::Usual);
+            one.say(3, MessageClass::Usual);
             sleep(PAUSE_MAX).await;
         }
         assert!(world.trace.count(&["not connected peer=3", "has no id yet"]) > 0);
@@ -98,7 +98,7 @@ fn certificates_are_bound_to_their_node() {
         // Node 4 listens at the address of node 3.
         let (one, three) = (world.start(1), world.start_as(3, identities::identity(4), place(3)));
         for _ in 0..50 {
-            one.say(3, Class::Usual);
+            one.say(3, MessageClass::Usual);
             sleep(Duration::from_millis(100)).await;
         }
         assert_eq!(three.heard.count(), 0);

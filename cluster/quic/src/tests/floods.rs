@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use cluster::transport::Class;
+use cluster::transport::MessageClass;
 use quinn::Connecting;
 use tokio::time::sleep;
 
@@ -114,11 +114,11 @@ fn a_flood_of_handshakes_does_not_block_other_peers() {
                 sleep(Duration::from_millis(1)).await;
                 most = most.max(two.quic.0.strangers.load(Ordering::Relaxed));
                 if n % 10 == 0 {
-                    words.push(one.say(2, Class::Usual));
+                    words.push(one.say(2, MessageClass::Usual));
                 }
                 // A peer that connects in the middle of the flood has to validate its address.
                 if n == FLOOD_MILLIS / 2 {
-                    three.say(2, Class::Usual);
+                    three.say(2, MessageClass::Usual);
                 }
                 let late = n.checked_sub(200).map(|n| words[n / 10]);
                 assert!(late.is_none_or(|word| two.heard.has(word)), "{late:?} does not arrive");

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::transport::{Class, NodeId};
+use cluster::transport::{MessageClass, NodeId};
 use tokio::time::sleep;
 
 use super::identities::identity;
@@ -63,7 +63,7 @@ fn nothing_of_a_former_life_comes_after_the_next_one() {
         simulate(seed, async |world| {
             let (one, mut two) = world.start_two().await;
             for _ in 0..10 {
-                for class in Class::ALL {
+                for class in MessageClass::ALL {
                     for _ in 0..20 {
                         two.say_long(1, class, 2_000);
                     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster::transport::Class;
+use cluster::transport::MessageClass;
 use tokio::time::sleep;
 
 use super::network::DatagramFaults;
@@ -33,7 +33,9 @@ fn nothing_is_lost_where_only_datagrams_are() {
                 for (at, one) in nodes.iter().enumerate() {
                     let two = &nodes[(at + 1 + n % 2) % 3];
                     let bytes = [1, 1_000, 20_000][n % 3];
-                    words.extend(Class::ALL.map(|it| (two, one.say_long(two.number, it, bytes))));
+                    words.extend(
+                        MessageClass::ALL.map(|it| (two, one.say_long(two.number, it, bytes))),
+                    );
                 }
                 sleep(Duration::from_millis(world.draw(0..50))).await;
             }

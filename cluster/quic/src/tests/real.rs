@@ -7,15 +7,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::transport::{Class, Lane, MESSAGE_BYTES_MAX, NodeId, Transport};
+use cluster::transport::{MESSAGE_BYTES_MAX, MessageClass, NodeId, Transport, TransportLane};
 use quinn::{Connection, ConnectionError, Endpoint};
 use tasks::{ClockDrift, NodeContext, Shared};
 use testkit::{TIMEOUT, skip, until};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
 
-use crate::endpoint::{CloseReason, Quic, QuicSetup, Requester, system_socket};
-use crate::identity::{Identity, UNASSIGNED};
+use crate::endpoint::{CloseReason, OneOffRequester, Quic, QuicSetup, system_socket};
+use crate::identity::{NodeIdentity, UNASSIGNED};
 use crate::limits::{DATAGRAM_BYTES_MAX, SOCKET_BYTES};
 use crate::tls;
 
@@ -39,11 +39,16 @@ struct Node {
 }
 
 impl Node {
-    fn start(places: &TestAddresses, place: u32, identity: Identity) -> Self {
+    fn start(places: &TestAddresses, place: u32, identity: NodeIdentity) -> Self {
         Self::start_at(places, place, identity, socket(0))
     }
 
-    fn start_at(places: &TestAddresses, place: u32, identity: Identity, socket: UdpSocket) -> Self {
+    fn start_at(
+        places: &TestAddresses,
+        place: u32,
+        identity: NodeIdentity,
+        socket: UdpSocket,
+    ) -> Self {
         let context =
             NodeContext::new(LIVES.fetch_add(1, Ordering::Relaxed), ClockDrift::default());
         let (sender, arrived) = unbounded_channel();
@@ -58,7 +63,7 @@ impl Node {
                 known.with(|known| known.get(&node).map(ToString::to_string))
             }),
             deliver: Arc::new(move |node, message| sender.send((node, message)).unwrap_or(())),
-            answer: Arc::new(move |Requester { node, double }, question| {
+            answer: Arc::new(move |OneOffRequester { node, double }, question| {
                 let twice = if double.is_some() { ", who are two" } else { "" };
                 let answer = [format!("to {}{twice}: ", node.0).as_bytes(), &question].concat();
                 Box::pin(async move { answer.into() })
@@ -75,7 +80,7 @@ impl Node {
 
     fn say(&self, to: u32, what: &str) {
         let message = Bytes::copy_from_slice(what.as_bytes());
-        self.quic.send(NodeId(to), Lane::usual(0), message);
+        self.quic.send(NodeId(to), TransportLane::usual(0), message);
     }
 
     async fn hear(&mut self) -> (u32, String) {
@@ -135,9 +140,9 @@ async fn long_messages_do_not_hold_up_short_ones() {
     let (_places, one, mut two) = two();
     one.reaches(2, &mut two).await;
     for _ in 0..8 {
-        one.quic.send(NodeId(2), Lane::bulk(0), vec![0; MESSAGE_BYTES_MAX].into());
+        one.quic.send(NodeId(2), TransportLane::bulk(0), vec![0; MESSAGE_BYTES_MAX].into());
     }
-    one.quic.send(NodeId(2), Lane::CONTROL, Bytes::from_static(b"alive"));
+    one.quic.send(NodeId(2), TransportLane::CONTROL, Bytes::from_static(b"alive"));
     let mut long = 0;
     loop {
         let (_, message) = timeout(TIMEOUT, two.arrived.recv()).await.unwrap().unwrap();
@@ -147,7 +152,7 @@ async fn long_messages_do_not_hold_up_short_ones() {
         long += usize::from(message.len() == MESSAGE_BYTES_MAX);
     }
     assert!(long < 8, "it came last");
-    one.quic.send(NodeId(2), Lane::usual(0), vec![0; MESSAGE_BYTES_MAX + 1].into());
+    one.quic.send(NodeId(2), TransportLane::usual(0), vec![0; MESSAGE_BYTES_MAX + 1].into());
     for _ in long..8 {
         assert!(timeout(TIMEOUT, two.arrived.recv()).await.is_ok());
     }
@@ -350,8 +355,12 @@ async fn a_client_that_does_not_read_blocks_no_others() {
     places.with(|places| places.insert(NodeId(3), stuck.local_addr().unwrap()));
     let message = Bytes::from(vec![0; 1 << 20]);
     for _ in 0..200 {
-        one.quic.send(NodeId(3), Lane::usual(0), message.clone());
+        one.quic.send(NodeId(3), TransportLane::usual(0), message.clone());
     }
     one.reaches(2, &mut two).await;
-    assert_eq!(Class::ALL.map(|class| class as usize), [0, 1, 2], "queues are found by number");
+    assert_eq!(
+        MessageClass::ALL.map(|class| class as usize),
+        [0, 1, 2],
+        "queues are found by number"
+    );
 }

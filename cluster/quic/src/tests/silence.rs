@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster::transport::{Class, NodeId};
+use cluster::transport::{MessageClass, NodeId};
 use tokio::time::sleep;
 
 use super::world::{Node, ROUND, WORD_PERIOD, World, simulate};
@@ -19,7 +19,9 @@ const TAKEN_MAX: usize = 16;
 /// Bytes that wait for a node.
 fn waiting(node: &Node, to: u32) -> usize {
     let outbox = node.quic.0.peers.with(|peers| peers.get(&NodeId(to)).cloned());
-    outbox.map_or(0, |outbox| Class::ALL.iter().map(|class| outbox.queue(*class).bytes()).sum())
+    outbox.map_or(0, |outbox| {
+        MessageClass::ALL.iter().map(|class| outbox.queue(*class).bytes()).sum()
+    })
 }
 
 /// How many messages to a node were dropped, as the log has it.
@@ -34,9 +36,9 @@ fn dropped(world: &World, to: u32) -> usize {
 /// long ones.
 async fn talk(world: &World, one: &Node, other: &Node, times: usize) -> usize {
     for _ in 0..times {
-        one.say_long(2, Class::Usual, LONG_BYTES);
+        one.say_long(2, MessageClass::Usual, LONG_BYTES);
         assert!(waiting(one, 2) <= QUEUE_BYTES_MAX, "{} bytes wait", waiting(one, 2));
-        let short = one.say(other.number, Class::Usual);
+        let short = one.say(other.number, MessageClass::Usual);
         let heard = || other.heard.has(short);
         world.until(Duration::from_millis(20), "the other hears it", heard).await;
         sleep(WORD_PERIOD).await;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use cluster::transport::Class;
+use cluster::transport::MessageClass;
 use tokio::time::{Instant, sleep};
 
 use super::network::DatagramFaults;
@@ -84,7 +84,7 @@ impl<'a> Storm<'a> {
     }
 
     fn speak(&self, one: u32, two: u32) {
-        let class = Class::ALL[usize::try_from(self.world.draw(0..3)).expect("small")];
+        let class = MessageClass::ALL[usize::try_from(self.world.draw(0..3)).expect("small")];
         let bytes = match self.world.draw(0..100) {
             0..90 => self.world.draw(0..200),
             90..99 => self.world.draw(0..20_000),
@@ -126,7 +126,7 @@ impl<'a> Storm<'a> {
         sleep(AFTERMATH).await;
         for one in self.nodes.values() {
             for two in self.nodes.values().filter(|two| two.number != one.number) {
-                for class in Class::ALL {
+                for class in MessageClass::ALL {
                     let words: Vec<_> = (0..20).map(|_| one.say(two.number, class)).collect();
                     let heard = || words.iter().all(|word| two.heard.has(*word));
                     let what = format!("{} reaches {}", one.number, two.number);

@@ -8,28 +8,32 @@ use quinn::{Connecting, Connection, ConnectionError, Endpoint, EndpointConfig, T
 
 use super::identities::identity;
 use super::world::World;
-use crate::endpoint::{ConnectionPurpose, Hello};
-use crate::identity::{Identity, name};
+use crate::endpoint::{ConnectionPurpose, HandshakeRequest};
+use crate::identity::{NodeIdentity, name};
 use crate::tls;
 
 pub(super) struct Stranger(Endpoint);
 
 impl Stranger {
     /// On a socket of this machine.
-    pub(super) fn real(identity: Option<&Identity>) -> Self {
+    pub(super) fn real(identity: Option<&NodeIdentity>) -> Self {
         let endpoint = Endpoint::client((Ipv4Addr::LOCALHOST, 0).into());
         Self::with(endpoint.expect("a socket"), identity)
     }
 
     /// In a simulation.
-    pub(super) fn simulated(world: &World, at: SocketAddr, identity: Option<&Identity>) -> Self {
+    pub(super) fn simulated(
+        world: &World,
+        at: SocketAddr,
+        identity: Option<&NodeIdentity>,
+    ) -> Self {
         let (socket, runtime) = (world.network.bind(at), Arc::new(TokioRuntime));
         let config = EndpointConfig::default();
         let endpoint = Endpoint::new_with_abstract_socket(config, None, socket, runtime);
         Self::with(endpoint.expect("a socket"), identity)
     }
 
-    fn with(mut endpoint: Endpoint, identity: Option<&Identity>) -> Self {
+    fn with(mut endpoint: Endpoint, identity: Option<&NodeIdentity>) -> Self {
         endpoint.set_default_client_config(match identity {
             Some(identity) => tls::configs(identity).expect("it can be used").1,
             None => tls::without_certificate(&self::identity(9)),
@@ -60,7 +64,7 @@ impl Stranger {
     ) -> Connection {
         let connection = self.dial(number, at).await.expect("it answers");
         let (mut send, mut receive) = connection.open_bi().await.expect("it listens");
-        let hello = Hello { versions, life: 7, purpose: ConnectionPurpose::Messages };
+        let hello = HandshakeRequest { versions, life: 7, purpose: ConnectionPurpose::Messages };
         send.write_all(&hello.encode()).await.expect("it listens");
         let mut version = [0; 2];
         // No version arrives if the node has refused the hello.

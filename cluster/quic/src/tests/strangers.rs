@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::identities::identity;
 use super::stranger::Stranger;
 use super::world::{Node, ROUND, WORD_PERIOD, place, simulate};
-use crate::endpoint::{ConnectionPurpose, Hello};
+use crate::endpoint::{ConnectionPurpose, HandshakeRequest};
 use crate::limits::{HELLO_MAX, PAUSE_MAX, STRANGERS_MAX};
 
 const SEEDS: std::ops::Range<u64> = 0..3;
@@ -55,8 +55,12 @@ fn a_hello_byte_by_byte_takes_too_long() {
             let began = Instant::now();
             let connection = slow.dial(2, place(2)).await.expect("it answers");
             let (mut send, _receive) = connection.open_bi().await.expect("it listens");
-            let hello =
-                Hello { versions: (1, 1), life: 7, purpose: ConnectionPurpose::Messages }.encode();
+            let hello = HandshakeRequest {
+                versions: (1, 1),
+                life: 7,
+                purpose: ConnectionPurpose::Messages,
+            }
+            .encode();
             let pause = HELLO_MAX / u32::try_from(hello.len() - 2).expect("short");
             for byte in hello {
                 if send.write_all(&[byte]).await.is_err() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use cluster::transport::Class;
+use cluster::transport::MessageClass;
 use tasks::Shared;
 
 /// A message that a node has sent.
@@ -12,7 +12,7 @@ pub(super) struct TestMessage {
     pub(super) from: u32,
     /// Rises with each restart of a node.
     pub(super) life: u64,
-    pub(super) class: Class,
+    pub(super) class: MessageClass,
     /// Rises with every message of a class to the same node.
     pub(super) number: u64,
 }
@@ -33,7 +33,7 @@ impl TestMessage {
 
     fn read(from: u32, mut message: Bytes) -> Self {
         let life = message.get_u64();
-        let class = Class::ALL[usize::from(message.get_u8())];
+        let class = MessageClass::ALL[usize::from(message.get_u8())];
         Self { from, life, class, number: message.get_u64() }
     }
 }

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::transport::{Class, Lane, NodeId, Transport};
+use cluster::transport::{MessageClass, NodeId, Transport, TransportLane};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use tasks::{ClockDrift, NodeContext, Shared};
@@ -19,8 +19,8 @@ use super::identities::identity;
 use super::network::{Datagram, DatagramFaults, Network, Socket};
 use super::trace::Trace;
 use super::word::{ReceivedMessages, TestMessage};
-use crate::endpoint::{IsMember, Quic, QuicSetup};
-use crate::identity::Identity;
+use crate::endpoint::{MembershipCheck, Quic, QuicSetup};
+use crate::identity::NodeIdentity;
 
 #[cfg(not(tokio_unstable))]
 compile_error!(
@@ -57,7 +57,7 @@ pub(super) struct Node {
     pub(super) socket: Arc<Socket>,
     pub(super) heard: Arc<ReceivedMessages>,
     life: u64,
-    said: Shared<BTreeMap<(u32, Class), u64>>,
+    said: Shared<BTreeMap<(u32, MessageClass), u64>>,
 }
 
 /// Runs a scenario, and returns its trace. Prints the seed if it fails.
@@ -115,7 +115,7 @@ impl World {
     }
 
     /// A node that others take for `number`.
-    pub(super) fn start_as(&self, number: u32, identity: Identity, at: SocketAddr) -> Node {
+    pub(super) fn start_as(&self, number: u32, identity: NodeIdentity, at: SocketAddr) -> Node {
         self.start_on(number, identity, at, (0, Arc::new(|_, _| true)))
     }
 
@@ -123,9 +123,9 @@ impl World {
     pub(super) fn start_on(
         &self,
         number: u32,
-        identity: Identity,
+        identity: NodeIdentity,
         at: SocketAddr,
-        (disk, is_member): (u128, IsMember),
+        (disk, is_member): (u128, MembershipCheck),
     ) -> Node {
         let life = self.lives.fetch_add(1, Ordering::Relaxed);
         self.trace.note(format_args!("node {number} begins life {life} at {at}"));
@@ -202,29 +202,29 @@ impl World {
 
 impl Node {
     /// Sends a short message.
-    pub(super) fn say(&self, to: u32, class: Class) -> TestMessage {
+    pub(super) fn say(&self, to: u32, class: MessageClass) -> TestMessage {
         self.say_long(to, class, 0)
     }
 
     /// Sends a message of this many bytes.
-    pub(super) fn say_long(&self, to: u32, class: Class, bytes: usize) -> TestMessage {
+    pub(super) fn say_long(&self, to: u32, class: MessageClass, bytes: usize) -> TestMessage {
         let number = self.said.with(|said| {
             let number = said.entry((to, class)).or_default();
             *number += 1;
             *number
         });
         let word = TestMessage { from: self.number, life: self.life, class, number };
-        self.quic.send(NodeId(to), Lane { class, number: 0 }, word.message(bytes));
+        self.quic.send(NodeId(to), TransportLane { class, number: 0 }, word.message(bytes));
         word
     }
 
     /// Sends messages until one arrives. Returns how long it took.
     pub(super) async fn reaches(&self, other: &Self, limit: Duration) -> Duration {
-        let (began, first) = (Instant::now(), self.say(other.number, Class::Control));
+        let (began, first) = (Instant::now(), self.say(other.number, MessageClass::Control));
         while !other.heard.has_since(first) {
             assert!(began.elapsed() < limit, "not within {limit:?}: {} is reached", other.number);
             sleep(WORD_PERIOD).await;
-            self.say(other.number, Class::Control);
+            self.say(other.number, MessageClass::Control);
         }
         began.elapsed()
     }
@@ -239,7 +239,7 @@ impl Node {
         let began = Instant::now();
         while !holds() {
             assert!(began.elapsed() < limit, "not within {limit:?}");
-            self.say(to, Class::Usual);
+            self.say(to, MessageClass::Usual);
             sleep(WORD_PERIOD).await;
         }
         began.elapsed()
@@ -249,7 +249,7 @@ impl Node {
     pub(super) async fn talk(&self, to: u32, duration: Duration) -> Vec<TestMessage> {
         let (began, mut words) = (Instant::now(), Vec::new());
         while began.elapsed() < duration {
-            words.push(self.say(to, Class::Usual));
+            words.push(self.say(to, MessageClass::Usual));
             sleep(WORD_PERIOD).await;
         }
         words

@@ -5,8 +5,8 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::backup::Position;
-use cluster::record::{Record, Write};
+use cluster::backup::LogPosition;
+use cluster::record::{Record, RowWrite};
 use cluster::sharing::epoch_and_index;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
@@ -26,16 +26,16 @@ const ROWS_BYTES: usize = 256 * 1024;
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[data(json)]
-enum Request {
+enum ShardExportRequest {
     Open { shard: ShardId, target: String, hold: u32 },
     Rows { shard: ShardId, index: u64, part: u64 },
-    Records { shard: ShardId, after: Position },
+    Records { shard: ShardId, after: LogPosition },
     Hold { read: Vec<(ShardId, u64)>, target: String, hold: u32 },
 }
 
 #[data(json)]
-enum Response {
-    Read { records: Vec<Vec<u8>>, end: Position },
+enum ShardExportResponse {
+    Read { records: Vec<Vec<u8>>, end: LogPosition },
     Purged,
     Failed(String),
 }
@@ -49,14 +49,14 @@ pub enum ExportError {
     Unavailable(String),
 }
 
-impl From<fdb::port::Error> for ExportError {
-    fn from(error: fdb::port::Error) -> Self {
+impl From<fdb::port::FdbErrorCode> for ExportError {
+    fn from(error: fdb::port::FdbErrorCode) -> Self {
         Self::Unavailable(error.to_string())
     }
 }
 
 /// Reads shards for one backup target.
-pub struct Export {
+pub struct ShardExporter {
     pub node: Node,
     /// Names the target. Each has its own holds on the log.
     pub target: String,
@@ -67,7 +67,7 @@ pub struct Export {
 /// A snapshot on some replica. A node has one at a time.
 pub struct RemoteSnapshot {
     /// The log position of the snapshot.
-    pub position: Position,
+    pub position: LogPosition,
     replica: NodeId,
     shard: ShardId,
     part: u64,
@@ -75,7 +75,7 @@ pub struct RemoteSnapshot {
     from: Vec<u8>,
 }
 
-impl Export {
+impl ShardExporter {
     /// Takes a snapshot of a shard.
     pub async fn snapshot(&self, shard: ShardId) -> Result<RemoteSnapshot, ExportError> {
         let at = |replica, position| RemoteSnapshot {
@@ -89,7 +89,11 @@ impl Export {
             let position = fdb.hold(shard, &self.target, 0, self.hold_until()).await?;
             return Ok(at(self.node.router().peers().me(), position));
         }
-        let open = Request::Open { shard, target: self.target.clone(), hold: self.hold_seconds };
+        let open = ShardExportRequest::Open {
+            shard,
+            target: self.target.clone(),
+            hold: self.hold_seconds,
+        };
         let mut failure = no_replica(shard);
         for replica in self.replicas(shard, u64::MAX) {
             match self.call(replica, &open).await {
@@ -105,16 +109,20 @@ impl Export {
     /// # Errors
     ///
     /// [`ExportError::Unavailable`]; the snapshot is lost then.
-    pub async fn rows(&self, of: &mut RemoteSnapshot) -> Result<Option<Vec<Write>>, ExportError> {
+    pub async fn rows(
+        &self,
+        of: &mut RemoteSnapshot,
+    ) -> Result<Option<Vec<RowWrite>>, ExportError> {
         if let Some(fdb) = self.node.fdb() {
             let rows = fdb.rows_from(of.shard, of.from.clone()).await?;
             let Some((last, _)) = rows.last() else { return Ok(None) };
             of.from = [&last[..], &[0]].concat();
             return Ok(Some(
-                rows.into_iter().map(|(key, row)| Write { key, value: Some(row) }).collect(),
+                rows.into_iter().map(|(key, row)| RowWrite { key, value: Some(row) }).collect(),
             ));
         }
-        let rows = Request::Rows { shard: of.shard, index: of.position.index, part: of.part };
+        let rows =
+            ShardExportRequest::Rows { shard: of.shard, index: of.position.index, part: of.part };
         of.part += 1;
         let read = self.call(of.replica, &rows).await?.0.pop();
         let read = read.map(|it| Record::decode(&it).map(|it| it.writes)).transpose();
@@ -125,14 +133,14 @@ impl Export {
     pub async fn records(
         &self,
         shard: ShardId,
-        after: Position,
-    ) -> Result<(Vec<Bytes>, Position), ExportError> {
+        after: LogPosition,
+    ) -> Result<(Vec<Bytes>, LogPosition), ExportError> {
         if let Some(fdb) = self.node.fdb() {
             return fdb.records(shard, after).await?.ok_or(ExportError::Purged);
         }
         let mut best = Err(no_replica(shard));
         for replica in self.replicas(shard, after.index) {
-            match (self.call(replica, &Request::Records { shard, after }).await, &best) {
+            match (self.call(replica, &ShardExportRequest::Records { shard, after }).await, &best) {
                 (Ok(read), _) if read.1 != after => return Ok(read),
                 // A partitioned replica has no newer records, and must not hide that the others have purged them.
                 (Err(ExportError::Unavailable(_)), Ok(_)) | (_, Err(ExportError::Purged)) => {}
@@ -150,7 +158,8 @@ impl Export {
                 .await;
             return;
         }
-        let hold = Request::Hold { read, target: self.target.clone(), hold: self.hold_seconds };
+        let hold =
+            ShardExportRequest::Hold { read, target: self.target.clone(), hold: self.hold_seconds };
         let nodes: Vec<_> = self.node.router().roster().nodes.keys().copied().collect();
         // One replica with the entries is enough; if there is none, the next read reports that.
         join_all(nodes.into_iter().map(|node| self.call(node, &hold))).await;
@@ -174,16 +183,16 @@ impl Export {
     async fn call(
         &self,
         node: NodeId,
-        request: &Request,
-    ) -> Result<(Vec<Bytes>, Position), ExportError> {
+        request: &ShardExportRequest,
+    ) -> Result<(Vec<Bytes>, LogPosition), ExportError> {
         let body = request.encoded(Release::NEWEST);
         let response = self.node.rpc().call(node, SERVICE, body, CALL_TIMEOUT).await;
-        let why = match response.ok().and_then(|it| Response::decode(&it).ok()) {
-            Some(Response::Read { records, end }) => {
+        let why = match response.ok().and_then(|it| ShardExportResponse::decode(&it).ok()) {
+            Some(ShardExportResponse::Read { records, end }) => {
                 return Ok((records.into_iter().map(Bytes::from).collect(), end));
             }
-            Some(Response::Purged) => return Err(ExportError::Purged),
-            Some(Response::Failed(why)) => why,
+            Some(ShardExportResponse::Purged) => return Err(ExportError::Purged),
+            Some(ShardExportResponse::Failed(why)) => why,
             None => "no answer".to_owned(),
         };
         Err(ExportError::Unavailable(format!("node {}: {why}", node.0)))
@@ -196,20 +205,21 @@ fn no_replica(shard: ShardId) -> ExportError {
 
 /// The snapshot that this node has open.
 struct OpenExportSnapshot {
-    position: Position,
+    position: LogPosition,
     epoch: u32,
     /// The request for its next rows, and their first key.
     next: (ShardId, u64, u64),
     from: Vec<u8>,
 }
 
-/// Answers the calls of [`Export`], for as long as the node runs.
+/// Answers the calls of [`ShardExporter`], for as long as the node runs.
 pub async fn serve(node: &Node) {
     let open = Shared::<Option<OpenExportSnapshot>>::default();
     let answer = async |body: Bytes| {
-        let request = Request::decode(&body).map_err(io::Error::other);
+        let request = ShardExportRequest::decode(&body).map_err(io::Error::other);
         let response = async { respond(node, &open, request?).await }.await;
-        let response = response.unwrap_or_else(|error| Response::Failed(error.to_string()));
+        let response =
+            response.unwrap_or_else(|error| ShardExportResponse::Failed(error.to_string()));
         response.encoded(Release::NEWEST).to_vec()
     };
     node.rpc().serve(SERVICE, answer).await;
@@ -218,15 +228,15 @@ pub async fn serve(node: &Node) {
 async fn respond(
     node: &Node,
     open: &Shared<Option<OpenExportSnapshot>>,
-    request: Request,
-) -> io::Result<Response> {
+    request: ShardExportRequest,
+) -> io::Result<ShardExportResponse> {
     let now = node.router().peers().context().now();
     let keep = |shard, target: &str, read, seconds: u32| {
         node.log_holds().set(shard, target, read, now + Duration::from_secs(seconds.into()));
     };
-    let (mut records, mut end) = (Vec::new(), Position::default());
+    let (mut records, mut end) = (Vec::new(), LogPosition::default());
     match request {
-        Request::Open { shard, target, hold } => {
+        ShardExportRequest::Open { shard, target, hold } => {
             let epoch = node.router().roster().home(shard).epoch;
             end = on_disk(node, shard, epoch, ShardReplica::position).await?;
             keep(shard, &target, end.index, hold);
@@ -239,7 +249,7 @@ async fn respond(
                 })
             });
         }
-        Request::Rows { shard, index, part } => {
+        ShardExportRequest::Rows { shard, index, part } => {
             let view = open.with(|it| it.take_if(|view| view.next == (shard, index, part)));
             let OpenExportSnapshot { position, epoch, mut from, .. } =
                 view.ok_or_else(|| io::Error::other("the snapshot is gone"))?;
@@ -257,30 +267,30 @@ async fn respond(
                     })
                 });
                 let writes =
-                    chunk.into_iter().map(|(key, value)| Write { key, value: Some(value) });
+                    chunk.into_iter().map(|(key, value)| RowWrite { key, value: Some(value) });
                 records.push(
                     Record { fence: end.fence, time: Time(0), writes: writes.collect() }.encode(),
                 );
             }
         }
-        Request::Records { shard, after } => {
+        ShardExportRequest::Records { shard, after } => {
             let (home, (epoch, _)) =
                 (node.router().roster().home(shard), epoch_and_index(after.index));
             if epoch + u32::from(home.former.is_some()) < home.epoch {
-                return Ok(Response::Purged);
+                return Ok(ShardExportResponse::Purged);
             }
             let Some(read) = on_disk(node, shard, epoch, move |it| it.records(after)).await? else {
-                return Ok(Response::Purged);
+                return Ok(ShardExportResponse::Purged);
             };
             (records, end) = (read.0.iter().map(Record::encode).collect(), read.1);
         }
-        Request::Hold { read, target, hold } => {
+        ShardExportRequest::Hold { read, target, hold } => {
             for (shard, read) in read {
                 keep(shard, &target, read, hold);
             }
         }
     }
-    Ok(Response::Read { records, end })
+    Ok(ShardExportResponse::Read { records, end })
 }
 
 /// Reads this node's replica of a shard, on a thread that may wait for the disk.

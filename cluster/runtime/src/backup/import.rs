@@ -6,9 +6,9 @@ use std::mem::take;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::ledger::Completion;
+use cluster::ledger::LedgerCompletion;
 use cluster::meta::backups::RestoreStage;
-use cluster::record::{Fence, Record, Write};
+use cluster::record::{Fence, Record, RowWrite};
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use entity::limits::EFFECTS_BYTES_MAX;
@@ -33,35 +33,35 @@ const BATCH_BYTES: usize = EFFECTS_BYTES_MAX;
 
 /// Commits a sealed record, or else claims the shard.
 #[data(json)]
-struct Request {
+struct ShardImportRequest {
     shard: ShardId,
     record: Option<Vec<u8>>,
 }
 
 /// The fence and the time of the shard after a request that has succeeded.
 #[data(json)]
-struct Response(Option<(Fence, Time)>);
+struct ShardImportResponse(Option<(Fence, Time)>);
 
 /// Writes imported rows into one shard.
-pub struct Import<'a> {
+pub struct ShardImporter<'a> {
     node: &'a Node,
     shard: ShardId,
     /// Lower bound for the times of the imported records, and of all later records of the shard.
     after: Time,
     /// The leader, and the fence and time of the last record.
     claim: Option<(NodeId, Fence, Time)>,
-    batch: Vec<Write>,
+    batch: Vec<RowWrite>,
     batch_bytes: usize,
 }
 
-impl<'a> Import<'a> {
+impl<'a> ShardImporter<'a> {
     /// Begins to import the rows that a shard had at a time.
     pub fn new(node: &'a Node, shard: ShardId, after: Time) -> Self {
         Self { node, shard, after, claim: None, batch: Vec::new(), batch_bytes: 0 }
     }
 
     /// Adds the next write.
-    pub async fn write(&mut self, write: Write) {
+    pub async fn write(&mut self, write: RowWrite) {
         if self.batch_bytes + write.bytes() > BATCH_BYTES {
             self.flush().await;
         }
@@ -104,20 +104,22 @@ impl<'a> Import<'a> {
     }
 
     async fn call(&self, node: NodeId, record: Option<Vec<u8>>) -> Option<(Fence, Time)> {
-        let body = Request { shard: self.shard, record }.encoded(Release::NEWEST);
+        let body = ShardImportRequest { shard: self.shard, record }.encoded(Release::NEWEST);
         let response = self.node.rpc().call(node, SERVICE, body, CALL_TIMEOUT).await.ok()?;
-        Response::decode(&response).ok()?.0
+        ShardImportResponse::decode(&response).ok()?.0
     }
 }
 
-/// Answers the calls of [`Import`].
+/// Answers the calls of [`ShardImporter`].
 pub async fn serve(node: &Node) {
-    let answer = async |body| Response(respond(node, body).await).encoded(Release::NEWEST).to_vec();
+    let answer = async |body| {
+        ShardImportResponse(respond(node, body).await).encoded(Release::NEWEST).to_vec()
+    };
     node.rpc().serve(SERVICE, answer).await;
 }
 
 async fn respond(node: &Node, body: Bytes) -> Option<(Fence, Time)> {
-    let Request { shard, record } = Request::decode(&body).ok()?;
+    let ShardImportRequest { shard, record } = ShardImportRequest::decode(&body).ok()?;
     let is_open = node.router().roster().restore == RestoreStage::Rows;
     let group = node.router().hosted(shard)?.group.filter(|_| is_open)?;
     if let Some(fdb) = node.fdb() {
@@ -128,7 +130,7 @@ async fn respond(node: &Node, body: Bytes) -> Option<(Fence, Time)> {
         let record = Record::decode(&record.into()).ok()?;
         let (fence, time) = (record.fence, record.time);
         let ends = fdb.commit(shard, &[record]).await;
-        return (ends == [Completion::Committed { fence }]).then_some((fence, time));
+        return (ends == [LedgerCompletion::Committed { fence }]).then_some((fence, time));
     }
     let ledgers =
         node.router().with_group(group.id(), |it| Some(it.led.as_ref()?.ledgers.clone()))??;

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cluster::request::{Answer, Request};
+use cluster::request::{EntityRequest, ShardResponse};
 use cluster::slots::ShardId;
 use cluster::stream::ChangeMark;
-use entity::registry::Outcome;
-use entity::{Address, Caller};
+use entity::registry::EncodedOutcome;
+use entity::{Caller, EntityAddress};
 use tokio::sync::oneshot;
 
 use super::sparse::SparseAnswerCache;
@@ -23,15 +23,15 @@ const ENTRY_BYTES: usize = 512;
 /// Cache key: a query to an entity.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) struct CachedQueryKey {
-    pub(crate) to: Address,
+    pub(crate) to: EntityAddress,
     pub(crate) caller: Caller,
     pub(crate) tag: u16,
     pub(crate) body: Bytes,
 }
 
 impl CachedQueryKey {
-    pub(crate) fn of(request: &Request) -> Self {
-        let Request { to, caller, tag, body, .. } = request.clone();
+    pub(crate) fn of(request: &EntityRequest) -> Self {
+        let EntityRequest { to, caller, tag, body, .. } = request.clone();
         Self { to, caller, tag, body }
     }
 }
@@ -70,17 +70,17 @@ struct QueryCacheEntry {
 
 enum QueryCacheEntryState {
     /// The answer is in flight, with its waiting callers.
-    Coming(Vec<oneshot::Sender<Outcome>>),
-    Here(Outcome),
+    Coming(Vec<oneshot::Sender<EncodedOutcome>>),
+    Here(EncodedOutcome),
 }
 
 /// Result of a cache look-up.
 #[derive(Debug)]
 pub(crate) enum QueryCacheLookup {
     /// The answer is cached.
-    Here(Outcome),
+    Here(EncodedOutcome),
     /// The answer is in flight. The channel closes without it if it may not be cached.
-    Coming(oneshot::Receiver<Outcome>),
+    Coming(oneshot::Receiver<EncodedOutcome>),
 }
 
 impl EntityAnswerCache {
@@ -131,14 +131,16 @@ impl EntityAnswerCache {
         shard: ShardId,
         question: &CachedQueryKey,
         ticket: CacheFillTicket,
-        answer: Option<(u64, &Answer)>,
+        answer: Option<(u64, &ShardResponse)>,
     ) {
         let place = (shard, ChangeMark::of(&question.to));
         let is_it = |it: &QueryCacheEntry| it.ticket == ticket;
         let held = self.young.take_if(place, question, is_it);
         let Some(entry) = held.or_else(|| self.old.take_if(place, question, is_it)) else { return };
-        let (Some((session, Answer::Outcome(outcome))), QueryCacheEntryState::Coming(waiting)) =
-            (answer, entry.state)
+        let (
+            Some((session, ShardResponse::Outcome(outcome))),
+            QueryCacheEntryState::Coming(waiting),
+        ) = (answer, entry.state)
         else {
             return;
         };
@@ -243,7 +245,9 @@ impl CacheGeneration {
 
 fn bytes(question: &CachedQueryKey, entry: &QueryCacheEntry) -> usize {
     let answer = match &entry.state {
-        QueryCacheEntryState::Here(Outcome::Reply(bytes) | Outcome::Refusal(bytes)) => bytes.len(),
+        QueryCacheEntryState::Here(
+            EncodedOutcome::Reply(bytes) | EncodedOutcome::Refusal(bytes),
+        ) => bytes.len(),
         QueryCacheEntryState::Coming(_) => 0,
     };
     ENTRY_BYTES + question.to.key.len() + question.body.len() + answer
@@ -258,12 +262,12 @@ mod tests {
     const SHARD: ShardId = ShardId(1);
 
     fn question(key: &str) -> CachedQueryKey {
-        let to = Address { kind: 1, key: key.into() };
+        let to = EntityAddress { kind: 1, key: key.into() };
         CachedQueryKey { to, caller: Caller::Anyone, tag: 1, body: Bytes::new() }
     }
 
-    fn answer(bytes: usize) -> Answer {
-        Answer::Outcome(Outcome::Reply(vec![0; bytes].into()))
+    fn answer(bytes: usize) -> ShardResponse {
+        ShardResponse::Outcome(EncodedOutcome::Reply(vec![0; bytes].into()))
     }
 
     fn keep(cache: &mut EntityAnswerCache, key: &str, bytes: usize) {
@@ -271,9 +275,9 @@ mod tests {
         cache.end(SHARD, &question(key), ticket, Some((0, &answer(bytes))));
     }
 
-    fn kept(cache: &mut EntityAnswerCache, key: &str, session: u64) -> Option<Answer> {
+    fn kept(cache: &mut EntityAnswerCache, key: &str, session: u64) -> Option<ShardResponse> {
         match cache.get(SHARD, &question(key), session)? {
-            QueryCacheLookup::Here(outcome) => Some(Answer::Outcome(outcome)),
+            QueryCacheLookup::Here(outcome) => Some(ShardResponse::Outcome(outcome)),
             QueryCacheLookup::Coming(_) => None,
         }
     }
@@ -361,8 +365,8 @@ mod tests {
         let ticket = cache.begin(SHARD, question("a"), 0);
         let (mut first, mut second) = (wait(&mut cache), wait(&mut cache));
         cache.end(SHARD, &question("a"), ticket, Some((0, &answer(1))));
-        assert_eq!(first.try_recv().map(Answer::Outcome), Ok(answer(1)));
-        assert_eq!(second.try_recv().map(Answer::Outcome), Ok(answer(1)));
+        assert_eq!(first.try_recv().map(ShardResponse::Outcome), Ok(answer(1)));
+        assert_eq!(second.try_recv().map(ShardResponse::Outcome), Ok(answer(1)));
 
         // Waiters get no answer that is not cached: the entity has changed, or the caller has gone.
         change(&mut cache, "a");

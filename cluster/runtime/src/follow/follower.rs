@@ -4,21 +4,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::request::{Answer, Failure, Request, Trace, Verb};
+use cluster::request::{EntityRequest, RequestKind, ShardFailure, ShardResponse, Trace};
 use cluster::slots::{ShardId, Shards};
 use cluster::stream::{ChangeMark, PAGE_ITEMS_MAX, ReadStream, StreamId, StreamPage};
-use cluster::trace::{Cause, is_causes};
-use entity::registry::Outcome;
+use cluster::trace::{SampledCommit, is_causes};
+use entity::registry::EncodedOutcome;
 use entity::sparse::SparseQuery;
-use entity::{Address, Caller, Data, Key, Kind, Offset, Query, Release};
+use entity::{Caller, Data, EntityAddress, Key, Kind, Offset, Query, Release};
 use futures::future::join_all;
 use tasks::Shared;
 use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::cache::{CacheFillTicket, CachedQueryKey, EntityAnswerCache, QueryCacheLookup};
-use super::source::{Event, FollowedShard, ReaderUrgency, StreamReader};
+use super::source::{FollowedShard, ReaderUrgency, StreamReader, StreamReaderEvent};
 use super::sparse::SparseLookup;
-use super::subscribers::{Frame, Watch};
+use super::subscribers::{ShardUpdateFrame, SubscriberPoll};
 use crate::pause;
 use crate::router::Router;
 
@@ -45,7 +45,7 @@ pub const READER_ITEMS_MAX: usize = 1_024;
 
 /// A node's subscriptions to shards. Clones share state.
 #[derive(Clone)]
-pub struct Follower(Arc<FollowerInner>);
+pub struct ShardFollower(Arc<FollowerInner>);
 
 struct FollowerInner {
     router: Router,
@@ -64,9 +64,9 @@ struct FollowerState {
 /// Result of a cache look-up.
 pub(crate) enum CachedQueryLookup {
     /// The cached answer.
-    Answer(Answer),
+    Answer(ShardResponse),
     /// The same query is in flight for another caller. The channel closes if the answer may not be cached.
-    Coming(oneshot::Receiver<Outcome>),
+    Coming(oneshot::Receiver<EncodedOutcome>),
     /// A miss; the answer may be cached when it comes.
     Asked(PendingCacheFill),
     /// A miss that must not be cached: the shard is not trusted.
@@ -75,16 +75,16 @@ pub(crate) enum CachedQueryLookup {
 
 /// A cache miss whose query is in flight. Callers with the same query wait for it.
 pub(crate) struct PendingCacheFill {
-    follower: Follower,
+    follower: ShardFollower,
     shard: ShardId,
     question: CachedQueryKey,
     ticket: CacheFillTicket,
-    answer: Option<Answer>,
+    answer: Option<ShardResponse>,
 }
 
 impl PendingCacheFill {
     /// Caches the answer, unless an invalidation was missed meanwhile.
-    pub(crate) fn answered(mut self, answer: Answer) {
+    pub(crate) fn answered(mut self, answer: ShardResponse) {
         self.answer = Some(answer);
     }
 }
@@ -101,36 +101,49 @@ impl Drop for PendingCacheFill {
     }
 }
 
-impl Follower {
+impl ShardFollower {
     pub fn new(router: Router) -> Self {
         let (sources, cache) = (Shared::default(), Shared::default());
         Self(Arc::new(FollowerInner { router, sources, cache }))
     }
 
     /// Reads a stream from now on. The first event says where it begins; from there on every item comes
-    /// once and in order, through changes of the leader too; [`Event::Silence`] warns that they may be
+    /// once and in order, through changes of the leader too; [`StreamReaderEvent::Silence`] warns that they may be
     /// late. The end comes when the reader does not keep up, or the node goes down: what is missing can
-    /// be read with [`Follower::page`].
+    /// be read with [`ShardFollower::page`].
     ///
     /// # Errors
     ///
     /// `Moved` while this node does not know the cluster.
-    pub fn read(&self, stream: &StreamId) -> Result<mpsc::Receiver<Event>, Failure> {
+    pub fn read(
+        &self,
+        stream: &StreamId,
+    ) -> Result<mpsc::Receiver<StreamReaderEvent>, ShardFailure> {
         self.follow(stream, ReaderUrgency::Always)
     }
 
-    /// Like [`Follower::read`], into a queue of the caller: one task can then serve many streams.
-    pub fn read_into(&self, stream: &StreamId, reader: impl StreamReader) -> Result<(), Failure> {
+    /// Like [`ShardFollower::read`], into a queue of the caller: one task can then serve many streams.
+    pub fn read_into(
+        &self,
+        stream: &StreamId,
+        reader: impl StreamReader,
+    ) -> Result<(), ShardFailure> {
         self.add_reader(stream, reader, ReaderUrgency::Always)
     }
 
-    /// Like [`Follower::read`], for background work: an item that the network has lost may take some seconds.
-    pub fn read_in_background(&self, stream: &StreamId) -> Result<mpsc::Receiver<Event>, Failure> {
+    /// Like [`ShardFollower::read`], for background work: an item that the network has lost may take some seconds.
+    pub fn read_in_background(
+        &self,
+        stream: &StreamId,
+    ) -> Result<mpsc::Receiver<StreamReaderEvent>, ShardFailure> {
         self.follow(stream, ReaderUrgency::Never)
     }
 
-    /// Like [`Follower::read`], for the changes of a feature that may never be used. Until the first one it is background work.
-    pub fn read_changes(&self, stream: &StreamId) -> Result<mpsc::Receiver<Event>, Failure> {
+    /// Like [`ShardFollower::read`], for the changes of a feature that may never be used. Until the first one it is background work.
+    pub fn read_changes(
+        &self,
+        stream: &StreamId,
+    ) -> Result<mpsc::Receiver<StreamReaderEvent>, ShardFailure> {
         self.follow(stream, ReaderUrgency::AfterFirstItem)
     }
 
@@ -138,7 +151,7 @@ impl Follower {
         &self,
         stream: &StreamId,
         urgency: ReaderUrgency,
-    ) -> Result<mpsc::Receiver<Event>, Failure> {
+    ) -> Result<mpsc::Receiver<StreamReaderEvent>, ShardFailure> {
         let (sender, receiver) = mpsc::channel(probe::knob!(ReaderItems, READER_ITEMS_MAX));
         self.add_reader(stream, sender, urgency)?;
         Ok(receiver)
@@ -149,7 +162,7 @@ impl Follower {
         stream: &StreamId,
         reader: impl StreamReader,
         urgency: ReaderUrgency,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ShardFailure> {
         let shard = self.0.router.roster().shard_for(&stream.entity)?;
         self.with(shard, |source| source.read(stream, reader, urgency));
         Ok(())
@@ -161,34 +174,36 @@ impl Follower {
         stream: &StreamId,
         from: Offset,
         limit: usize,
-    ) -> Result<StreamPage, Failure> {
+    ) -> Result<StreamPage, ShardFailure> {
         let shard = self.0.router.roster().shard_for(&stream.entity)?;
         let limit = u16::try_from(limit.min(PAGE_ITEMS_MAX)).expect("a thousand");
         let read = ReadStream { of: stream.clone(), from, limit };
         let body = read.encoded(Release::NEWEST);
-        let to = Address { kind: Shards::TAG, key: shard.to_bytes() };
-        let (caller, verb, tag) = (Caller::Operator, Verb::Query, ReadStream::TAG);
+        let to = EntityAddress { kind: Shards::TAG, key: shard.to_bytes() };
+        let (caller, verb, tag) = (Caller::Operator, RequestKind::Query, ReadStream::TAG);
         let trace = Trace::default();
-        let request = Request { to, caller, verb, tag, body, trace };
+        let request = EntityRequest { to, caller, verb, tag, body, trace };
         let deadline = self.0.router.peers().context().now() + READ_TIMEOUT;
         match self.0.router.ask(shard, vec![request], deadline).await.pop() {
-            Some(Answer::Outcome(Outcome::Reply(bytes))) => {
-                StreamPage::decode(&bytes).map_err(|_layout| Failure::Unreadable)
+            Some(ShardResponse::Outcome(EncodedOutcome::Reply(bytes))) => {
+                StreamPage::decode(&bytes).map_err(|_layout| ShardFailure::Unreadable)
             }
-            Some(Answer::Failure(failure)) => Err(failure),
-            Some(Answer::Outcome(Outcome::Refusal(_))) | None => Err(Failure::Unknown),
+            Some(ShardResponse::Failure(failure)) => Err(failure),
+            Some(ShardResponse::Outcome(EncodedOutcome::Refusal(_))) | None => {
+                Err(ShardFailure::Unknown)
+            }
         }
     }
 
     /// The session with the shard of an entity, while it is trusted. It changes with the leader, and when a frame is lost.
-    pub fn session(&self, entity: &Address) -> Option<u64> {
+    pub fn session(&self, entity: &EntityAddress) -> Option<u64> {
         let shard = self.0.router.shard_for(entity).ok()?;
         let now = self.0.router.peers().context().now();
         self.0.sources.with(|sources| sources.get_mut(&shard)?.source.trusted(now))
     }
 
     /// Looks up a query in the cache. An answer is at most [`super::source::TRUST`] old.
-    pub(crate) fn kept(&self, shard: ShardId, request: &Request) -> CachedQueryLookup {
+    pub(crate) fn kept(&self, shard: ShardId, request: &EntityRequest) -> CachedQueryLookup {
         // During a split, invalidations may already come from another shard.
         if self.0.router.roster().next_shard_for(&request.to).is_some() {
             return CachedQueryLookup::Nothing;
@@ -204,7 +219,7 @@ impl Follower {
             Some(found) if !probe::buggify!(KeptForgotten) => match found {
                 QueryCacheLookup::Here(outcome) => {
                     probe::sometimes!(CachedAnswerServed);
-                    CachedQueryLookup::Answer(Answer::Outcome(outcome))
+                    CachedQueryLookup::Answer(ShardResponse::Outcome(outcome))
                 }
                 QueryCacheLookup::Coming(answer) => {
                     probe::sometimes!(AnswerAwaited);
@@ -267,12 +282,12 @@ impl Follower {
     }
 
     /// Handles a frame from the leader of a shard.
-    pub(crate) fn take(&self, shard: ShardId, frame: Frame) {
+    pub(crate) fn take(&self, shard: ShardId, frame: ShardUpdateFrame) {
         if probe::buggify!(FrameDropped) {
             return;
         }
         let causes = frame.published.iter().filter(|it| is_causes(&it.of));
-        for cause in causes.filter_map(|it| Cause::decode(&it.item).ok()) {
+        for cause in causes.filter_map(|it| SampledCommit::decode(&it.item).ok()) {
             self.0.router.tracer().learn(shard, cause);
         }
         self.0.sources.with(|sources| {
@@ -325,7 +340,7 @@ impl Follower {
     }
 
     /// The next poll for a shard; none when it is no longer followed.
-    fn order(&self, shard: ShardId) -> Option<(Watch, Arc<Notify>)> {
+    fn order(&self, shard: ShardId) -> Option<(SubscriberPoll, Arc<Notify>)> {
         let now = self.0.router.peers().context().now();
         self.0.sources.with(|sources| {
             let followed = sources.get_mut(&shard)?;
@@ -379,7 +394,7 @@ impl Follower {
 }
 
 /// Follows a shard until it has had no reader and no query for `IDLE_MAX`.
-async fn keep(follower: Follower, shard: ShardId) {
+async fn keep(follower: ShardFollower, shard: ShardId) {
     let context = follower.0.router.peers().context().clone();
     while let Some((watch, woken)) = follower.order(shard) {
         let asked = context.now();

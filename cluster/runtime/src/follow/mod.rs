@@ -13,4 +13,4 @@ pub(crate) mod source;
 pub(crate) mod sparse;
 pub mod subscribers;
 
-pub use source::{Event, StreamReader};
+pub use source::{StreamReader, StreamReaderEvent};

@@ -11,7 +11,7 @@ use entity::Offset;
 use tasks::Moment;
 use tokio::sync::mpsc;
 
-use super::subscribers::{Frame, Item, Watch, Watched};
+use super::subscribers::{FollowedItem, ShardUpdateFrame, SubscriberPoll, SubscriberPollResponse};
 
 /// How long a shard's change notifications are trusted after a poll that found nothing missing.
 pub(crate) const TRUST: Duration = Duration::from_secs(1);
@@ -34,7 +34,7 @@ pub(crate) struct FollowedShard {
     is_open: bool,
     /// Frames up to this number have arrived without a gap.
     received: u64,
-    early: BTreeMap<u64, Frame>,
+    early: BTreeMap<u64, ShardUpdateFrame>,
     /// The last frame that the leader says it has sent, and when this node learned that.
     promised: Option<(u64, Moment)>,
     trusted: Option<Moment>,
@@ -81,9 +81,9 @@ impl FollowedShard {
         followed.urgency = followed.urgency.max(urgency);
         self.has_new |= !followed.is_confirmed;
         if let Some(position) = followed.position {
-            reader.offer(Event::Begin(position));
+            reader.offer(StreamReaderEvent::Begin(position));
             if self.is_silent {
-                reader.offer(Event::Silence);
+                reader.offer(StreamReaderEvent::Silence);
             }
         }
         followed.readers.push(Box::new(reader));
@@ -114,7 +114,7 @@ impl FollowedShard {
     }
 
     /// Builds the next poll.
-    pub(crate) fn order(&mut self) -> Watch {
+    pub(crate) fn order(&mut self) -> SubscriberPoll {
         if !self.is_open {
             // A new session, since this poll may reach another leader than the last one did.
             self.session = self.session.wrapping_add(1);
@@ -126,7 +126,7 @@ impl FollowedShard {
         let wanted = self.streams.iter().filter(|(_, it)| !it.is_confirmed);
         let follow = wanted.map(|(stream, _)| stream.clone()).take(POSITIONS_MAX).collect();
         let unfollow = self.unfollow.iter().take(POSITIONS_MAX).cloned().collect();
-        Watch { session: self.session, number: self.asked, follow, unfollow }
+        SubscriberPoll { session: self.session, number: self.asked, follow, unfollow }
     }
 
     /// Unsubscribes from streams without readers.
@@ -140,11 +140,16 @@ impl FollowedShard {
 
     /// Handles the response to a poll sent at `asked`. An empty response means that the leader does not know the
     /// session.
-    pub(crate) fn answered(&mut self, watch: Watch, asked: Moment, answer: Option<Watched>) {
+    pub(crate) fn answered(
+        &mut self,
+        watch: SubscriberPoll,
+        asked: Moment,
+        answer: Option<SubscriberPollResponse>,
+    ) {
         if watch.session != self.session {
             return;
         }
-        let Some(Watched { sent, lasts }) = answer else { return self.lose() };
+        let Some(SubscriberPollResponse { sent, lasts }) = answer else { return self.lose() };
         self.is_open = true;
         for (stream, last) in watch.follow.iter().zip(lasts) {
             if let Some(followed) = self.streams.get_mut(stream) {
@@ -184,7 +189,7 @@ impl FollowedShard {
         probe::sometimes!(SilenceReported, !self.streams.is_empty());
         for followed in self.streams.values_mut() {
             // A reader that does not keep up is disconnected.
-            followed.readers.retain(|it| it.offer(Event::Silence));
+            followed.readers.retain(|it| it.offer(StreamReaderEvent::Silence));
         }
     }
 
@@ -203,7 +208,7 @@ impl FollowedShard {
     }
 
     /// Handles a frame. Returns the entities that have changed.
-    pub(crate) fn frame(&mut self, frame: Frame) -> Vec<ChangeMark> {
+    pub(crate) fn frame(&mut self, frame: ShardUpdateFrame) -> Vec<ChangeMark> {
         let mut changed = Vec::new();
         if frame.session != self.session || frame.number <= self.received {
             return changed;
@@ -219,7 +224,7 @@ impl FollowedShard {
         while let Some(frame) = self.early.remove(&(self.received + 1)) {
             self.received += 1;
             changed.extend(frame.changed.into_iter().map(ChangeMark));
-            for Item { of, offset, item } in frame.published {
+            for FollowedItem { of, offset, item } in frame.published {
                 if let Some(followed) = self.streams.get_mut(&of) {
                     followed.push(offset, item.into());
                 }
@@ -270,7 +275,7 @@ impl FollowedShard {
 
 /// The input of the reader of a stream.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Event {
+pub enum StreamReaderEvent {
     /// The following items come after this offset.
     Begin(Offset),
     /// The next item.
@@ -286,14 +291,14 @@ pub enum Event {
 /// Its methods run under the lock of all subscriptions, so they must not wait or call the follower.
 pub trait StreamReader: Send + 'static {
     /// Queues an event. Returns false if the queue is full or closed, which disconnects the reader.
-    fn offer(&self, event: Event) -> bool;
+    fn offer(&self, event: StreamReaderEvent) -> bool;
 
     /// Whether the reader has gone.
     fn is_closed(&self) -> bool;
 }
 
-impl StreamReader for mpsc::Sender<Event> {
-    fn offer(&self, event: Event) -> bool {
+impl StreamReader for mpsc::Sender<StreamReaderEvent> {
+    fn offer(&self, event: StreamReaderEvent) -> bool {
         self.try_send(event).is_ok()
     }
 
@@ -337,7 +342,7 @@ impl FollowedStream {
         }
         if self.position.is_none() {
             self.position = Some(last);
-            self.broadcast(Event::Begin(last));
+            self.broadcast(StreamReaderEvent::Begin(last));
         }
     }
 
@@ -345,7 +350,7 @@ impl FollowedStream {
         self.last = self.last.max(offset);
         if self.position.is_some_and(|it| it.0 + 1 == offset.0) {
             self.position = Some(offset);
-            self.broadcast(Event::Item(offset, item));
+            self.broadcast(StreamReaderEvent::Item(offset, item));
         }
     }
 
@@ -356,11 +361,11 @@ impl FollowedStream {
                 continue;
             }
             if offset.0 > position.0 + 1 {
-                self.broadcast(Event::Gap(offset));
+                self.broadcast(StreamReaderEvent::Gap(offset));
             }
             position = offset;
             probe::sometimes!(ReaderResumed);
-            self.broadcast(Event::Item(offset, item.into()));
+            self.broadcast(StreamReaderEvent::Item(offset, item.into()));
         }
         self.position = Some(position);
         // A newer item may have been pushed since the page was read.
@@ -368,7 +373,7 @@ impl FollowedStream {
     }
 
     /// Disconnects a reader that does not keep up: its channel closes, and it resumes from its own offset.
-    fn broadcast(&mut self, event: Event) {
+    fn broadcast(&mut self, event: StreamReaderEvent) {
         let mut events = repeat_n(event, self.readers.len());
         self.readers.retain(|it| {
             let is_sent = events.next().is_some_and(|event| it.offer(event));
@@ -380,18 +385,21 @@ impl FollowedStream {
 
 #[cfg(test)]
 mod tests {
-    use entity::Address;
+    use entity::EntityAddress;
     use probe::{Mutant, assert_kills};
     use tasks::{ClockDrift, NodeContext};
 
     use super::*;
 
     fn stream() -> StreamId {
-        StreamId { entity: Address { kind: 1, key: b"x".to_vec() }, stream: 1 }
+        StreamId { entity: EntityAddress { kind: 1, key: b"x".to_vec() }, stream: 1 }
     }
 
     /// A source with one reader, followed up to `last`.
-    fn following(context: &NodeContext, last: u64) -> (FollowedShard, mpsc::Receiver<Event>) {
+    fn following(
+        context: &NodeContext,
+        last: u64,
+    ) -> (FollowedShard, mpsc::Receiver<StreamReaderEvent>) {
         let (sender, receiver) = mpsc::channel(16);
         let mut source = FollowedShard::new(7, context.now());
         source.read(&stream(), sender, ReaderUrgency::Always);
@@ -402,23 +410,31 @@ mod tests {
     fn watch(source: &mut FollowedShard, context: &NodeContext, sent: u64, last: u64) {
         let order = source.order();
         let lasts = order.follow.iter().map(|_| Offset(last)).collect();
-        source.answered(order, context.now(), Some(Watched { sent, lasts }));
+        source.answered(order, context.now(), Some(SubscriberPollResponse { sent, lasts }));
     }
 
     fn frame(source: &mut FollowedShard, number: u64, offsets: &[u64]) -> Vec<ChangeMark> {
-        let item =
-            |it: &u64| Item { of: stream(), offset: Offset(*it), item: it.to_be_bytes().to_vec() };
+        let item = |it: &u64| FollowedItem {
+            of: stream(),
+            offset: Offset(*it),
+            item: it.to_be_bytes().to_vec(),
+        };
         let published = offsets.iter().map(item).collect();
         let mark = u32::try_from(number).unwrap();
-        source.frame(Frame { session: source.session, number, changed: vec![mark], published })
+        source.frame(ShardUpdateFrame {
+            session: source.session,
+            number,
+            changed: vec![mark],
+            published,
+        })
     }
 
-    fn got(receiver: &mut mpsc::Receiver<Event>) -> Vec<String> {
+    fn got(receiver: &mut mpsc::Receiver<StreamReaderEvent>) -> Vec<String> {
         let text = |event| match event {
-            Event::Begin(at) => format!("begin {}", at.0),
-            Event::Item(at, _) => at.0.to_string(),
-            Event::Gap(at) => format!("gap {}", at.0),
-            Event::Silence => "silence".to_owned(),
+            StreamReaderEvent::Begin(at) => format!("begin {}", at.0),
+            StreamReaderEvent::Item(at, _) => at.0.to_string(),
+            StreamReaderEvent::Gap(at) => format!("gap {}", at.0),
+            StreamReaderEvent::Silence => "silence".to_owned(),
         };
         std::iter::from_fn(|| receiver.try_recv().ok()).map(text).collect()
     }
@@ -442,7 +458,7 @@ mod tests {
         source.read(&stream(), sender, ReaderUrgency::Always);
         let order = source.order();
         frame(&mut source, 1, &[4]);
-        let answer = Watched { sent: 0, lasts: vec![Offset(3)] };
+        let answer = SubscriberPollResponse { sent: 0, lasts: vec![Offset(3)] };
         source.answered(order, context.now(), Some(answer));
         assert_eq!(source.missing(9), [(stream(), Offset(4))]);
         frame(&mut source, 2, &[5, 6]);
@@ -469,7 +485,11 @@ mod tests {
         watch(&mut source, &context, 2, 0);
         let order = source.order();
         assert!(order.number == 1 && order.follow == [stream()], "{order:?}");
-        source.answered(order, context.now(), Some(Watched { sent: 0, lasts: vec![Offset(5)] }));
+        source.answered(
+            order,
+            context.now(),
+            Some(SubscriberPollResponse { sent: 0, lasts: vec![Offset(5)] }),
+        );
         assert_eq!(source.missing(9), [(stream(), Offset(4))]);
         let items = vec![(Offset(5), Vec::new())];
         source.page(&stream(), StreamPage { last: Offset(5), items });
@@ -485,7 +505,7 @@ mod tests {
         let order = source.order();
         source.answered(order.clone(), context.now(), None);
         assert!(source.trusted(context.now()).is_none() && source.order().number == 1);
-        let late = Watched { sent: 0, lasts: Vec::new() };
+        let late = SubscriberPollResponse { sent: 0, lasts: Vec::new() };
         source.answered(order, context.now(), Some(late));
         assert!(
             source.trusted(context.now()).is_none(),

@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster::slots::{Directory, ShardId};
+use cluster::slots::{ShardId, SlotDirectory};
 use cluster::stream::ChangeMark;
 use entity::sparse::{SparseQuery, SparseQuestion};
-use entity::{Address, Id, Key};
+use entity::{EntityAddress, Id, Key};
 
 /// Memory of an entry with its nodes in two trees, in bytes.
 const ENTRY_BYTES: usize = 192;
@@ -49,7 +49,7 @@ impl SparseAnswerCache {
     pub(super) fn look_up(
         &mut self,
         query: &SparseQuery,
-        directory: &Directory,
+        directory: &SlotDirectory,
         bytes_max: usize,
         mut trusted: impl FnMut(ShardId) -> Option<u64>,
     ) -> SparseLookup {
@@ -73,7 +73,7 @@ impl SparseAnswerCache {
             }
         }
         for &id in &missing {
-            let address = Address { kind: query.question.kind, key: id.to_bytes() };
+            let address = EntityAddress { kind: query.question.kind, key: id.to_bytes() };
             let shard = directory.shard_of(&address.key);
             if let Some(session) = trusted(shard)
                 && (self.bytes() < bytes_max || self.entries.contains_key(&(question, id)))
@@ -147,7 +147,7 @@ mod tests {
     }
 
     fn look_up(cache: &mut SparseAnswerCache, session: Option<u64>) -> SparseLookup {
-        cache.look_up(&query(1), &Directory::even(2), usize::MAX, |_| session)
+        cache.look_up(&query(1), &SlotDirectory::even(2), usize::MAX, |_| session)
     }
 
     fn filled() -> SparseAnswerCache {
@@ -159,7 +159,7 @@ mod tests {
     }
 
     fn change(cache: &mut SparseAnswerCache, id: Id) {
-        cache.forget(ChangeMark::of(&Address { kind: 1, key: id.to_bytes() }));
+        cache.forget(ChangeMark::of(&EntityAddress { kind: 1, key: id.to_bytes() }));
     }
 
     #[test]
@@ -191,7 +191,7 @@ mod tests {
     #[test]
     fn nothing_is_known_after_a_split_or_of_another_question() {
         for (tag, shard_count) in [(1, 3), (2, 2)] {
-            let directory = Directory::even(shard_count);
+            let directory = SlotDirectory::even(shard_count);
             assert_eq!(
                 filled().look_up(&query(tag), &directory, usize::MAX, |_| Some(1)).missing,
                 ALL
@@ -213,7 +213,8 @@ mod tests {
     #[test]
     fn it_stays_within_its_bytes() {
         let mut cache = SparseAnswerCache::default();
-        let lookup = cache.look_up(&query(1), &Directory::even(2), 2 * ENTRY_BYTES, |_| Some(1));
+        let lookup =
+            cache.look_up(&query(1), &SlotDirectory::even(2), 2 * ENTRY_BYTES, |_| Some(1));
         cache.fill(&lookup, &ANSWERS);
         assert_eq!(cache.bytes(), 2 * ENTRY_BYTES);
         assert_eq!(look_up(&mut cache, Some(1)).missing, [Id(3)]);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cluster::executor::ExecutorInput;
 use cluster::limits::FOLLOWED_MAX;
-use cluster::stream::{ChangeMark, Publication, StreamId};
+use cluster::stream::{ChangeMark, CommittedStreamItem, StreamId};
 use cluster::trace::is_causes;
 use cluster::transport::NodeId;
 use entity::{Offset, data};
@@ -23,7 +23,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(5);
 
 /// The nodes that follow a shard, and their pending notifications.
 #[derive(Default)]
-pub(crate) struct Subscribers {
+pub(crate) struct ShardSubscribers {
     seats: BTreeMap<NodeId, ShardSubscriber>,
     streams: BTreeMap<StreamId, BTreeSet<NodeId>>,
     /// How many streams are followed, each counted once for every node.
@@ -38,21 +38,21 @@ struct ShardSubscriber {
     number: u64,
     heard: Moment,
     /// Closed, and not sent yet.
-    ready: Vec<Frame>,
+    ready: Vec<ShardUpdateFrame>,
     changed: BTreeSet<ChangeMark>,
-    published: Vec<Item>,
+    published: Vec<FollowedItem>,
     bytes: usize,
     /// When the open frame is due to be sent.
     due: Option<Moment>,
 }
 
-impl Subscribers {
+impl ShardSubscribers {
     /// Handles a subscriber's poll. Returns the input for the executor; none if the session is unknown, or the poll is
     /// stale or exceeds the limits.
     pub(crate) fn watch(
         &mut self,
         node: NodeId,
-        watch: &Watch,
+        watch: &SubscriberPoll,
         now: Moment,
     ) -> Option<Vec<ExecutorInput>> {
         let mut inputs = self.leave_the_silent(now);
@@ -117,18 +117,18 @@ impl Subscribers {
     }
 
     /// Queues a committed stream item for its subscribers.
-    pub(crate) fn published(&mut self, publication: Publication, now: Moment) {
-        let Publication { of, offset, item } = publication;
+    pub(crate) fn published(&mut self, publication: CommittedStreamItem, now: Moment) {
+        let CommittedStreamItem { of, offset, item } = publication;
         if is_causes(&of) {
             for seat in self.seats.values_mut() {
-                seat.publish(Item { of: of.clone(), offset, item: item.to_vec() }, now);
+                seat.publish(FollowedItem { of: of.clone(), offset, item: item.to_vec() }, now);
             }
             return;
         }
         let Some(nodes) = self.streams.get(&of) else { return };
         for (node, of) in nodes.iter().zip(repeat_n(of, nodes.len())) {
             if let Some(seat) = self.seats.get_mut(node) {
-                seat.publish(Item { of, offset, item: item.to_vec() }, now);
+                seat.publish(FollowedItem { of, offset, item: item.to_vec() }, now);
             }
         }
     }
@@ -143,7 +143,7 @@ impl Subscribers {
     }
 
     /// Takes the frames that are due.
-    pub(crate) fn leaving(&mut self, now: Moment) -> Vec<(NodeId, Frame)> {
+    pub(crate) fn leaving(&mut self, now: Moment) -> Vec<(NodeId, ShardUpdateFrame)> {
         let mut frames = Vec::new();
         for (node, seat) in &mut self.seats {
             if seat.due.is_some_and(|due| due <= now) {
@@ -182,7 +182,7 @@ impl ShardSubscriber {
         }
     }
 
-    fn publish(&mut self, item: Item, now: Moment) {
+    fn publish(&mut self, item: FollowedItem, now: Moment) {
         self.bytes += item.item.len() + item.of.entity.key.len();
         self.published.push(item);
         self.due = Some(now);
@@ -201,7 +201,7 @@ impl ShardSubscriber {
         let changed = std::mem::take(&mut self.changed).into_iter().map(|it| it.0).collect();
         let published = std::mem::take(&mut self.published);
         let (session, number) = (self.session, self.number);
-        self.ready.push(Frame { session, number, changed, published });
+        self.ready.push(ShardUpdateFrame { session, number, changed, published });
     }
 }
 
@@ -209,7 +209,7 @@ impl ShardSubscriber {
 
 /// A subscriber's poll: updates its subscriptions, and checks that it has missed no frame.
 #[data(json)]
-pub struct Watch {
+pub struct SubscriberPoll {
     /// A node starts a new session whenever it may have missed something.
     pub session: u64,
     /// Sequence number in the session; 1 opens it. A stale poll is ignored.
@@ -222,7 +222,7 @@ pub struct Watch {
 
 /// Response to a poll. It proves that the sender led the shard at some moment after the poll was sent.
 #[data(json)]
-pub struct Watched {
+pub struct SubscriberPollResponse {
     /// Number of the last frame of this session: everything that had committed is in it, or in one
     /// before it.
     pub sent: u64,
@@ -232,19 +232,19 @@ pub struct Watched {
 
 /// A batch of invalidations and stream items for one subscriber.
 #[data(json)]
-pub struct Frame {
+pub struct ShardUpdateFrame {
     pub session: u64,
     /// Counts the frames of the session from 1.
     pub number: u64,
     /// Marks of entities that have changed.
     pub changed: Vec<u32>,
     /// New items, in the order of each stream.
-    pub published: Vec<Item>,
+    pub published: Vec<FollowedItem>,
 }
 
 /// An item of a stream.
 #[data(json)]
-pub struct Item {
+pub struct FollowedItem {
     pub of: StreamId,
     pub offset: Offset,
     /// The encoded item.
@@ -254,22 +254,26 @@ pub struct Item {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use entity::Address;
+    use entity::EntityAddress;
     use tasks::{ClockDrift, NodeContext};
 
     use super::*;
 
     fn stream(key: &str) -> StreamId {
-        StreamId { entity: Address { kind: 1, key: key.into() }, stream: 1 }
+        StreamId { entity: EntityAddress { kind: 1, key: key.into() }, stream: 1 }
     }
 
-    fn watch(session: u64, number: u64, follow: &[&str], unfollow: &[&str]) -> Watch {
+    fn watch(session: u64, number: u64, follow: &[&str], unfollow: &[&str]) -> SubscriberPoll {
         let streams = |keys: &[&str]| keys.iter().map(|it| stream(it)).collect();
-        Watch { session, number, follow: streams(follow), unfollow: streams(unfollow) }
+        SubscriberPoll { session, number, follow: streams(follow), unfollow: streams(unfollow) }
     }
 
-    fn item(key: &str, offset: u64) -> Publication {
-        Publication { of: stream(key), offset: Offset(offset), item: Bytes::from_static(b"item") }
+    fn item(key: &str, offset: u64) -> CommittedStreamItem {
+        CommittedStreamItem {
+            of: stream(key),
+            offset: Offset(offset),
+            item: Bytes::from_static(b"item"),
+        }
     }
 
     fn described(inputs: Option<Vec<ExecutorInput>>) -> Vec<String> {
@@ -294,7 +298,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_executor_is_notified_of_first_and_last_subscriber() {
         let context = NodeContext::new(1, ClockDrift::default());
-        let (mut audience, now) = (Subscribers::default(), context.now());
+        let (mut audience, now) = (ShardSubscribers::default(), context.now());
         assert!(audience.watch(A, &watch(7, 2, &[], &[]), now).is_none(), "not known");
         let first = audience.watch(A, &watch(7, 1, &["x", "y"], &[]), now);
         assert_eq!(described(first), ["changes true", "+x", "+y"]);
@@ -313,7 +317,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn items_leave_at_once_and_changes_together() {
         let context = NodeContext::new(1, ClockDrift::default());
-        let (mut audience, now) = (Subscribers::default(), context.now());
+        let (mut audience, now) = (ShardSubscribers::default(), context.now());
         audience.watch(A, &watch(7, 1, &["x"], &[]), now);
         audience.watch(B, &watch(8, 1, &[], &[]), now);
         audience.changed(ChangeMark(5), now);
@@ -321,13 +325,14 @@ mod tests {
         audience.published(item("x", 1), now);
         audience.published(item("y", 1), now);
         let frames = audience.leaving(now);
-        let [(A, Frame { session: 7, number: 1, changed, published })] = &frames[..] else {
+        let [(A, ShardUpdateFrame { session: 7, number: 1, changed, published })] = &frames[..]
+        else {
             panic!("{frames:?}")
         };
         assert_eq!((&changed[..], published.len()), (&[5][..], 1));
         context.sleep_until(audience.due().unwrap()).await;
         let frames = audience.leaving(context.now());
-        assert!(matches!(&frames[..], [(B, Frame { number: 1, .. })]), "{frames:?}");
+        assert!(matches!(&frames[..], [(B, ShardUpdateFrame { number: 1, .. })]), "{frames:?}");
         assert_eq!(audience.close(A, 7), Some(1));
         assert_eq!(audience.close(A, 6), None, "the session of another life");
     }
@@ -335,11 +340,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn long_frames_are_split() {
         let context = NodeContext::new(1, ClockDrift::default());
-        let (mut audience, now) = (Subscribers::default(), context.now());
+        let (mut audience, now) = (ShardSubscribers::default(), context.now());
         audience.watch(A, &watch(7, 1, &["x"], &[]), now);
         for offset in 1..=9 {
             let long = Bytes::from(vec![0; 60_000]);
-            audience.published(Publication { item: long, ..item("x", offset) }, now);
+            audience.published(CommittedStreamItem { item: long, ..item("x", offset) }, now);
         }
         let counts: Vec<_> =
             audience.leaving(now).iter().map(|(_, it)| it.published.len()).collect();

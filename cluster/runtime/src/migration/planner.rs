@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use cluster::meta::ClusterMetadata;
 use cluster::meta::backups::RestoreStage;
-use cluster::meta::groups::{GroupCount, Migrate, Migration, MigrationStep, ShardGroupPlacement};
-use cluster::operator::{MeasureSlot, Measured};
+use cluster::meta::groups::{
+    GroupCount, Migrate, MigrationStep, ShardGroupPlacement, ShardMigration,
+};
+use cluster::operator::{MeasureSlot, RowSizeMeasurement};
 use cluster::sharing::GroupId;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
@@ -16,7 +18,7 @@ use tasks::{Moment, NodeContext};
 
 use crate::host::HostParts;
 use crate::meta;
-use crate::wire::{Message, Reply};
+use crate::wire::{NodeMessage, NodeReply};
 
 /// How long a group keeps the log of a shard that has left it, so that backups and views read it to its end.
 const FORMER_KEPT: Duration = Duration::from_mins(2);
@@ -61,7 +63,7 @@ impl<'a> MigrationPlanner<'a> {
                 if home.former.is_some_and(|(_, at)| now.since(at).max(at.since(now)) >= kept) {
                     self.pause = RETRY_PAUSE;
                     MigrationStep::Release
-                } else if let Some(Migration { to, is_sealing: false, .. }) = home.migration
+                } else if let Some(ShardMigration { to, is_sealing: false, .. }) = home.migration
                     && self.is_unfit(&nodes(roster, to), gone).await
                 {
                     if self.now() >= self.retry_at {
@@ -100,7 +102,7 @@ impl<'a> MigrationPlanner<'a> {
         }
         if nodes.is_empty() {
             let (mut after, migration) =
-                (roster.clone(), Migration { to, founders: Vec::new(), is_sealing: false });
+                (roster.clone(), ShardMigration { to, founders: Vec::new(), is_sealing: false });
             after.homes.insert(shard, ShardGroupPlacement { migration: Some(migration), ..home });
             nodes = after.group_placement(gone).remove(&to)?;
         }
@@ -176,7 +178,9 @@ impl<'a> MigrationPlanner<'a> {
                     used: disk.used_bytes(),
                     room: room(disk.is_full(), disk.free_bytes()),
                 })
-            } else if let Some(Reply::Report(it)) = router.ask_node(*node, Message::Report).await {
+            } else if let Some(NodeReply::Report(it)) =
+                router.ask_node(*node, NodeMessage::Report).await
+            {
                 Some(NodeDiskSpace {
                     used: it.used_bytes,
                     room: room(it.is_storage_full, it.free_bytes),
@@ -217,7 +221,7 @@ pub(super) struct ShardSizeCounter {
 impl ShardSizeCounter {
     /// Continues the count, and returns whether the rows of some slots are known to have at most `bytes_max`. None if
     /// that takes another turn.
-    async fn fits<F: Future<Output = Option<Measured>>>(
+    async fn fits<F: Future<Output = Option<RowSizeMeasurement>>>(
         &mut self,
         context: &NodeContext,
         slots: Range<u16>,
@@ -254,7 +258,7 @@ mod tests {
             let (slot, page) = (u16::from_bytes(&from[..2])?, from.get(2).map_or(0, |it| *it));
             let next = (slot == 90 && page < 99).then(|| vec![from[0], from[1], page + 1]);
             let bytes = if slot == 90 { 1_000 } else { 1 };
-            Some(Measured { slot: (slot < end).then_some(slot), bytes, next })
+            Some(RowSizeMeasurement { slot: (slot < end).then_some(slot), bytes, next })
         };
         for (bytes_max, expected) in [(100_089, true), (100_088, false)] {
             let (mut size, mut fits) = (ShardSizeCounter::default(), None);

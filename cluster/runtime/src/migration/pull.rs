@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::limits::SPLIT_STEP_BYTES;
-use cluster::record::{Record, Write};
+use cluster::record::{Record, RowWrite};
 use cluster::sharing::{GroupId, ShardCopyProgress, is_shared};
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
@@ -33,7 +33,7 @@ const RECORDS_BYTES: usize = 1 << 20;
 
 /// Request for the records and rows of a shard in one group, from the progress of the copy on.
 #[data]
-pub(super) struct Pull {
+pub(super) struct ShardCopyRequest {
     pub(super) group: GroupId,
     pub(super) shard: ShardId,
     pub(super) epoch: u32,
@@ -42,7 +42,7 @@ pub(super) struct Pull {
 
 /// The answer of a replica.
 #[data(json)]
-pub(super) enum Pulled {
+pub(super) enum ShardCopyResponse {
     Next {
         /// A sealed record with the writes to apply, and the activation and time that the shard has there.
         record: Vec<u8>,
@@ -54,19 +54,20 @@ pub(super) enum Pulled {
     Purged,
 }
 
-impl Pull {
+impl ShardCopyRequest {
     /// None if the node cannot answer now.
-    pub(super) async fn from(&self, parts: &HostParts, node: NodeId) -> Option<Pulled> {
+    pub(super) async fn from(&self, parts: &HostParts, node: NodeId) -> Option<ShardCopyResponse> {
         let answer =
             parts.rpc.call(node, SERVICE, self.encoded(Release::NEWEST), CALL_TIMEOUT).await;
-        Pulled::decode(&answer.ok()?).ok()
+        ShardCopyResponse::decode(&answer.ok()?).ok()
     }
 }
 
 /// Answers pulls, for as long as the node runs.
 pub(crate) async fn serve(parts: &HostParts) {
     let answer = async |body: Bytes| {
-        let Pull { group, shard, epoch, progress } = Pull::decode(&body).ok()?;
+        let ShardCopyRequest { group, shard, epoch, progress } =
+            ShardCopyRequest::decode(&body).ok()?;
         let replica = ShardReplica { group: parts.router.group(group)?, shard, epoch };
         let until = replica.group.context().now() + HOLD_TTL;
         parts.log_holds.set(shard, SERVICE, progress.read.map_or(0, |it| it.index), until);
@@ -81,7 +82,7 @@ pub(crate) async fn serve(parts: &HostParts) {
 fn read(
     replica: &ShardReplica,
     ShardCopyProgress { read, mut next }: ShardCopyProgress,
-) -> io::Result<Pulled> {
+) -> io::Result<ShardCopyResponse> {
     let now = replica.position()?;
     let (mut end, mut writes, mut bytes) = (read.unwrap_or(now), Vec::new(), 0);
     // Most of a shared log may be of other shards.
@@ -89,7 +90,9 @@ fn read(
         if end.index >= now.index || bytes > RECORDS_BYTES {
             break;
         }
-        let Some((records, behind)) = replica.records(end)? else { return Ok(Pulled::Purged) };
+        let Some((records, behind)) = replica.records(end)? else {
+            return Ok(ShardCopyResponse::Purged);
+        };
         (end, bytes) = (behind, bytes + records.iter().map(Record::bytes).sum::<usize>());
         writes.extend(
             records
@@ -104,7 +107,7 @@ fn read(
         // Records take priority over rows, and the response has to fit into one message.
         if !is_behind && bytes <= RECORDS_BYTES {
             let page = rows.page(&mut next, probe::knob!(PartBytes, 2 * SPLIT_STEP_BYTES))?;
-            writes.extend(page.into_iter().map(|(key, row)| Write { key, value: Some(row) }));
+            writes.extend(page.into_iter().map(|(key, row)| RowWrite { key, value: Some(row) }));
         }
         if is_shared(replica.group.id()) {
             fence = rows.head()?.fence;
@@ -112,5 +115,9 @@ fn read(
         Ok(())
     })?;
     let record = Record { fence, time: end.time, writes }.encode();
-    Ok(Pulled::Next { record, progress: ShardCopyProgress { read: Some(end), next }, is_behind })
+    Ok(ShardCopyResponse::Next {
+        record,
+        progress: ShardCopyProgress { read: Some(end), next },
+        is_behind,
+    })
 }

@@ -2,22 +2,22 @@
 
 use std::time::Duration;
 
-use cluster::backup::Position;
+use cluster::backup::LogPosition;
 use cluster::limits::{SPLIT_BYTES_PER_SECOND, SPLIT_STEP_BYTES};
 use cluster::meta::ClusterMetadata;
 use cluster::meta::groups::{Migrate, MigrationStep};
-use cluster::record::{Fence, Record, Write};
+use cluster::record::{Fence, Record, RowWrite};
 use cluster::sharing::{
-    GroupId, ROWS_END, Residence, ResidenceStage, ShardCopyProgress, epoch_and_index,
+    GroupId, ROWS_END, ShardCopyProgress, ShardGroupStage, ShardGroupState, epoch_and_index,
 };
 use cluster::storage;
 use cluster::transport::NodeId;
-use engine::{Pressure, Row};
+use engine::{EngineBackPressure, EngineRow};
 use entity::limits::EFFECTS_BYTES_MAX;
 use entity::{Data, Release, Time};
 
-use super::pull::{Pull, Pulled};
-use crate::leadership::Tenant;
+use super::pull::{ShardCopyRequest, ShardCopyResponse};
+use crate::leadership::ShardInGroup;
 use crate::ledgers::OpenLedger;
 use crate::meta;
 
@@ -29,21 +29,21 @@ const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// A claim of a shard, to write without an executor.
 struct MigrationClaim<'a> {
-    tenant: &'a Tenant,
+    tenant: &'a ShardInGroup,
     ledger: OpenLedger,
     fence: Fence,
     time: Time,
     /// The residence as it was found.
     epoch: u32,
-    stage: ResidenceStage,
+    stage: ShardGroupStage,
 }
 
-impl Tenant {
+impl ShardInGroup {
     /// Seals the shard's residence of an epoch in this group.
     pub(crate) async fn seal(&self, epoch: u32) -> Option<()> {
         let mut claim = self.claim(0).await?;
-        if claim.epoch == epoch && claim.stage == ResidenceStage::Serving {
-            claim.write(Vec::new(), epoch, ResidenceStage::Sealed).await?;
+        if claim.epoch == epoch && claim.stage == ShardGroupStage::Serving {
+            claim.write(Vec::new(), epoch, ShardGroupStage::Sealed).await?;
         }
         Some(())
     }
@@ -59,18 +59,18 @@ impl Tenant {
         }
         let mut claim = self.claim(0).await?;
         let stage = match claim.stage {
-            ResidenceStage::Filling(_) => ResidenceStage::Filling(ShardCopyProgress::default()),
-            ResidenceStage::Sealed | ResidenceStage::Cleared if claim.epoch < epoch => {
-                ResidenceStage::Cleared
+            ShardGroupStage::Filling(_) => ShardGroupStage::Filling(ShardCopyProgress::default()),
+            ShardGroupStage::Sealed | ShardGroupStage::Cleared if claim.epoch < epoch => {
+                ShardGroupStage::Cleared
             }
-            ResidenceStage::Serving | ResidenceStage::Sealed | ResidenceStage::Cleared => {
+            ShardGroupStage::Serving | ShardGroupStage::Sealed | ShardGroupStage::Cleared => {
                 return Some(());
             }
         };
         claim.remove_rows(claim.epoch, stage).await
     }
 
-    async fn page(&self, next: &mut Vec<u8>) -> Option<Vec<Row>> {
+    async fn page(&self, next: &mut Vec<u8>) -> Option<Vec<EngineRow>> {
         let (group, shard, mut from) = (self.group.clone(), self.shard, std::mem::take(next));
         let read = move || Some((group.rows(shard).page(&mut from, SPLIT_STEP_BYTES).ok()?, from));
         let rows;
@@ -90,25 +90,26 @@ impl Tenant {
         let mut claim = self.claim(0).await?;
         let progress = match &claim.stage {
             _ if claim.epoch < epoch => Some(ShardCopyProgress::default()),
-            ResidenceStage::Filling(progress) if claim.epoch == epoch => Some(progress.clone()),
-            ResidenceStage::Filling(_)
-            | ResidenceStage::Serving
-            | ResidenceStage::Sealed
-            | ResidenceStage::Cleared => None,
+            ShardGroupStage::Filling(progress) if claim.epoch == epoch => Some(progress.clone()),
+            ShardGroupStage::Filling(_)
+            | ShardGroupStage::Serving
+            | ShardGroupStage::Sealed
+            | ShardGroupStage::Cleared => None,
         };
         if let Some(progress) = progress {
             probe::sometimes!(MigrationResumed, progress.read.is_some());
             if progress.read.is_none() {
-                claim.remove_rows(epoch, ResidenceStage::Filling(progress.clone())).await?;
+                claim.remove_rows(epoch, ShardGroupStage::Filling(progress.clone())).await?;
             }
-            let pull = Pull { group: source, shard: self.shard, epoch: epoch - 1, progress };
+            let pull =
+                ShardCopyRequest { group: source, shard: self.shard, epoch: epoch - 1, progress };
             let (fence, time) = self.copy(&mut claim, pull).await?;
             // This copy may have been aborted, and the seal be meant for another group.
             self.parts.router.wait_for(|it| self.is_sealing(it, epoch)).await;
             // Activations and times keep rising.
             let mut claim = self.claim(fence.activation).await?;
             claim.time = claim.time.max(time);
-            claim.write(Vec::new(), epoch, ResidenceStage::Serving).await?;
+            claim.write(Vec::new(), epoch, ShardGroupStage::Serving).await?;
             probe::sometimes!(ShardMigrated);
             tracing::info!(shard = self.shard.0, group = self.group.id(), "shard migrated");
         }
@@ -116,7 +117,11 @@ impl Tenant {
     }
 
     /// Copies until the source is sealed, and requests the seal once little is left. Returns the last fence and time there.
-    async fn copy(&self, claim: &mut MigrationClaim<'_>, mut pull: Pull) -> Option<(Fence, Time)> {
+    async fn copy(
+        &self,
+        claim: &mut MigrationClaim<'_>,
+        mut pull: ShardCopyRequest,
+    ) -> Option<(Fence, Time)> {
         let (epoch, mut futile, mut purged) = (pull.epoch + 1, 0, 0);
         let mut is_sealing = self.is_sealing(&self.parts.router.roster(), epoch);
         for turn in 0_usize.. {
@@ -124,12 +129,12 @@ impl Tenant {
             let node = NodeId(members[turn.checked_rem(members.len())?].node);
             futile += 1;
             match pull.from(&self.parts, node).await {
-                Some(Pulled::Next { record, progress, is_behind }) => {
+                Some(ShardCopyResponse::Next { record, progress, is_behind }) => {
                     let record = Record::decode(&record.into()).ok()?;
                     let (has_rows, bytes) = (progress.next == ROWS_END, record.bytes());
                     if bytes > 0 {
                         claim
-                            .write(record.writes, epoch, ResidenceStage::Filling(progress.clone()))
+                            .write(record.writes, epoch, ShardGroupStage::Filling(progress.clone()))
                             .await?;
                     }
                     let is_sealed = epoch_and_index(progress.read?.index).0 == epoch;
@@ -150,8 +155,8 @@ impl Tenant {
                         }
                     }
                 }
-                Some(Pulled::Purged) if purged < members.len() => purged += 1,
-                Some(Pulled::Purged) => break,
+                Some(ShardCopyResponse::Purged) if purged < members.len() => purged += 1,
+                Some(ShardCopyResponse::Purged) => break,
                 None => {}
             }
             if futile > 0 {
@@ -163,7 +168,7 @@ impl Tenant {
             "the log of a migrating shard was purged; copying it again"
         );
         claim
-            .write(Vec::new(), epoch, ResidenceStage::Filling(ShardCopyProgress::default()))
+            .write(Vec::new(), epoch, ShardGroupStage::Filling(ShardCopyProgress::default()))
             .await?;
         None
     }
@@ -174,7 +179,7 @@ impl Tenant {
         context
             .sleep(Duration::from_micros(bytes as u64 * 1_000_000 / SPLIT_BYTES_PER_SECOND))
             .await;
-        while self.parts.engine.pressure() != Pressure::None {
+        while self.parts.engine.pressure() != EngineBackPressure::None {
             context.sleep(PAUSE_MAX).await;
         }
     }
@@ -196,14 +201,19 @@ impl Tenant {
         let (fence, time) = ledger.claim().await?;
         let residence = self.group.rows(self.shard).residence().ok()?;
         let (epoch, stage) =
-            residence.map_or((0, ResidenceStage::Serving), |it| (it.epoch, it.stage));
+            residence.map_or((0, ShardGroupStage::Serving), |it| (it.epoch, it.stage));
         Some(MigrationClaim { tenant: self, ledger, fence, time, epoch, stage })
     }
 }
 
 impl MigrationClaim<'_> {
     /// Commits writes, and with the last of them a residence.
-    async fn write(&mut self, writes: Vec<Write>, epoch: u32, stage: ResidenceStage) -> Option<()> {
+    async fn write(
+        &mut self,
+        writes: Vec<RowWrite>,
+        epoch: u32,
+        stage: ShardGroupStage,
+    ) -> Option<()> {
         let (mut batch, mut bytes) = (Vec::new(), 0);
         for write in writes {
             if bytes > 0 && bytes + write.bytes() > EFFECTS_BYTES_MAX {
@@ -213,13 +223,13 @@ impl MigrationClaim<'_> {
             bytes += write.bytes();
             batch.push(write);
         }
-        let after = Position { time: self.time, ..self.tenant.group.head().position() };
-        let value = Some(Residence { epoch, after, stage }.encoded(Release::NEWEST));
-        batch.push(Write { key: storage::residence(), value });
+        let after = LogPosition { time: self.time, ..self.tenant.group.head().position() };
+        let value = Some(ShardGroupState { epoch, after, stage }.encoded(Release::NEWEST));
+        batch.push(RowWrite { key: storage::residence(), value });
         self.commit(batch).await
     }
 
-    async fn commit(&mut self, writes: Vec<Write>) -> Option<()> {
+    async fn commit(&mut self, writes: Vec<RowWrite>) -> Option<()> {
         let (fence, time) =
             (Fence { sequence: self.fence.sequence + 1, ..self.fence }, Time(self.time.0 + 1));
         (self.fence, self.time) = self.ledger.commit(Record { fence, time, writes }).await?;
@@ -227,7 +237,7 @@ impl MigrationClaim<'_> {
     }
 
     /// Writes a residence, and then removes all rows.
-    async fn remove_rows(&mut self, epoch: u32, stage: ResidenceStage) -> Option<()> {
+    async fn remove_rows(&mut self, epoch: u32, stage: ShardGroupStage) -> Option<()> {
         self.write(Vec::new(), epoch, stage).await?;
         let (tenant, mut next) = (self.tenant, Vec::new());
         loop {
@@ -235,7 +245,7 @@ impl MigrationClaim<'_> {
             if rows.is_empty() || probe::mutant!(MigrationKeepsOldRows) {
                 return Some(());
             }
-            self.commit(rows.into_iter().map(|(key, _)| Write { key, value: None }).collect())
+            self.commit(rows.into_iter().map(|(key, _)| RowWrite { key, value: None }).collect())
                 .await?;
             tenant.throttle(SPLIT_STEP_BYTES).await;
         }

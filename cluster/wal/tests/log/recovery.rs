@@ -8,7 +8,7 @@ use bytes::Bytes;
 use probe::{Mutant, assert_kills};
 use wal::folder::Folder;
 use wal::memory::{FolderOperation, MemoryFolder};
-use wal::{LOST, LogError, Write, Writer};
+use wal::{LOST, LogError, WalWrite, WalWriter};
 
 use crate::rig::{Chance, GROUPS, Model, Models, Rig, SMALL, append, draw, live, memory};
 use crate::temporary::Temporary;
@@ -23,7 +23,7 @@ fn recorded(seed: u64) -> (Vec<FolderOperation>, Vec<BTreeMap<u32, usize>>, Hist
     folder.record();
     let (mut chance, mut history, mut acknowledged) = (Chance(seed), History::new(), Vec::new());
     let mut rig = Rig::open(&memory(&folder), &SMALL).unwrap();
-    let mut sync = |writer: &mut Writer, counts: BTreeMap<u32, usize>| {
+    let mut sync = |writer: &mut WalWriter, counts: BTreeMap<u32, usize>| {
         writer.sync().unwrap();
         let before = acknowledged.last().cloned().unwrap_or_default();
         // The durability marker after the fsync is the last step; no earlier step has acknowledged these writes.
@@ -39,7 +39,7 @@ fn recorded(seed: u64) -> (Vec<FolderOperation>, Vec<BTreeMap<u32, usize>>, Hist
             let mut model = states.last().unwrap().clone();
             let write = draw(&mut chance, &model);
             // Each entry is a record: the group may end behind any of them.
-            if let Write::Append { first, entries } = &write {
+            if let WalWrite::Append { first, entries } = &write {
                 for (index, entry) in (*first..).zip(entries) {
                     model.entries.insert(index, entry.clone());
                     states.push(model.clone());
@@ -104,7 +104,7 @@ fn an_entry_does_not_pass_for_a_batch() {
         let folder = MemoryFolder::default();
         let mut rig = Rig::open(&memory(&folder), &SMALL).unwrap();
         rig.write(vec![(0, append(0, "a"))]).unwrap();
-        let write = Write::Append { first: 1, entries: vec![entry.clone()] };
+        let write = WalWrite::Append { first: 1, entries: vec![entry.clone()] };
         rig.appender.submit(vec![(0, write)], Box::new(drop)).unwrap();
         rig.writer.write().unwrap();
         let left = folder.crash(&mut |max| chance.below(max));
@@ -129,13 +129,14 @@ fn entries_recovered_after_a_crash_survive_more_writes() {
             for group in 0..GROUPS {
                 let mut model = rig.model(group).unwrap();
                 // No entry is left that retains a segment.
-                let purge = Write::Purge { upto: model.next(), mark: Bytes::from_static(b"all") };
+                let purge =
+                    WalWrite::Purge { upto: model.next(), mark: Bytes::from_static(b"all") };
                 model.apply(&purge);
                 writes.push((group, purge));
                 expected.insert(group, model);
             }
             rig.write(writes).unwrap();
-            rig.write(vec![(0, Write::Label(Bytes::from_static(b"later")))]).unwrap();
+            rig.write(vec![(0, WalWrite::Label(Bytes::from_static(b"later")))]).unwrap();
             expected.get_mut(&0).unwrap().label = Some(Bytes::from_static(b"later"));
             let again = Rig::open(&memory(&after), &SMALL).unwrap();
             assert_eq!(again.recovered.damaged, BTreeMap::new(), "seed {seed} step {step}");
@@ -214,7 +215,7 @@ fn damage_before_an_unfinished_batch_is_not_forgotten() {
     let left = MemoryFolder::default();
     let mut rig = Rig::open(&memory(&left), &SMALL).unwrap();
     for group in 0..GROUPS {
-        rig.write(vec![(group, Write::Label(Bytes::from_static(b"label")))]).unwrap();
+        rig.write(vec![(group, WalWrite::Label(Bytes::from_static(b"label")))]).unwrap();
     }
     let name = left.names().unwrap().remove(0);
     let file = left.open(&name).unwrap();
@@ -244,7 +245,7 @@ fn check_remembered(
     let Ok(mut rig) = Rig::open(&memory(&opened), &SMALL) else { return 0 };
     // Segments that no group needs any more are removed with the next write.
     let sound = (0..GROUPS).filter(|it| rig.appender.group(*it).damage().is_none());
-    let later = |group| (group, Write::Label(Bytes::from_static(b"later")));
+    let later = |group| (group, WalWrite::Label(Bytes::from_static(b"later")));
     rig.write(sound.map(later).collect()).unwrap();
     let damaged: Vec<_> = rig.recovered.damaged.keys().collect();
     let is_broken = !rig.recovered.damage.is_empty();
@@ -305,7 +306,7 @@ fn a_missing_segment_is_damage_and_a_reset_mends_the_group() {
 
     let mut rig = Rig::open(&memory(&folder), &SMALL).unwrap();
     assert!(rig.recovered.damaged.contains_key(&0), "it stays damaged");
-    rig.write(vec![(0, Write::Reset), (0, append(7, "anew"))]).unwrap();
+    rig.write(vec![(0, WalWrite::Reset), (0, append(7, "anew"))]).unwrap();
     assert_eq!(rig.model(0).unwrap().entries.len(), 1);
     for index in 8..40 {
         rig.write(vec![(0, append(index, &"x".repeat(100)))]).unwrap();
@@ -320,7 +321,7 @@ fn a_group_that_was_condemned_is_damaged_until_it_is_reset() {
     let folder = MemoryFolder::default();
     let mut rig = Rig::open(&memory(&folder), &SMALL).unwrap();
     rig.write(vec![(0, append(1, "x")), (1, append(1, "x"))]).unwrap();
-    rig.write(vec![(0, Write::Condemn)]).unwrap();
+    rig.write(vec![(0, WalWrite::Condemn)]).unwrap();
     assert!(rig.appender.group(0).damage().is_some() && rig.appender.group(1).damage().is_none());
     assert_eq!(
         rig.write(vec![(0, append(2, "y"))]).unwrap_err().kind(),
@@ -334,7 +335,7 @@ fn a_group_that_was_condemned_is_damaged_until_it_is_reset() {
     }
     let mut rig = Rig::open(&memory(&folder), &SMALL).unwrap();
     assert!(rig.recovered.damaged.keys().eq([&0]), "also when segments have ended since");
-    rig.write(vec![(0, Write::Reset), (0, append(7, "anew"))]).unwrap();
+    rig.write(vec![(0, WalWrite::Reset), (0, append(7, "anew"))]).unwrap();
     let rig = Rig::open(&memory(&folder), &SMALL).unwrap();
     assert!(rig.recovered.damaged.is_empty(), "{:?}", rig.recovered);
 }

@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use wal::folder::Folder;
 use wal::memory::MemoryFolder;
-use wal::{Appender, GroupId, LogError, Options, Recovered, Write, Writer};
+use wal::{Appender, LogError, WalGroupId, WalOptions, WalRecoveryReport, WalWrite, WalWriter};
 
 /// Small segments, and hardly anything in memory.
-pub(crate) const SMALL: Options = Options { segment_bytes: 1_500, tail_bytes: 200, salt: 7 };
+pub(crate) const SMALL: WalOptions = WalOptions { segment_bytes: 1_500, tail_bytes: 200, salt: 7 };
 
 /// Splitmix64.
 pub(crate) struct Chance(pub u64);
@@ -36,7 +36,7 @@ pub(crate) struct Model {
     pub entries: BTreeMap<u64, Bytes>,
 }
 
-pub(crate) type Models = BTreeMap<GroupId, Model>;
+pub(crate) type Models = BTreeMap<WalGroupId, Model>;
 
 impl Model {
     pub(crate) fn next(&self) -> u64 {
@@ -44,30 +44,30 @@ impl Model {
         last.or(self.purged.as_ref().map(|(index, _)| *index)).map_or(0, |it| it + 1)
     }
 
-    pub(crate) fn apply(&mut self, write: &Write) {
+    pub(crate) fn apply(&mut self, write: &WalWrite) {
         match write {
-            Write::Append { first, entries } => {
+            WalWrite::Append { first, entries } => {
                 self.entries.extend((*first..).zip(entries.iter().cloned()));
             }
-            Write::Label(label) => self.label = Some(label.clone()),
-            Write::Vote(vote) => self.vote = Some(vote.clone()),
-            Write::Committed(committed) => self.committed = Some(committed.clone()),
-            Write::Truncate { after } => {
+            WalWrite::Label(label) => self.label = Some(label.clone()),
+            WalWrite::Vote(vote) => self.vote = Some(vote.clone()),
+            WalWrite::Committed(committed) => self.committed = Some(committed.clone()),
+            WalWrite::Truncate { after } => {
                 let from = after.map_or(0, |it| it + 1);
                 self.entries.split_off(&from);
             }
-            Write::Purge { upto, mark } => {
+            WalWrite::Purge { upto, mark } => {
                 self.entries = self.entries.split_off(&(upto + 1));
                 self.purged = Some((*upto, mark.clone()));
             }
-            Write::Condemn => {}
-            Write::Reset => *self = Self::default(),
+            WalWrite::Condemn => {}
+            WalWrite::Reset => *self = Self::default(),
         }
     }
 }
 
 /// A random write that is valid in this state.
-pub(crate) fn draw(chance: &mut Chance, model: &Model) -> Write {
+pub(crate) fn draw(chance: &mut Chance, model: &Model) -> WalWrite {
     let text = |chance: &mut Chance| {
         let length = usize::try_from(chance.below(120)).unwrap();
         Bytes::from(vec![b'a' + u8::try_from(chance.below(26)).unwrap(); length])
@@ -75,39 +75,39 @@ pub(crate) fn draw(chance: &mut Chance, model: &Model) -> Write {
     let next = model.next();
     let first = model.entries.first_key_value().map_or(next, |(index, _)| *index);
     match chance.below(20) {
-        0 => Write::Vote(text(chance)),
-        7 => Write::Label(text(chance)),
-        1 => Write::Committed(text(chance)),
+        0 => WalWrite::Vote(text(chance)),
+        7 => WalWrite::Label(text(chance)),
+        1 => WalWrite::Committed(text(chance)),
         2 if next > first => {
             let cut = first + chance.below(next - first + 1);
-            Write::Truncate { after: cut.checked_sub(1) }
+            WalWrite::Truncate { after: cut.checked_sub(1) }
         }
         3 | 4 if next > first => {
-            Write::Purge { upto: first + chance.below(next - first), mark: text(chance) }
+            WalWrite::Purge { upto: first + chance.below(next - first), mark: text(chance) }
         }
-        5 if chance.below(8) == 0 => Write::Purge { upto: next + 3, mark: text(chance) },
-        6 if chance.below(12) == 0 => Write::Reset,
+        5 if chance.below(8) == 0 => WalWrite::Purge { upto: next + 3, mark: text(chance) },
+        6 if chance.below(12) == 0 => WalWrite::Reset,
         _ => {
             let entries = (0..=chance.below(4)).map(|_| text(chance)).collect();
-            Write::Append { first: next, entries }
+            WalWrite::Append { first: next, entries }
         }
     }
 }
 
 pub(crate) struct Rig {
     pub appender: Appender,
-    pub writer: Writer,
-    pub recovered: Recovered,
+    pub writer: WalWriter,
+    pub recovered: WalRecoveryReport,
 }
 
 impl Rig {
-    pub(crate) fn open(folder: &Arc<dyn Folder>, options: &Options) -> Result<Self, LogError> {
+    pub(crate) fn open(folder: &Arc<dyn Folder>, options: &WalOptions) -> Result<Self, LogError> {
         let (appender, writer, recovered) = wal::open(folder, options, || {})?;
         Ok(Self { appender, writer, recovered })
     }
 
     /// Submits, writes and syncs.
-    pub(crate) fn write(&mut self, writes: Vec<(GroupId, Write)>) -> io::Result<()> {
+    pub(crate) fn write(&mut self, writes: Vec<(WalGroupId, WalWrite)>) -> io::Result<()> {
         let done = Arc::new(AtomicBool::new(false));
         let reported = Arc::clone(&done);
         let on_done =
@@ -121,7 +121,7 @@ impl Rig {
     }
 
     /// The actual state of a group.
-    pub(crate) fn model(&self, group: GroupId) -> io::Result<Model> {
+    pub(crate) fn model(&self, group: WalGroupId) -> io::Result<Model> {
         let log = self.appender.group(group);
         let first = log.first_index().unwrap_or(0);
         let end = log.last_index().map_or(0, |it| it + 1);
@@ -150,8 +150,8 @@ pub(crate) fn memory(folder: &MemoryFolder) -> Arc<dyn Folder> {
     Arc::new(folder.clone())
 }
 
-pub(crate) fn append(first: u64, text: &str) -> Write {
-    Write::Append { first, entries: vec![Bytes::copy_from_slice(text.as_bytes())] }
+pub(crate) fn append(first: u64, text: &str) -> WalWrite {
+    WalWrite::Append { first, entries: vec![Bytes::copy_from_slice(text.as_bytes())] }
 }
 
 pub(crate) fn check(rig: &Rig, models: &Models) {

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use wal::folder::Folder;
 use wal::memory::MemoryFolder;
 use wal::thread::WriterThread;
-use wal::{ENTRY_BYTES_MAX, LogError, Options, Write};
+use wal::{ENTRY_BYTES_MAX, LogError, WalOptions, WalWrite};
 
 use crate::rig::{Rig, SMALL, append, check, live, memory};
 use crate::temporary::Temporary;
@@ -29,11 +29,11 @@ fn what_is_written_is_read_and_found_again() {
 fn segments_go_when_nothing_in_them_is_needed() {
     let folder = MemoryFolder::default();
     let mut rig = Rig::open(&memory(&folder), &SMALL).unwrap();
-    rig.write(vec![(9, Write::Vote(Bytes::from_static(b"kept for ever")))]).unwrap();
+    rig.write(vec![(9, WalWrite::Vote(Bytes::from_static(b"kept for ever")))]).unwrap();
     for index in 0..200 {
         rig.write(vec![(0, append(index, &"x".repeat(100)))]).unwrap();
         if index % 10 == 9 {
-            rig.write(vec![(0, Write::Purge { upto: index - 3, mark: Bytes::new() })]).unwrap();
+            rig.write(vec![(0, WalWrite::Purge { upto: index - 3, mark: Bytes::new() })]).unwrap();
         }
     }
     assert!(rig.appender.segments() <= 4, "{}", rig.appender.segments());
@@ -52,8 +52,8 @@ fn bad_input_changes_nothing() {
         vec![(0, append(7, "hole"))],
         vec![(0, append(5, "again"))],
         vec![(0, append(6, "fits")), (0, append(8, "hole"))],
-        vec![(0, Write::Append { first: 6, entries: vec![long.clone()] })],
-        vec![(0, Write::Vote(long))],
+        vec![(0, WalWrite::Append { first: 6, entries: vec![long.clone()] })],
+        vec![(0, WalWrite::Vote(long))],
     ];
     for writes in cases {
         let error = rig.appender.submit(writes, Box::new(|_| panic!("refused"))).unwrap_err();
@@ -152,7 +152,7 @@ fn files_of_others_are_refused() {
 #[test]
 fn one_fsync_serves_many_and_answers_in_order() {
     let temporary = Temporary::new("thread");
-    let (appender, writer, _) = wal::open(&temporary.folder(), &Options::new(7), || {}).unwrap();
+    let (appender, writer, _) = wal::open(&temporary.folder(), &WalOptions::new(7), || {}).unwrap();
     let running = WriterThread::start(writer, drop, |error| panic!("{error}")).unwrap();
     let done = Arc::new(Mutex::new(BTreeMap::<u32, Vec<u64>>::new()));
     let submitted = AtomicU64::new(0);
@@ -187,18 +187,18 @@ fn one_fsync_serves_many_and_answers_in_order() {
 #[ignore = "a figure: it writes a gibibyte"]
 fn a_gibibyte_is_opened_quickly() {
     let temporary = Temporary::new("gibibyte");
-    let mut rig = Rig::open(&temporary.folder(), &Options::new(7)).unwrap();
+    let mut rig = Rig::open(&temporary.folder(), &WalOptions::new(7)).unwrap();
     let entry = Bytes::from(vec![7; 1_024]);
     for batch in 0..1_024 {
         let writes = (0..32).map(|group| {
             let entries = vec![entry.clone(); 32];
-            (group, Write::Append { first: batch * 32, entries })
+            (group, WalWrite::Append { first: batch * 32, entries })
         });
         rig.write(writes.collect()).unwrap();
     }
     drop(rig);
     let began = std::time::Instant::now();
-    let rig = Rig::open(&temporary.folder(), &Options::new(7)).unwrap();
+    let rig = Rig::open(&temporary.folder(), &WalOptions::new(7)).unwrap();
     let lasted = began.elapsed();
     assert!(lasted.as_secs() < 10, "{} bytes in {lasted:?}", rig.recovered.bytes);
 }

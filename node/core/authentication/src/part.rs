@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway::part::{Configured, Mount, OpenError};
+use gateway::part::{ConfiguredPart, Mount, OpenError};
 
 use crate::Jwt;
 use crate::verification::{AuthError, CACHE_TTL, TokenCache, TokenVerifyFn, User};
@@ -39,8 +39,8 @@ impl Authentication {
     }
 
     /// The part for a node. `App::authenticate` adds it.
-    pub fn part(self) -> Configured {
-        Configured::new(move |node| self.open(node))
+    pub fn part(self) -> ConfiguredPart {
+        ConfiguredPart::new(move |node| self.open(node))
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
@@ -56,8 +56,8 @@ impl Authentication {
 
 /// The last part of the nodes of `dev`. If the application has no users, the token `dev-NAME` authenticates the user
 /// `NAME`.
-pub fn development_users() -> Configured {
-    Configured::new(|node| {
+pub fn development_users() -> ConfiguredPart {
+    ConfiguredPart::new(|node| {
         if node.gateway.authenticator.has_users() {
             return Ok(());
         }

@@ -11,10 +11,10 @@ use cluster::request::Trace;
 use config::{Config, Section, SettingError};
 use entity::{Caller, Id, Time};
 use gateway::Plugin;
-use gateway::driver::{Driver, RequestScope};
+use gateway::driver::{OperationDriver, RequestScope};
 use gateway::part::{Mount, OpenError, Part};
 use http::Uri;
-use jwt::{Claims, ExpectedClaims, Issuers, Secret, TokenError};
+use jwt::{Claims, ExpectedClaims, HmacSecret, IssuerKeyCache, JwtError};
 use outbound::Egress;
 use runtime::client::REQUEST_DEADLINE;
 use serde::Deserialize;
@@ -55,7 +55,7 @@ impl Jwt {
     }
 
     /// Checks the arguments, and reads the secret if there is one.
-    fn read_secret(&self) -> Result<Option<Secret>, String> {
+    fn read_secret(&self) -> Result<Option<HmacSecret>, String> {
         if self.audience.is_empty() {
             return Err("the audience is empty".to_owned());
         }
@@ -65,7 +65,7 @@ impl Jwt {
             if text.trim().len() < SECRET_BYTES_MIN {
                 return Err(format!("{name}: use a secret of at least {SECRET_BYTES_MIN} bytes"));
             }
-            return Ok(Some(Secret::new(text.trim().as_bytes())));
+            return Ok(Some(HmacSecret::new(text.trim().as_bytes())));
         }
         if self.issuer.is_empty() {
             return Err("the issuer is empty".to_owned());
@@ -80,7 +80,7 @@ impl Jwt {
     pub(crate) fn open(
         self,
         node: &Mount<'_>,
-        accounts: Option<Driver>,
+        accounts: Option<OperationDriver>,
     ) -> Result<TokenVerifyFn, OpenError> {
         let secret = self.read_secret().map_err(|why| {
             OpenError::Io(
@@ -88,7 +88,7 @@ impl Jwt {
                 io::Error::new(ErrorKind::InvalidInput, why),
             )
         })?;
-        let issuers = Issuers::new(node.need::<Egress>().client(None));
+        let issuers = IssuerKeyCache::new(node.need::<Egress>().client(None));
         let verifier = Arc::new(JwtVerifier { settings: self, secret, issuers, accounts });
         let client = node.gateway.client.clone();
         Ok(Arc::new(move |token| Box::pin(Arc::clone(&verifier).verify(token, client.now()))))
@@ -97,9 +97,9 @@ impl Jwt {
 
 struct JwtVerifier {
     settings: Jwt,
-    secret: Option<Secret>,
-    issuers: Issuers,
-    accounts: Option<Driver>,
+    secret: Option<HmacSecret>,
+    issuers: IssuerKeyCache,
+    accounts: Option<OperationDriver>,
 }
 
 impl JwtVerifier {
@@ -112,9 +112,9 @@ impl JwtVerifier {
             None => self.issuers.verify(&token, &expected).await,
         };
         let claims = claims.map_err(|error| match error {
-            TokenError::Expired => AuthError::Expired,
-            TokenError::Unavailable(why) => AuthError::Unavailable(why),
-            TokenError::Malformed | TokenError::Signature | TokenError::Claim(_) => {
+            JwtError::Expired => AuthError::Expired,
+            JwtError::Unavailable(why) => AuthError::Unavailable(why),
+            JwtError::Malformed | JwtError::Signature | JwtError::Claim(_) => {
                 tracing::debug!(%error, "a JWT was refused");
                 AuthError::Invalid
             }
@@ -176,7 +176,7 @@ impl Part for UserTokens {
 }
 
 /// Finds the account of a verified token. The first token of a subject opens it.
-async fn account_of(claims: &Claims, driver: &Driver) -> Result<Id, AuthError> {
+async fn account_of(claims: &Claims, driver: &OperationDriver) -> Result<Id, AuthError> {
     let subject: ExternalId = claims.subject().parse().or(Err(AuthError::Invalid))?;
     let (deadline, trace) = (Instant::now() + REQUEST_DEADLINE, Trace::default());
     let request =

@@ -16,7 +16,7 @@ pub fn routes() -> Vec<Route> {
 
 #[data]
 #[derive(Default)]
-pub struct Probe {
+pub struct ProbeEntity {
     writes: u64,
     value: String,
 }
@@ -39,7 +39,7 @@ refusals! {
 }
 
 #[actor("node.probe", key = u64, id = 60_001)]
-impl Probe {
+impl ProbeEntity {
     /// Writes a value, and counts it.
     #[command(1, json)]
     fn write_probe(

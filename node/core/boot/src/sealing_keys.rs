@@ -9,7 +9,7 @@ use std::{fs, io};
 
 use entity::sealing::{Sealer, is_sealed};
 
-use crate::secret::Secret;
+use crate::secret::ClusterSecret;
 
 /// The file in the data folder. It has one sealed key in each line.
 pub const FILE: &str = "sealing-keys";
@@ -45,7 +45,10 @@ pub fn salvage(folder: &Path) -> RecoveredSealingKeys {
 }
 
 /// The sealer that seals under the key of the first secret. Adds the keys of all secrets to those in the data folder.
-pub fn sealer<'a>(folder: &Path, secrets: impl Iterator<Item = &'a Secret>) -> io::Result<Sealer> {
+pub fn sealer<'a>(
+    folder: &Path,
+    secrets: impl Iterator<Item = &'a ClusterSecret>,
+) -> io::Result<Sealer> {
     let mut keys: Vec<_> = secrets.map(|it| it.derive("sealing")).collect();
     let (configured, path) = (Sealer::new(&keys), folder.join(FILE));
     let before = match fs::read(&path) {
@@ -89,10 +92,10 @@ mod tests {
             ("c", "abc"),
         ];
         for (names, expected) in starts {
-            let secrets: Vec<_> = names.bytes().map(|it| Secret::of(&[it])).collect();
+            let secrets: Vec<_> = names.bytes().map(|it| ClusterSecret::of(&[it])).collect();
             let node = sealer(&folder, secrets.iter()).unwrap();
             let opens = |name: &u8| {
-                let own = Sealer::new(&[Secret::of(&[*name]).derive("sealing")]);
+                let own = Sealer::new(&[ClusterSecret::of(&[*name]).derive("sealing")]);
                 node.open(b"", &own.seal(b"", b"value").unwrap()).is_some()
             };
             let opened: String = "abc".bytes().filter(opens).map(char::from).collect();

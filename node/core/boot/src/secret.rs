@@ -7,7 +7,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use entity::digest::{DIGEST_BYTES, hex, same, sha256};
-use quic::identity::{Authority, IdentityError, SECRET_BYTES_MIN};
+use quic::identity::{ClusterAuthority, IdentityError, SECRET_BYTES_MIN};
 
 use crate::world;
 
@@ -18,9 +18,9 @@ const OPERATOR_PREFIX: &str = "roost_operator_";
 
 /// The secret that all nodes of a cluster share. `Debug` does not show it.
 #[derive(Clone)]
-pub struct Secret {
+pub struct ClusterSecret {
     bytes: Vec<u8>,
-    second: Option<Box<Secret>>,
+    second: Option<Box<ClusterSecret>>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -36,7 +36,7 @@ pub enum SecretError {
     Size(PathBuf, usize),
 }
 
-impl Secret {
+impl ClusterSecret {
     pub fn random() -> Self {
         Self::of(hex(&world::secret()).as_bytes())
     }
@@ -82,8 +82,8 @@ impl Secret {
     }
 
     /// The certificate authority of a cluster with this secret.
-    pub fn authority(&self, cluster: &str) -> Result<Authority, IdentityError> {
-        let own = Authority::of(cluster, &self.bytes)?;
+    pub fn authority(&self, cluster: &str) -> Result<ClusterAuthority, IdentityError> {
+        let own = ClusterAuthority::of(cluster, &self.bytes)?;
         let Some(second) = self.second() else { return Ok(own) };
         Ok(own.trusting(second.authority(cluster)?))
     }
@@ -94,7 +94,7 @@ impl Secret {
     }
 }
 
-impl fmt::Debug for Secret {
+impl fmt::Debug for ClusterSecret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Secret(..)")
     }
@@ -111,7 +111,7 @@ pub struct OperatorToken {
 
 impl OperatorToken {
     /// The operator token of a cluster, derived from its secret.
-    pub fn of(secret: &Secret) -> Self {
+    pub fn of(secret: &ClusterSecret) -> Self {
         let text = format!("{OPERATOR_PREFIX}{}", hex(&secret.derive("operator")));
         let digest = sha256(text.as_bytes());
         Self { text, digest, second: secret.second().map(|it| Box::new(Self::of(it))) }
@@ -143,25 +143,25 @@ mod tests {
     fn a_secret_is_made_once() {
         let file = std::env::temp_dir().join(format!("roost-secret-{}", std::process::id()));
         fs::remove_file(&file).ok();
-        let made = Secret::read_or_make(&file).unwrap();
-        assert_eq!(Secret::read_or_make(&file).unwrap().bytes, made.bytes);
+        let made = ClusterSecret::read_or_make(&file).unwrap();
+        assert_eq!(ClusterSecret::read_or_make(&file).unwrap().bytes, made.bytes);
         fs::write(&file, "  too short\n").unwrap();
-        let error = Secret::read(&file).unwrap_err().to_string();
+        let error = ClusterSecret::read(&file).unwrap_err().to_string();
         assert!(error.contains("has 9 bytes; expected 16 to 4096"), "{error}");
         fs::remove_file(&file).unwrap();
-        assert!(matches!(Secret::read(&file), Err(SecretError::Io(..))));
+        assert!(matches!(ClusterSecret::read(&file), Err(SecretError::Io(..))));
     }
 
     #[test]
     fn purposes_have_independent_keys() {
-        let secret = Secret::random();
+        let secret = ClusterSecret::random();
         assert_ne!(secret.derive("operator"), secret.derive("repeats"));
         assert_eq!(format!("{secret:?}"), "Secret(..)");
     }
 
     #[test]
     fn operator_tokens_differ_and_are_not_shown() {
-        let of = || OperatorToken::of(&Secret::random());
+        let of = || OperatorToken::of(&ClusterSecret::random());
         let (one, other) = (of(), of());
         assert!(one.is(one.text()));
         assert!(!one.is(other.text()));

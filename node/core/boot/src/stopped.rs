@@ -8,15 +8,15 @@ use std::sync::Arc;
 use std::{env, io};
 
 use cluster::meta::ClusterMetadata;
-use cluster::record::Write;
+use cluster::record::RowWrite;
 use cluster::sharing::{SHARED_ABOVE, is_shared};
 use cluster::slots::{META, ShardId};
-use engine::{EngineError, State};
+use engine::{EngineError, EngineGroupState};
 use engine_fjall::ReadOnlyEngine;
 use entity::{Problem, ProblemClass, Release};
-pub use raft::stopped::{Recency, StoppedReplica};
+pub use raft::stopped::{ReplicaRecency, StoppedReplica};
 use wal::disk::DiskFolder;
-use wal::{GroupId, GroupLog, LOST, LogError};
+use wal::{GroupLog, LOST, LogError, WalGroupId};
 
 use crate::assembly::{DataDirError, DataDirIdentity};
 use crate::{sealing_keys, world};
@@ -34,12 +34,12 @@ pub struct StoppedFolder {
     pub stamp: Option<DataDirIdentity>,
     /// The cluster as the node knew it; empty if its replica of the meta group is damaged.
     pub roster: ClusterMetadata,
-    pub recency: Recency,
+    pub recency: ReplicaRecency,
     /// Messages on the damage found while opening.
     pub damage: Vec<String>,
     /// Its rows, and those that the node has set aside: damage in one shard makes it give up all of them.
     rows: Vec<StoppedNodeRows>,
-    logs: BTreeMap<GroupId, GroupLog>,
+    logs: BTreeMap<WalGroupId, GroupLog>,
     _lock: File,
 }
 
@@ -105,7 +105,7 @@ impl StoppedFolder {
         self.groups().into_iter().filter(|it| *it < SHARED_ABOVE).map(ShardId)
     }
 
-    fn groups(&self) -> BTreeSet<GroupId> {
+    fn groups(&self) -> BTreeSet<WalGroupId> {
         let of_rows = self.rows.iter().flat_map(|it| it.stored.engine().groups()).map(|it| it.0);
         of_rows.chain(self.logs.keys().copied()).filter(|it| *it != LOST).collect()
     }
@@ -141,7 +141,7 @@ impl StoppedFolder {
 fn roster_of(replica: &StoppedReplica<'_>) -> io::Result<ClusterMetadata> {
     let mut rows = BTreeMap::new();
     for record in replica.rows().chain(replica.records()) {
-        rows.extend(record?.writes.into_iter().map(|Write { key, value }| (key, value)));
+        rows.extend(record?.writes.into_iter().map(|RowWrite { key, value }| (key, value)));
     }
     Ok(ClusterMetadata::read(rows.into_iter().filter_map(|(key, row)| Some((key, row?)))))
 }
@@ -157,7 +157,7 @@ fn open_rows(folder: &Path, damage: &mut Vec<String>) -> io::Result<Vec<StoppedN
         match ReadOnlyEngine::open(&path, mirror) {
             Ok(rows) => {
                 for (group, state) in rows.engine().groups() {
-                    if let State::Damaged(what) = state {
+                    if let EngineGroupState::Damaged(what) = state {
                         note(format!("{}: {what}", title(group)));
                     }
                 }
@@ -175,7 +175,7 @@ fn open_rows(folder: &Path, damage: &mut Vec<String>) -> io::Result<Vec<StoppedN
 fn read_log(
     folder: &Path,
     damage: &mut Vec<String>,
-) -> Result<BTreeMap<GroupId, GroupLog>, LogError> {
+) -> Result<BTreeMap<WalGroupId, GroupLog>, LogError> {
     let (path, shown) = (folder.join("log"), folder.display());
     let read = path.is_dir().then(|| wal::salvage(Arc::new(DiskFolder::read_only(&path))));
     let (logs, recovered) = read.transpose()?.unwrap_or_default();
@@ -201,7 +201,7 @@ fn read_log(
     Ok(logs)
 }
 
-fn title(group: GroupId) -> String {
+fn title(group: WalGroupId) -> String {
     let kind = if is_shared(group) { "group" } else { "shard" };
     if group == META.0 { "the meta group".to_owned() } else { format!("{kind} {group}") }
 }

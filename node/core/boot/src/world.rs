@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use entity::{Id, Time};
-use runtime::clock::Clock;
+use runtime::clock::WallClock;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tasks::Shared;
 
@@ -16,7 +16,7 @@ pub const SECRET_BYTES: usize = 32;
 static LAG_SECONDS: AtomicU64 = AtomicU64::new(0);
 
 /// The cluster time of the node that this process is.
-static NODE_CLOCK: OnceLock<Arc<dyn Clock>> = OnceLock::new();
+static NODE_CLOCK: OnceLock<Arc<dyn WallClock>> = OnceLock::new();
 
 /// Sets the [`SystemClock`] of this process back, in whole seconds. Only nodes of a new demo cluster do.
 pub fn set_lag(lag: Duration) {
@@ -28,7 +28,7 @@ fn lag() -> Duration {
 }
 
 /// Makes [`now`] follow the cluster time of a node, for the rest of the process. Only the first call counts.
-pub fn follow(node_clock: Arc<dyn Clock>) {
+pub fn follow(node_clock: Arc<dyn WallClock>) {
     NODE_CLOCK.get_or_init(|| node_clock);
 }
 
@@ -45,7 +45,7 @@ pub fn wall() -> SystemTime {
 #[derive(Clone, Copy, Debug)]
 pub struct ProcessClock;
 
-impl Clock for ProcessClock {
+impl WallClock for ProcessClock {
     fn now(&self) -> Time {
         now()
     }
@@ -55,7 +55,7 @@ impl Clock for ProcessClock {
 #[derive(Clone, Copy, Debug)]
 pub struct SystemClock;
 
-impl Clock for SystemClock {
+impl WallClock for SystemClock {
     #[expect(clippy::disallowed_methods, reason = "this is where the clock is read")]
     fn now(&self) -> Time {
         Time(0) + SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default() - lag()

@@ -13,7 +13,7 @@ use entity::id::ID_TEXT_CHARS;
 use reqwest::Certificate;
 use serde::{Deserialize, Serialize};
 
-use crate::transport::{ApiError, Transport, origin};
+use crate::transport::{ApiError, ApiTransport, origin};
 
 /// Default address of a command that has a credential.
 const LOCAL_NODE: &str = "http://127.0.0.1:8080";
@@ -107,8 +107,8 @@ impl ClusterAccess {
     }
 
     /// Prepares connections to the nodes.
-    pub fn transport(&self) -> Result<Transport, ApiError> {
-        Transport::new(&self.to, &self.authorities)
+    pub fn transport(&self) -> Result<ApiTransport, ApiError> {
+        ApiTransport::new(&self.to, &self.authorities)
     }
 
     /// Replaces the login of a role atomically, with a file that only its owner can read.

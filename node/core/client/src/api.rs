@@ -11,7 +11,7 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 pub use crate::transport::ApiError;
-use crate::transport::{self, Transport};
+use crate::transport::{self, ApiTransport};
 
 /// Most attempts of one request. With the pauses between them, about half a minute.
 const TRIES_MAX: u32 = 16;
@@ -24,7 +24,7 @@ const ANSWER_MAX: Duration = Duration::from_mins(1);
 
 /// A request that may be sent several times.
 #[derive(Clone, Debug)]
-pub struct Call {
+pub struct ApiCall {
     pub method: Method,
     /// Path, with the query string.
     pub path: String,
@@ -36,8 +36,8 @@ pub struct Call {
 
 /// HTTP client for the nodes of a cluster.
 #[derive(Clone, Debug)]
-pub struct Api {
-    transport: Transport,
+pub struct ApiClient {
+    transport: ApiTransport,
     tries_max: u32,
     answer_max: Duration,
     is_bulk: bool,
@@ -46,13 +46,13 @@ pub struct Api {
 /// The body of a request, with its media type.
 type TypedBody = (&'static str, Bytes);
 
-impl From<Transport> for Api {
-    fn from(transport: Transport) -> Self {
+impl From<ApiTransport> for ApiClient {
+    fn from(transport: ApiTransport) -> Self {
         Self { transport, tries_max: TRIES_MAX, answer_max: ANSWER_MAX, is_bulk: false }
     }
 }
 
-impl Api {
+impl ApiClient {
     /// Creates a client for an address such as `http://127.0.0.1:8080`.
     pub fn new(to: &str) -> Result<Self, ApiError> {
         Self::any(&[to.to_owned()])
@@ -60,7 +60,7 @@ impl Api {
 
     /// Creates a client for several nodes: a request that one does not answer goes to the next.
     pub fn any(to: &[String]) -> Result<Self, ApiError> {
-        Transport::new(to, "").map(Self::from)
+        ApiTransport::new(to, "").map(Self::from)
     }
 
     /// Turns retries off.
@@ -82,17 +82,17 @@ impl Api {
     }
 
     /// Sends a request, and retries until it gets a final response.
-    pub async fn send(&self, call: &Call) -> Result<Value, ApiError> {
+    pub async fn send(&self, call: &ApiCall) -> Result<Value, ApiError> {
         let body = call.body.as_ref().map(|it| ("application/json", it.to_string().into()));
         self.send_body(call, body).await
     }
 
     /// Sends a request with the bytes of a file in place of its JSON body.
-    pub async fn upload(&self, call: &Call, bytes: Bytes) -> Result<Value, ApiError> {
+    pub async fn upload(&self, call: &ApiCall, bytes: Bytes) -> Result<Value, ApiError> {
         self.send_body(call, Some(("application/octet-stream", bytes))).await
     }
 
-    async fn send_body(&self, call: &Call, body: Option<TypedBody>) -> Result<Value, ApiError> {
+    async fn send_body(&self, call: &ApiCall, body: Option<TypedBody>) -> Result<Value, ApiError> {
         let count = self.transport.nodes().len();
         let mut node = usize::try_from(world::chance() % count as u64).expect("it was a length");
         for tries in 1..self.tries_max {
@@ -108,7 +108,7 @@ impl Api {
     async fn attempt(
         &self,
         node: usize,
-        call: &Call,
+        call: &ApiCall,
         body: Option<TypedBody>,
     ) -> Result<Value, ApiError> {
         let request = self.transport.request(node, call.method.clone(), &call.path)?;

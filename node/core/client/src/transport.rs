@@ -33,12 +33,12 @@ const ANSWER_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// Connections to the nodes of a cluster. Clones share them.
 #[derive(Clone, Debug)]
-pub struct Transport {
+pub struct ApiTransport {
     client: Client,
     nodes: Arc<[String]>,
 }
 
-impl Transport {
+impl ApiTransport {
     /// Prepares connections that trust the system's certificate authorities, and those in the PEM text `authorities`.
     pub fn new(to: &[String], authorities: &str) -> Result<Self, ApiError> {
         let nodes: Arc<[_]> = to.iter().map(|it| origin(it)).collect::<Result<_, _>>()?;

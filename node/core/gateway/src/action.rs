@@ -8,9 +8,9 @@ use axum::http::header;
 use axum::response::IntoResponse;
 use axum::routing::on;
 use bytes::Bytes;
-use cluster::meta::{ClusterMetadata, Meta, MetaKey};
+use cluster::meta::{ClusterMetadata, MetaEntity, MetaKey};
 use cluster::slots::META;
-use entity::route::{Access, Input};
+use entity::route::{Access, RouteInput};
 use entity::{Command, Method, Permission, Problem, ProblemClass};
 use futures::future::BoxFuture;
 use runtime::client::Client;
@@ -21,18 +21,18 @@ use serde_json::{Map, Value, json};
 use tokio::time::timeout_at;
 
 use crate::adapter::AdapterRequest;
-use crate::admission::{Credentials, Pass, Target};
+use crate::admission::{Credentials, LimitTarget, Pass};
 use crate::body::check_type;
 use crate::idempotency::{IdempotencyKey, fingerprint, sent_key};
 use crate::outline::Outline;
 use crate::part::Mount;
 use crate::problem::{INVALID_INPUT, NOT_READY, OUTCOME_UNKNOWN, late, respond};
-use crate::replay::Replay;
+use crate::replay::RetriableWrite;
 use crate::router::filter;
 
 /// An action, as the `OpenAPI` document describes it. One that writes takes an `Idempotency-Key`.
 #[derive(Clone, Copy, Debug)]
-pub struct Action<'a> {
+pub struct ActionSpec<'a> {
     pub name: &'static str,
     pub method: Method,
     /// Path template, with at most one parameter.
@@ -43,7 +43,7 @@ pub struct Action<'a> {
     pub problems: &'a [ProblemClass],
 }
 
-impl Action<'_> {
+impl ActionSpec<'_> {
     fn outline(&self, input: &Value, reply: &Value) -> Outline {
         let mut outline = Outline::new(self.name, "operator", self.summary)
             .secured("operator")
@@ -71,10 +71,10 @@ enum RepeatDetection {
 /// The input of an action that takes no body.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Nothing {}
+pub struct EmptyBody {}
 
 /// An admitted request to an action.
-pub struct Invocation {
+pub struct ActionInvocation {
     /// The request without its body.
     pub request: AdapterRequest,
     pub pass: Pass,
@@ -82,7 +82,7 @@ pub struct Invocation {
     pub(crate) body: Bytes,
 }
 
-impl Invocation {
+impl ActionInvocation {
     /// Derives its commands' request ids from its `Idempotency-Key`, if any, so that a retry has no second effect.
     async fn apply_idempotency_key(&mut self) -> Result<(), Problem> {
         let Self { request: AdapterRequest { gateway, head, .. }, pass, body, .. } = self;
@@ -100,7 +100,7 @@ impl Mount<'_> {
     /// the request.
     pub fn action<S, I, O, F>(
         &mut self,
-        action: &Action<'_>,
+        action: &ActionSpec<'_>,
         state: &Arc<S>,
         run: fn(Arc<S>, String, I) -> F,
     ) where
@@ -115,7 +115,7 @@ impl Mount<'_> {
     /// As [`Mount::action`], with a limit of its own for the body.
     pub fn large_action<S, I, O, F>(
         &mut self,
-        action: &Action<'_>,
+        action: &ActionSpec<'_>,
         bytes_max: usize,
         state: &Arc<S>,
         run: fn(Arc<S>, String, I) -> F,
@@ -130,7 +130,7 @@ impl Mount<'_> {
             action,
             bytes_max,
             RepeatDetection::Reply,
-            move |Invocation { pass, parameter, .. }, input| {
+            move |ActionInvocation { pass, parameter, .. }, input| {
                 let running = run(Arc::clone(&state), parameter, input);
                 async move {
                     let _pass = pass;
@@ -144,9 +144,9 @@ impl Mount<'_> {
     /// operation of its pass, whose request ids derive from the `Idempotency-Key`.
     pub fn add_action<I, O, F>(
         &mut self,
-        action: &Action<'_>,
+        action: &ActionSpec<'_>,
         bytes_max: usize,
-        run: impl Fn(Invocation, I) -> F + Send + Sync + 'static,
+        run: impl Fn(ActionInvocation, I) -> F + Send + Sync + 'static,
     ) where
         I: DeserializeOwned + JsonSchema,
         O: Serialize + JsonSchema,
@@ -162,16 +162,16 @@ impl Mount<'_> {
 
     fn insert_action<I, O, F>(
         &mut self,
-        action: &Action<'_>,
+        action: &ActionSpec<'_>,
         bytes_max: usize,
         repeats: RepeatDetection,
-        run: impl Fn(Invocation, I) -> F + Send + Sync + 'static,
+        run: impl Fn(ActionInvocation, I) -> F + Send + Sync + 'static,
     ) where
         I: DeserializeOwned + JsonSchema,
         O: Serialize + JsonSchema,
         F: Future<Output = Result<O, Problem>> + Send + 'static,
     {
-        let Action { name, method, path, summary, .. } = *action;
+        let ActionSpec { name, method, path, summary, .. } = *action;
         let reply = self.description.schema::<O>();
         let input = I::json_schema(&mut self.description.generator).to_value();
         action.outline(&input, &reply).add(&mut self.description, method.name(), path);
@@ -184,7 +184,7 @@ impl Mount<'_> {
             }))
         });
         let (gateway, action) =
-            (Arc::clone(&self.gateway), Action { name, method, path, summary, problems: &[] });
+            (Arc::clone(&self.gateway), ActionSpec { name, method, path, summary, problems: &[] });
         let serve = async move |request: Request| {
             let (request, body) = AdapterRequest::of(gateway, request);
             let trace = request.arrival.trace;
@@ -199,7 +199,7 @@ impl Mount<'_> {
 
 /// Validates the fields of a request, and starts its action, which returns JSON.
 type ActionFn = dyn Fn(
-        Invocation,
+        ActionInvocation,
         &Map<String, Value>,
     ) -> Result<BoxFuture<'static, Result<String, Problem>>, Problem>
     + Send
@@ -214,7 +214,7 @@ fn parameter(path: &str) -> Option<(usize, &str)> {
 
 /// Admits a request, and runs its action. A change is recorded in the audit log.
 async fn invoke(
-    Action { name, method, path, .. }: Action<'static>,
+    ActionSpec { name, method, path, .. }: ActionSpec<'static>,
     request: AdapterRequest,
     body: Body,
     bytes_max: usize,
@@ -226,7 +226,7 @@ async fn invoke(
     if head.uri.query().is_some_and(|it| !it.is_empty()) {
         return Err(INVALID_INPUT.because("This route takes no query string."));
     }
-    let (body, mut input) = (request.read_at_most(body, bytes_max).await?, Input::default());
+    let (body, mut input) = (request.read_at_most(body, bytes_max).await?, RouteInput::default());
     // The key may have been revoked while the body arrived.
     pass.authenticate_anew(&head.headers).await?;
     if !body.is_empty() {
@@ -240,19 +240,19 @@ async fn invoke(
 
     let (mut recording, mut too_late) = (None, late());
     if method != Method::Get {
-        let target = Target { method: method.name(), path, handle: None };
+        let target = LimitTarget { method: method.name(), path, handle: None };
         let permission = gateway.declarations().permission(target).unwrap_or(Permission::ALL);
         recording = gateway.recorder.begin(pass.author(), (name, path), permission, &input).await?;
         too_late = OUTCOME_UNKNOWN.because("Request timeout: the change may have been made.");
         pass.renew_deadline();
     }
     let (deadline, parameter) = (pass.deadline(), input.path.values().cloned().collect());
-    let mut invocation = Invocation { request, pass, parameter, body };
+    let mut invocation = ActionInvocation { request, pass, parameter, body };
     let running = async {
         if method != Method::Get {
             if repeats == RepeatDetection::Reply {
-                let Invocation { request, pass, body, .. } = &invocation;
-                let replay = Replay::of(request, pass, body).await?;
+                let ActionInvocation { request, pass, body, .. } = &invocation;
+                let replay = RetriableWrite::of(request, pass, body).await?;
                 return replay.once(async { run(invocation, &input.fields)?.await }).await;
             }
             invocation.apply_idempotency_key().await?;
@@ -273,7 +273,7 @@ pub async fn change_meta<C>(
     is_done: impl Fn(&ClusterMetadata) -> bool,
 ) -> Result<(), Problem>
 where
-    C: Command<Kind = Meta, Reply = ()>,
+    C: Command<Kind = MetaEntity, Reply = ()>,
 {
     if let Some(advice) = client.router().lost_quorum(META..) {
         return Err(NOT_READY.because(advice));

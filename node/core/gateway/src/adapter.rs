@@ -10,16 +10,16 @@ use axum::http::request::Parts;
 use axum::response::Response;
 use axum::routing::MethodFilter;
 use bytes::Bytes;
-use entity::route::{Access, Input};
+use entity::route::{Access, RouteInput};
 use entity::{Permission, Problem};
 use futures::future::BoxFuture;
 
-use crate::admission::{Credentials, Entry, Pass};
+use crate::admission::{AdmissionRequest, Credentials, Pass};
 use crate::connections::Connection;
-use crate::delegation::{self, Delegator};
-use crate::limiter::Scope;
-use crate::middleware::Arrival;
-use crate::peer::Peer;
+use crate::delegation::{self, DelegatedAccount};
+use crate::limiter::LimitScope;
+use crate::middleware::RequestArrival;
+use crate::peer::ForwardedClient;
 use crate::problem::respond;
 use crate::{Gateway, body};
 
@@ -37,14 +37,14 @@ pub struct Adapter {
 #[derive(Debug)]
 pub struct AdapterRequest {
     pub gateway: Arc<Gateway>,
-    pub arrival: Arrival,
+    pub arrival: RequestArrival,
     /// Signals the shutdown of the server.
     pub connection: Arc<Connection>,
     /// The client, as trusted proxies name it.
-    pub peer: Peer,
+    pub peer: ForwardedClient,
     pub head: Parts,
     /// The rate limits that have not been applied to it yet.
-    pub(crate) scope: Scope,
+    pub(crate) scope: LimitScope,
 }
 
 pub(crate) type AdapterHandler = Arc<
@@ -59,7 +59,7 @@ impl AdapterRequest {
         let arrival = *head.extensions.get().expect(PUT);
         let connection = head.extensions.remove().expect(PUT);
         let peer = head.extensions.remove().expect(PUT);
-        (Self { gateway, arrival, connection, peer, head, scope: Scope::Input }, body)
+        (Self { gateway, arrival, connection, peer, head, scope: LimitScope::Input }, body)
     }
 
     /// Authenticates the request, and applies the rate limits.
@@ -69,8 +69,11 @@ impl AdapterRequest {
         credentials: Credentials<'_>,
     ) -> Result<Pass, Problem> {
         let Parts { method, uri, extensions, .. } = &self.head;
-        let entry = Entry { scope: self.scope, ..Entry::of(method, uri, extensions, access) };
-        let delegator = extensions.get::<Delegator>();
+        let entry = AdmissionRequest {
+            scope: self.scope,
+            ..AdmissionRequest::of(method, uri, extensions, access)
+        };
+        let delegator = extensions.get::<DelegatedAccount>();
         let credentials =
             delegator.map_or(credentials, |it| Credentials::Authenticated(it.0.clone()));
         self.gateway.enter(entry, credentials).await
@@ -85,7 +88,7 @@ impl AdapterRequest {
         &self,
         pass: &Pass,
         (at, permission): (Adapter, Permission),
-        input: &Input,
+        input: &RouteInput,
         work: impl Future<Output = Result<T, Problem>>,
     ) -> Result<T, Problem> {
         let (recorder, named) = (&self.gateway.recorder, (at.name, at.path));

@@ -14,7 +14,7 @@ use base::limits::network::Network;
 use cluster::request::Trace;
 use entity::digest::sha256;
 use entity::reply::Reply;
-use entity::route::{Access, Input};
+use entity::route::{Access, RouteInput};
 use entity::{Caller, Permission, Problem, RequestContext};
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout_at};
@@ -27,27 +27,27 @@ use crate::driver::{AnyReply, RequestScope, StartOperation, erase, typed};
 use crate::endpoint::Endpoint;
 use crate::idempotency::IdempotencyKey;
 use crate::keys::{ApiKey, check_key, is_key, scope_missing};
-use crate::limiter::{Permit, Scope, Visitor};
-use crate::middleware::Arrival;
+use crate::limiter::{LimitScope, RateLimitPermit, RequestClient};
+use crate::middleware::RequestArrival;
 use crate::problem::{TOKEN_EXPIRED, late};
 use crate::safety::{has_password, tls_required};
-use crate::scheduler::{Flow, OperationWeight};
+use crate::scheduler::{OperationWeight, SchedulerFlow};
 
 /// A request before its admission.
 #[derive(Clone, Copy, Debug)]
-pub struct Entry<'a> {
-    pub arrival: Arrival,
-    pub visitor: &'a Visitor,
+pub struct AdmissionRequest<'a> {
+    pub arrival: RequestArrival,
+    pub visitor: &'a RequestClient,
     /// The target that the `routes` of rate limits are matched against.
-    pub target: Target<'a>,
+    pub target: LimitTarget<'a>,
     pub access: Access,
     /// The rate limits that have not been applied to it yet.
-    pub scope: Scope,
+    pub scope: LimitScope,
 }
 
 /// The target of a request, as rate limits see it.
 #[derive(Clone, Copy, Debug)]
-pub struct Target<'a> {
+pub struct LimitTarget<'a> {
     pub method: &'a str,
     /// The path of the route, or else of the request.
     pub path: &'a str,
@@ -84,7 +84,7 @@ pub struct Pass {
     address: IpAddr,
     is_bulk: bool,
     takes_passwords: bool,
-    _permit: Permit,
+    _permit: RateLimitPermit,
 }
 
 impl Gateway {
@@ -96,10 +96,10 @@ impl Gateway {
     /// Nothing has happened.
     pub async fn enter(
         self: &Arc<Self>,
-        entry: Entry<'_>,
+        entry: AdmissionRequest<'_>,
         credentials: Credentials<'_>,
     ) -> Result<Pass, Problem> {
-        let Entry { arrival, visitor, target, scope, .. } = entry;
+        let AdmissionRequest { arrival, visitor, target, scope, .. } = entry;
         let keyed = credentials.key().map(|it| visitor.with_token(it));
         let is_public = matches!(credentials, Credentials::Public(_));
         let (caller, key) = self.authorize(entry, credentials).await?;
@@ -107,7 +107,7 @@ impl Gateway {
         let permit = self.limiter.admit(visitor, target, &caller, scope).await?;
 
         let caller = if is_public { Caller::Anyone } else { caller };
-        let Arrival { deadline, trace, .. } = arrival;
+        let RequestArrival { deadline, trace, .. } = arrival;
         let request_scope = RequestScope { caller, key: None, deadline, trace, is_counted: true };
         let token = visitor.token.as_deref().filter(|_| SESSION_PATHS.contains(&target.path));
         Ok(Pass {
@@ -132,7 +132,7 @@ impl Gateway {
     /// As [`Gateway::enter`], except for rate limits.
     pub async fn authorize(
         &self,
-        entry: Entry<'_>,
+        entry: AdmissionRequest<'_>,
         credentials: Credentials<'_>,
     ) -> Result<(Caller, Option<Box<ApiKey>>), Problem> {
         if entry.visitor.acts_for.is_some() && !matches!(credentials, Credentials::Public(_)) {
@@ -163,7 +163,7 @@ impl Gateway {
     }
 
     /// A key is the operator within its scopes, and anonymous on the routes for everyone.
-    fn caller_of_key(&self, entry: Entry<'_>, key: &ApiKey) -> Result<Caller, Problem> {
+    fn caller_of_key(&self, entry: AdmissionRequest<'_>, key: &ApiKey) -> Result<Caller, Problem> {
         let declared = self.declarations().permission(entry.target);
         let permission = declared.unwrap_or(Permission::ALL);
         let caller = if permission.admits(&key.scopes, entry.target.method, None) {
@@ -181,7 +181,7 @@ impl Gateway {
         &self,
         headers: &HeaderMap,
         access: Access,
-        arrival: Arrival,
+        arrival: RequestArrival,
     ) -> Result<Caller, Problem> {
         let admitting = self.authenticator.admit(headers, access, arrival.trace);
         timeout_at(arrival.deadline, admitting).await.unwrap_or_else(|_| Err(late()))
@@ -189,10 +189,10 @@ impl Gateway {
 
     async fn caller(
         &self,
-        entry: Entry<'_>,
+        entry: AdmissionRequest<'_>,
         credentials: Credentials<'_>,
     ) -> Result<Caller, Problem> {
-        let Entry { arrival, target, access, .. } = entry;
+        let AdmissionRequest { arrival, target, access, .. } = entry;
         match credentials {
             Credentials::Headers(headers) => self.authenticate(headers, access, arrival).await,
             Credentials::Token(token) => {
@@ -214,7 +214,7 @@ impl Gateway {
     }
 }
 
-impl<'a> Entry<'a> {
+impl<'a> AdmissionRequest<'a> {
     /// An HTTP request that has passed the middleware, with the extensions that it got there.
     pub fn of(
         method: &'a Method,
@@ -225,12 +225,12 @@ impl<'a> Entry<'a> {
         const PUT: &str = "the middleware has put it there";
         let (arrival, visitor) = (*extensions.get().expect(PUT), extensions.get().expect(PUT));
         let route = extensions.get::<MatchedPath>().map(MatchedPath::as_str);
-        let target = Target::of(method, uri, route);
-        Self { arrival, visitor, target, access, scope: Scope::Input }
+        let target = LimitTarget::of(method, uri, route);
+        Self { arrival, visitor, target, access, scope: LimitScope::Input }
     }
 }
 
-impl<'a> Target<'a> {
+impl<'a> LimitTarget<'a> {
     /// The target of an HTTP request, with the pattern that its path has matched. `GET` routes also serve `HEAD`.
     pub(crate) fn of(method: &'a Method, uri: &'a Uri, route: Option<&'a str>) -> Self {
         let route = route.map(|it| it.strip_suffix('/').filter(|it| !it.is_empty()).unwrap_or(it));
@@ -305,7 +305,7 @@ impl Pass {
     ///
     /// The token is refused, or cannot be verified now.
     pub async fn authenticate_anew(&self, headers: &HeaderMap) -> Result<Caller, Problem> {
-        let arrival = Arrival::of(&self.gateway, self.trace(), 0);
+        let arrival = RequestArrival::of(&self.gateway, self.trace(), 0);
         self.gateway.authenticate(headers, Access::Anyone, arrival).await
     }
 
@@ -344,7 +344,7 @@ impl Pass {
     /// # Errors
     ///
     /// As [`Pass::run`]; 403 if the key is for another resource, or a password has come without TLS; 503 if the change cannot be recorded.
-    pub async fn serve(&self, endpoint: &Endpoint, input: &Input) -> Result<Reply, Problem> {
+    pub async fn serve(&self, endpoint: &Endpoint, input: &RouteInput) -> Result<Reply, Problem> {
         if !self.takes_passwords && has_password(endpoint.route.path, input) {
             return Err(tls_required());
         }
@@ -365,7 +365,11 @@ impl Pass {
         typed(self.schedule(weight_of(endpoint), start)).await
     }
 
-    async fn serve_operator(&self, endpoint: &Endpoint, input: &Input) -> Result<Reply, Problem> {
+    async fn serve_operator(
+        &self,
+        endpoint: &Endpoint,
+        input: &RouteInput,
+    ) -> Result<Reply, Problem> {
         let (route, gateway) = (&endpoint.route, &self.gateway);
         // The path of a public route may contain a token.
         let hides_path = route.access != Access::Operator;
@@ -414,24 +418,24 @@ impl Pass {
         &'a self,
         weight: OperationWeight,
         start: Box<StartOperation<'a>>,
-    ) -> Running<'a> {
+    ) -> OperationFuture<'a> {
         pin_in_place(move || async move {
             let begin = || self.gateway.driver.run_erased(&self.request_scope, &*start);
             self.gateway.scheduler.run(self.flow(), weight, Some(self.deadline()), begin).await
         })
     }
 
-    fn flow(&self) -> Flow {
+    fn flow(&self) -> SchedulerFlow {
         match (self.key(), self.caller()) {
-            _ if self.is_bulk => Flow::Bulk(Network::of_client(self.address)),
+            _ if self.is_bulk => SchedulerFlow::Bulk(Network::of_client(self.address)),
             _ if self.request_scope.key.as_ref().is_some_and(|it| it.has_token_ended) => {
-                Flow::Address(Network::of_client(self.address))
+                SchedulerFlow::Address(Network::of_client(self.address))
             }
-            (Some(key), _) => Flow::Key(key.id),
-            (None, Caller::Account(id)) => Flow::Account(*id),
-            (None, Caller::Operator) => Flow::Operator,
+            (Some(key), _) => SchedulerFlow::Key(key.id),
+            (None, Caller::Account(id)) => SchedulerFlow::Account(*id),
+            (None, Caller::Operator) => SchedulerFlow::Operator,
             (None, Caller::Anyone | Caller::Entity(_) | Caller::Itself) => {
-                Flow::Address(Network::of_client(self.address))
+                SchedulerFlow::Address(Network::of_client(self.address))
             }
         }
     }
@@ -450,7 +454,7 @@ impl Pass {
         weight: OperationWeight,
         turn_until: Option<Instant>,
         start: Box<StartOperation<'a>>,
-    ) -> Running<'a> {
+    ) -> OperationFuture<'a> {
         let begin = move || async move {
             let deadline = Instant::now() + self.gateway.request_timeout;
             let request_scope = RequestScope { deadline, ..self.request_scope.clone() };
@@ -475,7 +479,7 @@ impl Pass {
         retry_until: Instant,
         deadline: Instant,
         start: Box<StartOperation<'a>>,
-    ) -> Running<'a> {
+    ) -> OperationFuture<'a> {
         Box::pin(async move {
             let (mut driver, request_scope) = (
                 self.gateway.driver.clone(),
@@ -488,7 +492,7 @@ impl Pass {
     }
 }
 
-type Running<'a> = BoxFuture<'a, Result<AnyReply, Problem>>;
+type OperationFuture<'a> = BoxFuture<'a, Result<AnyReply, Problem>>;
 
 fn weight_of(endpoint: &Endpoint) -> OperationWeight {
     if endpoint.route.method == entity::Method::Get {

@@ -16,7 +16,7 @@ use base::audit::api::{
 use cluster::request::Trace;
 use entity::inspection::HIDDEN;
 use entity::permission::Audit;
-use entity::route::Input;
+use entity::route::RouteInput;
 use entity::{Id, Permission, Problem, Time};
 use runtime::client::{Client, REQUEST_DEADLINE};
 use serde_json::Value;
@@ -100,7 +100,7 @@ pub(crate) struct PendingAuditEntry<'a> {
     entry: AuditEntry,
     permission: Permission,
     path: &'static str,
-    input: &'a Input,
+    input: &'a RouteInput,
     is_replicated: bool,
     /// Its number among the requests of a sampled route, or else 0.
     sample: u64,
@@ -126,7 +126,7 @@ impl AuditRecorder {
         author: AuditActor<'_>,
         (operation, path): (&'static str, &'static str),
         permission: Permission,
-        input: &'a Input,
+        input: &'a RouteInput,
     ) -> Result<Option<PendingAuditEntry<'a>>, Problem> {
         let begin = || self.begin(author, (operation, path), permission, input);
         match permission.audit {
@@ -167,7 +167,7 @@ impl AuditRecorder {
         author: AuditActor<'_>,
         (operation, path): (&'static str, &'static str),
         permission: Permission,
-        input: &'a Input,
+        input: &'a RouteInput,
     ) -> Result<Option<PendingAuditEntry<'a>>, Problem> {
         let key = author.key.map(|it| it.id);
         if permission.audit == Audit::Off {
@@ -457,7 +457,7 @@ fn target(
     prefix: &str,
     permission: &Permission,
     path: &str,
-    input: &Input,
+    input: &RouteInput,
     reply: &Value,
 ) -> String {
     let parts = path.split('/').filter_map(|it| it.strip_prefix('{')?.strip_suffix('}'));

@@ -7,12 +7,12 @@ use std::sync::{Arc, OnceLock};
 use axum::http::{HeaderMap, HeaderValue, header};
 use base::accounts::api::{Account, Profile, TOKEN_PREFIX, Token, UserId, VerifySession};
 use boot::secret::OperatorToken;
-use cluster::request::{Answer, Trace};
-use entity::operation::Request;
+use cluster::request::{ShardResponse, Trace};
+use entity::operation::StepRequest;
 use entity::permission::ALL;
-use entity::registry::Outcome;
+use entity::registry::EncodedOutcome;
 use entity::route::{Access, admits};
-use entity::{Address, Caller, Id, Key, Kind, Problem, Query, Release, Time};
+use entity::{Caller, EntityAddress, Id, Key, Kind, Problem, Query, Release, Time};
 use futures::future::BoxFuture;
 use runtime::client::Client;
 
@@ -187,16 +187,16 @@ impl Authenticator {
         trace: Trace,
     ) -> Result<(), Problem> {
         let body = question.encoded(Release::NEWEST);
-        let to = Address { kind: Account::TAG, key: user.to_bytes() };
-        let request = Request { to, tag: Q::TAG, body };
+        let to = EntityAddress { kind: Account::TAG, key: user.to_bytes() };
+        let request = StepRequest { to, tag: Q::TAG, body };
         let client = self.client.traced(trace);
         // Boxed to keep the future small for other credentials.
         let mut answers = pin_in_place(|| client.ask_recent(Caller::Anyone, vec![request])).await;
         match answers.pop().expect("one answer for each question") {
-            Answer::Outcome(Outcome::Reply(_)) => Ok(()),
-            Answer::Outcome(Outcome::Refusal(_)) => Err(token_invalid()),
+            ShardResponse::Outcome(EncodedOutcome::Reply(_)) => Ok(()),
+            ShardResponse::Outcome(EncodedOutcome::Refusal(_)) => Err(token_invalid()),
             // Fails closed: a token that cannot be verified is not valid.
-            Answer::Failure(failure) => Err(failure.problem()),
+            ShardResponse::Failure(failure) => Err(failure.problem()),
         }
     }
 }

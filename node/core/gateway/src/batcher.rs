@@ -6,9 +6,9 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::request::Answer;
-use entity::gather::Gathered;
-use entity::{Address, Caller};
+use cluster::request::ShardResponse;
+use entity::gather::MergedCommand;
+use entity::{Caller, EntityAddress};
 use futures::StreamExt;
 use futures::stream::iter;
 use runtime::client::Client;
@@ -23,7 +23,7 @@ const PLACES_MAX: usize = 65_536;
 const SENT_AT_ONCE: usize = 64;
 
 /// An entity, and a command of its contract.
-type BatchKey = (Address, u16);
+type BatchKey = (EntityAddress, u16);
 
 /// Merges commands into batches. Clones share state.
 #[derive(Clone)]
@@ -31,7 +31,7 @@ pub struct CommandBatcher(Arc<BatcherState>);
 
 struct BatcherState {
     client: Client,
-    waiting: Shared<BTreeMap<BatchKey, Gathered>>,
+    waiting: Shared<BTreeMap<BatchKey, MergedCommand>>,
 }
 
 impl CommandBatcher {
@@ -40,7 +40,7 @@ impl CommandBatcher {
     }
 
     /// Adds commands. The first one schedules a flush.
-    pub(crate) fn take(&self, commands: Vec<Gathered>) {
+    pub(crate) fn take(&self, commands: Vec<MergedCommand>) {
         if commands.is_empty() {
             return;
         }
@@ -77,8 +77,8 @@ impl CommandBatcher {
         let sending = iter(waiting.into_values()).map(|command| async move {
             let request = command.request();
             match self.0.client.command(Caller::Anyone, None, request).await {
-                Answer::Failure(failure) if failure.is_without_effect() => Some(command),
-                Answer::Outcome(_) | Answer::Failure(_) => None,
+                ShardResponse::Failure(failure) if failure.is_without_effect() => Some(command),
+                ShardResponse::Outcome(_) | ShardResponse::Failure(_) => None,
             }
         });
         let unsent = sending.buffer_unordered(SENT_AT_ONCE).filter_map(std::future::ready);

@@ -8,7 +8,7 @@ use http_body_util::{BodyExt, LengthLimitError, Limited};
 use tokio::time::timeout_at;
 
 use crate::Gateway;
-use crate::middleware::Arrival;
+use crate::middleware::RequestArrival;
 use crate::problem::{BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, UNSUPPORTED_MEDIA_TYPE};
 
 /// The only supported content type.
@@ -17,7 +17,7 @@ const JSON: &str = "application/json";
 /// Reads a body within the default size and time limits.
 pub(crate) async fn read_in_time(
     gateway: &Gateway,
-    arrival: Arrival,
+    arrival: RequestArrival,
     headers: &HeaderMap,
     body: Body,
 ) -> Result<Bytes, Problem> {
@@ -26,7 +26,7 @@ pub(crate) async fn read_in_time(
 
 /// Reads a body of at most `bytes_max` bytes before the deadline of its request.
 pub(crate) async fn read_until(
-    arrival: Arrival,
+    arrival: RequestArrival,
     headers: &HeaderMap,
     body: Body,
     bytes_max: usize,

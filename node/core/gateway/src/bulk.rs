@@ -20,12 +20,12 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::Gateway;
-use crate::admission::{Credentials, Entry};
+use crate::admission::{AdmissionRequest, Credentials};
 use crate::endpoint::Endpoint;
 use crate::idempotency::SentKey;
-use crate::limiter::{Scope, Visitor};
-use crate::middleware::Arrival;
-use crate::problem::{BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, Effect, HTTP_ONLY};
+use crate::limiter::{LimitScope, RequestClient};
+use crate::middleware::RequestArrival;
+use crate::problem::{BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, HTTP_ONLY, ProblemEffect};
 
 /// Content type of the request and the response.
 const NDJSON: &str = "application/x-ndjson";
@@ -37,9 +37,9 @@ const AT_ONCE: usize = 16;
 pub(crate) struct BulkRequest {
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) endpoint: Arc<Endpoint>,
-    pub(crate) arrival: Arrival,
+    pub(crate) arrival: RequestArrival,
     pub(crate) caller: Caller,
-    pub(crate) visitor: Visitor,
+    pub(crate) visitor: RequestClient,
     pub(crate) head: Parts,
     pub(crate) parts: Vec<(String, String)>,
     /// The request's `Idempotency-Key`, if any: the prefix of the keys of its lines.
@@ -175,7 +175,7 @@ impl BulkRequest {
                     "status": class.status,
                     "code": class.code,
                     "detail": detail,
-                    "effect": Effect::of(class),
+                    "effect": ProblemEffect::of(class),
                 },
             }),
         };
@@ -187,13 +187,13 @@ impl BulkRequest {
         let mut input = endpoint.input(parts.iter().cloned(), "", line)?;
         input.fields.extend(endpoint.header_fields(&head.headers));
         // The request itself was already counted, which covers the first line.
-        let scope = if number == 1 { Scope::Input } else { Scope::All };
+        let scope = if number == 1 { LimitScope::Input } else { LimitScope::All };
         let (target, access) = (endpoint.target(&input), endpoint.route.access);
-        let entry = Entry { arrival: *arrival, visitor, target, access, scope };
+        let entry = AdmissionRequest { arrival: *arrival, visitor, target, access, scope };
         let mut pass = gateway.enter(entry, Credentials::Authenticated(caller.clone())).await?;
         // The body may stream for longer than its session lasts.
-        let arrival = Arrival::of(gateway, arrival.trace, 0);
-        gateway.authorize_route(Entry { arrival, ..entry }, &head.headers).await?;
+        let arrival = RequestArrival::of(gateway, arrival.trace, 0);
+        gateway.authorize_route(AdmissionRequest { arrival, ..entry }, &head.headers).await?;
         if let Some(key) = key {
             let fingerprint = endpoint.fingerprint(head, line);
             pass.set_key(Some(key.line(number)?.of(&gateway.driver, caller, fingerprint).await?));

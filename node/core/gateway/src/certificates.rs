@@ -21,7 +21,7 @@ pub(crate) const HTTP: [&[u8]; 2] = [b"h2", b"http/1.1"];
 const ACME: &[u8] = b"acme-tls/1";
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Purpose {
+pub enum TlsPurpose {
     /// Serves the host's clients.
     Clients,
     /// Answers an ACME challenge.
@@ -32,7 +32,7 @@ pub enum Purpose {
 #[derive(Clone, Default)]
 pub struct HostCertificates(Arc<Shared<TlsConfigs>>);
 
-type TlsConfigs = BTreeMap<(String, Purpose), Arc<ServerConfig>>;
+type TlsConfigs = BTreeMap<(String, TlsPurpose), Arc<ServerConfig>>;
 
 /// Reads the hosts that need a certificate. The part that serves them provides it.
 #[derive(Clone)]
@@ -44,9 +44,9 @@ pub struct CertificateSource(Arc<OnceLock<HostCertificates>>);
 
 impl HostCertificates {
     /// Replaces all certificates, for new connections. Of several for one host, the last wins.
-    pub fn replace(&self, all: Vec<(String, Purpose, CertifiedKey)>) {
+    pub fn replace(&self, all: Vec<(String, TlsPurpose, CertifiedKey)>) {
         let config = |(host, purpose, key)| {
-            let protocols: &[_] = if purpose == Purpose::Clients { &HTTP } else { &[ACME] };
+            let protocols: &[_] = if purpose == TlsPurpose::Clients { &HTTP } else { &[ACME] };
             ((host, purpose), serving(key, protocols))
         };
         let all = all.into_iter().map(config).collect();
@@ -66,7 +66,7 @@ impl CertificateSource {
 
     pub(crate) fn find(&self, hello: &ClientHello<'_>) -> Option<Arc<ServerConfig>> {
         let is_challenge = hello.alpn().is_some_and(|mut it| it.any(|it| it == ACME));
-        let purpose = if is_challenge { Purpose::Challenge } else { Purpose::Clients };
+        let purpose = if is_challenge { TlsPurpose::Challenge } else { TlsPurpose::Clients };
         let key = (hello.server_name()?.trim_end_matches('.').to_owned(), purpose);
         let all = &self.0.get()?.0;
         all.with(|it| it.get(&key).or_else(|| it.get(&(wildcard(&key.0)?, purpose))).cloned())

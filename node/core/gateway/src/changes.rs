@@ -5,7 +5,7 @@ use std::time::Duration;
 use cluster::stream::StreamId;
 use entity::Offset;
 use runtime::client::Client;
-use runtime::follow::Event;
+use runtime::follow::StreamReaderEvent;
 use tokio::time::timeout;
 
 /// Delay before resubscribing to the stream, or querying the entity again.
@@ -16,7 +16,7 @@ const RETRY_LOCKED: Duration = Duration::from_secs(10);
 
 /// The outcome of loading an entity's state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Loaded {
+pub enum StateLoadOutcome {
     Whole,
     /// A credential cannot be decrypted. That resolves without a change event, once a node that has the key leads the
     /// shard.
@@ -26,29 +26,31 @@ pub enum Loaded {
 }
 
 /// Runs `load` after each new item of a stream, and retries until it succeeds. Never returns.
-pub async fn on_change<F: Future<Output = Loaded>>(
+pub async fn on_change<F: Future<Output = StateLoadOutcome>>(
     client: &Client,
     stream: StreamId,
     load: impl Fn() -> F,
 ) {
     let (context, mut known) = (client.router().peers().context(), Offset(0));
-    let mut loaded = Loaded::Whole;
+    let mut loaded = StateLoadOutcome::Whole;
     loop {
         // Subscribing fails until the node has the cluster metadata.
         if let Ok(mut events) = client.follower().read_changes(&stream) {
             loop {
                 match timeout(RETRY_LOCKED, events.recv()).await {
                     Ok(None) => break,
-                    Ok(Some(Event::Begin(at) | Event::Gap(at) | Event::Item(at, _)))
-                        if at != known =>
-                    {
+                    Ok(Some(
+                        StreamReaderEvent::Begin(at)
+                        | StreamReaderEvent::Gap(at)
+                        | StreamReaderEvent::Item(at, _),
+                    )) if at != known => {
                         known = at;
                     }
-                    Err(_) if loaded == Loaded::Locked => {}
+                    Err(_) if loaded == StateLoadOutcome::Locked => {}
                     Ok(Some(_)) | Err(_) => continue,
                 }
                 loaded = load().await;
-                while loaded == Loaded::Failed {
+                while loaded == StateLoadOutcome::Failed {
                     context.sleep(RETRY).await;
                     loaded = load().await;
                 }

@@ -26,14 +26,14 @@ const GZIP_WINDOW_BITS: i32 = 15 + 16;
 const GZIP_EXTRA_BYTES: usize = 12;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Compression {
+pub(crate) enum ResponseCompression {
     /// Its method is never compressed.
     Never,
     Declined,
     Gzip,
 }
 
-impl Compression {
+impl ResponseCompression {
     pub(crate) fn of(head: &Parts) -> Self {
         let is_read = head.method == Method::GET || head.method == Method::HEAD;
         if !is_read {

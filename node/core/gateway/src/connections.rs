@@ -38,7 +38,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, Sleep, sleep, timeout, timeout_at};
 
-use crate::peer::Remote;
+use crate::peer::RemoteAddress;
 use crate::stream::{ClientStream, StreamState};
 
 /// How long requests in flight may take to finish at shutdown.
@@ -113,8 +113,13 @@ impl ConnectionTracker {
     }
 
     /// Serves HTTP/2, or HTTP/1.1 with upgrades, until either side closes or the server stops.
-    pub async fn serve<S>(self, stream: S, remote: Remote, router: Responder, held: Arc<Connection>)
-    where
+    pub async fn serve<S>(
+        self,
+        stream: S,
+        remote: RemoteAddress,
+        router: Responder,
+        held: Arc<Connection>,
+    ) where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let mut stream = ClientStream::new(stream);
@@ -152,7 +157,7 @@ const DISCARDED_BYTES_MAX: u64 = 1 << 20;
 /// State shared by the requests of one connection.
 struct Http1Connection {
     connection: Arc<Connection>,
-    remote: Remote,
+    remote: RemoteAddress,
     router: Responder,
     state: Arc<Shared<StreamState>>,
     drains: UnboundedSender<BoxFuture<'static, ()>>,
@@ -161,7 +166,7 @@ struct Http1Connection {
 /// Serves a connection until it is upgraded, one side ends it, or the server stops.
 pub(crate) async fn serve<S>(
     stream: ClientStream<S>,
-    remote: Remote,
+    remote: RemoteAddress,
     router: Responder,
     connection: Arc<Connection>,
     keep_alive: KeepAlive,
@@ -428,7 +433,7 @@ const CONNECTION_WINDOW_BYTES: u32 = 2 * STREAM_WINDOW_BYTES;
 /// State shared by the streams of one connection.
 struct Http2Connection {
     connection: Arc<Connection>,
-    remote: Remote,
+    remote: RemoteAddress,
     router: Responder,
     /// Work that begins in the task of the connection. [`STREAMS_MAX`] bounds it.
     tasks: UnboundedSender<BoxFuture<'static, ()>>,
@@ -439,7 +444,7 @@ struct Http2Connection {
 /// Serves a connection until its client ends it, it has been idle for too long, or the server stops.
 pub(crate) async fn serve_http2<S>(
     stream: S,
-    remote: Remote,
+    remote: RemoteAddress,
     router: Responder,
     connection: Arc<Connection>,
     keep_alive: KeepAlive,
@@ -773,14 +778,15 @@ impl Connection {
 #[derive(Clone)]
 pub struct Responder(Arc<RespondFn>);
 
-type RespondFn = dyn Fn(Request<Body>, Remote, &Arc<Connection>) -> PendingResponse + Send + Sync;
+type RespondFn =
+    dyn Fn(Request<Body>, RemoteAddress, &Arc<Connection>) -> PendingResponse + Send + Sync;
 
 /// Boxed, so that an idle connection holds no room for a request.
 pub type PendingResponse = BoxFuture<'static, Response<Body>>;
 
 impl Responder {
     pub fn new(
-        respond: impl Fn(Request<Body>, Remote, &Arc<Connection>) -> PendingResponse
+        respond: impl Fn(Request<Body>, RemoteAddress, &Arc<Connection>) -> PendingResponse
         + Send
         + Sync
         + 'static,
@@ -791,7 +797,7 @@ impl Responder {
     pub fn respond(
         &self,
         request: Request<Body>,
-        remote: Remote,
+        remote: RemoteAddress,
         connection: &Arc<Connection>,
     ) -> PendingResponse {
         (self.0)(request, remote, connection)
@@ -810,7 +816,7 @@ impl From<Router> for Responder {
 /// Puts the connection into the extensions of a request, where adapters and axum handlers find it.
 pub(crate) fn attach_connection(
     request: &mut Request<Body>,
-    remote: Remote,
+    remote: RemoteAddress,
     connection: &Arc<Connection>,
 ) {
     request.extensions_mut().insert(Arc::clone(connection));
@@ -842,7 +848,7 @@ mod tests {
         let tracker = ConnectionTracker::new(&Config::default());
         let (held, (here, there)) = (tracker.enter().await, tokio::io::duplex(SEND_BYTES_MAX));
         let mut running = JoinSet::new();
-        running.spawn(tracker.clone().serve(there, Remote::LOCAL, shed, held));
+        running.spawn(tracker.clone().serve(there, RemoteAddress::LOCAL, shed, held));
         let (client, connection) = h2::client::handshake(here).await.unwrap();
         running.spawn(connection.map(drop));
         for (method, expected) in [(Method::HEAD, ""), (Method::GET, "overloaded")] {

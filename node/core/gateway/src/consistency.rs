@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use entity::{Problem, ProblemClass};
-use runtime::reads::{Consistency, FRESH_AGE_MAX, Reads, SessionStamp};
+use runtime::reads::{Consistency, FRESH_AGE_MAX, ReadSession, SessionStamp};
 use serde_json::{Value, json};
 
 use crate::Gateway;
@@ -31,7 +31,7 @@ pub(crate) const SESSION_TOKEN_INVALID: ProblemClass =
 
 /// A request that has chosen less than strong consistency.
 pub(crate) struct RequestedConsistency {
-    pub(crate) reads: Reads,
+    pub(crate) reads: ReadSession,
     consistency: Consistency,
 }
 
@@ -56,7 +56,7 @@ impl RequestedConsistency {
                 ));
             }
         };
-        Ok(Some(Self { reads: Reads::new(gateway.client.node(), consistency), consistency }))
+        Ok(Some(Self { reads: ReadSession::new(gateway.client.node(), consistency), consistency }))
     }
 
     /// Adds the next token of the session, or the age of the answer.

@@ -15,10 +15,10 @@ use entity::{Method, Problem};
 use crate::Gateway;
 use crate::authentication::bearer_text;
 use crate::cors::is_own;
-use crate::middleware::Arrival;
-use crate::openapi::Description;
+use crate::middleware::RequestArrival;
+use crate::openapi::OpenApiBuilder;
 use crate::outline::Outline;
-use crate::peer::Peer;
+use crate::peer::ForwardedClient;
 use crate::problem::{ORIGIN_FORBIDDEN, TOKEN_INVALID, UNAUTHENTICATED, respond};
 
 /// Path of the route that sets the session cookie.
@@ -33,7 +33,7 @@ pub const CROSS_SITE: &str = "roost_oidc";
 const TOKEN_BYTES_MAX: usize = 4_000;
 
 /// Adds both routes to the `OpenAPI` document.
-pub(crate) fn describe(description: &mut Description) {
+pub(crate) fn describe(description: &mut OpenApiBuilder) {
     let outline = |name, text| {
         let outline = Outline::new(name, "gateway", text).reply(204, "Done.", &[]);
         outline.reply_headers(204, &[("Set-Cookie", &format!("The cookie `{NAME}`."))])
@@ -70,8 +70,8 @@ pub(crate) fn keep_cross_site(headers: &mut HeaderMap) {
 /// Stores a token in the cookie.
 pub(crate) async fn keep(
     State(gateway): State<Arc<Gateway>>,
-    Extension(arrival): Extension<Arrival>,
-    Extension(peer): Extension<Peer>,
+    Extension(arrival): Extension<RequestArrival>,
+    Extension(peer): Extension<ForwardedClient>,
     headers: HeaderMap,
 ) -> Response {
     let kept = try_keep(&gateway, arrival, peer, &headers).await;
@@ -80,8 +80,8 @@ pub(crate) async fn keep(
 
 async fn try_keep(
     gateway: &Gateway,
-    arrival: Arrival,
-    peer: Peer,
+    arrival: RequestArrival,
+    peer: ForwardedClient,
     headers: &HeaderMap,
 ) -> Result<Response, Problem> {
     if !is_own(headers, &peer) {

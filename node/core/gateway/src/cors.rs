@@ -14,7 +14,7 @@ use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use entity::Problem;
 
-use crate::peer::Peer;
+use crate::peer::ForwardedClient;
 use crate::problem::ORIGIN_FORBIDDEN;
 
 /// Header in which a browser says whether a request is same-origin. Pages cannot set it.
@@ -50,7 +50,7 @@ struct WebOrigin {
 
 /// Origins of other sites whose pages are allowed.
 #[derive(Debug)]
-pub struct Origins {
+pub struct AllowedOrigins {
     is_any: bool,
     listed: Vec<WebOrigin>,
     /// Origins that are allowed on any port.
@@ -87,14 +87,14 @@ impl WebOrigin {
 
     /// Whether it is this site's origin. An untrusted proxy may terminate TLS, so an `https` origin also matches a
     /// request that appears to be plain HTTP.
-    fn is_own(&self, peer: &Peer) -> bool {
+    fn is_own(&self, peer: &ForwardedClient) -> bool {
         let is_as_secure = self.scheme == "https" || (self.scheme == "http" && !peer.is_secure);
         let own = peer.host.as_ref().and_then(|host| Self::at(&self.scheme, host));
         is_as_secure && own.as_ref() == Some(self)
     }
 }
 
-impl Origins {
+impl AllowedOrigins {
     pub(crate) fn new(named: &[String]) -> Self {
         let is_any = named.iter().any(|it| it == "*");
         let exact = named.iter().filter(|it| !it.ends_with(":*"));
@@ -127,14 +127,14 @@ impl Origins {
     }
 
     /// Whether a request may open a WebSocket.
-    pub fn admit(&self, headers: &HeaderMap, peer: &Peer) -> bool {
+    pub fn admit(&self, headers: &HeaderMap, peer: &ForwardedClient) -> bool {
         let origin = headers.get(header::ORIGIN);
         is_own(headers, peer) || origin.is_some_and(|it| self.allowed(it).is_some())
     }
 }
 
 /// Whether a request is from a page of this site, or from none.
-pub(crate) fn is_own(headers: &HeaderMap, peer: &Peer) -> bool {
+pub(crate) fn is_own(headers: &HeaderMap, peer: &ForwardedClient) -> bool {
     if headers.get(FETCH_SITE).is_some_and(|it| it == "same-origin") {
         return true;
     }
@@ -144,7 +144,7 @@ pub(crate) fn is_own(headers: &HeaderMap, peer: &Peer) -> bool {
 }
 
 /// Whether a request's cookies are honoured: only for pages of this site, whichever other origins are allowed.
-pub fn is_cookie_valid(headers: &HeaderMap, peer: &Peer) -> bool {
+pub fn is_cookie_valid(headers: &HeaderMap, peer: &ForwardedClient) -> bool {
     headers.get(FETCH_SITE).is_none_or(|it| it == "same-origin") && is_own(headers, peer)
 }
 
@@ -203,9 +203,9 @@ mod tests {
         pairs.iter().map(pair).collect()
     }
 
-    fn peer(host: &str, is_secure: bool) -> Peer {
+    fn peer(host: &str, is_secure: bool) -> ForwardedClient {
         let address = IpAddr::V4(Ipv4Addr::LOCALHOST);
-        Peer { address, is_secure, host: Some(host.to_owned()), is_relayed: false }
+        ForwardedClient { address, is_secure, host: Some(host.to_owned()), is_relayed: false }
     }
 
     #[test]
@@ -253,8 +253,8 @@ mod tests {
             "http://[::1]:*",
         ]
         .map(str::to_owned);
-        let listed = Origins::new(&named);
-        let any = Origins::new(&["*".to_owned()]);
+        let listed = AllowedOrigins::new(&named);
+        let any = AllowedOrigins::new(&["*".to_owned()]);
         let cases = [
             ("https://friend.example", true),
             ("https://FRIEND.example", true),

@@ -10,17 +10,17 @@ use base::accounts::api::{
     AdmissionError, ExternalId, FindOwner, FindOwnerError, HandleName, ProfileError,
 };
 use base::accounts::external::USERS_SCOPE;
-use entity::route::{Access, Input};
+use entity::route::{Access, RouteInput};
 use entity::{Caller, Permission, Problem, ProblemClass, Refusal, Route};
 use serde_json::json;
 
 use crate::Gateway;
 use crate::adapter::{Adapter, AdapterHandler, AdapterRequest};
-use crate::admission::{Credentials, Entry, Pass};
+use crate::admission::{AdmissionRequest, Credentials, Pass};
 use crate::audit::AuditActor;
 use crate::driver::RequestScope;
 use crate::keys::{ApiKey, key_id, scope_missing};
-use crate::middleware::Arrival;
+use crate::middleware::RequestArrival;
 use crate::outline::Outline;
 use crate::part::Mount;
 use crate::problem::{INVALID_INPUT, SCOPE_MISSING, UNAUTHENTICATED};
@@ -33,7 +33,7 @@ const UNSUPPORTED: ProblemClass = ProblemClass { status: 400, code: "acting_unsu
 
 /// The account for which a request to an adapter acts.
 #[derive(Clone, Debug)]
-pub(crate) struct Delegator(pub(crate) Caller);
+pub(crate) struct DelegatedAccount(pub(crate) Caller);
 
 impl Mount<'_> {
     /// Lets servers use these adapters for their users. Describe the adapters first.
@@ -48,7 +48,11 @@ impl Mount<'_> {
 
 impl Gateway {
     /// Finds the account for which a request to a route acts.
-    pub(crate) async fn delegator(&self, entry: Entry<'_>, user: &str) -> Result<Caller, Problem> {
+    pub(crate) async fn delegator(
+        &self,
+        entry: AdmissionRequest<'_>,
+        user: &str,
+    ) -> Result<Caller, Problem> {
         self.delegate_key(entry).await?;
         if entry.access == Access::Operator || !self.authenticator.has_accounts {
             return Err(unsupported());
@@ -57,7 +61,7 @@ impl Gateway {
             INVALID_INPUT.because(format!("The header Roost-Act-As does not fit: {why}."))
         };
         let user: ExternalId = user.parse().map_err(invalid)?;
-        let Arrival { deadline, trace, .. } = entry.arrival;
+        let RequestArrival { deadline, trace, .. } = entry.arrival;
         let request_scope = RequestScope {
             caller: Caller::Operator,
             key: None,
@@ -73,7 +77,7 @@ impl Gateway {
     /// Verifies that a request may act for users, and returns its key, or `None` for the operator token.
     pub(crate) async fn delegate_key(
         &self,
-        entry: Entry<'_>,
+        entry: AdmissionRequest<'_>,
     ) -> Result<Option<Box<ApiKey>>, Problem> {
         let token = entry.visitor.token.as_deref().unwrap_or_default();
         if token.is_empty() && entry.access == Access::Account {
@@ -103,8 +107,10 @@ impl AdapterRequest {
         let mut pass =
             self.enter(Access::Operator, Credentials::Headers(&self.head.headers)).await?;
         let handle = self.head.uri.path().split('/').nth(4).unwrap_or_default();
-        let input =
-            Input { path: [("handle".to_owned(), handle.to_owned())].into(), ..Input::default() };
+        let input = RouteInput {
+            path: [("handle".to_owned(), handle.to_owned())].into(),
+            ..RouteInput::default()
+        };
         let route = (adapter.name, adapter.path);
         let recording =
             self.gateway.recorder.begin(pass.author(), route, Permission::ALL, &input).await?;
@@ -130,8 +136,9 @@ pub(crate) async fn adapt(
     mut request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
-    let (gateway, input, head) = (Arc::clone(&request.gateway), Input::default(), &request.head);
-    let entry = Entry::of(&head.method, &head.uri, &head.extensions, Access::Account);
+    let (gateway, input, head) =
+        (Arc::clone(&request.gateway), RouteInput::default(), &request.head);
+    let entry = AdmissionRequest::of(&head.method, &head.uri, &head.extensions, Access::Account);
     let (acts_for, address) = (entry.visitor.acts_for.as_deref(), entry.visitor.address);
     let caller = gateway.delegator(entry, acts_for.unwrap_or_default()).await?;
     let key = gateway.delegate_key(entry).await?;
@@ -142,7 +149,7 @@ pub(crate) async fn adapt(
         gateway.recorder.begin(author, (name, ""), PERMISSION, &input).await?
     };
 
-    request.head.extensions.insert(Delegator(caller));
+    request.head.extensions.insert(DelegatedAccount(caller));
     let result = handler(request, body).await;
     if let Some(recording) = recording {
         let problem =

@@ -10,25 +10,27 @@ use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use base::outcome::{DELIVERY_VIEW, Delivery, PAUSE_MAX, PAUSE_MIN, partly_done};
+use base::outcome::{DELIVERY_VIEW, DeliveryBarrier, PAUSE_MAX, PAUSE_MIN, partly_done};
 use base::write_check;
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use boot::world::SECRET_BYTES;
 use bytes::Bytes;
 use cluster::meta::api::SHARDS_MAX;
 use cluster::operator::TrackMessages;
-use cluster::request::{Answer, Failure, RequestId, Trace};
+use cluster::request::{RequestId, ShardFailure, ShardResponse, Trace};
 use cluster::slots::{META, ShardId};
 use config::Config;
-use entity::operation::{Done, Request, Step};
-use entity::registry::Outcome;
+use entity::operation::{OperationStep, StepRequest, StepResponse};
+use entity::registry::EncodedOutcome;
 use entity::sparse::{SPARSE_VIEW, SparseQuery};
-use entity::{Backoff, Caller, Data, Execution, Id, Problem, Progress, Release, RequestContext};
+use entity::{
+    Backoff, Caller, Data, Execution, ExecutionProgress, Id, Problem, Release, RequestContext,
+};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use runtime::client::Client;
 use runtime::meta;
-use runtime::reads::CaughtUp;
+use runtime::reads::CaughtUpReplica;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -36,13 +38,13 @@ use crate::batcher::CommandBatcher;
 use crate::idempotency::IdempotencyKey;
 use crate::idempotency_entity;
 use crate::keyed_run::RunAbort;
-use crate::passwords::Passwords;
+use crate::passwords::PasswordHasherPool;
 use crate::ports::Ports;
-use crate::problem::{Effect, INTERNAL, OUTCOME_UNKNOWN, is_repeated, late};
-use crate::signer::Signer;
+use crate::problem::{INTERNAL, OUTCOME_UNKNOWN, ProblemEffect, is_repeated, late};
+use crate::signer::ClusterSigner;
 use crate::write_check::WriteChecker;
 
-/// How long [`Step::AskReachable`] waits: longer than a typical leader election.
+/// How long [`OperationStep::AskReachable`] waits: longer than a typical leader election.
 const REACHABLE_MAX: Duration = Duration::from_secs(2);
 
 /// The reply of an operation with its type erased, so that the driver is compiled once.
@@ -74,13 +76,13 @@ pub(crate) async fn typed<T: 'static>(
 
 /// The executor of operations.
 #[derive(Clone, Debug)]
-pub struct Driver {
+pub struct OperationDriver {
     pub client: Client,
-    pub(crate) passwords: Passwords,
+    pub(crate) passwords: PasswordHasherPool,
     /// Seed of the secrets of idempotent requests. It is the same on all nodes, and never changes.
     pub(crate) secret: [u8; SECRET_BYTES],
     /// Signs URLs.
-    pub signer: Signer,
+    pub signer: ClusterSigner,
     /// Clock, random numbers and threads.
     pub ports: Ports,
     /// Batches counting commands.
@@ -105,14 +107,14 @@ pub struct RequestScope {
     pub is_counted: bool,
 }
 
-impl Driver {
-    pub fn new(client: &Client, ports: &Ports, config: &Config, secret: &Secret) -> Self {
+impl OperationDriver {
+    pub fn new(client: &Client, ports: &Ports, config: &Config, secret: &ClusterSecret) -> Self {
         Self {
             write_checker: Arc::default(),
             client: client.clone(),
-            passwords: Passwords::new(ports.clone(), config),
+            passwords: PasswordHasherPool::new(ports.clone(), config),
             secret: secret.derive("repeats"),
-            signer: Signer::of(secret),
+            signer: ClusterSigner::of(secret),
             ports: ports.clone(),
             batcher: CommandBatcher::new(client.clone()),
             shard_count: ShardCount::default(),
@@ -155,7 +157,8 @@ impl Driver {
         }
         let release =
             if is_upgraded && !taken.is_repeat { Release::NEWEST } else { Release::OLDEST };
-        let (mut execution, caught_up) = (start(&scope.caller, release), CaughtUp::default());
+        let (mut execution, caught_up) =
+            (start(&scope.caller, release), CaughtUpReplica::default());
         let result = loop {
             let progress = if taken.may_differ {
                 // The reply stored under a request id may be that of another command.
@@ -165,10 +168,10 @@ impl Driver {
                 execution.resume()
             };
             let step = match progress {
-                Progress::Step(step) => step,
-                Progress::Finished(result) => break result,
+                ExecutionProgress::Step(step) => step,
+                ExecutionProgress::Finished(result) => break result,
             };
-            let may_have_happened = taken.calls > 0 || matches!(step, Step::Call(_));
+            let may_have_happened = taken.calls > 0 || matches!(step, OperationStep::Call(_));
             let performed = {
                 // Pinned here, so that the timeout holds a pointer and not a copy.
                 let performing = pin!(self.perform(scope, step, &caught_up, &mut taken));
@@ -176,8 +179,8 @@ impl Driver {
             };
             let performed = performed.unwrap_or_else(|_late| Err(too_late(may_have_happened)));
             let done = self.or_unsupported(performed).map_err(|it| after(it, taken.calls))?;
-            taken.may_differ |=
-                taken.is_repeat && matches!(done, Done::Answers(_) | Done::Reached(_));
+            taken.may_differ |= taken.is_repeat
+                && matches!(done, StepResponse::Answers(_) | StepResponse::Reached(_));
             execution.complete(done);
         };
         if scope.is_counted {
@@ -206,16 +209,19 @@ impl Driver {
     pub(crate) async fn take_step(
         &self,
         scope: &RequestScope,
-        step: Step,
-        caught_up: &CaughtUp,
-    ) -> Result<Done, Problem> {
+        step: OperationStep,
+        caught_up: &CaughtUpReplica,
+    ) -> Result<StepResponse, Problem> {
         let mut taken = OperationProgress::default();
         self.or_unsupported(self.perform(scope, step, caught_up, &mut taken).await)
     }
 
-    fn or_unsupported(&self, performed: Result<Done, Problem>) -> Result<Done, Problem> {
+    fn or_unsupported(
+        &self,
+        performed: Result<StepResponse, Problem>,
+    ) -> Result<StepResponse, Problem> {
         match performed {
-            Err(problem) if self.is_unsupported(&problem) => Ok(Done::Unsupported),
+            Err(problem) if self.is_unsupported(&problem) => Ok(StepResponse::Unsupported),
             performed => performed,
         }
     }
@@ -224,14 +230,15 @@ impl Driver {
     pub async fn knows(&self, caller: &Caller, key: &IdempotencyKey) -> Result<bool, Problem> {
         let (name, recall) = (Some(key.command(1)), idempotency_entity::recall(key.scope));
         match self.client.command(caller.clone(), name, recall).await {
-            Answer::Outcome(_) | Answer::Failure(Failure::KeyReused | Failure::Repeated(_)) => {
+            ShardResponse::Outcome(_)
+            | ShardResponse::Failure(ShardFailure::KeyReused | ShardFailure::Repeated(_)) => {
                 Ok(true)
             }
             // Only new commands and queries can fail in this way.
-            Answer::Failure(Failure::Malformed | Failure::StorageFull | Failure::TooManyKeys) => {
-                Ok(false)
-            }
-            Answer::Failure(_) => Err(Failure::Moved.problem()),
+            ShardResponse::Failure(
+                ShardFailure::Malformed | ShardFailure::StorageFull | ShardFailure::TooManyKeys,
+            ) => Ok(false),
+            ShardResponse::Failure(_) => Err(ShardFailure::Moved.problem()),
         }
     }
 
@@ -242,83 +249,98 @@ impl Driver {
     async fn perform(
         &self,
         scope: &RequestScope,
-        step: Step,
-        caught_up: &CaughtUp,
+        step: OperationStep,
+        caught_up: &CaughtUpReplica,
         taken: &mut OperationProgress,
-    ) -> Result<Done, Problem> {
-        if !matches!(step, Step::Ask(_) | Step::Sign(_)) {
+    ) -> Result<StepResponse, Problem> {
+        if !matches!(step, OperationStep::Ask(_) | OperationStep::Sign(_)) {
             caught_up.forget();
         }
-        if matches!(step, Step::Pause(_) | Step::HashPassword(_) | Step::VerifyPassword { .. }) {
+        if matches!(
+            step,
+            OperationStep::Pause(_)
+                | OperationStep::HashPassword(_)
+                | OperationStep::VerifyPassword { .. }
+        ) {
             crate::scheduler::rest();
         }
         let (client, caller) = (|| self.client_for(scope), || scope.caller.clone());
         Ok(match step {
-            Step::Ask(asked) => answered(client().ask_after(caught_up, caller(), asked).await)?,
-            Step::AskAs(account, asked) => {
+            OperationStep::Ask(asked) => {
+                answered(client().ask_after(caught_up, caller(), asked).await)?
+            }
+            OperationStep::AskAs(account, asked) => {
                 answered(client().ask(Caller::Account(account), asked).await)?
             }
-            Step::AskRecent(asked) => answered(client().ask_recent(Caller::Anyone, asked).await)?,
-            Step::AskRecentAsCaller(asked) => answered(client().ask_recent(caller(), asked).await)?,
-            Step::Sign(text) => Done::Signature(self.signer.sign(&text)),
-            Step::AskView(write_check::NEEDED_VIEW, _) => {
-                Done::Viewed(self.checks_writes().then(|| true.encoded(Release::NEWEST)))
+            OperationStep::AskRecent(asked) => {
+                answered(client().ask_recent(Caller::Anyone, asked).await)?
             }
-            Step::AskReachable(requests) => {
+            OperationStep::AskRecentAsCaller(asked) => {
+                answered(client().ask_recent(caller(), asked).await)?
+            }
+            OperationStep::Sign(text) => StepResponse::Signature(self.signer.sign(&text)),
+            OperationStep::AskView(write_check::NEEDED_VIEW, _) => {
+                StepResponse::Viewed(self.checks_writes().then(|| true.encoded(Release::NEWEST)))
+            }
+            OperationStep::AskReachable(requests) => {
                 let answers = client().ask_within(caller(), requests, REACHABLE_MAX).await;
-                Done::Reached(answers.into_iter().map(|it| outcome(it).ok()).collect())
+                StepResponse::Reached(answers.into_iter().map(|it| outcome(it).ok()).collect())
             }
-            Step::AskView(write_check::VIEW, draft) => {
+            OperationStep::AskView(write_check::VIEW, draft) => {
                 let key = scope.key.as_ref().filter(|_| taken.names == 0);
                 Box::pin(self.check_write(&draft, &scope.caller, key, scope.deadline)).await?
             }
-            Step::AskView(DELIVERY_VIEW, question) => {
+            OperationStep::AskView(DELIVERY_VIEW, question) => {
                 let delivery = await_delivery(client(), &self.shard_count, &question);
-                Done::Viewed(Box::pin(delivery).await)
+                StepResponse::Viewed(Box::pin(delivery).await)
             }
-            Step::AskView(SPARSE_VIEW, question) => {
-                Done::Viewed(Box::pin(ask_sparse(client(), &question)).await)
+            OperationStep::AskView(SPARSE_VIEW, question) => {
+                StepResponse::Viewed(Box::pin(ask_sparse(client(), &question)).await)
             }
-            Step::AskView(view, question) => {
+            OperationStep::AskView(view, question) => {
                 let (me, rpc) = (self.client.router().peers().me(), self.client.node().rpc());
                 let limit = scope.deadline.saturating_duration_since(Instant::now());
-                Done::Viewed(rpc.call(me, view, question, limit).await.ok())
+                StepResponse::Viewed(rpc.call(me, view, question, limit).await.ok())
             }
-            Step::Call(request) => Done::Outcome(self.call(scope, request, taken).await?),
-            Step::HashPassword(password) => Done::Hash(self.passwords.hash(password).await?),
-            Step::VerifyPassword { password, hash } => {
-                Done::Verified(self.passwords.verify(password, hash).await?)
+            OperationStep::Call(request) => {
+                StepResponse::Outcome(self.call(scope, request, taken).await?)
             }
-            Step::Secret => Done::Secret(match &scope.key {
+            OperationStep::HashPassword(password) => {
+                StepResponse::Hash(self.passwords.hash(password).await?)
+            }
+            OperationStep::VerifyPassword { password, hash } => {
+                StepResponse::Verified(self.passwords.verify(password, hash).await?)
+            }
+            OperationStep::Secret => StepResponse::Secret(match &scope.key {
                 None => self.ports.secret(),
                 Some(key) => {
                     taken.secrets += 1;
                     key.secret(&self.secret, taken.secrets)
                 }
             }),
-            Step::Request => Done::Request(match &scope.key {
+            OperationStep::Request => StepResponse::Request(match &scope.key {
                 None => self.ports.id(),
                 Some(key) => self.begin(scope, key, taken).await?,
             }),
-            Step::Pause(duration) => {
+            OperationStep::Pause(duration) => {
                 sleep(duration).await;
-                Done::Paused
+                StepResponse::Paused
             }
         })
     }
 
     /// Whether a step has failed because its shard is led by a node of the previous release, or writes that release.
     pub(crate) fn is_unsupported(&self, problem: &Problem) -> bool {
-        problem.class == Failure::Malformed.class()
+        problem.class == ShardFailure::Malformed.class()
             && self.client.router().roster().releases() != Release::NEWEST
     }
 
     async fn call(
         &self,
         scope: &RequestScope,
-        mut request: Request,
+        mut request: StepRequest,
         taken: &mut OperationProgress,
-    ) -> Result<Outcome, Problem> {
+    ) -> Result<EncodedOutcome, Problem> {
         if let Some(key) = &scope.key
             && taken.names == 0
             && !key.is_home_of(&request.to)
@@ -330,7 +352,7 @@ impl Driver {
             request.body = Bytes::new();
         }
         let answer = self.client_for(scope).command(scope.caller.clone(), name, request).await;
-        if taken.may_differ && answer == Answer::Failure(Failure::Malformed) {
+        if taken.may_differ && answer == ShardResponse::Failure(ShardFailure::Malformed) {
             return Err(not_repeatable());
         }
         let outcome = outcome(answer)?;
@@ -350,10 +372,10 @@ impl Driver {
         let answer = self.client_for(scope).command(scope.caller.clone(), name, command).await;
         match outcome(answer)? {
             // The first attempt may have sent another command under this request id.
-            Outcome::Reply(bytes) => {
+            EncodedOutcome::Reply(bytes) => {
                 <Id as Data>::decode(&bytes).map_err(|_other| not_repeatable())
             }
-            Outcome::Refusal(_) => Err(not_repeatable()),
+            EncodedOutcome::Refusal(_) => Err(not_repeatable()),
         }
     }
 }
@@ -384,7 +406,7 @@ impl OperationProgress {
 
 /// The problem of a retry that cannot take the path of its first attempt.
 pub(crate) fn not_repeatable() -> Problem {
-    Failure::Expired.class().because(
+    ShardFailure::Expired.class().because(
         "The first reply to this request cannot be restored. This repeat has changed nothing; check whether the first \
          request took effect.",
     )
@@ -401,8 +423,8 @@ pub(crate) fn too_late(may_have_happened: bool) -> Problem {
 }
 
 /// Converts the entities' answers into the result of a step.
-fn answered(answers: Vec<Answer>) -> Result<Done, Problem> {
-    Ok(Done::Answers(answers.into_iter().map(outcome).collect::<Result<_, _>>()?))
+fn answered(answers: Vec<ShardResponse>) -> Result<StepResponse, Problem> {
+    Ok(StepResponse::Answers(answers.into_iter().map(outcome).collect::<Result<_, _>>()?))
 }
 
 /// Answers an encoded [`SparseQuery`].
@@ -412,10 +434,10 @@ async fn ask_sparse(client: Client, question: &[u8]) -> Option<Bytes> {
 }
 
 /// The outcome of an entity's answer, or the problem if there was none.
-fn outcome(answer: Answer) -> Result<Outcome, Problem> {
+fn outcome(answer: ShardResponse) -> Result<EncodedOutcome, Problem> {
     match answer {
-        Answer::Outcome(outcome) => Ok(outcome),
-        Answer::Failure(failure) => Err(failure.problem()),
+        ShardResponse::Outcome(outcome) => Ok(outcome),
+        ShardResponse::Failure(failure) => Err(failure.problem()),
     }
 }
 
@@ -423,9 +445,10 @@ fn outcome(answer: Answer) -> Result<Outcome, Problem> {
 /// nothing has happened becomes an unknown outcome, and an exceeded limit `partly_done`.
 pub(crate) fn after(problem: Problem, calls: usize) -> Problem {
     let class = problem.class;
-    let denies = is_repeated(class) || class.status >= 500 && Effect::of(class) == Effect::None;
+    let denies = is_repeated(class)
+        || class.status >= 500 && ProblemEffect::of(class) == ProblemEffect::None;
     match calls {
-        1.. if denies => Failure::Unknown.problem(),
+        1.. if denies => ShardFailure::Unknown.problem(),
         1.. if class.status == 413 => partly_done(problem),
         _ => problem,
     }
@@ -457,9 +480,9 @@ impl ShardCount {
     }
 }
 
-/// Answers an encoded [`Delivery`] once the messages are handled. None if that is not known in time.
+/// Answers an encoded [`DeliveryBarrier`] once the messages are handled. None if that is not known in time.
 async fn await_delivery(client: Client, shards: &ShardCount, question: &[u8]) -> Option<Bytes> {
-    let Delivery { shard, key } = Delivery::decode(question).ok()?;
+    let DeliveryBarrier { shard, key } = DeliveryBarrier::decode(question).ok()?;
     timeout(WAIT_MAX, track(&client, shards, ShardId(shard), key)).await.ok()??;
     Some(true.encoded(Release::NEWEST))
 }
@@ -480,7 +503,7 @@ async fn track(
     let (mut query, mut retries) = (TrackMessages { key, previous: None }, 0);
     loop {
         let answer = cx.ask(&shard, &query).await;
-        if answer.as_ref().is_err_and(|it| it.class == Failure::Malformed.class()) {
+        if answer.as_ref().is_err_and(|it| it.class == ShardFailure::Malformed.class()) {
             sleep(UNTRACKED_WAIT).await;
             return Some(());
         }
@@ -499,7 +522,7 @@ async fn track(
 
 #[cfg(test)]
 mod tests {
-    use entity::transaction::Limit;
+    use entity::transaction::TransactionLimit;
 
     use super::super::problem::OVERLOADED;
     use super::*;
@@ -509,11 +532,11 @@ mod tests {
         let cases = [
             (OVERLOADED, 0, "overloaded"),
             (OVERLOADED, 1, "outcome_unknown"),
-            (Failure::Quarantined.class(), 1, "outcome_unknown"),
-            (Failure::StorageFull.class(), 1, "outcome_unknown"),
-            (Limit::Messages.class(), 0, "too_many_messages"),
-            (Limit::Messages.class(), 1, "partly_done"),
-            (Failure::KeyReused.class(), 1, "idempotency_key_reused"),
+            (ShardFailure::Quarantined.class(), 1, "outcome_unknown"),
+            (ShardFailure::StorageFull.class(), 1, "outcome_unknown"),
+            (TransactionLimit::Messages.class(), 0, "too_many_messages"),
+            (TransactionLimit::Messages.class(), 1, "partly_done"),
+            (ShardFailure::KeyReused.class(), 1, "idempotency_key_reused"),
         ];
         for (class, calls, expected) in cases {
             assert_eq!(after(class.because("Because."), calls).class.code, expected, "{class:?}");

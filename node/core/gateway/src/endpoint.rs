@@ -7,19 +7,19 @@ use axum::http::{HeaderMap, HeaderValue};
 use base::custom::{Custom, VERBATIM_KEY};
 use entity::digest::DIGEST_BYTES;
 use entity::reply::Reply;
-use entity::route::Input;
+use entity::route::RouteInput;
 use entity::{Problem, RequestContext, Route};
 use schemars::SchemaGenerator;
 use serde_json::{Map, Value, json};
 
-use crate::admission::Target;
+use crate::admission::LimitTarget;
 use crate::fields::{ParameterType, RouteFields, shape};
 use crate::idempotency::{SentKey, fingerprint, fingerprint_at, sent_key};
 use crate::keys::{API_KEY_HEADER, is_key};
-use crate::limiter::Visitor;
+use crate::limiter::RequestClient;
 use crate::metrics::RouteSeries;
 use crate::openapi::open;
-use crate::paging::Paging;
+use crate::paging::RoutePaging;
 use crate::problem::{BODY_UNEXPECTED, INVALID_INPUT, NOT_FOUND, UNKNOWN_FIELD};
 use crate::versions::VersionFields;
 use crate::{json, query};
@@ -45,7 +45,7 @@ pub struct Endpoint {
     pub(crate) has_own_prefix: bool,
     pub(crate) series: RouteSeries,
     shapes: BTreeMap<String, ParameterType>,
-    paging: Option<Paging>,
+    paging: Option<RoutePaging>,
     /// Whether its field [`CUSTOM`] is a [`Custom`]. An application may give the name to another type.
     takes_custom: bool,
 }
@@ -56,7 +56,7 @@ impl Endpoint {
         let (mut fields, description) = RouteFields::of(&route, generator);
         let mut reply = (route.reply)(generator).to_value();
         open(&mut reply);
-        let paging = Paging::of(&route, is_built_in, &fields, &reply);
+        let paging = RoutePaging::of(&route, is_built_in, &fields, &reply);
         fields.properties.extend(paging.iter().flat_map(|it| it.describe(&mut reply)));
         let reply = Some(reply).filter(|it| it.get("type").is_none_or(|it| it != "null"));
         let takes_custom = fields.properties.get(CUSTOM).is_some_and(|field| {
@@ -95,7 +95,7 @@ impl Endpoint {
     }
 
     /// Runs the operation, as [`Route::run`] does, and paginates a list that does not paginate itself.
-    pub async fn run(&self, input: &Input, cx: &RequestContext) -> Result<Reply, Problem> {
+    pub async fn run(&self, input: &RouteInput, cx: &RequestContext) -> Result<Reply, Problem> {
         match &self.paging {
             Some(paging) => paging.run(&self.route, input, cx).await,
             None => self.route.run(input, cx).await,
@@ -125,7 +125,7 @@ impl Endpoint {
     }
 
     /// Makes a key in `X-Api-Key` the token of the request. Any other value is left to the operation.
-    pub(crate) fn take_key(&self, headers: &mut HeaderMap, visitor: &mut Visitor) {
+    pub(crate) fn take_key(&self, headers: &mut HeaderMap, visitor: &mut RequestClient) {
         let secret = self.api_key(headers).and_then(|it| it.to_str().ok());
         if let Some(secret) = secret.filter(|it| is_key(it)) {
             visitor.identify(secret);
@@ -140,13 +140,13 @@ impl Endpoint {
     }
 
     /// The rate-limit target of a request whose input has not been read.
-    pub fn bare_target(&self) -> Target<'static> {
-        Target { method: self.route.method.name(), path: self.route.path, handle: None }
+    pub fn bare_target(&self) -> LimitTarget<'static> {
+        LimitTarget { method: self.route.method.name(), path: self.route.path, handle: None }
     }
 
-    pub fn target<'a>(&self, input: &'a Input) -> Target<'a> {
+    pub fn target<'a>(&self, input: &'a RouteInput) -> LimitTarget<'a> {
         let handle = input.fields.get("handle").and_then(Value::as_str);
-        Target { handle, ..self.bare_target() }
+        LimitTarget { handle, ..self.bare_target() }
     }
 
     /// Whether the request may come without a body or without a query string.
@@ -160,7 +160,7 @@ impl Endpoint {
         parts: impl Iterator<Item = (String, String)>,
         query: &str,
         body: &[u8],
-    ) -> Result<Input, Problem> {
+    ) -> Result<RouteInput, Problem> {
         let parameters = query::parameters(query)?;
         if self.route.method.has_body() {
             if let Some(name) = parameters.keys().next() {
@@ -184,7 +184,7 @@ impl Endpoint {
     }
 
     /// Builds the input from all fields, including path parameters. Fails if one is missing, unknown or invalid.
-    pub fn input_of(&self, mut fields: Map<String, Value>) -> Result<Input, Problem> {
+    pub fn input_of(&self, mut fields: Map<String, Value>) -> Result<RouteInput, Problem> {
         let text = |it: Value| it.as_str().map_or_else(|| it.to_string(), str::to_owned);
         let part = |name: &str| Some((name.to_owned(), text(fields.remove(name)?)));
         let parts: Vec<_> = self.route.parts().filter_map(part).collect();
@@ -221,12 +221,12 @@ impl Endpoint {
         &self,
         parts: impl Iterator<Item = (String, String)>,
         fields: Map<String, Value>,
-    ) -> Result<Input, Problem> {
+    ) -> Result<RouteInput, Problem> {
         let is_known = |name: &str| self.shapes.contains_key(name) && !self.is_part(name);
         if let Some(name) = fields.keys().find(|it| !is_known(it)) {
             return Err(self.unknown(name, self.place()));
         }
-        let mut input = Input { path: BTreeMap::new(), fields };
+        let mut input = RouteInput { path: BTreeMap::new(), fields };
         for (name, text) in parts {
             match self.shape(&name) {
                 ParameterType::Text => {
@@ -311,7 +311,7 @@ mod tests {
             let caller = Caller::Account(entity::Id(1));
             let run = async |cx| endpoint.run(&input, &cx).await;
             let mut execution = entity::Execution::new(&caller, entity::Release::NEWEST, run);
-            if let entity::Progress::Finished(Err(problem)) = execution.resume() {
+            if let entity::ExecutionProgress::Finished(Err(problem)) = execution.resume() {
                 assert!((400..500).contains(&problem.class.status), "{problem:?}");
             }
         });

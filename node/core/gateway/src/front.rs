@@ -25,10 +25,10 @@ use crate::connections::{
     Connection, PendingResponse, Responder, attach_connection, call_router, pin_in_place,
 };
 use crate::endpoint::Endpoint;
-use crate::limiter::{Scope, Visitor};
-use crate::middleware::{Arrival, ClaimLabel, Panicked, REQUEST_ID, caught, request_id};
-use crate::peer::{Peer, Remote};
-use crate::prefix::Prefixes;
+use crate::limiter::{LimitScope, RequestClient};
+use crate::middleware::{ClaimLabel, PanicMarker, REQUEST_ID, RequestArrival, caught, request_id};
+use crate::peer::{ForwardedClient, RemoteAddress};
+use crate::prefix::PrefixRewriter;
 use crate::problem::{INTERNAL, respond};
 use crate::route_table::RouteTable;
 use crate::serve::EndpointRoute;
@@ -37,14 +37,14 @@ use crate::serve::EndpointRoute;
 const SHED: &str = "shed";
 
 /// The outermost responder of a node.
-struct Front {
+struct FrontResponder {
     gateway: Arc<Gateway>,
     claims: Vec<HostClaim>,
     /// The sections of the API without a route of the operator. Requests to the others are shed after routing.
     sheddable: BTreeSet<&'static str>,
     /// The claims behind routing. Their protocols sign or name things by the path, so it stays as it was sent.
     path_claims: Arc<[ProtocolClaim]>,
-    prefixes: Prefixes,
+    prefixes: PrefixRewriter,
     table: RouteTable<EndpointRoute>,
     routes: Router,
 }
@@ -55,7 +55,7 @@ pub(crate) fn before(
     claims: Vec<HostClaim>,
     path_claims: Arc<[ProtocolClaim]>,
     endpoints: &[Arc<Endpoint>],
-    prefixes: Prefixes,
+    prefixes: PrefixRewriter,
 ) -> Responder {
     let sections = |of_operator| -> BTreeSet<_> {
         let chosen =
@@ -64,8 +64,15 @@ pub(crate) fn before(
     };
     let sheddable = &sections(false) - &sections(true);
     let gateway = Arc::clone(gateway);
-    let front =
-        Arc::new(Front { gateway, claims, sheddable, path_claims, prefixes, table, routes });
+    let front = Arc::new(FrontResponder {
+        gateway,
+        claims,
+        sheddable,
+        path_claims,
+        prefixes,
+        table,
+        routes,
+    });
     Responder::new(move |request, remote, connection| front.respond(request, remote, connection))
 }
 
@@ -74,14 +81,14 @@ fn section(path: &str) -> Option<&str> {
     path.strip_prefix("/v2/")?.split('/').next()
 }
 
-impl Front {
+impl FrontResponder {
     fn respond(
         self: &Arc<Self>,
         mut request: Request,
-        remote: Remote,
+        remote: RemoteAddress,
         connection: &Arc<Connection>,
     ) -> PendingResponse {
-        let peer = Peer::of(remote, &self.gateway.trusted_proxies, &request);
+        let peer = ForwardedClient::of(remote, &self.gateway.trusted_proxies, &request);
         if let Some(host) = &peer.host
             && let Some(at) = self.claims.iter().rposition(|it| (it.is_claimed)(host, &request))
         {
@@ -118,7 +125,7 @@ impl Front {
 }
 
 fn shed(gateway: &Gateway, problem: &Problem) -> Response {
-    let arrival = Arrival::untraced(gateway);
+    let arrival = RequestArrival::untraced(gateway);
     gateway.metrics.answered(SHED, problem.class.status, arrival.at.elapsed());
     refuse(problem, arrival)
 }
@@ -133,11 +140,11 @@ pub(crate) struct ProtocolClaim {
 /// An adapter for all requests to other hosts than this site.
 pub(crate) struct HostClaim {
     pub(crate) name: &'static str,
-    pub(crate) is_claimed: Box<IsClaimed>,
+    pub(crate) is_claimed: Box<ClaimPredicate>,
     pub(crate) handler: AdapterHandler,
 }
 
-type IsClaimed = dyn Fn(&str, &Request) -> bool + Send + Sync;
+type ClaimPredicate = dyn Fn(&str, &Request) -> bool + Send + Sync;
 
 /// Middleware that gives a request to the first claim that recognises it, and others to the routes.
 pub(crate) async fn divert(
@@ -163,20 +170,21 @@ pub(crate) async fn divert(
 async fn serve_host(
     gateway: &Arc<Gateway>,
     claim: &HostClaim,
-    peer: Peer,
+    peer: ForwardedClient,
     mut request: Request,
 ) -> Response {
     let host = peer.host.clone().unwrap_or_default();
-    let arrival = Arrival::new(gateway, Some(request.headers()));
+    let arrival = RequestArrival::new(gateway, Some(request.headers()));
     let (method, uri) = (request.method().clone(), request.uri().clone());
-    let visitor = Visitor::new(&peer, request.headers());
+    let visitor = RequestClient::new(&peer, request.headers());
     request.extensions_mut().insert(arrival);
     request.extensions_mut().insert(peer);
     request.extensions_mut().insert(visitor.clone());
 
     let (request, body) = AdapterRequest::of(Arc::clone(gateway), request);
-    let response = caught((claim.handler)(AdapterRequest { scope: Scope::All, ..request }, body));
-    let response = response.await.unwrap_or_else(|Panicked| {
+    let response =
+        caught((claim.handler)(AdapterRequest { scope: LimitScope::All, ..request }, body));
+    let response = response.await.unwrap_or_else(|PanicMarker| {
         Err(INTERNAL.because("Internal error: the request handler panicked. Report its id."))
     });
     let mut response = response.unwrap_or_else(|problem| {
@@ -201,7 +209,7 @@ fn has_body(response: &Response) -> bool {
 }
 
 /// An error response from the node itself, in the same form as for API routes.
-pub(crate) fn refuse(problem: &Problem, arrival: Arrival) -> Response {
+pub(crate) fn refuse(problem: &Problem, arrival: RequestArrival) -> Response {
     let mut response = respond(problem, arrival.trace);
     response.headers_mut().insert(REQUEST_ID, request_id(arrival.trace));
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));

@@ -10,14 +10,14 @@ use base::outcome::PARTLY_DONE;
 use boot::world::SECRET_BYTES;
 use bytes::Bytes;
 use cluster::request::{RequestId, UNCOUNTED_PREFIX};
-use cluster::slots::{Shards, Slot};
+use cluster::slots::{HashSlot, Shards};
 use entity::digest::{DIGEST_BYTES, hex, sha256};
-use entity::{Address, Caller, Id, Key, Kind, Problem, ProblemClass};
+use entity::{Caller, EntityAddress, Id, Key, Kind, Problem, ProblemClass};
 use tasks::Shared;
 
 use crate::admission::Pass;
-use crate::driver::Driver;
-use crate::problem::{Effect, IDEMPOTENCY_KEY_INVALID};
+use crate::driver::OperationDriver;
+use crate::problem::{IDEMPOTENCY_KEY_INVALID, ProblemEffect};
 
 pub(crate) const HEADER: &str = "idempotency-key";
 
@@ -102,8 +102,9 @@ impl IdempotencyKey {
 
     /// Whether an entity is at the home of this scope, where its keys are stored. The first command under a key has to
     /// go there, or reuse of the key by another request would go unnoticed.
-    pub(crate) fn is_home_of(&self, entity: &Address) -> bool {
-        entity.kind != Shards::TAG && Slot::of(&entity.key) == Slot::of(&self.scope.to_bytes())
+    pub(crate) fn is_home_of(&self, entity: &EntityAddress) -> bool {
+        entity.kind != Shards::TAG
+            && HashSlot::of(&entity.key) == HashSlot::of(&self.scope.to_bytes())
     }
 
     /// The `n`th secret of a request without checkpoints, the same for a repeat: commands of the first attempt, which
@@ -117,7 +118,7 @@ impl IdempotencyKey {
 
 /// Whether a problem is final, so that it is stored and replayed to retries. The others are retryable.
 pub(crate) fn is_final(class: ProblemClass) -> bool {
-    let has_ended = Effect::of(class) == Effect::None || class == PARTLY_DONE;
+    let has_ended = ProblemEffect::of(class) == ProblemEffect::None || class == PARTLY_DONE;
     has_ended && class.status < 500 && class.status != 429
 }
 
@@ -190,7 +191,7 @@ impl SentKey {
     /// When the shard of the key does not answer.
     pub async fn of(
         &self,
-        driver: &Driver,
+        driver: &OperationDriver,
         caller: &Caller,
         fingerprint: [u8; DIGEST_BYTES],
     ) -> Result<IdempotencyKey, Problem> {

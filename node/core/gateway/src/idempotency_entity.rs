@@ -6,11 +6,11 @@
 //! home, it sends one to the origin, which is stored with its checkpoint and reply like any other.
 
 use bytes::Bytes;
-use cluster::slots::{SLOTS, Slot};
+use cluster::slots::{HashSlot, SLOTS};
 use entity::builtin::prelude::*;
-use entity::operation::Request;
+use entity::operation::StepRequest;
 use entity::registry::Registry;
-use entity::{Address, Command, Data, Key, Kind, Release};
+use entity::{Command, Data, EntityAddress, Key, Kind, Release};
 
 /// Echoes its text, so that a retry under the same request id gets the first one.
 #[data]
@@ -25,10 +25,10 @@ pub struct KeepAlways(pub Keep);
 /// Stateless entity that issues the id of a request, and stores replies for retries.
 #[data]
 #[derive(Default)]
-pub struct Origin {}
+pub struct IdempotencyEntity {}
 
 #[actor("gateway.origin", key = Id, id = 60_000)]
-impl Origin {
+impl IdempotencyEntity {
     /// Issues the id of a new request. A deletion under a key needs it, also on a full disk.
     #[command(1, frees_space)]
     fn begin(&mut self, cx: &mut Context) -> Id {
@@ -48,38 +48,42 @@ impl Origin {
 
 /// Registers the gateway's own entity kind.
 pub fn register(registry: &mut Registry) {
-    registry.add::<Origin>();
+    registry.add::<IdempotencyEntity>();
 }
 
 /// A command that probes whether its request id is known. Ids are looked up before commands are decoded, and this one
 /// cannot be decoded, so it has no effect and its id is not stored.
-pub(crate) fn recall(scope: Id) -> Request {
-    Request { body: Bytes::new(), ..begin(scope) }
+pub(crate) fn recall(scope: Id) -> StepRequest {
+    StepRequest { body: Bytes::new(), ..begin(scope) }
 }
 
 /// The command that stores a text in `scope`.
-pub(crate) fn keep(scope: Id, text: &str) -> Request {
+pub(crate) fn keep(scope: Id, text: &str) -> StepRequest {
     let body = Keep { text: text.to_owned() }.encoded(Release::NEWEST);
-    Request { tag: Keep::TAG, body, ..begin(scope) }
+    StepRequest { tag: Keep::TAG, body, ..begin(scope) }
 }
 
 /// As [`keep`], also on a full disk.
-pub(crate) fn keep_always(scope: Id, text: &str) -> Request {
+pub(crate) fn keep_always(scope: Id, text: &str) -> StepRequest {
     let body = KeepAlways(Keep { text: text.to_owned() }).encoded(Release::NEWEST);
-    Request { tag: KeepAlways::TAG, body, ..begin(scope) }
+    StepRequest { tag: KeepAlways::TAG, body, ..begin(scope) }
 }
 
 /// A command that consumes a request id in place of a command to another entity. Ids are deduplicated per slot.
-pub(crate) fn begin_beside(entity: &Address) -> Request {
-    let slot = Slot::of(&entity.key);
-    let scope = (0..SLOTS.into()).map(Id).find(|it| Slot::of(&it.to_bytes()) == slot);
+pub(crate) fn begin_beside(entity: &EntityAddress) -> StepRequest {
+    let slot = HashSlot::of(&entity.key);
+    let scope = (0..SLOTS.into()).map(Id).find(|it| HashSlot::of(&it.to_bytes()) == slot);
     begin(scope.expect("the first ids are in different slots"))
 }
 
 /// The command that begins a request in `scope`.
-pub(crate) fn begin(scope: Id) -> Request {
+pub(crate) fn begin(scope: Id) -> StepRequest {
     let body = Begin {}.encoded(Release::NEWEST);
-    Request { to: Address { kind: Origin::TAG, key: scope.to_bytes() }, tag: Begin::TAG, body }
+    StepRequest {
+        to: EntityAddress { kind: IdempotencyEntity::TAG, key: scope.to_bytes() },
+        tag: Begin::TAG,
+        body,
+    }
 }
 
 #[cfg(test)]
@@ -90,7 +94,8 @@ mod tests {
 
     #[test]
     fn the_first_ids_are_in_different_slots() {
-        let slots: BTreeSet<_> = (0..SLOTS.into()).map(|it| Slot::of(&Id(it).to_bytes())).collect();
+        let slots: BTreeSet<_> =
+            (0..SLOTS.into()).map(|it| HashSlot::of(&Id(it).to_bytes())).collect();
         assert_eq!(slots.len(), usize::from(SLOTS));
     }
 }

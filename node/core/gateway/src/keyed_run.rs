@@ -1,7 +1,7 @@
 //! Runs an operation under an `Idempotency-Key`: it stores the results of its steps, and a retry replays them.
 //!
 //! An operation is a pure function of those results, so a retry takes the same path and ends with the same reply. The
-//! commands of a request get the *names* (request ids) 1, 2, .. of its key, and each carries a [`Checkpoint`] of the
+//! commands of a request get the *names* (request ids) 1, 2, .. of its key, and each carries a [`KeyedRunCheckpoint`] of the
 //! steps before it. A shard that knows the name executes nothing, and returns the first checkpoint. The run then drops
 //! its own results.
 //!
@@ -14,18 +14,20 @@ use std::collections::VecDeque;
 use base::accounts::api::Account;
 use base::write_check::REJECTED;
 use bytes::Bytes;
-use cluster::request::{Answer, CHECKPOINT_BYTES_MAX, Failure, FirstCommand};
+use cluster::request::{CHECKPOINT_BYTES_MAX, FirstCommand, ShardFailure, ShardResponse};
 use entity::digest::{DIGEST_BYTES, sha256};
-use entity::gather::Gathered;
-use entity::operation::{Done, NOT_FINALIZED, Request, Step, not_finalized};
-use entity::registry::Outcome;
-use entity::{Caller, Data, Id, Key, Kind, Problem, ProblemClass, Progress, Release, data};
-use runtime::reads::CaughtUp;
+use entity::gather::MergedCommand;
+use entity::operation::{NOT_FINALIZED, OperationStep, StepRequest, StepResponse, not_finalized};
+use entity::registry::EncodedOutcome;
+use entity::{
+    Caller, Data, ExecutionProgress, Id, Key, Kind, Problem, ProblemClass, Release, data,
+};
+use runtime::reads::CaughtUpReplica;
 use tokio::time::timeout_at;
 
 use crate::authentication::token_invalid;
 use crate::driver::{
-    AnyReply, Driver, RequestScope, StartOperation, after, not_repeatable, too_late,
+    AnyReply, OperationDriver, RequestScope, StartOperation, after, not_repeatable, too_late,
 };
 use crate::idempotency::{IdempotencyKey, is_final, read_refusal, write_refusal};
 use crate::idempotency_entity::{begin, begin_beside, keep};
@@ -45,12 +47,12 @@ impl From<Problem> for RunAbort {
 
 /// One attempt of a request.
 struct KeyedRun<'a> {
-    driver: &'a Driver,
+    driver: &'a OperationDriver,
     scope: RequestScope,
     key: IdempotencyKey,
     attempt: u64,
-    caught_up: CaughtUp,
-    done: Vec<Done>,
+    caught_up: CaughtUpReplica,
+    done: Vec<StepResponse>,
     /// The signatures of the last steps of `done`, which no checkpoint has yet.
     unstored: Vec<u64>,
     /// The steps of an earlier attempt that the operation has yet to take.
@@ -74,7 +76,7 @@ enum LastCheckpoint {
     EarlierEnd,
 }
 
-impl Driver {
+impl OperationDriver {
     /// Runs an operation, or replays the earlier attempts under its key.
     pub(crate) async fn run_keyed(
         &self,
@@ -94,13 +96,13 @@ impl Driver {
 }
 
 impl<'a> KeyedRun<'a> {
-    fn new(driver: &'a Driver, scope: &RequestScope, key: &IdempotencyKey) -> Self {
+    fn new(driver: &'a OperationDriver, scope: &RequestScope, key: &IdempotencyKey) -> Self {
         Self {
             driver,
             scope: RequestScope { caller: scope.caller.clone(), key: None, ..*scope },
             key: key.clone(),
             attempt: u64::from_le_bytes(driver.ports.bytes()),
-            caught_up: CaughtUp::default(),
+            caught_up: CaughtUpReplica::default(),
             done: Vec::new(),
             unstored: Vec::new(),
             replayed: VecDeque::new(),
@@ -118,7 +120,7 @@ impl<'a> KeyedRun<'a> {
             if let Some(own) = self.key.of_visitor() {
                 // Before there were checkpoints, visitors shared their keys.
                 match self.recall(self.origin()).await {
-                    Err(RunAbort::Problem(it)) if it.class == Failure::KeyReused.class() => {}
+                    Err(RunAbort::Problem(it)) if it.class == ShardFailure::KeyReused.class() => {}
                     recalled => drop(recalled?),
                 }
                 self.key = own;
@@ -139,9 +141,11 @@ impl<'a> KeyedRun<'a> {
         let (mut execution, mut position) = (start(&self.scope.caller, Release::NEWEST), 0);
         let result = loop {
             match execution.resume() {
-                Progress::Step(step) if position == self.done.len() => self.advance(step).await?,
-                Progress::Step(_) => {}
-                Progress::Finished(result) => break result,
+                ExecutionProgress::Step(step) if position == self.done.len() => {
+                    self.advance(step).await?
+                }
+                ExecutionProgress::Step(_) => {}
+                ExecutionProgress::Finished(result) => break result,
             }
             let Some(done) = self.done.get(position) else { return Ok(None) };
             execution.complete(done.clone());
@@ -149,15 +153,15 @@ impl<'a> KeyedRun<'a> {
         };
         let problem = result.as_ref().err().map(|it| it.class);
         // This end is not stored, because a retry may find the step supported.
-        if problem == Some(NOT_FINALIZED) && self.done.last() == Some(&Done::Unsupported) {
+        if problem == Some(NOT_FINALIZED) && self.done.last() == Some(&StepResponse::Unsupported) {
             return Err(not_finalized().into());
         }
         Ok(self.end(problem, execution.gathered()).await?.then_some(result))
     }
 
     /// Gets the result of the next step, or goes back to the results of an earlier attempt.
-    async fn advance(&mut self, step: Step) -> Result<(), RunAbort> {
-        let may_have_happened = self.calls() > 0 || matches!(step, Step::Call(_));
+    async fn advance(&mut self, step: OperationStep) -> Result<(), RunAbort> {
+        let may_have_happened = self.calls() > 0 || matches!(step, OperationStep::Call(_));
         let deadline = self.scope.deadline;
         let advancing = async {
             match self.replayed.pop_front() {
@@ -175,7 +179,7 @@ impl<'a> KeyedRun<'a> {
     async fn end(
         &mut self,
         problem: Option<ProblemClass>,
-        gathered: Vec<Gathered>,
+        gathered: Vec<MergedCommand>,
     ) -> Result<bool, RunAbort> {
         if !self.replayed.is_empty() {
             return Err(not_repeatable().into());
@@ -205,27 +209,27 @@ impl<'a> KeyedRun<'a> {
         Ok(true)
     }
 
-    async fn replay(&mut self, step: Step, stored: StoredStep) -> Result<(), RunAbort> {
+    async fn replay(&mut self, step: OperationStep, stored: StoredStep) -> Result<(), RunAbort> {
         let StoredStep { signature: first, result } = stored;
         if first != signature(&step) {
             return Err(not_repeatable().into());
         }
         let done = match (result.into_done(), step) {
-            (Ok(Done::Answers(_)), step) if probe::mutant!(RepeatQueriesAgain) => {
+            (Ok(StepResponse::Answers(_)), step) if probe::mutant!(RepeatQueriesAgain) => {
                 self.perform(step).await?
             }
-            (Ok(Done::Outcome(outcome)), Step::Call(request)) => {
+            (Ok(StepResponse::Outcome(outcome)), OperationStep::Call(request)) => {
                 self.push_outcome(self.is_for_account(&request), outcome);
                 return Ok(());
             }
             (Ok(done), _) => done,
-            (Err(StepResult::NextCommand), Step::Call(request)) => {
+            (Err(StepResult::NextCommand), OperationStep::Call(request)) => {
                 return self.call(request, first).await;
             }
             (Err(StepResult::Refused(kept)), _) => {
                 return Err(read_refusal(&kept).unwrap_or_else(not_repeatable).into());
             }
-            (Err(StepResult::TooLong(digest)), step) if !matches!(step, Step::Call(_)) => {
+            (Err(StepResult::TooLong(digest)), step) if !matches!(step, OperationStep::Call(_)) => {
                 let done = self.perform(step).await?;
                 Some(done)
                     .filter(|it| StepResult::of(it).digest() == digest)
@@ -238,9 +242,9 @@ impl<'a> KeyedRun<'a> {
     }
 
     /// Performs a step that is in no known checkpoint.
-    async fn take(&mut self, step: Step) -> Result<(), RunAbort> {
+    async fn take(&mut self, step: OperationStep) -> Result<(), RunAbort> {
         let signature = signature(&step);
-        if let Step::Call(request) = step {
+        if let OperationStep::Call(request) = step {
             if self.needs_home() && !self.key.is_home_of(&request.to) {
                 let next = StoredStep { signature, result: StepResult::NextCommand };
                 if self.store(self.carrier(Some(&request)), Some(next), false).await?.is_none() {
@@ -271,7 +275,7 @@ impl<'a> KeyedRun<'a> {
     /// Ends the request with the refusal of a step, unless an earlier attempt has got past that.
     async fn refuse(
         &mut self,
-        carrier: Request,
+        carrier: StepRequest,
         signature: u64,
         problem: Problem,
     ) -> Result<(), RunAbort> {
@@ -283,12 +287,12 @@ impl<'a> KeyedRun<'a> {
     }
 
     /// Performs a step that is not a command.
-    async fn perform(&self, step: Step) -> Result<Done, Problem> {
+    async fn perform(&self, step: OperationStep) -> Result<StepResponse, Problem> {
         self.driver.take_step(&self.scope, step, &self.caught_up).await
     }
 
     /// Sends a command of the operation under the next name.
-    async fn call(&mut self, request: Request, signature: u64) -> Result<(), RunAbort> {
+    async fn call(&mut self, request: StepRequest, signature: u64) -> Result<(), RunAbort> {
         // Stored answers must not outlast a revocation, unless the request has already begun to take effect.
         if self.is_denied && self.calls() == 0 {
             let is_known = self.recall(request).await?;
@@ -305,7 +309,7 @@ impl<'a> KeyedRun<'a> {
                 return self.refuse(begin_beside(&to), signature, problem).await;
             }
             Err(RunAbort::Problem(problem)) if self.driver.is_unsupported(&problem) => {
-                self.done.push(Done::Unsupported);
+                self.done.push(StepResponse::Unsupported);
                 // A retry may find the command supported. At the home it then finds the next checkpoint under this
                 // name. Elsewhere it executes the command, so the name must not go to another one.
                 if is_home {
@@ -322,10 +326,10 @@ impl<'a> KeyedRun<'a> {
     /// Sends a command with a checkpoint of the unstored steps and `step`. None if an earlier attempt has the name.
     async fn store(
         &mut self,
-        command: Request,
+        command: StepRequest,
         step: Option<StoredStep>,
         is_last: bool,
-    ) -> Result<Option<Outcome>, RunAbort> {
+    ) -> Result<Option<EncodedOutcome>, RunAbort> {
         if self.key.has_token_ended {
             let is_known = self.recall(command).await?;
             return if is_known { Ok(None) } else { Err(self.incomplete().into()) };
@@ -335,32 +339,37 @@ impl<'a> KeyedRun<'a> {
             unstored.map(|(&signature, it)| StoredStep { signature, result: StepResult::of(it) });
         let (steps, token) =
             (steps.chain(step).collect(), self.key.token.filter(|_| self.names == 0));
-        let checkpoint = Checkpoint { attempt: self.attempt, token, steps, is_last }.into_bytes();
+        let checkpoint =
+            KeyedRunCheckpoint { attempt: self.attempt, token, steps, is_last }.into_bytes();
         match self.send(command, Some(checkpoint)).await {
-            Answer::Outcome(outcome) => {
+            ShardResponse::Outcome(outcome) => {
                 self.use_name(LastCheckpoint::Own);
                 Ok(Some(outcome))
             }
-            Answer::Failure(Failure::Repeated(first)) => self.restore(*first).map(|()| None),
-            Answer::Failure(failure) => Err(failure.problem().into()),
+            ShardResponse::Failure(ShardFailure::Repeated(first)) => {
+                self.restore(*first).map(|()| None)
+            }
+            ShardResponse::Failure(failure) => Err(failure.problem().into()),
         }
     }
 
     /// Restores the checkpoint of the next name, if the slot of `command` has one. Nothing is executed or stored: names
     /// are looked up before commands are read, and an empty one cannot be read.
-    async fn recall(&mut self, command: Request) -> Result<bool, RunAbort> {
-        match self.send(Request { body: Bytes::new(), ..command }, None).await {
-            Answer::Outcome(_) => Err(RunAbort::NoCheckpoint),
-            Answer::Failure(Failure::Repeated(first)) => self.restore(*first).map(|()| true),
-            // Only new commands and queries can fail in this way.
-            Answer::Failure(Failure::Malformed | Failure::StorageFull | Failure::TooManyKeys) => {
-                Ok(false)
+    async fn recall(&mut self, command: StepRequest) -> Result<bool, RunAbort> {
+        match self.send(StepRequest { body: Bytes::new(), ..command }, None).await {
+            ShardResponse::Outcome(_) => Err(RunAbort::NoCheckpoint),
+            ShardResponse::Failure(ShardFailure::Repeated(first)) => {
+                self.restore(*first).map(|()| true)
             }
-            Answer::Failure(failure) => Err(failure.problem().into()),
+            // Only new commands and queries can fail in this way.
+            ShardResponse::Failure(
+                ShardFailure::Malformed | ShardFailure::StorageFull | ShardFailure::TooManyKeys,
+            ) => Ok(false),
+            ShardResponse::Failure(failure) => Err(failure.problem().into()),
         }
     }
 
-    async fn send(&self, command: Request, checkpoint: Option<Bytes>) -> Answer {
+    async fn send(&self, command: StepRequest, checkpoint: Option<Bytes>) -> ShardResponse {
         self.caught_up.forget();
         let name = self.key.name(self.names + 1, checkpoint);
         // A forged token must not use up the account's share of the queue.
@@ -374,13 +383,13 @@ impl<'a> KeyedRun<'a> {
         if checkpoint.is_empty() {
             return Err(RunAbort::NoCheckpoint);
         }
-        let Checkpoint { token, mut steps, is_last, .. } =
-            Checkpoint::decode(&checkpoint).map_err(|_layout| not_repeatable())?;
+        let KeyedRunCheckpoint { token, mut steps, is_last, .. } =
+            KeyedRunCheckpoint::decode(&checkpoint).map_err(|_layout| not_repeatable())?;
         if self.key.has_token_ended && self.names == 0 && token != self.key.token {
             return Err(token_invalid().into());
         }
         if let Some(step) = steps.last_mut().filter(|it| it.result == StepResult::ThisCommand) {
-            step.result = StepResult::of(&Done::Outcome(outcome));
+            step.result = StepResult::of(&StepResponse::Outcome(outcome));
         }
         self.done.truncate(self.done.len() - self.unstored.len());
         self.replayed = steps.into();
@@ -394,34 +403,39 @@ impl<'a> KeyedRun<'a> {
         self.unstored.clear();
     }
 
-    fn push_outcome(&mut self, is_for_account: bool, outcome: Outcome) {
-        self.has_changed_account |= is_for_account && matches!(outcome, Outcome::Reply(_));
-        self.done.push(Done::Outcome(outcome));
+    fn push_outcome(&mut self, is_for_account: bool, outcome: EncodedOutcome) {
+        self.has_changed_account |= is_for_account && matches!(outcome, EncodedOutcome::Reply(_));
+        self.done.push(StepResponse::Outcome(outcome));
     }
 
-    fn unstored_results(&self) -> &[Done] {
+    fn unstored_results(&self) -> &[StepResponse] {
         &self.done[self.done.len() - self.unstored.len()..]
     }
 
     /// Whether the next name has to be at the home, because another attempt may have come to another command.
     fn needs_home(&self) -> bool {
-        let may_vary =
-            |it: &Done| !matches!(it, Done::Paused | Done::Signature(_) | Done::Verified(_));
+        let may_vary = |it: &StepResponse| {
+            !matches!(
+                it,
+                StepResponse::Paused | StepResponse::Signature(_) | StepResponse::Verified(_)
+            )
+        };
         self.names == 0 || self.unstored_results().iter().any(may_vary)
     }
 
     fn has_only_read(&self) -> bool {
-        let is_drawn = |it: &Done| matches!(it, Done::Secret(_) | Done::Request(_));
+        let is_drawn =
+            |it: &StepResponse| matches!(it, StepResponse::Secret(_) | StepResponse::Request(_));
         self.names == 0 && !self.done.iter().any(is_drawn)
     }
 
-    fn origin(&self) -> Request {
+    fn origin(&self) -> StepRequest {
         begin(self.key.scope)
     }
 
     /// The origin's command for a checkpoint. A full disk accepts it only after a command, or before one that frees
     /// space.
-    fn carrier(&self, next: Option<&Request>) -> Request {
+    fn carrier(&self, next: Option<&StepRequest>) -> StepRequest {
         let registry = self.driver.client.node().registry();
         let frees_space = next.is_some_and(|next| {
             let known = registry.kind(next.to.kind).and_then(|it| it.command(next.tag));
@@ -431,10 +445,10 @@ impl<'a> KeyedRun<'a> {
     }
 
     fn calls(&self) -> usize {
-        self.done.iter().filter(|it| matches!(it, Done::Outcome(_))).count()
+        self.done.iter().filter(|it| matches!(it, StepResponse::Outcome(_))).count()
     }
 
-    fn is_for_account(&self, request: &Request) -> bool {
+    fn is_for_account(&self, request: &StepRequest) -> bool {
         request.to.kind == Account::TAG && request.to.key == self.key.scope.to_bytes()
     }
 
@@ -445,7 +459,7 @@ impl<'a> KeyedRun<'a> {
 
     /// The problem of a request whose first attempt has not stored its end. An invalid token must not complete it.
     fn incomplete(&self) -> Problem {
-        if self.is_unauthorized() { token_invalid() } else { Failure::Unknown.problem() }
+        if self.is_unauthorized() { token_invalid() } else { ShardFailure::Unknown.problem() }
     }
 
     /// The reason for the abort that may be disclosed to the client.
@@ -470,7 +484,7 @@ fn is_refusal(problem: &Problem) -> bool {
 
 /// The state that one attempt of a request stores under one of its names.
 #[data(secret)]
-pub(crate) struct Checkpoint {
+pub(crate) struct KeyedRunCheckpoint {
     /// Random, so that the shard can distinguish retries of this attempt from other attempts.
     pub(crate) attempt: u64,
     /// In the first checkpoint of a request: the digest of its token.
@@ -488,7 +502,7 @@ pub(crate) struct StoredStep {
     pub(crate) result: StepResult,
 }
 
-/// The result of a step. The first variants are those of [`Done`].
+/// The result of a step. The first variants are those of [`StepResponse`].
 #[data(secret)]
 pub(crate) enum StepResult {
     Answers(Vec<StoredOutcome>),
@@ -512,14 +526,14 @@ pub(crate) enum StepResult {
     NextCommand,
 }
 
-/// An [`Outcome`].
+/// An [`EncodedOutcome`].
 #[data(secret)]
 pub(crate) struct StoredOutcome {
     is_refusal: bool,
     bytes: Vec<u8>,
 }
 
-impl Checkpoint {
+impl KeyedRunCheckpoint {
     /// Encodes it in at most [`CHECKPOINT_BYTES_MAX`] bytes. The longest results are replaced by their digests until it
     /// fits.
     fn into_bytes(mut self) -> Bytes {
@@ -539,40 +553,42 @@ impl Checkpoint {
 }
 
 impl StepResult {
-    pub(crate) fn of(done: &Done) -> Self {
+    pub(crate) fn of(done: &StepResponse) -> Self {
         match done {
-            Done::Answers(all) => Self::Answers(all.iter().map(StoredOutcome::of).collect()),
-            Done::Reached(all) => {
+            StepResponse::Answers(all) => {
+                Self::Answers(all.iter().map(StoredOutcome::of).collect())
+            }
+            StepResponse::Reached(all) => {
                 Self::Reached(all.iter().map(|it| it.as_ref().map(StoredOutcome::of)).collect())
             }
-            Done::Viewed(answer) => Self::Viewed(answer.as_deref().map(<[u8]>::to_vec)),
-            Done::Outcome(outcome) => Self::Outcome(StoredOutcome::of(outcome)),
-            Done::Hash(hash) => Self::Hash(hash.clone()),
-            Done::Verified(is_verified) => Self::Verified(*is_verified),
-            Done::Secret(secret) => Self::Secret(*secret),
-            Done::Request(id) => Self::Request(*id),
-            Done::Signature(signature) => Self::Signature(signature.clone()),
-            Done::Paused => Self::Paused,
-            Done::Unsupported => Self::Unsupported,
+            StepResponse::Viewed(answer) => Self::Viewed(answer.as_deref().map(<[u8]>::to_vec)),
+            StepResponse::Outcome(outcome) => Self::Outcome(StoredOutcome::of(outcome)),
+            StepResponse::Hash(hash) => Self::Hash(hash.clone()),
+            StepResponse::Verified(is_verified) => Self::Verified(*is_verified),
+            StepResponse::Secret(secret) => Self::Secret(*secret),
+            StepResponse::Request(id) => Self::Request(*id),
+            StepResponse::Signature(signature) => Self::Signature(signature.clone()),
+            StepResponse::Paused => Self::Paused,
+            StepResponse::Unsupported => Self::Unsupported,
         }
     }
 
-    /// The result as an operation gets it. The error is a result that is no [`Done`].
-    fn into_done(self) -> Result<Done, Self> {
+    /// The result as an operation gets it. The error is a result that is no [`StepResponse`].
+    fn into_done(self) -> Result<StepResponse, Self> {
         Ok(match self {
-            Self::Answers(all) => Done::Answers(all.into_iter().map(Into::into).collect()),
+            Self::Answers(all) => StepResponse::Answers(all.into_iter().map(Into::into).collect()),
             Self::Reached(all) => {
-                Done::Reached(all.into_iter().map(|it| it.map(Into::into)).collect())
+                StepResponse::Reached(all.into_iter().map(|it| it.map(Into::into)).collect())
             }
-            Self::Viewed(answer) => Done::Viewed(answer.map(Into::into)),
-            Self::Outcome(outcome) => Done::Outcome(outcome.into()),
-            Self::Hash(hash) => Done::Hash(hash),
-            Self::Verified(is_verified) => Done::Verified(is_verified),
-            Self::Secret(secret) => Done::Secret(secret),
-            Self::Request(id) => Done::Request(id),
-            Self::Signature(signature) => Done::Signature(signature),
-            Self::Paused => Done::Paused,
-            Self::Unsupported => Done::Unsupported,
+            Self::Viewed(answer) => StepResponse::Viewed(answer.map(Into::into)),
+            Self::Outcome(outcome) => StepResponse::Outcome(outcome.into()),
+            Self::Hash(hash) => StepResponse::Hash(hash),
+            Self::Verified(is_verified) => StepResponse::Verified(is_verified),
+            Self::Secret(secret) => StepResponse::Secret(secret),
+            Self::Request(id) => StepResponse::Request(id),
+            Self::Signature(signature) => StepResponse::Signature(signature),
+            Self::Paused => StepResponse::Paused,
+            Self::Unsupported => StepResponse::Unsupported,
             Self::Refused(_) | Self::TooLong(_) | Self::ThisCommand | Self::NextCommand => {
                 return Err(self);
             }
@@ -585,12 +601,15 @@ impl StepResult {
 }
 
 impl StoredOutcome {
-    fn of(outcome: &Outcome) -> Self {
-        Self { is_refusal: matches!(outcome, Outcome::Refusal(_)), bytes: outcome.bytes().to_vec() }
+    fn of(outcome: &EncodedOutcome) -> Self {
+        Self {
+            is_refusal: matches!(outcome, EncodedOutcome::Refusal(_)),
+            bytes: outcome.bytes().to_vec(),
+        }
     }
 }
 
-impl From<StoredOutcome> for Outcome {
+impl From<StoredOutcome> for EncodedOutcome {
     fn from(StoredOutcome { is_refusal, bytes }: StoredOutcome) -> Self {
         if is_refusal { Self::Refusal(bytes.into()) } else { Self::Reply(bytes.into()) }
     }
@@ -600,50 +619,50 @@ impl From<StoredOutcome> for Outcome {
 /// a credential from a header, which the fingerprint of the request does not cover.
 ///
 /// For a command only the target and tag count. Its body may differ between attempts, such as by the id of an upload.
-pub(crate) fn signature(step: &Step) -> u64 {
+pub(crate) fn signature(step: &OperationStep) -> u64 {
     let mut bytes = Vec::with_capacity(128);
     let mut add = |part: &[u8]| {
         bytes.extend_from_slice(&(part.len() as u64).to_be_bytes());
         bytes.extend_from_slice(part);
     };
-    let (kind, requests): (u8, &[Request]) = match step {
-        Step::Ask(all) => (1, all),
-        Step::AskAs(account, all) => {
+    let (kind, requests): (u8, &[StepRequest]) = match step {
+        OperationStep::Ask(all) => (1, all),
+        OperationStep::AskAs(account, all) => {
             add(&account.0.to_be_bytes());
             (2, all)
         }
-        Step::AskRecent(all) => (3, all),
-        Step::AskRecentAsCaller(all) => (4, all),
-        Step::AskReachable(all) => (5, all),
-        Step::AskView(view, question) => {
+        OperationStep::AskRecent(all) => (3, all),
+        OperationStep::AskRecentAsCaller(all) => (4, all),
+        OperationStep::AskReachable(all) => (5, all),
+        OperationStep::AskView(view, question) => {
             add(view.as_bytes());
             add(question);
             (6, &[])
         }
-        Step::Call(request) => (7, std::slice::from_ref(request)),
-        Step::HashPassword(password) => {
+        OperationStep::Call(request) => (7, std::slice::from_ref(request)),
+        OperationStep::HashPassword(password) => {
             add(password.as_bytes());
             (8, &[])
         }
-        Step::VerifyPassword { password, hash } => {
+        OperationStep::VerifyPassword { password, hash } => {
             add(password.as_bytes());
             add(hash.as_deref().unwrap_or_default().as_bytes());
             (9, &[])
         }
-        Step::Secret => (10, &[]),
-        Step::Request => (11, &[]),
-        Step::Sign(text) => {
+        OperationStep::Secret => (10, &[]),
+        OperationStep::Request => (11, &[]),
+        OperationStep::Sign(text) => {
             add(text.as_bytes());
             (12, &[])
         }
-        Step::Pause(_) => (13, &[]),
+        OperationStep::Pause(_) => (13, &[]),
     };
     add(&[kind]);
-    for Request { to, tag, body } in requests {
+    for StepRequest { to, tag, body } in requests {
         add(&to.kind.to_be_bytes());
         add(&to.key);
         add(&tag.to_be_bytes());
-        if !matches!(step, Step::Call(_)) {
+        if !matches!(step, OperationStep::Call(_)) {
             add(body);
         }
     }
@@ -652,29 +671,34 @@ pub(crate) fn signature(step: &Step) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use entity::Address;
+    use entity::EntityAddress;
     use entity::digest::hex;
     use entity::operation::STEPS_MAX;
 
     use super::*;
 
-    fn checkpoint(results: impl IntoIterator<Item = StepResult>) -> Checkpoint {
+    fn checkpoint(results: impl IntoIterator<Item = StepResult>) -> KeyedRunCheckpoint {
         let steps = results.into_iter().map(|result| StoredStep { signature: 5, result }).collect();
-        Checkpoint { attempt: 7, token: None, steps, is_last: true }
+        KeyedRunCheckpoint { attempt: 7, token: None, steps, is_last: true }
     }
 
-    fn answer(bytes: usize) -> Done {
-        Done::Answers(vec![Outcome::Refusal(vec![9; bytes].into())])
+    fn answer(bytes: usize) -> StepResponse {
+        StepResponse::Answers(vec![EncodedOutcome::Refusal(vec![9; bytes].into())])
     }
 
-    fn request(key: u8, tag: u16, body: &'static [u8]) -> Request {
-        Request { to: Address { kind: 1, key: vec![key] }, tag, body: Bytes::from_static(body) }
+    fn request(key: u8, tag: u16, body: &'static [u8]) -> StepRequest {
+        StepRequest {
+            to: EntityAddress { kind: 1, key: vec![key] },
+            tag,
+            body: Bytes::from_static(body),
+        }
     }
 
     #[test]
     fn stored_bytes_do_not_change() {
         let bytes = checkpoint([StepResult::of(&answer(1)), StepResult::NextCommand]).into_bytes();
-        let found = (hex(&sha256(&bytes)[..8]), signature(&Step::Ask(vec![request(1, 2, b"a")])));
+        let found =
+            (hex(&sha256(&bytes)[..8]), signature(&OperationStep::Ask(vec![request(1, 2, b"a")])));
         assert_eq!(found, ("bb047eb8ce9ed241".to_owned(), 15_767_902_221_229_253_279));
     }
 
@@ -683,15 +707,18 @@ mod tests {
         let [short, long, longest] = [10, 20_000, 21_000].map(|it| StepResult::of(&answer(it)));
         let omitted = StepResult::TooLong(longest.digest());
         let bytes = checkpoint([short.clone(), longest, long.clone()]).into_bytes();
-        assert_eq!(Checkpoint::decode(&bytes), Ok(checkpoint([short, omitted, long.clone()])));
+        assert_eq!(
+            KeyedRunCheckpoint::decode(&bytes),
+            Ok(checkpoint([short, omitted, long.clone()]))
+        );
         let bytes = checkpoint(vec![long; STEPS_MAX]).into_bytes();
         assert!(bytes.len() <= CHECKPOINT_BYTES_MAX, "{}", bytes.len());
     }
 
     #[test]
     fn signatures_tell_steps_apart() {
-        let ask = |key, tag, body| Step::Ask(vec![request(key, tag, body)]);
-        let call = |key, tag, body| Step::Call(request(key, tag, body));
+        let ask = |key, tag, body| OperationStep::Ask(vec![request(key, tag, body)]);
+        let call = |key, tag, body| OperationStep::Call(request(key, tag, body));
         let steps = [
             ask(1, 1, b"a"),
             ask(2, 1, b"a"),
@@ -700,8 +727,8 @@ mod tests {
             call(1, 1, b"a"),
             call(2, 1, b"a"),
             call(1, 2, b"a"),
-            Step::Secret,
-            Step::Request,
+            OperationStep::Secret,
+            OperationStep::Request,
         ];
         let all: std::collections::BTreeSet<_> = steps.iter().map(signature).collect();
         assert_eq!(all.len(), steps.len());

@@ -10,7 +10,7 @@ use prometheus::{
     Gauge, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Opts,
     Registry,
 };
-use runtime::traffic::Counters;
+use runtime::traffic::TrafficCounters;
 use tasks::Shared;
 
 /// Upper bounds of the latency histogram's buckets, in seconds.
@@ -29,7 +29,7 @@ pub struct Metrics {
     requests: IntCounterVec,
     seconds: HistogramVec,
     /// The counters that are reported to other nodes.
-    counters: Arc<Counters>,
+    counters: Arc<TrafficCounters>,
 }
 
 /// The series of one route, looked up at their first use: a series exists only once it has a sample.
@@ -41,7 +41,7 @@ pub(crate) struct RouteSeries {
 }
 
 impl Metrics {
-    pub(crate) fn new(counters: Arc<Counters>) -> Self {
+    pub(crate) fn new(counters: Arc<TrafficCounters>) -> Self {
         let requests =
             Opts::new("roost_requests_total", "HTTP and WebSocket requests by route and status.");
         let requests = IntCounterVec::new(requests, &["route", "status"]).expect("sound names");

@@ -13,16 +13,16 @@ use axum::response::Response;
 use cluster::trace::{DEPTH_MAX, Span, SpanKind, Trace, span_id};
 use entity::Problem;
 use futures::{FutureExt, TryFutureExt};
-use runtime::tracer::Origin;
+use runtime::tracer::TraceOrigin;
 use tokio::time::Instant;
 
 use crate::Gateway;
-use crate::admission::Target;
+use crate::admission::LimitTarget;
 use crate::consistency::RequestedConsistency;
 use crate::cors::is_cookie_valid;
 use crate::front::{ProtocolClaim, divert};
-use crate::limiter::{Visitor, is_of_console};
-use crate::peer::Peer;
+use crate::limiter::{RequestClient, is_of_console};
+use crate::peer::ForwardedClient;
 use crate::problem::{HEADER_TOO_LARGE, INTERNAL, respond};
 use crate::safety::{asks_for_password, leads_to_password, tls_required};
 
@@ -44,10 +44,10 @@ pub(crate) const HEADER_BYTES_MAX: usize = 8 * 1024;
 
 type LayerState = (Arc<Gateway>, Arc<[ProtocolClaim]>);
 
-/// The middleware as an axum layer. It gives handlers the [`Arrival`] and the [`Visitor`] as extensions.
+/// The middleware as an axum layer. It gives handlers the [`RequestArrival`] and the [`RequestClient`] as extensions.
 pub(crate) async fn layer(
     State(state): State<Arc<LayerState>>,
-    Extension(peer): Extension<Peer>,
+    Extension(peer): Extension<ForwardedClient>,
     request: Request,
     next: Next,
 ) -> Response {
@@ -57,7 +57,7 @@ pub(crate) async fn layer(
     let route = route.as_ref().map(MatchedPath::as_str);
     let is_free =
         is_console(head.uri.path(), route) && !claims.iter().any(|it| (it.recognises)(&head));
-    let routes = |mut request: Request, arrival: Arrival, visitor: Visitor| {
+    let routes = |mut request: Request, arrival: RequestArrival, visitor: RequestClient| {
         request.extensions_mut().insert(arrival);
         request.extensions_mut().insert(visitor);
         divert(gateway, claims, request, next)
@@ -74,26 +74,26 @@ pub(crate) fn is_console(path: &str, route: Option<&str>) -> bool {
 /// that its path has matched.
 pub(crate) async fn run<F: Future<Output = Response>>(
     gateway: &Gateway,
-    peer: &Peer,
+    peer: &ForwardedClient,
     route: Option<&str>,
     is_free: bool,
     mut request: Request,
-    next: impl FnOnce(Request, Arrival, Visitor) -> F,
+    next: impl FnOnce(Request, RequestArrival, RequestClient) -> F,
 ) -> Response {
     let cors = gateway.origins.decide(&request);
     if let Some(response) = cors.preflight() {
         return cors.complete(response);
     }
-    let arrival = Arrival::of_request(gateway, &request);
+    let arrival = RequestArrival::of_request(gateway, &request);
     let (method, uri) = (request.method().clone(), request.uri().clone());
     if !is_cookie_valid(request.headers(), peer) {
         crate::cookie::keep_cross_site(request.headers_mut());
     }
-    let visitor = Visitor::new(peer, request.headers());
+    let visitor = RequestClient::new(peer, request.headers());
     let chosen = check(request.headers())
         .and_then(|()| RequestedConsistency::of(gateway, request.headers()));
     let lacks_tls = !gateway.plain_networks.admits(&visitor);
-    let target = Target::of(&method, &uri, route);
+    let target = LimitTarget::of(&method, &uri, route);
     let (chosen, admitted) = match chosen {
         Ok(_) if lacks_tls && leads_to_password(request.headers()) => (None, Err(tls_required())),
         Ok(chosen) => (chosen, gateway.limiter.arrive(&visitor, target, is_free).await),
@@ -108,7 +108,7 @@ pub(crate) async fn run<F: Future<Output = Response>>(
                 Some(chosen) => chosen.reads.scope(handler).left_future(),
                 None => handler.right_future(),
             };
-            caught(handler).await.unwrap_or_else(|Panicked| panicked(arrival.trace))
+            caught(handler).await.unwrap_or_else(|PanicMarker| panicked(arrival.trace))
         }
     };
     if lacks_tls && asks_for_password(response.headers()) {
@@ -157,12 +157,12 @@ fn check(headers: &HeaderMap) -> Result<(), Problem> {
     }
 }
 
-pub struct Panicked;
+pub struct PanicMarker;
 
 /// Catches a panic of `future`. It is not polled again then, and its half-changed state is dropped with it: requests
 /// share only channels and semaphores.
-pub fn caught<F: Future>(future: F) -> impl Future<Output = Result<F::Output, Panicked>> {
-    AssertUnwindSafe(future).catch_unwind().map_err(|_panic| Panicked)
+pub fn caught<F: Future>(future: F) -> impl Future<Output = Result<F::Output, PanicMarker>> {
+    AssertUnwindSafe(future).catch_unwind().map_err(|_panic| PanicMarker)
 }
 
 /// Threshold for logging a request as slow.
@@ -177,7 +177,7 @@ const TARGET: &str = "gateway::middleware";
 
 /// The trace, deadline and timing of a request.
 #[derive(Clone, Copy, Debug)]
-pub struct Arrival {
+pub struct RequestArrival {
     /// The context within its span. The id is in the response, and in the logs of all nodes.
     pub trace: Trace,
     pub at: Instant,
@@ -192,18 +192,18 @@ pub struct Arrival {
 
 /// Response extension: time that the client asked to wait, which does not count as the node's latency.
 #[derive(Clone, Copy, Debug)]
-pub struct Waited(pub Duration);
+pub struct ClientWaitTime(pub Duration);
 
 /// Extension of a response whose request gets no span: probes, and telemetry itself.
 #[derive(Clone, Copy, Debug)]
-pub struct Untraced;
+pub struct UntracedMarker;
 
 /// Response extension set by a claim: its name replaces the route as the label.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClaimLabel(pub(crate) &'static str);
 
 #[derive(Clone, Copy, Debug)]
-pub struct Outcome<'a> {
+pub struct RequestOutcome<'a> {
     /// Its HTTP method, or `rpc`.
     pub method: &'a str,
     /// The pattern or the name of its route. Paths are not recorded: they may hold tokens.
@@ -212,7 +212,7 @@ pub struct Outcome<'a> {
     pub problem: Option<&'a Problem>,
 }
 
-impl Arrival {
+impl RequestArrival {
     /// Starts a request that has no span.
     pub fn untraced(gateway: &Gateway) -> Self {
         Self::of(gateway, new_trace(gateway), 0)
@@ -220,20 +220,24 @@ impl Arrival {
 
     /// Starts a request that will be [ended](Self::end). Its headers, if any, may name a trace.
     pub fn new(gateway: &Gateway, headers: Option<&HeaderMap>) -> Self {
-        Self::sampled(gateway, headers, Some(Origin::New))
+        Self::sampled(gateway, headers, Some(TraceOrigin::New))
     }
 
-    /// As [`Arrival::new`]. Reads of operators begin no trace: the console's polling would use up the samples.
+    /// As [`RequestArrival::new`]. Reads of operators begin no trace: the console's polling would use up the samples.
     fn of_request(gateway: &Gateway, request: &Request) -> Self {
         let is_polling =
             request.method() == Method::GET && request.uri().path().starts_with("/v2/operator/");
-        Self::sampled(gateway, Some(request.headers()), (!is_polling).then_some(Origin::New))
+        Self::sampled(gateway, Some(request.headers()), (!is_polling).then_some(TraceOrigin::New))
     }
 
-    fn sampled(gateway: &Gateway, headers: Option<&HeaderMap>, unnamed: Option<Origin>) -> Self {
+    fn sampled(
+        gateway: &Gateway,
+        headers: Option<&HeaderMap>,
+        unnamed: Option<TraceOrigin>,
+    ) -> Self {
         let (client, tracer) = (&gateway.client, gateway.client.tracer());
         let (parent, origin) = match headers.and_then(of) {
-            Some(parent) => (parent, parent.is_sampled().then_some(Origin::Continued)),
+            Some(parent) => (parent, parent.is_sampled().then_some(TraceOrigin::Continued)),
             None => (new_trace(gateway), unnamed),
         };
         let is_sampled = origin.is_some_and(|it| tracer.samples(it, client.now()));
@@ -250,7 +254,7 @@ impl Arrival {
 
     /// Shifts the arrival time by the wait that the client asked for.
     pub(crate) fn waited(self, response: &Response) -> Self {
-        let waited = response.extensions().get().map_or(Duration::ZERO, |Waited(it)| *it);
+        let waited = response.extensions().get().map_or(Duration::ZERO, |ClientWaitTime(it)| *it);
         Self { at: self.at + waited, waited, ..self }
     }
 
@@ -264,9 +268,11 @@ impl Arrival {
         let route = response.extensions().get().map_or(route, |ClaimLabel(name)| name);
         let (status, problem) = (response.status().as_u16(), response.extensions().get());
         let (arrival, outcome) =
-            (self.waited(response), Outcome { method, route, status, problem });
+            (self.waited(response), RequestOutcome { method, route, status, problem });
         // Without a route it is a file of the web app, or a wrong address.
-        if response.extensions().get::<Untraced>().is_some() || route.is_empty() && status < 500 {
+        if response.extensions().get::<UntracedMarker>().is_some()
+            || route.is_empty() && status < 500
+        {
             arrival.log(what, outcome, arrival.at.elapsed());
         } else {
             arrival.end(gateway, what, outcome);
@@ -274,10 +280,10 @@ impl Arrival {
     }
 
     /// Logs the outcome, and records the span if the request is sampled, has failed or was slow.
-    pub fn end(&self, gateway: &Gateway, what: fmt::Arguments<'_>, outcome: Outcome<'_>) {
+    pub fn end(&self, gateway: &Gateway, what: fmt::Arguments<'_>, outcome: RequestOutcome<'_>) {
         let took = self.at.elapsed();
         self.log(what, outcome, took);
-        let Outcome { method, route, status, problem } = outcome;
+        let RequestOutcome { method, route, status, problem } = outcome;
         let (client, is_error) = (&gateway.client, status >= 500);
         if !self.trace.is_sampled() && !client.tracer().keeps(is_error, took, || client.now()) {
             return;
@@ -304,7 +310,7 @@ impl Arrival {
     fn log(
         &self,
         what: fmt::Arguments<'_>,
-        Outcome { route, status, .. }: Outcome<'_>,
+        RequestOutcome { route, status, .. }: RequestOutcome<'_>,
         took: Duration,
     ) {
         let trace = self.trace;

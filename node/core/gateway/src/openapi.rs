@@ -7,7 +7,7 @@ use entity::kind::APPLICATION_TAGS;
 use entity::operation::NO_ACCOUNT;
 use entity::reply::ReplyForm;
 use entity::route::Access;
-use entity::transaction::Limit;
+use entity::transaction::TransactionLimit;
 use entity::{Method, ProblemClass, Route};
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, SchemaGenerator};
@@ -27,7 +27,7 @@ const DEFINITIONS: &str = "/components/schemas";
 
 /// The additions of parts to the document.
 #[derive(Debug)]
-pub struct Description {
+pub struct OpenApiBuilder {
     /// Collects the definitions that schemas refer to.
     pub generator: SchemaGenerator,
     /// Fields at the top of the document, whose names begin with `x-`.
@@ -38,7 +38,7 @@ pub struct Description {
     pub(crate) mounted: BTreeSet<String>,
 }
 
-impl Description {
+impl OpenApiBuilder {
     pub(crate) fn new() -> Self {
         let settings =
             SchemaSettings::draft2020_12().with(|it| it.definitions_path = DEFINITIONS.into());
@@ -91,7 +91,7 @@ impl Description {
 /// Describes the endpoints, and what parts have added. The version is the release of the application, if it has its own.
 pub(crate) fn document(
     endpoints: &[Arc<Endpoint>],
-    mut description: Description,
+    mut description: OpenApiBuilder,
     release: Option<u16>,
 ) -> Value {
     // A route of a service keeps its name, by which sockets call it.
@@ -106,7 +106,7 @@ pub(crate) fn document(
         let route = &endpoint.route;
         outline(endpoint, endpoints).add(&mut description, route.method.name(), route.path);
     }
-    let Description { mut generator, extensions, paths, .. } = description;
+    let OpenApiBuilder { mut generator, extensions, paths, .. } = description;
     let operation =
         |(method, it): (String, Outline)| (method.to_lowercase(), it.into_json(&method));
     let paths: Map<String, Value> = paths
@@ -295,17 +295,17 @@ fn body(endpoint: &Endpoint) -> Value {
 }
 
 /// Limits that a change may reach.
-const LIMITS: [Limit; 10] = [
-    Limit::HeadBytes,
-    Limit::RowBytes,
-    Limit::RowKeyBytes,
-    Limit::RowsWritten,
-    Limit::Messages,
-    Limit::WakeUps,
-    Limit::EffectsBytes,
-    Limit::BodyBytes,
-    Limit::ReplyBytes,
-    Limit::Ephemeral,
+const LIMITS: [TransactionLimit; 10] = [
+    TransactionLimit::HeadBytes,
+    TransactionLimit::RowBytes,
+    TransactionLimit::RowKeyBytes,
+    TransactionLimit::RowsWritten,
+    TransactionLimit::Messages,
+    TransactionLimit::WakeUps,
+    TransactionLimit::EffectsBytes,
+    TransactionLimit::BodyBytes,
+    TransactionLimit::ReplyBytes,
+    TransactionLimit::Ephemeral,
 ];
 
 fn successes(endpoint: &Endpoint) -> BTreeMap<u16, Value> {
@@ -337,7 +337,7 @@ fn successes(endpoint: &Endpoint) -> BTreeMap<u16, Value> {
 fn problems(endpoint: &Endpoint) -> Vec<ProblemClass> {
     let route = &endpoint.route;
     let mut classes = with_common_problems(route.method, &route.problems);
-    classes.push(Limit::ReplyBytes.class());
+    classes.push(TransactionLimit::ReplyBytes.class());
     if matches!(route.form, ReplyForm::Content(_)) {
         classes.push(RANGE_NOT_SATISFIABLE);
     }
@@ -350,7 +350,7 @@ fn problems(endpoint: &Endpoint) -> Vec<ProblemClass> {
         classes.push(BODY_UNEXPECTED);
     }
     if route.method != Method::Get {
-        classes.extend(LIMITS.map(Limit::class));
+        classes.extend(LIMITS.map(TransactionLimit::class));
     }
     classes
 }

@@ -6,19 +6,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::limits::{IDEMPOTENCY_KEY_TTL, OUTSIDE_KEYS_MAX};
-use cluster::request::Failure;
+use cluster::request::ShardFailure;
 use entity::route::Access;
 use entity::{Method, Permission, ProblemClass};
 use serde_json::{Map, Value, json};
 
 use crate::consistency::{CONSISTENCY_INVALID, SESSION_TOKEN_INVALID};
 use crate::idempotency::KEY_CHARS_MAX;
-use crate::openapi::Description;
+use crate::openapi::OpenApiBuilder;
 use crate::problem::{
-    BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, DUPLICATE_PARAMETER, Effect, HEADER_TOO_LARGE,
+    BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, DUPLICATE_PARAMETER, HEADER_TOO_LARGE,
     IDEMPOTENCY_KEY_INVALID, INTERNAL, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND, NOT_READY,
-    OUTCOME_UNKNOWN, OVERLOADED, PROBLEM_JSON, SCOPE_MISSING, TIMEOUT, TOKEN_EXPIRED,
-    TOKEN_INVALID, TOO_MANY_REQUESTS, UNKNOWN_FIELD,
+    OUTCOME_UNKNOWN, OVERLOADED, PROBLEM_JSON, ProblemEffect, SCOPE_MISSING, TIMEOUT,
+    TOKEN_EXPIRED, TOKEN_INVALID, TOO_MANY_REQUESTS, UNKNOWN_FIELD,
 };
 
 /// An operation of the `OpenAPI` document.
@@ -140,7 +140,7 @@ impl Outline {
     }
 
     /// Adds it to the document, in place of an earlier one with that method and path.
-    pub fn add(self, description: &mut Description, method: &str, path: &str) {
+    pub fn add(self, description: &mut OpenApiBuilder, method: &str, path: &str) {
         description.path(path).insert(method.to_uppercase(), self);
     }
 
@@ -242,31 +242,31 @@ const ALWAYS: [ProblemClass; 19] = [
 ];
 
 /// Shard failures that any request may get.
-const FAILURES: [Failure; 6] = [
-    Failure::Moved,
-    Failure::Overloaded,
-    Failure::Unknown,
-    Failure::Malformed,
-    Failure::Panicked,
-    Failure::Quarantined,
+const FAILURES: [ShardFailure; 6] = [
+    ShardFailure::Moved,
+    ShardFailure::Overloaded,
+    ShardFailure::Unknown,
+    ShardFailure::Malformed,
+    ShardFailure::Panicked,
+    ShardFailure::Quarantined,
 ];
 
 /// Shard failures that only a write may get.
-const FAILURES_OF_CHANGES: [Failure; 5] = [
-    Failure::StorageFull,
-    Failure::Expired,
-    Failure::KeyReused,
-    Failure::TooManyKeys,
-    Failure::TooLong { what: "body", bytes_max: entity::limits::BODY_BYTES_MAX },
+const FAILURES_OF_CHANGES: [ShardFailure; 5] = [
+    ShardFailure::StorageFull,
+    ShardFailure::Expired,
+    ShardFailure::KeyReused,
+    ShardFailure::TooManyKeys,
+    ShardFailure::TooLong { what: "body", bytes_max: entity::limits::BODY_BYTES_MAX },
 ];
 
 /// Adds the problems of all routes with this method that ask entities.
 pub(crate) fn with_common_problems(method: Method, own: &[ProblemClass]) -> Vec<ProblemClass> {
     let mut classes = [&ALWAYS[..], own].concat();
-    classes.extend(FAILURES.iter().map(Failure::class));
+    classes.extend(FAILURES.iter().map(ShardFailure::class));
     if method != Method::Get {
         classes.push(IDEMPOTENCY_KEY_INVALID);
-        classes.extend(FAILURES_OF_CHANGES.iter().map(Failure::class));
+        classes.extend(FAILURES_OF_CHANGES.iter().map(ShardFailure::class));
     }
     classes
 }
@@ -280,7 +280,7 @@ fn of_problems(classes: Vec<ProblemClass>) -> Map<String, Value> {
     let response = |classes: BTreeSet<ProblemClass>| {
         let codes: Vec<String> = classes.iter().map(|it| format!("`{}`", it.code)).collect();
         let content = json!({ (PROBLEM_JSON): { "schema": { "$ref": PROBLEM_SCHEMA } } });
-        let effect = |it: &ProblemClass| (it.code.to_owned(), json!(Effect::of(*it)));
+        let effect = |it: &ProblemClass| (it.code.to_owned(), json!(ProblemEffect::of(*it)));
         let effects: Map<_, _> = classes.iter().map(effect).collect();
         json!({ "description": codes.join(", "), "content": content, "x-effects": effects })
     };

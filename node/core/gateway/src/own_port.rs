@@ -11,13 +11,13 @@ use tokio::time::{interval, timeout};
 
 use crate::connections::{Connection, ConnectionTracker};
 use crate::part::{Mount, OpenError};
-use crate::safety::Safety;
+use crate::safety::SafetySettings;
 use crate::server::{RENEW_PERIOD, accept, listen};
-use crate::tls::{AcceptedTls, Tls};
+use crate::tls::{AcceptedTls, TlsTerminator};
 
 /// A port that a part requests.
 #[derive(Clone, Copy, Debug)]
-pub struct Port {
+pub struct PortSpec {
     /// The name of its supervised tasks.
     pub name: &'static str,
     pub address: SocketAddr,
@@ -26,12 +26,12 @@ pub struct Port {
 }
 
 /// A connection's byte stream, with or without TLS.
-pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+pub trait ConnectionIo: AsyncRead + AsyncWrite + Send + Unpin {}
 
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> ConnectionIo for S {}
 
-pub struct Accepted {
-    pub stream: Box<dyn Stream>,
+pub struct AcceptedConnection {
+    pub stream: Box<dyn ConnectionIo>,
     pub from: SocketAddr,
     /// The address that the client has connected to.
     pub to: SocketAddr,
@@ -40,9 +40,9 @@ pub struct Accepted {
 }
 
 struct OwnPort<S> {
-    port: Port,
+    port: PortSpec,
     listener: TcpListener,
-    tls: Tls,
+    tls: TlsTerminator,
     greeting_max: Duration,
     connections: ConnectionTracker,
     supervisor: Supervisor,
@@ -58,20 +58,20 @@ impl Mount<'_> {
     /// The address cannot be bound, or the certificate cannot be read.
     pub fn listen<F>(
         &mut self,
-        port: Port,
-        serve: impl Fn(Accepted) -> F + Send + Sync + 'static,
+        port: PortSpec,
+        serve: impl Fn(AcceptedConnection) -> F + Send + Sync + 'static,
     ) -> Result<SocketAddr, OpenError>
     where
         F: Future<Output = ()> + Send + 'static,
     {
         let failed = |error| OpenError::Io(format!("cannot listen on {}", port.address), error);
-        let mut tls = Tls::default();
+        let mut tls = TlsTerminator::default();
         if port.plain_refusal.is_some() {
-            tls =
-                Tls::open(&self.config.tls_cert_file, &self.config.tls_key_file).map_err(failed)?;
+            tls = TlsTerminator::open(&self.config.tls_cert_file, &self.config.tls_key_file)
+                .map_err(failed)?;
             tls.hosts.set(self.find().unwrap_or_default());
             // A client of such a protocol begins with its password.
-            tls.plain_networks = Safety::read(self.config)?.plain_networks;
+            tls.plain_networks = SafetySettings::read(self.config)?.plain_networks;
         }
         let listener = listen(port.address).map_err(failed)?;
         let bound = listener.local_addr().map_err(failed)?;
@@ -92,7 +92,7 @@ impl Mount<'_> {
 
 impl<S, F> OwnPort<S>
 where
-    S: Fn(Accepted) -> F + Send + Sync + 'static,
+    S: Fn(AcceptedConnection) -> F + Send + Sync + 'static,
     F: Future<Output = ()> + Send + 'static,
 {
     async fn run(self: Arc<Self>) {
@@ -115,7 +115,7 @@ where
 
     async fn serve(
         self: Arc<Self>,
-        tls: Tls,
+        tls: TlsTerminator,
         stream: TcpStream,
         from: SocketAddr,
         connection: Arc<Connection>,
@@ -127,12 +127,12 @@ where
             greeted = timeout(self.greeting_max, greeting) => greeted,
             () = connection.ended() => return,
         };
-        let stream: Box<dyn Stream> = match greeted {
+        let stream: Box<dyn ConnectionIo> = match greeted {
             Ok(Ok(AcceptedTls::Plain(stream))) => Box::new(stream),
             Ok(Ok(AcceptedTls::Secured(stream))) => stream,
             Ok(Err(error)) => return tracing::debug!(%from, %error, "client handshake failed"),
             Err(_late) => return tracing::debug!(%from, "client handshake timed out"),
         };
-        Box::pin((self.serve)(Accepted { stream, from, to, connection })).await;
+        Box::pin((self.serve)(AcceptedConnection { stream, from, to, connection })).await;
     }
 }

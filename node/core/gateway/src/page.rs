@@ -14,10 +14,10 @@ use tokio::time::timeout_at;
 
 use crate::adapter::AdapterRequest;
 use crate::admission::{Credentials, Pass};
-use crate::compression::Compression;
-use crate::middleware::Untraced;
+use crate::compression::ResponseCompression;
+use crate::middleware::UntracedMarker;
 use crate::outline::{Outline, security};
-use crate::paging::{PageSelection, Paging};
+use crate::paging::{PageSelection, RoutePaging};
 use crate::part::Mount;
 use crate::problem::{
     DUPLICATE_PARAMETER, HEADER_TOO_LARGE, INTERNAL, INVALID_INPUT, MALFORMED_QUERY, NOT_READY,
@@ -26,7 +26,7 @@ use crate::problem::{
 
 /// A page, as the `OpenAPI` document describes it.
 #[derive(Clone, Debug)]
-pub struct Page {
+pub struct PageSpec {
     /// Its `operationId`.
     pub name: &'static str,
     pub path: &'static str,
@@ -42,7 +42,7 @@ pub struct Page {
     pub list: Option<&'static str>,
 }
 
-impl Page {
+impl PageSpec {
     /// A JSON object for everyone.
     pub fn json(name: &'static str, path: &'static str, summary: &'static str) -> Self {
         let (content_type, schema) = ("application/json", json!({ "type": "object" }));
@@ -56,7 +56,7 @@ impl Page {
         let (mut schema, mut problems) = (self.schema.clone(), [&always, self.problems].concat());
         if let Some(list) = self.list {
             problems.extend([DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY]);
-            query.extend(Paging::whole(list).describe(&mut schema));
+            query.extend(RoutePaging::whole(list).describe(&mut schema));
         }
         let tag = if self.access == Access::Operator { "operator" } else { "gateway" };
         let outline = Outline::new(self.name, tag, self.summary).reply_as(
@@ -74,7 +74,7 @@ impl Mount<'_> {
     /// Adds a page, and describes it. `show` has until the deadline of the request.
     pub fn page<F>(
         &mut self,
-        page: &Page,
+        page: &PageSpec,
         show: impl Fn(AdapterRequest) -> F + Clone + Send + Sync + 'static,
     ) where
         F: Future<Output = Result<Response, Problem>> + Send + 'static,
@@ -91,18 +91,18 @@ impl Mount<'_> {
     /// As [`Mount::page`]. `show` also gets the pass, unless the page is for everyone.
     pub(crate) fn add_page<F>(
         &mut self,
-        page: &Page,
+        page: &PageSpec,
         show: impl Fn(AdapterRequest, Option<Pass>) -> F + Clone + Send + Sync + 'static,
     ) where
         F: Future<Output = Result<Response, Problem>> + Send + 'static,
     {
-        let Page { path, access, content_type, list, .. } = *page;
+        let PageSpec { path, access, content_type, list, .. } = *page;
         page.outline(Vec::new()).add(&mut self.description, "get", path);
 
         let gateway = Arc::clone(&self.gateway);
         let serve = async move |request: Request| {
             let (request, _body) = AdapterRequest::of(Arc::clone(&gateway), request);
-            let (arrival, compression) = (request.arrival, Compression::of(&request.head));
+            let (arrival, compression) = (request.arrival, ResponseCompression::of(&request.head));
             let showing = async {
                 // A probe carries no token, and must not depend on the shard of one.
                 let pass = match access {
@@ -122,7 +122,7 @@ impl Mount<'_> {
             };
             let shown = timeout_at(arrival.deadline, showing).await.unwrap_or_else(|_| Err(late()));
             let shown = shown.unwrap_or_else(|problem| respond(&problem, arrival.trace));
-            (Extension(Untraced), shown)
+            (Extension(UntracedMarker), shown)
         };
         self.route(path, get(serve));
     }
@@ -134,7 +134,7 @@ async fn cut(list: &str, query: &str, response: Response) -> Result<Response, Pr
     let (head, body) = response.into_parts();
     let unread = |error| INTERNAL.because(format!("The list was not read: {error}"));
     let whole = to_bytes(body, usize::MAX).await.map_err(unread)?;
-    let paging = Paging::whole(list);
+    let paging = RoutePaging::whole(list);
     let page = if wanted.is_all() {
         paging.uncut(&String::from_utf8_lossy(&whole))
     } else {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use base::page::{PAGE_ITEMS_MAX, PageLimit};
 use entity::digest::sha256;
 use entity::reply::{Reply, ReplyForm};
-use entity::route::Input;
+use entity::route::RouteInput;
 use entity::{Id, Method, Problem, RequestContext, Route};
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
@@ -33,7 +33,7 @@ pub(crate) const ITEMS: &str = "items";
 pub(crate) const NEXT: &str = "next";
 
 #[derive(Clone, Debug)]
-pub(crate) struct Paging {
+pub(crate) struct RoutePaging {
     /// The field of the reply that has the items.
     items: String,
     source: PagingSource,
@@ -58,7 +58,7 @@ pub(crate) struct PageSelection {
     pub(crate) cursor: Option<Id>,
 }
 
-impl Paging {
+impl RoutePaging {
     /// For a field that has all of a list.
     pub(crate) fn whole(items: &str) -> Self {
         Self { items: items.to_owned(), source: PagingSource::Whole, adds_next: items == ITEMS }
@@ -105,7 +105,7 @@ impl Paging {
     pub(crate) async fn run(
         &self,
         route: &Route,
-        input: &Input,
+        input: &RouteInput,
         cx: &RequestContext,
     ) -> Result<Reply, Problem> {
         let mut input = Cow::Borrowed(input);
@@ -123,7 +123,7 @@ impl Paging {
     }
 
     /// Takes the fields of the gateway out of an input, and leaves those of the service.
-    fn take(&self, input: &mut Cow<'_, Input>) -> Result<PageSelection, Problem> {
+    fn take(&self, input: &mut Cow<'_, RouteInput>) -> Result<PageSelection, Problem> {
         let mut take = |name: &str| {
             input.fields.contains_key(name).then(|| input.to_mut().fields.remove(name)).flatten()
         };
@@ -245,14 +245,14 @@ fn digest(item: &RawValue) -> u128 {
 mod tests {
     use super::*;
 
-    fn page(paging: &Paging, reply: &Value, cursor: &Value) -> Value {
+    fn page(paging: &RoutePaging, reply: &Value, cursor: &Value) -> Value {
         let wanted = PageSelection::of(Some(2.into()), Some(cursor.clone())).unwrap();
         paging.cut(reply.to_string().as_bytes(), wanted).get().parse().unwrap()
     }
 
     #[test]
     fn a_list_goes_on_at_its_next_item_whatever_has_changed_before_it() {
-        let paging = Paging::whole("all");
+        let paging = RoutePaging::whole("all");
         let first = page(&paging, &json!({ "all": [1, 2, 3, 4, 5], "other": 7 }), &Value::Null);
         assert_eq!((&first["all"], &first["other"]), (&json!([1, 2]), &json!(7)));
         let cases: [(&[u32], &[u32], bool); 6] = [
@@ -271,14 +271,20 @@ mod tests {
 
     #[test]
     fn whole_items_are_a_last_page() {
-        assert_eq!(Paging::whole(ITEMS).uncut(r#"{"items":[]}"#), r#"{"items":[],"next":null}"#);
-        assert_eq!(Paging::whole("carts").uncut(r#"{"carts":[]}"#), r#"{"carts":[]}"#);
+        assert_eq!(
+            RoutePaging::whole(ITEMS).uncut(r#"{"items":[]}"#),
+            r#"{"items":[],"next":null}"#
+        );
+        assert_eq!(RoutePaging::whole("carts").uncut(r#"{"carts":[]}"#), r#"{"carts":[]}"#);
     }
 
     #[test]
     fn a_page_of_a_fixed_size_goes_on_behind_its_last_item() {
-        let paging =
-            Paging { items: "all".into(), source: PagingSource::Fixed("id"), adds_next: false };
+        let paging = RoutePaging {
+            items: "all".into(),
+            source: PagingSource::Fixed("id"),
+            adds_next: false,
+        };
         let cases =
             [(3, None, Some(2)), (3, Some(3), Some(2)), (2, Some(2), Some(2)), (2, None, None)];
         for (count, own, next) in cases {

@@ -11,7 +11,7 @@ use axum::http::Extensions;
 use axum::http::request::Parts;
 use axum::response::Response;
 use axum::routing::{MethodRouter, on};
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use config::{Config, Section, SettingError};
 use entity::{ChannelType, Problem};
 use runtime::supervisor::panic_text;
@@ -23,11 +23,11 @@ use crate::connections::{ConnectionTracker, Responder};
 use crate::front::{HostClaim, ProtocolClaim};
 use crate::job_runner::Worker;
 use crate::keys::ScopeDeclarations;
-use crate::openapi::Description;
+use crate::openapi::OpenApiBuilder;
 use crate::route_table::RouteTable;
 use crate::serve::EndpointRoute;
 use crate::site::Site;
-use crate::status::Figures;
+use crate::status::StatusField;
 
 /// A protocol or a worker. It owns its state; the gateway names none.
 pub trait Part: Sized + 'static {
@@ -43,7 +43,7 @@ pub trait Part: Sized + 'static {
 }
 
 /// A part whose settings have been read.
-pub struct Configured(pub(crate) Box<OpenPartFn>);
+pub struct ConfiguredPart(pub(crate) Box<OpenPartFn>);
 
 type OpenPartFn = dyn FnOnce(&mut Mount<'_>) -> Result<(), OpenError>;
 
@@ -68,13 +68,13 @@ pub enum OpenError {
 pub struct Mount<'a> {
     /// The settings that are in no section.
     pub config: &'a Config,
-    pub secret: &'a Secret,
+    pub secret: &'a ClusterSecret,
     /// The gateway, with the state that all requests share.
     pub gateway: Arc<Gateway>,
     /// The live channels that services declare, for the part that serves them.
     pub channels: Vec<ChannelType>,
-    pub description: Description,
-    pub figures: Vec<Figures>,
+    pub description: OpenApiBuilder,
+    pub figures: Vec<StatusField>,
     pub workers: Vec<Worker>,
     /// Answers a request that has no route, if it can.
     pub fallback: fn(&Request, &Site) -> Option<Response>,
@@ -92,7 +92,7 @@ pub struct Mount<'a> {
     pub(crate) opened: watch::Sender<Option<Responder>>,
 }
 
-impl Configured {
+impl ConfiguredPart {
     pub fn of(part: impl Part) -> Self {
         Self::new(|node| part.open(node))
     }
@@ -108,7 +108,7 @@ impl Mount<'_> {
     ///
     /// The path is in the `OpenAPI` document; describe each of its methods with an
     /// [`Outline`](crate::outline::Outline).
-    pub fn adapter<S, F>(&mut self, at: Adapter, state: &Arc<S>, serve: Serve<S, F>)
+    pub fn adapter<S, F>(&mut self, at: Adapter, state: &Arc<S>, serve: AdapterFn<S, F>)
     where
         S: Send + Sync + 'static,
         F: Future<Output = Result<Response, Problem>> + Send + 'static,
@@ -126,7 +126,7 @@ impl Mount<'_> {
         name: &'static str,
         recognises: fn(&Parts) -> bool,
         state: &Arc<S>,
-        serve: Serve<S, F>,
+        serve: AdapterFn<S, F>,
     ) where
         S: Send + Sync + 'static,
         F: Future<Output = Result<Response, Problem>> + Send + 'static,
@@ -140,7 +140,7 @@ impl Mount<'_> {
         name: &'static str,
         is_claimed: fn(&S, &str, &Request) -> bool,
         state: &Arc<S>,
-        serve: Serve<S, F>,
+        serve: AdapterFn<S, F>,
     ) where
         S: Send + Sync + 'static,
         F: Future<Output = Result<Response, Problem>> + Send + 'static,
@@ -199,9 +199,9 @@ impl Mount<'_> {
 }
 
 /// An adapter's function: of its state, a request, and the body.
-pub type Serve<S, F> = fn(Arc<S>, AdapterRequest, Body) -> F;
+pub type AdapterFn<S, F> = fn(Arc<S>, AdapterRequest, Body) -> F;
 
-fn handler<S, F>(state: &Arc<S>, serve: Serve<S, F>) -> AdapterHandler
+fn handler<S, F>(state: &Arc<S>, serve: AdapterFn<S, F>) -> AdapterHandler
 where
     S: Send + Sync + 'static,
     F: Future<Output = Result<Response, Problem>> + Send + 'static,

@@ -21,7 +21,7 @@ const SALT_BYTES: usize = 16;
 
 /// Hashes and verifies passwords, as many at once as [`Ports::hashes_max`] and the memory budget allow.
 #[derive(Clone, Debug)]
-pub(crate) struct Passwords {
+pub(crate) struct PasswordHasherPool {
     ports: Ports,
     permits: Arc<Semaphore>,
     /// Held by the one hash that has normal priority.
@@ -31,7 +31,7 @@ pub(crate) struct Passwords {
     dummy: Arc<str>,
 }
 
-impl Passwords {
+impl PasswordHasherPool {
     /// Prepares argon2id at the configured cost.
     ///
     /// # Panics
@@ -110,7 +110,7 @@ mod tests {
 
     #[tokio::test]
     async fn passwords_are_told_apart() {
-        let passwords = Passwords::new(Ports::machine(), &cheap());
+        let passwords = PasswordHasherPool::new(Ports::machine(), &cheap());
         let hash = passwords.hash("right horse".into()).await.expect("nothing else is hashed");
         assert!(hash.starts_with("$argon2id$v=19$m=8,t=1,p=1$"), "{hash}");
         let cases = [
@@ -130,7 +130,8 @@ mod tests {
     #[tokio::test]
     async fn one_hash_at_a_time_has_normal_priority() {
         let niceness = || rustix::process::getpriority_process(None).expect("this is Linux");
-        let passwords = Passwords::new(Ports { hashes_max: 2, ..Ports::machine() }, &cheap());
+        let passwords =
+            PasswordHasherPool::new(Ports { hashes_max: 2, ..Ports::machine() }, &cheap());
         let both = Arc::new(std::sync::Barrier::new(2));
         let hash = |both: Arc<std::sync::Barrier>| {
             passwords.run(move |_| {
@@ -145,7 +146,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn waiting_is_bounded() {
-        let passwords = Passwords::new(Ports::machine(), &cheap());
+        let passwords = PasswordHasherPool::new(Ports::machine(), &cheap());
         let all = passwords.permits.available_permits();
         let _busy = passwords.permits.acquire_many(u32::try_from(all).expect("few")).await;
         let problem = passwords.hash("right horse".into()).await.expect_err("nothing is free");

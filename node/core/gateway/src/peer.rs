@@ -10,7 +10,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use axum::extract::Request;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, header};
-use config::Network;
+use config::IpNetwork;
 
 const FORWARDED: &str = "forwarded";
 const FORWARDED_FOR: &str = "x-forwarded-for";
@@ -23,14 +23,14 @@ const PROXY_HEADERS: [&str; 6] =
 
 /// The other end of a connection: a client, or a proxy in front of it.
 #[derive(Clone, Copy, Debug)]
-pub struct Remote {
+pub struct RemoteAddress {
     pub address: IpAddr,
     pub is_secure: bool,
 }
 
 /// Client of a request, as seen behind trusted proxies.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Peer {
+pub struct ForwardedClient {
     /// IPv4-mapped addresses are converted to IPv4. It is the proxy's address if the proxy does not name the client.
     pub address: IpAddr,
     /// Whether the client speaks TLS, with this node or with a trusted proxy.
@@ -43,24 +43,24 @@ pub struct Peer {
 
 /// A proxy's record of the request that it received.
 #[derive(Debug, Default)]
-struct Hop<'a> {
+struct ForwardedHop<'a> {
     address: Option<IpAddr>,
     is_secure: Option<bool>,
     host: Option<&'a str>,
 }
 
-impl Remote {
+impl RemoteAddress {
     /// A local client without TLS.
     pub const LOCAL: Self = Self { address: IpAddr::V4(Ipv4Addr::LOCALHOST), is_secure: false };
 }
 
-impl Peer {
+impl ForwardedClient {
     /// The client of a request that came over a connection.
-    pub(crate) fn of(remote: Remote, trusted: &[Network], request: &Request) -> Self {
+    pub(crate) fn of(remote: RemoteAddress, trusted: &[IpNetwork], request: &Request) -> Self {
         let headers = request.headers();
         let authority = request.uri().authority().map(Authority::as_str);
         let host = authority.or_else(|| headers.get(header::HOST)?.to_str().ok());
-        let Remote { address, is_secure } = remote;
+        let RemoteAddress { address, is_secure } = remote;
         let (address, host) = (address.to_canonical(), host.map(str::to_owned));
         let is_relayed = headers.keys().any(|it| PROXY_HEADERS.contains(&it.as_str()));
         let direct = Self { address, is_secure, host, is_relayed };
@@ -79,7 +79,11 @@ impl Peer {
     }
 
     /// Follows the hops for as long as they come from trusted proxies.
-    fn behind<'a>(mut self, trusted: &[Network], hops: impl Iterator<Item = Hop<'a>>) -> Self {
+    fn behind<'a>(
+        mut self,
+        trusted: &[IpNetwork],
+        hops: impl Iterator<Item = ForwardedHop<'a>>,
+    ) -> Self {
         for hop in hops {
             if !trusted.iter().any(|it| it.contains(self.address)) {
                 break;
@@ -94,14 +98,14 @@ impl Peer {
 }
 
 /// The hops in `Forwarded`, nearest first.
-fn standard_hops(headers: &HeaderMap) -> impl Iterator<Item = Hop<'_>> {
+fn standard_hops(headers: &HeaderMap) -> impl Iterator<Item = ForwardedHop<'_>> {
     elements(headers, FORWARDED).map(|it| standard_hop(it).unwrap_or_default())
 }
 
 /// Parses an element of `Forwarded`: `for=192.0.2.1;proto=https;host=example.com`. `None` if it is malformed or repeats
 /// a parameter.
-fn standard_hop(element: &str) -> Option<Hop<'_>> {
-    let mut hop = Hop::default();
+fn standard_hop(element: &str) -> Option<ForwardedHop<'_>> {
+    let mut hop = ForwardedHop::default();
     let mut names = Vec::new();
     for pair in element.split(';') {
         let (name, value) = pair.split_once('=')?;
@@ -123,7 +127,7 @@ fn standard_hop(element: &str) -> Option<Hop<'_>> {
 }
 
 /// The hops in `X-Forwarded-For`, `-Proto` and `-Host`, nearest first.
-fn hops(headers: &HeaderMap) -> impl Iterator<Item = Hop<'_>> {
+fn hops(headers: &HeaderMap) -> impl Iterator<Item = ForwardedHop<'_>> {
     let mut addresses = elements(headers, FORWARDED_FOR);
     let mut protocols = elements(headers, FORWARDED_PROTO);
     let mut hosts = elements(headers, FORWARDED_HOST);
@@ -131,7 +135,7 @@ fn hops(headers: &HeaderMap) -> impl Iterator<Item = Hop<'_>> {
         let (from, protocol, host) = (addresses.next(), protocols.next(), hosts.next());
         from.or(protocol).or(host)?;
         let (address, is_secure) = (from.and_then(address), protocol.and_then(is_secure));
-        Some(Hop { address, is_secure, host })
+        Some(ForwardedHop { address, is_secure, host })
     })
 }
 
@@ -180,9 +184,9 @@ mod tests {
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        let remote = Remote { address: from.parse().unwrap(), is_secure: false };
+        let remote = RemoteAddress { address: from.parse().unwrap(), is_secure: false };
         let trusted = ["10.0.0.0/8".parse().unwrap()];
-        let found = Peer::of(remote, &trusted, &request.body(Body::empty()).unwrap());
+        let found = ForwardedClient::of(remote, &trusted, &request.body(Body::empty()).unwrap());
         let (address, is_secure, host) = expected;
         let host = Some(host.to_owned());
         assert_eq!(
@@ -285,7 +289,7 @@ mod tests {
 
     #[test]
     fn arbitrary_claims_of_clients_hide_nothing_that_a_proxy_adds() {
-        let remote = Remote { address: "10.0.0.1".parse().unwrap(), is_secure: false };
+        let remote = RemoteAddress { address: "10.0.0.1".parse().unwrap(), is_secure: false };
         let trusted = ["10.0.0.0/8".parse().unwrap()];
         let seeds =
             ["for=192.0.2.9;a=\"", "for=\"[2001:db8::1]:80\";host=a, for=10.0.0.2", "é, \\\""];
@@ -295,7 +299,7 @@ mod tests {
                 let Ok(value) = HeaderValue::from_bytes(&value) else { continue };
                 let mut request = Request::new(Body::empty());
                 request.headers_mut().insert(name, value);
-                let found = Peer::of(remote, &trusted, &request);
+                let found = ForwardedClient::of(remote, &trusted, &request);
                 assert_eq!(found.address.to_string(), "192.0.2.1", "{name}");
             }
         });

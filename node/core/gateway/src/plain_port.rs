@@ -11,9 +11,9 @@ use axum::response::{IntoResponse, Redirect, Response};
 
 use crate::adapter::AdapterRequest;
 use crate::connections::Responder;
-use crate::own_port::{Accepted, Port};
+use crate::own_port::{AcceptedConnection, PortSpec};
 use crate::part::{Mount, OpenError};
-use crate::peer::Remote;
+use crate::peer::RemoteAddress;
 
 pub const HTTP_PORT: u16 = 80;
 
@@ -30,8 +30,8 @@ impl Mount<'_> {
     pub fn listen_plain(&mut self, address: SocketAddr) -> Result<(), OpenError> {
         let mark = PlainPort { https_port: self.config.listen.port() };
         let (opened, connections) = (self.opened.subscribe(), self.connections.clone());
-        let port = Port { name: "plain_port", address, plain_refusal: None };
-        self.listen(port, move |Accepted { stream, from, connection, .. }| {
+        let port = PortSpec { name: "plain_port", address, plain_refusal: None };
+        self.listen(port, move |AcceptedConnection { stream, from, connection, .. }| {
             let (mut opened, connections) = (opened.clone(), connections.clone());
             async move {
                 let router = opened.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
@@ -40,7 +40,7 @@ impl Mount<'_> {
                     request.extensions_mut().insert(mark);
                     router.respond(request, remote, connection)
                 });
-                let remote = Remote { address: from.ip(), is_secure: false };
+                let remote = RemoteAddress { address: from.ip(), is_secure: false };
                 connections.serve(stream, remote, router, connection).await;
             }
         })?;

@@ -9,13 +9,13 @@ use std::process::ExitCode;
 use clap::{ArgMatches, Args, Command, FromArgMatches, Subcommand};
 use config::{Config, Section, SettingError};
 use entity::Service;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use futures::future::LocalBoxFuture;
 use tracing_subscriber::{Layer, Registry};
 
 use crate::job_runner::Worker;
 use crate::nouns::Noun;
-use crate::part::{Configured, Part};
+use crate::part::{ConfiguredPart, Part};
 
 /// Services, parts, commands and worker processes that an application adds with one line.
 ///
@@ -28,19 +28,19 @@ pub struct Plugin {
     pub(crate) origin: &'static Location<'static>,
     pub(crate) brought: Vec<Plugin>,
     pub(crate) after: Vec<&'static str>,
-    pub(crate) contents: Contents,
+    pub(crate) contents: PluginContents,
 }
 
 /// The contents of a plugin, or of all plugins of an application.
 #[derive(Default)]
-pub struct Contents {
+pub struct PluginContents {
     /// Services. They are built lazily: worker processes and most commands do not need them.
     pub services: Vec<Box<dyn Iterator<Item = Service> + Send>>,
     pub sections: Vec<Section>,
     /// Protocols and workers, in the order in which they open.
     pub parts: Vec<ReadPart>,
     /// See [`Plugin::configure`].
-    pub configure: Vec<Configure>,
+    pub configure: Vec<ConfigureServicesFn>,
     /// See [`Plugin::dev`].
     pub dev: Vec<PrepareDev>,
     /// See [`Plugin::dev_help`].
@@ -53,24 +53,25 @@ pub struct Contents {
     /// Worker processes, by the first argument that starts them.
     pub processes: Vec<(&'static str, ProcessMain)>,
     /// Receivers of the log of a node.
-    pub log_layers: Vec<LogLayer>,
+    pub log_layers: Vec<BoxedLogLayer>,
 }
 
-pub type ReadPart = Box<dyn Fn(&Config) -> Result<Configured, SettingError> + Send>;
+pub type ReadPart = Box<dyn Fn(&Config) -> Result<ConfiguredPart, SettingError> + Send>;
 
 /// Adapts services and their settings to the configuration.
-pub type Configure = fn(&Config, &mut [Service], &mut Settings) -> Result<(), SettingError>;
+pub type ConfigureServicesFn =
+    fn(&Config, &mut [Service], &mut SettingValues) -> Result<(), SettingError>;
 
-pub type PrepareDev = fn(&mut DevCluster<'_>) -> Result<(), SettingError>;
+pub type PrepareDev = fn(&mut DevClusterSetup<'_>) -> Result<(), SettingError>;
 
 /// The `main` of a worker process.
 pub type ProcessMain = fn() -> ExitCode;
 
-pub type LogLayer = Box<dyn Layer<Registry> + Send + Sync>;
+pub type BoxedLogLayer = Box<dyn Layer<Registry> + Send + Sync>;
 
 /// The cluster that the command `dev` is about to start.
 #[derive(Debug)]
-pub struct DevCluster<'a> {
+pub struct DevClusterSetup<'a> {
     /// The configuration of the first node.
     pub config: &'a Config,
     /// The data folder of all nodes.
@@ -114,13 +115,13 @@ impl Plugin {
     /// Adds a part, with its sections of the configuration.
     pub fn part<P: Part>(mut self) -> Self {
         self.contents.sections.extend(P::SECTIONS);
-        self.part_with(|config| P::read(config).map(Configured::of))
+        self.part_with(|config| P::read(config).map(ConfiguredPart::of))
     }
 
     /// Adds a part that a function builds. The function may be called more than once.
     pub fn part_with(
         mut self,
-        read: impl Fn(&Config) -> Result<Configured, SettingError> + Send + 'static,
+        read: impl Fn(&Config) -> Result<ConfiguredPart, SettingError> + Send + 'static,
     ) -> Self {
         self.contents.parts.push(Box::new(read));
         self
@@ -130,7 +131,7 @@ impl Plugin {
     pub fn worker(self, worker: Worker) -> Self {
         self.part_with(move |_| {
             let worker = worker.clone();
-            Ok(Configured::new(move |node| {
+            Ok(ConfiguredPart::new(move |node| {
                 node.workers.push(worker);
                 Ok(())
             }))
@@ -138,7 +139,7 @@ impl Plugin {
     }
 
     /// Adapts routes and settings of services to the configuration, before a node starts. It may run more than once.
-    pub fn configure(mut self, configure: Configure) -> Self {
+    pub fn configure(mut self, configure: ConfigureServicesFn) -> Self {
         self.contents.configure.push(configure);
         self
     }
@@ -233,7 +234,7 @@ impl Plugin {
     }
 }
 
-impl Contents {
+impl PluginContents {
     pub(crate) fn append(&mut self, other: Self) {
         let Self {
             services,
@@ -278,7 +279,7 @@ pub enum CompositionError {
 }
 
 /// Merges the contents of plugins and of those that they include.
-pub fn compose(mut plugins: Vec<Plugin>) -> Result<Contents, CompositionError> {
+pub fn compose(mut plugins: Vec<Plugin>) -> Result<PluginContents, CompositionError> {
     let mut at = 0;
     while at < plugins.len() {
         for brought in take(&mut plugins[at].brought) {
@@ -290,7 +291,7 @@ pub fn compose(mut plugins: Vec<Plugin>) -> Result<Contents, CompositionError> {
     }
     check_unique("plugin", plugins.iter().map(|it| it.name))?;
 
-    let mut all = Contents::default();
+    let mut all = PluginContents::default();
     while let Some(first) = plugins.first() {
         append(first.name, &mut plugins, &[], &mut all)?;
     }
@@ -313,7 +314,7 @@ fn append(
     name: &'static str,
     left: &mut Vec<Plugin>,
     waiting: &[&'static str],
-    all: &mut Contents,
+    all: &mut PluginContents,
 ) -> Result<(), CompositionError> {
     let path = [waiting, &[name]].concat();
     if waiting.contains(&name) {
@@ -332,7 +333,8 @@ fn append(
 pub type BoxError = Box<dyn std::error::Error>;
 
 /// Runs a command, given the matches of the whole command line.
-pub type Run = Box<dyn Fn(&ArgMatches) -> LocalBoxFuture<'static, Result<(), BoxError>> + Send>;
+pub type RunSubcommandFn =
+    Box<dyn Fn(&ArgMatches) -> LocalBoxFuture<'static, Result<(), BoxError>> + Send>;
 
 /// One or more commands. Their futures are boxed, so that their code is generated in the crate of the plugin, and not
 /// again with every change to an application.
@@ -340,7 +342,7 @@ pub struct Subcommands {
     /// Builds their definitions.
     pub define: Box<dyn Fn() -> Vec<Command> + Send>,
     /// Runs the one that the command line names.
-    pub run: Run,
+    pub run: RunSubcommandFn,
     /// Whether their files get the permissions that the user has chosen.
     pub keeps_umask: bool,
 }
@@ -356,7 +358,7 @@ impl Subcommands {
         let about = about.trim_end_matches('.');
         let define =
             move || vec![A::augment_args(Command::new(name)).about(about).long_about(None)];
-        let run: Run = Box::new(move |line| {
+        let run: RunSubcommandFn = Box::new(move |line| {
             start(run, line.subcommand_matches(name).expect("the line names this command"))
         });
         Self { define: Box::new(define), run, keeps_umask: false }
@@ -368,7 +370,7 @@ impl Subcommands {
         F: Future<Output = Result<(), E>> + 'static,
         E: Into<BoxError>,
     {
-        let run: Run = Box::new(move |line| start(run, line));
+        let run: RunSubcommandFn = Box::new(move |line| start(run, line));
         Self { define: Box::new(variants::<A>), run, keeps_umask: false }
     }
 }

@@ -7,22 +7,22 @@ use std::thread::{Builder, available_parallelism};
 
 use boot::world::{self, ProcessClock, SECRET_BYTES};
 use entity::Id;
-use runtime::clock::Clock;
-use tasks::{Offload, Priority};
+use runtime::clock::WallClock;
+use tasks::{BlockingPool, ThreadPriority};
 
 /// Fills a buffer with cryptographically secure random bytes.
-pub type Entropy = Arc<dyn Fn(&mut [u8]) + Send + Sync>;
+pub type EntropySource = Arc<dyn Fn(&mut [u8]) + Send + Sync>;
 
 /// The gateway's dependencies on its environment: the machine, or a simulation. Clones share state.
 #[derive(Clone)]
 pub struct Ports {
-    pub clock: Arc<dyn Clock>,
+    pub clock: Arc<dyn WallClock>,
     /// The source of ids, secrets and salts.
-    pub entropy: Entropy,
+    pub entropy: EntropySource,
     /// Threads for hashing passwords and processing pictures.
-    pub offload: Offload,
+    pub offload: BlockingPool,
     /// Hashes one password at a time at normal priority, so that logins succeed on a busy machine.
-    pub interactive: Offload,
+    pub interactive: BlockingPool,
     pub hashes_max: usize,
 }
 
@@ -35,8 +35,8 @@ impl Ports {
                 Some(id) => *id = world::chance().to_le_bytes(),
                 None => world::fill(bytes),
             }),
-            offload: threads(Priority::Bulk),
-            interactive: threads(Priority::Interactive),
+            offload: threads(ThreadPriority::Bulk),
+            interactive: threads(ThreadPriority::Interactive),
             hashes_max: available_parallelism().map_or(1, NonZero::get),
         }
     }
@@ -59,8 +59,8 @@ impl Ports {
 }
 
 /// Runs each piece of work on its own thread.
-fn threads(priority: Priority) -> Offload {
-    Offload::to(move |work| {
+fn threads(priority: ThreadPriority) -> BlockingPool {
+    BlockingPool::to(move |work| {
         let work = move || {
             priority.apply();
             work();

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use axum::http::Uri;
 use entity::Service;
 
-use crate::openapi::Description;
+use crate::openapi::OpenApiBuilder;
 
 /// Rewrites a path under `/v1` to `/v2`.
 pub(crate) fn to_v2(path: &str) -> Option<String> {
@@ -22,16 +22,16 @@ pub(crate) fn stable(path: &str) -> Cow<'_, str> {
 
 /// Rewrites the prefix of requests, and of the routes that rate limits name.
 #[derive(Debug)]
-pub(crate) struct Prefixes {
+pub(crate) struct PrefixRewriter {
     /// The paths that are served under `/v1`.
     kept: Vec<String>,
     /// Those among them that parts serve under both prefixes, with the prefix `/v2`. Their handlers see the path that they declare.
     of_parts: Vec<String>,
 }
 
-impl Prefixes {
+impl PrefixRewriter {
     /// Finds the paths under `/v1`, once all parts are open.
-    pub(crate) fn new(description: &mut Description) -> Self {
+    pub(crate) fn new(description: &mut OpenApiBuilder) -> Self {
         let mut of_parts = Vec::new();
         for (path, method, outline) in description.operations() {
             // A write without a key is another product's protocol, and `/v1` is its version.
@@ -47,7 +47,7 @@ impl Prefixes {
     }
 
     /// Documents under `/v2` the routes of parts that are served under both prefixes.
-    pub(crate) fn describe(&self, description: &mut Description) {
+    pub(crate) fn describe(&self, description: &mut OpenApiBuilder) {
         for path in &self.of_parts {
             description.move_path(&stable(path), path);
         }
@@ -62,7 +62,7 @@ impl Prefixes {
         to_v2(path).filter(|_| !is_among(&self.kept))
     }
 
-    /// As [`Prefixes::rewrite`], for the URI of a request.
+    /// As [`PrefixRewriter::rewrite`], for the URI of a request.
     pub(crate) fn rewrite_uri(&self, uri: &Uri) -> Option<Uri> {
         let path = self.rewrite(uri.path())?;
         let query = uri.query().map_or_default(|it| format!("?{it}"));
@@ -120,14 +120,14 @@ mod tests {
 
     #[test]
     fn only_paths_without_a_route_of_their_own_are_rewritten() {
-        let mut description = Description::new();
+        let mut description = OpenApiBuilder::new();
         for (method, path) in [("post", "/v1/logs"), ("get", "/v1/whoami")] {
             description.mount(path);
             Outline::new("", "", "").add(&mut description, method, path);
         }
         description.mount("/v1/carts/{cart}");
         description.mount("/v2/carts/{cart}");
-        let prefixes = Prefixes::new(&mut description);
+        let prefixes = PrefixRewriter::new(&mut description);
         let cases = [
             ("/v1/me?next=/v1/", Some("/v2/me?next=/v1/")),
             ("https://a.example/v1/me/feed", Some("https://a.example/v2/me/feed")),

@@ -90,7 +90,7 @@ pub fn respond(problem: &Problem, trace: Trace) -> Response {
     let details = ProblemDetails {
         code,
         detail,
-        effect: Effect::of(*class),
+        effect: ProblemEffect::of(*class),
         request_id: trace.to_string(),
         status: *status,
         title: title(code),
@@ -125,7 +125,7 @@ pub fn respond(problem: &Problem, trace: Trace) -> Response {
 struct ProblemDetails<'a> {
     code: &'a str,
     detail: &'a str,
-    effect: Effect,
+    effect: ProblemEffect,
     request_id: String,
     status: u16,
     title: String,
@@ -135,13 +135,13 @@ struct ProblemDetails<'a> {
 /// Whether clients should retry after this problem. They do so automatically, with or without an `Idempotency-Key`, so
 /// the request must have changed nothing.
 pub fn is_repeated(class: ProblemClass) -> bool {
-    matches!(class.status, 429 | 503) && Effect::of(class) == Effect::None
+    matches!(class.status, 429 | 503) && ProblemEffect::of(class) == ProblemEffect::None
 }
 
 /// Whether a request that met a problem may have changed something.
 #[derive(Clone, Copy, Debug, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Effect {
+pub enum ProblemEffect {
     /// It has changed nothing.
     None,
     /// It may have changed something: a repeat under the same `Idempotency-Key` tells.
@@ -162,7 +162,7 @@ const OF_UNKNOWN_EFFECT: [&str; 10] = [
     "request_expired",
 ];
 
-impl Effect {
+impl ProblemEffect {
     /// The effect of a request that ended with a problem of this class.
     pub fn of(class: ProblemClass) -> Self {
         if OF_UNKNOWN_EFFECT.contains(&class.code) { Self::Unknown } else { Self::None }

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::Method;
-use cluster::request::{Answer, Failure};
-use entity::operation::Request;
-use entity::registry::Outcome;
+use cluster::request::{ShardFailure, ShardResponse};
+use entity::operation::StepRequest;
+use entity::registry::EncodedOutcome;
 use entity::{Caller, Data, Problem};
 use tokio::time::{Instant, timeout};
 
@@ -20,7 +20,7 @@ use crate::idempotency::{
     IdempotencyKey, fingerprint, is_final, read_refusal, sent_key, write_refusal,
 };
 use crate::idempotency_entity::{Keep, keep, keep_always, recall};
-use crate::problem::{Effect, INTERNAL, NOT_READY, OUTCOME_UNKNOWN};
+use crate::problem::{INTERNAL, NOT_READY, OUTCOME_UNKNOWN, ProblemEffect};
 
 /// Most attempts under one key.
 const ATTEMPTS_MAX: usize = 32;
@@ -30,7 +30,7 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// A write that may be a retry.
 #[derive(Debug)]
-pub struct Replay {
+pub struct RetriableWrite {
     gateway: Arc<Gateway>,
     caller: Caller,
     key: Option<IdempotencyKey>,
@@ -47,7 +47,7 @@ enum ReplayLock {
     Replied(String),
 }
 
-impl Replay {
+impl RetriableWrite {
     /// Reads the key of a request. `body` is its body, or a digest of that.
     ///
     /// # Errors
@@ -87,14 +87,16 @@ impl Replay {
             Ok(ReplayLock::Replied(reply)) => return read_refusal(&reply).map_or(Ok(reply), Err),
             Err(it) if self.is_repeatable && it.class.status >= 500 => return write.await,
             // A full disk must not prevent a backup, also in a cluster of release 4.
-            Err(it) if it.class == Failure::StorageFull.class() => return write.await,
+            Err(it) if it.class == ShardFailure::StorageFull.class() => return write.await,
             Err(problem) => return Err(problem),
         };
         let result = write.await;
         let reply = match &result {
             Ok(reply) => reply.clone(),
             Err(problem) if self.is_finalized && is_final(problem.class) => write_refusal(problem),
-            Err(problem) if Effect::of(problem.class) == Effect::None => String::new(),
+            Err(problem) if ProblemEffect::of(problem.class) == ProblemEffect::None => {
+                String::new()
+            }
             Err(_) => return result,
         };
         if let Err(problem) = self.send(key, name, self.keep(key, &reply)).await {
@@ -121,11 +123,11 @@ impl Replay {
             }
         }
         let detail = format!("{ATTEMPTS_MAX} attempts with this key have failed. Use a new key.");
-        Err(Failure::KeyReused.class().because(detail))
+        Err(ShardFailure::KeyReused.class().because(detail))
     }
 
     /// The command that stores a text. A full disk accepts it from operators, whose actions it does not refuse.
-    fn keep(&self, key: &IdempotencyKey, text: &str) -> Request {
+    fn keep(&self, key: &IdempotencyKey, text: &str) -> StepRequest {
         let is_always = self.caller == Caller::Operator && self.is_finalized;
         if is_always { keep_always(key.scope, text) } else { keep(key.scope, text) }
     }
@@ -135,17 +137,20 @@ impl Replay {
         &self,
         key: &IdempotencyKey,
         name: usize,
-        command: Request,
+        command: StepRequest,
     ) -> Result<String, Problem> {
         let name = Some(key.command(name));
         let sending = self.gateway.client.command(self.caller.clone(), name, command);
         let wait = if self.is_repeatable { WAIT_MAX } else { self.gateway.request_timeout };
-        match timeout(wait, sending).await.unwrap_or(Answer::Failure(Failure::Unknown)) {
-            Answer::Outcome(Outcome::Reply(bytes) | Outcome::Refusal(bytes)) => {
+        match timeout(wait, sending).await.unwrap_or(ShardResponse::Failure(ShardFailure::Unknown))
+        {
+            ShardResponse::Outcome(
+                EncodedOutcome::Reply(bytes) | EncodedOutcome::Refusal(bytes),
+            ) => {
                 let unread = |_| INTERNAL.because("The kept reply cannot be read. Report it.");
                 <Keep as Data>::decode(&bytes).map(|it| it.text).map_err(unread)
             }
-            Answer::Failure(failure) => Err(failure.problem()),
+            ShardResponse::Failure(failure) => Err(failure.problem()),
         }
     }
 }

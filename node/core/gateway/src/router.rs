@@ -12,9 +12,9 @@ use axum::middleware::from_fn_with_state;
 use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter, on, put};
 use base::limits::api::SetLimit;
-use boot::secret::{OperatorToken, Secret};
+use boot::secret::{ClusterSecret, OperatorToken};
 use bytes::Bytes;
-use config::{Config, Network, SettingError};
+use config::{Config, IpNetwork, SettingError};
 use entity::{Method, Service};
 use runtime::client::Client;
 use tokio::sync::watch;
@@ -24,22 +24,22 @@ use crate::audit::AuditRecorder;
 use crate::authentication::{Authenticator, NOTHING};
 use crate::batcher::CommandBatcher;
 use crate::connections::{ConnectionTracker, Responder};
-use crate::cors::Origins;
-use crate::driver::Driver;
+use crate::cors::AllowedOrigins;
+use crate::driver::OperationDriver;
 use crate::endpoint::Endpoint;
 use crate::job_runner::Worker;
 use crate::keys::{KeyCache, ScopeDeclarations};
-use crate::limiter::{KnownRoutes, Limiter, Visitor, is_default};
+use crate::limiter::{KnownRoutes, RateLimiter, RequestClient, is_default};
 use crate::metrics::Metrics;
-use crate::middleware::{self, Arrival};
-use crate::openapi::{self, Description};
-use crate::page::Page;
-use crate::part::{Configured, Mount, OpenError};
+use crate::middleware::{self, RequestArrival};
+use crate::openapi::{self, OpenApiBuilder};
+use crate::page::PageSpec;
+use crate::part::{ConfiguredPart, Mount, OpenError};
 use crate::ports::Ports;
-use crate::prefix::{Prefixes, is_application, move_routes, stable};
+use crate::prefix::{PrefixRewriter, is_application, move_routes, stable};
 use crate::problem::{METHOD_NOT_ALLOWED, NOT_FOUND, respond};
 use crate::route_table::RouteTable;
-use crate::safety::{PlainNetworks, Safety, is_local};
+use crate::safety::{PlainNetworks, SafetySettings, is_local};
 use crate::scheduler::Scheduler;
 use crate::serve::{EndpointRoute, serve};
 use crate::site::{self, Registration, Site};
@@ -50,22 +50,22 @@ use crate::{cookie, front};
 pub struct Gateway {
     pub client: Client,
     pub authenticator: Authenticator,
-    pub driver: Driver,
+    pub driver: OperationDriver,
     /// Longest body of a request that is read as a whole, in bytes.
     pub body_bytes_max: usize,
     /// Longest time from the head of a request to its response.
     pub request_timeout: Duration,
     /// Other sites whose pages are allowed.
-    pub origins: Origins,
+    pub origins: AllowedOrigins,
     /// Name, rules and contact of the site.
     pub site: Site,
     /// Every route by its `operationId`.
     pub endpoints: BTreeMap<String, Arc<Endpoint>>,
     pub metrics: Metrics,
-    pub(crate) limiter: Limiter,
+    pub(crate) limiter: RateLimiter,
     pub(crate) known_routes: KnownRoutes,
     pub(crate) scheduler: Arc<Scheduler>,
-    pub(crate) trusted_proxies: Vec<Network>,
+    pub(crate) trusted_proxies: Vec<IpNetwork>,
     pub(crate) plain_networks: PlainNetworks,
     pub(crate) stale_read_seconds: u64,
     pub(crate) recorder: Arc<AuditRecorder>,
@@ -74,16 +74,16 @@ pub struct Gateway {
     /// Set when all parts are open, as the document is.
     declarations: OnceLock<ScopeDeclarations>,
     /// Built lazily, since it costs more than all the rest of the gateway's startup.
-    openapi: OnceLock<Lazy<Bytes>>,
+    openapi: OnceLock<BoxedLazy<Bytes>>,
 }
 
-type Lazy<T> = LazyLock<T, Box<dyn FnOnce() -> T + Send>>;
+type BoxedLazy<T> = LazyLock<T, Box<dyn FnOnce() -> T + Send>>;
 
 /// The services and dependencies of a gateway.
-pub struct Setup {
+pub struct GatewaySetup {
     pub services: Vec<Service>,
     /// Protocols and workers, in the order in which they are opened.
-    pub parts: Vec<Configured>,
+    pub parts: Vec<ConfiguredPart>,
     /// The rules of rate limits, until those of operators are known.
     pub limits: Vec<SetLimit>,
     pub client: Client,
@@ -91,7 +91,7 @@ pub struct Setup {
 }
 
 /// The result of [`Gateway::open`].
-pub struct Opened {
+pub struct OpenedGateway {
     pub gateway: Arc<Gateway>,
     pub router: Responder,
     /// Holds pending counting commands; flush it at shutdown.
@@ -110,8 +110,12 @@ impl Gateway {
     /// # Errors
     ///
     /// A setting of the site is refused, a part does not open, or a path is malformed or taken.
-    pub fn open(mut setup: Setup, config: &Config, secret: &Secret) -> Result<Opened, OpenError> {
-        let mut description = Description::new();
+    pub fn open(
+        mut setup: GatewaySetup,
+        config: &Config,
+        secret: &ClusterSecret,
+    ) -> Result<OpenedGateway, OpenError> {
+        let mut description = OpenApiBuilder::new();
         let channels = setup.services.iter_mut().flat_map(|it| it.channels.drain(..)).collect();
         let endpoints = endpoints_of(std::mem::take(&mut setup.services), &mut description);
         let gateway = Arc::new(Self::new(&setup, &endpoints, config, secret)?);
@@ -143,7 +147,7 @@ impl Gateway {
         node.route(cookie::PATH, cookie);
         cookie::describe(&mut node.description);
         site::add_page(&mut node);
-        for Configured(open) in setup.parts {
+        for ConfiguredPart(open) in setup.parts {
             open(&mut node)?;
         }
         add_document(&mut node);
@@ -152,7 +156,7 @@ impl Gateway {
             return Err(error);
         }
 
-        let prefixes = Prefixes::new(&mut node.description);
+        let prefixes = PrefixRewriter::new(&mut node.description);
         gateway.set_routes(&routes_of(&mut node.description, &endpoints), &prefixes)?;
         node.declarations.complete(&gateway.endpoints, &mut node.description);
         prefixes.describe(&mut node.description);
@@ -162,10 +166,12 @@ impl Gateway {
         let (site, claims) = (Arc::new(gateway.site.clone()), Arc::<[_]>::from(claims));
         let state = Arc::new((Arc::clone(&gateway), Arc::clone(&claims)));
         let app = routes
-            .fallback(async move |Extension(arrival): Extension<Arrival>, request: Request| {
-                fallback(&request, &site)
-                    .unwrap_or_else(|| respond(&NOT_FOUND.because(NOTHING), arrival.trace))
-            })
+            .fallback(
+                async move |Extension(arrival): Extension<RequestArrival>, request: Request| {
+                    fallback(&request, &site)
+                        .unwrap_or_else(|| respond(&NOT_FOUND.because(NOTHING), arrival.trace))
+                },
+            )
             .method_not_allowed_fallback(method_not_allowed)
             .layer(from_fn_with_state(state, middleware::layer))
             .with_state(());
@@ -177,7 +183,7 @@ impl Gateway {
         gateway.openapi.get_or_init(|| LazyLock::new(Box::new(document)));
         node.opened.send_replace(Some(app.clone()));
         let batcher = gateway.driver.batcher.clone();
-        Ok(Opened { gateway, router: app, batcher, workers, provided, connections })
+        Ok(OpenedGateway { gateway, router: app, batcher, workers, provided, connections })
     }
 
     /// The endpoint with this name of its route, or with this `operationId`.
@@ -203,12 +209,12 @@ impl Gateway {
     }
 
     fn new(
-        setup: &Setup,
+        setup: &GatewaySetup,
         endpoints: &[Arc<Endpoint>],
         config: &Config,
-        secret: &Secret,
+        secret: &ClusterSecret,
     ) -> Result<Self, SettingError> {
-        let Setup { limits, client, ports, .. } = setup;
+        let GatewaySetup { limits, client, ports, .. } = setup;
         let authenticator = Authenticator::new(client, OperatorToken::of(secret));
         let (mut site, mut limits) = (Site::read(config)?, limits.clone());
         if !authenticator.has_accounts {
@@ -216,12 +222,13 @@ impl Gateway {
             // The default rules for log-ins would apply to the application's own routes at their paths.
             limits.retain(|it| it.routes.is_empty() || !is_default(it));
         }
-        let Safety { plain_networks, stale_read_seconds, .. } = Safety::read(config)?;
+        let SafetySettings { plain_networks, stale_read_seconds, .. } =
+            SafetySettings::read(config)?;
         site.takes_plain_passwords = plain_networks.is_unbounded()
             && config.tls_cert_file.as_os_str().is_empty()
             && !is_local(config);
-        let limiter = Limiter::new(client.clone(), ports.clone(), limits);
-        let driver = Driver::new(client, ports, config, secret);
+        let limiter = RateLimiter::new(client.clone(), ports.clone(), limits);
+        let driver = OperationDriver::new(client, ports, config, secret);
         let metrics = Metrics::new(Arc::clone(client.node().counters()));
         metrics.add(limiter.metric());
         let (context, costs) = (client.router().peers().context().clone(), client.node().costs());
@@ -235,7 +242,7 @@ impl Gateway {
             driver,
             body_bytes_max: config.body_bytes_max,
             request_timeout: config.request_timeout,
-            origins: Origins::new(&config.origins),
+            origins: AllowedOrigins::new(&config.origins),
             site,
             endpoints: endpoints.iter().map(named).collect(),
             metrics,
@@ -253,7 +260,10 @@ impl Gateway {
     }
 }
 
-fn endpoints_of(mut services: Vec<Service>, description: &mut Description) -> Vec<Arc<Endpoint>> {
+fn endpoints_of(
+    mut services: Vec<Service>,
+    description: &mut OpenApiBuilder,
+) -> Vec<Arc<Endpoint>> {
     let are_built_in: Vec<_> = services.iter().map(|it| !is_application(it)).collect();
     let own_paths = move_routes(&mut services);
     let mut endpoints = Vec::new();
@@ -270,7 +280,7 @@ fn endpoints_of(mut services: Vec<Service>, description: &mut Description) -> Ve
 
 /// Serves the document under the prefix of the API too.
 fn add_document(node: &mut Mount<'_>) {
-    let page = Page::json("ReadV2Document", "/v2/openapi.json", "Describes all routes.");
+    let page = PageSpec::json("ReadV2Document", "/v2/openapi.json", "Describes all routes.");
     if !node.description.has(page.path) {
         node.page(&page, async |request: AdapterRequest| {
             Ok(Response::new(Body::from(request.gateway.openapi())))
@@ -289,7 +299,7 @@ fn share_paths_of_protocols(node: &mut Mount<'_>, endpoints: &[Arc<Endpoint>]) {
 }
 
 /// The method and path of every route, such as `POST /v2/posts`.
-fn routes_of(description: &mut Description, endpoints: &[Arc<Endpoint>]) -> Vec<String> {
+fn routes_of(description: &mut OpenApiBuilder, endpoints: &[Arc<Endpoint>]) -> Vec<String> {
     let of_parts = description.operations().map(|(path, method, _)| format!("{method} {path}"));
     let of_services =
         endpoints.iter().map(|it| format!("{} {}", it.route.method.name(), it.route.path));
@@ -321,8 +331,8 @@ fn add_endpoint(node: &mut Mount<'_>, path: &str, endpoint: &Arc<Endpoint>) {
 fn serving(gateway: &Arc<Gateway>, endpoint: &Arc<Endpoint>) -> MethodRouter {
     let method = filter(endpoint.route.method);
     let (gateway, endpoint) = (Arc::clone(gateway), Arc::clone(endpoint));
-    let handler = move |Extension(arrival): Extension<Arrival>,
-                        Extension(visitor): Extension<Visitor>,
+    let handler = move |Extension(arrival): Extension<RequestArrival>,
+                        Extension(visitor): Extension<RequestClient>,
                         parts: Result<RawPathParams, RawPathParamsRejection>,
                         request: Request| async move {
         let parts = parts.ok().map(|parts| {
@@ -333,7 +343,10 @@ fn serving(gateway: &Arc<Gateway>, endpoint: &Arc<Endpoint>) -> MethodRouter {
     on(method, handler)
 }
 
-async fn method_not_allowed(Extension(arrival): Extension<Arrival>, request: Request) -> Response {
+async fn method_not_allowed(
+    Extension(arrival): Extension<RequestArrival>,
+    request: Request,
+) -> Response {
     let other = || METHOD_NOT_ALLOWED.because("Method not allowed: see the header Allow.");
     respond(&crate::cors::refusal(&request).unwrap_or_else(other), arrival.trace)
 }

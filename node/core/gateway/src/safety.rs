@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use axum::http::header::{ACCEPT, AUTHORIZATION, WWW_AUTHENTICATE};
 use axum::http::{HeaderMap, HeaderName};
-use config::{Config, Network, Section, SettingError};
+use config::{Config, IpNetwork, Section, SettingError};
 use entity::Problem;
-use entity::route::Input;
+use entity::route::RouteInput;
 use serde::Deserialize;
 
-use crate::limiter::Visitor;
+use crate::limiter::RequestClient;
 use crate::problem::TLS_REQUIRED;
 
 pub const SAFETY: Section = Section::table("safety");
@@ -18,7 +18,7 @@ pub const SAFETY: Section = Section::table("safety");
 /// The settings. `config/roost.toml` explains them.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Safety {
+pub struct SafetySettings {
     /// Whether the safe defaults apply. If unset, they do in a cluster that was founded with them.
     pub defaults: Option<bool>,
     pub(crate) plain_networks: PlainNetworks,
@@ -29,9 +29,9 @@ pub struct Safety {
 /// The networks from which passwords are accepted without TLS, besides this machine.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(try_from = "String")]
-pub(crate) struct PlainNetworks(Arc<[Network]>);
+pub(crate) struct PlainNetworks(Arc<[IpNetwork]>);
 
-impl Safety {
+impl SafetySettings {
     pub fn read(config: &Config) -> Result<Self, SettingError> {
         SAFETY.read(config)
     }
@@ -70,14 +70,14 @@ impl PlainNetworks {
     }
 
     /// Whether a client may send passwords. A proxy on this machine may forward requests from anywhere.
-    pub(crate) fn admits(&self, visitor: &Visitor) -> bool {
+    pub(crate) fn admits(&self, visitor: &RequestClient) -> bool {
         let is_local = visitor.address.is_loopback() && !visitor.is_relayed;
         visitor.is_secure || is_local || self.contains(visitor.address)
     }
 }
 
 /// Whether the input of a route has a password, or the route is about one.
-pub(crate) fn has_password(path: &str, input: &Input) -> bool {
+pub(crate) fn has_password(path: &str, input: &RouteInput) -> bool {
     path.contains("password")
         || input.fields.iter().any(|(name, value)| name.ends_with("password") && value.is_string())
 }
@@ -107,7 +107,7 @@ pub(crate) fn tls_required() -> Problem {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::peer::Peer;
+    use crate::peer::ForwardedClient;
 
     #[test]
     fn passwords_need_tls_or_this_machine_or_a_named_network() {
@@ -122,9 +122,17 @@ mod tests {
             ("::/0", "192.0.2.1", false, true, true),
         ] {
             let plain = PlainNetworks::try_from(networks.to_owned()).unwrap();
-            let peer =
-                Peer { address: address.parse().unwrap(), is_secure, host: None, is_relayed };
-            assert_eq!(plain.admits(&Visitor::of_peer(&peer)), expected, "{networks} {peer:?}");
+            let peer = ForwardedClient {
+                address: address.parse().unwrap(),
+                is_secure,
+                host: None,
+                is_relayed,
+            };
+            assert_eq!(
+                plain.admits(&RequestClient::of_peer(&peer)),
+                expected,
+                "{networks} {peer:?}"
+            );
             assert_eq!(plain.is_unbounded(), networks == "::/0");
         }
         assert!(PlainNetworks::try_from("10.0.0/8".to_owned()).is_err());

@@ -16,7 +16,7 @@ use base::limits::network::Network;
 use cluster::fair::FairQueue;
 use entity::{Id, Problem};
 use prometheus::{Counter, IntCounter};
-use runtime::costs::{Class, Costs, Sampler};
+use runtime::costs::{CostProfile, CostSampler, WorkClass};
 use tasks::{NodeContext, Shared};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -63,7 +63,7 @@ pub(crate) fn rest() {
 
 /// The unit of fair sharing, regardless of its number of connections.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(crate) enum Flow {
+pub(crate) enum SchedulerFlow {
     Account(Id),
     Key(Id),
     Operator,
@@ -72,9 +72,9 @@ pub(crate) enum Flow {
     Bulk(Network),
 }
 
-impl Flow {
-    fn class(self) -> Class {
-        if matches!(self, Self::Bulk(_)) { Class::Bulk } else { Class::Interactive }
+impl SchedulerFlow {
+    fn class(self) -> WorkClass {
+        if matches!(self, Self::Bulk(_)) { WorkClass::Bulk } else { WorkClass::Interactive }
     }
 }
 
@@ -88,7 +88,7 @@ pub(crate) enum OperationWeight {
 /// Fair scheduler of the operations of a node.
 pub(crate) struct Scheduler {
     context: NodeContext,
-    costs: Arc<Costs>,
+    costs: Arc<CostProfile>,
     window_min: usize,
     state: Shared<SchedulerState>,
     pub(crate) waited: Counter,
@@ -97,19 +97,19 @@ pub(crate) struct Scheduler {
 
 struct SchedulerState {
     /// Bounded by the limits of connections. A waiter gets its epoch, or is refused by being dropped.
-    queue: FairQueue<Flow, (Instant, OperationWeight, oneshot::Sender<Instant>)>,
+    queue: FairQueue<SchedulerFlow, (Instant, OperationWeight, oneshot::Sender<Instant>)>,
     /// How many requests of each caller wait.
-    waiting: BTreeMap<Flow, usize>,
-    overload: Overload,
+    waiting: BTreeMap<SchedulerFlow, usize>,
+    overload: OverloadDetector,
     window: usize,
     /// When the epoch began, and the weight of its operations that still run.
     epoch: Instant,
-    running: BTreeMap<Flow, usize>,
+    running: BTreeMap<SchedulerFlow, usize>,
     running_sum: usize,
     /// The last caller, and since when it has been the only one.
-    last: (Flow, Instant),
+    last: (SchedulerFlow, Instant),
     is_regulated: bool,
-    sampler: Sampler,
+    sampler: CostSampler,
 }
 
 /// The epoch in which an operation begins, now or later.
@@ -121,7 +121,7 @@ enum StartEpoch {
 /// The slot of a running operation.
 struct SchedulerSlot<'a> {
     scheduler: &'a Scheduler,
-    flow: Flow,
+    flow: SchedulerFlow,
     weight: OperationWeight,
     /// None if it runs out of turn.
     epoch: Option<Instant>,
@@ -129,7 +129,7 @@ struct SchedulerSlot<'a> {
 }
 
 /// A queued request with its arrival time, until it is served or refused.
-struct QueuedRequest<'a>(&'a Scheduler, Flow, Option<Instant>);
+struct QueuedRequest<'a>(&'a Scheduler, SchedulerFlow, Option<Instant>);
 
 impl Drop for QueuedRequest<'_> {
     fn drop(&mut self) {
@@ -140,7 +140,7 @@ impl Drop for QueuedRequest<'_> {
     }
 }
 
-fn count_down(counts: &mut BTreeMap<Flow, usize>, flow: Flow, by: usize) {
+fn count_down(counts: &mut BTreeMap<SchedulerFlow, usize>, flow: SchedulerFlow, by: usize) {
     match counts.entry(flow) {
         Entry::Occupied(mut count) if *count.get() > by => *count.get_mut() -= by,
         Entry::Occupied(count) => {
@@ -151,19 +151,19 @@ fn count_down(counts: &mut BTreeMap<Flow, usize>, flow: Flow, by: usize) {
 }
 
 impl Scheduler {
-    pub(crate) fn new(context: NodeContext, costs: Arc<Costs>, cores: usize) -> Arc<Self> {
+    pub(crate) fn new(context: NodeContext, costs: Arc<CostProfile>, cores: usize) -> Arc<Self> {
         let (now, window_min) = (Instant::now(), WINDOW_MIN * cores.max(2));
         let state = Shared::new(SchedulerState {
             queue: FairQueue::default(),
             waiting: BTreeMap::new(),
-            overload: Overload::default(),
+            overload: OverloadDetector::default(),
             window: window_min,
             epoch: now,
             running: BTreeMap::new(),
             running_sum: 0,
-            last: (Flow::Operator, now),
+            last: (SchedulerFlow::Operator, now),
             is_regulated: false,
-            sampler: Sampler::default(),
+            sampler: CostSampler::default(),
         });
         let waited = Counter::new(
             "roost_admission_wait_seconds_total",
@@ -181,7 +181,7 @@ impl Scheduler {
     /// deadline continues a request, so it starts late instead of being refused.
     pub(crate) async fn run<T, F: Future<Output = Result<T, Problem>>>(
         self: &Arc<Self>,
-        flow: Flow,
+        flow: SchedulerFlow,
         weight: OperationWeight,
         deadline: Option<Instant>,
         operation: impl FnOnce() -> F,
@@ -209,7 +209,7 @@ impl Scheduler {
 
     async fn wait(
         self: &Arc<Self>,
-        flow: Flow,
+        flow: SchedulerFlow,
         turn: oneshot::Receiver<Instant>,
         deadline: Option<Instant>,
     ) -> Result<Option<Instant>, Problem> {
@@ -276,7 +276,7 @@ impl Scheduler {
 
 impl SchedulerState {
     /// Takes a slot and returns its epoch, or else joins the queue.
-    fn enter(&mut self, flow: Flow, weight: OperationWeight, now: Instant) -> StartEpoch {
+    fn enter(&mut self, flow: SchedulerFlow, weight: OperationWeight, now: Instant) -> StartEpoch {
         if self.last.0 != flow {
             // A caller that was alone may hold more slots than the window now allows.
             if self.running_sum > self.window && self.window(now) > self.window {
@@ -311,7 +311,7 @@ impl SchedulerState {
         (self.epoch, self.running, self.running_sum) = (epoch, BTreeMap::new(), 0);
     }
 
-    fn occupy(&mut self, flow: Flow, weight: OperationWeight) {
+    fn occupy(&mut self, flow: SchedulerFlow, weight: OperationWeight) {
         *self.running.entry(flow).or_default() += weight as usize;
         self.running_sum += weight as usize;
     }
@@ -350,7 +350,7 @@ impl SchedulerSlot<'_> {
                 state.running_sum -= self.weight as usize;
             }
             if !state.queue.is_empty() {
-                let factor = if self.flow.class() == Class::Bulk { BULK_FACTOR } else { 1 };
+                let factor = if self.flow.class() == WorkClass::Bulk { BULK_FACTOR } else { 1 };
                 state.queue.charge(self.flow, factor * cost);
                 state.dispatch(Instant::now());
             }
@@ -358,11 +358,11 @@ impl SchedulerSlot<'_> {
         });
         let Some(millis) = sample else { return };
         let caller = match self.flow {
-            Flow::Account(id) => format!("account {id}"),
-            Flow::Key(id) => format!("key {id}"),
-            Flow::Operator => "operator".to_owned(),
-            Flow::Address(address) => format!("address {address}"),
-            Flow::Bulk(address) => format!("bulk work of {address}"),
+            SchedulerFlow::Account(id) => format!("account {id}"),
+            SchedulerFlow::Key(id) => format!("key {id}"),
+            SchedulerFlow::Operator => "operator".to_owned(),
+            SchedulerFlow::Address(address) => format!("address {address}"),
+            SchedulerFlow::Bulk(address) => format!("bulk work of {address}"),
         };
         costs.add(context.now(), "gateway", caller, None, millis);
     }
@@ -386,7 +386,7 @@ const TURNOVER_MAX: usize = 4;
 
 /// Distinguishes sustained overload from a burst, by the behaviour of the scheduler's queue in each epoch.
 #[derive(Default)]
-pub(crate) struct Overload {
+pub(crate) struct OverloadDetector {
     /// Requests that have joined the queue.
     pub(crate) queued: usize,
     /// Requests that have begun after a wait.
@@ -398,7 +398,7 @@ pub(crate) struct Overload {
     bad_epochs: u32,
 }
 
-impl Overload {
+impl OverloadDetector {
     pub(crate) fn is_on(&self) -> bool {
         self.bad_epochs >= EPOCHS_MIN || self.in_vain >= REQUESTS_MIN
     }
@@ -458,7 +458,12 @@ mod tests {
             };
             let began = Instant::now();
             scheduler
-                .run(Flow::Account(Id(account)), OperationWeight::Write, Some(began + LONG), work)
+                .run(
+                    SchedulerFlow::Account(Id(account)),
+                    OperationWeight::Write,
+                    Some(began + LONG),
+                    work,
+                )
                 .await
                 .map(|()| began.elapsed())
         };
@@ -491,7 +496,7 @@ mod tests {
         let scheduler = scheduler();
         let request = |number| {
             let run = scheduler.run(
-                Flow::Operator,
+                SchedulerFlow::Operator,
                 OperationWeight::Write,
                 Some(Instant::now() + LONG),
                 pending::<Result<(), _>>,
@@ -513,7 +518,12 @@ mod tests {
             let scheduler = scheduler();
             let ask = async |account| {
                 scheduler
-                    .run(Flow::Account(Id(account)), OperationWeight::Write, None, async || Ok(()))
+                    .run(
+                        SchedulerFlow::Account(Id(account)),
+                        OperationWeight::Write,
+                        None,
+                        async || Ok(()),
+                    )
                     .await
             };
             ask(0).await.unwrap();
@@ -524,7 +534,12 @@ mod tests {
                 Ok(())
             };
             let others = (0..200).map(|it| {
-                scheduler.run(Flow::Account(Id(it % accounts)), OperationWeight::Write, None, slow)
+                scheduler.run(
+                    SchedulerFlow::Account(Id(it % accounts)),
+                    OperationWeight::Write,
+                    None,
+                    slow,
+                )
             });
             let newcomer = async {
                 sleep(TICK).await;
@@ -544,7 +559,7 @@ mod tests {
         };
         let polls = (0..2_000).map(|it| {
             scheduler.run(
-                Flow::Account(Id(it % 2)),
+                SchedulerFlow::Account(Id(it % 2)),
                 OperationWeight::Write,
                 Some(began + LONG),
                 poll,
@@ -563,7 +578,8 @@ mod tests {
                 begun.set(begun.get() + 1);
                 pending::<Result<(), _>>()
             };
-            let all = (0..20).map(|_| scheduler.run(Flow::Operator, weight, None, operation));
+            let all =
+                (0..20).map(|_| scheduler.run(SchedulerFlow::Operator, weight, None, operation));
             timeout(TICK / 2, join_all(all)).await.unwrap_err();
             assert_eq!(begun.get(), expected);
         }
@@ -572,8 +588,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn bulk_work_gets_a_small_share_and_never_starves() {
         let (scheduler, now) = (scheduler(), Instant::now());
-        let bulk = Flow::Bulk(Network::of_client([127, 0, 0, 1].into()));
-        for flow in [bulk, Flow::Operator].repeat(100) {
+        let bulk = SchedulerFlow::Bulk(Network::of_client([127, 0, 0, 1].into()));
+        for flow in [bulk, SchedulerFlow::Operator].repeat(100) {
             scheduler.state.with(|it| {
                 it.queue.push(flow, (now, OperationWeight::Write, oneshot::channel().0));
             });
@@ -591,7 +607,7 @@ mod tests {
 
     #[test]
     fn overload_begins_after_lasting_growth_and_ends_with_the_refusals() {
-        let mut overload = Overload::default();
+        let mut overload = OverloadDetector::default();
         for _ in 0..EPOCHS_MIN {
             assert!(!overload.refuses(10_000));
             (overload.queued, overload.served) = (900, 300);

@@ -12,18 +12,18 @@ use base::accounts::api::Token;
 use bytes::Bytes;
 use entity::route::Access;
 use entity::{Caller, Method, Problem};
-use runtime::reads::Reads;
+use runtime::reads::ReadSession;
 use tokio::time::{Instant, timeout_at};
 
-use crate::admission::{Credentials, Entry};
+use crate::admission::{AdmissionRequest, Credentials};
 use crate::authentication::{NOTHING, token_invalid};
 use crate::bulk::{self, BulkRequest};
-use crate::compression::Compression;
+use crate::compression::ResponseCompression;
 use crate::endpoint::Endpoint;
 use crate::idempotency::{HEADER, IdempotencyKey, UNIQUE_KEY_CHARS_MIN};
-use crate::limiter::{Scope, Visitor};
-use crate::middleware::{self, Arrival, is_console};
-use crate::peer::Peer;
+use crate::limiter::{LimitScope, RequestClient};
+use crate::middleware::{self, RequestArrival, is_console};
+use crate::peer::ForwardedClient;
 use crate::problem::{NOT_FOUND, TOKEN_INVALID, late, respond};
 use crate::{Gateway, answer, body, versions};
 
@@ -47,13 +47,13 @@ impl EndpointRoute {
     /// Serves a request that no claim recognises. The middleware and [`serve`] are one future.
     pub(crate) async fn respond(
         self: Arc<Self>,
-        peer: Peer,
+        peer: ForwardedClient,
         parts: PathParts,
         request: Request,
     ) -> Response {
         let (Self { gateway, endpoint, .. }, route) = (&*self, Some(self.path.as_str()));
         let is_free = is_console(request.uri().path(), route);
-        let next = |request: Request, arrival: Arrival, visitor: Visitor| {
+        let next = |request: Request, arrival: RequestArrival, visitor: RequestClient| {
             serve(gateway, endpoint, arrival, visitor, parts, request)
         };
         let mut response = middleware::run(gateway, &peer, route, is_free, request, next).await;
@@ -68,14 +68,14 @@ impl EndpointRoute {
 pub(crate) async fn serve(
     gateway: &Arc<Gateway>,
     endpoint: &Arc<Endpoint>,
-    arrival: Arrival,
-    mut visitor: Visitor,
+    arrival: RequestArrival,
+    mut visitor: RequestClient,
     parts: PathParts,
     request: Request,
 ) -> Response {
     let (mut head, body) = request.into_parts();
     if head.method.is_safe() {
-        Reads::allow_replicas();
+        ReadSession::allow_replicas();
     }
     endpoint.take_key(&mut head.headers, &mut visitor);
     let response = attempt(gateway, endpoint, arrival, &visitor, parts, (&head, body)).await;
@@ -88,8 +88,8 @@ pub(crate) async fn serve(
 async fn attempt(
     gateway: &Arc<Gateway>,
     endpoint: &Arc<Endpoint>,
-    arrival: Arrival,
-    visitor: &Visitor,
+    arrival: RequestArrival,
+    visitor: &RequestClient,
     parts: PathParts,
     (head, body): (&Parts, Body),
 ) -> Result<Response, Problem> {
@@ -98,7 +98,7 @@ async fn attempt(
         gateway.scheduler.check_room()?;
     }
     let target = endpoint.bare_target();
-    let entry = Entry { arrival, visitor, target, access, scope: Scope::Input };
+    let entry = AdmissionRequest { arrival, visitor, target, access, scope: LimitScope::Input };
     let (mut caller, mut has_token_ended) = authorize(gateway, entry, head).await?;
     // A caller with an invalid token learns nothing about its input.
     let conceal = move |problem| if has_token_ended { token_invalid() } else { problem };
@@ -124,13 +124,13 @@ async fn attempt(
     input.fields.extend(endpoint.header_fields(&head.headers));
     let key = idempotency_key(gateway, endpoint, arrival.deadline, &caller, head, &body).await;
     let key = key.map_err(|it| if it.class.status < 500 { conceal(it) } else { it })?;
-    let entry = Entry { target: endpoint.target(&input), ..entry };
+    let entry = AdmissionRequest { target: endpoint.target(&input), ..entry };
     if arrival.at.elapsed() >= BODY_PROMPT {
         (caller, has_token_ended) = authorize(gateway, entry, head).await?;
     }
     let mut pass = if has_token_ended {
         // The token may be forged, so it must not count against the limits of the account that it names.
-        let entry = Entry { access: Access::Anyone, ..entry };
+        let entry = AdmissionRequest { access: Access::Anyone, ..entry };
         let mut pass = gateway.enter(entry, Credentials::Authenticated(Caller::Anyone)).await?;
         pass.set_key_of_ended_token(caller, key.ok_or_else(token_invalid)?);
         pass
@@ -144,7 +144,7 @@ async fn attempt(
     }
     let reply = pass.serve(endpoint, &input).await?;
     let response = answer::respond(endpoint, arrival.trace, &head.headers, reply)?;
-    let mut response = Compression::of(head).apply(response).await?;
+    let mut response = ResponseCompression::of(head).apply(response).await?;
     if let Some(seconds) = endpoint.route.max_age_seconds.filter(|_| pass.acts_for.is_none()) {
         answer::allow_caching(response.headers_mut(), pass.caller(), seconds);
     }
@@ -155,7 +155,7 @@ async fn attempt(
 /// it may retry the request that revoked it.
 async fn authorize(
     gateway: &Gateway,
-    entry: Entry<'_>,
+    entry: AdmissionRequest<'_>,
     head: &Parts,
 ) -> Result<(Caller, bool), Problem> {
     let problem = match gateway.authorize_route(entry, &head.headers).await {
@@ -177,7 +177,7 @@ async fn authorize(
 async fn read_body(
     gateway: &Gateway,
     endpoint: &Endpoint,
-    arrival: Arrival,
+    arrival: RequestArrival,
     head: &Parts,
     body: Body,
 ) -> Result<Bytes, Problem> {

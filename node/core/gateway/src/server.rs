@@ -15,8 +15,8 @@ use tokio::time::{interval, sleep, timeout};
 
 use crate::certificates::CertificateSource;
 use crate::connections::{Connection, ConnectionTracker, Responder};
-use crate::peer::Remote;
-use crate::tls::{AcceptedTls, PLAIN_REFUSED, Tls};
+use crate::peer::RemoteAddress;
+use crate::tls::{AcceptedTls, PLAIN_REFUSED, TlsTerminator};
 
 /// Pause after a failed accept, which is nearly always a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -44,7 +44,7 @@ pub struct Server {
 #[derive(Clone)]
 struct ConnectionProtocol {
     connections: ConnectionTracker,
-    tls: Tls,
+    tls: TlsTerminator,
     /// Timeout for detecting a client's protocol.
     greeting_max: Duration,
 }
@@ -64,11 +64,11 @@ impl ConnectionProtocol {
         };
         match greeted {
             Ok(Ok(AcceptedTls::Plain(stream))) => {
-                let remote = Remote { address: from.ip(), is_secure: false };
+                let remote = RemoteAddress { address: from.ip(), is_secure: false };
                 self.connections.serve(stream, remote, router, held).await;
             }
             Ok(Ok(AcceptedTls::Secured(stream))) => {
-                let remote = Remote { address: from.ip(), is_secure: true };
+                let remote = RemoteAddress { address: from.ip(), is_secure: true };
                 self.connections.serve(*stream, remote, router, held).await;
             }
             Ok(Err(error)) => tracing::debug!(%from, %error, "client handshake failed"),
@@ -80,7 +80,7 @@ impl ConnectionProtocol {
 impl Server {
     /// Binds the configured address, and loads the TLS files. Call it within a runtime.
     pub fn bind(config: &Config) -> io::Result<Self> {
-        let tls = Tls::open(&config.tls_cert_file, &config.tls_key_file)?;
+        let tls = TlsTerminator::open(&config.tls_cert_file, &config.tls_key_file)?;
         let address = config.listen;
         let named = |error: io::Error| {
             io::Error::new(error.kind(), format!("cannot listen on {address}: {error}"))

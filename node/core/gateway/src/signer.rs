@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use entity::digest::{DIGEST_BYTES, hex};
 use ring::hmac;
 
@@ -11,13 +11,13 @@ const SIGNATURE_BYTES: usize = 16;
 
 /// Signs texts with a key derived from the cluster secret.
 #[derive(Clone)]
-pub struct Signer {
+pub struct ClusterSigner {
     key: hmac::Key,
-    second: Option<Box<Signer>>,
+    second: Option<Box<ClusterSigner>>,
 }
 
-impl Signer {
-    pub fn of(secret: &Secret) -> Self {
+impl ClusterSigner {
+    pub fn of(secret: &ClusterSecret) -> Self {
         let key: [u8; DIGEST_BYTES] = secret.derive("addresses");
         let second = secret.second().map(|it| Box::new(Self::of(it)));
         Self { key: hmac::Key::new(hmac::HMAC_SHA256, &key), second }
@@ -38,7 +38,7 @@ impl Signer {
     }
 }
 
-impl fmt::Debug for Signer {
+impl fmt::Debug for ClusterSigner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Signer(..)")
     }
@@ -50,20 +50,20 @@ mod tests {
 
     #[test]
     fn a_signature_belongs_to_one_text_and_one_cluster() {
-        let signer = Signer::of(&Secret::random());
+        let signer = ClusterSigner::of(&ClusterSecret::random());
         let signature = signer.sign("a");
         assert_eq!(signature.len(), 2 * SIGNATURE_BYTES);
         let wrong = [("b", &signature[..]), ("a", &signature[1..]), ("a", "")];
         assert!(signer.is_signed("a", &signature));
         assert!(wrong.iter().all(|(text, signature)| !signer.is_signed(text, signature)));
-        assert!(!Signer::of(&Secret::random()).is_signed("a", &signature));
+        assert!(!ClusterSigner::of(&ClusterSecret::random()).is_signed("a", &signature));
     }
 
     #[test]
     fn a_second_secret_is_accepted_and_signs_nothing() {
-        let (old, new) = (Secret::random(), Secret::random());
-        let both = Signer::of(&new.clone().accepting(old.clone()));
-        assert!(both.is_signed("a", &Signer::of(&old).sign("a")));
-        assert_eq!(both.sign("a"), Signer::of(&new).sign("a"));
+        let (old, new) = (ClusterSecret::random(), ClusterSecret::random());
+        let both = ClusterSigner::of(&new.clone().accepting(old.clone()));
+        assert!(both.is_signed("a", &ClusterSigner::of(&old).sign("a")));
+        assert_eq!(both.sign("a"), ClusterSigner::of(&new).sign("a"));
     }
 }

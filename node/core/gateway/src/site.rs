@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::de::{Error, IntoDeserializer};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::page::Page;
+use crate::page::PageSpec;
 use crate::part::Mount;
 
 pub const SITE: Section = Section::table("site");
@@ -101,6 +101,6 @@ pub(crate) fn add_page(node: &mut Mount<'_>) {
     let summary = "Reads the name, rules, contact and registration mode of the site.";
     let schema = node.description.schema::<Site>();
     let json = Bytes::from(serde_json::to_vec(&node.gateway.site).expect("it is plain data"));
-    let page = Page { schema, ..Page::json("Site", "/v2/site", summary) };
+    let page = PageSpec { schema, ..PageSpec::json("Site", "/v2/site", summary) };
     node.page(&page, move |_| future::ok(Response::new(Body::from(json.clone()))));
 }

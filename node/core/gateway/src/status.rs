@@ -13,7 +13,7 @@ use crate::part::Mount;
 
 /// A field of the console's status, which a part contributes. Its page is in the web app.
 #[derive(Clone)]
-pub struct Figures {
+pub struct StatusField {
     pub name: &'static str,
     pub schema: Value,
     pub read: Arc<dyn Fn() -> Value + Send + Sync>,
@@ -45,7 +45,7 @@ impl Mount<'_> {
         let mut schema = self.description.schema::<T>();
         schema["description"] = description.into();
         let read = Arc::new(move || serde_json::to_value(read()).expect("it is plain data"));
-        self.figures.push(Figures { name, schema, read });
+        self.figures.push(StatusField { name, schema, read });
     }
 }
 

@@ -31,7 +31,7 @@ pub(crate) const PLAIN_REFUSED: &[u8] = b"HTTP/1.1 400 Bad Request\r\ncontent-ty
 connection: close\r\ncontent-length: 38\r\n\r\nThis port speaks TLS. Try https://...\n";
 
 #[derive(Clone, Default)]
-pub(crate) struct Tls {
+pub(crate) struct TlsTerminator {
     /// The certificate from the configured files.
     certified: Option<Arc<TlsCertificateOrigin>>,
     /// Certificates by host, which take precedence.
@@ -42,14 +42,14 @@ pub(crate) struct Tls {
 
 /// A certificate with the files that it was loaded from.
 struct TlsCertificateOrigin {
-    files: CertificateFiles,
+    files: TlsFilePaths,
     contents: CertificatePem,
     config: Arc<ServerConfig>,
 }
 
 /// Paths of the certificate and its key.
 #[derive(Clone)]
-struct CertificateFiles {
+struct TlsFilePaths {
     certificates: PathBuf,
     key: PathBuf,
 }
@@ -67,13 +67,13 @@ pub(crate) enum AcceptedTls {
     Secured(Box<TlsStream<TcpStream>>),
 }
 
-impl Tls {
+impl TlsTerminator {
     /// Loads the certificate files, if any are named. Without them, only certificates by host can serve TLS.
     pub(crate) fn open(certificates: &Path, key: &Path) -> io::Result<Self> {
         if certificates.as_os_str().is_empty() && key.as_os_str().is_empty() {
             return Ok(Self::default());
         }
-        let files = CertificateFiles { certificates: certificates.to_owned(), key: key.to_owned() };
+        let files = TlsFilePaths { certificates: certificates.to_owned(), key: key.to_owned() };
         Ok(Self {
             certified: Some(Arc::new(TlsCertificateOrigin::read(files)?)),
             ..Self::default()
@@ -130,8 +130,8 @@ impl Tls {
 }
 
 impl TlsCertificateOrigin {
-    fn read(files: CertificateFiles) -> io::Result<Self> {
-        let CertificateFiles { certificates, key } = &files;
+    fn read(files: TlsFilePaths) -> io::Result<Self> {
+        let TlsFilePaths { certificates, key } = &files;
         let contents = CertificatePem {
             certificates: read(certificates, "tls_cert_file")?,
             key: read(key, "tls_key_file")?,
@@ -194,10 +194,13 @@ mod tests {
         let made = generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
         let (cert, key) =
             (file("c", &made.cert.pem()), file("k", &made.signing_key.serialize_pem()));
-        let tls = Tls::open(&cert, &key).unwrap();
-        let closed = Tls { plain_networks: String::new().try_into().unwrap(), ..Tls::default() };
+        let tls = TlsTerminator::open(&cert, &key).unwrap();
+        let closed = TlsTerminator {
+            plain_networks: String::new().try_into().unwrap(),
+            ..TlsTerminator::default()
+        };
         for (tls, from, expected) in [
-            (&Tls::default(), ELSEWHERE, true),
+            (&TlsTerminator::default(), ELSEWHERE, true),
             (&tls, HERE, true),
             (&tls, ELSEWHERE, false),
             (&closed, HERE, true),
@@ -220,7 +223,7 @@ mod tests {
     }
 
     /// Whether a client that trusts only this certificate can connect.
-    async fn trusts(certificate: &CertificateDer<'static>, tls: &Tls) -> bool {
+    async fn trusts(certificate: &CertificateDer<'static>, tls: &TlsTerminator) -> bool {
         let mut roots = RootCertStore::empty();
         roots.add(certificate.clone()).unwrap();
         let client = ClientConfig::builder_with_provider(Arc::new(default_provider()))
@@ -250,7 +253,7 @@ mod tests {
         let (old, new) = (named(), named());
         let cert = file("cert-renewed", &old.cert.pem());
         let key = file("key-renewed", &old.signing_key.serialize_pem());
-        let mut tls = Tls::open(&cert, &key).unwrap();
+        let mut tls = TlsTerminator::open(&cert, &key).unwrap();
         fs::write(&cert, new.cert.pem()).unwrap();
         tls.renew();
         assert!(trusts(old.cert.der(), &tls).await, "the key is still the old one");
@@ -276,7 +279,7 @@ mod tests {
             (junk.clone(), key.clone(), "cannot be used for TLS"),
         ];
         for (cert, key, expected) in cases {
-            let error = Tls::open(&cert, &key).err().unwrap().to_string();
+            let error = TlsTerminator::open(&cert, &key).err().unwrap().to_string();
             assert!(error.contains(expected), "{error}");
         }
         for it in [cert, key, junk] {

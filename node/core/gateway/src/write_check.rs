@@ -3,12 +3,12 @@
 use std::fmt;
 
 use base::write_check::WriteDraft;
-use entity::operation::Done;
+use entity::operation::StepResponse;
 use entity::{Caller, Data, Problem};
 use futures::future::BoxFuture;
 use tokio::time::Instant;
 
-use crate::driver::Driver;
+use crate::driver::OperationDriver;
 use crate::idempotency::IdempotencyKey;
 
 /// A node's check of drafts.
@@ -23,7 +23,7 @@ pub struct WriteChecker {
 pub type RunCheck =
     dyn Fn(WriteDraft, Instant) -> BoxFuture<'static, Result<(), Problem>> + Send + Sync;
 
-impl Driver {
+impl OperationDriver {
     pub(crate) fn checks_writes(&self) -> bool {
         self.write_checker.get().is_some_and(|it| (it.is_needed)())
     }
@@ -36,7 +36,7 @@ impl Driver {
         caller: &Caller,
         key: Option<&IdempotencyKey>,
         deadline: Instant,
-    ) -> Result<Done, Problem> {
+    ) -> Result<StepResponse, Problem> {
         crate::scheduler::rest();
         let checker = self.write_checker.get().expect("it was needed");
         let draft = WriteDraft::decode(draft).expect("encoded by this program");
@@ -46,7 +46,7 @@ impl Driver {
                 return Err(problem);
             }
         }
-        Ok(Done::Viewed(None))
+        Ok(StepResponse::Viewed(None))
     }
 }
 

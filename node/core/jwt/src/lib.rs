@@ -5,4 +5,6 @@
 
 mod token;
 
-pub use token::{Claims, ExpectedClaims, Issuers, Metadata, Secret, SigningKey, TokenError};
+pub use token::{
+    Claims, ExpectedClaims, HmacSecret, IssuerKeyCache, IssuerMetadata, JwtError, SigningKey,
+};

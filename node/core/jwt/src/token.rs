@@ -27,7 +27,7 @@ use tokio::time::Instant;
 const SKEW_SECONDS: f64 = 60.0;
 
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum TokenError {
+pub enum JwtError {
     #[error("the token is no signed JWT")]
     Malformed,
     /// No key of the issuer has signed it.
@@ -48,7 +48,7 @@ pub struct Claims(Map<String, Value>);
 
 /// A shared secret, which verifies HS256, HS384 and HS512.
 #[derive(Clone, Debug)]
-pub struct Secret([(&'static str, hmac::Key); 3]);
+pub struct HmacSecret([(&'static str, hmac::Key); 3]);
 
 /// A token whose signature is not verified yet.
 pub(crate) struct UnverifiedToken<'a, T> {
@@ -81,7 +81,7 @@ pub(crate) struct PublicJwk {
     y: String,
 }
 
-impl Secret {
+impl HmacSecret {
     pub fn new(secret: &[u8]) -> Self {
         let key = |algorithm| hmac::Key::new(algorithm, secret);
         Self([
@@ -92,7 +92,7 @@ impl Secret {
     }
 
     /// Verifies the signature and the claims of a token. An empty expected issuer or audience accepts any.
-    pub fn verify(&self, token: &str, expected: &ExpectedClaims<'_>) -> Result<Claims, TokenError> {
+    pub fn verify(&self, token: &str, expected: &ExpectedClaims<'_>) -> Result<Claims, JwtError> {
         let claims: Claims = self.open(token)?;
         let [issuer, audience] =
             [expected.issuer, expected.audience].map(|it| (!it.is_empty()).then_some(it));
@@ -100,11 +100,11 @@ impl Secret {
     }
 
     /// Verifies only the signature, for a protocol that has its own rules for claims.
-    pub fn open<T: DeserializeOwned>(&self, token: &str) -> Result<T, TokenError> {
+    pub fn open<T: DeserializeOwned>(&self, token: &str) -> Result<T, JwtError> {
         let UnverifiedToken { header, claims, signed, signature } =
-            UnverifiedToken::parse(token).ok_or(TokenError::Malformed)?;
-        let (_, key) = self.0.iter().find(|it| it.0 == header.alg).ok_or(TokenError::Signature)?;
-        hmac::verify(key, signed.as_bytes(), &signature).or(Err(TokenError::Signature))?;
+            UnverifiedToken::parse(token).ok_or(JwtError::Malformed)?;
+        let (_, key) = self.0.iter().find(|it| it.0 == header.alg).ok_or(JwtError::Signature)?;
+        hmac::verify(key, signed.as_bytes(), &signature).or(Err(JwtError::Signature))?;
         Ok(claims)
     }
 }
@@ -201,7 +201,7 @@ impl Claims {
         issuer: Option<&str>,
         audiences: &[&str],
         now: Duration,
-    ) -> Result<(), TokenError> {
+    ) -> Result<(), JwtError> {
         let (now, time) = (now.as_secs_f64(), |name| self.0.get(name).map(Value::as_f64));
         let subject = self.subject();
         let is_plain = subject.bytes().all(|it| it == b' ' || it.is_ascii_graphic());
@@ -215,10 +215,10 @@ impl Claims {
             ("nbf", time("nbf").is_none_or(|it| it.is_some_and(|it| it <= now + SKEW_SECONDS))),
         ];
         if let Some((name, _)) = claims.into_iter().find(|it| !it.1) {
-            return Err(TokenError::Claim(name));
+            return Err(JwtError::Claim(name));
         }
-        let expiry = time("exp").flatten().ok_or(TokenError::Claim("exp"))?;
-        (now < expiry + SKEW_SECONDS).then_some(()).ok_or(TokenError::Expired)
+        let expiry = time("exp").flatten().ok_or(JwtError::Claim("exp"))?;
+        (now < expiry + SKEW_SECONDS).then_some(()).ok_or(JwtError::Expired)
     }
 }
 
@@ -253,7 +253,7 @@ const TENANT: &str = "{tenantid}";
 
 /// Verifies tokens by the published keys of their issuers, which it caches. While an issuer is unreachable, its
 /// cached keys stay valid.
-pub struct Issuers {
+pub struct IssuerKeyCache {
     client: WebClient,
     known: Shared<BTreeMap<KeySetSource, Arc<KeySet>>>,
 }
@@ -274,7 +274,7 @@ pub struct ExpectedClaims<'a> {
 
 /// An issuer's discovery document.
 #[derive(Clone, Debug, Deserialize)]
-pub struct Metadata {
+pub struct IssuerMetadata {
     issuer: String,
     jwks_uri: String,
     #[serde(default)]
@@ -295,7 +295,7 @@ struct KeySet {
 #[derive(Clone, Default)]
 struct IssuerFetch {
     at: Option<Instant>,
-    metadata: Option<Metadata>,
+    metadata: Option<IssuerMetadata>,
     keys: Vec<PublicJwk>,
     error: Option<String>,
 }
@@ -305,7 +305,7 @@ struct JwkSet {
     keys: Vec<PublicJwk>,
 }
 
-impl Issuers {
+impl IssuerKeyCache {
     pub fn new(client: WebClient) -> Self {
         Self { client, known: Shared::default() }
     }
@@ -315,36 +315,36 @@ impl Issuers {
         &self,
         token: &str,
         expected: &ExpectedClaims<'_>,
-    ) -> Result<Claims, TokenError> {
+    ) -> Result<Claims, JwtError> {
         self.verify_for(token, expected, &[]).await
     }
 
-    /// As [`Issuers::verify`], but further audiences pass too.
+    /// As [`IssuerKeyCache::verify`], but further audiences pass too.
     pub async fn verify_for(
         &self,
         token: &str,
         expected: &ExpectedClaims<'_>,
         audiences: &[String],
-    ) -> Result<Claims, TokenError> {
-        let token = UnverifiedToken::parse(token).ok_or(TokenError::Malformed)?;
+    ) -> Result<Claims, JwtError> {
+        let token = UnverifiedToken::parse(token).ok_or(JwtError::Malformed)?;
         self.check(token, expected.issuer, expected, audiences).await
     }
 
-    /// As [`Issuers::verify_for`], but an issuer with several tenants passes the tokens of all of them. A subject is then
+    /// As [`IssuerKeyCache::verify_for`], but an issuer with several tenants passes the tokens of all of them. A subject is then
     /// unique only together with the claim `iss`.
     pub async fn verify_any_tenant(
         &self,
         token: &str,
         expected: &ExpectedClaims<'_>,
         audiences: &[String],
-    ) -> Result<Claims, TokenError> {
+    ) -> Result<Claims, JwtError> {
         let template = self.metadata(expected.issuer).await?.issuer;
         if !template.contains(TENANT) {
             return self.verify_for(token, expected, audiences).await;
         }
-        let token = UnverifiedToken::<Claims>::parse(token).ok_or(TokenError::Malformed)?;
+        let token = UnverifiedToken::<Claims>::parse(token).ok_or(JwtError::Malformed)?;
         let tenant = token.claims.text("tid").filter(|it| is_tenant(it));
-        let issuer = template.replace(TENANT, tenant.ok_or(TokenError::Claim("tid"))?);
+        let issuer = template.replace(TENANT, tenant.ok_or(JwtError::Claim("tid"))?);
         self.check(token, &issuer, expected, audiences).await
     }
 
@@ -359,7 +359,7 @@ impl Issuers {
         issuer: &str,
         expected: &ExpectedClaims<'_>,
         audiences: &[String],
-    ) -> Result<Claims, TokenError> {
+    ) -> Result<Claims, JwtError> {
         let audiences: Vec<_> =
             audiences.iter().map(String::as_str).chain([expected.audience]).collect();
         token.claims.normalize_issuer(issuer);
@@ -381,16 +381,16 @@ impl Issuers {
             }
             error = reading.error.clone().filter(|_| reading.keys.is_empty());
         }
-        Err(error.map_or(TokenError::Signature, TokenError::Unavailable))
+        Err(error.map_or(JwtError::Signature, JwtError::Unavailable))
     }
 
     /// An issuer's discovery document.
-    pub async fn metadata(&self, issuer: &str) -> Result<Metadata, TokenError> {
+    pub async fn metadata(&self, issuer: &str) -> Result<IssuerMetadata, JwtError> {
         let mut reading = self.read(issuer, None, KEYS_TTL).await;
         if reading.metadata.is_none() {
             reading = self.read(issuer, None, PAUSE_MIN).await;
         }
-        let unavailable = || TokenError::Unavailable(reading.error.clone().unwrap_or_default());
+        let unavailable = || JwtError::Unavailable(reading.error.clone().unwrap_or_default());
         reading.metadata.clone().ok_or_else(unavailable)
     }
 
@@ -430,7 +430,7 @@ impl Issuers {
             url
         } else {
             let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
-            let metadata: Metadata = self.fetch(&url).await?;
+            let metadata: IssuerMetadata = self.fetch(&url).await?;
             let around = metadata.issuer.split_once(TENANT);
             let alias =
                 around.and_then(|(start, end)| issuer.strip_prefix(start)?.strip_suffix(end));
@@ -527,13 +527,13 @@ mod tests {
         let expected = ExpectedClaims { issuer: "", audience: "us", jwks_url: None, now };
         for (secret, claims, outcome) in [
             (b"a", json!({ "sub": "ann", "aud": "us", "exp": 200 }), Ok(200)),
-            (b"b", json!({ "sub": "ann", "aud": "us", "exp": 200 }), Err(TokenError::Signature)),
-            (b"a", json!({ "sub": "ann", "aud": "us", "exp": 40 }), Err(TokenError::Expired)),
-            (b"a", json!({ "sub": "ann", "aud": "us" }), Err(TokenError::Claim("exp"))),
-            (b"a", json!({ "sub": "ann", "exp": 200 }), Err(TokenError::Claim("aud"))),
+            (b"b", json!({ "sub": "ann", "aud": "us", "exp": 200 }), Err(JwtError::Signature)),
+            (b"a", json!({ "sub": "ann", "aud": "us", "exp": 40 }), Err(JwtError::Expired)),
+            (b"a", json!({ "sub": "ann", "aud": "us" }), Err(JwtError::Claim("exp"))),
+            (b"a", json!({ "sub": "ann", "exp": 200 }), Err(JwtError::Claim("aud"))),
         ] {
             let token = SigningKey::hs256(secret).token(None, &claims);
-            let verified = Secret::new(b"a").verify(&token, &expected);
+            let verified = HmacSecret::new(b"a").verify(&token, &expected);
             assert_eq!(verified.map(|it| it.expiry().as_secs()), outcome, "{claims}");
         }
     }
@@ -543,14 +543,14 @@ mod tests {
         let key = hmac::Key::new(hmac::HMAC_SHA256, b"a");
         for (header, outcome) in [
             (r#"{"alg":"HS256"}"#, Ok(())),
-            (r#"{"alg":"HS512"}"#, Err(TokenError::Signature)),
-            (r#"{"alg":"RS256"}"#, Err(TokenError::Signature)),
-            (r#"{"alg":"none"}"#, Err(TokenError::Signature)),
-            (r#"{"alg":"HS256","crit":["b64"]}"#, Err(TokenError::Malformed)),
+            (r#"{"alg":"HS512"}"#, Err(JwtError::Signature)),
+            (r#"{"alg":"RS256"}"#, Err(JwtError::Signature)),
+            (r#"{"alg":"none"}"#, Err(JwtError::Signature)),
+            (r#"{"alg":"HS256","crit":["b64"]}"#, Err(JwtError::Malformed)),
         ] {
             let signed = [header, "{}"].map(|it| BASE64_URL_SAFE_NO_PAD.encode(it)).join(".");
             let signature = BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(&key, signed.as_bytes()));
-            let opened = Secret::new(b"a").open::<Value>(&format!("{signed}.{signature}"));
+            let opened = HmacSecret::new(b"a").open::<Value>(&format!("{signed}.{signature}"));
             assert_eq!(opened.map(drop), outcome, "{header}");
         }
     }

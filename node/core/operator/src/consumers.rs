@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use client::status::ConsumerStatus;
-use cluster::events::{ListConsumers, Published, event_log};
-use cluster::request::Answer;
+use cluster::events::{EventLogEntry, ListConsumers, event_log};
+use cluster::request::ShardResponse;
 use cluster::slots::{META, ShardId};
 use cluster::stream::{ReadStream, StreamPage};
 use entity::kind::Offset;
-use entity::operation::Request;
-use entity::registry::Outcome;
-use entity::{Address, Caller, Data, Key, Kind, Query, Release, Time};
+use entity::operation::StepRequest;
+use entity::registry::EncodedOutcome;
+use entity::{Caller, Data, EntityAddress, Key, Kind, Query, Release, Time};
 use futures::future::join_all;
 use runtime::client::Client;
 use tokio::time::timeout;
@@ -72,7 +72,7 @@ async fn of_shard(client: &Client, shard: ShardId) -> Option<Vec<ConsumerStatus>
 /// When the first event of a page was published.
 fn published_at(page: &StreamPage) -> Option<Time> {
     let (_, event) = page.items.first()?;
-    Some(Published::decode(event).ok()?.at)
+    Some(EventLogEntry::decode(event).ok()?.at)
 }
 
 /// Sends a shard several queries of one type; `None` unless it answers all.
@@ -80,14 +80,14 @@ async fn ask<Q: Query>(client: &Client, shard: ShardId, queries: Vec<Q>) -> Opti
 where
     Q::Kind: Kind<Key = ShardId>,
 {
-    let to = Address { kind: Q::Kind::TAG, key: shard.to_bytes() };
+    let to = EntityAddress { kind: Q::Kind::TAG, key: shard.to_bytes() };
     let request =
-        |it: &Q| Request { to: to.clone(), tag: Q::TAG, body: it.encoded(Release::NEWEST) };
+        |it: &Q| StepRequest { to: to.clone(), tag: Q::TAG, body: it.encoded(Release::NEWEST) };
     let asking = client.ask(Caller::Operator, queries.iter().map(request).collect());
     let answers = timeout(ANSWER_MAX, asking).await.ok()?;
-    let reply = |it: Answer| match it {
-        Answer::Outcome(Outcome::Reply(bytes)) => Q::Reply::decode(&bytes).ok(),
-        Answer::Outcome(Outcome::Refusal(_)) | Answer::Failure(_) => None,
+    let reply = |it: ShardResponse| match it {
+        ShardResponse::Outcome(EncodedOutcome::Reply(bytes)) => Q::Reply::decode(&bytes).ok(),
+        ShardResponse::Outcome(EncodedOutcome::Refusal(_)) | ShardResponse::Failure(_) => None,
     };
     answers.into_iter().map(reply).collect()
 }

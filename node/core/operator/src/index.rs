@@ -8,7 +8,7 @@ use entity::route::Access;
 use futures::future;
 use gateway::Gateway;
 use gateway::outline::Outline;
-use gateway::page::Page;
+use gateway::page::PageSpec;
 use gateway::part::Mount;
 use serde_json::json;
 
@@ -27,7 +27,8 @@ pub(crate) fn add(node: &mut Mount<'_>) {
             continue;
         }
         let (content_type, schema) = ("text/plain; charset=utf-8", json!({ "type": "string" }));
-        let page = Page { content_type, schema, ..Page::json(name, path, "Lists the routes.") };
+        let page =
+            PageSpec { content_type, schema, ..PageSpec::json(name, path, "Lists the routes.") };
         let text = Arc::new(OnceLock::new());
         node.page(&page, move |request| {
             let text: &String = text.get_or_init(|| overview(&request.gateway));

@@ -1,7 +1,7 @@
 //! Metrics of `FoundationDB` as this node sees it, for the console and for Prometheus.
 
 use fdb::Fdb;
-use fdb::store::Health;
+use fdb::store::FdbHealth;
 use gateway::metrics::{add, add_gauge, as_float};
 use gateway::part::Mount;
 use prometheus::proto::MetricFamily;
@@ -34,7 +34,7 @@ pub(crate) fn add_figures(node: &mut Mount<'_>) {
         "FoundationDB as the node that says so sees it, if it is the ledger.",
         move || {
             fdb.as_ref().map(Fdb::health).map(|it| {
-                let Health { latency, commits, conflicts, throttled, .. } = it;
+                let FdbHealth { latency, commits, conflicts, throttled, .. } = it;
                 LedgerLine {
                     state: it.state(),
                     latency_ms: latency.as_secs_f64() * 1e3,
@@ -47,7 +47,7 @@ pub(crate) fn add_figures(node: &mut Mount<'_>) {
     );
 }
 
-fn metrics(health: &Health) -> Vec<MetricFamily> {
+fn metrics(health: &FdbHealth) -> Vec<MetricFamily> {
     let registry = Registry::new();
     let gauges = [
         (
@@ -91,7 +91,7 @@ fn metrics(health: &Health) -> Vec<MetricFamily> {
         "Commits, and failed transactions of any kind, by result.",
     );
     let results = IntCounterVec::new(results, &["result"]).expect("sound names");
-    let Health { commits, conflicts, throttled, timeouts, errors, .. } = *health;
+    let FdbHealth { commits, conflicts, throttled, timeouts, errors, .. } = *health;
     for (result, count) in [
         ("committed", commits),
         ("conflict", conflicts),

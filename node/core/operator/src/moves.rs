@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use client::status::{NodePlacement, ShardPlacement};
 use cluster::meta::ClusterMetadata;
-use cluster::meta::api::{Drain, MoveError, PinShard, RemoveNode, SetDrain, SetWeight, WEIGHT_MAX};
+use cluster::meta::api::{
+    MoveError, NodeDrain, PinShard, RemoveNode, SetDrain, SetWeight, WEIGHT_MAX,
+};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::Method::{Delete, Get, Put};
 use entity::{Permission, Problem, ProblemClass, Refusal, json};
-use gateway::action::{Action, Nothing, change_meta};
+use gateway::action::{ActionSpec, EmptyBody, change_meta};
 use gateway::part::Mount;
 use runtime::client::Client;
 
@@ -30,14 +32,14 @@ const SHARD: &str = "/v2/operator/shards/{shard}/placement";
 
 /// A node's share of shards and blobs.
 #[json]
-struct Weight {
+struct NodeWeightBody {
     /// 0 to 1000; 100 is usual.
     weight: u32,
 }
 
 /// The node for a shard.
 #[json]
-struct Destination {
+struct ShardDestinationBody {
     /// Its name.
     node: String,
 }
@@ -47,7 +49,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     let watcher = node.gateway.client.clone();
     client.supervisor().keep("drains", move || complete_drains(watcher.clone()));
     let problems = &[MoveError::PROBLEMS, &[DISK_FULL, QUORUM_LOST, RUNNING]].concat();
-    let action = |name, method, path, summary| Action { name, method, path, summary, problems };
+    let action = |name, method, path, summary| ActionSpec { name, method, path, summary, problems };
     let cluster = Permission::of("cluster").metrics().essential().naming(&["node", "weight"]);
     node.permit(cluster, &["DrainNode", "ReadNode", "RemoveNode", "UndrainNode", "WeighNode"]);
     node.permit(cluster, &["ExplainShard", "PinShard", "UnpinShard"]);
@@ -56,7 +58,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     node.action(
         &action("ReadNode", Get, NODE, summary),
         client,
-        |client, name, Nothing {}| async move {
+        |client, name, EmptyBody {}| async move {
             let node = find(&client, &name)?;
             Ok(PlacementSnapshot::take(&client).await.of_node(node))
         },
@@ -74,7 +76,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     node.action(
         &action("ExplainShard", Get, SHARD, summary),
         client,
-        |client, shard, Nothing {}| async move {
+        |client, shard, EmptyBody {}| async move {
             let shard = find_shard(&client, &shard)?;
             Ok(PlacementSnapshot::take(&client).await.explain(shard))
         },
@@ -83,7 +85,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     node.action(
         &action("PinShard", Put, SHARD, summary),
         client,
-        |client, shard, Destination { node }| async move {
+        |client, shard, ShardDestinationBody { node }| async move {
             pin(&client, find_shard(&client, &shard)?, Some(find(&client, &node)?)).await
         },
     );
@@ -91,7 +93,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     node.action(
         &action("UnpinShard", Delete, SHARD, summary),
         client,
-        |client, shard, Nothing {}| async move {
+        |client, shard, EmptyBody {}| async move {
             pin(&client, find_shard(&client, &shard)?, None).await
         },
     );
@@ -123,7 +125,7 @@ async fn before_change(client: &Client) -> Result<PlacementSnapshot, Problem> {
     }
 }
 
-async fn set_drain(client: &Client, node: NodeId, drain: Option<Drain>) -> Result<(), Problem> {
+async fn set_drain(client: &Client, node: NodeId, drain: Option<NodeDrain>) -> Result<(), Problem> {
     // A drain may be complete by the time that this node learns of its beginning.
     let is_done = |it: &ClusterMetadata| {
         it.drains.get(&node) == drain.as_ref() || drain.is_some() && it.is_evacuated(node)
@@ -144,7 +146,7 @@ async fn complete_drains(client: Client) {
             let is_empty = is_due && PlacementSnapshot::take(&client).await.is_vacated(node);
             // After a change of the cluster metadata, the answers may be about an earlier drain.
             if is_empty && matches!(rosters.has_changed(), Ok(false)) {
-                let complete = SetDrain { node, drain: Some(Drain { is_complete: true }) };
+                let complete = SetDrain { node, drain: Some(NodeDrain { is_complete: true }) };
                 if let Err(problem) = change_meta(&client, &complete, |_| true).await {
                     tracing::info!(node = node.0, problem.detail, "completing a drain failed");
                 }
@@ -154,24 +156,28 @@ async fn complete_drains(client: Client) {
 }
 
 /// Starts a drain. A retry writes nothing, so it cannot undo a completion or an undrain that comes meanwhile.
-async fn drain(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
+async fn drain(client: Arc<Client>, name: String, _: EmptyBody) -> Result<NodePlacement, Problem> {
     let (node, now) = (find(&client, &name)?, before_change(&client).await?);
-    now.check(|it| it.drains.extend([(node, Drain::default())]))?;
+    now.check(|it| it.drains.extend([(node, NodeDrain::default())]))?;
     // Polling the nodes has given this node time to learn of an earlier request to another.
     if !client.router().roster().drains.contains_key(&node) {
-        set_drain(&client, node, Some(Drain::default())).await?;
+        set_drain(&client, node, Some(NodeDrain::default())).await?;
     }
     Ok(PlacementSnapshot::take(&client).await.of_node(node))
 }
 
-async fn undrain(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
+async fn undrain(
+    client: Arc<Client>,
+    name: String,
+    _: EmptyBody,
+) -> Result<NodePlacement, Problem> {
     let node = find(&client, &name)?;
     before_change(&client).await?.check(|it| it.drains.retain(|it, _| *it != node))?;
     set_drain(&client, node, None).await?;
     Ok(PlacementSnapshot::take(&client).await.of_node(node))
 }
 
-async fn remove(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
+async fn remove(client: Arc<Client>, name: String, _: EmptyBody) -> Result<NodePlacement, Problem> {
     let (node, now) = (find(&client, &name)?, before_change(&client).await?);
     let last = now.of_node(node);
     if !last.is_empty {
@@ -190,7 +196,7 @@ async fn remove(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePla
 async fn weigh(
     client: Arc<Client>,
     name: String,
-    Weight { weight }: Weight,
+    NodeWeightBody { weight }: NodeWeightBody,
 ) -> Result<NodePlacement, Problem> {
     let node = find(&client, &name)?;
     let change = |it: &mut ClusterMetadata| {

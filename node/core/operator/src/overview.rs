@@ -8,7 +8,7 @@ use client::status::{CopyStatus, NodeStatus, ShardStatus};
 use cluster::meta::{ClusterMetadata, NodeRecord};
 use cluster::transport::NodeId;
 use runtime::client::Client;
-use runtime::readiness::Unready;
+use runtime::readiness::ReplicaUnreadyReason;
 use runtime::report::{CopyReport, NodeReport};
 
 /// The reports of all nodes at one moment.
@@ -111,15 +111,15 @@ impl ClusterSnapshot {
 const STILL_MAX: Duration = Duration::from_secs(5);
 
 /// Why a replica is not serving at the time of its report, if it is not.
-pub(crate) fn trouble(copy: &CopyReport, node: NodeId) -> Option<Unready> {
+pub(crate) fn trouble(copy: &CopyReport, node: NodeId) -> Option<ReplicaUnreadyReason> {
     let is_served = match (&copy.led, copy.leader) {
         (Some(led), _) => led.is_serving,
         (None, leader) => leader.is_some_and(|it| it != node.0),
     };
     let cases = [
-        (!is_served, Unready::NoLeader),
-        (!copy.is_quorum_near, Unready::NoQuorum),
-        (u128::from(copy.still_ms) > STILL_MAX.as_millis(), Unready::Stalled),
+        (!is_served, ReplicaUnreadyReason::NoLeader),
+        (!copy.is_quorum_near, ReplicaUnreadyReason::NoQuorum),
+        (u128::from(copy.still_ms) > STILL_MAX.as_millis(), ReplicaUnreadyReason::Stalled),
     ];
     cases.into_iter().find_map(|(is_it, why)| is_it.then_some(why))
 }
@@ -155,11 +155,14 @@ mod tests {
         };
         let cases = [
             (good.clone(), None),
-            (CopyReport { leader: None, ..good.clone() }, Some(Unready::NoLeader)),
-            (CopyReport { leader: Some(1), ..good.clone() }, Some(Unready::NoLeader)),
-            (CopyReport { is_quorum_near: false, ..good.clone() }, Some(Unready::NoQuorum)),
+            (CopyReport { leader: None, ..good.clone() }, Some(ReplicaUnreadyReason::NoLeader)),
+            (CopyReport { leader: Some(1), ..good.clone() }, Some(ReplicaUnreadyReason::NoLeader)),
+            (
+                CopyReport { is_quorum_near: false, ..good.clone() },
+                Some(ReplicaUnreadyReason::NoQuorum),
+            ),
             (CopyReport { still_ms: 5_000, lag: 1, ..good.clone() }, None),
-            (CopyReport { still_ms: 5_001, lag: 1, ..good }, Some(Unready::Stalled)),
+            (CopyReport { still_ms: 5_001, lag: 1, ..good }, Some(ReplicaUnreadyReason::Stalled)),
         ];
         for (copy, expected) in cases {
             assert_eq!(trouble(&copy, NodeId(1)), expected, "{copy:?}");

@@ -11,11 +11,11 @@ use entity::permission::{METRICS, READ_ONLY};
 use entity::route::Access;
 use entity::{Permission, Problem, ProblemClass};
 use gateway::adapter::AdapterRequest;
-use gateway::page::Page;
+use gateway::page::PageSpec;
 use gateway::part::Mount;
 use gateway::problem::{NOT_FOUND, NOT_READY, OVERLOADED, TIMEOUT};
 use runtime::client::Client;
-use runtime::readiness::{NotReady, Unready};
+use runtime::readiness::{NodeUnreadyReason, ReplicaUnreadyReason};
 use serde_json::{Value, json};
 
 use crate::consumers::ConsumerSurvey;
@@ -28,15 +28,16 @@ pub(crate) const ALIVE: &str = "{\"status\":\"alive\"}";
 const OPERATOR_PROBLEMS: &[ProblemClass] = &[NOT_FOUND, OVERLOADED, TIMEOUT];
 
 pub(crate) fn add_public(node: &mut Mount<'_>) {
-    let page = Page::json("Alive", "/livez", "Liveness probe: succeeds while the process runs.");
+    let page =
+        PageSpec::json("Alive", "/livez", "Liveness probe: succeeds while the process runs.");
     node.page(&page, async |_| Ok(body(ALIVE)));
     let page =
-        Page::json("OpenApi", "/openapi.json", "Describes all routes, as this document does.");
+        PageSpec::json("OpenApi", "/openapi.json", "Describes all routes, as this document does.");
     node.page(&page, async |request: AdapterRequest| Ok(body(request.gateway.openapi())));
     let summary = "Readiness probe: succeeds if this node counts for the quorum of each of its Raft groups, so that \
                    another node may stop. It fails while the disk is stalled, a task keeps failing, the node is \
                    drained, or FoundationDB is the ledger and does not answer.";
-    let page = Page { problems: &[TIMEOUT], ..Page::json("Ready", "/readyz", summary) };
+    let page = PageSpec { problems: &[TIMEOUT], ..PageSpec::json("Ready", "/readyz", summary) };
     let blobs: BlobReadiness = node.find().unwrap_or_default();
     node.page(&page, move |request: AdapterRequest| {
         let shortage = blobs.shortage();
@@ -45,15 +46,15 @@ pub(crate) fn add_public(node: &mut Mount<'_>) {
 }
 
 pub(crate) fn add_private(node: &mut Mount<'_>) {
-    let page = |name, path, summary, schema| Page {
+    let page = |name, path, summary, schema| PageSpec {
         access: Access::Operator,
         schema,
         problems: OPERATOR_PROBLEMS,
-        ..Page::json(name, path, summary)
+        ..PageSpec::json(name, path, summary)
     };
     let summary = "Metrics of this node in the Prometheus text format.";
     let metrics = page("Metrics", "/metrics", summary, json!({ "type": "string" }));
-    let metrics = Page { content_type: "text/plain; version=0.0.4; charset=utf-8", ..metrics };
+    let metrics = PageSpec { content_type: "text/plain; version=0.0.4; charset=utf-8", ..metrics };
     node.page(&metrics, async |request: AdapterRequest| {
         scrape::text(&request.gateway).await.map(body)
     });
@@ -68,13 +69,13 @@ pub(crate) fn add_private(node: &mut Mount<'_>) {
     let summary =
         "Lists the consumers of the event logs of all shards, and how far each is behind.";
     let all = page("Consumers", "/v2/operator/consumers", summary, schema);
-    node.page(&Page { list: Some("items"), ..all }, consumers);
+    node.page(&PageSpec { list: Some("items"), ..all }, consumers);
 
     let mut schema = list(&node.description.schema::<NodeStatus>());
     schema["properties"]["node"] = json!({ "type": "integer" });
     let summary = "Lists the status of each node of the cluster, and the node that answers.";
     let all = page("Nodes", "/v2/operator/nodes", summary, schema);
-    node.page(&Page { list: Some("items"), ..all }, nodes);
+    node.page(&PageSpec { list: Some("items"), ..all }, nodes);
 
     let schema = list(&node.description.schema::<ShardStatus>());
     let summary = "Lists the status of each shard of the cluster and of its replicas.";
@@ -84,7 +85,7 @@ pub(crate) fn add_private(node: &mut Mount<'_>) {
     let readers = &["events", METRICS, READ_ONLY];
     node.permit(Permission { readers, ..Permission::of("cluster") }, &["Shards"]);
     node.permit(Permission::of("events").metrics(), &["Consumers"]);
-    node.page(&Page { list: Some("items"), ..all }, shards);
+    node.page(&PageSpec { list: Some("items"), ..all }, shards);
 }
 
 async fn consumers(request: AdapterRequest) -> Result<Response, Problem> {
@@ -144,20 +145,22 @@ fn ready(client: &Client, blob_shortage: Option<String>) -> Result<(), Problem> 
 }
 
 /// Says why this node is not ready. `full_disk` has the free bytes, if its disk is nearly full.
-fn explain(not_ready: &NotReady, full_disk: Option<u64>) -> String {
+fn explain(not_ready: &NodeUnreadyReason, full_disk: Option<u64>) -> String {
     let why = match not_ready {
         // The node may be a member already: a full disk keeps it from reading its cluster metadata.
-        NotReady::NoCluster if full_disk.is_some() => "No shard is ready.".to_owned(),
-        NotReady::NoCluster => "This node is not part of a cluster yet.".to_owned(),
-        NotReady::BelowFloor => {
+        NodeUnreadyReason::NoCluster if full_disk.is_some() => "No shard is ready.".to_owned(),
+        NodeUnreadyReason::NoCluster => "This node is not part of a cluster yet.".to_owned(),
+        NodeUnreadyReason::BelowFloor => {
             "The upgrade needs all nodes to start with this program.".to_owned()
         }
-        NotReady::DataMigration => "The data of an earlier version is being migrated.".to_owned(),
-        NotReady::DiskStalled => {
+        NodeUnreadyReason::DataMigration => {
+            "The data of an earlier version is being migrated.".to_owned()
+        }
+        NodeUnreadyReason::DiskStalled => {
             "The disk of this node is stalled: it completes no writes.".to_owned()
         }
-        NotReady::Shards(unready) => format!("Shards not ready: {}.", listed(unready)),
-        NotReady::Replacing(node) => {
+        NodeUnreadyReason::Shards(unready) => format!("Shards not ready: {}.", listed(unready)),
+        NodeUnreadyReason::Replacing(node) => {
             format!("This node replaces node {}, whose replicas are still being rebuilt.", node.0)
         }
     };
@@ -170,7 +173,7 @@ fn explain(not_ready: &NotReady, full_disk: Option<u64>) -> String {
 }
 
 /// Reasons, each with its shards.
-fn listed(unready: &BTreeMap<Unready, Vec<ShardId>>) -> String {
+fn listed(unready: &BTreeMap<ReplicaUnreadyReason, Vec<ShardId>>) -> String {
     let listed = unready.iter().map(|(why, shards)| {
         let name = |it: &ShardId| if *it == META { "meta".to_owned() } else { it.0.to_string() };
         let shards = shards.iter().map(name).collect::<Vec<_>>().join(", ");
@@ -187,19 +190,19 @@ mod tests {
 
     #[test]
     fn the_reason_is_explained() {
-        let shards = NotReady::Shards(BTreeMap::from([
-            (Unready::NoLeader, vec![ShardId(1), META]),
-            (Unready::Stalled, vec![ShardId(3)]),
+        let shards = NodeUnreadyReason::Shards(BTreeMap::from([
+            (ReplicaUnreadyReason::NoLeader, vec![ShardId(1), META]),
+            (ReplicaUnreadyReason::Stalled, vec![ShardId(3)]),
         ]));
         let cases = [
-            (NotReady::NoCluster, None, "not part of a cluster yet."),
+            (NodeUnreadyReason::NoCluster, None, "not part of a cluster yet."),
             (
-                NotReady::NoCluster,
+                NodeUnreadyReason::NoCluster,
                 Some(7 << 20),
                 "disk of this node is nearly full: 7 MiB are free",
             ),
-            (NotReady::DiskStalled, None, "is stalled"),
-            (NotReady::Replacing(NodeId(2)), None, "replaces node 2"),
+            (NodeUnreadyReason::DiskStalled, None, "is stalled"),
+            (NodeUnreadyReason::Replacing(NodeId(2)), None, "replaces node 2"),
             (shards.clone(), None, "no known leader: 1, meta; apply stalled: 3."),
             (shards, Some(0), "nearly full: 0 MiB are free"),
         ];

@@ -9,7 +9,7 @@ use config::{Config, SettingError};
 use entity::Method::{Get, Put};
 use entity::{Permission, Problem, Refusal};
 use futures::StreamExt;
-use gateway::action::{Action, Nothing, change_meta};
+use gateway::action::{ActionSpec, EmptyBody, change_meta};
 use gateway::part::{Mount, OpenError, Part};
 use gateway::status::StatusChannel;
 use runtime::client::Client;
@@ -61,12 +61,12 @@ impl Part for Operator {
 pub(crate) fn add(node: &mut Mount<'_>) {
     let client = &Arc::new(node.gateway.client.clone());
     let (path, problems) = ("/v2/operator/pause", MoveError::PROBLEMS);
-    let action = |name, method, summary| Action { name, method, path, summary, problems };
+    let action = |name, method, summary| ActionSpec { name, method, path, summary, problems };
 
     let permission = Permission::of("cluster").metrics().essential().naming(&["is_paused"]);
     node.permit(permission, &["ReadPause", "SetPause"]);
     let summary = "Shows whether the cluster is paused.";
-    node.action(&action("ReadPause", Get, summary), client, |client, _, Nothing {}| async move {
+    node.action(&action("ReadPause", Get, summary), client, |client, _, EmptyBody {}| async move {
         Ok(SetPause { is_paused: client.router().roster().is_paused })
     });
     let summary = "Pauses or resumes all timers, jobs, functions and notifications of alerts.";

@@ -15,7 +15,7 @@ use entity::{Data, Problem, ProblemClass, Release};
 use futures::future::{join_all, join3, ready};
 use runtime::client::Client;
 use runtime::report::{BlobReport, NodeReport};
-use runtime::wire::Members;
+use runtime::wire::GroupMembers;
 
 /// A shard would be left without a majority of nodes that are up.
 pub(crate) const QUORUM_LOST: ProblemClass =
@@ -32,7 +32,7 @@ pub(crate) struct PlacementSnapshot {
     reports: BTreeMap<NodeId, Option<NodeReport>>,
     blobs: BTreeMap<NodeId, Option<BlobReport>>,
     /// `None` for a group without a leader and a quorum.
-    members: BTreeMap<GroupId, Option<Members>>,
+    members: BTreeMap<GroupId, Option<GroupMembers>>,
     /// The shard that is to migrate next.
     next: Option<ShardId>,
 }
@@ -255,7 +255,7 @@ impl PlacementSnapshot {
     pub(crate) fn is_vacated(&self, node: NodeId) -> bool {
         // Also the groups that shards migrate from and to.
         let does_without =
-            |it: &Members| !it.is_changing && it.voters.iter().all(|it| it.node != node.0);
+            |it: &GroupMembers| !it.is_changing && it.voters.iter().all(|it| it.node != node.0);
         // A group that a migration is founding has no leader yet, and nothing to lose.
         let is_new = |group: GroupId| {
             let mut migrations = self.roster.homes.values().filter_map(|it| it.migration.as_ref());

@@ -18,7 +18,7 @@ use gateway::problem::INTERNAL;
 use prometheus::proto::{Bucket, Histogram, Metric, MetricFamily, MetricType};
 use prometheus::{IntCounter, IntCounterVec, Opts, Registry, TextEncoder};
 use runtime::client::Client;
-use runtime::disk::{Disk, SYNC_BUCKETS};
+use runtime::disk::{DiskMonitor, SYNC_BUCKETS};
 use runtime::report::{CopyReport, LedReport, NodeReport};
 use tokio::time::timeout;
 
@@ -29,12 +29,12 @@ use crate::load;
 const QUEUES_MAX: Duration = Duration::from_secs(1);
 
 /// A metric of a replica.
-type OfCopy = (&'static str, &'static str, fn(&CopyReport) -> u64);
+type ReplicaMetric = (&'static str, &'static str, fn(&CopyReport) -> u64);
 
 /// A metric of a shard, on the node that leads it.
-type OfLed = (&'static str, &'static str, fn(&LedReport) -> u64);
+type LeaderMetric = (&'static str, &'static str, fn(&LedReport) -> u64);
 
-const OF_COPIES: [OfCopy; 5] = [
+const OF_COPIES: [ReplicaMetric; 5] = [
     (
         "roost_copy_applied_index",
         "Raft log index up to which the replica has applied entries.",
@@ -54,7 +54,7 @@ const OF_COPIES: [OfCopy; 5] = [
     }),
 ];
 
-const OF_LED: [OfLed; 9] = [
+const OF_LED: [LeaderMetric; 9] = [
     ("roost_shard_serving", "1 if the leader of the shard serves requests.", |it| {
         u64::from(it.is_serving)
     }),
@@ -161,7 +161,7 @@ fn of_node(report: &NodeReport) -> Registry {
 }
 
 /// Whether the disk is stalled, and how long its fsyncs take.
-pub fn disk_metrics(disk: &Disk) -> Vec<MetricFamily> {
+pub fn disk_metrics(disk: &DiskMonitor) -> Vec<MetricFamily> {
     let help = "1 if a write to the log has been waiting for the disk for ten seconds.";
     let registry = Registry::new();
     add_gauge(&registry, "roost_disk_stalled", help, f64::from(u8::from(disk.is_stalled())));

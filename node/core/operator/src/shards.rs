@@ -6,7 +6,7 @@ use std::sync::Arc;
 use client::status::{
     ClassWait, Cost, CostSubject, HotEntity, LeaderRegion, ShardLoad, ShardLoads, SplitProgress,
 };
-use cluster::executor::Load;
+use cluster::executor::ShardLoadSample;
 use cluster::meta::api::MoveError;
 use cluster::meta::groups::PreferRegion;
 use cluster::meta::splits::{BeginSplit, SplitError};
@@ -15,7 +15,7 @@ use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use entity::Method::{Get, Post, Put};
 use entity::{Permission, Problem, Refusal};
-use gateway::action::{Action, Nothing, change_meta};
+use gateway::action::{ActionSpec, EmptyBody, change_meta};
 use gateway::metrics::as_float;
 use gateway::part::Mount;
 use prometheus::core::Collector;
@@ -23,7 +23,7 @@ use prometheus::proto::MetricFamily;
 use prometheus::{CounterVec, GaugeVec, Opts};
 use runtime::balancer::loads;
 use runtime::client::Client;
-use runtime::costs::{Class, CostReport, Costs, QueueWaits};
+use runtime::costs::{CostProfile, CostReport, QueueWaits, WorkClass};
 
 use crate::moves::find_shard;
 
@@ -33,7 +33,7 @@ const REGION: &str = "/v2/operator/region";
 pub(crate) fn add(node: &mut Mount<'_>) {
     let client = &Arc::new(node.gateway.client.clone());
     let problems = &[SplitError::PROBLEMS, MoveError::PROBLEMS].concat();
-    let action = |name, method, path, summary| Action { name, method, path, summary, problems };
+    let action = |name, method, path, summary| ActionSpec { name, method, path, summary, problems };
     let cluster = Permission::of("cluster").metrics().essential().naming(&["region"]);
     node.permit(cluster, &["PreferRegion", "ReadRegion", "ReadSplit", "SplitShard"]);
     // The key of an entity may be private, as the code of a link is.
@@ -53,7 +53,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     node.action(
         &action("ReadRegion", Get, REGION, summary),
         client,
-        |client, _, Nothing {}| async move {
+        |client, _, EmptyBody {}| async move {
             Ok(LeaderRegion { region: client.router().roster().region.clone() })
         },
     );
@@ -61,7 +61,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     node.action(&action("PreferRegion", Put, REGION, summary), client, prefer_region);
 }
 
-async fn split(client: Arc<Client>, shard: String, _: Nothing) -> Result<SplitProgress, Problem> {
+async fn split(client: Arc<Client>, shard: String, _: EmptyBody) -> Result<SplitProgress, Problem> {
     let parent = find_shard(&client, &shard)?;
     let child = ShardId(client.router().roster().cluster.shards);
     change_meta(&client, &BeginSplit { parent, child }, |it| it.splits.contains_key(&child))
@@ -77,7 +77,7 @@ async fn split(client: Arc<Client>, shard: String, _: Nothing) -> Result<SplitPr
 async fn read_split(
     client: Arc<Client>,
     shard: String,
-    _: Nothing,
+    _: EmptyBody,
 ) -> Result<SplitProgress, Problem> {
     let (parent, roster) = (find_shard(&client, &shard)?, client.router().roster());
     let new_shard = roster.splits.iter().rfind(|(_, it)| it.parent == parent).map(|(it, _)| it.0);
@@ -89,9 +89,9 @@ async fn read_split(
     Ok(SplitProgress { shard: parent.0, new_shard, is_running, copied_bytes })
 }
 
-async fn read_hot(client: Arc<Client>, _: String, _: Nothing) -> Result<ShardLoads, Problem> {
+async fn read_hot(client: Arc<Client>, _: String, _: EmptyBody) -> Result<ShardLoads, Problem> {
     let roster = client.router().roster();
-    let view = |(shard, (node, load)): (ShardId, (NodeId, Load))| {
+    let view = |(shard, (node, load)): (ShardId, (NodeId, ShardLoadSample))| {
         let hot = load.hot.into_iter();
         ShardLoad {
             shard: shard.0,
@@ -119,12 +119,12 @@ async fn read_hot(client: Arc<Client>, _: String, _: Nothing) -> Result<ShardLoa
         (0..roster.cluster.shards).filter(|it| !loads.contains_key(&ShardId(*it))).collect();
     let mut shards: Vec<_> = loads.into_iter().map(view).collect();
     shards.sort_by_key(|it| Reverse(it.per_second));
-    let waits = Class::NAMES.into_iter().zip(waits);
+    let waits = WorkClass::NAMES.into_iter().zip(waits);
     let waits = waits.map(|(class, max_ms)| ClassWait { class: class.into(), max_ms }).collect();
     Ok(ShardLoads { shards, silent_shards, costs, waits })
 }
 
-fn cost_metric(costs: &Costs) -> Vec<MetricFamily> {
+fn cost_metric(costs: &CostProfile) -> Vec<MetricFamily> {
     let name = Opts::new("roost_cost_seconds_total", "Time in handlers and operations, by system.");
     let metric = CounterVec::new(name, &["system"]).expect("sound names");
     // A family without a series cannot be encoded.
@@ -138,7 +138,7 @@ fn wait_metric(waits: QueueWaits) -> Vec<MetricFamily> {
     let help = "Longest wait for a turn within five recent seconds, by class of work.";
     let name = Opts::new("roost_wait_max_seconds", help);
     let metric = GaugeVec::new(name, &["class"]).expect("sound names");
-    for (class, millis) in Class::NAMES.into_iter().zip(waits) {
+    for (class, millis) in WorkClass::NAMES.into_iter().zip(waits) {
         metric.with_label_values(&[class]).set(as_float(millis) / 1e3);
     }
     metric.collect()

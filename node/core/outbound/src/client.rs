@@ -42,7 +42,7 @@ pub struct Egress {
 }
 
 pub struct PoolOptions {
-    pub lookup: Lookup,
+    pub lookup: DnsLookup,
     /// Checks the addresses that names resolve to. The caller checks a host that is an address.
     pub guard: Option<Arc<Guard>>,
     /// The version of HTTP, unless TLS negotiates it.
@@ -69,16 +69,17 @@ impl Default for PoolOptions {
 }
 
 /// Sends requests with bodies of type `B`, and streams the responses. Clones share connections.
-pub type ConnectionPool<B> = Client<HttpsConnector<HttpConnector<Resolver>>, B>;
+pub type ConnectionPool<B> = Client<HttpsConnector<HttpConnector<GuardedResolver>>, B>;
 
 /// As [`ConnectionPool`], for one Unix socket.
 pub type SocketPool<B> = Client<UnixSocket, B>;
 
 /// Opens connections for a caller that keeps them itself.
-pub struct Connector(HttpsConnector<HttpConnector<Resolver>>);
+pub struct EgressConnector(HttpsConnector<HttpConnector<GuardedResolver>>);
 
 /// A new connection, or why there is none.
-type Connected = Result<MaybeHttpsStream<TokioIo<TcpStream>>, Box<dyn Error + Send + Sync>>;
+type ConnectAttemptResult =
+    Result<MaybeHttpsStream<TokioIo<TcpStream>>, Box<dyn Error + Send + Sync>>;
 
 /// Sends requests with bodies of type `B` where its guard permits. Clones share connections.
 #[derive(Clone)]
@@ -134,14 +135,14 @@ impl Egress {
     }
 
     /// A connector with the resolver, the guard and the TLS of a client.
-    pub fn connector(&self, options: PoolOptions) -> Connector {
+    pub fn connector(&self, options: PoolOptions) -> EgressConnector {
         let PoolOptions { lookup, guard, version, connect_max, .. } = options;
-        let mut connector = HttpConnector::new_with_resolver(Resolver { lookup, guard });
+        let mut connector = HttpConnector::new_with_resolver(GuardedResolver { lookup, guard });
         connector.enforce_http(false);
         connector.set_nodelay(true);
         connector.set_connect_timeout(connect_max);
         let tls = HttpsConnectorBuilder::new().with_tls_config(self.tls.clone()).https_or_http();
-        Connector(match version {
+        EgressConnector(match version {
             Some(Version::HTTP_2) => tls.enable_http2().wrap_connector(connector),
             Some(_) => tls.enable_http1().wrap_connector(connector),
             None => tls.enable_all_versions().wrap_connector(connector),
@@ -162,9 +163,9 @@ impl Egress {
     }
 }
 
-impl Connector {
+impl EgressConnector {
     /// Connects to the host of a URL, with TLS if its scheme is `https`.
-    pub fn connect(&self, url: Uri) -> BoxFuture<'static, Connected> {
+    pub fn connect(&self, url: Uri) -> BoxFuture<'static, ConnectAttemptResult> {
         // The resolver, and so the connector, is always ready.
         self.0.clone().call(url)
     }
@@ -248,12 +249,13 @@ const NAME_TTL: Duration = Duration::from_mins(1);
 const NAMES_MAX: usize = 10_000;
 
 /// Finds the addresses of a host.
-pub type Lookup = Arc<dyn Fn(String) -> BoxFuture<'static, io::Result<Vec<IpAddr>>> + Send + Sync>;
+pub type DnsLookup =
+    Arc<dyn Fn(String) -> BoxFuture<'static, io::Result<Vec<IpAddr>>> + Send + Sync>;
 
 /// Resolves names, and leaves out addresses that are not permitted: no connection goes there.
 #[derive(Clone)]
-pub struct Resolver {
-    pub lookup: Lookup,
+pub struct GuardedResolver {
+    pub lookup: DnsLookup,
     /// Without one, all are permitted.
     pub guard: Option<Arc<Guard>>,
 }
@@ -267,7 +269,7 @@ pub struct ForbiddenAddress;
 pub struct NodeTaskExecutor(pub NodeContext);
 
 /// The resolver of this machine.
-pub fn system_lookup() -> Lookup {
+pub fn system_lookup() -> DnsLookup {
     Arc::new(|host| {
         let lookup = async move { tokio::net::lookup_host((host, 0)).await };
         lookup.map(|found| Ok(found?.map(|it| it.ip()).collect())).boxed()
@@ -275,7 +277,7 @@ pub fn system_lookup() -> Lookup {
 }
 
 /// Resolves a name once in [`NAME_TTL`]. The guard sees the addresses at each connection all the same.
-fn cached(lookup: Lookup) -> Lookup {
+fn cached(lookup: DnsLookup) -> DnsLookup {
     let known = Arc::new(Shared::<BTreeMap<String, (Vec<IpAddr>, Instant)>>::default());
     Arc::new(move |host| {
         let (lookup, known) = (Arc::clone(&lookup), Arc::clone(&known));
@@ -296,7 +298,7 @@ fn cached(lookup: Lookup) -> Lookup {
     })
 }
 
-impl Service<Name> for Resolver {
+impl Service<Name> for GuardedResolver {
     type Response = vec::IntoIter<SocketAddr>;
     type Error = Box<dyn Error + Send + Sync>;
     type Future = BoxFuture<'static, Result<Self::Response, Self::Error>>;

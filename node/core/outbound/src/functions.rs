@@ -9,11 +9,11 @@ use futures::future::BoxFuture;
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper::{Request, Response};
 
-type Body = UnsyncBoxBody<Bytes, Box<dyn Error + Send + Sync>>;
+type InvokerBody = UnsyncBoxBody<Bytes, Box<dyn Error + Send + Sync>>;
 
 /// Invokes a function, named `NAME` or `NAME:VERSION`, with a request that has an absolute URL.
 pub type CallFunction = Box<
-    dyn Fn(&str, Request<Body>) -> BoxFuture<'static, Result<Response<Body>, Problem>>
+    dyn Fn(&str, Request<InvokerBody>) -> BoxFuture<'static, Result<Response<InvokerBody>, Problem>>
         + Send
         + Sync,
 >;

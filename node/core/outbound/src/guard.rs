@@ -4,7 +4,7 @@
 
 use std::net::IpAddr;
 
-use config::Network;
+use config::IpNetwork;
 
 /// Networks with a special purpose. Sources: the IANA registries of special-purpose addresses, and of multicast.
 const SPECIAL: [&str; 19] = [
@@ -40,10 +40,10 @@ const TRANSLATED: &str = "64:ff9b::/96";
 /// Decides which addresses requests of users may go to.
 #[derive(Clone, Debug)]
 pub struct Guard {
-    allowed: Vec<Network>,
-    special: Vec<Network>,
-    public: Network,
-    translated: Network,
+    allowed: Vec<IpNetwork>,
+    special: Vec<IpNetwork>,
+    public: IpNetwork,
+    translated: IpNetwork,
 }
 
 impl Guard {

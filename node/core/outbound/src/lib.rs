@@ -5,8 +5,9 @@ mod functions;
 mod guard;
 
 pub use client::{
-    ConnectionPool, Connector, Egress, FetchError, ForbiddenAddress, Lookup, NodeTaskExecutor,
-    PoolOptions, Resolver, SocketPool, UnixSocket, WebClient, retry_after, system_lookup,
+    ConnectionPool, DnsLookup, Egress, EgressConnector, FetchError, ForbiddenAddress,
+    GuardedResolver, NodeTaskExecutor, PoolOptions, SocketPool, UnixSocket, WebClient, retry_after,
+    system_lookup,
 };
 pub use functions::{CallFunction, FunctionInvoker};
 pub use guard::Guard;

@@ -12,21 +12,21 @@ use std::time::Duration;
 use backup::{RestoreRequest, Restorer};
 use boot::assembly::{
     AssembledNode, AssemblyConfig, ConnectTransport, DataDirError, DataDirIdentity, DiskLimits,
-    FoundingParameters, StartError, TransportConfig, die, over_shared_quic,
+    FoundingParameters, NodeStartError, TransportConfig, die, over_shared_quic,
 };
 use boot::bootstrap::{
     BootstrapStage, DiscoveryConfig, DiscoveryError, JoinHandler, NodeRegistration, PeerStatus,
     PrepareRestore, announce, discover,
 };
 use boot::open_files::OpenFileBudget;
-use boot::probe::{self, Probe};
-use boot::secret::{OperatorToken, Secret, SecretError};
+use boot::probe::{self, ProbeEntity};
+use boot::secret::{ClusterSecret, OperatorToken, SecretError};
 use boot::{sealing_keys, world};
 use cluster::events::{EventsKeptHours, EventsKeptMib};
 use cluster::executor::ExecutorLimits;
 use cluster::meta::groups::GroupCount;
 use cluster::meta::splits::{SplitAboveMib, SplitAbovePerSecond};
-use cluster::meta::{Member, Meta};
+use cluster::meta::{MetaEntity, RaftMember};
 use cluster::placement::{PlacementCandidate, place};
 use cluster::slots::META;
 use cluster::transport::NodeId;
@@ -35,21 +35,23 @@ use entity::application::{Application, ApplicationError};
 use entity::registry::Registry;
 use entity::sealing::Sealer;
 use entity::service::try_registry;
-use entity::setting::{SettingType, Settings};
+use entity::setting::{SettingType, SettingValues};
 use entity::{Release, Service};
-use fdb::port::Database;
+use fdb::port::FdbDatabasePort;
 use fdb::{Fdb, RegisterError};
 use futures::future::join;
 use gateway::certificates::HostCertificates;
-use gateway::job_runner::Pool;
+use gateway::job_runner::WorkerPool;
 use gateway::limiter::SAFE_RULES;
-use gateway::part::{Configured, OpenError};
-use gateway::plugin::{CompositionError, Contents, check_unique};
-use gateway::safety::{SAFETY, Safety, is_local};
+use gateway::part::{ConfiguredPart, OpenError};
+use gateway::plugin::{CompositionError, PluginContents, check_unique};
+use gateway::safety::{SAFETY, SafetySettings, is_local};
 use gateway::site::{SITE, Site};
-use gateway::{CommandBatcher, ConnectionTracker, Gateway, Opened, Ports, Responder, Setup};
+use gateway::{
+    CommandBatcher, ConnectionTracker, Gateway, GatewaySetup, OpenedGateway, Ports, Responder,
+};
 use quic::identity::IdentityError;
-use raft::timing::Timing;
+use raft::timing::RaftTiming;
 use runtime::client::Client;
 use tokio::runtime::Builder;
 use tokio::time::sleep;
@@ -72,7 +74,7 @@ pub struct ServingNode {
     blobs: operator::BlobReadiness,
     batcher: CommandBatcher,
     connections: ConnectionTracker,
-    workers: Pool,
+    workers: WorkerPool,
     operator: OperatorToken,
     number: NodeId,
     nodes: usize,
@@ -117,7 +119,7 @@ pub enum LaunchError {
     Ledger(String),
     /// The log, the rows or the network do not start.
     #[error(transparent)]
-    Start(#[from] StartError),
+    Start(#[from] NodeStartError),
 }
 
 impl ServingNode {
@@ -125,7 +127,7 @@ impl ServingNode {
     /// an error nothing is left running.
     pub fn start(
         config: &Config,
-        secret: &Secret,
+        secret: &ClusterSecret,
         mut program: Program,
         begin: StartMode<'_>,
     ) -> Result<Self, LaunchError> {
@@ -152,8 +154,8 @@ impl ServingNode {
         }
 
         let entered = handle.enter();
-        let setup = Setup { services, parts, limits, client, ports: Ports::machine() };
-        let Opened { gateway, router, batcher, workers, provided, connections } =
+        let setup = GatewaySetup { services, parts, limits, client, ports: Ports::machine() };
+        let OpenedGateway { gateway, router, batcher, workers, provided, connections } =
             Gateway::open(setup, config, secret)?;
         drop(entered);
         if let Some(restoring) = restoring {
@@ -163,7 +165,7 @@ impl ServingNode {
                 .map_err(DiscoveryError::Restore)?;
         }
         let nodes = founding.map_or(0, |it| it.founders.len());
-        let workers = Pool::start(&running.client(), workers);
+        let workers = WorkerPool::start(&running.client(), workers);
         let workers = workers.map_err(|error| LaunchError::Io("threads".to_owned(), error))?;
         let operator = OperatorToken::of(secret);
         Ok(Self {
@@ -253,7 +255,7 @@ struct JoinedNode {
 /// Opens the data folder, founds or joins the cluster, and starts the node's replicas.
 fn join_cluster(
     config: &Config,
-    secret: &Secret,
+    secret: &ClusterSecret,
     mut registry: Registry,
     begin: StartMode<'_>,
     restorer: &Restorer<'_>,
@@ -327,8 +329,8 @@ async fn wait_for_floor(client: &Client, waits: &dyn Fn(&str)) {
 }
 
 /// The keys of stored credentials. The keys of the cluster secrets can always decrypt.
-fn sealer(config: &Config, secret: &Secret) -> Result<Sealer, LaunchError> {
-    let own = config.sealing_secret_files.iter().map(|it| Secret::read(it));
+fn sealer(config: &Config, secret: &ClusterSecret) -> Result<Sealer, LaunchError> {
+    let own = config.sealing_secret_files.iter().map(|it| ClusterSecret::read(it));
     let own: Vec<_> = own.collect::<Result<_, _>>().map_err(LaunchError::SealingSecret)?;
     let file = config.data.join(sealing_keys::FILE).display().to_string();
     sealing_keys::sealer(&config.data, own.iter().chain([secret]).chain(secret.second()))
@@ -404,20 +406,20 @@ fn presence(
 }
 
 /// The initial members of the meta group: those that the cluster will assign to it.
-fn members(founding: &FoundingParameters) -> Vec<Member> {
+fn members(founding: &FoundingParameters) -> Vec<RaftMember> {
     let number = |place: usize| NodeId(u32::try_from(place + 1).expect("a few founders"));
     let founders = founding.founders.iter().enumerate();
     let candidates: Vec<_> =
         founders.map(|(at, it)| PlacementCandidate::new(number(at), &it.zone, it.weight)).collect();
     let placed = place(META, &candidates, usize::from(founding.copies));
-    placed.iter().map(|it| Member { node: it.0, life: 1 }).collect()
+    placed.iter().map(|it| RaftMember { node: it.0, life: 1 }).collect()
 }
 
 fn plan(
     config: &Config,
     node: NodeId,
     name: String,
-    founders: Vec<Member>,
+    founders: Vec<RaftMember>,
     registry: Arc<Registry>,
     connect: ConnectTransport,
 ) -> AssemblyConfig {
@@ -430,18 +432,18 @@ fn plan(
         cluster: config.cluster.clone(),
         folder: config.data.clone(),
         log: Box::new(|path| Ok(Arc::new(DiskFolder::open(path, RESERVE_BYTES)?))),
-        engine: engine_fjall::Options {
+        engine: engine_fjall::FjallOptions {
             memory_bytes: shares.rows_mib << 20,
             free_bytes_min: free_bytes_min / 2,
             files_max: OpenFileBudget::share(world::files_max()).rows,
-            ..engine_fjall::Options::default()
+            ..engine_fjall::FjallOptions::default()
         },
         fdb: None,
         threads: config.threads,
         connect,
         registry,
         knobs: ExecutorLimits { live_max: knobs.live_max.min(shares.entities_max), ..knobs },
-        timing: Timing::default(),
+        timing: RaftTiming::default(),
         replace_after: REPLACE_AFTER,
         room: DiskLimits {
             free_bytes_min,
@@ -458,9 +460,9 @@ pub struct Program {
     /// None for roost's own program, whose releases are those of the runtime.
     pub(crate) application: Option<Application>,
     pub(crate) services: Vec<Service>,
-    pub(crate) plugins: Contents,
+    pub(crate) plugins: PluginContents,
     /// Makes the part that supplies users under `dev`, in an application that has none.
-    pub development_users: Option<fn() -> Configured>,
+    pub development_users: Option<fn() -> ConfiguredPart>,
     /// Whether `dev` has started this node.
     pub(crate) is_development: bool,
     /// Whether an operator has started this node, rather than `dev`, a test or a benchmark.
@@ -476,7 +478,7 @@ impl Program {
     pub fn new(
         application: Option<Application>,
         mut services: Vec<Service>,
-        mut plugins: Contents,
+        mut plugins: PluginContents,
     ) -> Result<Self, CompositionError> {
         // The application's own instance of a service wins: it may have added routes.
         let mut seen: BTreeSet<_> = services.iter().map(|it| (it.name, it.origin)).collect();
@@ -522,7 +524,7 @@ impl Program {
     pub fn configure(
         &mut self,
         config: &Config,
-    ) -> Result<(Registry, Vec<Configured>), LaunchError> {
+    ) -> Result<(Registry, Vec<ConfiguredPart>), LaunchError> {
         let mut registry = try_registry(&self.services)?;
         gateway::register(&mut registry);
         if let Some(application) = &self.application {
@@ -536,7 +538,7 @@ impl Program {
             GroupCount::dedicate(&mut registry.settings);
         }
         Site::read(config)?;
-        Safety::read(config)?;
+        SafetySettings::read(config)?;
         for configure in &self.plugins.configure {
             configure(config, &mut self.services, &mut registry.settings)?;
         }
@@ -553,7 +555,7 @@ fn operators() -> Service {
         .into_iter()
         .chain([operator::credentials_route()])
         .chain(cluster::meta::routes());
-    let service = Service::new("operator").entity::<Meta>().entity::<Probe>();
+    let service = Service::new("operator").entity::<MetaEntity>().entity::<ProbeEntity>();
     let service = service.setting::<EventsKeptHours>().setting::<EventsKeptMib>();
     let service =
         service.setting::<SplitAboveMib>().setting::<SplitAbovePerSecond>().setting::<GroupCount>();
@@ -567,7 +569,7 @@ const SECTION: Section = Section::table("settings");
 pub(crate) fn apply(
     wanted: &BTreeMap<String, u64>,
     services: &[Service],
-    settings: &mut Settings,
+    settings: &mut SettingValues,
 ) -> Result<(), SettingError> {
     let known: Vec<&SettingType> = services.iter().flat_map(|it| &it.settings).collect();
     for (name, value) in wanted {
@@ -592,7 +594,7 @@ pub(crate) fn safe_defaults(
     program: &Program,
     is_founded_safe: bool,
 ) -> Result<Option<Config>, SettingError> {
-    if !Safety::read(config)?.defaults.unwrap_or(is_founded_safe && program.is_production) {
+    if !SafetySettings::read(config)?.defaults.unwrap_or(is_founded_safe && program.is_production) {
         return Ok(None);
     }
 
@@ -614,26 +616,28 @@ pub(crate) fn safe_defaults(
 }
 
 #[cfg(feature = "foundationdb")]
-fn open_database(cluster_file: &Path) -> Result<Arc<dyn Database>, String> {
+fn open_database(cluster_file: &Path) -> Result<Arc<dyn FdbDatabasePort>, String> {
     fdb_client::open(cluster_file)
 }
 
 #[cfg(not(feature = "foundationdb"))]
-fn open_database(_: &Path) -> Result<Arc<dyn Database>, String> {
+fn open_database(_: &Path) -> Result<Arc<dyn FdbDatabasePort>, String> {
     Err("ledger_not_built: this program was built without FoundationDB. Install libclang, and build it with \
          `cargo build --release --features foundationdb`."
         .to_owned())
 }
 
 /// Loads the client library and reads the cluster file, if the settings name one.
-pub(crate) fn ledger_database(config: &Config) -> Result<Option<Arc<dyn Database>>, LaunchError> {
+pub(crate) fn ledger_database(
+    config: &Config,
+) -> Result<Option<Arc<dyn FdbDatabasePort>>, LaunchError> {
     config.foundationdb.as_deref().map(open_database).transpose().map_err(LaunchError::Ledger)
 }
 
 /// Checks that the prefix is that of the stamp's cluster. A node that has served before starts even while the database
 /// is unreachable: each claim checks it again.
 pub(crate) fn register_ledger(
-    database: Arc<dyn Database>,
+    database: Arc<dyn FdbDatabasePort>,
     config: &Config,
     stamp: &DataDirIdentity,
 ) -> Result<Fdb, LaunchError> {
@@ -664,7 +668,7 @@ mod tests {
             (false, true, "true", true),
             (true, true, "false", false),
         ] {
-            let program = Program::new(None, Vec::new(), Contents::default()).unwrap();
+            let program = Program::new(None, Vec::new(), PluginContents::default()).unwrap();
             let program = Program { is_production, ..program };
             let config = Config::default().with("safety", "defaults", setting);
             let safe =

@@ -14,7 +14,7 @@ use std::sync::{Arc, OnceLock};
 
 use blob_store::settings::BlobStoreLocation;
 use blob_store::{BlobName, BlobStore, ByteStream};
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use bytes::{Buf, Bytes};
 use cluster::record::Record;
 use entity::digest::hex;
@@ -29,7 +29,7 @@ use tasks::Shared;
 
 use crate::encryption::{Identities, KeyPair, Recipients};
 use crate::manifest::{
-    BLOBS, BackupObject, CHUNKS, ENCRYPTED, Inventory, MANIFESTS, Manifest, ObjectStamp,
+    BLOBS, BackupObject, CHUNKS, ENCRYPTED, MANIFESTS, Manifest, ObjectInventory, ObjectStamp,
     chain_folder, chains,
 };
 use crate::problems::{
@@ -110,7 +110,7 @@ impl Archive {
 
     /// Also opens the backups that were encrypted with a cluster secret, if this program has encryption.
     #[must_use]
-    pub fn with_secret(self, secret: &Secret) -> Self {
+    pub fn with_secret(self, secret: &ClusterSecret) -> Self {
         let pairs = [secret].into_iter().chain(secret.second()).flat_map(KeyPair::of);
         let derived = pairs.flat_map(|it| Identities::parse(it.identity.as_bytes()));
         Self { derived: derived.map(Arc::new).collect(), ..self }
@@ -442,12 +442,12 @@ struct ArchiveWriter {
     naming_key: Option<[u8; blake3::KEY_LEN]>,
     cluster: OnceLock<Id>,
     /// The objects of the next manifest.
-    noted: Shared<Inventory>,
+    noted: Shared<ObjectInventory>,
 }
 
 impl Archive {
     /// Has chunks and blobs encrypted, if there are recipients.
-    pub(crate) fn encrypting(self, recipients: &Recipients, secret: &Secret) -> Self {
+    pub(crate) fn encrypting(self, recipients: &Recipients, secret: &ClusterSecret) -> Self {
         let naming_key = (!recipients.is_empty()).then(|| secret.derive("backup chunk names"));
         let writer = ArchiveWriter {
             recipients: recipients.clone(),
@@ -565,15 +565,18 @@ impl Archive {
     }
 
     /// Completes a backup, and returns its objects.
-    pub(crate) async fn put_manifest(&self, manifest: &Manifest) -> Result<Inventory, Problem> {
-        let (mut objects, mut own) = (self.writer.noted.with(take), Inventory::new());
+    pub(crate) async fn put_manifest(
+        &self,
+        manifest: &Manifest,
+    ) -> Result<ObjectInventory, Problem> {
+        let (mut objects, mut own) = (self.writer.noted.with(take), ObjectInventory::new());
         // An attempt that broke off has left chunks that no restore needs.
         let chunks: BTreeSet<_> = manifest.chunks().collect();
         objects.retain(|it, _| !matches!(it, BackupObject::Chunk(hash) if !chunks.contains(hash)));
         let mut stored = Manifest { recipients: self.recipients(), ..manifest.clone() };
         let Manifest { from, until, .. } = stored;
         let mut rest = objects.iter();
-        let mut page = || -> Inventory {
+        let mut page = || -> ObjectInventory {
             let entries = rest.by_ref().take(PAGE_OBJECTS_MAX);
             entries.map(|(object, stamp)| (object.clone(), *stamp)).collect()
         };

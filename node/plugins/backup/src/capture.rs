@@ -12,12 +12,12 @@ use std::time::Duration;
 use std::{fs, io};
 
 use blob_store::{BlobName, BlobSource, BlobStore};
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use bytes::Bytes;
 use cluster::backup::earliest_cut;
 use cluster::meta::ClusterMetadata;
 use cluster::operator::Tick;
-use cluster::record::{Fence, Record, Write};
+use cluster::record::{Fence, Record, RowWrite};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::digest::hex;
@@ -26,7 +26,7 @@ use entity::{Problem, Time};
 use futures::future::try_join_all;
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt, TryStreamExt};
-use runtime::backup::export::{Export, ExportError};
+use runtime::backup::export::{ExportError, ShardExporter};
 use runtime::client::Client;
 use serde::{Deserialize, Serialize};
 use serde_json::{Deserializer, Map, Value};
@@ -34,7 +34,7 @@ use tasks::Shared;
 use tokio::time::{Instant, sleep_until};
 
 use crate::archive::{Archive, BLOBS_AT_ONCE, CHUNKS_AT_ONCE, append};
-use crate::chain::{Chain, Increment};
+use crate::chain::{BackupChain, ChainIncrement};
 use crate::manifest::{BackupObject, Manifest, ShardBackup};
 use crate::problems::{DAMAGED, LOG_PURGED, retry, store_missing, unavailable};
 use crate::rows::{blob_of, is_reply};
@@ -49,7 +49,7 @@ pub(crate) struct CaptureContext<'a> {
     pub(crate) archive: &'a Archive,
     pub(crate) client: &'a Client,
     pub(crate) blobs: Option<&'a BlobSource>,
-    pub(crate) export: Export,
+    pub(crate) export: ShardExporter,
     pub(crate) extras: BackupExtras,
     pub(crate) pace: Arc<ReadThrottle>,
     pub(crate) written_bytes: &'a AtomicU64,
@@ -74,8 +74,8 @@ impl<'a> BackupCapture<'a> {
     /// Begins a new chain. It takes over the sound blobs of the chain before it, which has just been checked.
     pub(crate) async fn begin(
         cx: &'a CaptureContext<'a>,
-        before: &Chain,
-    ) -> Result<Increment, Problem> {
+        before: &BackupChain,
+    ) -> Result<ChainIncrement, Problem> {
         let roster = cx.client.router().roster();
         let splits = roster.splits.values().map(|it| it.parent).collect();
         let mut it = Self::new(cx, Manifest { splits, ..Manifest::default() });
@@ -90,8 +90,8 @@ impl<'a> BackupCapture<'a> {
     /// Continues a chain with the logs since its last manifest.
     pub(crate) async fn extend(
         cx: &'a CaptureContext<'a>,
-        chain: &Chain,
-    ) -> Result<Increment, Problem> {
+        chain: &BackupChain,
+    ) -> Result<ChainIncrement, Problem> {
         let last = chain.last.clone().expect("a chain that is continued has a manifest");
         let blobs = last.missing_blobs();
         let shards =
@@ -122,11 +122,11 @@ impl<'a> BackupCapture<'a> {
         self.manifest.shards.truncate(at);
         self.manifest.shards.push(ShardBackup { end: snapshot.position, ..ShardBackup::default() });
         self.hold().await;
-        let (mut chunker, mut is_open) = (Chunker::default(), true);
+        let (mut chunker, mut is_open) = (RowChunker::default(), true);
         while is_open {
             let rows = export.rows(&mut snapshot).await.map_err(unread)?;
             is_open = rows.is_some();
-            let bytes = rows.iter().flatten().map(Write::bytes).sum::<usize>() as u64;
+            let bytes = rows.iter().flatten().map(RowWrite::bytes).sum::<usize>() as u64;
             self.manifest.snapshot_bytes += bytes;
             for row in rows.into_iter().flatten() {
                 self.blobs.extend(blob_of(&row.key));
@@ -212,7 +212,7 @@ impl<'a> BackupCapture<'a> {
     }
 
     /// Copies the blobs, and writes the manifest. While that takes long the cut moves on, and names more blobs.
-    async fn finish(mut self, chain: &Chain) -> Result<Increment, Problem> {
+    async fn finish(mut self, chain: &BackupChain) -> Result<ChainIncrement, Problem> {
         let archive = self.cx.archive;
         let chain = Some(chain).filter(|it| it.recipients() == archive.recipients());
         let mut copies = FuturesUnordered::new();
@@ -245,7 +245,7 @@ impl<'a> BackupCapture<'a> {
         self.manifest.extras = self.cx.extras.store(archive).await?;
         let objects = archive.put_manifest(&self.manifest).await?;
         let manifest = Some(Manifest { recipients: archive.recipients(), ..self.manifest });
-        Ok(Increment { manifest, objects, damaged: Vec::new() })
+        Ok(ChainIncrement { manifest, objects, damaged: Vec::new() })
     }
 }
 
@@ -336,14 +336,14 @@ const CHUNK_BYTES_MAX: usize = 4 << 20;
 /// A chunk ends behind a row that its key selects, so chunks whose rows have not changed
 /// are the same in the next snapshot.
 #[derive(Default)]
-pub(crate) struct Chunker {
-    rows: Vec<Write>,
+pub(crate) struct RowChunker {
+    rows: Vec<RowWrite>,
     bytes: usize,
     pub(crate) chunks: Vec<Vec<u8>>,
 }
 
-impl Chunker {
-    pub(crate) fn add(&mut self, row: Write) {
+impl RowChunker {
+    pub(crate) fn add(&mut self, row: RowWrite) {
         let is_selected = crc32c::crc32c(&row.key) as usize % CHUNK_BYTES < row.bytes();
         self.bytes += row.bytes();
         self.rows.push(row);
@@ -393,7 +393,7 @@ impl BackupExtras {
     pub(crate) fn of(
         roster: &ClusterMetadata,
         folders: &[PathBuf],
-        secret: Option<&Secret>,
+        secret: Option<&ClusterSecret>,
     ) -> Self {
         let mut it =
             Self { secret: secret.map(digest), left_out: placement(roster), ..Self::default() };
@@ -445,9 +445,10 @@ impl BackupExtras {
 
     /// Writes the extras, and returns the names of their chunks.
     pub(crate) async fn store(&self, archive: &Archive) -> Result<Vec<String>, Problem> {
-        let (mut chunker, mut names) = (Chunker::default(), Vec::new());
+        let (mut chunker, mut names) = (RowChunker::default(), Vec::new());
         for piece in serde_json::to_vec(self).expect("they are texts").chunks(ROW_BYTES_MAX) {
-            chunker.add(Write { key: "extras".into(), value: Some(Bytes::copy_from_slice(piece)) });
+            chunker
+                .add(RowWrite { key: "extras".into(), value: Some(Bytes::copy_from_slice(piece)) });
         }
         chunker.end_chunk();
         for chunk in chunker.chunks {
@@ -472,7 +473,7 @@ impl BackupExtras {
     }
 
     /// Whether the old cluster had this secret. None if the backup does not say.
-    pub(crate) fn has_secret(&self, secret: &Secret) -> Option<bool> {
+    pub(crate) fn has_secret(&self, secret: &ClusterSecret) -> Option<bool> {
         self.secret.as_ref().map(|it| *it == digest(secret))
     }
 
@@ -487,7 +488,7 @@ impl BackupExtras {
     }
 }
 
-fn digest(secret: &Secret) -> String {
+fn digest(secret: &ClusterSecret) -> String {
     hex(&secret.derive("restore"))
 }
 
@@ -509,9 +510,9 @@ mod tests {
     use super::*;
 
     fn chunks(keys: impl Iterator<Item = u32>) -> BTreeSet<Vec<u8>> {
-        let mut chunker = Chunker::default();
+        let mut chunker = RowChunker::default();
         for key in keys {
-            chunker.add(Write {
+            chunker.add(RowWrite {
                 key: key.to_be_bytes().to_vec().into(),
                 value: Some(vec![7; 1_000].into()),
             });

@@ -10,7 +10,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::archive::{Archive, CHUNKS_AT_ONCE, ObjectListing, unless_damaged};
 use crate::manifest::{
-    BLOBS, BackupObject, CHUNKS, Inventory, MANIFESTS, Manifest, ObjectStamp, chain_folder, chains,
+    BLOBS, BackupObject, CHUNKS, MANIFESTS, Manifest, ObjectInventory, ObjectStamp, chain_folder,
+    chains,
 };
 use crate::problems::DAMAGED;
 
@@ -20,17 +21,17 @@ const CONFIRMED_MAX: usize = 100;
 
 /// One backup's addition to its chain.
 #[derive(Default)]
-pub(crate) struct Increment {
+pub(crate) struct ChainIncrement {
     /// None if it is damaged.
     pub(crate) manifest: Option<Manifest>,
-    pub(crate) objects: Inventory,
+    pub(crate) objects: ObjectInventory,
     /// Damaged or missing objects that would have named more.
     pub(crate) damaged: Vec<BackupObject>,
 }
 
 /// The newest chain of a target. The schedule keeps it from one backup to the next.
 #[derive(Default)]
-pub(crate) struct Chain {
+pub(crate) struct BackupChain {
     /// The last undamaged manifest.
     pub(crate) last: Option<Manifest>,
     /// Damaged objects. A chain that has any is not continued.
@@ -54,7 +55,7 @@ struct ChainEntry {
     is_awaited: bool,
 }
 
-impl Chain {
+impl BackupChain {
     /// Loads the newest chain of an archive, unless that chain is already loaded.
     pub(crate) async fn refresh(&mut self, archive: &Archive) -> Result<(), Problem> {
         let listed = archive.newest_chain().await?;
@@ -72,7 +73,7 @@ impl Chain {
         Ok(())
     }
 
-    pub(crate) fn add(&mut self, increment: Increment) {
+    pub(crate) fn add(&mut self, increment: ChainIncrement) {
         self.last = increment.manifest.or(self.last.take());
         self.damaged.extend(increment.damaged);
         for (object, stamp) in increment.objects {
@@ -186,16 +187,16 @@ pub(crate) async fn increments(
     archive: &Archive,
     from: Time,
     untils: &[Time],
-) -> Result<Vec<Increment>, Problem> {
+) -> Result<Vec<ChainIncrement>, Problem> {
     let read = |until| async move { unless_damaged(archive.stamped_manifest(from, until).await) };
     let manifests = stream::iter(untils.to_vec()).map(read).buffered(CHUNKS_AT_ONCE);
     let manifests: Vec<_> = manifests.try_collect().await?;
     let (mut increments, mut previous, mut retried) = (Vec::new(), None, BTreeSet::new());
     for (manifest, &until) in manifests.into_iter().zip(untils) {
-        let (mut it, previous) = (Increment::default(), previous.replace(until));
+        let (mut it, previous) = (ChainIncrement::default(), previous.replace(until));
         let own = BackupObject::Manifest { from, until };
         let Some((mut manifest, stamp)) = manifest else {
-            increments.push(Increment { damaged: vec![own], ..it });
+            increments.push(ChainIncrement { damaged: vec![own], ..it });
             continue;
         };
         it.objects.insert(own, Some(stamp));
@@ -212,7 +213,7 @@ pub(crate) async fn increments(
         retried = manifest.missing_blobs();
         for number in 1..=manifest.inventory_pages.unwrap_or(0) {
             let page = BackupObject::Page { from, until, number };
-            let read = unless_damaged(archive.json::<Inventory>(&page.path()).await)?;
+            let read = unless_damaged(archive.json::<ObjectInventory>(&page.path()).await)?;
             if let Some((inventory, stamp)) = read {
                 it.objects.extend(inventory);
                 it.objects.insert(page, Some(stamp));
@@ -220,12 +221,12 @@ pub(crate) async fn increments(
                 it.damaged.push(page);
             }
         }
-        increments.push(Increment { manifest: Some(manifest), ..it });
+        increments.push(ChainIncrement { manifest: Some(manifest), ..it });
     }
     Ok(increments)
 }
 
-impl Increment {
+impl ChainIncrement {
     /// Finds the objects of a backup without an inventory in its rows. It may never have copied a blob that is `doubtful`,
     /// or that was deleted meanwhile: those count if they are there.
     async fn derive(

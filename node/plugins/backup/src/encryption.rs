@@ -11,7 +11,7 @@ use std::sync::Arc;
 use age::secrecy::ExposeSecret;
 use age::{Decryptor, EncryptError, Encryptor, Identity, IdentityFile, pq, x25519};
 use blob_store::ByteStream;
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use bytes::Bytes;
 use entity::Problem;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -66,7 +66,7 @@ impl KeyPair {
     }
 
     /// The X25519 key derived from a cluster secret. Fails only in a program without the feature `encryption`.
-    pub fn of(secret: &Secret) -> io::Result<Self> {
+    pub fn of(secret: &ClusterSecret) -> io::Result<Self> {
         let identity = identity_text(&secret.derive("backup identity"));
         let key: x25519::Identity = identity.parse().map_err(io::Error::other)?;
         Ok(Self { identity, recipient: key.to_public().to_string() })
@@ -127,7 +127,7 @@ impl Recipients {
         if self.is_empty() {
             return plain;
         }
-        let (recipients, pipe) = (self.clone(), Pipe::default());
+        let (recipients, pipe) = (self.clone(), AgePipe::default());
         let output = pipe.clone();
         let writing = spawn_blocking(move || {
             recipients.encryptor().map_err(io::Error::other)?.wrap_output(output)
@@ -177,7 +177,7 @@ impl Identities {
 
     /// Decrypts. The bytes end with an error of the kind `InvalidData` if they were cut or changed.
     pub(crate) async fn decrypt(&self, encrypted: ByteStream) -> io::Result<ByteStream> {
-        let (mut encrypted, pipe) = (encrypted.fuse().boxed(), Pipe::default());
+        let (mut encrypted, pipe) = (encrypted.fuse().boxed(), AgePipe::default());
         pipe.fill(&mut encrypted).await?;
         let header = Decryptor::new_buffered(BufReader::new(pipe.clone())).map_err(invalid)?;
         let reader =
@@ -195,9 +195,9 @@ impl Identities {
 
 /// A buffer between a stream and the blocking reader or writer of age.
 #[derive(Clone, Default)]
-struct Pipe(Arc<Shared<VecDeque<u8>>>);
+struct AgePipe(Arc<Shared<VecDeque<u8>>>);
 
-impl Pipe {
+impl AgePipe {
     /// Buffers more than one read of age takes, so that it finds the buffer empty only at the end of the stream.
     async fn fill(&self, from: &mut ByteStream) -> io::Result<()> {
         while self.0.with(|it| it.len()) < 2 * PIECE_BYTES
@@ -209,13 +209,13 @@ impl Pipe {
     }
 }
 
-impl Read for Pipe {
+impl Read for AgePipe {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
         self.0.with(|it| it.read(bytes))
     }
 }
 
-impl Write for Pipe {
+impl Write for AgePipe {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.with(|it| it.write(bytes))
     }
@@ -268,7 +268,7 @@ mod tests {
     #[tokio::test]
     async fn streams_come_back_whole_or_not_at_all() {
         let sizes = [0, 1, PIECE_BYTES, 3 * PIECE_BYTES + 1].map(|it| (KeyPair::classic(), it));
-        let derived = KeyPair::of(&Secret::random()).unwrap();
+        let derived = KeyPair::of(&ClusterSecret::random()).unwrap();
         for (pair, size) in sizes.into_iter().chain([(KeyPair::post_quantum(), 1), (derived, 1)]) {
             let recipients = Recipients::try_from(vec![pair.recipient]).unwrap();
             let identities = Identities::parse(pair.identity.as_bytes()).unwrap();
@@ -287,7 +287,7 @@ mod tests {
     fn a_secret_always_has_the_same_key() {
         let example = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
         assert_eq!(identity_text(&[0x42; 32]), example);
-        let secret = Secret::of(b"a secret that is long enough");
+        let secret = ClusterSecret::of(b"a secret that is long enough");
         let expected = identity_text(&secret.derive("backup identity"));
         assert_eq!(KeyPair::of(&secret).unwrap().identity, expected);
     }

@@ -6,27 +6,27 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use blob_store::BlobSource;
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use cluster::meta::MetaKey;
-use cluster::meta::api::{BackupError, Describe, Description};
+use cluster::meta::api::{BackupError, ClusterDescription, Describe};
 use cluster::meta::backups::{BACKUP_LEASE, EndBackup, LeaseBackup};
 use cluster::slots::META;
 use entity::{Id, Problem, Time, data};
-use runtime::backup::export::Export;
+use runtime::backup::export::ShardExporter;
 use runtime::client::Client;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::archive::{Archive, unless_damaged};
 use crate::capture::{BackupCapture, BackupExtras, CaptureContext, ReadThrottle};
-use crate::chain::{Chain, collect_garbage, expire};
+use crate::chain::{BackupChain, collect_garbage, expire};
 use crate::local;
 use crate::manifest::Manifest;
 use crate::offline::summaries;
 use crate::problems::{
     INCOMPLETE, LOG_PURGED, RETENTION_FAILED, TARGET_FAILED, UNAVAILABLE, retry, unavailable,
 };
-use crate::settings::{Settings, local_folder};
-use crate::verification::{BackupFindings, Damage, verify};
+use crate::settings::{BackupSettings, local_folder};
+use crate::verification::{BackupFindings, DamagedObjects, verify};
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -90,7 +90,7 @@ pub(crate) enum BackupTrigger {
 /// Cached contents of a target, so that not every backup lists and reads all of it.
 #[derive(Default)]
 pub(crate) struct TargetCache {
-    chain: Chain,
+    chain: BackupChain,
     /// The oldest restorable moment of the target, and when the retention pass that found it ran.
     oldest: Option<(Time, Instant)>,
 }
@@ -98,13 +98,13 @@ pub(crate) struct TargetCache {
 pub(crate) struct BackupJob<'a> {
     pub(crate) client: &'a Client,
     pub(crate) blobs: Option<&'a BlobSource>,
-    pub(crate) settings: &'a Settings,
-    pub(crate) secret: &'a Secret,
+    pub(crate) settings: &'a BackupSettings,
+    pub(crate) secret: &'a ClusterSecret,
     /// The data folder of the node.
     pub(crate) folder: &'a Path,
     pub(crate) findings: &'a BackupFindings,
     /// Damage that scheduled verification has found since the last backup.
-    pub(crate) suspects: Damage,
+    pub(crate) suspects: DamagedObjects,
     pub(crate) order: &'a StartBackup,
     pub(crate) occasion: BackupTrigger,
     pub(crate) written_bytes: &'a AtomicU64,
@@ -186,7 +186,7 @@ impl BackupJob<'_> {
             self.suspects.clone()
         };
         let is_scheduled = order.target == settings.target;
-        let export = Export {
+        let export = ShardExporter {
             node: client.node().clone(),
             target: order.target.clone(),
             hold_seconds: HOLD_SECONDS
@@ -287,13 +287,13 @@ impl BackupJob<'_> {
         &self,
         cx: &CaptureContext<'_>,
         cache: &mut TargetCache,
-        damage: &mut Damage,
+        damage: &mut DamagedObjects,
     ) -> Result<(), Problem> {
         // No split begins during the lease. This node may not know yet of one that has begun just before.
         let client = cx.client;
         let describe =
             async || client.context().ask(&MetaKey, &Describe {}).await.map_err(unavailable);
-        let Description { assignments, .. } = retry(describe).await?;
+        let ClusterDescription { assignments, .. } = retry(describe).await?;
         let mut rosters = client.router().rosters();
         let known = rosters.wait_for(|it| it.shards().count() >= assignments.len());
         let splits = known.await.map_err(unavailable)?.splits.len();

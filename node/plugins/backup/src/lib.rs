@@ -26,6 +26,6 @@ pub use offline::{ChainSummary, OfflineTarget, TargetContents};
 pub use part::{Backup, run_apart};
 pub use problems::{DAMAGED, FOLDER_FAILED, NOT_FOUND, SOURCE_UNKNOWN, retry, unavailable};
 pub use restore::{ProgressReporter, RestorePoint, RestoreRequest, Restorer, copy_blob};
-pub use settings::{HAS_ENCRYPTION, LOCAL, Settings, check_target};
+pub use settings::{BackupSettings, HAS_ENCRYPTION, LOCAL, check_target};
 #[cfg(not(any(test, feature = "encryption")))]
 use unencrypted as encryption;

@@ -5,18 +5,18 @@ use std::path::Path;
 use std::time::Duration;
 
 use entity::{Problem, Time};
-use runtime::disk::Disk;
+use runtime::disk::DiskMonitor;
 use tokio::time::sleep;
 
 use crate::archive::Archive;
 use crate::problems::{DISK_LOW, TARGET_FAILED};
-use crate::settings::Settings;
+use crate::settings::BackupSettings;
 
 /// Interval at which a backup checks the free space.
 const ROOM_PERIOD: Duration = Duration::from_secs(1);
 
 /// Resolves when a backup that runs has to stop. It may be larger than the node's data: blobs may be elsewhere.
-pub(crate) async fn out_of_room(disk: &Disk) -> Problem {
+pub(crate) async fn out_of_room(disk: &DiskMonitor) -> Problem {
     loop {
         sleep(ROOM_PERIOD).await;
         if let Err(problem) = check_room(disk) {
@@ -26,7 +26,7 @@ pub(crate) async fn out_of_room(disk: &Disk) -> Problem {
 }
 
 /// Local backups leave the node room to double its data.
-pub(crate) fn check_room(disk: &Disk) -> Result<(), Problem> {
+pub(crate) fn check_room(disk: &DiskMonitor) -> Result<(), Problem> {
     let needed = disk.used_bytes().saturating_add(2 * disk.reserve_bytes());
     if disk.free_bytes() < needed {
         return Err(DISK_LOW.because(format!(
@@ -40,7 +40,7 @@ pub(crate) fn check_room(disk: &Disk) -> Result<(), Problem> {
 /// Removes local backups that no schedule continues, once they end `keep_days` before the `newest` one of the cluster.
 pub(crate) async fn expire(
     folder: &Path,
-    settings: &Settings,
+    settings: &BackupSettings,
     newest: Time,
 ) -> Result<(), Problem> {
     if !folder.is_dir() {
@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn local_backups_leave_room_for_the_data() {
-        let disk = Disk::default();
+        let disk = DiskMonitor::default();
         disk.set_used(100);
         disk.set_reserve(10);
         disk.set_free(119);

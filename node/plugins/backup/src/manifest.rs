@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blob_store::BlobName;
-use cluster::backup::Position;
+use cluster::backup::LogPosition;
 use cluster::slots::ShardId;
-use entity::application::Catalog;
+use entity::application::ApplicationCatalog;
 use entity::{Id, Time};
 use object_store::path::Path;
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,7 @@ pub(crate) struct Manifest {
     pub(crate) release: u16,
     /// The release, kinds and layouts of its application, unless that is roost's own program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) application: Option<Catalog>,
+    pub(crate) application: Option<ApplicationCatalog>,
     /// The name of its cluster.
     pub(crate) cluster: String,
     /// The first moment that its chain can restore.
@@ -50,7 +50,7 @@ pub(crate) struct Manifest {
     pub(crate) recipients: Vec<String>,
     /// Its chunks and blobs, as far as they fit one page. Older manifests have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) inventory: Option<Inventory>,
+    pub(crate) inventory: Option<ObjectInventory>,
     /// Number of further inventory pages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) inventory_pages: Option<usize>,
@@ -62,7 +62,7 @@ pub(crate) struct ShardBackup {
     pub(crate) snapshot: Vec<String>,
     pub(crate) log: Vec<String>,
     /// The log position from which the next backup continues.
-    pub(crate) end: Position,
+    pub(crate) end: LogPosition,
 }
 
 impl Manifest {
@@ -91,7 +91,7 @@ impl ShardBackup {
 // | `verified`             | the time of the last scheduled verification, as JSON                                |
 // | `ends`                 | the first and last moment of each chain, as JSON: it shows a chain that was cut     |
 // | `backups/FROM/UNTIL`   | a manifest as JSON; both times in microseconds. Those with one `FROM` are a chain   |
-// | `backups/FROM/UNTIL.N` | a further page of its `Inventory`, as JSON                                        |
+// | `backups/FROM/UNTIL.N` | a further page of its `ObjectInventory`, as JSON                                        |
 // | `rows/HASH`            | a chunk: sealed records, each behind its length as four bytes, compressed with LZ4  |
 // | `blobs/ACCOUNT/ID`     | a blob, as the blob store has it                                                    |
 // | `encrypted/ID/`        | `rows` and `blobs` as files of age, for one set of recipients; `HASH` is keyed      |
@@ -119,7 +119,7 @@ pub(crate) enum BackupObject {
 pub(crate) struct ObjectStamp(pub(crate) u32);
 
 /// Objects, with the stamps that they had when they were read back. Older backups have recorded no stamps.
-pub(crate) type Inventory = BTreeMap<BackupObject, Option<ObjectStamp>>;
+pub(crate) type ObjectInventory = BTreeMap<BackupObject, Option<ObjectStamp>>;
 
 impl BackupObject {
     /// None for a folder marker, and for a file of another program.

@@ -9,13 +9,13 @@ use serde::Serialize;
 use crate::archive::{Archive, unless_damaged};
 use crate::manifest::Manifest;
 use crate::problems::{DAMAGED, IDENTITY_WRONG, INCOMPLETE, NOT_FOUND};
-use crate::settings::Settings;
+use crate::settings::BackupSettings;
 use crate::verification::verify;
 
 /// A backup target that is only read.
 #[derive(Debug)]
 pub struct OfflineTarget {
-    settings: Settings,
+    settings: BackupSettings,
     target: String,
 }
 
@@ -53,7 +53,7 @@ pub struct ChainSummary {
 impl OfflineTarget {
     /// Takes the S3 service from the section `[backup]`.
     pub fn new(config: &Config, target: String) -> Result<Self, SettingError> {
-        Ok(Self { settings: Settings::read(config)?, target })
+        Ok(Self { settings: BackupSettings::read(config)?, target })
     }
 
     /// Checks that the target is empty, so that a new cluster can begin its backups there.

@@ -9,12 +9,12 @@ use std::thread;
 use std::time::Duration;
 
 use blob_store::BlobSource;
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use cluster::meta::api::BackupError;
 use cluster::meta::backups::RestoreStage;
 use config::{Config, Section, SettingError};
 use entity::{Data, Method, Permission, Problem, ProblemClass, Refusal, Release, Time, data};
-use gateway::action::{Action, Nothing};
+use gateway::action::{ActionSpec, EmptyBody};
 use gateway::metrics::add as register;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::problem::INVALID_INPUT;
@@ -22,7 +22,7 @@ use prometheus::{Gauge, Registry};
 use runtime::backup::export;
 use runtime::client::Client;
 use runtime::router::ATTEMPT_TIMEOUT;
-use tasks::{Priority, Shared};
+use tasks::{Shared, ThreadPriority};
 use tokio::runtime::Builder;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep, timeout_at};
@@ -31,10 +31,10 @@ use crate::archive::Archive;
 use crate::capture::ReadThrottle;
 use crate::job::{BackupJob, BackupReport, BackupTrigger, StartBackup, TargetCache};
 use crate::local;
-use crate::settings::{SECTION, Settings, check_target, local_folder};
+use crate::settings::{BackupSettings, SECTION, check_target, local_folder};
 use crate::verification::{
-    BackupFindings, BackupWarning, Damage, ManualBackup, manual_failure, unless_recent, verify,
-    warning,
+    BackupFindings, BackupWarning, DamagedObjects, ManualBackup, manual_failure, unless_recent,
+    verify, warning,
 };
 
 const PATH: &str = "/v2/operator/backups";
@@ -56,14 +56,14 @@ const FIRST_PAUSE_MAX: Duration = Duration::from_mins(1);
 
 /// Backups by command and by schedule.
 #[derive(Debug)]
-pub struct Backup(Settings);
+pub struct Backup(BackupSettings);
 
 struct BackupService {
     client: Client,
     blobs: Option<BlobSource>,
-    settings: Settings,
+    settings: BackupSettings,
     state: Shared<BackupServiceState>,
-    secret: Secret,
+    secret: ClusterSecret,
     folder: PathBuf,
     findings: BackupFindings,
     ordered: Notify,
@@ -82,7 +82,7 @@ struct BackupServiceState {
     manual: Option<ManualBackup>,
     scheduled: Option<Result<BackupReport, BackupFailure>>,
     /// Damage that scheduled verification has found, until a backup has dealt with it.
-    suspects: Option<Damage>,
+    suspects: Option<DamagedObjects>,
     verified: Option<Time>,
     /// The findings of the nodes that are up, in node order.
     gathered: Vec<NodeFindings>,
@@ -158,7 +158,7 @@ impl Part for Backup {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        Settings::read(config).map(Self)
+        BackupSettings::read(config).map(Self)
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
@@ -179,13 +179,18 @@ impl Part for Backup {
 
         let summary =
             "Shows the backup that was started on this node, the schedule, and the newest backup.";
-        let show =
-            Action { name: "ReadBackups", method: Method::Get, path: PATH, summary, problems: &[] };
+        let show = ActionSpec {
+            name: "ReadBackups",
+            method: Method::Get,
+            path: PATH,
+            summary,
+            problems: &[],
+        };
         node.permit(Permission::of("cluster").metrics(), &["ReadBackups"]);
         node.permit(Permission::ALL.essential().naming(&["target", "keep_days"]), &["StartBackup"]);
-        node.action(&show, &backups, |it, _, Nothing {}| async move { Ok(it.view().await) });
+        node.action(&show, &backups, |it, _, EmptyBody {}| async move { Ok(it.view().await) });
         let summary = "Starts a backup on this node, while the cluster serves.";
-        let start = Action {
+        let start = ActionSpec {
             name: "StartBackup",
             method: Method::Post,
             path: PATH,
@@ -354,7 +359,7 @@ impl BackupService {
     }
 
     async fn run(&self) {
-        let Settings { target, every_seconds, keep_days, .. } = &self.settings;
+        let BackupSettings { target, every_seconds, keep_days, .. } = &self.settings;
         let scheduled =
             StartBackup { target: target.clone(), verify: false, keep_days: Some(*keep_days) };
         let (period, mut cache) = (seconds(every_seconds.get()), TargetCache::default());
@@ -363,7 +368,8 @@ impl BackupService {
             if let Some(order) = self.state.with(|it| it.order.clone()) {
                 let mut other = TargetCache::default();
                 let cache = if order.target == *target { &mut cache } else { &mut other };
-                let done = self.make(&order, BackupTrigger::Command, cache, Damage::new()).await;
+                let done =
+                    self.make(&order, BackupTrigger::Command, cache, DamagedObjects::new()).await;
                 if let Err(failure) = &done {
                     self.note_manual_failure(&failure.detail);
                 }
@@ -424,7 +430,7 @@ impl BackupService {
     }
 
     async fn verify_if_due(&self) -> Result<(), Problem> {
-        let Settings { target, verify_every_seconds, mib_per_second, .. } = &self.settings;
+        let BackupSettings { target, verify_every_seconds, mib_per_second, .. } = &self.settings;
         let (client, period) = (&self.client, seconds(*verify_every_seconds));
         let is_due = |last: Option<Time>| last.is_none_or(|it| client.now().since(it) >= period);
         if period.is_zero() || !is_due(self.state.with(|it| it.verified)) {
@@ -454,7 +460,7 @@ impl BackupService {
         order: &StartBackup,
         occasion: BackupTrigger,
         cache: &mut TargetCache,
-        suspects: Damage,
+        suspects: DamagedObjects,
     ) -> Result<BackupReport, BackupFailure> {
         let unwatched = AtomicU64::new(0);
         let written_bytes =
@@ -496,7 +502,7 @@ pub async fn run_apart<F: Future<Output = ()>>(work: impl FnOnce() -> F + Send +
     let runtime = Builder::new_current_thread().enable_all().thread_name("backup").build();
     let started = runtime.and_then(|runtime| {
         let run = move || async move {
-            Priority::Bulk.apply();
+            ThreadPriority::Bulk.apply();
             tokio::select! {
                 () = work() => {}
                 () = alive.closed() => {}

@@ -11,7 +11,7 @@ use base::accounts::api::{Account, ForceClose, UserId};
 use base::api_keys::api::{DeleteApiKey, Keyring, KeyringId};
 use blob_store::{BlobName, BlobSource, BlobStore};
 use boot::assembly::{DataDirIdentity, FoundingParameters, RestoreMarker};
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use boot::world;
 use cluster::backup::{BrokenLink, ConsistentCut};
 use cluster::executor::EventGap;
@@ -19,18 +19,18 @@ use cluster::meta::application::InheritCatalog;
 use cluster::meta::backups::{RestoreStage, SetRestore};
 use cluster::meta::entity::SetPause;
 use cluster::meta::splits::{BeginSplit, EndSplit};
-use cluster::record::{Record, Write};
+use cluster::record::{Record, RowWrite};
 use cluster::recovery::ADVICE;
 use cluster::slots::ShardId;
 use cluster::storage::entity_of;
 use cluster::transport::NodeId;
 use config::{Config, SettingError};
-use entity::application::Catalog;
+use entity::application::ApplicationCatalog;
 use entity::kind::tag_of;
-use entity::transaction::Part;
+use entity::transaction::EntityRowType;
 use entity::{Data, Id, Key, Kind, Problem, Refusal, Release, Time};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
-use runtime::backup::import::{self, Import};
+use runtime::backup::import::{self, ShardImporter};
 use runtime::client::Client;
 use runtime::meta;
 use tokio::runtime::Builder;
@@ -46,7 +46,7 @@ use crate::problems::{
 };
 use crate::recover::write::raised;
 use crate::rows::{blob_of, is_of_store};
-use crate::settings::Settings;
+use crate::settings::BackupSettings;
 use crate::verification::{lost_ends, with_alternative};
 
 /// The founder that reads the backup.
@@ -95,9 +95,9 @@ impl RestoreRequest {
 
 /// The restore of one node.
 pub struct Restorer<'a> {
-    settings: Settings,
+    settings: BackupSettings,
     config: &'a Config,
-    secret: &'a Secret,
+    secret: &'a ClusterSecret,
     request: Option<&'a RestoreRequest>,
     report: &'a dyn Fn(&str),
     /// Whether the node has never run.
@@ -118,11 +118,11 @@ impl<'a> Restorer<'a> {
     /// Without a request it only resumes an interrupted restore. `report` receives the progress.
     pub fn new(
         config: &'a Config,
-        secret: &'a Secret,
+        secret: &'a ClusterSecret,
         request: Option<&'a RestoreRequest>,
         report: &'a dyn Fn(&str),
     ) -> Result<Self, SettingError> {
-        let settings = Settings::read(config)?;
+        let settings = BackupSettings::read(config)?;
         let is_first_start = !config.data.join(ROWS).exists();
         Ok(Self {
             settings,
@@ -141,7 +141,7 @@ impl<'a> Restorer<'a> {
     pub fn prepare(
         &self,
         founding: &mut FoundingParameters,
-        program: Option<&Catalog>,
+        program: Option<&ApplicationCatalog>,
     ) -> Result<(), Problem> {
         let Some(RestoreRequest { target, until, is_paused, undoes_deletions, .. }) =
             self.request.cloned()
@@ -167,7 +167,7 @@ impl<'a> Restorer<'a> {
                 Err(it) if it.class == DAMAGED => return Err(with_alternative(&archive, at, it).await),
                 verified => verified?,
             };
-            Catalog::check(program, moment.manifest.application.as_ref()).map_err(|it| it.problem())?;
+            ApplicationCatalog::check(program, moment.manifest.application.as_ref()).map_err(|it| it.problem())?;
             deletions.log();
             founding.shards = moment.founded();
             // Positions of any other cluster have another epoch, also if it is restored from the same backup.
@@ -411,7 +411,8 @@ impl VerifiedBackup {
         progress: &ProgressReporter<'_>,
     ) -> Result<(), Problem> {
         let (at, mut gap) = (self.moment.at, EventGap::default());
-        let (now, mut import) = (client.now().max(at), Import::new(client.node(), shard, at));
+        let (now, mut import) =
+            (client.now().max(at), ShardImporter::new(client.node(), shard, at));
         let mut records = self.moment.records(shard, progress);
         while let Some(record) = records.try_next().await? {
             for write in self.cut.writes(shard, record, incarnation) {
@@ -563,7 +564,7 @@ impl LaterDeletions {
     }
 
     /// Whether a write is not to be restored. An access key is one row, so that deletes it.
-    fn leaves_out(&self, write: &Write) -> bool {
+    fn leaves_out(&self, write: &RowWrite) -> bool {
         self.are_repeated && access_key_of(write).is_some_and(|it| self.deleted.contains_key(&it))
     }
 
@@ -618,10 +619,10 @@ async fn existing(
 }
 
 /// The account or key that a write is about, with its entry in [`ExistingAccountsAndKeys`] unless it is gone then.
-fn state_of(write: &Write) -> Option<(AccountOrKey, Option<String>)> {
+fn state_of(write: &RowWrite) -> Option<(AccountOrKey, Option<String>)> {
     let (_, kind, entity, rest) = entity_of(&write.key)?;
     let (&part, rest) = rest.split_first()?;
-    if kind == Account::TAG && part == Part::Head as u8 {
+    if kind == Account::TAG && part == EntityRowType::Head as u8 {
         let handle = match write.value.as_deref().map(Account::decode).transpose().ok()? {
             Some(Account::Active { handle, .. }) => Some(handle.to_string()),
             Some(Account::Nobody | Account::Opening { .. } | Account::Refused { .. }) | None => {
@@ -631,7 +632,7 @@ fn state_of(write: &Write) -> Option<(AccountOrKey, Option<String>)> {
         return Some((AccountOrKey::Account(UserId::from_bytes(entity)?), handle));
     }
     let (table, id) = rest.split_first()?;
-    let is_keyring = kind == Keyring::TAG && part == Part::Row as u8;
+    let is_keyring = kind == Keyring::TAG && part == EntityRowType::Row as u8;
     let key = match *table {
         REVOKED_TABLE if is_keyring => AccountOrKey::Revocation(Id::from_bytes(id)?),
         _ if is_keyring && KEY_TABLES.contains(table) => AccountOrKey::Key(Id::from_bytes(id)?),
@@ -644,9 +645,9 @@ fn revoked_key(existing: AccountOrKey) -> Option<AccountOrKey> {
     if let AccountOrKey::Revocation(id) = existing { Some(AccountOrKey::Key(id)) } else { None }
 }
 
-fn access_key_of(write: &Write) -> Option<AccountOrKey> {
+fn access_key_of(write: &RowWrite) -> Option<AccountOrKey> {
     let (_, kind, owner, rest) = entity_of(&write.key)?;
-    let number = rest.strip_prefix(&[Part::Row as u8, ACCESS_KEYS.1])?;
+    let number = rest.strip_prefix(&[EntityRowType::Row as u8, ACCESS_KEYS.1])?;
     let number = u32::from_bytes(number).filter(|_| kind == ACCESS_KEYS.0)?;
     Some(AccountOrKey::AccessKey(UserId::from_bytes(owner)?, number))
 }

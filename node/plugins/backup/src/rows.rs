@@ -1,9 +1,9 @@
 //! Row keys that matter to backups: references to blobs, and rows that are not restored. See [`cluster::storage`].
 
 use blob_store::BlobName;
-use cluster::storage::{Class, class_of};
+use cluster::storage::{RowClass, class_of};
 use entity::kind::tag_of;
-use entity::transaction::Part;
+use entity::transaction::EntityRowType;
 use entity::{Id, Key};
 
 /// The kinds and the table with the rows about blobs. They are a part of the format of backups, so that a program without
@@ -16,7 +16,7 @@ const BLOBS: u8 = 5;
 pub(crate) fn blob_of(key: &[u8]) -> Option<BlobName> {
     let (length, rest) = of_kind(STORAGES, key)?.split_first()?;
     let (owner, rest) = rest.split_at_checked(usize::from(*length))?;
-    let blob = rest.strip_prefix(&[Part::Row as u8, BLOBS])?;
+    let blob = rest.strip_prefix(&[EntityRowType::Row as u8, BLOBS])?;
     Some(BlobName { owner: Id::from_bytes(owner)?, blob: Id::from_bytes(blob)? })
 }
 
@@ -27,7 +27,9 @@ pub(crate) fn is_of_store(key: &[u8]) -> bool {
 
 /// Whether a row only serves to detect repeated commands of nodes. No restore takes those.
 pub(crate) fn is_reply(key: &[u8]) -> bool {
-    [Class::Acknowledged, Class::RepliesInside].map(|it| Some(it as u8)).contains(&class_of(key))
+    [RowClass::Acknowledged, RowClass::RepliesInside]
+        .map(|it| Some(it as u8))
+        .contains(&class_of(key))
 }
 
 /// The rest of a key after its slot and kind.
@@ -38,12 +40,15 @@ fn of_kind(kind: u16, key: &[u8]) -> Option<&[u8]> {
 #[cfg(test)]
 mod tests {
     use entity::{Kind, Table};
-    use files::objects::api::{BlobStore, Blobs, Storage};
+    use files::objects::api::{AccountStorage, BlobStoreRegistration, Blobs};
 
     use super::*;
 
     #[test]
     fn tags_are_those_of_the_service() {
-        assert_eq!((STORAGES, BLOB_STORES, BLOBS), (Storage::TAG, BlobStore::TAG, Blobs::TAG));
+        assert_eq!(
+            (STORAGES, BLOB_STORES, BLOBS),
+            (AccountStorage::TAG, BlobStoreRegistration::TAG, Blobs::TAG)
+        );
     }
 }

@@ -6,7 +6,7 @@ use std::path::{self, Path, PathBuf};
 use blob_store::S3Options;
 use blob_store::settings::{BlobStoreLocation, check_supported};
 use boot::assembly::LOCAL_BACKUPS;
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use config::{Config, Section, SettingError};
 use serde::Deserialize;
 
@@ -23,7 +23,7 @@ pub const HAS_ENCRYPTION: bool = cfg!(feature = "encryption");
 /// The section `[backup]`; `config/roost.toml` explains each setting.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Settings {
+pub struct BackupSettings {
     pub(crate) target: String,
     pub(crate) every_seconds: NonZero<u32>,
     pub(crate) keep_days: u32,
@@ -38,7 +38,7 @@ pub struct Settings {
     s3: S3Options,
 }
 
-impl Default for Settings {
+impl Default for BackupSettings {
     fn default() -> Self {
         let (target, endpoint, region, access_key_id, secret_access_key_file) = Default::default();
         Self {
@@ -58,7 +58,7 @@ impl Default for Settings {
     }
 }
 
-impl Settings {
+impl BackupSettings {
     pub fn read(config: &Config) -> Result<Self, SettingError> {
         let mut it: Self = SECTION.read(config)?;
         if it.target == LOCAL {
@@ -71,7 +71,7 @@ impl Settings {
     }
 
     /// Makes the key of the cluster secret the recipient, if that is configured and there is no other.
-    pub(crate) fn with_secret(mut self, secret: &Secret) -> Result<Self, SettingError> {
+    pub(crate) fn with_secret(mut self, secret: &ClusterSecret) -> Result<Self, SettingError> {
         if self.encrypt_with_secret && self.recipients.is_empty() {
             let pair = KeyPair::of(secret)
                 .map_err(|why| SECTION.refuse(format!("encrypt_with_secret: {why}")))?;

@@ -6,7 +6,7 @@ use std::future::{Ready, ready};
 use std::io::{self, Read};
 
 use blob_store::ByteStream;
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use entity::Problem;
 use serde::Deserialize;
 
@@ -39,7 +39,7 @@ impl KeyPair {
     }
 
     /// Always fails: the program has no encryption.
-    pub fn of(_secret: &Secret) -> io::Result<Self> {
+    pub fn of(_secret: &ClusterSecret) -> io::Result<Self> {
         Err(io::Error::other(MISSING))
     }
 }

@@ -13,14 +13,14 @@ use crate::manifest::{BLOBS, BackupObject};
 use crate::problems::DAMAGED;
 
 /// Damaged or missing objects, by their paths in the target.
-pub(crate) type Damage = BTreeMap<String, BackupObject>;
+pub(crate) type DamagedObjects = BTreeMap<String, BackupObject>;
 
 /// The result of a verification.
 #[derive(Default)]
-pub(crate) struct Verification {
+pub(crate) struct VerificationResult {
     /// The last sound moment of each chain, keyed by the chain's first moment.
     pub(crate) sound_until: BTreeMap<Time, Option<Time>>,
-    pub(crate) damage: Damage,
+    pub(crate) damage: DamagedObjects,
 }
 
 /// Verifies checksums, and decrypts what the identities of the archive open. `on_read` gets the size of each object. It changes
@@ -28,11 +28,11 @@ pub(crate) struct Verification {
 pub(crate) async fn verify(
     archive: &Archive,
     on_read: impl AsyncFn(u64),
-) -> Result<Verification, Problem> {
+) -> Result<VerificationResult, Problem> {
     let (mut found, mut reader) =
-        (Verification::default(), VerifyingReader { on_read, sound: BTreeMap::new() });
+        (VerificationResult::default(), VerifyingReader { on_read, sound: BTreeMap::new() });
     for (from, untils) in archive.chains().await?.into_iter().rev() {
-        let (mut damage, mut sound_until) = (Damage::new(), None);
+        let (mut damage, mut sound_until) = (DamagedObjects::new(), None);
         for it in increments(archive, from, &untils).await? {
             damage.extend(archive.for_recipients(&[]).locate(it.damaged));
             let Some(manifest) = it.manifest else { continue };
@@ -88,7 +88,7 @@ impl<F: AsyncFn(u64)> VerifyingReader<F> {
         &mut self,
         archive: &Archive,
         mut objects: Vec<BackupObject>,
-    ) -> Result<Damage, Problem> {
+    ) -> Result<DamagedObjects, Problem> {
         let (sound, on_read) =
             (self.sound.entry(archive.prefix().to_owned()).or_default(), &self.on_read);
         objects.retain(|it| !sound.contains(it));
@@ -201,7 +201,7 @@ impl BackupFindings {
     }
 
     /// Notes damage, if there is any. A new chain does not end this finding: the cause may still be at work.
-    pub(crate) fn note_damage(&self, target: &str, at: Time, damage: &Damage) {
+    pub(crate) fn note_damage(&self, target: &str, at: Time, damage: &DamagedObjects) {
         let (Some(first), damaged) = (damage.keys().next(), damage.len()) else { return };
         for path in damage.keys().take(LOGGED_MAX) {
             tracing::error!(place = target, path, "an object of a backup is damaged or missing");

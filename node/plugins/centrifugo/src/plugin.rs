@@ -7,7 +7,7 @@ use axum::routing::get;
 use config::{Config, Section, SettingError};
 use entity::{Method, Permission};
 use gateway::Gateway;
-use gateway::openapi::Description;
+use gateway::openapi::OpenApiBuilder;
 use gateway::outline::Outline;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::problem::{
@@ -16,7 +16,7 @@ use gateway::problem::{
 use gateway::status::StatusChannel;
 
 use crate::channels::{ChannelHub, described};
-use crate::namespaces::{self, Broker, LEGACY_API, RealtimeSettings, SERVER_API};
+use crate::namespaces::{self, LEGACY_API, NamespaceBroker, RealtimeSettings, SERVER_API};
 use crate::socket::{self, EMULATION, HTTP_STREAM, PATH, RevocationWatcher, SSE};
 
 /// Centrifugo's client protocol and server API. It serves the [`StatusChannel`] if an earlier part has provided one.
@@ -32,7 +32,7 @@ pub(crate) struct RealtimeState {
     pub(crate) gateway: Arc<Gateway>,
     /// The channels that clients subscribe to.
     pub(crate) hub: ChannelHub,
-    pub(crate) broker: Broker,
+    pub(crate) broker: NamespaceBroker,
     /// Watches the tokens of connections for revocation.
     pub(crate) watchlist: RevocationWatcher,
 }
@@ -60,7 +60,7 @@ impl Part for Centrifugo {
 
         let hub =
             ChannelHub::new(gateway.driver.clone(), take(&mut node.channels), self.knobs, status);
-        let broker = Broker::new(self.settings, gateway.driver.clone(), hub.clone());
+        let broker = NamespaceBroker::new(self.settings, gateway.driver.clone(), hub.clone());
         let watchlist = RevocationWatcher::new(gateway.authenticator.clone());
         let state = Arc::new(RealtimeState { gateway, hub, broker, watchlist });
         node.route(PATH, get(socket::upgrade).with_state(Arc::clone(&state)));
@@ -83,7 +83,7 @@ const JSON: &str = "application/json";
 const PROTOBUF: &str = "application/octet-stream";
 
 /// Adds the transports and the server API to the document.
-fn describe(description: &mut Description) {
+fn describe(description: &mut OpenApiBuilder) {
     transports(description);
     let text = "Calls a method of Centrifugo's server API, for channels in namespaces.\n\n\
         It takes a key with the scope `realtime`.";
@@ -107,7 +107,7 @@ fn describe(description: &mut Description) {
         .add(description, "post", LEGACY_API.path);
 }
 
-fn transports(description: &mut Description) {
+fn transports(description: &mut OpenApiBuilder) {
     let connection = |name, summary: &str| {
         let more = "It speaks Centrifugo's client protocol, version 2. The command `connect` has the token.";
         Outline::new(name, TAG, &format!("{summary}\n\n{more}"))

@@ -18,7 +18,9 @@ use drive::drive::api::{
     BlockHash, DriveEntry, DriveError, DrivePath, FileMode, ListDriveEntries, ReadDriveEntry, fold,
 };
 use entity::{Problem, ProblemClass, Refusal, Time};
-use files::media::api::{FileId, FileObject, FileState, FileView, LibraryId, ListFiles, Size};
+use files::media::api::{
+    FileId, FileObject, FileState, FileView, LibraryId, ListFiles, PictureSize,
+};
 use futures::channel::mpsc::{Sender, channel};
 use futures::future::try_join_all;
 use futures::{SinkExt, StreamExt, TryStreamExt, stream};
@@ -386,7 +388,7 @@ const NAME_BYTES_MAX: usize = 180;
 /// owner cannot download the file.
 fn original(file: &FileView) -> Option<FileObject> {
     let stored = file.picture.as_ref().map_or(FileObject::Upload, |it| {
-        FileObject::of_picture(it, Size::Original, it.is_animated || !it.is_opaque)
+        FileObject::of_picture(it, PictureSize::Original, it.is_animated || !it.is_opaque)
     });
     (file.is_shown() || file.state == FileState::Unreadable).then_some(stored)
 }
@@ -609,8 +611,8 @@ mod tests {
     fn names_of_uploads_are_flat_and_short_and_tell_the_format() {
         let (long, cut) = ("한".repeat(250) + ".mp4", "한".repeat(58) + ".mp4");
         let cases = [
-            ("a.jpg", FileObject::Jpeg(Size::Small), "a.jpg"),
-            ("a.gif", FileObject::Webp(Size::Small), "a.gif.webp"),
+            ("a.jpg", FileObject::Jpeg(PictureSize::Small), "a.jpg"),
+            ("a.gif", FileObject::Webp(PictureSize::Small), "a.gif.webp"),
             ("/../a\n.txt", FileObject::Upload, "_.._a_.txt"),
             (long.as_str(), FileObject::Upload, cut.as_str()),
         ];

@@ -7,7 +7,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use bytes::{Buf, Bytes, BytesMut};
-use drive::drive::api::{BLOCK_BYTES_MAX, HASHES_MAX, LocateContent, Located, Piece};
+use drive::drive::api::{BLOCK_BYTES_MAX, BlobRange, ContentLocation, HASHES_MAX, LocateContent};
 use entity::Problem;
 use futures::{StreamExt, TryStreamExt, stream};
 use gateway::adapter::{Adapter, AdapterRequest};
@@ -31,7 +31,7 @@ pub(crate) const RANGES_MAX: usize = 400;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Wanted {
+struct BlockRangesRequest {
     ranges: Vec<LocateContent>,
 }
 
@@ -75,7 +75,8 @@ pub(crate) async fn send(
     let session = DriveSession::enter(&stores, &request, None).await?;
     DriveQuery::of(&request, &[])?;
     let wrong = |error| INVALID_INPUT.because(format!("The body names no ranges: {error}."));
-    let Wanted { ranges } = serde_json::from_slice(&request.read(body).await?).map_err(wrong)?;
+    let BlockRangesRequest { ranges } =
+        serde_json::from_slice(&request.read(body).await?).map_err(wrong)?;
     let is_fine = |it: &LocateContent| {
         it.to.checked_sub(it.from).is_some_and(|it| it <= BLOCK_BYTES_MAX as u64)
     };
@@ -89,8 +90,8 @@ pub(crate) async fn send(
         Ok(answers.into_iter().collect::<Result<Vec<_>, _>>()?)
     });
 
-    let (mut all, mut scanned) = (Vec::<Piece>::new(), None);
-    for (range, Located { size, verdict, pieces }) in ranges.iter().zip(found.await?) {
+    let (mut all, mut scanned) = (Vec::<BlobRange>::new(), None);
+    for (range, ContentLocation { size, verdict, pieces }) in ranges.iter().zip(found.await?) {
         if range.to > size {
             return Err(
                 RANGE_NOT_SATISFIABLE.because(format!("{} has {size} bytes.", range.content))

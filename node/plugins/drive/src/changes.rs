@@ -10,10 +10,10 @@ use cluster::stream::StreamId;
 use drive::drive::api::{ChangeLog, Drive, DriveChanges, ListDriveChanges};
 use entity::{Problem, Stream};
 use gateway::adapter::{Adapter, AdapterRequest};
-use gateway::middleware::Waited;
+use gateway::middleware::ClientWaitTime;
 use gateway::problem::INVALID_INPUT;
 use runtime::client::address;
-use runtime::follow::Event;
+use runtime::follow::StreamReaderEvent;
 use tokio::time::{Instant, sleep_until};
 
 use crate::session::{DriveSession, DriveState, json};
@@ -52,8 +52,8 @@ pub(crate) async fn poll(
     while !is_news(&found) {
         tokio::select! {
             event = events.recv() => match event {
-                Some(Event::Silence) => continue,
-                Some(Event::Begin(_) | Event::Item(..) | Event::Gap(_)) => while events.try_recv().is_ok() {},
+                Some(StreamReaderEvent::Silence) => continue,
+                Some(StreamReaderEvent::Begin(_) | StreamReaderEvent::Item(..) | StreamReaderEvent::Gap(_)) => while events.try_recv().is_ok() {},
                 None => break,
             },
             () = sleep_until(began + Duration::from_secs(wait)) => break,
@@ -64,6 +64,6 @@ pub(crate) async fn poll(
         found = session.ask(&list).await?;
     }
     let mut response = json(&found);
-    response.extensions_mut().insert(Waited(began.elapsed()));
+    response.extensions_mut().insert(ClientWaitTime(began.elapsed()));
     Ok(response)
 }

@@ -17,10 +17,10 @@ use blobs::ByteStream;
 use blobs::client::CONTENT_INCOMPLETE;
 use bytes::{Bytes, BytesMut};
 use drive::drive::api::{
-    AddDriveLists, BLOCK_BYTES_MAX, BlockHash, DriveEntry, DriveError, DrivePath, FILE_BYTES_MAX,
-    FindMissingBlocks, FindRevision, HASHES_MAX, Inspect, LIST_HASHES_MAX, LocateContent, NewFile,
-    NoteScanned, Piece, PutFile, Revision, Role, ScanVerdict, block_length, content_of,
-    hold_blocks,
+    AddDriveLists, BLOCK_BYTES_MAX, BlobRange, BlockHash, DriveEntry, DriveError, DrivePath,
+    FILE_BYTES_MAX, FindMissingBlocks, FindRevision, HASHES_MAX, Inspect, LIST_HASHES_MAX,
+    LocateContent, NewFile, NoteScanned, PutFile, Revision, Role, ScanVerdict, block_length,
+    content_of, hold_blocks,
 };
 use entity::digest::hex;
 use entity::{Problem, ProblemClass, Refusal, Time};
@@ -30,7 +30,7 @@ use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::middleware::SANDBOX;
 use gateway::problem::INVALID_INPUT;
 use gateway::query::parameters;
-use gateway::replay::Replay;
+use gateway::replay::RetriableWrite;
 use md5::digest::DynDigest;
 use md5::{Digest, Md5};
 use media::clamd::ClamdVerdict;
@@ -86,7 +86,8 @@ pub(crate) async fn upload(
     let write = async {
         Ok(serde_json::to_string(&session.call(&put).await?).expect("plain data has a JSON form"))
     };
-    let entry = Replay::of(&request, &session.pass, &digest).await?.once(Box::pin(write)).await?;
+    let entry =
+        RetriableWrite::of(&request, &session.pass, &digest).await?.once(Box::pin(write)).await?;
     Ok((StatusCode::CREATED, [(header::CONTENT_TYPE, "application/json")], entry).into_response())
 }
 
@@ -248,10 +249,10 @@ impl DriveSession {
 
     pub(crate) fn read_pieces(
         self: &Arc<Self>,
-        pieces: impl Stream<Item = io::Result<Piece>> + Send + 'static,
+        pieces: impl Stream<Item = io::Result<BlobRange>> + Send + 'static,
     ) -> ByteStream {
         let session = Arc::clone(self);
-        let read = move |it: Piece| {
+        let read = move |it: BlobRange| {
             session
                 .objects
                 .read_blob(session.storage(), it.blob, it.from..it.to)
@@ -302,7 +303,7 @@ impl DriveSession {
         headers: &HeaderMap,
         body: Body,
     ) -> Result<(BlockHash, u64), Problem> {
-        let mut checksums = Checksums::of(headers)?;
+        let mut checksums = PendingChecksums::of(headers)?;
         let pieces =
             media::uploads::pieces(body, FILE_BYTES_MAX).inspect_ok(|it| checksums.update(it));
         let blocks = cut(pieces).try_chunks(BATCH_BLOCKS).map_err(|it| incomplete(&it.1));
@@ -388,9 +389,9 @@ pub(crate) fn incomplete(why: &impl std::fmt::Display) -> Problem {
 // Checksums that a client sends with a file: `Content-MD5`, and `OC-Checksum` of `ownCloud`.
 
 /// Digests under way, each with the value that the client claims, in hex.
-pub(crate) struct Checksums(Vec<(Box<dyn DynDigest + Send>, String)>);
+pub(crate) struct PendingChecksums(Vec<(Box<dyn DynDigest + Send>, String)>);
 
-impl Checksums {
+impl PendingChecksums {
     pub(crate) fn of(headers: &HeaderMap) -> Result<Self, Problem> {
         let wrong = || {
             BAD_REQUEST.because(

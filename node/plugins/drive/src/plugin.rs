@@ -9,7 +9,7 @@ use entity::{Method, Permission, ProblemClass, Refusal};
 use files::objects::api::StoreError;
 use gateway::Plugin;
 use gateway::adapter::Adapter;
-use gateway::openapi::Description;
+use gateway::openapi::OpenApiBuilder;
 use gateway::outline::Outline;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::problem::{RANGE_NOT_SATISFIABLE, UNAUTHENTICATED};
@@ -75,7 +75,7 @@ const HANDLE_UNKNOWN: ProblemClass = ProblemClass { status: 404, code: "handle_u
 
 const SHARE: &str = "A shared folder or link, if it is not about one's own drive.";
 
-pub(crate) fn describe(description: &mut Description) {
+pub(crate) fn describe(description: &mut OpenApiBuilder) {
     let text = "Uploads a file to a path, and creates missing folders.\n\nIf the path has other content than the revision \
         `base`, that stays, and the upload becomes a conflicted copy beside it. A repeat changes nothing.";
     outline(UPLOAD, Method::Put, text)
@@ -141,7 +141,7 @@ pub(crate) fn describe(description: &mut Description) {
 }
 
 /// Describes archives and thumbnails.
-fn describe_derived(description: &mut Description) {
+fn describe_derived(description: &mut OpenApiBuilder) {
     let text = "Downloads a folder, or some of its entries, as a ZIP archive.";
     outline(ARCHIVE, Method::Get, text)
         .optional(

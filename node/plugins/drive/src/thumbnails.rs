@@ -12,7 +12,7 @@ use axum::routing::MethodFilter;
 use bytes::{Bytes, BytesMut};
 use drive::drive::api::Revision;
 use entity::{Problem, ProblemClass};
-use files::media::api::Size;
+use files::media::api::PictureSize;
 use futures::TryStreamExt;
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::part::Mount;
@@ -20,7 +20,8 @@ use gateway::picture_memory::PictureMemory;
 use gateway::problem::{INTERNAL, INVALID_INPUT, OVERLOADED, respond};
 use images::error::FILE_BYTES_MAX;
 use images::{
-    DecodedImage, ImageError, Picture, PictureOutputFormat, ResizeSpec, decoding_bytes, second_try,
+    DecodedImage, DecodedPicture, ImageError, PictureOutputFormat, ResizeSpec, decoding_bytes,
+    second_try,
 };
 use media::uploads::access::REVALIDATED;
 use media::uploads::{ObjectBytes, ascii};
@@ -58,8 +59,8 @@ pub(crate) async fn serve(
     _: Body,
 ) -> Result<Response, Problem> {
     let given = DriveQuery::of(&request, &["path", "revision", "share", "size"])?;
-    let size = given.get("size")?.unwrap_or(Size::Small);
-    if matches!(size, Size::Avatar | Size::Original) {
+    let size = given.get("size")?.unwrap_or(PictureSize::Small);
+    if matches!(size, PictureSize::Avatar | PictureSize::Original) {
         return Err(INVALID_INPUT.because("A thumbnail is `small`, `medium` or `large`."));
     }
     let (session, entry) = find_file(&stores, &request, &given).await?;
@@ -105,7 +106,7 @@ impl ThumbnailResources {
         stores: &Arc<DriveState>,
         session: Arc<DriveSession>,
         file: Revision,
-        size: Size,
+        size: PictureSize,
     ) -> Result<Response, Problem> {
         let address = format!("{}/{}/{}/{size}", THUMBNAIL.path, session.drive.0, file.content);
         let request = Request::get(address).body(Body::empty()).expect("it is a path");
@@ -129,7 +130,7 @@ impl ThumbnailResources {
         &self,
         session: &Arc<DriveSession>,
         file: Revision,
-        size: Size,
+        size: PictureSize,
     ) -> Result<Option<Vec<u8>>, Problem> {
         let busy = |_late| OVERLOADED.because("Too many thumbnails are being made. Try again.");
         let turn =
@@ -162,11 +163,15 @@ impl ThumbnailResources {
 }
 
 /// Scales a file, or the pixels that were decoded of it. A decoder that panics has met a file that it does not know.
-fn render(file: &[u8], pixels: Option<DecodedImage>, size: Size) -> Result<Vec<u8>, ImageError> {
+fn render(
+    file: &[u8],
+    pixels: Option<DecodedImage>,
+    size: PictureSize,
+) -> Result<Vec<u8>, ImageError> {
     let rendered = catch_unwind(move || {
         let picture = match pixels {
-            Some(pixels) => Picture::of_decoded(file, pixels)?,
-            None => Picture::read(file)?,
+            Some(pixels) => DecodedPicture::of_decoded(file, pixels)?,
+            None => DecodedPicture::read(file)?,
         };
         picture
             .into_still()

@@ -54,7 +54,7 @@ fn main() {
         let (plain, gzip, brotli) = (bytes("").expect("it is there"), packed(".gz"), packed(".br"));
         writeln!(
             table,
-            "File {{ path: {name:?}, bytes: {plain}, gzip: {gzip}, brotli: {brotli} }},"
+            "BundledFile {{ path: {name:?}, bytes: {plain}, gzip: {gzip}, brotli: {brotli} }},"
         )
         .expect("a string takes any text");
     }

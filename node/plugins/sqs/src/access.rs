@@ -95,11 +95,11 @@ const SCOPE_END: &str = "sqs/aws4_request";
 const SIGNED_MIN: [&str; 2] = ["host", "x-amz-target"];
 
 /// Finds the value of a header by its name in lower case.
-pub(crate) type Headers<'a> = &'a dyn Fn(&str) -> Option<String>;
+pub(crate) type HeaderLookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// The signature of a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Signature {
+pub(crate) struct SqsSignature {
     /// The id of an access key, or a token.
     pub(crate) key_id: String,
     /// The region that the client believes to speak with.
@@ -113,9 +113,9 @@ pub(crate) struct Signature {
     at: String,
 }
 
-impl Signature {
+impl SqsSignature {
     /// Parses the signature of a request. Fails if it is missing or of another scheme.
-    pub(crate) fn read(headers: Headers<'_>) -> Result<Self, Problem> {
+    pub(crate) fn read(headers: HeaderLookup<'_>) -> Result<Self, Problem> {
         let text = headers("authorization")
             .ok_or_else(|| UNSIGNED.because("Sign the request with an access key."))?;
         let at = headers("x-amz-date");
@@ -156,7 +156,7 @@ impl Signature {
         &self,
         secret: &str,
         path: &str,
-        headers: Headers<'_>,
+        headers: HeaderLookup<'_>,
         body: &[u8],
         now: Time,
     ) -> Result<(), Problem> {
@@ -174,7 +174,7 @@ impl Signature {
             .because("The signature is not that of the request: check the secret access key."))
     }
 
-    fn expected(&self, secret: &str, path: &str, headers: Headers<'_>, body: &[u8]) -> String {
+    fn expected(&self, secret: &str, path: &str, headers: HeaderLookup<'_>, body: &[u8]) -> String {
         let mut request = format!("POST\n{path}\n\n");
         for name in self.signed.split(';') {
             let value = headers(name).unwrap_or_default();
@@ -230,14 +230,14 @@ mod tests {
 
     #[track_caller]
     fn check(now: &str, body: &[u8], expected: Option<&str>) {
-        let signature = Signature::read(&headers).unwrap();
+        let signature = SqsSignature::read(&headers).unwrap();
         let checked = signature.check("roost_a", "/", &headers, body, now.parse().unwrap());
         assert_eq!(checked.err().map(|it| it.class.code), expected, "{now}");
     }
 
     #[test]
     fn signatures_are_checked() {
-        let read = Signature::read(&headers).unwrap();
+        let read = SqsSignature::read(&headers).unwrap();
         assert_eq!((&*read.key_id, &*read.region), ("roost_a", "eu-west-1"));
         check("2026-01-31T12:15:00.000000Z", BODY, None);
         check("2026-01-31T11:45:00.000000Z", BODY, None);
@@ -255,7 +255,7 @@ mod tests {
                 "authorization" => Some(text.clone().into_owned()),
                 _ => headers(name),
             };
-            let Ok(signature) = Signature::read(&changed) else { return };
+            let Ok(signature) = SqsSignature::read(&changed) else { return };
             assert!(signature.check("roost_a", "/", &changed, b"other", now).is_err(), "{text}");
         });
     }
@@ -274,10 +274,10 @@ mod tests {
                 "authorization" => Some(text.to_owned()),
                 _ => headers(name),
             };
-            let read = Signature::read(&changed);
+            let read = SqsSignature::read(&changed);
             assert_eq!(read.map_err(|it| it.class.code), Err(expected), "{text}");
         }
-        let unsigned = Signature::read(&|_| None);
+        let unsigned = SqsSignature::read(&|_| None);
         assert_eq!(unsigned.map_err(|it| it.class.code), Err("MissingAuthenticationToken"));
     }
 }

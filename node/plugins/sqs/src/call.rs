@@ -2,7 +2,7 @@
 //!
 //! A field that a call does not declare is refused. One that is declared and has no effect begins with `_`, and says why.
 
-use base::jobs::api::PartitionId;
+use base::jobs::api::QueuePartitionId;
 use entity::{Problem, RequestContext};
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
@@ -49,7 +49,7 @@ pub(crate) struct SqsReply {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct ReceiveWait {
     /// The partition in which messages arrive.
-    pub(crate) partition: PartitionId,
+    pub(crate) partition: QueuePartitionId,
     /// Longest wait, from the arrival of the request.
     pub(crate) seconds: u32,
 }

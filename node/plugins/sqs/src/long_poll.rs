@@ -3,28 +3,28 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use base::jobs::api::{Events, Partition, PartitionId};
-use cluster::request::Failure;
+use base::jobs::api::{JobQueueEvents, QueuePartition, QueuePartitionId};
+use cluster::request::ShardFailure;
 use cluster::stream::StreamId;
 use entity::{Offset, Stream};
 use runtime::client::{Client, address};
-use runtime::follow::Event;
+use runtime::follow::StreamReaderEvent;
 use tasks::Shared;
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
 /// The last event after which nothing was left to take.
-type Drained = Mutex<Option<Offset>>;
+type LastDrainedOffset = Mutex<Option<Offset>>;
 
 /// Long polls of a node.
 #[derive(Debug, Default)]
-pub(crate) struct LongPolls(Shared<BTreeMap<PartitionId, Weak<Drained>>>);
+pub(crate) struct LongPolls(Shared<BTreeMap<QueuePartitionId, Weak<LastDrainedOffset>>>);
 
 /// A client that waits for jobs of a partition.
 #[derive(Debug)]
 pub(crate) struct LongPoll {
-    events: Receiver<Event>,
-    drained: Arc<Drained>,
+    events: Receiver<StreamReaderEvent>,
+    drained: Arc<LastDrainedOffset>,
 }
 
 /// The right to take jobs after an event, before the others that wait.
@@ -38,17 +38,17 @@ impl LongPolls {
     /// Begins to wait for jobs.
     pub(crate) fn begin(
         &self,
-        partition: &PartitionId,
+        partition: &QueuePartitionId,
         client: &Client,
-    ) -> Result<LongPoll, Failure> {
-        let entity = address::<Partition>(partition);
-        let events = client.follower().read(&StreamId { entity, stream: Events::TAG })?;
+    ) -> Result<LongPoll, ShardFailure> {
+        let entity = address::<QueuePartition>(partition);
+        let events = client.follower().read(&StreamId { entity, stream: JobQueueEvents::TAG })?;
         let drained = self.0.with(|polls| {
             if let Some(drained) = polls.get(partition).and_then(Weak::upgrade) {
                 return drained;
             }
             polls.retain(|_, it| it.strong_count() > 0);
-            let drained = Arc::new(Drained::default());
+            let drained = Arc::new(LastDrainedOffset::default());
             polls.insert(partition.clone(), Arc::downgrade(&drained));
             drained
         });
@@ -61,8 +61,10 @@ impl LongPoll {
     pub(crate) async fn turn(&mut self) -> Option<PollTurn> {
         loop {
             let event = match self.events.recv().await? {
-                Event::Begin(event) | Event::Item(event, _) | Event::Gap(event) => event,
-                Event::Silence => continue,
+                StreamReaderEvent::Begin(event)
+                | StreamReaderEvent::Item(event, _)
+                | StreamReaderEvent::Gap(event) => event,
+                StreamReaderEvent::Silence => continue,
             };
             let drained = Arc::clone(&self.drained).lock_owned().await;
             if drained.is_none_or(|it| it < event) {
@@ -89,10 +91,10 @@ mod tests {
 
     #[test]
     fn one_poll_finds_out_that_nothing_is_left() {
-        let drained = Arc::new(Drained::default());
+        let drained = Arc::new(LastDrainedOffset::default());
         let begin = || {
             let (sender, events) = channel(4);
-            sender.try_send(Event::Begin(Offset(3))).unwrap();
+            sender.try_send(StreamReaderEvent::Begin(Offset(3))).unwrap();
             (sender, LongPoll { events, drained: Arc::clone(&drained) })
         };
         let ((sender, mut first), (other_sender, mut second)) = (begin(), begin());
@@ -103,7 +105,7 @@ mod tests {
         assert!(third.turn().now_or_never().is_none(), "it need not try");
 
         for sender in [sender, other_sender] {
-            sender.try_send(Event::Item(Offset(4), Bytes::new())).unwrap();
+            sender.try_send(StreamReaderEvent::Item(Offset(4), Bytes::new())).unwrap();
         }
         let turn = first.turn().now_or_never().flatten().expect("something has come");
         drop(turn);

@@ -39,12 +39,12 @@ const RESERVED: [&str; 2] = ["amazon.", "aws."];
 /// Types of attributes. A type may have an addition of the sender behind a full stop.
 const TYPES: [&str; 3] = ["String", "Number", "Binary"];
 
-pub(crate) type Attributes = BTreeMap<String, Attribute>;
+pub(crate) type SqsAttributes = BTreeMap<String, SqsAttribute>;
 
 /// An attribute of a message.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-pub(crate) struct Attribute {
+pub(crate) struct SqsAttribute {
     data_type: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     string_value: Option<String>,
@@ -59,7 +59,7 @@ pub(crate) struct Attribute {
     _binary_list: Option<[(); 0]>,
 }
 
-impl Attribute {
+impl SqsAttribute {
     pub(crate) fn text(&self) -> Option<String> {
         self.string_value.clone()
     }
@@ -94,23 +94,23 @@ impl Attribute {
 /// The content of a message.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct SqsMessageContent<'a> {
-    pub(crate) heading: Heading,
+    pub(crate) heading: SqsMessageHeader,
     pub(crate) body: &'a str,
 }
 
 /// Attributes of a message.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-pub(crate) struct Heading {
+pub(crate) struct SqsMessageHeader {
     #[serde(default, rename = "MessageAttributes", skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) attributes: Attributes,
+    pub(crate) attributes: SqsAttributes,
     /// Message system attributes.
     #[serde(
         default,
         rename = "MessageSystemAttributes",
         skip_serializing_if = "BTreeMap::is_empty"
     )]
-    pub(crate) system: Attributes,
+    pub(crate) system: SqsAttributes,
 }
 
 impl<'a> SqsMessageContent<'a> {
@@ -118,16 +118,16 @@ impl<'a> SqsMessageContent<'a> {
     pub(crate) fn read(payload: &'a str) -> Self {
         let parts = payload.strip_prefix(HEADING).and_then(|it| it.split_once(TEXT));
         let read = parts.and_then(|(heading, body)| {
-            let heading: Heading = serde_json::from_str(heading).ok()?;
+            let heading: SqsMessageHeader = serde_json::from_str(heading).ok()?;
             heading.check().ok()?;
             Some(Self { heading, body })
         });
-        read.unwrap_or_else(|| Self { heading: Heading::default(), body: payload })
+        read.unwrap_or_else(|| Self { heading: SqsMessageHeader::default(), body: payload })
     }
 
     /// The payload of its job.
     pub(crate) fn payload(&self) -> String {
-        if self.heading == Heading::default() {
+        if self.heading == SqsMessageHeader::default() {
             return self.body.to_owned();
         }
         let heading = serde_json::to_string(&self.heading).expect("plain data has a JSON form");
@@ -136,7 +136,7 @@ impl<'a> SqsMessageContent<'a> {
 
     /// Size as SQS counts it, in bytes: the body, and the names, types and values of attributes.
     pub(crate) fn bytes(&self) -> usize {
-        let bytes = |(name, it): (&String, &Attribute)| {
+        let bytes = |(name, it): (&String, &SqsAttribute)| {
             name.len() + it.data_type.len() + it.value().map_or(0, |it| it.1.len())
         };
         self.body.len() + self.heading.attributes.iter().map(bytes).sum::<usize>()
@@ -161,7 +161,7 @@ impl<'a> SqsMessageContent<'a> {
     }
 }
 
-impl Heading {
+impl SqsMessageHeader {
     fn check(&self) -> Result<(), Problem> {
         if self.attributes.len() > ATTRIBUTES_MAX {
             let detail = format!("The message has more than {ATTRIBUTES_MAX} attributes.");
@@ -196,7 +196,7 @@ pub(crate) fn body_digest(body: &str) -> String {
 }
 
 /// The checksum of attributes; none if there are none.
-pub(crate) fn digest(attributes: &Attributes) -> Option<String> {
+pub(crate) fn digest(attributes: &SqsAttributes) -> Option<String> {
     let mut bytes = Vec::new();
     for (name, attribute) in attributes {
         let (tag, value) = attribute.value()?;
@@ -218,7 +218,7 @@ fn add(part: &[u8], to: &mut Vec<u8>) {
 mod tests {
     use super::*;
 
-    fn attributes(json: &str) -> Attributes {
+    fn attributes(json: &str) -> SqsAttributes {
         serde_json::from_str(json).unwrap()
     }
 
@@ -244,14 +244,14 @@ mod tests {
     #[test]
     fn payloads_hold_all_of_a_message() {
         let given = attributes(r#"{"b": {"DataType": "Binary.a", "BinaryValue": "AQI="}}"#);
-        let heading = Heading { attributes: given, system: Attributes::new() };
+        let heading = SqsMessageHeader { attributes: given, system: SqsAttributes::new() };
         let content = SqsMessageContent { heading, body: "a\nb" };
         assert_eq!(content.check(), Ok(()));
         assert_eq!(SqsMessageContent::read(&content.payload()), content);
 
         for payload in ["plain", "", "\u{1}{\u{2}a", "\u{1}a"] {
             let read = SqsMessageContent::read(payload);
-            assert_eq!((&read.heading, read.body), (&Heading::default(), payload));
+            assert_eq!((&read.heading, read.body), (&SqsMessageHeader::default(), payload));
         }
         assert_eq!(SqsMessageContent::read("plain").payload(), "plain");
     }
@@ -274,7 +274,8 @@ mod tests {
     #[test]
     fn contents_are_checked() {
         let check = |json: &str, body: &str| {
-            let heading = Heading { attributes: attributes(json), system: Attributes::new() };
+            let heading =
+                SqsMessageHeader { attributes: attributes(json), system: SqsAttributes::new() };
             let checked = SqsMessageContent { heading, body }.check();
             checked.err().map(|it| it.class)
         };

@@ -1,7 +1,7 @@
 //! URLs and ARNs of queues, ids and receipt handles of messages.
 
 use base::accounts::api::UserId;
-use base::jobs::api::{JobId, Lease, QueueError, QueueId, QueueOwnerId, QueueView, ReadQueue};
+use base::jobs::api::{JobId, JobLease, QueueError, QueueId, QueueOwnerId, QueueView, ReadQueue};
 use entity::{Id, Problem, RequestContext};
 
 use crate::errors::{INVALID_ADDRESS, NO_QUEUE, NO_RECEIPT, NO_RESOURCE, PARAMETER};
@@ -109,7 +109,7 @@ pub(crate) fn message_id(job: JobId) -> String {
 }
 
 /// The receipt handle of a message.
-pub(crate) fn receipt(queue: &QueueId, lease: Lease) -> String {
+pub(crate) fn receipt(queue: &QueueId, lease: JobLease) -> String {
     format!("{}-{}{}", lease.job, lease.fence, mark(queue))
 }
 
@@ -119,11 +119,11 @@ fn mark(queue: &QueueId) -> String {
 }
 
 /// Parses a receipt handle into its lease.
-pub(crate) fn lease(queue: &QueueId, receipt: &str) -> Result<Lease, Problem> {
+pub(crate) fn lease(queue: &QueueId, receipt: &str) -> Result<JobLease, Problem> {
     let unmarked = receipt.strip_suffix(&mark(queue)).unwrap_or(receipt);
     let lease = unmarked.split_once('-').and_then(|(job, fence)| {
         let job = JobId(job.parse::<Id>().ok()?);
-        Some(Lease { job, fence: fence.parse().ok()? })
+        Some(JobLease { job, fence: fence.parse().ok()? })
     });
     let detail = || format!("{receipt:?} is no receipt handle of this queue.");
     lease.ok_or_else(|| NO_RECEIPT.because(detail()))
@@ -131,7 +131,7 @@ pub(crate) fn lease(queue: &QueueId, receipt: &str) -> Result<Lease, Problem> {
 
 #[cfg(test)]
 mod tests {
-    use entity::{Caller, Execution, Progress, Release};
+    use entity::{Caller, Execution, ExecutionProgress, Release};
 
     use super::*;
 
@@ -142,7 +142,9 @@ mod tests {
         let site = SqsEndpoint { origin: "http://127.0.0.1:1".into(), region: "eu-west-1".into() };
         let caller = Caller::Account(ANN.parse().unwrap());
         let mut context = Execution::new(&caller, Release::NEWEST, async |cx| Ok(cx));
-        let Progress::Finished(Ok(cx)) = context.resume() else { panic!("it takes no step") };
+        let ExecutionProgress::Finished(Ok(cx)) = context.resume() else {
+            panic!("it takes no step")
+        };
         let queue = named("a.fifo", &cx).unwrap();
         assert_eq!(site.url(&queue), format!("http://127.0.0.1:1/{ANN}/a.fifo"));
         assert_eq!(site.arn(&queue), format!("arn:aws:sqs:eu-west-1:{ANN}:a.fifo"));
@@ -160,7 +162,7 @@ mod tests {
 
     #[test]
     fn receipts_are_leases() {
-        let lease = Lease { job: JobId(Id(5 << 64 | 7)), fence: 12 };
+        let lease = JobLease { job: JobId(Id(5 << 64 | 7)), fence: 12 };
         let [queue, other] = ["a", "b"].map(|it| format!("{ANN}:{it}").parse::<QueueId>().unwrap());
         let handle = receipt(&queue, lease);
         for text in [&handle, &handle[..29]] {

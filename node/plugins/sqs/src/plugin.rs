@@ -13,13 +13,13 @@ use entity::route::Access;
 use gateway::Plugin;
 use gateway::adapter::AdapterRequest;
 use gateway::admission::{Credentials, Pass};
-use gateway::middleware::Waited;
+use gateway::middleware::ClientWaitTime;
 use gateway::part::{Mount, OpenError, Part};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
-use crate::access::{FORM, Signature, SigningKeys};
+use crate::access::{FORM, SigningKeys, SqsSignature};
 use crate::call::{BoxedSqsCall, ReceiveWait, SqsCall};
 use crate::errors::{PARAMETER, SqsFailure, UNSUPPORTED};
 use crate::long_poll::{LongPolls, PollTurn};
@@ -27,14 +27,14 @@ use crate::message::MESSAGE_BYTES_MAX;
 use crate::names::{SqsEndpoint, is_queue_path};
 use crate::queues::{
     CreateQueue, DeleteQueue, GetQueueAttributes, GetQueueUrl, ListDeadLetterSourceQueues,
-    ListMessageMoveTasks, ListQueueTags, ListQueues, PurgeQueue, SetQueueAttributes,
+    ListMessageMoveTasks, ListQueueTags, PurgeQueue, SetQueueAttributes, SqsListQueues,
     StartMessageMoveTask, TagQueue, UntagQueue,
 };
 use crate::receive::{
     ChangeMessageVisibility, ChangeMessageVisibilityBatch, DeleteMessage, DeleteMessageBatch,
     ReceiveMessage,
 };
-use crate::send::{SendMessage, SendMessageBatch};
+use crate::send::{SendMessageBatch, SqsSendMessage};
 
 /// Adds the API of SQS to the job queues.
 pub fn plugin() -> Plugin {
@@ -94,7 +94,7 @@ async fn serve(
     let mut response = match attempt(&state, &request, signed.path(), body, &target).await {
         Ok((body, waited)) => {
             let mut response = Response::new(Body::from(body.to_string()));
-            response.extensions_mut().insert(Waited(waited));
+            response.extensions_mut().insert(ClientWaitTime(waited));
             response
         }
         Err(problem) => {
@@ -124,7 +124,7 @@ async fn attempt(
 ) -> Result<(Value, Duration), Problem> {
     let AdapterRequest { gateway, arrival, connection, head, .. } = request;
     let headers = |name: &str| value(&head.headers, name);
-    let signature = Signature::read(&headers)?;
+    let signature = SqsSignature::read(&headers)?;
     let (pass, body) = admit(keys, request, &signature, (path, target), body).await?;
     let (call, site) = (read(target, &body)?, site(request, signature.region));
 
@@ -168,7 +168,7 @@ async fn attempt(
 async fn admit(
     keys: &SigningKeys,
     request: &AdapterRequest,
-    signature: &Signature,
+    signature: &SqsSignature,
     (path, target): (&str, &str),
     body: Body,
 ) -> Result<(Pass, Bytes), Problem> {
@@ -187,7 +187,7 @@ async fn admit(
 
 async fn read_signed(
     request: &AdapterRequest,
-    (signature, secret): (&Signature, &str),
+    (signature, secret): (&SqsSignature, &str),
     (path, target): (&str, &str),
     body: Body,
 ) -> Result<Bytes, Problem> {
@@ -233,10 +233,10 @@ fn read(target: &str, body: &[u8]) -> Result<Box<dyn BoxedSqsCall>, Problem> {
         "ListDeadLetterSourceQueues" => parse::<ListDeadLetterSourceQueues>,
         "ListMessageMoveTasks" => parse::<ListMessageMoveTasks>,
         "ListQueueTags" => parse::<ListQueueTags>,
-        "ListQueues" => parse::<ListQueues>,
+        "ListQueues" => parse::<SqsListQueues>,
         "PurgeQueue" => parse::<PurgeQueue>,
         "ReceiveMessage" => parse::<ReceiveMessage>,
-        "SendMessage" => parse::<SendMessage>,
+        "SendMessage" => parse::<SqsSendMessage>,
         "SendMessageBatch" => parse::<SendMessageBatch>,
         "SetQueueAttributes" => parse::<SetQueueAttributes>,
         "StartMessageMoveTask" => parse::<StartMessageMoveTask>,
@@ -255,7 +255,7 @@ fn parse<C: SqsCall + DeserializeOwned + 'static>(
 
 #[cfg(test)]
 mod tests {
-    use entity::{Caller, Execution, Id, Progress, Release};
+    use entity::{Caller, Execution, ExecutionProgress, Id, Release};
 
     use super::*;
 
@@ -305,7 +305,7 @@ mod tests {
                 call.run_boxed(&site, &cx).await
             })
             .resume();
-            if let Progress::Finished(result) = progress {
+            if let ExecutionProgress::Finished(result) = progress {
                 let problem = result.expect_err("nothing is known yet");
                 assert_eq!(problem.class.status, 400, "{problem:?}");
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use base::jobs::api::{
-    self, Backoff, Counts, QueueId, QueueOwnerId, QueueSettings, QueueView, ReadPartition,
+    self, Counts, JobBackoff, QueueId, QueueOwnerId, QueueSettings, QueueView, ReadPartition,
     ReadQueue, StartSweep, Sweep, SweepError, SweepView,
 };
 use base::jobs::own_queues::{self, ReplaceQueue};
@@ -134,17 +134,17 @@ impl SqsCall for GetQueueUrl {
 /// Reads the queues of the caller.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-pub(crate) struct ListQueues {
+pub(crate) struct SqsListQueues {
     #[serde(default)]
     queue_name_prefix: Option<String>,
     #[serde(flatten)]
-    page: Page,
+    page: SqsPageRequest,
 }
 
 /// The requested page of a list.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(crate) struct Page {
+pub(crate) struct SqsPageRequest {
     /// The name of the last queue of the page before.
     #[serde(default)]
     next_token: Option<String>,
@@ -152,7 +152,7 @@ pub(crate) struct Page {
     max_results: Option<usize>,
 }
 
-impl SqsCall for ListQueues {
+impl SqsCall for SqsListQueues {
     async fn run(&self, site: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         let prefix = self.queue_name_prefix.as_deref().unwrap_or_default();
         let queues = own(prefix, cx).await?;
@@ -162,7 +162,7 @@ impl SqsCall for ListQueues {
     }
 }
 
-impl Page {
+impl SqsPageRequest {
     /// The part of a list that is wanted, and the token of the next one.
     pub(crate) fn of(
         &self,
@@ -236,7 +236,7 @@ impl SqsCall for PurgeQueue {
 pub(crate) struct ListDeadLetterSourceQueues {
     queue_url: String,
     #[serde(flatten)]
-    page: Page,
+    page: SqsPageRequest,
 }
 
 impl SqsCall for ListDeadLetterSourceQueues {
@@ -464,7 +464,7 @@ impl QueueAttributes {
     pub(crate) fn new(queue: &QueueId) -> Self {
         let settings = QueueSettings {
             attempts_max: None,
-            backoff: Backoff { first_seconds: 0, max_seconds: 0 },
+            backoff: JobBackoff { first_seconds: 0, max_seconds: 0 },
             lease_seconds: 30,
             delay_seconds: 0,
             running_max: None,

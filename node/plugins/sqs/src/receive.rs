@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use base::jobs::api::{
-    Ending, Extend, Extension, Finish, FinishedJob, Lease, LeaseState, LongPayload, QueueId,
-    ReadPiece, Renew, Take, TakeOnce, TakenJob, UNIQUE_BYTES_MAX,
+    Ending, Extend, Finish, FinishedJob, JobLease, LeaseExtension, LeaseState, LongPayload,
+    QueueId, ReadPiece, Renew, Take, TakeOnce, TakenJob, UNIQUE_BYTES_MAX,
 };
 use entity::{Problem, RequestContext};
 use serde::Deserialize;
@@ -168,7 +168,7 @@ fn system_attributes(
     ]);
     let sender = queue.account().map(|it| it.to_string());
     let sequence = is_fifo(queue).then(|| sequence_number(job.sequence));
-    let trace = content.heading.system.get(TRACE_HEADER).and_then(message::Attribute::text);
+    let trace = content.heading.system.get(TRACE_HEADER).and_then(message::SqsAttribute::text);
     // A message that was moved has its own id for that, as in SQS.
     let moved = job.source.as_ref().filter(|_| is_fifo(queue)).map(|_| message_id(job.lease.job));
     let others = [
@@ -207,13 +207,13 @@ impl SqsCall for DeleteMessage {
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct DeleteMessageBatch {
     queue_url: String,
-    entries: Vec<Received>,
+    entries: Vec<ReceiptBatchEntry>,
 }
 
 /// An entry of a batch.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-struct Received {
+struct ReceiptBatchEntry {
     id: String,
     receipt_handle: String,
     #[serde(default)]
@@ -225,7 +225,7 @@ impl SqsCall for DeleteMessageBatch {
         check(self.entries.iter().map(|it| &it.id))?;
         let queue = existing(&self.queue_url, cx).await?;
         let (mut results, mut leases) = (BatchResults::default(), Vec::new());
-        for Received { id, receipt_handle, .. } in &self.entries {
+        for ReceiptBatchEntry { id, receipt_handle, .. } in &self.entries {
             match lease(&queue, receipt_handle) {
                 Ok(lease) => {
                     leases.push(lease);
@@ -264,7 +264,7 @@ impl SqsCall for ChangeMessageVisibility {
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct ChangeMessageVisibilityBatch {
     queue_url: String,
-    entries: Vec<Received>,
+    entries: Vec<ReceiptBatchEntry>,
 }
 
 impl SqsCall for ChangeMessageVisibilityBatch {
@@ -272,7 +272,7 @@ impl SqsCall for ChangeMessageVisibilityBatch {
         check(self.entries.iter().map(|it| &it.id))?;
         let queue = existing(&self.queue_url, cx).await?;
         let (mut results, mut ids, mut leases) = (BatchResults::default(), Vec::new(), Vec::new());
-        for Received { id, receipt_handle, visibility_timeout } in &self.entries {
+        for ReceiptBatchEntry { id, receipt_handle, visibility_timeout } in &self.entries {
             match extension(&queue, receipt_handle, *visibility_timeout) {
                 Ok(extension) => {
                     ids.push(id);
@@ -296,7 +296,11 @@ async fn existing(url: &str, cx: &RequestContext) -> Result<QueueId, Problem> {
     Ok(recent(&at(url, cx)?, cx).await?.queue)
 }
 
-async fn delete(queue: &QueueId, leases: Vec<Lease>, cx: &RequestContext) -> Result<(), Problem> {
+async fn delete(
+    queue: &QueueId,
+    leases: Vec<JobLease>,
+    cx: &RequestContext,
+) -> Result<(), Problem> {
     let done = |lease| FinishedJob { lease, ending: Ending::Done, checkpoint: None };
     let finish = Finish { jobs: leases.into_iter().map(done).collect() };
     for partition in queue.partitions() {
@@ -306,17 +310,17 @@ async fn delete(queue: &QueueId, leases: Vec<Lease>, cx: &RequestContext) -> Res
     Ok(())
 }
 
-fn extension(queue: &QueueId, receipt: &str, seconds: u32) -> Result<Extension, Problem> {
+fn extension(queue: &QueueId, receipt: &str, seconds: u32) -> Result<LeaseExtension, Problem> {
     if seconds > HIDDEN_SECONDS_MAX {
         let detail = format!("VisibilityTimeout is {seconds}; use 0 to {HIDDEN_SECONDS_MAX}.");
         return Err(PARAMETER.because(detail));
     }
-    Ok(Extension { lease: lease(queue, receipt)?, seconds, checkpoint: None, progress: None })
+    Ok(LeaseExtension { lease: lease(queue, receipt)?, seconds, checkpoint: None, progress: None })
 }
 
 async fn extend(
     queue: &QueueId,
-    leases: Vec<Extension>,
+    leases: Vec<LeaseExtension>,
     cx: &RequestContext,
 ) -> Result<Vec<LeaseState>, Problem> {
     let partition = queue.partitions().next().expect("a queue has one");

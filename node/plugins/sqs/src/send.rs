@@ -1,8 +1,8 @@
 //! Calls that send messages: each is a job.
 
 use base::jobs::api::{
-    Enqueue, EnqueuedJob, JobId, LongPayload, NewJob, PAYLOAD_BYTES_MAX, PIECE_BYTES_MAX,
-    PIECES_MAX, QueueId, Start, StorePiece, Unique,
+    DeduplicationKey, Enqueue, EnqueuedJob, JobId, LongPayload, NewJob, PAYLOAD_BYTES_MAX,
+    PIECE_BYTES_MAX, PIECES_MAX, QueueId, Start, StorePiece,
 };
 use entity::digest::{hex, sha256};
 use entity::{Id, Problem, Refusal, RequestContext};
@@ -11,7 +11,9 @@ use serde_json::{Value, json};
 
 use crate::call::{BatchResults, SqsCall, SqsReply, check};
 use crate::errors::{BATCH_LENGTH, MISSING_PARAMETER, PARAMETER};
-use crate::message::{self, Heading, MESSAGE_BYTES_MAX, SqsMessageContent, body_digest, digest};
+use crate::message::{
+    self, MESSAGE_BYTES_MAX, SqsMessageContent, SqsMessageHeader, body_digest, digest,
+};
 use crate::names::{SqsEndpoint, at, is_fifo, message_id, recent};
 use crate::queues::QueueAttributes;
 
@@ -32,10 +34,10 @@ const JOB_BYTES: usize = 600;
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-pub(crate) struct SendMessage {
+pub(crate) struct SqsSendMessage {
     queue_url: String,
     #[serde(flatten)]
-    message: OutgoingMessage,
+    message: PreparedSqsMessage,
 }
 
 /// Sends up to 10 messages.
@@ -43,21 +45,21 @@ pub(crate) struct SendMessage {
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct SendMessageBatch {
     queue_url: String,
-    entries: Vec<Entry>,
+    entries: Vec<SendBatchEntry>,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-struct Entry {
+struct SendBatchEntry {
     id: String,
     #[serde(flatten)]
-    message: OutgoingMessage,
+    message: PreparedSqsMessage,
 }
 
 /// A message that is to be sent. Its checksums are computed when the request is read, not during its turn.
 #[derive(Debug, Deserialize)]
-#[serde(from = "Written")]
-struct OutgoingMessage {
+#[serde(from = "SqsMessageInput")]
+struct PreparedSqsMessage {
     /// The payload of its job, unless its content is refused.
     payload: Result<String, Problem>,
     /// Size as SQS counts it.
@@ -74,15 +76,15 @@ struct OutgoingMessage {
 /// A message as its sender writes it.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Written {
+struct SqsMessageInput {
     #[serde(rename = "MessageBody")]
     body: String,
     #[serde(default)]
     delay_seconds: Option<u32>,
     #[serde(default, rename = "MessageAttributes")]
-    attributes: message::Attributes,
+    attributes: message::SqsAttributes,
     #[serde(default, rename = "MessageSystemAttributes")]
-    system: message::Attributes,
+    system: message::SqsAttributes,
     #[serde(default, rename = "MessageDeduplicationId")]
     deduplication_id: Option<String>,
     #[serde(default, rename = "MessageGroupId")]
@@ -95,23 +97,24 @@ struct MessageJob<'a> {
     pieces: Vec<&'a str>,
 }
 
-impl From<Written> for OutgoingMessage {
-    fn from(written: Written) -> Self {
-        let Written { body, delay_seconds, attributes, system, deduplication_id, group_id } =
+impl From<SqsMessageInput> for PreparedSqsMessage {
+    fn from(written: SqsMessageInput) -> Self {
+        let SqsMessageInput { body, delay_seconds, attributes, system, deduplication_id, group_id } =
             written;
         let digests = json!({
             "MD5OfMessageBody": body_digest(&body),
             "MD5OfMessageAttributes": digest(&attributes),
             "MD5OfMessageSystemAttributes": digest(&system),
         });
-        let content = SqsMessageContent { heading: Heading { attributes, system }, body: &body };
+        let content =
+            SqsMessageContent { heading: SqsMessageHeader { attributes, system }, body: &body };
         let (payload, bytes) = (content.check().map(|()| content.payload()), content.bytes());
         let content_id = hex(&sha256(body.as_bytes()));
         Self { payload, bytes, content_id, digests, delay_seconds, deduplication_id, group_id }
     }
 }
 
-impl SqsCall for SendMessage {
+impl SqsCall for SqsSendMessage {
     async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         let queue = at(&self.queue_url, cx)?;
         let attributes = QueueAttributes::of(&recent(&queue, cx).await?);
@@ -173,7 +176,7 @@ impl SendMessageBatch {
     }
 }
 
-impl OutgoingMessage {
+impl PreparedSqsMessage {
     /// The job that the message is.
     fn job(
         &self,
@@ -223,7 +226,7 @@ impl OutgoingMessage {
         &self,
         queue: &QueueId,
         attributes: &QueueAttributes,
-    ) -> Result<Option<Unique>, Problem> {
+    ) -> Result<Option<DeduplicationKey>, Problem> {
         let key = match &self.deduplication_id {
             Some(_) if !is_fifo(queue) => {
                 let detail = "MessageDeduplicationId is for FIFO queues only.";
@@ -238,7 +241,7 @@ impl OutgoingMessage {
                 ));
             }
         };
-        Ok(Some(Unique { key, seconds: DEDUPLICATED_SECONDS }))
+        Ok(Some(DeduplicationKey { key, seconds: DEDUPLICATED_SECONDS }))
     }
 
     /// The reply to the sender.

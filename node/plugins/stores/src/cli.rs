@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use client::operate::moves::word;
 use client::operate::options::{ClientOptions, OperateError, hint, print, read};
-use client::operate::table::{Table, bytes, or_dash};
+use client::operate::table::{TextTable, bytes, or_dash};
 use http::Method;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -17,13 +17,13 @@ const PATH: &str = "/v2/stores";
 
 /// Shows the key-value stores of a cluster; creates, changes and deletes them.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Stores {
+pub(crate) struct StoresArgs {
     #[command(subcommand)]
-    command: Command,
+    command: StoreVerb,
 }
 
 #[derive(Clone, Debug, Subcommand)]
-enum Command {
+enum StoreVerb {
     /// Lists the stores with their usage.
     #[command(after_help = "Examples:\n  roost stores list\n\n\
         A volatile store counts hits, misses and evictions from the last change of its leaders.")]
@@ -33,7 +33,7 @@ enum Command {
         roost stores create cache --layout sharded --durability volatile --eviction lfu")]
     Create {
         #[command(flatten)]
-        of: OfStore,
+        of: StoreNameArgs,
         /// `single`: transactions and scripts span all keys. `sharded`: the hash slots of Redis Cluster, over all shards.
         #[arg(long, default_value = "single", value_parser = ["single", "sharded"])]
         layout: String,
@@ -48,19 +48,19 @@ enum Command {
     #[command(mut_group("Budget", |it| it.required(true)))]
     Set {
         #[command(flatten)]
-        of: OfStore,
+        of: StoreNameArgs,
         #[command(flatten)]
         budget: Budget,
     },
     /// Deletes a store with all its keys. Cannot be undone.
     #[command(after_help = "Examples:\n  roost stores delete cache")]
-    Delete(OfStore),
+    Delete(StoreNameArgs),
     #[command(flatten)]
-    Transfer(Transfer),
+    Transfer(TransferVerb),
 }
 
 #[derive(Clone, Debug, Subcommand)]
-enum Transfer {
+enum TransferVerb {
     /// Copies all keys and function libraries of Redis into a store, and compares the two. A repeat continues it.
     #[command(after_help = "Examples:\n  \
         roost stores import dump.rdb --store redis://jobs:SECRET@node-1:6379\n  \
@@ -110,7 +110,7 @@ struct TransferFlags {
 }
 
 #[derive(Args, Clone, Debug)]
-struct OfStore {
+struct StoreNameArgs {
     /// Name of the store: a-z, 0-9 and hyphens.
     #[arg(value_parser = word)]
     store: String,
@@ -130,18 +130,18 @@ struct Budget {
 }
 
 #[derive(Deserialize)]
-struct StoreView {
+struct StoreViewBody {
     store: String,
     id: String,
     layout: String,
     durability: String,
     memory_bytes_max: Option<u64>,
     eviction: Option<String>,
-    usage: Option<Usage>,
+    usage: Option<StoreUsageBody>,
 }
 
 #[derive(Deserialize)]
-struct Usage {
+struct StoreUsageBody {
     keys: u64,
     memory_bytes: u64,
     hits: u64,
@@ -149,33 +149,33 @@ struct Usage {
     evicted_keys: u64,
 }
 
-impl Stores {
+impl StoresArgs {
     pub(crate) async fn run(self) -> Result<(), OperateError> {
         match self.command {
-            Command::List(asking) => list(&asking).await,
-            Command::Create { of, layout, durability, budget } => {
+            StoreVerb::List(asking) => list(&asking).await,
+            StoreVerb::Create { of, layout, durability, budget } => {
                 let mut body = budget.body();
                 body["store"] = of.store.as_str().into();
                 (body["layout"], body["durability"]) = (layout.into(), durability.into());
                 of.show(&of.asking.request(Method::POST, PATH.to_owned(), Some(body)).await?)
             }
-            Command::Set { of, budget } => {
+            StoreVerb::Set { of, budget } => {
                 of.show(&of.send(Method::PUT, Some(budget.body())).await?)
             }
-            Command::Delete(of) => {
+            StoreVerb::Delete(of) => {
                 print(&of.asking, &of.send(Method::DELETE, None).await?, "The store is deleted.");
                 Ok(())
             }
-            Command::Transfer(transfer) => {
+            StoreVerb::Transfer(transfer) => {
                 transfer.run().map_err(|it| OperateError::Refused(it.to_string()))
             }
         }
     }
 }
 
-impl Transfer {
+impl TransferVerb {
     /// Blocks its thread, which has nothing else to do.
-    fn run(self) -> Result<(), crate::transfer::Error> {
+    fn run(self) -> Result<(), crate::transfer::TransferError> {
         match self {
             Self::Import { pair, replace, skip_unsupported } => {
                 let options =
@@ -196,7 +196,7 @@ impl TransferFlags {
     }
 }
 
-impl OfStore {
+impl StoreNameArgs {
     fn show(&self, store: &Value) -> Result<(), OperateError> {
         print(&self.asking, store, &store_table(&[read(store)?]));
         Ok(())
@@ -233,8 +233,8 @@ async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
     Ok(())
 }
 
-fn store_table(stores: &[StoreView]) -> String {
-    let mut table = Table::new(&[
+fn store_table(stores: &[StoreViewBody]) -> String {
+    let mut table = TextTable::new(&[
         "store",
         "layout",
         "durability",
@@ -247,7 +247,8 @@ fn store_table(stores: &[StoreView]) -> String {
         "id",
     ]);
     for it in stores {
-        let usage = |of: fn(&Usage) -> String| it.usage.as_ref().map_or("?".to_owned(), of);
+        let usage =
+            |of: fn(&StoreUsageBody) -> String| it.usage.as_ref().map_or("?".to_owned(), of);
         table.row(vec![
             it.store.clone(),
             it.layout.clone(),
@@ -265,7 +266,7 @@ fn store_table(stores: &[StoreView]) -> String {
     table.to_string() + if is_complete { "" } else { "?: a shard of the store has no leader.\n" }
 }
 
-fn hit_rate(usage: &Usage) -> String {
+fn hit_rate(usage: &StoreUsageBody) -> String {
     let per_mille = (usage.hits * 1_000).checked_div(usage.hits + usage.misses);
     per_mille.map_or("-".to_owned(), |it| format!("{}.{} %", it / 10, it % 10))
 }

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use gateway::limiter::Visitor;
-use gateway::own_port::Accepted;
-use resp::request::{Call, ProtocolError, Request};
-use resp::{Protocol, Reply};
-use stores::stores::api::Mode;
-use stores::stores::commands::dispatch::{BLOCKS, Command};
+use gateway::limiter::RequestClient;
+use gateway::own_port::AcceptedConnection;
+use resp::request::{ProtocolError, RespCall, RespRequest};
+use resp::{RespReply, RespVersion};
+use stores::stores::api::UnitMode;
+use stores::stores::commands::dispatch::{BLOCKS, RedisCommandSpec};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::errors::RedisCallError;
@@ -45,13 +45,13 @@ pub(crate) struct RedisConnection {
     pub(crate) id: u64,
     pub(crate) from: SocketAddr,
     pub(crate) to: SocketAddr,
-    pub(crate) visitor: Visitor,
+    pub(crate) visitor: RequestClient,
     pub(crate) opened_at: Instant,
     pub(crate) listed: Arc<tasks::Shared<ClientListing>>,
     /// The connection's registration with the gateway, which signals when the node stops.
     pub(crate) held: Arc<gateway::connections::Connection>,
     pub(crate) grant: Option<StoreGrant>,
-    pub(crate) protocol: Protocol,
+    pub(crate) protocol: RespVersion,
     pub(crate) database: u8,
     /// Whether `READONLY` is in effect, which only cluster clients send.
     pub(crate) accepts_replica: bool,
@@ -66,7 +66,7 @@ pub(crate) struct RedisConnection {
 /// Serves a connection until it ends.
 pub(crate) async fn serve(
     server: Arc<RedisServer>,
-    Accepted { stream, from, to, connection }: Accepted,
+    AcceptedConnection { stream, from, to, connection }: AcceptedConnection,
 ) {
     server.connections.inc();
     let (grant, protocol, transaction, watches, subscriber, pipeline) = Default::default();
@@ -79,7 +79,7 @@ pub(crate) async fn serve(
         socket: BufferedSocket::new(stream, usage),
         from,
         to,
-        visitor: Visitor::of_socket(from.ip()),
+        visitor: RequestClient::of_socket(from.ip()),
         opened_at: Instant::now(),
         held: connection,
         grant,
@@ -149,11 +149,11 @@ impl RedisConnection {
         loop {
             let answered = match self.socket.next() {
                 Ok(None) => return Ok(()),
-                Ok(Some(Request::Call(call))) => self.dispatch(call).await,
-                Ok(Some(Request::TooLarge(error))) => Err(error.into()),
+                Ok(Some(RespRequest::Call(call))) => self.dispatch(call).await,
+                Ok(Some(RespRequest::TooLarge(error))) => Err(error.into()),
                 Err(ProtocolError(error)) => {
                     self.await_hub().await?;
-                    self.reply(&Reply::Error(error));
+                    self.reply(&RespReply::Error(error));
                     Err(RedisCallError::Closed)
                 }
             };
@@ -162,7 +162,7 @@ impl RedisConnection {
                 self.await_hub().await?;
                 self.untrack_queued();
                 self.transaction.iter_mut().for_each(QueuedTransaction::abort);
-                self.reply(&Reply::Error(error));
+                self.reply(&RespReply::Error(error));
             } else {
                 answered?;
             }
@@ -178,14 +178,15 @@ impl RedisConnection {
         }
     }
 
-    async fn dispatch(&mut self, call: Call) -> Result<(), RedisCallError> {
+    async fn dispatch(&mut self, call: RespCall) -> Result<(), RedisCallError> {
         self.server.commands.inc();
         let words = call.words();
         // A page in a browser can make it send a request with commands in its body.
         if [&b"post"[..], b"host:"].iter().any(|it| words[0].eq_ignore_ascii_case(it)) {
             return Err(RedisCallError::Closed);
         }
-        let command = Command::of(&words).inspect_err(|_| self.count_rejected(words[0]))?;
+        let command =
+            RedisCommandSpec::of(&words).inspect_err(|_| self.count_rejected(words[0]))?;
         let name = command.name;
         if self.grant.is_none() && !matches!(name, "auth" | "hello" | "quit" | "reset") {
             Box::pin(self.sign_in_openly()).await?;
@@ -200,7 +201,7 @@ impl RedisConnection {
         }
         self.await_hub().await?;
         if self.is_subscribed()
-            && self.protocol == Protocol::Resp2
+            && self.protocol == RespVersion::Resp2
             && !OF_SUBSCRIBERS.contains(&name)
         {
             let allowed = "(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET";
@@ -228,7 +229,7 @@ impl RedisConnection {
         if self.join(partition, command, &call) {
             return Ok(());
         }
-        self.submit(partition, call, Mode::Single, command.may_write()).await
+        self.submit(partition, call, UnitMode::Single, command.may_write()).await
     }
 
     /// The store of a connection that has authenticated.

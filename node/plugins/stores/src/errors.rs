@@ -3,23 +3,23 @@
 use std::io;
 
 use entity::{Problem, Setting};
-use gateway::problem::Effect;
-use stores::stores::api::{BatchError, CommandMemoryMib, Limit, STEPS_MAX};
+use gateway::problem::ProblemEffect;
+use stores::stores::api::{BatchError, CommandMemoryMib, STEPS_MAX, StoreSizeLimit};
 use stores::stores::commands::dispatch::OUT_OF_MEMORY;
 
 /// The text of an error reply, with its code.
-pub(crate) type Error = String;
+pub(crate) type RedisErrorText = String;
 
 /// Why a call has no reply of its own.
 pub(crate) enum RedisCallError {
     /// The call is answered with this error, which aborts a transaction that is being queued.
-    Refused(Error),
+    Refused(RedisErrorText),
     /// The connection ends.
     Closed,
 }
 
-impl From<Error> for RedisCallError {
-    fn from(error: Error) -> Self {
+impl From<RedisErrorText> for RedisCallError {
+    fn from(error: RedisErrorText) -> Self {
         Self::Refused(error)
     }
 }
@@ -42,13 +42,15 @@ pub(crate) const OUTCOME_UNKNOWN: &str =
     "ERR outcome unknown: the store has not confirmed the command in time, and may still apply it";
 pub(crate) const NO_STORE: &str = "ERR the store has been deleted";
 
-pub(crate) fn of_limit(limit: Limit) -> Error {
+pub(crate) fn of_limit(limit: StoreSizeLimit) -> RedisErrorText {
     format!("ERR command too large: {limit}; nothing has happened")
 }
 
-pub(crate) fn of_problem(problem: &Problem) -> Error {
+pub(crate) fn of_problem(problem: &Problem) -> RedisErrorText {
     match problem.class.status {
-        _ if Effect::of(problem.class) == Effect::Unknown => OUTCOME_UNKNOWN.to_owned(),
+        _ if ProblemEffect::of(problem.class) == ProblemEffect::Unknown => {
+            OUTCOME_UNKNOWN.to_owned()
+        }
         429 => format!("TRYAGAIN {}", problem.detail),
         503 | 504 => TRY_AGAIN.to_owned(),
         507 => OUT_OF_MEMORY.to_owned(),
@@ -56,7 +58,7 @@ pub(crate) fn of_problem(problem: &Problem) -> Error {
     }
 }
 
-pub(crate) fn of_refusal(refusal: &BatchError) -> Error {
+pub(crate) fn of_refusal(refusal: &BatchError) -> RedisErrorText {
     let reason = match refusal {
         BatchError::Dropped => return NO_STORE.to_owned(),
         BatchError::Writes | BatchError::Locked { .. } | BatchError::ChunkLost { .. } => {

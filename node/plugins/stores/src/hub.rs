@@ -6,18 +6,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use entity::{Data, Id, Offset};
-use resp::{Protocol, Reply};
-use runtime::follow::Event;
+use resp::{RespReply, RespVersion};
+use runtime::follow::StreamReaderEvent;
 use stores::stores::Messages;
 use stores::stores::api::{
-    Audience, Binary, LISTENER_TTL, Listen, PartitionId, Published, TOPIC_BYTES_MAX, Topic,
+    Binary, LISTENER_TTL, Listen, PubSubAudience, PubSubTopic, Published, StorePartitionId,
+    TOPIC_BYTES_MAX,
 };
 use stores::stores::commands::glob;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::connection::RedisConnection;
-use crate::errors::{Error, RedisCallError, TRY_AGAIN};
+use crate::errors::{RedisCallError, RedisErrorText, TRY_AGAIN};
 use crate::observer::{self, is_of_keyspace};
 use crate::pipeline::KeyPlacement;
 use crate::socket::OUTPUT_BYTES_MAX;
@@ -33,17 +34,17 @@ const CHANGES_BYTES: (usize, usize) = (50_000, 50);
 const RENEW_PERIOD: Duration = Duration::from_secs(LISTENER_TTL.as_secs() / 4);
 
 /// Recipient, channel and payload of a message.
-pub(crate) type Message = (Audience, Binary, Vec<u8>);
+pub(crate) type PubSubMessage = (PubSubAudience, Binary, Vec<u8>);
 
 /// Sender of pushes to a connection.
-pub(crate) type Inbox = mpsc::UnboundedSender<SubscriberPush>;
+pub(crate) type PushSender = mpsc::UnboundedSender<SubscriberPush>;
 
 /// A push to a connection. Pushes keep their order.
 pub(crate) enum SubscriberPush {
     /// A message, and the pattern that has matched.
-    Message(Arc<Message>, Option<Binary>),
+    Message(Arc<PubSubMessage>, Option<Binary>),
     /// The connection's oldest subscription change has taken effect here, or has failed.
-    Done(Result<(), Error>),
+    Done(Result<(), RedisErrorText>),
     /// Keys that it tracks have changed, or all may have.
     Invalidate(Option<Vec<Binary>>),
     /// An invalidation that another connection has redirected here.
@@ -55,21 +56,21 @@ pub(crate) enum SubscriberPush {
 /// A subscriber adds or removes topics.
 pub(crate) struct SubscriptionChange {
     pub(crate) client: u64,
-    pub(crate) inbox: Inbox,
-    pub(crate) topics: Vec<Topic>,
+    pub(crate) inbox: PushSender,
+    pub(crate) topics: Vec<PubSubTopic>,
     pub(crate) is_adding: bool,
 }
 
 struct PubSubHub {
     backend: Arc<StoreBackend>,
-    partition: PartitionId,
-    subscribers: BTreeMap<Topic, BTreeMap<u64, Inbox>>,
+    partition: StorePartitionId,
+    subscribers: BTreeMap<PubSubTopic, BTreeMap<u64, PushSender>>,
     /// Topics whose recorded subscriber count may be wrong.
-    unrecorded: BTreeSet<Topic>,
+    unrecorded: BTreeSet<PubSubTopic>,
     /// The lease, once it has begun.
     listener: Option<Id>,
     renews_at: Instant,
-    messages: Option<mpsc::Receiver<Event>>,
+    messages: Option<mpsc::Receiver<StreamReaderEvent>>,
     /// The last message that has been delivered.
     position: Option<Offset>,
 }
@@ -77,7 +78,7 @@ struct PubSubHub {
 /// Runs a hub until its store has no connection.
 pub(crate) async fn run(
     backend: Arc<StoreBackend>,
-    partition: PartitionId,
+    partition: StorePartitionId,
     mut orders: mpsc::UnboundedReceiver<SubscriptionChange>,
 ) {
     let (subscribers, unrecorded, listener, messages, position) = Default::default();
@@ -145,9 +146,9 @@ impl PubSubHub {
         &mut self,
         orders: &[SubscriptionChange],
         deadline: Instant,
-    ) -> Result<(), Error> {
+    ) -> Result<(), RedisErrorText> {
         for SubscriptionChange { client, topics, is_adding, .. } in orders {
-            let has = |topic: &Topic| {
+            let has = |topic: &PubSubTopic| {
                 self.subscribers.get(topic).is_some_and(|it| it.contains_key(client))
             };
             self.unrecorded.extend(topics.iter().filter(|it| has(it) != *is_adding).cloned());
@@ -208,7 +209,7 @@ impl PubSubHub {
         }
     }
 
-    async fn deliver_until(&mut self, last: Offset) -> Result<(), Error> {
+    async fn deliver_until(&mut self, last: Offset) -> Result<(), RedisErrorText> {
         while self.position.is_none_or(|it| it < last) {
             let event = self.messages.as_mut().ok_or(TRY_AGAIN)?.recv().await;
             self.on_event(event).await;
@@ -216,14 +217,16 @@ impl PubSubHub {
         Ok(())
     }
 
-    async fn on_event(&mut self, event: Option<Event>) {
+    async fn on_event(&mut self, event: Option<StreamReaderEvent>) {
         match event {
-            Some(Event::Begin(offset)) => self.position = Some(offset),
+            Some(StreamReaderEvent::Begin(offset)) => self.position = Some(offset),
             // The deadline of an order has ended the wait for the chunks of an item.
-            Some(Event::Item(offset, _)) if self.position.is_some_and(|it| it.0 + 1 < offset.0) => {
+            Some(StreamReaderEvent::Item(offset, _))
+                if self.position.is_some_and(|it| it.0 + 1 < offset.0) =>
+            {
                 self.lose();
             }
-            Some(Event::Item(offset, bytes)) => match self.fetch(&bytes).await {
+            Some(StreamReaderEvent::Item(offset, bytes)) => match self.fetch(&bytes).await {
                 Some(messages) => {
                     self.position = Some(offset);
                     for message in messages {
@@ -232,13 +235,13 @@ impl PubSubHub {
                 }
                 None => self.lose(),
             },
-            Some(Event::Silence) => {}
-            Some(Event::Gap(_)) | None => self.lose(),
+            Some(StreamReaderEvent::Silence) => {}
+            Some(StreamReaderEvent::Gap(_)) | None => self.lose(),
         }
     }
 
     /// The messages of an item.
-    async fn fetch(&self, item: &[u8]) -> Option<Vec<Message>> {
+    async fn fetch(&self, item: &[u8]) -> Option<Vec<PubSubMessage>> {
         let mut messages = Vec::new();
         for (audience, channel, blob) in Published::decode(item).ok()?.0 {
             let mut message = Vec::new();
@@ -248,8 +251,8 @@ impl PubSubHub {
         Some(messages)
     }
 
-    fn deliver(&self, message: &Arc<Message>) {
-        if message.0 == Audience::Overflow {
+    fn deliver(&self, message: &Arc<PubSubMessage>) {
+        if message.0 == PubSubAudience::Overflow {
             tracing::info!(
                 "too many keyspace notifications of one command; closing their subscribers"
             );
@@ -258,19 +261,22 @@ impl PubSubHub {
                 .flat_map(|it| it.1.values())
                 .for_each(|it| drop(it.send(SubscriberPush::Lost)));
         }
-        let (is_shard, channel) = (message.0 == Audience::Shard, &message.1);
-        let kind = if is_shard { Topic::Shard } else { Topic::Channel };
+        let (is_shard, channel) = (message.0 == PubSubAudience::Shard, &message.1);
+        let kind = if is_shard { PubSubTopic::Shard } else { PubSubTopic::Channel };
         let exact = self.subscribers.get_key_value(&kind(channel.clone()));
-        let patterns = Topic::Pattern(Binary::default())..Topic::Shard(Binary::default());
+        let patterns =
+            PubSubTopic::Pattern(Binary::default())..PubSubTopic::Shard(Binary::default());
         for (topic, inboxes) in
             exact.into_iter().chain(self.subscribers.range(patterns).take_while(|_| !is_shard))
         {
             let pattern = match topic {
-                Topic::Channel(_) | Topic::Shard(_) => None,
-                Topic::Pattern(pattern) if glob::matches(&pattern.0, &channel.0, u64::MAX).0 => {
+                PubSubTopic::Channel(_) | PubSubTopic::Shard(_) => None,
+                PubSubTopic::Pattern(pattern)
+                    if glob::matches(&pattern.0, &channel.0, u64::MAX).0 =>
+                {
                     Some(pattern)
                 }
-                Topic::Pattern(_) => continue,
+                PubSubTopic::Pattern(_) => continue,
             };
             for it in inboxes.values() {
                 drop(it.send(SubscriberPush::Message(Arc::clone(message), pattern.cloned())));
@@ -308,12 +314,12 @@ const WRITE_BYTES: usize = 64 << 10;
 /// The subscriptions and the inbox of a connection.
 pub(crate) struct PubSubClient {
     /// The confirmed channels and patterns, and the shard channels, which are counted separately.
-    topics: [BTreeSet<Topic>; 2],
+    topics: [BTreeSet<PubSubTopic>; 2],
     pattern_count: usize,
     unconfirmed: VecDeque<PendingSubscribe>,
     /// Number of topics and calls in `unconfirmed`, reset when all are confirmed.
     unconfirmed_count: usize,
-    pub(crate) sender: Inbox,
+    pub(crate) sender: PushSender,
     pub(crate) inbox: mpsc::UnboundedReceiver<SubscriberPush>,
     /// Keeps the keys of a volatile store expiring on time.
     sweeper: Option<Arc<()>>,
@@ -322,7 +328,7 @@ pub(crate) struct PubSubClient {
 /// A call that awaits the hub.
 struct PendingSubscribe {
     command: &'static str,
-    topics: Vec<Topic>,
+    topics: Vec<PubSubTopic>,
     /// The arguments of the calls of `PING` behind it.
     pings: Vec<Option<Vec<u8>>>,
 }
@@ -351,22 +357,22 @@ impl PubSubClient {
     }
 
     /// The topics that it has, or may have once the hub has caught up.
-    fn possible_topics(&self) -> impl Iterator<Item = &Topic> {
+    fn possible_topics(&self) -> impl Iterator<Item = &PubSubTopic> {
         self.topics.iter().flatten().chain(self.unconfirmed.iter().flat_map(|it| &it.topics))
     }
 }
 
-fn topic_of(command: &str, name: &[u8]) -> Topic {
+fn topic_of(command: &str, name: &[u8]) -> PubSubTopic {
     let name = Binary(name.to_vec());
     match command {
-        "psubscribe" | "punsubscribe" => Topic::Pattern(name),
-        "ssubscribe" | "sunsubscribe" => Topic::Shard(name),
-        _ => Topic::Channel(name),
+        "psubscribe" | "punsubscribe" => PubSubTopic::Pattern(name),
+        "ssubscribe" | "sunsubscribe" => PubSubTopic::Shard(name),
+        _ => PubSubTopic::Channel(name),
     }
 }
 
 /// The topics of the kind that a command concerns.
-fn of_kind<'a>(command: &str, topics: impl Iterator<Item = &'a Topic>) -> Vec<Topic> {
+fn of_kind<'a>(command: &str, topics: impl Iterator<Item = &'a PubSubTopic>) -> Vec<PubSubTopic> {
     let kind = std::mem::discriminant(&topic_of(command, b""));
     topics.filter(|it| std::mem::discriminant(*it) == kind).cloned().collect()
 }
@@ -463,11 +469,14 @@ impl RedisConnection {
     }
 
     /// The reply of `PING`.
-    pub(crate) fn pong(&self, argument: Option<&[u8]>) -> Reply {
-        if self.is_subscribed() && self.protocol == Protocol::Resp2 {
-            return Reply::Array(vec!["pong".into(), Reply::bulk(argument.unwrap_or_default())]);
+    pub(crate) fn pong(&self, argument: Option<&[u8]>) -> RespReply {
+        if self.is_subscribed() && self.protocol == RespVersion::Resp2 {
+            return RespReply::Array(vec![
+                "pong".into(),
+                RespReply::bulk(argument.unwrap_or_default()),
+            ]);
         }
-        argument.map_or_else(|| Reply::Status("PONG".to_owned()), Reply::bulk)
+        argument.map_or_else(|| RespReply::Status("PONG".to_owned()), RespReply::bulk)
     }
 
     /// Passes messages on until the hub has carried out all orders of the connection.
@@ -480,7 +489,7 @@ impl RedisConnection {
     }
 
     /// Answers the first unconfirmed call.
-    fn confirm(&mut self, done: Result<(), Error>) {
+    fn confirm(&mut self, done: Result<(), RedisErrorText>) {
         let PendingSubscribe { command, mut topics, pings } =
             self.subscriber.unconfirmed.pop_front().expect("the hub confirms each order once");
         if self.subscriber.unconfirmed.is_empty() {
@@ -488,9 +497,9 @@ impl RedisConnection {
         }
         if let Err(error) = done {
             self.count_error(&error);
-            self.reply(&Reply::Error(error));
+            self.reply(&RespReply::Error(error));
         } else {
-            let is_shard = matches!(topic_of(command, b""), Topic::Shard(_));
+            let is_shard = matches!(topic_of(command, b""), PubSubTopic::Shard(_));
             let held = &mut self.subscriber.topics[usize::from(is_shard)];
             let before = held.len();
             if topics.is_empty() {
@@ -504,11 +513,11 @@ impl RedisConnection {
                         held.insert(topic.clone())
                     };
                 }
-                let name = topic.map(|it| Reply::bulk(it.name()));
-                Reply::Push(vec![command.into(), name.into(), held.len().into()])
+                let name = topic.map(|it| RespReply::bulk(it.name()));
+                RespReply::Push(vec![command.into(), name.into(), held.len().into()])
                     .write(self.protocol, &mut self.socket.output);
             }
-            if matches!(topic_of(command, b""), Topic::Pattern(_)) {
+            if matches!(topic_of(command, b""), PubSubTopic::Pattern(_)) {
                 self.subscriber.pattern_count = self.subscriber.pattern_count + held.len() - before;
             }
         }
@@ -546,22 +555,26 @@ impl RedisConnection {
     }
 
     /// Sends a push, also while replies are off.
-    pub(crate) fn send_push(&mut self, words: Vec<Reply>) {
-        Reply::Push(words).write(self.protocol, &mut self.socket.output);
+    pub(crate) fn send_push(&mut self, words: Vec<RespReply>) {
+        RespReply::Push(words).write(self.protocol, &mut self.socket.output);
     }
 
-    fn send_message(&mut self, (audience, channel, message): &Message, pattern: Option<Binary>) {
+    fn send_message(
+        &mut self,
+        (audience, channel, message): &PubSubMessage,
+        pattern: Option<Binary>,
+    ) {
         // A cluster client subscribes to the channel of one key at one primary, and to the others at all.
         let names_key = pattern.is_none() && channel.0.starts_with(b"__keyspace@");
-        if *audience == Audience::Keyspace && !names_key && self.is_on_cluster_port() {
+        if *audience == PubSubAudience::Keyspace && !names_key && self.is_on_cluster_port() {
             return;
         }
-        let mut words: Vec<Reply> = match pattern {
+        let mut words: Vec<RespReply> = match pattern {
             Some(pattern) => vec!["pmessage".into(), pattern.0.into()],
-            None if *audience == Audience::Shard => vec!["smessage".into()],
+            None if *audience == PubSubAudience::Shard => vec!["smessage".into()],
             None => vec!["message".into()],
         };
-        words.extend([Reply::bulk(&channel.0), Reply::bulk(message)]);
+        words.extend([RespReply::bulk(&channel.0), RespReply::bulk(message)]);
         self.send_push(words);
     }
 }

@@ -9,19 +9,20 @@ use std::time::Duration;
 
 use entity::{Data, Problem};
 use futures::{StreamExt, TryStreamExt, stream};
-use gateway::problem::Effect;
-use resp::request::{Call, split_call};
-use resp::{Protocol, Reply};
-use runtime::follow::Event;
+use gateway::problem::ProblemEffect;
+use resp::request::{RespCall, split_call};
+use resp::{RespReply, RespVersion};
+use runtime::follow::StreamReaderEvent;
 use stores::stores::Signals;
 use stores::stores::api::{
-    Batch, BatchError, Binary, Blob, Blocked, Limit, Mode, Outcome, PartitionId, REPLY_BYTES_MAX,
-    Ran, Read, ReadChunk, Ready, Run, RunFreeing, Signal, Stage, Store, Unit,
+    BatchError, BatchResult, BatchUnit, Binary, BlockedOnKeys, ChunkedBytes, KeyReadySignal,
+    REPLY_BYTES_MAX, Read, ReadChunk, Ready, Run, RunFreeing, Stage, Store, StoreBatch,
+    StorePartitionId, StoreSizeLimit, UnitMode, UnitOutcome,
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::errors::{self, Error, OUTCOME_UNKNOWN, TRY_AGAIN};
+use crate::errors::{self, OUTCOME_UNKNOWN, RedisErrorText, TRY_AGAIN};
 use crate::statistics::{UnitTrace, nanos_of_outcomes};
 use crate::store::{DEADLINE, StoreBackend, next_event, run_long, run_until};
 
@@ -42,10 +43,10 @@ pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(5);
 const VOLATILE_PERIOD: Duration = Duration::from_secs(2);
 
 /// The outcomes of the calls of a job, in order.
-pub(crate) type Outcomes = Vec<Result<Outcome, Error>>;
+pub(crate) type CallOutcomes = Vec<Result<UnitOutcome, RedisErrorText>>;
 
 /// The result of a batch, and the batch itself, which holds the calls of its work items.
-type BatchOutcome = (Result<Result<Ran, BatchError>, Problem>, Batch);
+type BatchOutcome = (Result<Result<BatchResult, BatchError>, Problem>, StoreBatch);
 
 /// A connection's request to a lane.
 pub(crate) enum LaneRequest {
@@ -57,11 +58,11 @@ pub(crate) enum LaneRequest {
 /// Units of one connection, which run in order. A unit that may block is a job of its own.
 pub(crate) struct LaneJob {
     works: VecDeque<PendingUnit>,
-    outcomes: Outcomes,
+    outcomes: CallOutcomes,
     /// Size of the outcomes in bytes. The memory budget counts them only once the connection has them.
     held_bytes: usize,
     deadline: Instant,
-    reply: oneshot::Sender<Outcomes>,
+    reply: oneshot::Sender<CallOutcomes>,
     /// Alive while its client waits.
     interest: Weak<()>,
     pub(crate) wait: Option<BlockedCall>,
@@ -69,7 +70,7 @@ pub(crate) struct LaneJob {
 
 struct PartitionLane {
     backend: Arc<StoreBackend>,
-    partition: PartitionId,
+    partition: StorePartitionId,
     /// Names the lane in the signals of its batches.
     sender: u64,
     /// Counts batches and blocked calls.
@@ -78,7 +79,7 @@ struct PartitionLane {
     /// Most units of the next batch. It follows how many the partition has done at once.
     units_max: usize,
     waiters: BlockedCalls,
-    signals: Option<mpsc::Receiver<Event>>,
+    signals: Option<mpsc::Receiver<StreamReaderEvent>>,
     polled_at: Instant,
     /// When the partition last made progress on a batch. Jobs that wait behind its work do not time out.
     answered_at: Instant,
@@ -91,7 +92,7 @@ impl LaneJob {
         works: Vec<PendingUnit>,
         deadline: Instant,
         interest: Weak<()>,
-    ) -> (Self, oneshot::Receiver<Outcomes>) {
+    ) -> (Self, oneshot::Receiver<CallOutcomes>) {
         let ((reply, coming), outcomes) = (oneshot::channel(), Vec::with_capacity(works.len()));
         (
             Self {
@@ -111,10 +112,10 @@ impl LaneJob {
         self.interest.strong_count() == 0
     }
 
-    fn add(&mut self, outcome: Outcome) {
-        if let Outcome::Reply(reply) = &outcome {
+    fn add(&mut self, outcome: UnitOutcome) {
+        if let UnitOutcome::Reply(reply) = &outcome {
             self.held_bytes += reply.size();
-        } else if let Outcome::Replies { replies, .. } = &outcome {
+        } else if let UnitOutcome::Replies { replies, .. } = &outcome {
             self.held_bytes += replies.0.len();
         }
         self.outcomes.push(Ok(outcome));
@@ -129,7 +130,7 @@ impl LaneJob {
 /// Runs a lane until its store has no connection.
 pub(crate) async fn run(
     backend: Arc<StoreBackend>,
-    partition: PartitionId,
+    partition: StorePartitionId,
     mut orders: mpsc::UnboundedReceiver<LaneRequest>,
 ) {
     let sender =
@@ -177,34 +178,36 @@ impl PartitionLane {
         let now = Instant::now();
         while let Some(mut job) = self.waiters.take_timed_out(now) {
             let (is_resp3, mut null) = (job.works.drain(..).any(|it| it.unit.is_resp3), Vec::new());
-            Reply::NullArray
-                .write(if is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 }, &mut null);
+            RespReply::NullArray
+                .write(if is_resp3 { RespVersion::Resp3 } else { RespVersion::Resp2 }, &mut null);
             job.wait = None;
-            drop(job.reply.send(vec![Ok(Outcome::Reply(Blob::inline(null)))]));
+            drop(job.reply.send(vec![Ok(UnitOutcome::Reply(ChunkedBytes::inline(null)))]));
         }
         if self.timer().is_some_and(|it| it <= now) {
             self.polled_at = now;
-            self.wake(&[Signal::ALL]);
+            self.wake(&[KeyReadySignal::ALL]);
         }
     }
 
-    fn on_event(&mut self, event: Option<Event>) {
+    fn on_event(&mut self, event: Option<StreamReaderEvent>) {
         match event {
-            Some(Event::Item(_, bytes)) => match Ready::decode(&bytes) {
+            Some(StreamReaderEvent::Item(_, bytes)) => match Ready::decode(&bytes) {
                 Ok(ready) if ready.sender == self.sender => {}
                 Ok(ready) => self.wake(&ready.signals),
-                Err(_) => self.wake(&[Signal::ALL]),
+                Err(_) => self.wake(&[KeyReadySignal::ALL]),
             },
-            Some(Event::Silence) => {}
-            Some(Event::Begin(_) | Event::Gap(_)) => self.wake(&[Signal::ALL]),
+            Some(StreamReaderEvent::Silence) => {}
+            Some(StreamReaderEvent::Begin(_) | StreamReaderEvent::Gap(_)) => {
+                self.wake(&[KeyReadySignal::ALL])
+            }
             None => {
                 self.signals = None;
-                self.wake(&[Signal::ALL]);
+                self.wake(&[KeyReadySignal::ALL]);
             }
         }
     }
 
-    fn wake(&mut self, signals: &[Signal]) {
+    fn wake(&mut self, signals: &[KeyReadySignal]) {
         for mut job in self.waiters.wake(signals).into_iter().rev() {
             job.deadline = Instant::now() + DEADLINE;
             self.queue.push_front(job);
@@ -233,7 +236,9 @@ impl PartitionLane {
 
     fn finish(&mut self, LaneJob { outcomes, reply, wait, .. }: LaneJob) {
         let marks = wait.map_or_default(|it| it.marks);
-        self.wake(&marks.into_iter().map(|mark| Signal { mark, count: 1 }).collect::<Vec<_>>());
+        self.wake(
+            &marks.into_iter().map(|mark| KeyReadySignal { mark, count: 1 }).collect::<Vec<_>>(),
+        );
         drop(reply.send(outcomes));
     }
 
@@ -256,7 +261,7 @@ impl PartitionLane {
                 break;
             }
             writes |= work.writes;
-            units.push(Unit { calls: std::mem::take(&mut work.unit.calls), ..work.unit });
+            units.push(BatchUnit { calls: std::mem::take(&mut work.unit.calls), ..work.unit });
         }
         let (count, began, batch) = (units.len(), Instant::now(), self.batch(units));
         let (sent, batch) =
@@ -283,14 +288,14 @@ impl PartitionLane {
         self.settle();
     }
 
-    fn batch(&mut self, units: Vec<Unit>) -> Batch {
+    fn batch(&mut self, units: Vec<BatchUnit>) -> StoreBatch {
         self.counter += 1;
         let budget = self.backend.store.borrow().as_ref().and_then(Store::partition_budget);
         let seed = self.sender.wrapping_mul(2 * self.counter + 1).rotate_left(32);
-        Batch { units, budget, seed, sender: self.sender }
+        StoreBatch { units, budget, seed, sender: self.sender }
     }
 
-    async fn ask(&self, batch: Batch, deadline: Instant) -> BatchOutcome {
+    async fn ask(&self, batch: StoreBatch, deadline: Instant) -> BatchOutcome {
         let (partition, read) = (&self.partition, Read { batch, skip_bytes: 0 });
         let ran = run_long(&self.backend.pass, deadline, async |cx| {
             let ran = cx.try_ask(partition, &read).await?;
@@ -303,7 +308,7 @@ impl PartitionLane {
         (ran, read.batch)
     }
 
-    async fn call(&self, batch: Batch, deadline: Instant) -> BatchOutcome {
+    async fn call(&self, batch: StoreBatch, deadline: Instant) -> BatchOutcome {
         let (pass, partition, run) = (&self.backend.pass, &self.partition, Run(batch));
         let ran = run_long(pass, deadline, async |cx| cx.try_call(partition, &run).await).await;
         if !ran.as_ref().is_err_and(|it| it.class.status == 507) {
@@ -319,7 +324,7 @@ impl PartitionLane {
         self.queue.iter_mut().flat_map(|it| &mut it.works).nth(unit).expect("it was sent")
     }
 
-    fn distribute(&mut self, ran: Ran, sent: usize, took: Duration) {
+    fn distribute(&mut self, ran: BatchResult, sent: usize, took: Duration) {
         let (mut finished, mut done) = (Vec::new(), 0);
         let times = nanos_of_outcomes(&ran.steps, took);
         for (outcome, nanos) in ran.outcomes.into_iter().zip(times) {
@@ -334,18 +339,18 @@ impl PartitionLane {
             }
             done += 1;
             match outcome {
-                Outcome::Blocked(blocked) if work.unit.calls.chunks.is_empty() => {
+                UnitOutcome::Blocked(blocked) if work.unit.calls.chunks.is_empty() => {
                     let job = self.queue.pop_front().expect("it was at the front");
                     self.park(job, work, blocked);
                     continue;
                 }
-                Outcome::Blocked(_) => {
-                    job.outcomes.push(Err(errors::of_limit(Limit::BlockedBytes)));
+                UnitOutcome::Blocked(_) => {
+                    job.outcomes.push(Err(errors::of_limit(StoreSizeLimit::BlockedBytes)));
                 }
-                Outcome::Part { .. } => {
+                UnitOutcome::Part { .. } => {
                     unreachable!("no leader replies in parts")
                 }
-                Outcome::Reply(_) | Outcome::Replies { .. } | Outcome::Watched(_) => {
+                UnitOutcome::Reply(_) | UnitOutcome::Replies { .. } | UnitOutcome::Watched(_) => {
                     job.add(outcome);
                 }
             }
@@ -362,18 +367,18 @@ impl PartitionLane {
         &mut self,
         mut job: LaneJob,
         mut work: PendingUnit,
-        Blocked { marks, timeout_ms, pinned }: Blocked,
+        BlockedOnKeys { marks, timeout_ms, pinned }: BlockedOnKeys,
     ) {
         if job.wait.is_none() {
             let mut calls = &work.unit.calls.inline.0[..];
-            let client = Unit::split_client(&mut calls);
+            let client = BatchUnit::split_client(&mut calls);
             let mut words = split_call(&mut calls).unwrap_or_default();
             for (index, word) in &pinned {
                 words[*index as usize] = &word.0;
             }
-            let call = Call::of(&words).into_bytes();
-            let call = client.map(|it| Unit::with_client(it, &call)).unwrap_or(call);
-            (work.unit.calls, work.unit.mode) = (Blob::inline(call), Mode::Retry);
+            let call = RespCall::of(&words).into_bytes();
+            let call = client.map(|it| BatchUnit::with_client(it, &call)).unwrap_or(call);
+            (work.unit.calls, work.unit.mode) = (ChunkedBytes::inline(call), UnitMode::Retry);
             self.counter += 1;
             let until = Instant::now()
                 .checked_add(Duration::from_millis(timeout_ms))
@@ -413,7 +418,7 @@ impl PartitionLane {
                 return self.units_max = unit as usize;
             }
             // The first unit of a batch has the most room for its reply.
-            BatchError::Limit { unit: unit @ 1.., limit: Limit::ReplyBytes } => {
+            BatchError::Limit { unit: unit @ 1.., limit: StoreSizeLimit::ReplyBytes } => {
                 return self.units_max = unit.into();
             }
             BatchError::Limit { unit, .. } => unit.into(),
@@ -440,7 +445,7 @@ impl PartitionLane {
     }
 
     async fn failed(&mut self, problem: &Problem, count: usize) {
-        let is_unknown = Effect::of(problem.class) == Effect::Unknown;
+        let is_unknown = ProblemEffect::of(problem.class) == ProblemEffect::Unknown;
         if !is_unknown && matches!(problem.class.status, 503 | 504) {
             return sleep(RETRY_PAUSE).await;
         }
@@ -456,7 +461,7 @@ impl PartitionLane {
             job.fail(TRY_AGAIN);
         }
         // The batch may have had signals, which this lane would take for known.
-        self.wake(&[Signal::ALL]);
+        self.wake(&[KeyReadySignal::ALL]);
     }
 }
 
@@ -468,13 +473,13 @@ const JOINED_BYTES_MAX: usize = 8_000;
 
 /// A unit that is to run.
 pub(crate) struct PendingUnit {
-    pub(crate) unit: Unit,
+    pub(crate) unit: BatchUnit,
     /// Number of the replies that it owes.
     pub(crate) count: usize,
     /// Whether it is sent as a command.
     pub(crate) writes: bool,
     /// The reason for which it does not run. It is reported after the units before it have run.
-    pub(crate) error: Option<Error>,
+    pub(crate) error: Option<RedisErrorText>,
     pub(crate) trace: UnitTrace,
 }
 
@@ -484,7 +489,7 @@ impl PendingUnit {
         let has_room = self.unit.calls.bytes() + call.len() <= JOINED_BYTES_MAX;
         if has_room {
             self.unit.calls.inline.0.extend_from_slice(call);
-            (self.unit.mode, self.count) = (Mode::Pipeline, self.count + 1);
+            (self.unit.mode, self.count) = (UnitMode::Pipeline, self.count + 1);
         }
         has_room
     }
@@ -502,7 +507,11 @@ impl PendingUnit {
             return vec![self];
         }
         let single = |call| Self {
-            unit: Unit { calls: Blob::inline(call), mode: Mode::Single, ..self.unit },
+            unit: BatchUnit {
+                calls: ChunkedBytes::inline(call),
+                mode: UnitMode::Single,
+                ..self.unit
+            },
             count: 1,
             writes: self.writes,
             error: self.error.clone(),
@@ -545,10 +554,10 @@ impl BlockedCalls {
     }
 
     /// Takes out the jobs that signals are for, in their order.
-    pub(crate) fn wake(&mut self, signals: &[Signal]) -> Vec<LaneJob> {
+    pub(crate) fn wake(&mut self, signals: &[KeyReadySignal]) -> Vec<LaneJob> {
         let mut woken = BTreeMap::new();
-        for Signal { mark, count } in signals {
-            let marks = if *mark == Signal::ALL.mark {
+        for KeyReadySignal { mark, count } in signals {
+            let marks = if *mark == KeyReadySignal::ALL.mark {
                 (0, 0)..=(u64::MAX, u64::MAX)
             } else {
                 (*mark, 0)..=(*mark, u64::MAX)
@@ -601,9 +610,13 @@ const AT_ONCE: usize = 16;
 
 impl StoreBackend {
     /// Stores the chunks of some calls, and returns the blob that names them.
-    pub(crate) async fn stage(&self, partition: PartitionId, calls: &[u8]) -> Result<Blob, Error> {
+    pub(crate) async fn stage(
+        &self,
+        partition: StorePartitionId,
+        calls: &[u8],
+    ) -> Result<ChunkedBytes, RedisErrorText> {
         let mut chunks = Vec::new();
-        let mut blob = Blob::of_calls(calls, &mut |bytes| {
+        let mut blob = ChunkedBytes::of_calls(calls, &mut |bytes| {
             chunks.push(Stage(Binary(bytes.to_vec())));
             Some(chunks.len() as u64 - 1)
         });
@@ -617,7 +630,11 @@ impl StoreBackend {
     }
 
     /// Tries until its deadline: a shard takes no commands while it writes a large one to its tables.
-    async fn stage_chunk(&self, partition: PartitionId, chunk: Stage) -> Result<u64, Error> {
+    async fn stage_chunk(
+        &self,
+        partition: StorePartitionId,
+        chunk: Stage,
+    ) -> Result<u64, RedisErrorText> {
         let deadline = Instant::now() + DEADLINE;
         loop {
             let staged =
@@ -634,10 +651,10 @@ impl StoreBackend {
     /// Appends the bytes of a blob. It fails when a volatile partition has lost them; the command has run then.
     pub(crate) async fn fetch(
         &self,
-        partition: PartitionId,
-        blob: &Blob,
+        partition: StorePartitionId,
+        blob: &ChunkedBytes,
         to: &mut Vec<u8>,
-    ) -> Result<(), Error> {
+    ) -> Result<(), RedisErrorText> {
         let (start, mut pieces) = (to.len(), blob.pieces().collect::<Vec<_>>().into_iter());
         to.reserve(blob.bytes());
         for chunks in blob.chunks.chunks(AT_ONCE) {

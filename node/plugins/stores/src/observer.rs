@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 use stores::stores::api::{
-    EventClasses, KeyObservers, ObserveKeys, PartitionId, ReadKeyObservers, Topic,
+    EventClasses, KeyObservers, ObserveKeys, PubSubTopic, ReadKeyObservers, StorePartitionId,
 };
-use stores::stores::commands::info::Info;
+use stores::stores::commands::info::InfoReply;
 use tasks::Shared;
 use tokio::time::{Instant, sleep};
 
-use crate::errors::{Error, OUTCOME_UNKNOWN};
-use crate::hub::Inbox;
+use crate::errors::{OUTCOME_UNKNOWN, RedisErrorText};
+use crate::hub::PushSender;
 use crate::store::{DEADLINE, OpenStore, StoreBackend, run_until};
 use crate::tracking::{ClientCaches, InvalidationTracker};
 
@@ -24,7 +24,7 @@ pub(crate) const SWEEP_PERIOD: Duration = Duration::from_millis(200);
 #[derive(Default)]
 pub(crate) struct KeyspaceObservers {
     /// The inboxes of all connections, by connection id.
-    pub(crate) inboxes: Shared<BTreeMap<u64, Inbox>>,
+    pub(crate) inboxes: Shared<BTreeMap<u64, PushSender>>,
     pub(crate) caches: Arc<Shared<ClientCaches>>,
     /// Alive while a connection tracks keys.
     pub(crate) tracker: Shared<Weak<InvalidationTracker>>,
@@ -33,12 +33,15 @@ pub(crate) struct KeyspaceObservers {
 }
 
 /// `CONFIG GET notify-keyspace-events`
-pub(crate) async fn notifications(store: &OpenStore) -> Result<String, Error> {
+pub(crate) async fn notifications(store: &OpenStore) -> Result<String, RedisErrorText> {
     Ok(store.backend.read_observers(store.first.hub()).await?.setting.classes.to_string())
 }
 
 /// `CONFIG SET notify-keyspace-events`. All partitions have the setting before the reply.
-pub(crate) async fn set_notifications(store: &OpenStore, letters: &[u8]) -> Result<(), Error> {
+pub(crate) async fn set_notifications(
+    store: &OpenStore,
+    letters: &[u8],
+) -> Result<(), RedisErrorText> {
     let classes = EventClasses::parse(letters).ok_or(
         "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'.",
     )?;
@@ -53,9 +56,9 @@ pub(crate) async fn set_notifications(store: &OpenStore, letters: &[u8]) -> Resu
 }
 
 /// Whether a topic may get keyspace notifications.
-pub(crate) fn is_of_keyspace(topic: &Topic) -> bool {
+pub(crate) fn is_of_keyspace(topic: &PubSubTopic) -> bool {
     let difference = topic.name().iter().zip(b"__key").find(|it| it.0 != it.1);
-    let is_pattern = matches!(topic, Topic::Pattern(_));
+    let is_pattern = matches!(topic, PubSubTopic::Pattern(_));
     topic.name().starts_with(b"__key")
         || is_pattern && difference.is_some_and(|it| b"*?[\\".contains(it.0))
 }
@@ -75,7 +78,7 @@ pub(crate) fn sweeper(store: &OpenStore) -> Arc<()> {
     })
 }
 
-async fn sweep(backend: Arc<StoreBackend>, partition: PartitionId, interest: Weak<()>) {
+async fn sweep(backend: Arc<StoreBackend>, partition: StorePartitionId, interest: Weak<()>) {
     while interest.strong_count() > 0 {
         if let Err(error) = backend.sweep(partition).await {
             tracing::debug!(%partition, error, "sweep of a volatile partition failed; retrying");
@@ -86,15 +89,15 @@ async fn sweep(backend: Arc<StoreBackend>, partition: PartitionId, interest: Wea
 
 impl OpenStore {
     /// Adds the subscriptions and the caching clients of this node to `INFO`.
-    pub(crate) fn report_observers(&self, info: &mut Info) {
+    pub(crate) fn report_observers(&self, info: &mut InfoReply) {
         let mut counts =
             [("pubsub_channels", 0), ("pubsub_patterns", 0), ("pubsubshard_channels", 0)];
         self.backend.subscribers.with(|all| {
             for topic in all.keys() {
                 match topic {
-                    Topic::Channel(_) => counts[0].1 += 1_usize,
-                    Topic::Pattern(_) => counts[1].1 += 1,
-                    Topic::Shard(_) => counts[2].1 += 1,
+                    PubSubTopic::Channel(_) => counts[0].1 += 1_usize,
+                    PubSubTopic::Pattern(_) => counts[1].1 += 1,
+                    PubSubTopic::Shard(_) => counts[2].1 += 1,
                 }
             }
         });
@@ -105,7 +108,7 @@ impl OpenStore {
 
 impl StoreBackend {
     /// Sweeps a volatile partition if notifications are on. That brings it their setting, which it loses with its keys.
-    async fn sweep(&self, partition: PartitionId) -> Result<(), Error> {
+    async fn sweep(&self, partition: StorePartitionId) -> Result<(), RedisErrorText> {
         let read = run_until(&self.pass, Instant::now() + DEADLINE, async |cx| {
             Ok(cx.ask_many_recent([(partition.hub(), ReadKeyObservers {})]).await?.remove(0)?)
         });
@@ -118,9 +121,9 @@ impl StoreBackend {
 
     pub(crate) async fn observe(
         &self,
-        partition: PartitionId,
+        partition: StorePartitionId,
         command: ObserveKeys,
-    ) -> Result<KeyObservers, Error> {
+    ) -> Result<KeyObservers, RedisErrorText> {
         run_until(&self.pass, Instant::now() + DEADLINE, async |cx| {
             cx.call(&partition, &command).await
         })
@@ -129,8 +132,8 @@ impl StoreBackend {
 
     pub(crate) async fn read_observers(
         &self,
-        partition: PartitionId,
-    ) -> Result<KeyObservers, Error> {
+        partition: StorePartitionId,
+    ) -> Result<KeyObservers, RedisErrorText> {
         run_until(&self.pass, Instant::now() + DEADLINE, async |cx| {
             cx.ask(&partition, &ReadKeyObservers {}).await
         })

@@ -9,8 +9,8 @@ use std::time::Duration;
 use config::{Config, Section, SettingError};
 use entity::{Id, Method, Permission};
 use gateway::Gateway;
-use gateway::action::Action;
-use gateway::own_port::Port;
+use gateway::action::ActionSpec;
+use gateway::own_port::PortSpec;
 use gateway::part::{Mount, OpenError, Part};
 use prometheus::{IntCounter, IntGauge};
 use serde::Deserialize;
@@ -95,7 +95,7 @@ impl Part for RedisPort {
         });
         node.gateway.metrics.add(server.connections.clone());
         node.gateway.metrics.add(server.commands.clone());
-        let ports = Action {
+        let ports = ActionSpec {
             name: "ListStorePorts",
             method: Method::Get,
             path: "/v2/operator/store-ports",
@@ -139,7 +139,8 @@ impl RedisServer {
         name: &'static str,
         address: SocketAddr,
     ) -> Result<SocketAddr, OpenError> {
-        let port = Port { name, address, plain_refusal: Some(b"-ERR this port speaks TLS\r\n") };
+        let port =
+            PortSpec { name, address, plain_refusal: Some(b"-ERR this port speaks TLS\r\n") };
         let server = Arc::clone(self);
         node.listen(port, move |it| connection::serve(Arc::clone(&server), it))
     }

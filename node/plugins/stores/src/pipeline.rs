@@ -7,22 +7,25 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use gateway::admission::Pass;
-use gateway::limiter::Scope;
+use gateway::limiter::LimitScope;
 use resp::number::parse_integer;
 use resp::reply::write_array_head;
-use resp::request::{CALL_BYTES_MAX, Call};
-use resp::{Protocol, Reply};
+use resp::request::{CALL_BYTES_MAX, RespCall};
+use resp::{RespReply, RespVersion};
 use stores::stores::api::{
-    Blob, INLINE_BYTES_MAX, Limit, Mode, Outcome, PartitionId, Unit, WATCHED_MAX, slot_of,
+    BatchUnit, ChunkedBytes, INLINE_BYTES_MAX, StorePartitionId, StoreSizeLimit, UnitMode,
+    UnitOutcome, WATCHED_MAX, slot_of,
 };
-use stores::stores::commands::dispatch::{ALL_PARTITIONS, CHANNELS, Command, NO_SCRIPT, database};
+use stores::stores::commands::dispatch::{
+    ALL_PARTITIONS, CHANNELS, NO_SCRIPT, RedisCommandSpec, database,
+};
 use stores::stores::commands::{scan, slots};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use crate::connection::RedisConnection;
-use crate::errors::{self, Error, OUTCOME_UNKNOWN, RedisCallError, TRY_AGAIN};
-use crate::lane::{LaneJob, LaneRequest, Outcomes, PendingUnit};
+use crate::errors::{self, OUTCOME_UNKNOWN, RedisCallError, RedisErrorText, TRY_AGAIN};
+use crate::lane::{CallOutcomes, LaneJob, LaneRequest, PendingUnit};
 use crate::socket::OUTPUT_BYTES_MAX;
 use crate::store::{DEADLINE, enter};
 
@@ -33,7 +36,7 @@ const STALL_MAX: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub(crate) struct Pipeline {
     owed: Vec<PendingReply>,
-    works: BTreeMap<PartitionId, Vec<PendingUnit>>,
+    works: BTreeMap<StorePartitionId, Vec<PendingUnit>>,
     /// Whether a call of this read has timed out. The later ones are refused: their client may have given up.
     pub(crate) is_late: bool,
     /// Whether the client has given up, so that the calls of later reads are refused too.
@@ -58,22 +61,22 @@ pub(crate) enum ReplyMode {
 enum PendingReply {
     Known(Vec<u8>),
     /// A partition, and the number of its next replies that belong here.
-    Of(PartitionId, usize),
+    Of(StorePartitionId, usize),
 }
 
 /// The outcomes that are coming from each partition.
-type PendingOutcomes = Vec<(PartitionId, oneshot::Receiver<Outcomes>)>;
+type PendingOutcomes = Vec<(StorePartitionId, oneshot::Receiver<CallOutcomes>)>;
 
 impl Pipeline {
     /// Whether calls wait to be sent to another partition than this one.
-    fn has_other_than(&self, partition: PartitionId) -> bool {
+    fn has_other_than(&self, partition: StorePartitionId) -> bool {
         self.works.keys().any(|it| *it != partition)
     }
 }
 
 impl RedisConnection {
     /// Answers a call, behind those before it.
-    pub(crate) fn reply(&mut self, reply: &Reply) {
+    pub(crate) fn reply(&mut self, reply: &RespReply) {
         if self.is_muted() {
             return;
         }
@@ -90,22 +93,22 @@ impl RedisConnection {
     }
 
     /// `CLIENT REPLY`
-    pub(crate) fn choose_replies(&mut self, word: &[u8]) -> Result<Reply, Error> {
+    pub(crate) fn choose_replies(&mut self, word: &[u8]) -> Result<RespReply, RedisErrorText> {
         self.pipeline.replies = match &*word.to_ascii_lowercase() {
             b"on" => ReplyMode::On,
             b"skip" if self.pipeline.replies != ReplyMode::Off => ReplyMode::SkipNext,
             b"off" | b"skip" => ReplyMode::Off,
             _ => return Err("ERR syntax error".to_owned()),
         };
-        Ok(Reply::ok())
+        Ok(RespReply::ok())
     }
 
     /// Adds a unit to those that [`RedisConnection::settle`] sends and answers.
     pub(crate) async fn submit(
         &mut self,
-        partition: PartitionId,
+        partition: StorePartitionId,
         calls: Vec<u8>,
-        mode: Mode,
+        mode: UnitMode,
         writes: bool,
     ) -> Result<(), RedisCallError> {
         let work = self.work(partition, calls, mode, writes).await?;
@@ -116,7 +119,12 @@ impl RedisConnection {
 
     /// Adds a call to the unit of the one before it, and returns whether that was possible. Scripts stay apart, because a
     /// refused call of a shared unit is tried twice.
-    pub(crate) fn join(&mut self, partition: PartitionId, command: &Command, call: &[u8]) -> bool {
+    pub(crate) fn join(
+        &mut self,
+        partition: StorePartitionId,
+        command: &RedisCommandSpec,
+        call: &[u8],
+    ) -> bool {
         let Some(&PendingReply::Of(last, _)) = self.pipeline.owed.last() else { return false };
         if last != partition || command.has(NO_SCRIPT) || self.is_noloop() {
             return false;
@@ -167,10 +175,10 @@ impl RedisConnection {
     /// Runs a unit on some partitions, behind all others, and returns the outcomes instead of sending them.
     pub(crate) async fn ask(
         &mut self,
-        partitions: impl IntoIterator<Item = PartitionId>,
-        (calls, mode): (&[u8], Mode),
+        partitions: impl IntoIterator<Item = StorePartitionId>,
+        (calls, mode): (&[u8], UnitMode),
         writes: bool,
-    ) -> Result<Vec<(PartitionId, Outcome)>, RedisCallError> {
+    ) -> Result<Vec<(StorePartitionId, UnitOutcome)>, RedisCallError> {
         self.settle().await?;
         let (mut works, mut outcomes) = (BTreeMap::new(), Vec::new());
         for partition in partitions {
@@ -194,12 +202,12 @@ impl RedisConnection {
     /// Runs a call that may block. It reads on meanwhile, to notice a client that disconnects.
     pub(crate) async fn block(
         &mut self,
-        partition: PartitionId,
-        call: Call,
+        partition: StorePartitionId,
+        call: RespCall,
         writes: bool,
     ) -> Result<(), RedisCallError> {
         self.settle().await?;
-        let work = self.work(partition, call.into_bytes(), Mode::Single, writes).await?;
+        let work = self.work(partition, call.into_bytes(), UnitMode::Single, writes).await?;
         let interest = Arc::new(());
         let (_pass, mut sent) = self.send([(partition, vec![work])].into(), &interest).await;
         let (_, mut coming) = sent.remove(0);
@@ -221,31 +229,34 @@ impl RedisConnection {
 
     async fn work(
         &mut self,
-        partition: PartitionId,
+        partition: StorePartitionId,
         calls: Vec<u8>,
-        mode: Mode,
+        mode: UnitMode,
         writes: bool,
     ) -> Result<PendingUnit, RedisCallError> {
         let trace = self.trace(&calls);
-        let calls =
-            if writes && self.is_noloop() { Unit::with_client(self.id, &calls) } else { calls };
+        let calls = if writes && self.is_noloop() {
+            BatchUnit::with_client(self.id, &calls)
+        } else {
+            calls
+        };
         let calls = if calls.len() <= INLINE_BYTES_MAX {
-            Blob::inline(calls)
+            ChunkedBytes::inline(calls)
         } else {
             Box::pin(self.stage(partition, &calls)).await?
         };
         let is_read_only = self.grant.as_ref().is_none_or(|it| it.is_read_only);
-        let is_resp3 = self.protocol == Protocol::Resp3;
-        let unit = Unit { calls, mode, database: self.database, is_resp3, is_read_only };
+        let is_resp3 = self.protocol == RespVersion::Resp3;
+        let unit = BatchUnit { calls, mode, database: self.database, is_resp3, is_read_only };
         Ok(PendingUnit { unit, count: 1, writes: writes && !is_read_only, error: None, trace })
     }
 
     /// Stores long calls. That may take longer than their client waits, and one that has gone will send them again.
     async fn stage(
         &mut self,
-        partition: PartitionId,
+        partition: StorePartitionId,
         calls: &[u8],
-    ) -> Result<Blob, RedisCallError> {
+    ) -> Result<ChunkedBytes, RedisCallError> {
         self.settle().await?;
         if self.pipeline.is_late {
             return Err(TRY_AGAIN.into());
@@ -260,8 +271,8 @@ impl RedisConnection {
 
     async fn run_works(
         &mut self,
-        works: BTreeMap<PartitionId, Vec<PendingUnit>>,
-    ) -> BTreeMap<PartitionId, <Outcomes as IntoIterator>::IntoIter> {
+        works: BTreeMap<StorePartitionId, Vec<PendingUnit>>,
+    ) -> BTreeMap<StorePartitionId, <CallOutcomes as IntoIterator>::IntoIter> {
         let (began, mut outcomes) = (Instant::now(), BTreeMap::new());
         let (is_volatile, is_tracked) = (
             self.store().first.is_volatile,
@@ -301,12 +312,12 @@ impl RedisConnection {
     /// Sends works to their lanes, as one request to the rate limits.
     async fn send(
         &mut self,
-        works: BTreeMap<PartitionId, Vec<PendingUnit>>,
+        works: BTreeMap<StorePartitionId, Vec<PendingUnit>>,
         interest: &Arc<()>,
     ) -> (Option<Pass>, PendingOutcomes) {
         let (deadline, secret) =
             (Instant::now() + DEADLINE, self.grant.as_ref().and_then(|it| it.secret.as_deref()));
-        let pass = enter(&self.server.gateway, &self.visitor, secret, Scope::All).await;
+        let pass = enter(&self.server.gateway, &self.visitor, secret, LimitScope::All).await;
         self.store().await_subscriptions(deadline).await;
         self.pipeline.write_deadline =
             works.values().flatten().any(|it| it.writes).then_some(deadline);
@@ -328,34 +339,35 @@ impl RedisConnection {
     /// Sends the reply of an outcome. There is none if its lane has panicked.
     pub(crate) async fn write(
         &mut self,
-        partition: PartitionId,
-        outcome: Option<Result<Outcome, Error>>,
+        partition: StorePartitionId,
+        outcome: Option<Result<UnitOutcome, RedisErrorText>>,
     ) -> Result<(), RedisCallError> {
         if self.is_muted() {
             return Ok(());
         }
         let written = match outcome {
-            Some(Ok(Outcome::Reply(reply))) if reply.chunks.is_empty() => {
+            Some(Ok(UnitOutcome::Reply(reply))) if reply.chunks.is_empty() => {
                 self.socket.output.extend_from_slice(&reply.inline.0);
                 return Ok(());
             }
-            Some(Ok(Outcome::Replies { replies, .. })) => {
+            Some(Ok(UnitOutcome::Replies { replies, .. })) => {
                 self.socket.output.extend_from_slice(&replies.0);
                 return Ok(());
             }
-            Some(Ok(Outcome::Reply(reply))) => {
+            Some(Ok(UnitOutcome::Reply(reply))) => {
                 self.await_room(reply.bytes()).await?;
                 let backend = Arc::clone(&self.store().backend);
                 Box::pin(backend.fetch(partition, &reply, &mut self.socket.output)).await
             }
             Some(Err(error)) => Err(error),
-            Some(Ok(Outcome::Part { .. } | Outcome::Blocked(_) | Outcome::Watched(_))) | None => {
-                Err(OUTCOME_UNKNOWN.to_owned())
-            }
+            Some(Ok(
+                UnitOutcome::Part { .. } | UnitOutcome::Blocked(_) | UnitOutcome::Watched(_),
+            ))
+            | None => Err(OUTCOME_UNKNOWN.to_owned()),
         };
         if let Err(error) = written {
             self.count_error(&error);
-            Reply::Error(error).write(self.protocol, &mut self.socket.output);
+            RespReply::Error(error).write(self.protocol, &mut self.socket.output);
         }
         Ok(())
     }
@@ -414,7 +426,7 @@ const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot"
 pub(crate) struct KeyPlacement(Option<u16>);
 
 /// Whether the connection answers a call itself, also within a transaction.
-fn is_own(command: &Command, words: &[&[u8]]) -> bool {
+fn is_own(command: &RedisCommandSpec, words: &[&[u8]]) -> bool {
     !command.is_stored()
         || command.name == "info"
         || command.name == "cluster" && !slots::reads_keys(words[1])
@@ -424,10 +436,10 @@ impl KeyPlacement {
     /// Adds the keys of a call, or the slot that it names.
     fn add_call(
         &mut self,
-        first: PartitionId,
-        command: &Command,
+        first: StorePartitionId,
+        command: &RedisCommandSpec,
         words: &[&[u8]],
-    ) -> Result<(), Error> {
+    ) -> Result<(), RedisErrorText> {
         let slot =
             words.get(2).filter(|_| command.name == "cluster").and_then(|it| slots::parse_slot(it));
         match slot {
@@ -439,21 +451,21 @@ impl KeyPlacement {
     /// Adds keys, which have to be in the slot of those before in a sharded store.
     pub(crate) fn add<'a>(
         &mut self,
-        first: PartitionId,
+        first: StorePartitionId,
         keys: impl FnOnce() -> Vec<&'a [u8]>,
-    ) -> Result<(), Error> {
+    ) -> Result<(), RedisErrorText> {
         if first.count == 1 {
             return Ok(());
         }
         keys().into_iter().try_for_each(|key| self.add_slot(slot_of(key)))
     }
 
-    fn add_slot(&mut self, slot: u16) -> Result<(), Error> {
+    fn add_slot(&mut self, slot: u16) -> Result<(), RedisErrorText> {
         if *self.0.get_or_insert(slot) == slot { Ok(()) } else { Err(CROSS_SLOT.to_owned()) }
     }
 
     /// The partition of the keys, or the first one without any.
-    pub(crate) fn partition(self, first: PartitionId) -> PartitionId {
+    pub(crate) fn partition(self, first: StorePartitionId) -> StorePartitionId {
         self.0.map_or(first, |slot| first.of_slot(slot))
     }
 }
@@ -462,9 +474,9 @@ impl RedisConnection {
     /// The partition that a call is sent to. None: it has been answered.
     pub(crate) async fn route(
         &mut self,
-        command: &'static Command,
+        command: &'static RedisCommandSpec,
         words: &[&[u8]],
-    ) -> Result<Option<PartitionId>, RedisCallError> {
+    ) -> Result<Option<StorePartitionId>, RedisCallError> {
         self.observe(command, words);
         if is_own(command, words) || matches!(command.name, "ping" | "echo" | "select" | "unwatch")
         {
@@ -501,14 +513,14 @@ impl RedisConnection {
     /// Runs a call on some partitions, and returns their replies in RESP, or the first error.
     async fn replies(
         &mut self,
-        partitions: impl IntoIterator<Item = PartitionId>,
+        partitions: impl IntoIterator<Item = StorePartitionId>,
         words: &[&[u8]],
         writes: bool,
     ) -> Result<Vec<Vec<u8>>, RedisCallError> {
-        let (backend, call) = (Arc::clone(&self.store().backend), Call::of(words).into_bytes());
+        let (backend, call) = (Arc::clone(&self.store().backend), RespCall::of(words).into_bytes());
         let (mut replies, mut total_bytes) = (Vec::new(), 0);
-        for (partition, outcome) in self.ask(partitions, (&call, Mode::Single), writes).await? {
-            let (Outcome::Reply(reply), mut bytes) = (outcome, Vec::new()) else {
+        for (partition, outcome) in self.ask(partitions, (&call, UnitMode::Single), writes).await? {
+            let (UnitOutcome::Reply(reply), mut bytes) = (outcome, Vec::new()) else {
                 return Err(OUTCOME_UNKNOWN.into());
             };
             total_bytes += reply.bytes();
@@ -527,7 +539,7 @@ impl RedisConnection {
     /// Runs a call on every partition, and merges the replies. It is not atomic.
     async fn broadcast(
         &mut self,
-        command: &Command,
+        command: &RedisCommandSpec,
         words: &[&[u8]],
     ) -> Result<(), RedisCallError> {
         let first = self.store().first;
@@ -535,7 +547,7 @@ impl RedisConnection {
         let number = |reply: &Vec<u8>| header(&mut &reply[..]);
         let mut merged = Vec::new();
         match command.name {
-            "dbsize" => Reply::Integer(replies.iter().filter_map(number).sum())
+            "dbsize" => RespReply::Integer(replies.iter().filter_map(number).sum())
                 .write(self.protocol, &mut merged),
             "keys" => {
                 let mut arrays: Vec<_> = replies.iter().map(Vec::as_slice).collect();
@@ -566,7 +578,7 @@ impl RedisConnection {
     /// is deleted already, or loaded with the same source, is no error.
     async fn manage_functions(
         &mut self,
-        command: &Command,
+        command: &RedisCommandSpec,
         words: &[&[u8]],
     ) -> Result<(), RedisCallError> {
         let error = match self.broadcast(command, words).await {
@@ -580,11 +592,11 @@ impl RedisConnection {
                 let list =
                     [b"function", &b"list"[..], b"withcode", b"libraryname", name.as_bytes()];
                 let (first, mut code) = (self.store().first, Vec::new());
-                Reply::bulk(source).write(self.protocol, &mut code);
+                RespReply::bulk(source).write(self.protocol, &mut code);
                 let listed = self.replies(first.siblings(), &list, false).await?;
-                listed.iter().all(|it| it.ends_with(&code)).then(|| Reply::bulk(name))
+                listed.iter().all(|it| it.ends_with(&code)).then(|| RespReply::bulk(name))
             }
-            _ => (error == "ERR Library not found").then(Reply::ok),
+            _ => (error == "ERR Library not found").then(RespReply::ok),
         };
         self.reply(&reply.ok_or(error)?);
         Ok(())
@@ -592,19 +604,19 @@ impl RedisConnection {
 }
 
 /// An empty store's reply to a call that begins to list or count keys or subscribers.
-fn empty_reply(command: &Command, words: &[&[u8]]) -> Option<Reply> {
+fn empty_reply(command: &RedisCommandSpec, words: &[&[u8]]) -> Option<RespReply> {
     match command.name {
-        "dbsize" => Some(Reply::Integer(0)),
-        "keys" => Some(Reply::Array(Vec::new())),
+        "dbsize" => Some(RespReply::Integer(0)),
+        "keys" => Some(RespReply::Array(Vec::new())),
         "scan" if words[1] == b"0" => {
-            Some(Reply::Array(vec!["0".into(), Reply::Array(Vec::new())]))
+            Some(RespReply::Array(vec!["0".into(), RespReply::Array(Vec::new())]))
         }
         "pubsub" => match (&*words[1].to_ascii_lowercase(), &words[2..]) {
-            (b"channels" | b"shardchannels", [] | [_]) => Some(Reply::Array(Vec::new())),
-            (b"numsub" | b"shardnumsub", names) => {
-                Some(Reply::array(names.iter().flat_map(|it| [Reply::bulk(it), Reply::Integer(0)])))
-            }
-            (b"numpat", []) => Some(Reply::Integer(0)),
+            (b"channels" | b"shardchannels", [] | [_]) => Some(RespReply::Array(Vec::new())),
+            (b"numsub" | b"shardnumsub", names) => Some(RespReply::array(
+                names.iter().flat_map(|it| [RespReply::bulk(it), RespReply::Integer(0)]),
+            )),
+            (b"numpat", []) => Some(RespReply::Integer(0)),
             _ => None,
         },
         _ => None,
@@ -639,8 +651,8 @@ pub(crate) struct QueuedTransaction {
 
 /// A call such as `INFO`, which the connection answers when the transaction has committed.
 struct DeferredCall {
-    command: &'static Command,
-    call: Call,
+    command: &'static RedisCommandSpec,
+    call: RespCall,
     /// Random bytes that the partition echoes where the reply belongs.
     marker: Vec<u8>,
 }
@@ -665,7 +677,7 @@ impl RedisConnection {
     /// Adds a call to the transaction.
     pub(crate) fn enqueue(
         &mut self,
-        command: &'static Command,
+        command: &'static RedisCommandSpec,
         words: &[&[u8]],
     ) -> Result<(), RedisCallError> {
         let (first, is_own) = (self.store().first, is_own(command, words));
@@ -676,7 +688,7 @@ impl RedisConnection {
         }
         self.observe(command, words);
         let transaction = self.transaction.get_or_insert_default();
-        let mut call = Call::of(words);
+        let mut call = RespCall::of(words);
         if is_own {
             if transaction.deferred.len() == DEFERRED_MAX {
                 return Err(format!(
@@ -685,7 +697,7 @@ impl RedisConnection {
                 .into());
             }
             let marker = self.server.gateway.driver.ports.secret().to_vec();
-            let own = std::mem::replace(&mut call, Call::of(&[&b"echo"[..], &marker[..]]));
+            let own = std::mem::replace(&mut call, RespCall::of(&[&b"echo"[..], &marker[..]]));
             transaction.deferred.push(DeferredCall { command, call: own, marker });
             transaction.deferred_bytes +=
                 words.iter().map(|it| it.len() + size_of::<u32>()).sum::<usize>();
@@ -695,53 +707,53 @@ impl RedisConnection {
         transaction.calls.append(&mut call.into_bytes());
         transaction.count += 1;
         if transaction.bytes() > CALL_BYTES_MAX {
-            return Err(errors::of_limit(Limit::CallBytes).into());
+            return Err(errors::of_limit(StoreSizeLimit::CallBytes).into());
         }
         transaction.writes |= command.may_write();
         if command.name == "select" {
             transaction.database = database(words[1], first.count).ok().or(transaction.database);
         }
-        self.reply(&Reply::Status("QUEUED".to_owned()));
+        self.reply(&RespReply::Status("QUEUED".to_owned()));
         Ok(())
     }
 
-    pub(crate) fn multi(&mut self) -> Reply {
+    pub(crate) fn multi(&mut self) -> RespReply {
         if self.transaction.is_some() {
-            return Reply::Error("ERR MULTI calls can not be nested".to_owned());
+            return RespReply::Error("ERR MULTI calls can not be nested".to_owned());
         }
         self.transaction = Some(QueuedTransaction::default());
-        Reply::ok()
+        RespReply::ok()
     }
 
-    pub(crate) fn discard(&mut self) -> Result<Reply, RedisCallError> {
+    pub(crate) fn discard(&mut self) -> Result<RespReply, RedisCallError> {
         self.transaction.take().ok_or("ERR DISCARD without MULTI")?;
         Ok(self.unwatch())
     }
 
-    pub(crate) fn unwatch(&mut self) -> Reply {
+    pub(crate) fn unwatch(&mut self) -> RespReply {
         self.watches.clear();
-        Reply::ok()
+        RespReply::ok()
     }
 
-    pub(crate) async fn watch(&mut self, words: &[&[u8]]) -> Result<Reply, RedisCallError> {
+    pub(crate) async fn watch(&mut self, words: &[&[u8]]) -> Result<RespReply, RedisCallError> {
         let (first, keys, mut place) = (self.store().first, &words[1..], KeyPlacement::default());
         if self.transaction.is_some() {
-            return Ok(Reply::Error("ERR WATCH inside MULTI is not allowed".to_owned()));
+            return Ok(RespReply::Error("ERR WATCH inside MULTI is not allowed".to_owned()));
         }
         if self.watches.len() + keys.len() > WATCHED_MAX {
             return Err(format!("ERR a connection watches at most {WATCHED_MAX} keys").into());
         }
         place.add(first, || keys.to_vec())?;
-        let (partition, call) = (place.partition(first), Call::of(words).into_bytes());
-        let outcome = self.ask([partition], (&call, Mode::Single), false).await?.remove(0).1;
-        let Outcome::Watched(stamps) = outcome else { return Err(OUTCOME_UNKNOWN.into()) };
+        let (partition, call) = (place.partition(first), RespCall::of(words).into_bytes());
+        let outcome = self.ask([partition], (&call, UnitMode::Single), false).await?.remove(0).1;
+        let UnitOutcome::Watched(stamps) = outcome else { return Err(OUTCOME_UNKNOWN.into()) };
         let watch = |(key, stamp): (&&[u8], _)| WatchedKey {
             database: self.database,
             key: key.to_vec(),
             stamp,
         };
         self.watches.extend(keys.iter().zip(stamps).map(watch));
-        Ok(Reply::ok())
+        Ok(RespReply::ok())
     }
 
     pub(crate) async fn exec(&mut self) -> Result<(), RedisCallError> {
@@ -753,24 +765,25 @@ impl RedisConnection {
         }
         place.add(first, || watches.iter().map(|it| &it.key[..]).collect())?;
         let encode = |it: &WatchedKey| {
-            Call::of(&[&[it.database][..], &it.key, &it.stamp.to_be_bytes()]).into_bytes()
+            RespCall::of(&[&[it.database][..], &it.key, &it.stamp.to_be_bytes()]).into_bytes()
         };
         let calls = [watches.iter().flat_map(encode).collect(), calls].concat();
-        let mode =
-            Mode::Transaction { watches: watches.len().try_into().expect("within their limit") };
+        let mode = UnitMode::Transaction {
+            watches: watches.len().try_into().expect("within their limit"),
+        };
         let partition = place.partition(first);
         if database.is_none() && deferred.is_empty() {
             return self.submit(partition, calls, mode, writes).await;
         }
         let mut outcome = self.ask([partition], (&calls, mode), writes).await?.remove(0).1;
-        if let Outcome::Reply(reply) = &mut outcome
+        if let UnitOutcome::Reply(reply) = &mut outcome
             && !matches!(&reply.inline.0[..], b"*-1\r\n" | b"_\r\n")
         {
             self.database = database.unwrap_or(self.database);
             if !deferred.is_empty() {
                 let (backend, mut bytes) = (Arc::clone(&self.store().backend), Vec::new());
                 backend.fetch(partition, reply, &mut bytes).await?;
-                *reply = Blob::inline(Box::pin(self.run_deferred(deferred, &bytes)).await?);
+                *reply = ChunkedBytes::inline(Box::pin(self.run_deferred(deferred, &bytes)).await?);
             }
         }
         self.write(partition, Some(Ok(outcome))).await
@@ -785,12 +798,12 @@ impl RedisConnection {
         let mut whole = Vec::new();
         for DeferredCall { command, call, marker } in deferred {
             let mut echo = Vec::new();
-            Reply::Bulk(marker).write(self.protocol, &mut echo);
+            RespReply::Bulk(marker).write(self.protocol, &mut echo);
             let at = rest.windows(echo.len()).position(|it| it == echo).ok_or(OUTCOME_UNKNOWN)?;
             whole.extend_from_slice(&rest[..at]);
             rest = &rest[at + echo.len()..];
             let reply = match self.measured_reply(command, &call.words()).await {
-                Err(RedisCallError::Refused(error)) => Reply::Error(error),
+                Err(RedisCallError::Refused(error)) => RespReply::Error(error),
                 other @ (Ok(_) | Err(RedisCallError::Closed)) => other?,
             };
             reply.write(self.protocol, &mut whole);
@@ -801,7 +814,7 @@ impl RedisConnection {
 }
 
 /// Whether one of the connection's own calls may run after its transaction: it does not change how the others run.
-fn is_deferrable(command: &Command, words: &[&[u8]]) -> bool {
+fn is_deferrable(command: &RedisCommandSpec, words: &[&[u8]]) -> bool {
     match command.name {
         "client" => !matches!(&*words[1].to_ascii_lowercase(), b"caching" | b"reply" | b"tracking"),
         name => matches!(name, "cluster" | "command" | "config" | "info" | "slowlog" | "wait"),

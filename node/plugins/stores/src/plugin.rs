@@ -6,11 +6,11 @@ use cluster::limits::IDEMPOTENCY_KEY_TTL;
 use config::SettingError;
 use gateway::Plugin;
 use gateway::part::Part;
-use gateway::plugin::DevCluster;
+use gateway::plugin::DevClusterSetup;
 use stores::stores::api::{CommandMemoryMib, DECISION_TTL};
 
 use crate::RedisPort;
-use crate::cli::Stores;
+use crate::cli::StoresArgs;
 
 // A repeat of a transaction has to find its decision. Services cannot see the limits of the cluster.
 const _: () = assert!(DECISION_TTL.as_secs() > IDEMPOTENCY_KEY_TTL.as_secs());
@@ -28,7 +28,7 @@ pub fn plugin() -> Plugin {
         .dev(assign_ports)
         .dev_help(HELP)
         .part::<RedisPort>()
-        .command("stores", about, Stores::run)
+        .command("stores", about, StoresArgs::run)
 }
 
 // Redis ports of `roost dev`: on unless the configuration turns them off, with the open store `default`.
@@ -41,7 +41,7 @@ const HELP: &str = "Redis clients reach the first node at 127.0.0.1:6379, or at 
     The other nodes use the ports above. The setting `listen` in [stores] chooses another address.";
 
 /// Assigns consecutive ports to the nodes.
-fn assign_ports(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
+fn assign_ports(cluster: &mut DevClusterSetup<'_>) -> Result<(), SettingError> {
     let RedisPort { listen, open_store, mut cluster_port, .. } = of_first_node(cluster)?;
     let Some(mut listen) = listen else { return Ok(()) };
     if open_store.is_some() && listen.port() > 0 {
@@ -63,7 +63,7 @@ fn assign_ports(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
 }
 
 /// The system chooses the ports if all usual ones are taken, or if it chooses the HTTP ports.
-fn of_first_node(cluster: &DevCluster<'_>) -> Result<RedisPort, SettingError> {
+fn of_first_node(cluster: &DevClusterSetup<'_>) -> Result<RedisPort, SettingError> {
     let (config, nodes) = (cluster.config, cluster.variables.len());
     let mut first = RedisPort::read(config)?;
     let is_set = |name: &str| config.tables.get("stores").is_some_and(|it| it.contains_key(name));

@@ -7,25 +7,25 @@ use std::sync::atomic::Ordering::Relaxed;
 use entity::permission::narrowed;
 use entity::{Id, Problem, RequestContext};
 use gateway::keys::{ApiKey, ScopeForm, is_key};
-use gateway::limiter::Scope;
+use gateway::limiter::LimitScope;
 use resp::number::parse_integer;
 use resp::request::ARGUMENT_BYTES_MAX;
-use resp::{Protocol, Reply};
+use resp::{RespReply, RespVersion};
 use stores::stores::api::{
-    AddStore, AddStoreError, Budget, CATALOG, DATABASES, ReadUsage, STORE_DATA, STORES_SCOPE,
-    Store, StoreName,
+    AddStore, AddStoreError, CATALOG, DATABASES, ReadUsage, STORE_DATA, STORES_SCOPE, Store,
+    StoreMemoryBudget, StoreName,
 };
 use stores::stores::commands::dispatch::{
-    BLOCKS, Command, GROWS, Keys, NO_PERMISSION, NO_SCRIPT, WRITES, arity_error, database, shown,
-    subcommand_error,
+    BLOCKS, GROWS, KeyPositions, NO_PERMISSION, NO_SCRIPT, RedisCommandSpec, WRITES, arity_error,
+    database, shown, subcommand_error,
 };
-use stores::stores::commands::info::{Info, VERSION, eviction_policy, mode};
+use stores::stores::commands::info::{InfoReply, VERSION, eviction_policy, mode};
 use stores::stores::commands::{glob, table};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::connection::RedisConnection;
-use crate::errors::{self, Error, RedisCallError};
+use crate::errors::{self, RedisCallError, RedisErrorText};
 use crate::statistics::{CallOrigin, ENTRIES_MAX, StoreStatistics, words_of};
 use crate::store::{DEADLINE, OpenStore, enter, find, run_until};
 use crate::{observer, tracking};
@@ -46,7 +46,7 @@ pub(crate) struct StoreGrant {
     changes: watch::Receiver<Option<Store>>,
     pub(crate) origin: Arc<CallOrigin>,
     /// The command of the latest call.
-    pub(crate) command: Option<&'static Command>,
+    pub(crate) command: Option<&'static RedisCommandSpec>,
 }
 
 /// Waits until the key or the store of a connection is deleted, or its key has expired.
@@ -89,7 +89,7 @@ impl RedisConnection {
     /// Answers a command that no partition runs.
     pub(crate) async fn run_own(
         &mut self,
-        command: &'static Command,
+        command: &'static RedisCommandSpec,
         words: &[&[u8]],
     ) -> Result<(), RedisCallError> {
         if !PIPELINED.contains(&command.name) {
@@ -106,9 +106,9 @@ impl RedisConnection {
     /// The reply to such a command. Its time counts for the store that the connection had before it.
     pub(crate) async fn measured_reply(
         &mut self,
-        command: &'static Command,
+        command: &'static RedisCommandSpec,
         words: &[&[u8]],
-    ) -> Result<Reply, RedisCallError> {
+    ) -> Result<RespReply, RedisCallError> {
         let (origin, began) =
             (self.grant.as_ref().map(|it| Arc::clone(&it.origin)), Instant::now());
         let reply = self.own_reply(command, words).await;
@@ -124,30 +124,34 @@ impl RedisConnection {
 
     async fn own_reply(
         &mut self,
-        command: &Command,
+        command: &RedisCommandSpec,
         words: &[&[u8]],
-    ) -> Result<Reply, RedisCallError> {
+    ) -> Result<RespReply, RedisCallError> {
         Ok(match (command.name, &words[1..]) {
-            ("quit", _) => Reply::ok(),
+            ("quit", _) => RespReply::ok(),
             ("multi", _) => self.multi(),
             ("discard", _) => self.discard()?,
             ("watch", _) => self.watch(words).await?,
             ("unwatch", _) => self.unwatch(),
             ("ping", [] | [_]) => self.pong(words.get(1).copied()),
-            ("echo", [message]) => Reply::bulk(message),
+            ("echo", [message]) => RespReply::bulk(message),
             ("select", [number]) => {
                 self.database = database(number, self.store().first.count)?;
-                Reply::ok()
+                RespReply::ok()
             }
-            ("auth", [secret]) => self.sign_in(b"default", secret).await.map(|()| Reply::ok())?,
-            ("auth", [user, secret]) => self.sign_in(user, secret).await.map(|()| Reply::ok())?,
+            ("auth", [secret]) => {
+                self.sign_in(b"default", secret).await.map(|()| RespReply::ok())?
+            }
+            ("auth", [user, secret]) => {
+                self.sign_in(user, secret).await.map(|()| RespReply::ok())?
+            }
             ("hello", options) => self.hello(options).await?,
             ("reset", _) => {
                 self.sign_out();
                 self.listed.with(|it| it.names = Default::default());
                 (self.protocol, self.database, self.transaction, self.pipeline.replies) =
                     Default::default();
-                Reply::Status("RESET".to_owned())
+                RespReply::Status("RESET".to_owned())
             }
             ("info", _) if self.pipeline.is_late => return Err(errors::TRY_AGAIN.into()),
             ("client", [it, ..]) if tracking::is_subcommand(it) => self.run_tracking(words).await?,
@@ -171,7 +175,7 @@ impl RedisConnection {
         self.grant.as_ref().expect("other commands need authentication")
     }
 
-    fn check_writable(&self) -> Result<(), Error> {
+    fn check_writable(&self) -> Result<(), RedisErrorText> {
         if self.granted().is_read_only { Err(NO_PERMISSION.to_owned()) } else { Ok(()) }
     }
 
@@ -181,7 +185,7 @@ impl RedisConnection {
     }
 
     /// Signs the client in to the open store, which is created if it is missing.
-    pub(crate) async fn sign_in_openly(&mut self) -> Result<(), Error> {
+    pub(crate) async fn sign_in_openly(&mut self) -> Result<(), RedisErrorText> {
         let name = self.open_store().ok_or("NOAUTH Authentication required.")?.clone();
         let add = AddStore { store: name.clone(), partitions: 1, budget: None };
         let operation = async |cx: RequestContext| match find(&cx, &name, |_| true).await? {
@@ -195,7 +199,7 @@ impl RedisConnection {
     }
 
     /// The user is the name of the store. A key for one store needs none.
-    async fn sign_in(&mut self, user: &[u8], secret: &[u8]) -> Result<(), Error> {
+    async fn sign_in(&mut self, user: &[u8], secret: &[u8]) -> Result<(), RedisErrorText> {
         let secret = str::from_utf8(secret).ok().filter(|it| is_key(it)).ok_or(WRONG_PASSWORD)?;
         let key = Box::pin(self.server.gateway.keys().verify(secret)).await;
         let key =
@@ -213,8 +217,8 @@ impl RedisConnection {
         name: &StoreName,
         key: Option<(ApiKey, &str)>,
         find: impl Fn(RequestContext) -> F + Send + Sync,
-    ) -> Result<(), Error> {
-        let pass = enter(&self.server.gateway, &self.visitor, None, Scope::All)
+    ) -> Result<(), RedisErrorText> {
+        let pass = enter(&self.server.gateway, &self.visitor, None, LimitScope::All)
             .await
             .map_err(|it| errors::of_problem(&it))?;
         let store =
@@ -253,11 +257,11 @@ impl RedisConnection {
         self.watches.clear();
     }
 
-    async fn hello(&mut self, options: &[&[u8]]) -> Result<Reply, Error> {
+    async fn hello(&mut self, options: &[&[u8]]) -> Result<RespReply, RedisErrorText> {
         let protocol = match options.first().map(|it| parse_integer(it)) {
             None => self.protocol,
-            Some(Some(2)) => Protocol::Resp2,
-            Some(Some(3)) => Protocol::Resp3,
+            Some(Some(2)) => RespVersion::Resp2,
+            Some(Some(3)) => RespVersion::Resp3,
             Some(Some(_)) => return Err("NOPROTO unsupported protocol version".to_owned()),
             Some(None) => {
                 return Err("ERR Protocol version is not an integer or out of range".to_owned());
@@ -284,14 +288,14 @@ impl RedisConnection {
 
         self.protocol = protocol;
         name.map(|it| self.set_name(0, it));
-        Ok(Reply::fields([
+        Ok(RespReply::fields([
             ("server", "redis".into()),
             ("version", VERSION.into()),
-            ("proto", Reply::Integer(if protocol == Protocol::Resp3 { 3 } else { 2 })),
+            ("proto", RespReply::Integer(if protocol == RespVersion::Resp3 { 3 } else { 2 })),
             ("id", self.id.into()),
             ("mode", mode(self.store().first).into()),
             ("role", "master".into()),
-            ("modules", Reply::Array(Vec::new())),
+            ("modules", RespReply::Array(Vec::new())),
         ]))
     }
 }
@@ -313,7 +317,7 @@ pub(crate) struct ClientListing {
 #[derive(Clone, Copy, Default)]
 struct ClientSnapshot {
     database: u8,
-    protocol: Protocol,
+    protocol: RespVersion,
     /// Channels, patterns and shard channels.
     subscriptions: [usize; 3],
     /// The calls of its transaction.
@@ -339,7 +343,7 @@ impl ClientListing {
         let ClientSnapshot { database, subscriptions: [channels, patterns, shards], .. } = state;
         let [input, free, partial, output] = state.buffer_bytes;
         let (queued, all) = (state.queued.map_or(-1, i64::from), input + free + partial + output);
-        let protocol = if state.protocol == Protocol::Resp3 { 3 } else { 2 };
+        let protocol = if state.protocol == RespVersion::Resp3 { 3 } else { 2 };
         format!(
             "id={id} addr={from} laddr={to} name={name} age={age} idle={idle} db={database} sub={channels} psub={patterns} \
              ssub={shards} multi={queued} qbuf={input} qbuf-free={free} argv-mem={partial} obl={output} oll=0 omem={output} \
@@ -348,7 +352,7 @@ impl ClientListing {
     }
 }
 
-fn checked_name(word: &[u8]) -> Result<String, Error> {
+fn checked_name(word: &[u8]) -> Result<String, RedisErrorText> {
     let is_plain = word.len() <= NAME_BYTES_MAX && word.iter().all(u8::is_ascii_graphic);
     let name = is_plain.then(|| String::from_utf8_lossy(word).into_owned());
     Ok(name.ok_or("ERR Client names cannot contain spaces, newlines or special characters.")?)
@@ -367,21 +371,21 @@ impl RedisConnection {
         self.listed.with(|it| (it.state, it.active_at) = (state, Instant::now()));
     }
 
-    fn set_name(&self, which: usize, name: String) -> Reply {
+    fn set_name(&self, which: usize, name: String) -> RespReply {
         if which == 0 {
             self.granted().origin.name.with(|it| it.clone_from(&name));
         }
         self.listed.with(|it| it.names[which] = name);
-        Reply::ok()
+        RespReply::ok()
     }
 
-    pub(crate) fn client(&self, words: &[&[u8]]) -> Result<Reply, Error> {
+    pub(crate) fn client(&self, words: &[&[u8]]) -> Result<RespReply, RedisErrorText> {
         let option = words.get(2).map_or_default(|it| it.to_ascii_lowercase());
         Ok(match (&*words[1].to_ascii_lowercase(), &*option, &words[2..]) {
             (b"id", _, []) => self.id.into(),
             (b"getname", _, []) => {
                 let name = self.listed.with(|it| it.names[0].clone());
-                Some(&name).filter(|it| !it.is_empty()).map(Reply::bulk).into()
+                Some(&name).filter(|it| !it.is_empty()).map(RespReply::bulk).into()
             }
             (b"setname", _, [name]) => self.set_name(0, checked_name(name)?),
             (b"setinfo", b"lib-name", [_, name]) => self.set_name(1, checked_name(name)?),
@@ -408,13 +412,13 @@ impl RedisConnection {
         })
     }
 
-    fn list_clients(&self, is_wanted: impl Fn(u64, &ClientListing) -> bool) -> Reply {
+    fn list_clients(&self, is_wanted: impl Fn(u64, &ClientListing) -> bool) -> RespReply {
         self.publish_state();
         let all = self.store().clients.with(|all| all.clone());
         let lines = all
             .into_iter()
             .filter_map(|(id, client)| client.with(|it| is_wanted(id, it).then(|| it.line(id))));
-        Reply::Verbatim(*b"txt", lines.collect::<String>().into_bytes())
+        RespReply::Verbatim(*b"txt", lines.collect::<String>().into_bytes())
     }
 }
 
@@ -423,9 +427,9 @@ const PATTERN_BYTES_MAX: usize = 1_000;
 
 impl RedisConnection {
     /// Keys and memory are those of the whole store; clients and commands are those of this node.
-    pub(crate) async fn info(&mut self, wanted: &[&[u8]]) -> Result<Reply, Error> {
+    pub(crate) async fn info(&mut self, wanted: &[&[u8]]) -> Result<RespReply, RedisErrorText> {
         let store = Arc::clone(self.store());
-        let (mut info, deadline) = (Info::new(store.first, wanted), Instant::now() + DEADLINE);
+        let (mut info, deadline) = (InfoReply::new(store.first, wanted), Instant::now() + DEADLINE);
         if self.is_on_cluster_port() {
             info.add_usage(&[], None);
         } else {
@@ -450,30 +454,32 @@ impl RedisConnection {
     }
 }
 
-fn describe_commands(words: &[&[u8]]) -> Result<Reply, Error> {
+fn describe_commands(words: &[&[u8]]) -> Result<RespReply, RedisErrorText> {
     let subcommand = words.get(1).map_or(b"info".to_vec(), |it| it.to_ascii_lowercase());
     match (&*subcommand, words.get(2..).unwrap_or_default()) {
-        (b"info", []) => Ok(Reply::array(table::COMMANDS.iter().map(describe))),
-        (b"info", names) => Ok(Reply::array(names.iter().map(|it| table::find(it).map(describe)))),
+        (b"info", []) => Ok(RespReply::array(table::COMMANDS.iter().map(describe))),
+        (b"info", names) => {
+            Ok(RespReply::array(names.iter().map(|it| table::find(it).map(describe))))
+        }
         (b"count", []) => Ok(table::COMMANDS.len().into()),
-        (b"list", []) => Ok(Reply::array(table::COMMANDS.iter().map(|it| it.name))),
+        (b"list", []) => Ok(RespReply::array(table::COMMANDS.iter().map(|it| it.name))),
         (b"list", [by, filter, value]) if by.eq_ignore_ascii_case(b"filterby") => {
             list_by(filter, value)
         }
         (b"list", _) => Err("ERR syntax error".to_owned()),
-        (b"getkeys", call @ [_, ..]) => match &Command::of(call)
+        (b"getkeys", call @ [_, ..]) => match &RedisCommandSpec::of(call)
             .or(Err("ERR Invalid arguments specified for command"))?
             .keys_of(call)[..]
         {
             [] => Err("ERR The command has no key arguments".to_owned()),
-            keys => Ok(Reply::array(keys.iter().map(Reply::bulk))),
+            keys => Ok(RespReply::array(keys.iter().map(RespReply::bulk))),
         },
         _ => Err(subcommand_error(words)),
     }
 }
 
 /// `COMMAND LIST FILTERBY`
-fn list_by(filter: &[u8], value: &[u8]) -> Result<Reply, Error> {
+fn list_by(filter: &[u8], value: &[u8]) -> Result<RespReply, RedisErrorText> {
     match &*filter.to_ascii_lowercase() {
         b"pattern" if value.len() > PATTERN_BYTES_MAX => {
             Err(format!("ERR a pattern has at most {PATTERN_BYTES_MAX} bytes"))
@@ -481,19 +487,21 @@ fn list_by(filter: &[u8], value: &[u8]) -> Result<Reply, Error> {
         b"pattern" => {
             let pattern = value.to_ascii_lowercase();
             let names = table::COMMANDS.iter().map(|it| it.name);
-            Ok(Reply::array(names.filter(|it| glob::matches(&pattern, it.as_bytes(), u64::MAX).0)))
+            Ok(RespReply::array(
+                names.filter(|it| glob::matches(&pattern, it.as_bytes(), u64::MAX).0),
+            ))
         }
-        b"module" => Ok(Reply::Array(Vec::new())),
+        b"module" => Ok(RespReply::Array(Vec::new())),
         b"aclcat" => Err("ERR a store has no ACL categories".to_owned()),
         _ => Err("ERR syntax error".to_owned()),
     }
 }
 
-fn describe(command: &Command) -> Reply {
+fn describe(command: &RedisCommandSpec) -> RespReply {
     let (first, last, step, is_movable) = match command.keys {
-        Keys::Range(first, last, step) => (first, last, step, false),
-        Keys::StoredCounted | Keys::Sort | Keys::Radius => (1, 1, 1, true),
-        Keys::Counted(_) | Keys::Streams => (0, 0, 0, true),
+        KeyPositions::Range(first, last, step) => (first, last, step, false),
+        KeyPositions::StoredCounted | KeyPositions::Sort | KeyPositions::Radius => (1, 1, 1, true),
+        KeyPositions::Counted(_) | KeyPositions::Streams => (0, 0, 0, true),
     };
     let flags = [
         ("write", command.has(WRITES)),
@@ -503,14 +511,14 @@ fn describe(command: &Command) -> Reply {
         ("blocking", command.has(BLOCKS)),
         ("movablekeys", is_movable),
     ];
-    let flags = Reply::Set(
-        flags.into_iter().filter(|it| it.1).map(|it| Reply::Status(it.0.to_owned())).collect(),
+    let flags = RespReply::Set(
+        flags.into_iter().filter(|it| it.1).map(|it| RespReply::Status(it.0.to_owned())).collect(),
     );
-    let places = [first.into(), last.into(), step.into()].map(Reply::Integer);
+    let places = [first.into(), last.into(), step.into()].map(RespReply::Integer);
     // Categories, tips, specifications of keys, subcommands.
-    let further = std::iter::repeat_n(Reply::Set(Vec::new()), 4);
-    Reply::array(
-        [command.name.into(), Reply::Integer(command.arity.into()), flags]
+    let further = std::iter::repeat_n(RespReply::Set(Vec::new()), 4);
+    RespReply::array(
+        [command.name.into(), RespReply::Integer(command.arity.into()), flags]
             .into_iter()
             .chain(places)
             .chain(further),
@@ -518,7 +526,7 @@ fn describe(command: &Command) -> Reply {
 }
 
 /// An acknowledged write is on a majority already, so it replies at once how many followers that takes.
-pub(crate) fn wait(store: &OpenStore, counts: &[&[u8]]) -> Result<Reply, Error> {
+pub(crate) fn wait(store: &OpenStore, counts: &[&[u8]]) -> Result<RespReply, RedisErrorText> {
     counts
         .iter()
         .try_for_each(|it| parse_integer(it).map(drop))
@@ -558,12 +566,12 @@ const ENCODINGS: [(&str, &str); 17] = [
 ];
 
 /// The memory of a volatile store.
-pub(crate) fn budget(store: &OpenStore) -> Option<Budget> {
+pub(crate) fn budget(store: &OpenStore) -> Option<StoreMemoryBudget> {
     store.backend.store.borrow().as_ref().and_then(|it| it.budget)
 }
 
 impl RedisConnection {
-    pub(crate) async fn config(&mut self, words: &[&[u8]]) -> Result<Reply, Error> {
+    pub(crate) async fn config(&mut self, words: &[&[u8]]) -> Result<RespReply, RedisErrorText> {
         match (&*words[1].to_ascii_lowercase(), words[2..].as_chunks()) {
             (b"get", _) if words.len() > 2 => return self.get_settings(&words[2..]).await,
             (b"set", (pairs @ [_, ..], [])) => self.set_settings(pairs).await?,
@@ -573,7 +581,7 @@ impl RedisConnection {
             }
             _ => return Err(subcommand_error(words)),
         }
-        Ok(Reply::ok())
+        Ok(RespReply::ok())
     }
 
     /// All that the node knows without asking a partition.
@@ -599,7 +607,7 @@ impl RedisConnection {
         all
     }
 
-    async fn get_settings(&mut self, patterns: &[&[u8]]) -> Result<Reply, Error> {
+    async fn get_settings(&mut self, patterns: &[&[u8]]) -> Result<RespReply, RedisErrorText> {
         let is_wanted = |name: &str| {
             patterns.iter().any(|it| {
                 glob::matches(&it.to_ascii_lowercase(), name.as_bytes(), MATCH_STEPS_MAX).0
@@ -610,11 +618,11 @@ impl RedisConnection {
         if is_wanted(NOTIFICATIONS) {
             settings.push((NOTIFICATIONS, observer::notifications(&store).await?));
         }
-        Ok(Reply::fields(settings.into_iter().map(|(name, it)| (name, Reply::bulk(it)))))
+        Ok(RespReply::fields(settings.into_iter().map(|(name, it)| (name, RespReply::bulk(it)))))
     }
 
     /// Sets all or none. Any setting takes the value that it has.
-    async fn set_settings(&mut self, pairs: &[[&[u8]; 2]]) -> Result<(), Error> {
+    async fn set_settings(&mut self, pairs: &[[&[u8]; 2]]) -> Result<(), RedisErrorText> {
         let (settings, store) = (self.settings(), Arc::clone(self.store()));
         let (mut numbers, mut notifications) = (Vec::new(), None);
         for [name, value] in pairs {
@@ -650,7 +658,7 @@ impl RedisConnection {
         Ok(())
     }
 
-    fn checked_number(&self, name: &str, value: &[u8]) -> Result<i64, Error> {
+    fn checked_number(&self, name: &str, value: &[u8]) -> Result<i64, RedisErrorText> {
         let failed = format!("ERR CONFIG SET failed (possibly related to argument '{name}')");
         let (least, most) = match name {
             SLOWLOG_THRESHOLD => self.check_writable().map(|()| (-1, i64::MAX))?,

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
-use gateway::own_port::Stream;
-use resp::request::{CALL_BYTES_MAX, Parser, ProtocolError, Request};
+use gateway::own_port::ConnectionIo;
+use resp::request::{CALL_BYTES_MAX, ProtocolError, RespParser, RespRequest};
 use tasks::Shared;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
@@ -30,8 +30,8 @@ const AHEAD_BYTES_MAX: usize = 128 << 10;
 pub(crate) const OUTPUT_BYTES_MAX: usize = 64 << 20;
 
 pub(crate) struct BufferedSocket {
-    stream: Box<dyn Stream>,
-    pub(crate) parser: Parser,
+    stream: Box<dyn ConnectionIo>,
+    pub(crate) parser: RespParser,
     input: Vec<u8>,
     /// The part of the input that has come and is not parsed.
     unparsed: Range<usize>,
@@ -51,7 +51,7 @@ pub(crate) struct BufferedSocket {
 }
 
 impl BufferedSocket {
-    pub(crate) fn new(stream: Box<dyn Stream>, usage: Option<ConnectionMemory>) -> Self {
+    pub(crate) fn new(stream: Box<dyn ConnectionIo>, usage: Option<ConnectionMemory>) -> Self {
         let (parser, input, output) = Default::default();
         Self {
             stream,
@@ -80,7 +80,7 @@ impl BufferedSocket {
     }
 
     /// The next request in the buffered input.
-    pub(crate) fn next(&mut self) -> Result<Option<Request>, ProtocolError> {
+    pub(crate) fn next(&mut self) -> Result<Option<RespRequest>, ProtocolError> {
         let mut input = &self.input[self.unparsed.clone()];
         let request = self.parser.next(&mut input);
         let taken_bytes = self.partial_bytes + self.unparsed.len() - input.len();
@@ -259,21 +259,21 @@ const WAIT_FACTOR: usize = 2;
 const BURST_FACTOR: usize = 4;
 
 /// Orders holders by their units (most first), then by when they began to hold any, then by id.
-type Rank = (Reverse<usize>, Instant, u64);
+type MemoryHolderRank = (Reverse<usize>, Instant, u64);
 
-type Holders = BTreeMap<Rank, MemoryHolder>;
+type MemoryHolders = BTreeMap<MemoryHolderRank, MemoryHolder>;
 
 /// The share of all connections of a node. No limit counts the largest holder, which may exceed the share alone.
 pub(crate) struct ClientMemory {
     units_max: usize,
-    holders: Shared<Holders>,
+    holders: Shared<MemoryHolders>,
 }
 
 /// One connection's share of the memory, released on drop.
 pub(crate) struct ConnectionMemory {
     memory: Arc<ClientMemory>,
     id: u64,
-    rank: Option<Rank>,
+    rank: Option<MemoryHolderRank>,
     timer: Option<Pin<Box<Sleep>>>,
 }
 
@@ -310,7 +310,7 @@ impl ClientMemory {
     }
 
     /// The last rank that may grow. None if all may.
-    fn cutoff(&self, holders: &Holders) -> Option<Rank> {
+    fn cutoff(&self, holders: &MemoryHolders) -> Option<MemoryHolderRank> {
         let mut sum = 0;
         holders.keys().skip(1).copied().find(|(Reverse(units), ..)| {
             sum += *units;
@@ -319,7 +319,7 @@ impl ClientMemory {
     }
 
     /// Evicts holders above the limits, and wakes those that have room now.
-    fn enforce(&self, holders: &mut Holders, now: Instant) {
+    fn enforce(&self, holders: &mut MemoryHolders, now: Instant) {
         let is_stalled =
             |it: &MemoryHolder| it.awaits == MemoryWait::Client && now - it.changed_at >= STALL;
         while let Some(rank @ (_, _, client)) = victim(holders, self.units_max, is_stalled)
@@ -412,10 +412,10 @@ impl Drop for ConnectionMemory {
 
 /// The largest of some holders, if the others among them exceed a limit.
 fn victim(
-    holders: &Holders,
+    holders: &MemoryHolders,
     units_max: usize,
     counts: impl Fn(&MemoryHolder) -> bool,
-) -> Option<Rank> {
+) -> Option<MemoryHolderRank> {
     let mut ranks = holders.iter().filter(|it| counts(it.1)).map(|it| *it.0);
     let largest = ranks.next()?;
     (ranks.map(|(Reverse(units), ..)| units).sum::<usize>() > units_max).then_some(largest)

@@ -10,19 +10,19 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use entity::Id;
-use resp::Reply;
+use resp::RespReply;
 use resp::number::parse_integer;
 use resp::request::split_call;
-use stores::stores::api::{INLINE_BYTES_MAX, Outcome, STORES_MAX, Unit};
-use stores::stores::commands::dispatch::{Command, NO_PERMISSION, subcommand_error};
-use stores::stores::commands::info::Info;
+use stores::stores::api::{BatchUnit, INLINE_BYTES_MAX, STORES_MAX, UnitOutcome};
+use stores::stores::commands::dispatch::{NO_PERMISSION, RedisCommandSpec, subcommand_error};
+use stores::stores::commands::info::InfoReply;
 use stores::stores::commands::table::{self, COMMANDS};
 use tasks::Shared;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::connection::RedisConnection;
-use crate::errors::{Error, RedisCallError};
+use crate::errors::{RedisCallError, RedisErrorText};
 use crate::lane::PendingUnit;
 use crate::part::RedisServer;
 
@@ -65,9 +65,9 @@ pub(crate) struct CallOrigin {
 #[derive(Clone)]
 pub(crate) struct UnitTrace {
     origin: Arc<CallOrigin>,
-    pub(crate) command: &'static Command,
+    pub(crate) command: &'static RedisCommandSpec,
     /// The words of a unit whose calls are in chunks.
-    words: Option<Words>,
+    words: Option<LoggedCall>,
 }
 
 impl StoreStatistics {
@@ -92,7 +92,7 @@ impl StoreStatistics {
         self.errors.with(BTreeMap::clear);
     }
 
-    pub(crate) fn report(&self, info: &mut Info) {
+    pub(crate) fn report(&self, info: &mut InfoReply) {
         let errors = self.errors.with(|it| it.clone());
         let totals: [(_, u64); 5] = [
             ("total_connections_received", self.connections.load(Relaxed)),
@@ -114,7 +114,7 @@ impl StoreStatistics {
         info.add("Errorstats", errors);
     }
 
-    fn counters(&self, command: &'static Command) -> &CommandCounters {
+    fn counters(&self, command: &'static RedisCommandSpec) -> &CommandCounters {
         &self.commands[table::index_of(command)]
     }
 
@@ -154,16 +154,16 @@ impl CallOrigin {
     /// Adds the time of a call, and logs it if it was slow.
     pub(crate) fn count_time(
         &self,
-        command: &'static Command,
+        command: &'static RedisCommandSpec,
         nanos: u128,
-        words: impl FnOnce() -> Words,
+        words: impl FnOnce() -> LoggedCall,
     ) {
         let nanos = u64::try_from(nanos).unwrap_or(u64::MAX);
         self.statistics.counters(command).nanos.fetch_add(nanos, Relaxed);
         self.statistics.slow_log.offer(self, nanos / 1_000, words);
     }
 
-    pub(crate) fn count_failure(&self, command: &'static Command) {
+    pub(crate) fn count_failure(&self, command: &'static RedisCommandSpec) {
         self.statistics.counters(command).failed.fetch_add(1, Relaxed);
     }
 }
@@ -177,15 +177,15 @@ pub(crate) fn nanos_of_outcomes(steps: &[u64], took: Duration) -> impl Iterator<
 
 impl PendingUnit {
     /// Counts the time and the error of its first calls. A refused call has no outcome.
-    pub(crate) fn record(&self, outcome: Option<&Outcome>, nanos: u128) {
+    pub(crate) fn record(&self, outcome: Option<&UnitOutcome>, nanos: u128) {
         let UnitTrace { origin, command, words } = &self.trace;
-        let count = outcome.map_or(1, Outcome::count);
+        let count = outcome.map_or(1, UnitOutcome::count);
         let each = nanos / count as u128;
         for piece in self.unit.pieces().take(count) {
             let words = || words.clone().unwrap_or_else(|| words_of_unit(command, piece));
             origin.count_time(command, each, words);
         }
-        if let Some(Outcome::Reply(reply)) = outcome
+        if let Some(UnitOutcome::Reply(reply)) = outcome
             && let Some(error) = reply.inline.0.strip_prefix(b"-")
         {
             origin.count_failure(command);
@@ -200,7 +200,7 @@ impl RedisConnection {
     }
 
     /// Counts a call, and shows it to monitors. A client that has not authenticated belongs to no store.
-    pub(crate) fn observe(&mut self, command: &'static Command, words: &[&[u8]]) {
+    pub(crate) fn observe(&mut self, command: &'static RedisCommandSpec, words: &[&[u8]]) {
         let Some(grant) = &mut self.grant else { return };
         grant.command = Some(command);
         self.count_traffic();
@@ -264,7 +264,11 @@ pub(crate) struct MonitorQueue {
 }
 
 /// The words of a call as others may see them: without those that may be secrets, and cut to `bytes_max` each.
-fn redacted(command: &Command, words: &[&[u8]], bytes_max: usize) -> impl Iterator<Item = Vec<u8>> {
+fn redacted(
+    command: &RedisCommandSpec,
+    words: &[&[u8]],
+    bytes_max: usize,
+) -> impl Iterator<Item = Vec<u8>> {
     let public_count = match command.name {
         "auth" | "hello" => 1,
         "config" => 3,
@@ -285,7 +289,7 @@ pub(crate) async fn next_lines(monitor: Option<&MonitorQueue>) -> Vec<u8> {
 }
 
 impl RedisConnection {
-    pub(crate) fn start_monitor(&mut self) -> Reply {
+    pub(crate) fn start_monitor(&mut self) -> RespReply {
         if self.monitor.is_none() {
             let monitor = Arc::downgrade(self.monitor.insert(Arc::default()));
             let monitors = &self.statistics().monitors;
@@ -294,10 +298,10 @@ impl RedisConnection {
                 monitors.is_any.store(true, Relaxed);
             });
         }
-        Reply::ok()
+        RespReply::ok()
     }
 
-    fn feed_monitors(&self, command: &Command, words: &[&[u8]]) {
+    fn feed_monitors(&self, command: &RedisCommandSpec, words: &[&[u8]]) {
         let monitors = &self.statistics().monitors;
         if !monitors.is_any.load(Relaxed) {
             return;
@@ -354,7 +358,7 @@ const WORDS_MAX: usize = 32;
 const LOGGED_WORD_BYTES_MAX: usize = 128;
 
 /// A call as it is logged: abbreviated, and without secrets.
-pub(crate) type Words = Vec<Vec<u8>>;
+pub(crate) type LoggedCall = Vec<Vec<u8>>;
 
 pub(crate) struct SlowLog {
     /// `slowlog-log-slower-than`; negative: nothing is logged.
@@ -369,7 +373,7 @@ struct SlowlogEntry {
     id: u64,
     ended_at: Instant,
     micros: u64,
-    words: Words,
+    words: LoggedCall,
     address: SocketAddr,
     name: String,
 }
@@ -384,7 +388,7 @@ impl Default for SlowLog {
 
 impl SlowLog {
     /// Logs a call if it was slow.
-    fn offer(&self, origin: &CallOrigin, micros: u64, words: impl FnOnce() -> Words) {
+    fn offer(&self, origin: &CallOrigin, micros: u64, words: impl FnOnce() -> LoggedCall) {
         if !u64::try_from(self.threshold_micros.load(Relaxed)).is_ok_and(|it| micros >= it) {
             return;
         }
@@ -407,7 +411,7 @@ impl SlowLog {
 }
 
 /// The words of an entry for a call.
-pub(crate) fn words_of(command: &Command, words: &[&[u8]]) -> Words {
+pub(crate) fn words_of(command: &RedisCommandSpec, words: &[&[u8]]) -> LoggedCall {
     let count = if words.len() > WORDS_MAX { WORDS_MAX - 1 } else { words.len() };
     let rest =
         (count < words.len()).then(|| format!("... ({} more arguments)", words.len() - count));
@@ -417,8 +421,8 @@ pub(crate) fn words_of(command: &Command, words: &[&[u8]]) -> Words {
 }
 
 /// The words of an entry for a unit. A transaction is `EXEC` with its calls behind it, but not its watched keys.
-fn words_of_unit(command: &Command, mut calls: &[u8]) -> Words {
-    Unit::split_client(&mut calls);
+fn words_of_unit(command: &RedisCommandSpec, mut calls: &[u8]) -> LoggedCall {
+    BatchUnit::split_client(&mut calls);
     let calls =
         std::iter::from_fn(|| split_call(&mut calls)).filter(|it| table::find(it[0]).is_some());
     let head = (command.name == "exec").then_some(&b"EXEC"[..]);
@@ -426,7 +430,7 @@ fn words_of_unit(command: &Command, mut calls: &[u8]) -> Words {
 }
 
 impl RedisConnection {
-    pub(crate) fn slowlog(&self, words: &[&[u8]]) -> Result<Reply, Error> {
+    pub(crate) fn slowlog(&self, words: &[&[u8]]) -> Result<RespReply, RedisErrorText> {
         let entries = &self.statistics().slow_log.entries;
         let count = match (&*words[1].to_ascii_lowercase(), &words[2..]) {
             (b"len", []) => return Ok(entries.with(|it| it.1.len()).into()),
@@ -434,7 +438,7 @@ impl RedisConnection {
             _ if self.granted().is_read_only => return Err(NO_PERMISSION.to_owned()),
             (b"reset", []) => {
                 entries.with(|it| it.1.clear());
-                return Ok(Reply::ok());
+                return Ok(RespReply::ok());
             }
             (b"get", []) => Some(10),
             (b"get", [count]) => parse_integer(count).filter(|it| *it >= -1),
@@ -444,15 +448,15 @@ impl RedisConnection {
         let count = usize::try_from(count).unwrap_or(usize::MAX);
         let now = self.server.unix_time();
         let show = |entry: &SlowlogEntry| {
-            Reply::Array(vec![
+            RespReply::Array(vec![
                 entry.id.into(),
                 now.saturating_sub(entry.ended_at.elapsed()).as_secs().into(),
                 entry.micros.into(),
-                Reply::array(entry.words.iter().map(Reply::bulk)),
-                Reply::bulk(entry.address.to_string()),
-                Reply::bulk(&entry.name),
+                RespReply::array(entry.words.iter().map(RespReply::bulk)),
+                RespReply::bulk(entry.address.to_string()),
+                RespReply::bulk(&entry.name),
             ])
         };
-        Ok(entries.with(|it| Reply::array(it.1.iter().take(count).map(show))))
+        Ok(entries.with(|it| RespReply::array(it.1.iter().take(count).map(show))))
     }
 }

@@ -9,18 +9,20 @@ use cluster::stream::StreamId;
 use entity::route::Access;
 use entity::{Caller, Problem, RequestContext, Stream};
 use gateway::Gateway;
-use gateway::admission::{Credentials, Entry, Pass, Target};
-use gateway::limiter::{Scope, Visitor};
-use gateway::middleware::Arrival;
+use gateway::admission::{AdmissionRequest, Credentials, LimitTarget, Pass};
+use gateway::limiter::{LimitScope, RequestClient};
+use gateway::middleware::RequestArrival;
 use runtime::client::address;
-use runtime::follow::Event;
-use stores::stores::api::{CATALOG, FindStore, Partition, PartitionId, Store, StoreName, Topic};
+use runtime::follow::StreamReaderEvent;
+use stores::stores::api::{
+    CATALOG, FindStore, PubSubTopic, Store, StoreName, StorePartition, StorePartitionId,
+};
 use tasks::Shared;
 use tokio::sync::{mpsc, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::errors::{self, Error, TRY_AGAIN};
+use crate::errors::{self, RedisErrorText, TRY_AGAIN};
 use crate::observer::KeyspaceObservers;
 use crate::part::RedisServer;
 use crate::session::ClientListing;
@@ -36,7 +38,7 @@ const WORK_MAX: Duration = Duration::from_secs(100);
 const REFRESH_PERIOD: Duration = Duration::from_millis(500);
 
 /// The route by which the `routes` of rate limits match this port.
-const TARGET: Target<'static> = Target { method: "POST", path: "/redis", handle: None };
+const TARGET: LimitTarget<'static> = LimitTarget { method: "POST", path: "/redis", handle: None };
 
 /// Access to the partitions of a store, for its connections and its tasks.
 pub(crate) struct StoreBackend {
@@ -50,13 +52,13 @@ pub(crate) struct StoreBackend {
     /// Numbers of subscription changes that the hub has received and applied.
     pub(crate) hub_orders: watch::Sender<(u64, u64)>,
     /// Subscriber count of each topic on this node.
-    pub(crate) subscribers: Shared<BTreeMap<Topic, usize>>,
+    pub(crate) subscribers: Shared<BTreeMap<PubSubTopic, usize>>,
 }
 
 /// A store that has connections.
 pub(crate) struct OpenStore {
     pub(crate) name: StoreName,
-    pub(crate) first: PartitionId,
+    pub(crate) first: StorePartitionId,
     pub(crate) backend: Arc<StoreBackend>,
     /// One for each partition, and one more for the hub of a volatile store.
     lanes: Vec<OnceLock<mpsc::UnboundedSender<lane::LaneRequest>>>,
@@ -71,12 +73,13 @@ pub(crate) struct OpenStore {
 /// Lets a request of a client in. Without an access key, rules by `token` do not count it.
 pub(crate) async fn enter(
     gateway: &Arc<Gateway>,
-    visitor: &Visitor,
+    visitor: &RequestClient,
     secret: Option<&str>,
-    scope: Scope,
+    scope: LimitScope,
 ) -> Result<Pass, Problem> {
-    let arrival = Arrival::untraced(gateway);
-    let entry = Entry { arrival, visitor, target: TARGET, access: Access::Anyone, scope };
+    let arrival = RequestArrival::untraced(gateway);
+    let entry =
+        AdmissionRequest { arrival, visitor, target: TARGET, access: Access::Anyone, scope };
     let credentials = secret.map_or(Credentials::Authenticated(Caller::Anyone), |it| {
         Credentials::Key(it, Caller::Anyone)
     });
@@ -97,7 +100,7 @@ pub(crate) async fn run_until<T: Send + 'static, F: Future<Output = Result<T, Pr
     pass: &Pass,
     deadline: Instant,
     operation: impl Fn(RequestContext) -> F + Send + Sync,
-) -> Result<T, Error> {
+) -> Result<T, RedisErrorText> {
     run_long(pass, deadline, operation).await.map_err(|problem| match problem.class.status {
         503 | 504 => TRY_AGAIN.to_owned(),
         _ => errors::of_problem(&problem),
@@ -110,12 +113,16 @@ impl OpenStore {
         server: &RedisServer,
         name: StoreName,
         store: Store,
-    ) -> Result<Arc<Self>, Error> {
+    ) -> Result<Arc<Self>, RedisErrorText> {
         let (gateway, first) = (Arc::clone(&server.gateway), store.first());
         // No rule counts a request without an account and a token in this scope.
-        let pass =
-            enter(&gateway, &Visitor::of_socket(Ipv4Addr::LOCALHOST.into()), None, Scope::Input)
-                .await;
+        let pass = enter(
+            &gateway,
+            &RequestClient::of_socket(Ipv4Addr::LOCALHOST.into()),
+            None,
+            LimitScope::Input,
+        )
+        .await;
         let pass = pass.map_err(|it| errors::of_problem(&it))?;
         Ok(server.stores.with(|all| {
             if let Some(open) = all.get(&store.id).and_then(Weak::upgrade) {
@@ -142,7 +149,7 @@ impl OpenStore {
     }
 
     /// Sends a request to the lane of a partition. If the lane has panicked, the request is dropped with its reply.
-    pub(crate) fn order(&self, partition: PartitionId, order: lane::LaneRequest) {
+    pub(crate) fn order(&self, partition: StorePartitionId, order: lane::LaneRequest) {
         let index = if partition.is_volatile == self.first.is_volatile {
             partition.number
         } else {
@@ -237,14 +244,19 @@ impl StoreBackend {
     }
 
     /// Follows a stream of a partition from now on.
-    pub(crate) fn follow<S: Stream>(&self, of: PartitionId) -> Option<mpsc::Receiver<Event>> {
-        let entity = address::<Partition>(&of);
+    pub(crate) fn follow<S: Stream>(
+        &self,
+        of: StorePartitionId,
+    ) -> Option<mpsc::Receiver<StreamReaderEvent>> {
+        let entity = address::<StorePartition>(&of);
         self.gateway.client.follower().read(&StreamId { entity, stream: S::TAG }).ok()
     }
 }
 
 /// The next event of a stream that may not be followed. None when the reader has been left behind.
-pub(crate) async fn next_event(reader: &mut Option<mpsc::Receiver<Event>>) -> Option<Event> {
+pub(crate) async fn next_event(
+    reader: &mut Option<mpsc::Receiver<StreamReaderEvent>>,
+) -> Option<StreamReaderEvent> {
     match reader {
         Some(reader) => reader.recv().await,
         None => std::future::pending().await,

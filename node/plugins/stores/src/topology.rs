@@ -11,15 +11,15 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use entity::{Data, Problem, Release, data};
-use gateway::action::Nothing;
-use resp::Reply;
+use gateway::action::EmptyBody;
+use resp::RespReply;
 use runtime::client::address;
-use stores::stores::api::{Partition, SLOTS, slot_of};
+use stores::stores::api::{SLOTS, StorePartition, slot_of};
 use stores::stores::commands::dispatch::subcommand_error;
 use stores::stores::commands::slots::NO_CLUSTER;
 
 use crate::connection::RedisConnection;
-use crate::errors::{Error, RedisCallError, TRY_AGAIN};
+use crate::errors::{RedisCallError, RedisErrorText, TRY_AGAIN};
 use crate::part::RedisServer;
 
 const SERVICE: &str = "redis.port";
@@ -27,7 +27,7 @@ const CLUSTER_SERVICE: &str = "redis.cluster-port";
 
 /// What a node with a port tells the others.
 #[data(json)]
-pub(crate) struct Report {
+pub(crate) struct PortAnnouncement {
     pub(crate) address: String,
     /// The shards that it leads.
     pub(crate) leads: Vec<u32>,
@@ -66,7 +66,7 @@ pub(crate) fn split(address: &str) -> Option<(&str, u16)> {
 pub(crate) async fn report(server: Arc<RedisServer>) {
     let client = &server.gateway.client;
     let answer = |_| {
-        let report = Report {
+        let report = PortAnnouncement {
             address: server.address.get().cloned().unwrap_or_default(),
             leads: runtime::led::shards(client).iter().map(|it| it.0).collect(),
         };
@@ -76,10 +76,10 @@ pub(crate) async fn report(server: Arc<RedisServer>) {
 }
 
 /// The reports of all nodes by their numbers. One that listens on all addresses is reached at the host that nodes use.
-pub(crate) async fn reports(server: &RedisServer) -> Vec<(u32, Report)> {
+pub(crate) async fn reports(server: &RedisServer) -> Vec<(u32, PortAnnouncement)> {
     let client = &server.gateway.client;
     let (reports, roster) =
-        (client.node().rpc().gather::<Report>(SERVICE).await, client.router().roster());
+        (client.node().rpc().gather::<PortAnnouncement>(SERVICE).await, client.router().roster());
     let reachable = reports.into_iter().filter_map(|(node, report)| {
         let mut report = report?;
         let (host, port) = split(&report.address)?;
@@ -95,7 +95,7 @@ pub(crate) async fn reports(server: &RedisServer) -> Vec<(u32, Report)> {
 pub(crate) async fn list_ports(
     server: Arc<RedisServer>,
     _: String,
-    _: Nothing,
+    _: EmptyBody,
 ) -> Result<StorePorts, Problem> {
     let ports = reports(&server)
         .await
@@ -141,19 +141,19 @@ struct RedisClusterNode {
 
 impl RedisConnection {
     /// `CLUSTER`, `READONLY` and `READWRITE`. Reads stay linearizable.
-    pub(crate) async fn cluster(&mut self, words: &[&[u8]]) -> Result<Reply, Error> {
+    pub(crate) async fn cluster(&mut self, words: &[&[u8]]) -> Result<RespReply, RedisErrorText> {
         if self.store().first.count == 1 {
             return Err(NO_CLUSTER.to_owned());
         }
         let Some(subcommand) = words.get(1).map(|it| it.to_ascii_lowercase()) else {
             self.accepts_replica = words[0].eq_ignore_ascii_case(b"readonly");
-            return Ok(Reply::ok());
+            return Ok(RespReply::ok());
         };
         let (me, text) =
-            (self.server.node(), |text: String| Reply::Verbatim(*b"txt", text.into_bytes()));
+            (self.server.node(), |text: String| RespReply::Verbatim(*b"txt", text.into_bytes()));
         Ok(match (&*subcommand, &words[2..]) {
-            (b"keyslot", [key]) => Reply::Integer(slot_of(key).into()),
-            (b"myid" | b"myshardid", []) => Reply::bulk(id_of(me)),
+            (b"keyslot", [key]) => RespReply::Integer(slot_of(key).into()),
+            (b"myid" | b"myshardid", []) => RespReply::bulk(id_of(me)),
             (b"slots", []) => slots(&self.members().await?),
             (b"shards", []) => shards(&self.members().await?),
             (b"nodes", []) => text(lines(&self.members().await?, me)),
@@ -178,7 +178,7 @@ impl RedisConnection {
     }
 
     /// The nodes that answer, in the order of their numbers. Of the primaries, only the first has its usual port.
-    async fn members(&mut self) -> Result<Vec<RedisClusterNode>, Error> {
+    async fn members(&mut self) -> Result<Vec<RedisClusterNode>, RedisErrorText> {
         let (server, first) = (&*self.server, self.store().first);
         let (nodes, ports) = futures::join!(reports(server), cluster_ports(server));
         let own = nodes.iter().position(|it| it.0 == server.node()).ok_or(TRY_AGAIN)?;
@@ -209,7 +209,7 @@ impl RedisConnection {
         }
         let roster = server.gateway.client.router().roster();
         for partition in first.siblings() {
-            let shard = roster.shard_for(&address::<Partition>(&partition));
+            let shard = roster.shard_for(&address::<StorePartition>(&partition));
             let leader = shard
                 .ok()
                 .and_then(|shard| nodes.iter().position(|it| it.1.leads.contains(&shard.0)));
@@ -247,8 +247,8 @@ fn id_of(node: u32) -> String {
 }
 
 /// The first and the last slot of a range.
-fn bounds(slots: &Range<u32>) -> [Reply; 2] {
-    [slots.start, slots.end - 1].map(|it| Reply::Integer(it.into()))
+fn bounds(slots: &Range<u32>) -> [RespReply; 2] {
+    [slots.start, slots.end - 1].map(|it| RespReply::Integer(it.into()))
 }
 
 /// There are replicas only beside a single primary.
@@ -257,22 +257,22 @@ fn replicas(members: &[RedisClusterNode]) -> impl Iterator<Item = &RedisClusterN
 }
 
 /// `CLUSTER SLOTS`
-fn slots(members: &[RedisClusterNode]) -> Reply {
+fn slots(members: &[RedisClusterNode]) -> RespReply {
     let mut ranges: Vec<_> =
         members.iter().flat_map(|it| it.slots.iter().map(move |slots| (slots, it))).collect();
     ranges.sort_by_key(|it| it.0.start);
-    Reply::array(ranges.into_iter().map(|(slots, primary)| {
+    RespReply::array(ranges.into_iter().map(|(slots, primary)| {
         let nodes = once(primary).chain(replicas(members)).map(RedisClusterNode::endpoint);
-        Reply::array(bounds(slots).into_iter().chain(nodes))
+        RespReply::array(bounds(slots).into_iter().chain(nodes))
     }))
 }
 
 /// `CLUSTER SHARDS`
-fn shards(members: &[RedisClusterNode]) -> Reply {
-    Reply::array(members.iter().filter(|it| !it.slots.is_empty()).map(|primary| {
-        let slots = Reply::array(primary.slots.iter().flat_map(bounds));
+fn shards(members: &[RedisClusterNode]) -> RespReply {
+    RespReply::array(members.iter().filter(|it| !it.slots.is_empty()).map(|primary| {
+        let slots = RespReply::array(primary.slots.iter().flat_map(bounds));
         let nodes = once(primary).chain(replicas(members)).map(RedisClusterNode::fields);
-        Reply::fields([("slots", slots), ("nodes", Reply::array(nodes))])
+        RespReply::fields([("slots", slots), ("nodes", RespReply::array(nodes))])
     }))
 }
 
@@ -282,19 +282,23 @@ fn lines(members: &[RedisClusterNode], me: u32) -> String {
 }
 
 impl RedisClusterNode {
-    fn endpoint(&self) -> Reply {
+    fn endpoint(&self) -> RespReply {
         let Self { node, host, port, .. } = self;
-        Reply::array([Reply::bulk(host), Reply::Integer((*port).into()), Reply::bulk(id_of(*node))])
+        RespReply::array([
+            RespReply::bulk(host),
+            RespReply::Integer((*port).into()),
+            RespReply::bulk(id_of(*node)),
+        ])
     }
 
-    fn fields(&self) -> Reply {
-        Reply::fields([
-            ("id", Reply::bulk(id_of(self.node))),
-            ("port", Reply::Integer(self.port.into())),
-            ("ip", Reply::bulk(&self.host)),
-            ("endpoint", Reply::bulk(&self.host)),
-            ("role", Reply::bulk(if self.slots.is_empty() { "replica" } else { "master" })),
-            ("replication-offset", Reply::Integer(0)),
+    fn fields(&self) -> RespReply {
+        RespReply::fields([
+            ("id", RespReply::bulk(id_of(self.node))),
+            ("port", RespReply::Integer(self.port.into())),
+            ("ip", RespReply::bulk(&self.host)),
+            ("endpoint", RespReply::bulk(&self.host)),
+            ("role", RespReply::bulk(if self.slots.is_empty() { "replica" } else { "master" })),
+            ("replication-offset", RespReply::Integer(0)),
             ("health", "online".into()),
         ])
     }
@@ -337,9 +341,13 @@ mod tests {
                 "{one} h:7@0 master - 0 0 1 connected 0-8\n{two} h:7@0 myself,slave {one} 0 0 2 connected\n"
             )
         );
-        let range =
-            [Reply::Integer(0), Reply::Integer(8), members[0].endpoint(), members[1].endpoint()];
-        assert_eq!(slots(&members), Reply::array([Reply::array(range)]));
+        let range = [
+            RespReply::Integer(0),
+            RespReply::Integer(8),
+            members[0].endpoint(),
+            members[1].endpoint(),
+        ];
+        assert_eq!(slots(&members), RespReply::array([RespReply::array(range)]));
     }
 
     #[test]

@@ -11,23 +11,23 @@ use std::time::Duration;
 use entity::Data;
 use futures::future::join_all;
 use resp::number::parse_integer;
-use resp::{Protocol, Reply};
+use resp::{RespReply, RespVersion};
 use runtime::client::address;
-use runtime::follow::Event;
+use runtime::follow::StreamReaderEvent;
 use stores::stores::Invalidations;
 use stores::stores::api::{
-    Binary, Invalidated, LISTENER_TTL, ObserveKeys, Partition, PartitionId, TOPIC_BYTES_MAX,
-    TrackingLease,
+    Binary, Invalidated, LISTENER_TTL, ObserveKeys, StorePartition, StorePartitionId,
+    TOPIC_BYTES_MAX, TrackingLease,
 };
-use stores::stores::commands::dispatch::{BLOCKS, Command, WRITES, arity_error, shown};
-use stores::stores::commands::info::Info;
+use stores::stores::commands::dispatch::{BLOCKS, RedisCommandSpec, WRITES, arity_error, shown};
+use stores::stores::commands::info::InfoReply;
 use tasks::Shared;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::connection::RedisConnection;
-use crate::errors::{Error, RedisCallError, TRY_AGAIN};
-use crate::hub::{Inbox, SubscriberPush};
+use crate::errors::{RedisCallError, RedisErrorText, TRY_AGAIN};
+use crate::hub::{PushSender, SubscriberPush};
 use crate::observer::SWEEP_PERIOD;
 use crate::store::{DEADLINE, OpenStore, StoreBackend};
 
@@ -56,7 +56,7 @@ struct TrackingOptions {
     is_noloop: bool,
     prefixes: Vec<Vec<u8>>,
     /// The connection that gets the invalidations instead.
-    redirect: Option<(u64, Inbox)>,
+    redirect: Option<(u64, PushSender)>,
 }
 
 /// Selects the keys that are tracked.
@@ -82,10 +82,13 @@ pub(crate) fn is_subcommand(word: &[u8]) -> bool {
 
 impl RedisConnection {
     /// `CLIENT TRACKING`, `CACHING`, `GETREDIR` and `TRACKINGINFO`.
-    pub(crate) async fn run_tracking(&mut self, words: &[&[u8]]) -> Result<Reply, RedisCallError> {
-        let redirect: Reply = match &self.tracking {
+    pub(crate) async fn run_tracking(
+        &mut self,
+        words: &[&[u8]],
+    ) -> Result<RespReply, RedisCallError> {
+        let redirect: RespReply = match &self.tracking {
             Some(it) => it.options.redirect.as_ref().map_or(0, |it| it.0).into(),
-            None => Reply::Integer(-1),
+            None => RespReply::Integer(-1),
         };
         match (&*shown(words[1]).to_lowercase(), &words[2..]) {
             ("tracking", [switch, options @ ..]) => {
@@ -103,18 +106,18 @@ impl RedisConnection {
                 let flags =
                     self.tracking.as_ref().map_or(vec!["off".into()], ClientTracking::flags);
                 let prefixes = self.tracking.iter().flat_map(|it| &it.options.prefixes);
-                return Ok(Reply::fields([
-                    ("flags", Reply::Set(flags)),
+                return Ok(RespReply::fields([
+                    ("flags", RespReply::Set(flags)),
                     ("redirect", redirect),
-                    ("prefixes", Reply::array(prefixes.map(Reply::bulk))),
+                    ("prefixes", RespReply::array(prefixes.map(RespReply::bulk))),
                 ]));
             }
             (name, _) => return Err(arity_error(&format!("client|{name}")).into()),
         }
-        Ok(Reply::ok())
+        Ok(RespReply::ok())
     }
 
-    fn tracking_options(&self, words: &[&[u8]]) -> Result<TrackingOptions, Error> {
+    fn tracking_options(&self, words: &[&[u8]]) -> Result<TrackingOptions, RedisErrorText> {
         let (mut options, mut words) = (TrackingOptions::default(), words.iter());
         while let Some(word) = words.next() {
             match &*word.to_ascii_lowercase() {
@@ -141,7 +144,7 @@ impl RedisConnection {
         Ok(options)
     }
 
-    async fn start_tracking(&mut self, mut options: TrackingOptions) -> Result<(), Error> {
+    async fn start_tracking(&mut self, mut options: TrackingOptions) -> Result<(), RedisErrorText> {
         let (store, client) = (Arc::clone(self.store()), self.id);
         options.follow(self.tracking.as_ref().map(|it| &it.options))?;
         let tracker = InvalidationTracker::of(&store).await.ok_or(TRY_AGAIN)?;
@@ -162,7 +165,7 @@ impl RedisConnection {
         Ok(())
     }
 
-    fn except(&mut self, answer: &[u8]) -> Result<(), Error> {
+    fn except(&mut self, answer: &[u8]) -> Result<(), RedisErrorText> {
         let tracking = self.tracking.as_mut().ok_or(
             "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled",
         )?;
@@ -181,7 +184,7 @@ impl RedisConnection {
     }
 
     /// Remembers the keys that a call is about to read. A script counts as reading those that it declares.
-    pub(crate) fn track(&mut self, command: &Command, words: &[&[u8]]) {
+    pub(crate) fn track(&mut self, command: &RedisCommandSpec, words: &[&[u8]]) {
         let Some(tracking) = &mut self.tracking else { return };
         let is_tracked = match tracking.options.mode {
             TrackingMode::Reads => true,
@@ -228,7 +231,7 @@ impl RedisConnection {
     }
 
     /// Waits until this node's clients are notified of the connection's writes to some partitions.
-    pub(crate) async fn await_invalidations(&mut self, written: Vec<PartitionId>) {
+    pub(crate) async fn await_invalidations(&mut self, written: Vec<StorePartitionId>) {
         let store = self.store();
         let Some(tracker) = store.observers.tracker.with(|it| it.upgrade()) else { return };
         let waits: Vec<_> =
@@ -239,7 +242,7 @@ impl RedisConnection {
     /// Passes on an invalidation of some keys, or of all.
     pub(crate) fn invalidate(&mut self, keys: Option<Vec<Binary>>) {
         let Some(tracking) = &self.tracking else { return };
-        let is_resp3 = self.protocol == Protocol::Resp3;
+        let is_resp3 = self.protocol == RespVersion::Resp3;
         match tracking.options.redirect.clone() {
             Some((id, inbox)) => {
                 let is_broken = inbox.send(SubscriberPush::Redirected(keys)).is_err();
@@ -254,8 +257,9 @@ impl RedisConnection {
 
     /// RESP2 has pushes only for subscribers.
     pub(crate) fn send_invalidation(&mut self, keys: Option<Vec<Binary>>) {
-        let keys = keys.map_or(Reply::Null, |it| Reply::array(it.into_iter().map(|it| it.0)));
-        if self.protocol == Protocol::Resp3 {
+        let keys =
+            keys.map_or(RespReply::Null, |it| RespReply::array(it.into_iter().map(|it| it.0)));
+        if self.protocol == RespVersion::Resp3 {
             self.send_push(vec!["invalidate".into(), keys]);
         } else if self.is_subscribed() {
             self.send_push(vec!["message".into(), "__redis__:invalidate".into(), keys]);
@@ -264,7 +268,7 @@ impl RedisConnection {
 }
 
 impl ClientTracking {
-    fn flags(&self) -> Vec<Reply> {
+    fn flags(&self) -> Vec<RespReply> {
         let TrackingOptions { mode, is_noloop, ref redirect, .. } = self.options;
         let flags = [
             ("on", true),
@@ -281,7 +285,7 @@ impl ClientTracking {
 }
 
 impl TrackingOptions {
-    fn choose(&mut self, mode: TrackingMode) -> Result<(), Error> {
+    fn choose(&mut self, mode: TrackingMode) -> Result<(), RedisErrorText> {
         match std::mem::replace(&mut self.mode, mode) {
             old if old == TrackingMode::Reads || old == mode => Ok(()),
             old if old == TrackingMode::Broadcast || mode == TrackingMode::Broadcast => {
@@ -292,7 +296,7 @@ impl TrackingOptions {
     }
 
     /// Checks the options against those that the connection has, and adds their prefixes.
-    fn follow(&mut self, old: Option<&Self>) -> Result<(), Error> {
+    fn follow(&mut self, old: Option<&Self>) -> Result<(), RedisErrorText> {
         if self.mode != TrackingMode::Broadcast && !self.prefixes.is_empty() {
             return Err("ERR PREFIX option requires BCAST mode to be enabled".into());
         }
@@ -369,7 +373,7 @@ pub(crate) struct ClientCaches {
 }
 
 struct ClientCache {
-    inbox: Inbox,
+    inbox: PushSender,
     /// The client is notified of all keys with one of these prefixes, whether it has read them or not.
     prefixes: Vec<Vec<u8>>,
 }
@@ -377,7 +381,7 @@ struct ClientCache {
 /// The task that follows one partition.
 struct InvalidationFeed {
     backend: Arc<StoreBackend>,
-    partition: PartitionId,
+    partition: StorePartitionId,
     caches: Arc<Shared<ClientCaches>>,
     position: watch::Sender<Option<u64>>,
 }
@@ -416,7 +420,7 @@ impl InvalidationTracker {
     }
 
     /// Delivers what a partition has invalidated so far, so that a client does not find in its cache what it has overwritten.
-    async fn catch_up(&self, backend: &StoreBackend, partition: PartitionId) {
+    async fn catch_up(&self, backend: &StoreBackend, partition: StorePartitionId) {
         let mut position = self.positions[usize::from(partition.number)].clone();
         let delivered = async move {
             let last = backend.read_observers(partition).await.ok()?.tracking?.last;
@@ -445,7 +449,9 @@ impl InvalidationFeed {
     /// Delivers invalidations until one may have been missed.
     async fn follow(&self) -> Option<Infallible> {
         let mut events = self.backend.follow::<Invalidations>(self.partition.durable())?;
-        let Event::Begin(_) = timeout(DEADLINE, events.recv()).await.ok()?? else { return None };
+        let StreamReaderEvent::Begin(_) = timeout(DEADLINE, events.recv()).await.ok()?? else {
+            return None;
+        };
         let lease = self.renew().await?;
         // Clients have gone on reading while the partition was not followed.
         self.caches.with(ClientCaches::invalidate_all);
@@ -464,7 +470,7 @@ impl InvalidationFeed {
     /// Renews a lease until the partition has lost it, or its stream has another leader.
     async fn keep(&self, lease: TrackingLease) -> Option<Infallible> {
         let (mut renewed_at, mut first_session) = (Instant::now(), None);
-        let stream = address::<Partition>(&self.partition.durable());
+        let stream = address::<StorePartition>(&self.partition.durable());
         loop {
             let session = self.backend.gateway.client.follower().session(&stream);
             if session.is_some_and(|it| it != *first_session.get_or_insert(it)) {
@@ -478,8 +484,12 @@ impl InvalidationFeed {
         }
     }
 
-    async fn deliver(&self, mut events: mpsc::Receiver<Event>, known: u64) -> Option<Infallible> {
-        while let Event::Item(_, bytes) = events.recv().await? {
+    async fn deliver(
+        &self,
+        mut events: mpsc::Receiver<StreamReaderEvent>,
+        known: u64,
+    ) -> Option<Infallible> {
+        while let StreamReaderEvent::Item(_, bytes) = events.recv().await? {
             let Invalidated { number, keys } = Invalidated::decode(&bytes).ok()?;
             self.caches.with(|caches| match keys {
                 Some(keys) => caches.invalidate(&keys),
@@ -492,7 +502,7 @@ impl InvalidationFeed {
 }
 
 impl ClientCaches {
-    pub(crate) fn report(&self, info: &mut Info) {
+    pub(crate) fn report(&self, info: &mut InfoReply) {
         let mut keys: Vec<_> = self.reads.iter().map(|it| &it.0).collect();
         keys.dedup();
         let prefixes: BTreeSet<_> = self.clients.values().flat_map(|it| &it.prefixes).collect();
@@ -516,7 +526,7 @@ impl ClientCaches {
     }
 
     /// Adds a client, or changes its prefixes.
-    pub(crate) fn join(&mut self, client: u64, inbox: Inbox, prefixes: Vec<Vec<u8>>) {
+    pub(crate) fn join(&mut self, client: u64, inbox: PushSender, prefixes: Vec<Vec<u8>>) {
         self.clients.insert(client, ClientCache { inbox, prefixes });
     }
 

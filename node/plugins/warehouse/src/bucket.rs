@@ -10,17 +10,17 @@ use bytes::Bytes;
 use entity::Problem;
 use entity::digest::hex;
 use files::objects::api::{
-    Condition, DELETED_MAX, DeleteObjects, DeletedKey, FindObject, FoundObject, LISTED_MAX,
-    ListObjects, ListedObject, NewBody, ObjectList, ObjectPlace, PutObject, ReadBucket, StorageId,
-    SupersedeObject, TextPair, Versioning,
+    DELETED_MAX, DeleteObjects, DeletedKey, FindObject, FoundObject, LISTED_MAX, ListObjects,
+    ListedObject, NewBody, ObjectList, ObjectPlace, ObjectPrecondition, PutObject, ReadBucket,
+    StorageId, SupersedeObject, TextPair, Versioning,
 };
 use futures::{TryStreamExt, stream};
 use gateway::job_runner::run_bulk;
 use md5::{Digest, Md5};
-use tasks::Priority;
+use tasks::ThreadPriority;
 use warehouse::warehouse::api::{BATCH_BUCKET, Day, WarehouseSettings, WarehouseView};
 
-use crate::parquet_io::{Cell, Row, Table};
+use crate::parquet_io::{ParquetCell, ParquetRow, ParquetTable};
 use crate::part::{TaskSchedule, WarehouseNode, failed, offload};
 
 /// The memory that the rows of a file take when it is full, in bytes: about 150,000 small events.
@@ -41,7 +41,7 @@ pub(crate) struct WarehouseBucket<'a> {
     owner: StorageId,
     name: &'a str,
     /// Priority of the computations on the bucket's tables.
-    priority: Priority,
+    priority: ThreadPriority,
     /// Time for which superseded files stay readable.
     kept_seconds: u32,
 }
@@ -67,7 +67,7 @@ impl WarehouseNode {
             objects,
             owner,
             name: &settings.bucket,
-            priority: Priority::Bulk,
+            priority: ThreadPriority::Bulk,
             kept_seconds,
         }
     }
@@ -143,7 +143,7 @@ impl WarehouseBucket<'_> {
 
     /// Marks its computations as work that a client waits for.
     pub(crate) fn interactive(self) -> Self {
-        Self { priority: Priority::Interactive, ..self }
+        Self { priority: ThreadPriority::Interactive, ..self }
     }
 
     /// Runs work on a thread with its priority.
@@ -152,20 +152,25 @@ impl WarehouseBucket<'_> {
         work: impl FnOnce() -> Result<T, Problem> + Send + 'static,
     ) -> Result<T, Problem> {
         match self.priority {
-            Priority::Interactive => offload(work).await,
-            Priority::Bulk => run_bulk(self.objects.client(), work).await.map_err(failed)?,
+            ThreadPriority::Interactive => offload(work).await,
+            ThreadPriority::Bulk => run_bulk(self.objects.client(), work).await.map_err(failed)?,
         }
     }
 
     /// Reads the table in the object of a key.
-    pub(crate) async fn read(&self, key: &str, found: &FoundObject) -> Result<Table, Problem> {
+    pub(crate) async fn read(
+        &self,
+        key: &str,
+        found: &FoundObject,
+    ) -> Result<ParquetTable, Problem> {
         let (bytes, key) = (self.download(found).await?, key.to_owned());
         let unreadable = move |error| failed(format_args!("{key}: {error}"));
-        self.compute(move || Table::from_parquet(bytes, usize::MAX).map_err(unreadable)).await
+        self.compute(move || ParquetTable::from_parquet(bytes, usize::MAX).map_err(unreadable))
+            .await
     }
 
     /// Finds and reads the table of a key.
-    pub(crate) async fn table(&self, key: &str) -> Result<Table, Problem> {
+    pub(crate) async fn table(&self, key: &str) -> Result<ParquetTable, Problem> {
         self.read(key, &self.find(key).await?).await
     }
 
@@ -188,9 +193,9 @@ impl WarehouseBucket<'_> {
     pub(crate) async fn write(
         &self,
         key: &str,
-        table: Table,
+        table: ParquetTable,
         metadata: Vec<TextPair>,
-        condition: Condition,
+        condition: ObjectPrecondition,
     ) -> Result<(), Problem> {
         let put = self.upload(key, table, metadata, condition).await?;
         self.objects.put(self.owner, &put).await.map(drop)
@@ -200,9 +205,9 @@ impl WarehouseBucket<'_> {
     pub(crate) async fn rewrite(
         &self,
         key: &str,
-        table: Table,
+        table: ParquetTable,
         metadata: Vec<TextPair>,
-        condition: Condition,
+        condition: ObjectPrecondition,
     ) -> Result<(), Problem> {
         if key.starts_with("reports/") {
             return self.write(key, table, metadata, condition).await;
@@ -228,9 +233,9 @@ impl WarehouseBucket<'_> {
     pub(crate) async fn upload(
         &self,
         key: &str,
-        table: Table,
+        table: ParquetTable,
         metadata: Vec<TextPair>,
-        condition: Condition,
+        condition: ObjectPrecondition,
     ) -> Result<PutObject, Problem> {
         let encode = move || table.to_parquet().map(|it| (hex(&Md5::digest(&it)), it));
         let (etag, bytes) = self.compute(move || encode().map_err(failed)).await?;
@@ -243,7 +248,7 @@ impl WarehouseBucket<'_> {
         key: &str,
         bytes: Bytes,
         etag: String,
-        condition: Condition,
+        condition: ObjectPrecondition,
     ) -> Result<PutObject, Problem> {
         let mut content = stream::iter([Ok(bytes)]);
         let StoredContent { body, .. } =
@@ -272,8 +277,8 @@ pub(crate) fn stem(key: &str) -> &str {
 }
 
 /// The memory that rows take, in bytes.
-pub(crate) fn bytes_of(rows: &[Row]) -> usize {
-    rows.iter().flatten().map(Cell::bytes).sum()
+pub(crate) fn bytes_of(rows: &[ParquetRow]) -> usize {
+    rows.iter().flatten().map(ParquetCell::bytes).sum()
 }
 
 /// A value in the metadata of an object.

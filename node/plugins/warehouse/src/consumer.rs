@@ -9,7 +9,7 @@ use cluster::slots::ShardId;
 use entity::event::Event as _;
 use entity::{Id, Problem, Time};
 use futures::future::join_all;
-use runtime::led::{self, Consumer};
+use runtime::led::{self, EventLogConsumer};
 use serde_json::Value;
 use warehouse::warehouse::api::{NoteErased, WarehouseId, WarehouseView};
 
@@ -32,7 +32,7 @@ pub(crate) async fn consume(
     let (warehouse, client, since) =
         (&*warehouse, warehouse.client(), view.settings.map(|_| Time(0)));
     let steps = led::shards(client).into_iter().map(|shard| {
-        Consumer { client, shard, name: CONSUMER }
+        EventLogConsumer { client, shard, name: CONSUMER }
             .step(since, PAGES_MAX, move |it| store(warehouse, shard, it))
     });
     let has_more = join_all(steps).await.into_iter().collect::<Result<Vec<_>, _>>()?;

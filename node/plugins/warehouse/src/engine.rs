@@ -19,7 +19,7 @@ use warehouse::warehouse::api::Day;
 
 use crate::bucket::{DayFile, WarehouseBucket};
 use crate::event::COLUMNS;
-use crate::parquet_io::{Cell, ColumnType, Table};
+use crate::parquet_io::{ColumnType, ParquetCell, ParquetTable};
 use crate::part::{WarehouseNode, failed};
 use crate::snapshot::SNAPSHOTS;
 use crate::{identity, spark};
@@ -43,7 +43,7 @@ pub(crate) const PROBLEMS: &[ProblemClass] =
 /// The section `[warehouse]`; `config/roost.toml` explains it.
 #[derive(Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct Engine {
+pub(crate) struct WarehouseSection {
     pub(crate) duckdb: PathBuf,
     pub(crate) memory_mib: u32,
     pub(crate) spill_mib: u32,
@@ -53,7 +53,7 @@ pub(crate) struct Engine {
     pub(crate) spark_bucket: String,
 }
 
-impl Default for Engine {
+impl Default for WarehouseSection {
     fn default() -> Self {
         Self {
             duckdb: PathBuf::new(),
@@ -67,7 +67,7 @@ impl Default for Engine {
     }
 }
 
-impl Engine {
+impl WarehouseSection {
     pub(crate) fn check(&self) -> Result<(), &'static str> {
         if self.memory_mib < 64 || self.threads == 0 || self.timeout_seconds == 0 {
             return Err("memory_mib needs at least 64, threads and timeout_seconds at least 1");
@@ -202,7 +202,7 @@ impl WarehouseNode {
         &self,
         bucket: &WarehouseBucket<'_>,
         queries: &[SqlQuery<'_>],
-    ) -> Result<Vec<Table>, Problem> {
+    ) -> Result<Vec<ParquetTable>, Problem> {
         if queries.iter().any(|it| it.sql.contains('\0')) {
             return Err(sql_failed("The SQL has a NUL"));
         }
@@ -224,14 +224,14 @@ impl WarehouseNode {
 pub(crate) fn table(
     columns: Vec<(String, String)>,
     rows: impl Iterator<Item = Result<Vec<Option<String>>, Problem>>,
-) -> Result<Table, Problem> {
+) -> Result<ParquetTable, Problem> {
     let columns: Vec<_> = columns.into_iter().map(|(name, of)| (name, column_type(&of))).collect();
     let cell = |(text, (name, of)): (Option<String>, &(String, ColumnType))| {
-        let Some(text) = text else { return Ok(Cell::Null) };
+        let Some(text) = text else { return Ok(ParquetCell::Null) };
         let cell = match of {
-            ColumnType::Integer => text.parse().ok().map(Cell::Integer),
-            ColumnType::Real => text.parse().ok().map(Cell::Real),
-            ColumnType::Text => Some(Cell::Text(text)),
+            ColumnType::Integer => text.parse().ok().map(ParquetCell::Integer),
+            ColumnType::Real => text.parse().ok().map(ParquetCell::Real),
+            ColumnType::Text => Some(ParquetCell::Text(text)),
         };
         cell.ok_or_else(|| {
             SQL_FAILED
@@ -240,7 +240,7 @@ pub(crate) fn table(
     };
     let rows = rows.map(|texts| texts?.into_iter().zip(&columns).map(cell).collect());
     let rows: Vec<_> = rows.collect::<Result<_, _>>()?;
-    if rows.len() > ROWS_MAX { Err(too_large()) } else { Ok(Table { columns, rows }) }
+    if rows.len() > ROWS_MAX { Err(too_large()) } else { Ok(ParquetTable { columns, rows }) }
 }
 
 fn column_type(name: &str) -> ColumnType {
@@ -276,11 +276,11 @@ const FOLDERS: [&str; 2] = ["/usr/local/bin", "/usr/bin"];
 const SYSTEM: [&str; 3] = ["/proc", "/sys/devices/system/cpu", "/sys/fs/cgroup"];
 
 pub(crate) async fn run(
-    engine: &Engine,
+    engine: &WarehouseSection,
     bucket: &WarehouseBucket<'_>,
     folder: &Path,
     query: &SqlQuery<'_>,
-) -> Result<Table, Problem> {
+) -> Result<ParquetTable, Problem> {
     let program = program(engine)?;
     let place = |key: &str| {
         let path = folder.join("tables").join(key);
@@ -289,7 +289,7 @@ pub(crate) async fn run(
     };
     // A table without files has its columns all the same.
     for (name, columns) in all_tables() {
-        let empty = Table::new(columns, Vec::new()).to_parquet().map_err(failed)?;
+        let empty = ParquetTable::new(columns, Vec::new()).to_parquet().map_err(failed)?;
         fs::write(place(&format!("{name}/day={}/empty.parquet", Day(0)))?, empty)
             .map_err(failed)?;
     }
@@ -316,7 +316,7 @@ pub(crate) async fn run(
 }
 
 /// Looks for the program each time, so that installing it needs no restart.
-fn program(engine: &Engine) -> Result<PathBuf, Problem> {
+fn program(engine: &WarehouseSection) -> Result<PathBuf, Problem> {
     let own = std::env::current_exe().into_iter();
     let beside = own.flat_map(|own| BESIDE.map(|it| own.with_file_name(it)));
     let usual = beside.chain(FOLDERS.map(|it| Path::new(it).join("duckdb")));
@@ -334,8 +334,8 @@ fn program(engine: &Engine) -> Result<PathBuf, Problem> {
     })
 }
 
-fn script(engine: &Engine, query: &SqlQuery<'_>) -> String {
-    let Engine { memory_mib, spill_mib, threads, .. } = engine;
+fn script(engine: &WarehouseSection, query: &SqlQuery<'_>) -> String {
+    let WarehouseSection { memory_mib, spill_mib, threads, .. } = engine;
     let zone = query.zone;
     let mut script = format!(
         "SET TimeZone = '{zone}'; SET threads = {threads}; SET memory_limit = '{memory_mib}MiB';
@@ -365,7 +365,7 @@ fn script(engine: &Engine, query: &SqlQuery<'_>) -> String {
 
 /// Starts the process, with the priority of the bucket. If the node dies, its limit of CPU time ends it.
 async fn start(
-    engine: &Engine,
+    engine: &WarehouseSection,
     bucket: &WarehouseBucket<'_>,
     program: &Path,
     folder: &Path,

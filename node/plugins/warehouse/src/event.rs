@@ -4,7 +4,7 @@ use entity::{Id, Time};
 use warehouse::warehouse::api::Day;
 
 use crate::parquet_io::ColumnType::{Integer, Text};
-use crate::parquet_io::{Cell, ColumnType, Row};
+use crate::parquet_io::{ColumnType, ParquetCell, ParquetRow};
 
 /// The columns of `events`. The id comes first, so that it can be read alone.
 pub(crate) const COLUMNS: &[(&str, ColumnType)] = &[
@@ -44,38 +44,38 @@ impl EventRow {
     }
 }
 
-impl From<EventRow> for Row {
+impl From<EventRow> for ParquetRow {
     fn from(it: EventRow) -> Self {
         vec![
-            Cell::Text(it.id),
+            ParquetCell::Text(it.id),
             milliseconds(it.at),
             milliseconds(it.received_at),
             it.source.into(),
-            Cell::Text(it.name),
+            ParquetCell::Text(it.name),
             it.user_id.into(),
             it.anonymous_id.into(),
-            Cell::Text(it.properties),
+            ParquetCell::Text(it.properties),
             it.context.into(),
         ]
     }
 }
 
-pub(crate) fn milliseconds(time: Time) -> Cell {
-    Cell::Integer((time.0 / 1_000).cast_signed())
+pub(crate) fn milliseconds(time: Time) -> ParquetCell {
+    ParquetCell::Integer((time.0 / 1_000).cast_signed())
 }
 
 /// The id in the row of an event.
-pub(crate) fn id_of(row: &[Cell]) -> &str {
-    row.first().and_then(Cell::text).unwrap_or_default()
+pub(crate) fn id_of(row: &[ParquetCell]) -> &str {
+    row.first().and_then(ParquetCell::text).unwrap_or_default()
 }
 
 /// The day in the row of an event.
-pub(crate) fn day_of(row: &[Cell]) -> Day {
-    let at_ms = row.get(1).and_then(Cell::integer).expect("every event has a time");
+pub(crate) fn day_of(row: &[ParquetCell]) -> Day {
+    let at_ms = row.get(1).and_then(ParquetCell::integer).expect("every event has a time");
     Day::of(Time(at_ms.cast_unsigned() * 1_000))
 }
 
 /// The actor of an event: its `user_id`, or else its `anonymous_id`.
-pub(crate) fn actor_of(row: &[Cell]) -> Option<&str> {
-    row.get(5..7)?.iter().find_map(Cell::text)
+pub(crate) fn actor_of(row: &[ParquetCell]) -> Option<&str> {
+    row.get(5..7)?.iter().find_map(ParquetCell::text)
 }

@@ -8,7 +8,7 @@ use crate::bucket::{DayFile, WarehouseBucket};
 use crate::identity::ErasedAccountCache;
 use crate::loader::append;
 use crate::parquet_io::ColumnType::Text;
-use crate::parquet_io::{Cell, ColumnType, Table};
+use crate::parquet_io::{ColumnType, ParquetCell, ParquetTable};
 use crate::part::WarehouseNode;
 
 /// The name of the table. No query sees it.
@@ -29,12 +29,12 @@ pub(crate) async fn remember(
     keys: &[String],
 ) -> Result<(), Problem> {
     for key in keys.iter().filter(|it| it.starts_with(SNAPSHOTS)) {
-        let pair = |row: &Vec<Cell>| {
+        let pair = |row: &Vec<ParquetCell>| {
             let (user, handle) = (row.first()?.text()?, row.get(1)?.text()?);
-            Some(vec![Cell::Text(format!("{user} {handle}")), handle.into()])
+            Some(vec![ParquetCell::Text(format!("{user} {handle}")), handle.into()])
         };
         let rows = bucket.table(key).await?.rows.iter().filter_map(pair).collect();
-        append(warehouse, bucket, FOLDER, Table::new(COLUMNS, rows)).await?;
+        append(warehouse, bucket, FOLDER, ParquetTable::new(COLUMNS, rows)).await?;
     }
     Ok(())
 }
@@ -55,8 +55,8 @@ pub(crate) async fn of_erased(
 }
 
 /// Whether a text of a row has one of the words. A date or a time is one word, because `2026` can be a handle.
-pub(crate) fn has_word(row: &[Cell], words: &BTreeSet<String>) -> bool {
+pub(crate) fn has_word(row: &[ParquetCell], words: &BTreeSet<String>) -> bool {
     let is_gap = |it: char| !it.is_alphanumeric() && !"_-:".contains(it);
-    let mut found = row.iter().filter_map(Cell::text).flat_map(|it| it.split(is_gap));
+    let mut found = row.iter().filter_map(ParquetCell::text).flat_map(|it| it.split(is_gap));
     found.any(|it| words.contains(&it.trim_matches(['-', ':']).to_ascii_lowercase()))
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use entity::id::ID_TEXT_CHARS;
 use entity::{Id, Method, Permission, Problem, Refusal, data};
-use gateway::action::Action;
+use gateway::action::ActionSpec;
 use gateway::part::Mount;
 use gateway::problem::INVALID_INPUT;
 use serde_json::Value;
@@ -18,7 +18,7 @@ use warehouse::warehouse::api::{ListErased, WarehouseError, WarehouseId, Warehou
 use crate::bucket::WarehouseBucket;
 use crate::event::{EventRow, OWN_IDS, id_of};
 use crate::parquet_io::ColumnType::Text;
-use crate::parquet_io::{Cell, ColumnType, Row};
+use crate::parquet_io::{ColumnType, ParquetCell, ParquetRow};
 use crate::part::{FAILED, WarehouseNode};
 use crate::payload::NAME_BYTES_MAX;
 
@@ -48,7 +48,7 @@ struct ErasePerson {
 }
 
 pub(crate) fn mount(node: &mut Mount<'_>, warehouse: &Arc<WarehouseNode>) {
-    let action = Action {
+    let action = ActionSpec {
         name: "ErasePerson",
         method: Method::Post,
         path: "/v2/operator/warehouse/erasures",
@@ -74,7 +74,7 @@ async fn request_erasure(
 }
 
 /// The links that the row of an event makes: one between two ids, and one from the id that it identifies to itself.
-pub(crate) fn links(row: &[Cell]) -> Vec<Row> {
+pub(crate) fn links(row: &[ParquetCell]) -> Vec<ParquetRow> {
     let between = link(row);
     let person = match &between {
         Some(link) if is_erasure(link) => None,
@@ -82,12 +82,12 @@ pub(crate) fn links(row: &[Cell]) -> Vec<Row> {
         None => identified(row),
     };
     let person = person.filter(|it| is_distinct(it) && !is_account(it));
-    let own = person.map(|it| vec![Cell::from(it); 2]);
+    let own = person.map(|it| vec![ParquetCell::from(it); 2]);
     between.into_iter().chain(own).collect()
 }
 
 /// The user of an event, unless it may be a visitor: `PostHog`'s clients for servers send both alike.
-fn identified(row: &[Cell]) -> Option<&str> {
+fn identified(row: &[ParquetCell]) -> Option<&str> {
     let [_, _, _, source, name, user, _, properties, _] = row else { return None };
     let is_identified = source.text()? == "segment"
         || name.text()? == "$identify"
@@ -100,9 +100,9 @@ fn identified(row: &[Cell]) -> Option<&str> {
     user.text().filter(|_| is_identified)
 }
 
-fn link(row: &[Cell]) -> Option<Row> {
+fn link(row: &[ParquetCell]) -> Option<ParquetRow> {
     let [id, _, _, source, name, user, anonymous, properties, context] = row else { return None };
-    let own = |it: &Cell| it.text().map(str::to_owned);
+    let own = |it: &ParquetCell| it.text().map(str::to_owned);
     let (from, to) = match (source.text()?, name.text()?) {
         ("node", ERASURE) => return Some(vec![id.clone(), user.clone()]),
         ("posthog", "$create_alias" | "$merge_dangerously") => match own(user) {
@@ -117,11 +117,11 @@ fn link(row: &[Cell]) -> Option<Row> {
     };
     let (from, to) = if is_account(&from) { (to, from) } else { (from, to) };
     let is_link = from != to && !is_account(&from) && is_distinct(&from) && is_distinct(&to);
-    is_link.then(|| vec![Cell::Text(from), Cell::Text(to)])
+    is_link.then(|| vec![ParquetCell::Text(from), ParquetCell::Text(to)])
 }
 
 /// Whether a link requests the erasure of its person.
-pub(crate) fn is_erasure(link: &[Cell]) -> bool {
+pub(crate) fn is_erasure(link: &[ParquetCell]) -> bool {
     id_of(link).starts_with(OWN_IDS)
 }
 
@@ -145,7 +145,7 @@ pub(crate) async fn erased_ids(
             let (links, erased) = (bucket.table(&file.object.key).await?.rows, Arc::clone(erased));
             let follow = move || {
                 for link in links {
-                    let ends = || link.iter().filter_map(Cell::text);
+                    let ends = || link.iter().filter_map(ParquetCell::text);
                     if is_erasure(&link) || ends().any(|it| ids.persons.contains(it)) {
                         ids.persons.extend(ends().map(str::to_owned));
                     } else if ends().any(|it| erased.has(it)) {
@@ -163,7 +163,7 @@ pub(crate) async fn erased_ids(
     Ok(ids)
 }
 
-fn field(json: &Cell, name: &str) -> Option<String> {
+fn field(json: &ParquetCell, name: &str) -> Option<String> {
     let fields: Value = serde_json::from_str(json.text()?).ok()?;
     let value = fields.get(name)?;
     value.as_str().map(str::to_owned).or_else(|| value.is_number().then(|| value.to_string()))
@@ -201,8 +201,8 @@ impl ErasedAccountCache {
     }
 
     /// Whether a row names no deleted account.
-    pub(crate) fn allows(&self, row: &[Cell]) -> bool {
-        row.iter().filter_map(Cell::text).all(|it| self.find(it).is_none())
+    pub(crate) fn allows(&self, row: &[ParquetCell]) -> bool {
+        row.iter().filter_map(ParquetCell::text).all(|it| self.find(it).is_none())
     }
 
     /// The first id of a deleted account in a text, as it is written there.
@@ -217,10 +217,10 @@ impl ErasedAccountCache {
     }
 
     /// Overwrites the ids of erased accounts in another user's row. Returns whether it had any.
-    pub(crate) fn blank(&self, row: &mut [Cell]) -> bool {
+    pub(crate) fn blank(&self, row: &mut [ParquetCell]) -> bool {
         let mut is_changed = false;
         for cell in row {
-            while let Cell::Text(text) = cell
+            while let ParquetCell::Text(text) = cell
                 && let Some(id) = self.find(text).map(str::to_owned)
             {
                 // Zeros keep JSON valid wherever they stand in a string, and no account has this id.
@@ -277,7 +277,10 @@ mod tests {
                 properties: format!(r#"{{"alias": "{alias}"}}"#),
                 ..EventRow::default()
             };
-            assert_eq!(link(&Row::from(event)), expected.map(|it| it.map(Cell::from).to_vec()));
+            assert_eq!(
+                link(&ParquetRow::from(event)),
+                expected.map(|it| it.map(ParquetCell::from).to_vec())
+            );
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use entity::Problem;
-use files::objects::api::Condition;
+use files::objects::api::ObjectPrecondition;
 use gateway::Gateway;
 use gateway::problem::OVERLOADED;
 use serde_json::json;
@@ -16,7 +16,7 @@ use warehouse::warehouse::api::WarehouseView;
 
 use crate::bucket::bytes_of;
 use crate::event::{COLUMNS, EventRow};
-use crate::parquet_io::{Row, Table};
+use crate::parquet_io::{ParquetRow, ParquetTable};
 use crate::part::{TaskSchedule, WarehouseNode, failed};
 
 /// Shortest time from one batch of a node to the next. It bounds the objects that a load has to read.
@@ -34,14 +34,14 @@ pub(crate) struct EventIntake {
 
 #[derive(Default)]
 struct IntakeBatch {
-    rows: Vec<Row>,
+    rows: Vec<ParquetRow>,
     bytes: usize,
     senders: Vec<oneshot::Sender<Result<(), Problem>>>,
 }
 
 impl EventIntake {
     /// Stores the rows of events durably. After an error they may be stored all the same.
-    pub(crate) async fn store(&self, rows: Vec<Row>) -> Result<(), Problem> {
+    pub(crate) async fn store(&self, rows: Vec<ParquetRow>) -> Result<(), Problem> {
         if rows.is_empty() {
             return Ok(());
         }
@@ -77,10 +77,14 @@ impl EventIntake {
     }
 }
 
-async fn write(warehouse: &WarehouseNode, rows: Vec<Row>) -> Result<(), Problem> {
+async fn write(warehouse: &WarehouseNode, rows: Vec<ParquetRow>) -> Result<(), Problem> {
     let (settings, key) = (warehouse.settings().await?, warehouse.objects.id().to_string());
-    let table = Table::new(COLUMNS, rows);
-    warehouse.batches(&settings).interactive().write(&key, table, Vec::new(), Condition::Any).await
+    let table = ParquetTable::new(COLUMNS, rows);
+    warehouse
+        .batches(&settings)
+        .interactive()
+        .write(&key, table, Vec::new(), ObjectPrecondition::Any)
+        .await
 }
 
 // Latency as events: what the gateway's histogram of each route has gained, with one event for each bucket.
@@ -88,12 +92,12 @@ async fn write(warehouse: &WarehouseNode, rows: Vec<Row>) -> Result<(), Problem>
 const HISTOGRAM: &str = "roost_request_seconds";
 
 /// Requests by route and by the upper end of their bucket. The last bucket has none.
-type Counts = BTreeMap<(String, Option<Duration>), u64>;
+type LatencyBuckets = BTreeMap<(String, Option<Duration>), u64>;
 
 /// The counts that were noted last.
 pub(crate) struct LatencyRecorder {
     gateway: Weak<Gateway>,
-    noted: Shared<Counts>,
+    noted: Shared<LatencyBuckets>,
 }
 
 impl LatencyRecorder {
@@ -124,9 +128,9 @@ impl LatencyRecorder {
         Ok(TaskSchedule::Later)
     }
 
-    fn counts(&self) -> Counts {
+    fn counts(&self) -> LatencyBuckets {
         let families = self.gateway.upgrade().map_or_default(|it| it.metrics.gather());
-        let mut counts = Counts::new();
+        let mut counts = LatencyBuckets::new();
         let family = families.iter().find(|it| it.name() == HISTOGRAM);
         for metric in family.map_or(&[][..], |it| it.get_metric()) {
             let Some(route) = metric.get_label().iter().find(|it| it.name() == "route") else {

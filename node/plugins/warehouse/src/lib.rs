@@ -24,5 +24,5 @@ mod snapshot;
 mod spark;
 mod upkeep;
 
-pub use part::Warehouse;
+pub use part::WarehousePart;
 pub use plugin::plugin;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use cluster::slots::ShardId;
 use entity::Problem;
-use files::objects::api::{Condition, ObjectList, TextPair};
+use files::objects::api::{ObjectList, ObjectPrecondition, TextPair};
 use futures::{StreamExt, TryStreamExt, stream};
 use warehouse::warehouse::api::{
     Day, LastFile, NoteLoad, RequestUpkeep, WarehouseId, WarehouseSettings, WarehouseView,
@@ -17,7 +17,7 @@ use warehouse::warehouse::api::{
 
 use crate::bucket::{DayFile, FULL_BYTES, WarehouseBucket, bytes_of, note, stem};
 use crate::event::{COLUMNS, actor_of, day_of, id_of};
-use crate::parquet_io::{Row, Table};
+use crate::parquet_io::{ParquetRow, ParquetTable};
 use crate::part::{TaskSchedule, WarehouseNode, failed};
 use crate::{identity, refresh, upkeep};
 
@@ -31,7 +31,7 @@ const FULL: &str = "full";
 const LINKED: &str = "identities/_SUCCESS";
 
 /// New rows of a folder, by their ids, each with its place in the order of arrival.
-type NewRows = BTreeMap<String, (usize, Row)>;
+type NewRows = BTreeMap<String, (usize, ParquetRow)>;
 
 pub(crate) async fn load(
     warehouse: Arc<WarehouseNode>,
@@ -67,7 +67,7 @@ async fn load_batches(
     let keys: Vec<String> = objects.into_iter().map(|it| it.key).collect();
     let read = |key: String| async move { batches.table(&key).await };
     let mut tables = pin!(stream::iter(keys.clone()).map(read).buffered(READ_AT_ONCE));
-    let (mut rows, mut bytes, mut taken) = (Vec::<Row>::new(), 0, 0);
+    let (mut rows, mut bytes, mut taken) = (Vec::<ParquetRow>::new(), 0, 0);
     while bytes < FULL_BYTES
         && let Some(table) = tables.try_next().await?
     {
@@ -79,8 +79,8 @@ async fn load_batches(
     let first_day = Day::of(warehouse.client().now()).first_of(settings.kept_days);
     let sort = move || {
         // Also the links of deleted accounts: they lead the upkeep to the earlier events of their devices.
-        let links: Vec<Row> = rows.iter().flat_map(|it| identity::links(it)).collect();
-        let mut days = BTreeMap::<Day, Vec<Row>>::new();
+        let links: Vec<ParquetRow> = rows.iter().flat_map(|it| identity::links(it)).collect();
+        let mut days = BTreeMap::<Day, Vec<ParquetRow>>::new();
         for mut row in rows {
             if day_of(&row) >= first_day
                 && actor_of(&row).is_none_or(|it| erased.find(it).is_none())
@@ -95,12 +95,13 @@ async fn load_batches(
     let (days, links, kinds) = batches.compute(sort).await?;
     let bucket = warehouse.bucket(settings);
     for (day, rows) in days {
-        append(warehouse, &bucket, &format!("events/day={day}/"), Table::new(COLUMNS, rows))
+        append(warehouse, &bucket, &format!("events/day={day}/"), ParquetTable::new(COLUMNS, rows))
             .await?;
     }
     link_stored_events(warehouse, &bucket).await?;
     let has_erasure = links.iter().any(|it| identity::is_erasure(it));
-    append(warehouse, &bucket, identity::FOLDER, Table::new(identity::COLUMNS, links)).await?;
+    append(warehouse, &bucket, identity::FOLDER, ParquetTable::new(identity::COLUMNS, links))
+        .await?;
     if has_erasure {
         warehouse.cx.call(&WarehouseId::ONLY, &RequestUpkeep {}).await?;
     }
@@ -120,11 +121,16 @@ async fn link_stored_events(
     for file in bucket.files("events/day=").await? {
         let rows = bucket.table(&file.object.key).await?.rows;
         let find = move || Ok(rows.iter().flat_map(|it| identity::links(it)).collect::<Vec<_>>());
-        let links = Table::new(identity::COLUMNS, bucket.compute(find).await?);
+        let links = ParquetTable::new(identity::COLUMNS, bucket.compute(find).await?);
         append(warehouse, bucket, identity::FOLDER, links).await?;
     }
     bucket
-        .write(LINKED, Table::new(identity::COLUMNS, Vec::new()), Vec::new(), Condition::Any)
+        .write(
+            LINKED,
+            ParquetTable::new(identity::COLUMNS, Vec::new()),
+            Vec::new(),
+            ObjectPrecondition::Any,
+        )
         .await
 }
 
@@ -133,7 +139,7 @@ pub(crate) async fn append(
     warehouse: &WarehouseNode,
     bucket: &WarehouseBucket<'_>,
     folder: &str,
-    added: Table,
+    added: ParquetTable,
 ) -> Result<(), Problem> {
     if added.rows.is_empty() {
         return Ok(());
@@ -171,7 +177,7 @@ pub(crate) async fn append(
             new.entry(id_of(&row).to_owned()).or_insert((place, row));
         }
         for path in full {
-            let ids = Table::from_parquet(std::fs::read(path).map_err(failed)?.into(), 1);
+            let ids = ParquetTable::from_parquet(std::fs::read(path).map_err(failed)?.into(), 1);
             leave_out(&ids.map_err(failed)?.rows, &mut new);
         }
         leave_out(&rows, &mut new);
@@ -179,7 +185,7 @@ pub(crate) async fn append(
         new.sort_unstable_by_key(|it| it.0);
         let has_new = !new.is_empty();
         rows.extend(new.into_iter().map(|it| it.1));
-        Ok(has_new.then(|| (bytes_of(&rows), Table { columns: added.columns, rows })))
+        Ok(has_new.then(|| (bytes_of(&rows), ParquetTable { columns: added.columns, rows })))
     };
     let Some((bytes, table)) = bucket.compute(merge).await? else { return Ok(()) };
     let full = (bytes >= FULL_BYTES).then(|| TextPair { name: FULL.into(), text: "true".into() });
@@ -192,7 +198,7 @@ pub(crate) async fn append(
     bucket.supersede(put, old, Some(format!("{folder}0"))).await
 }
 
-fn leave_out(stored: &[Row], new: &mut NewRows) {
+fn leave_out(stored: &[ParquetRow], new: &mut NewRows) {
     for row in stored {
         new.remove(id_of(row));
     }

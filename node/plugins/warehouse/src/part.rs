@@ -22,7 +22,7 @@ use warehouse::warehouse::api::{
     reports_queue,
 };
 
-use crate::engine::Engine;
+use crate::engine::WarehouseSection;
 use crate::identity::{self, ErasedCache};
 use crate::intake::{EventIntake, LatencyRecorder};
 use crate::refresh::{self, RefreshTracker};
@@ -57,14 +57,14 @@ pub(crate) const FAILED: ProblemClass = ProblemClass { status: 503, code: "wareh
 
 /// The warehouse plugin: events, files and SQL.
 #[derive(Debug)]
-pub struct Warehouse(Engine);
+pub struct WarehousePart(WarehouseSection);
 
 /// The warehouse on one node.
 pub(crate) struct WarehouseNode {
     pub(crate) cx: RequestContext,
     pub(crate) objects: ObjectClient,
     pub(crate) folder: PathBuf,
-    pub(crate) engine: Engine,
+    pub(crate) engine: WarehouseSection,
     pub(crate) intake: EventIntake,
     pub(crate) erased: ErasedCache,
     pub(crate) latency: LatencyRecorder,
@@ -77,11 +77,11 @@ pub(crate) struct WarehouseNode {
     pub(crate) processes: Semaphore,
 }
 
-impl Part for Warehouse {
+impl Part for WarehousePart {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        let mut engine: Engine = SECTION.read(config)?;
+        let mut engine: WarehouseSection = SECTION.read(config)?;
         if config.tables.get(SECTION.name).is_none_or(|it| !it.contains_key("memory_mib")) {
             engine.memory_mib = config.memory_shares().query_mib;
         }

@@ -19,7 +19,7 @@ use serde_json::value::RawValue;
 use warehouse::warehouse::api::Day;
 
 use crate::event::{EventRow, OWN_IDS};
-use crate::parquet_io::Row;
+use crate::parquet_io::ParquetRow;
 
 /// Longest body, also after inflating, in bytes. The clients of `PostHog` fill 5 MiB with events.
 pub(crate) const BODY_BYTES_MAX: usize = 6 << 20;
@@ -70,7 +70,7 @@ pub(crate) struct CaptureRequest {
 /// The parsed content of a request.
 pub(crate) struct ParsedCapture {
     pub(crate) key: Option<String>,
-    pub(crate) rows: Vec<Row>,
+    pub(crate) rows: Vec<ParquetRow>,
     /// The events that are refused, each by its id or else by its place, and why.
     pub(crate) dropped: Vec<(String, Problem)>,
 }

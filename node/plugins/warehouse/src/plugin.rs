@@ -1,6 +1,6 @@
 //! The plugin of this crate.
 
-use client::operate::sql::{Reports, Warehouse};
+use client::operate::sql::{ReportVerb, WarehouseVerb};
 use gateway::Plugin;
 use gateway::nouns::Noun;
 
@@ -11,10 +11,10 @@ pub fn plugin() -> Plugin {
         .with(key_migration::plugin())
         .services(warehouse::services().chain(social::services()))
         .services([base::schedules::service()])
-        .part::<crate::Warehouse>()
+        .part::<crate::WarehousePart>()
         .nouns(NOUNS)
-        .verbs("reports", Reports::run)
-        .verbs("warehouse", Warehouse::run)
+        .verbs("reports", ReportVerb::run)
+        .verbs("warehouse", WarehouseVerb::run)
 }
 
 const NOUNS: &[Noun] = &[

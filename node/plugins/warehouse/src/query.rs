@@ -8,7 +8,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use base::zone::Zone;
-use entity::route::{Access, Input};
+use entity::route::{Access, RouteInput};
 use entity::{Method, Permission, Problem, Refusal};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::admission::Credentials;
@@ -21,7 +21,7 @@ use warehouse::warehouse::api::{Day, ReadSqlReport, ReportError, WarehouseError,
 
 use crate::bucket::{bytes_of, note};
 use crate::engine::{ANSWER_BYTES_MAX, PROBLEMS, ROWS_MAX, SqlQuery, tables, too_large};
-use crate::parquet_io::{Cell, ColumnType, Table};
+use crate::parquet_io::{ColumnType, ParquetCell, ParquetTable};
 use crate::part::{FAILED, WarehouseNode, failed, offload};
 use crate::report::{REPORT, fingerprint};
 
@@ -44,16 +44,16 @@ const RESULT_DAYS: u32 = 30;
 /// The parameters of both routes.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Wanted {
+struct SqlQueryParams {
     from: Option<String>,
     to: Option<String>,
     #[serde(default)]
-    format: Format,
+    format: SqlResultFormat,
 }
 
 #[derive(Clone, Copy, Default, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum Format {
+enum SqlResultFormat {
     #[default]
     Json,
     Csv,
@@ -65,7 +65,7 @@ enum Format {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Statement {
+struct SqlStatementBody {
     sql: String,
 }
 
@@ -122,7 +122,7 @@ async fn sql(
     let pass = request.enter(Access::Operator, Credentials::Headers(&request.head.headers)).await?;
     let body = request.read(body).await?;
     gateway::body::check_type(&request.head.headers)?;
-    let input = Input { fields: gateway::json::object(&body)?, ..Input::default() };
+    let input = RouteInput { fields: gateway::json::object(&body)?, ..RouteInput::default() };
     let work = Box::pin(run_sql(&warehouse, &request, &input));
     request.audit(&pass, (RUN_SQL, PERMISSION), &input, work).await
 }
@@ -130,11 +130,12 @@ async fn sql(
 async fn run_sql(
     warehouse: &Arc<WarehouseNode>,
     request: &AdapterRequest,
-    input: &Input,
+    input: &RouteInput,
 ) -> Result<Response, Problem> {
     let zone = warehouse.zone().await?;
     let (days, format) = wanted(warehouse, request, &zone, u32::MAX)?;
-    let Statement { sql } = serde_json::from_value(input.fields.clone().into()).map_err(invalid)?;
+    let SqlStatementBody { sql } =
+        serde_json::from_value(input.fields.clone().into()).map_err(invalid)?;
     let settings = warehouse.settings().await?;
     let busy = |_| OVERLOADED.because("This node runs as many queries as it may. Try again.");
     let _permit = warehouse.queries.try_acquire().map_err(busy)?;
@@ -153,7 +154,8 @@ async fn results(
 ) -> Result<Response, Problem> {
     let pass = request.enter(Access::Operator, Credentials::Headers(&request.head.headers)).await?;
     let name = request.head.uri.path().rsplit('/').nth(1).unwrap_or_default();
-    let input = Input { path: [("name".to_owned(), name.to_owned())].into(), ..Input::default() };
+    let input =
+        RouteInput { path: [("name".to_owned(), name.to_owned())].into(), ..RouteInput::default() };
     let work = Box::pin(read_results(&warehouse, &request, name));
     request.audit(&pass, (READ_RESULTS, PERMISSION), &input, work).await
 }
@@ -171,7 +173,8 @@ async fn read_results(
     let settings = warehouse.settings().await?;
 
     let bucket = warehouse.bucket(&settings).interactive();
-    let (mut all, mut bytes) = (Table::new(&[("report_day", ColumnType::Text)], Vec::new()), 0);
+    let (mut all, mut bytes) =
+        (ParquetTable::new(&[("report_day", ColumnType::Text)], Vec::new()), 0);
     for file in bucket
         .files(&format!("reports/{}/", read.name))
         .await?
@@ -181,11 +184,12 @@ async fn read_results(
         let found = bucket.find(&file.object.key).await?;
         // Results of earlier SQL have other columns.
         if note(&found, REPORT) == Some(&own) {
-            let Table { columns, rows } = bucket.read(&file.object.key, &found).await?;
+            let ParquetTable { columns, rows } = bucket.read(&file.object.key, &found).await?;
             bytes += bytes_of(&rows);
             all.columns.splice(1.., columns);
             all.rows.extend(
-                rows.into_iter().map(|it| [vec![Cell::Text(file.day.to_string())], it].concat()),
+                rows.into_iter()
+                    .map(|it| [vec![ParquetCell::Text(file.day.to_string())], it].concat()),
             );
         }
         if all.rows.len() > ROWS_MAX || bytes > ANSWER_BYTES_MAX {
@@ -205,9 +209,10 @@ fn wanted(
     request: &AdapterRequest,
     zone: &Zone,
     days: u32,
-) -> Result<(RangeInclusive<Day>, Format), Problem> {
+) -> Result<(RangeInclusive<Day>, SqlResultFormat), Problem> {
     let parameters = gateway::query::parameters(request.head.uri.query().unwrap_or_default())?;
-    let Wanted { from, to, format } = serde_json::from_value(json!(parameters)).map_err(invalid)?;
+    let SqlQueryParams { from, to, format } =
+        serde_json::from_value(json!(parameters)).map_err(invalid)?;
     let day = |it: Option<String>| {
         it.map(|it| it.parse().or(Err(invalid("write days as 2026-01-31")))).transpose()
     };
@@ -216,26 +221,26 @@ fn wanted(
     if from > to { Err(invalid("`from` is behind `to`")) } else { Ok((from..=to, format)) }
 }
 
-async fn respond(table: Table, format: Format) -> Result<Response, Problem> {
+async fn respond(table: ParquetTable, format: SqlResultFormat) -> Result<Response, Problem> {
     let encode = move || match format {
-        Format::Csv => Ok(("text/csv; charset=utf-8", table.to_csv())),
-        Format::CsvBom => {
+        SqlResultFormat::Csv => Ok(("text/csv; charset=utf-8", table.to_csv())),
+        SqlResultFormat::CsvBom => {
             Ok(("text/csv; charset=utf-8", ["\u{FEFF}".as_bytes(), &table.to_csv()[..]].concat()))
         }
-        Format::Parquet => Ok((PARQUET, table.to_parquet().map_err(failed)?)),
-        Format::Json => Ok(("application/json", to_json(table).to_string().into_bytes())),
+        SqlResultFormat::Parquet => Ok((PARQUET, table.to_parquet().map_err(failed)?)),
+        SqlResultFormat::Json => Ok(("application/json", to_json(table).to_string().into_bytes())),
     };
     let (of, bytes) = offload(encode).await?;
     Ok(([(header::CONTENT_TYPE, of)], bytes).into_response())
 }
 
-fn to_json(Table { columns, rows }: Table) -> Value {
+fn to_json(ParquetTable { columns, rows }: ParquetTable) -> Value {
     let column = |(name, of): (String, ColumnType)| json!({ "name": name, "type": format!("{of:?}").to_lowercase() });
     let value = |cell| match cell {
-        Cell::Null => Value::Null,
-        Cell::Integer(number) => number.into(),
-        Cell::Real(number) => number.into(),
-        Cell::Text(text) => text.into(),
+        ParquetCell::Null => Value::Null,
+        ParquetCell::Integer(number) => number.into(),
+        ParquetCell::Real(number) => number.into(),
+        ParquetCell::Text(text) => text.into(),
     };
     let rows: Value =
         rows.into_iter().map(|it| it.into_iter().map(value).collect::<Value>()).collect();

@@ -8,7 +8,7 @@ use warehouse::warehouse::api::{
     Day, HOURLY, ListSqlReports, RunSqlReport, WarehouseId, WarehouseView,
 };
 
-use crate::parquet_io::Row;
+use crate::parquet_io::ParquetRow;
 use crate::part::{TaskSchedule, WarehouseNode};
 
 /// Shortest pause between two early runs, in seconds.
@@ -38,7 +38,7 @@ impl RefreshTracker {
     }
 }
 
-pub(crate) fn kinds<'a>(rows: impl Iterator<Item = &'a Row>) -> EventKinds {
+pub(crate) fn kinds<'a>(rows: impl Iterator<Item = &'a ParquetRow>) -> EventKinds {
     let kinds = rows.filter_map(|row| {
         let [_, _, _, source, name, _, _, properties, _] = &row[..] else { return None };
         let fields =

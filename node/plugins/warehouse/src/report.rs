@@ -8,7 +8,7 @@ use std::sync::Arc;
 use base::zone::Zone;
 use entity::digest::{hex, sha256};
 use entity::{Id, Problem, Refusal};
-use files::objects::api::{Condition, TextPair};
+use files::objects::api::{ObjectPrecondition, TextPair};
 use gateway::job_runner::{Failure, Job};
 use warehouse::warehouse::api::{
     Day, NoteRun, ReadSqlReport, ReportError, SetSqlReport, WarehouseError, WarehouseId,
@@ -17,7 +17,7 @@ use warehouse::warehouse::api::{
 
 use crate::bucket::{DayFile, WarehouseBucket, note};
 use crate::engine::{PROBLEMS, SqlQuery, sql_failed, tables};
-use crate::parquet_io::{Cell, Table};
+use crate::parquet_io::{ParquetCell, ParquetTable};
 use crate::part::WarehouseNode;
 use crate::{identity, results, spark, upkeep};
 
@@ -146,14 +146,16 @@ async fn redact(bucket: &WarehouseBucket<'_>, file: &DayFile, sql: &str) -> Resu
     let mut is_changed = false;
     for cell in table.rows.iter_mut().flatten() {
         if !cell.text().is_none_or(is_safe) {
-            *cell = Cell::Null;
+            *cell = ParquetCell::Null;
             is_changed = true;
         }
     }
     if !is_changed {
         return Ok(());
     }
-    bucket.write(key, table, found.object.metadata, Condition::Matches(found.object.etag)).await
+    bucket
+        .write(key, table, found.object.metadata, ObjectPrecondition::Matches(found.object.etag))
+        .await
 }
 
 /// Whether SQL has a word, and not just a longer one that contains it.
@@ -185,7 +187,7 @@ async fn store(
             .map(|(name, text)| TextPair { name: name.to_owned(), text })
             .collect();
         let key = format!("{folder}report_day={}/result.parquet", query.days.end());
-        bucket.write(&key, table, notes, Condition::Any).await?;
+        bucket.write(&key, table, notes, ObjectPrecondition::Any).await?;
     }
     Ok(())
 }
@@ -199,7 +201,7 @@ pub(crate) fn written<'a>(files: impl Iterator<Item = &'a DayFile>) -> u128 {
     files.map(|it| u128::from(it.object.modified_at.0)).sum()
 }
 
-fn without_own_day(table: Table) -> Result<Table, Problem> {
+fn without_own_day(table: ParquetTable) -> Result<ParquetTable, Problem> {
     let is_taken = table.columns.iter().any(|it| it.0.eq_ignore_ascii_case("report_day"));
     if is_taken {
         Err(sql_failed("Each result gets a column report_day; rename yours"))
@@ -264,6 +266,6 @@ impl LinkVersions {
     }
 }
 
-fn hops(row: &[Cell]) -> Option<(Day, i64)> {
+fn hops(row: &[ParquetCell]) -> Option<(Day, i64)> {
     Some((row.first()?.text()?.parse().ok()?, row.get(1)?.integer()?))
 }

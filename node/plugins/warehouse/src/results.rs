@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use entity::Problem;
-use files::objects::api::{Condition, ListedObject};
+use files::objects::api::{ListedObject, ObjectPrecondition};
 
 use crate::bucket::WarehouseBucket;
 
@@ -54,7 +54,7 @@ async fn pass(bucket: &WarehouseBucket<'_>, within: &str) -> Result<bool, Proble
         let found = bucket.find(&source).await?;
         let key = format!("{folder}/{:0NAME_DIGITS$}.parquet", found.object.modified_at.0);
         let (old, etag) = old.map(|it| (it.key, it.etag)).unzip();
-        let condition = etag.map_or(Condition::Absent, Condition::Matches);
+        let condition = etag.map_or(ObjectPrecondition::Absent, ObjectPrecondition::Matches);
         let bytes = bucket.download(&found).await?;
         let put = bucket.upload_bytes(&key, bytes, found.object.etag, condition).await?;
         bucket.supersede(put, old, Some(format!("{folder}/0"))).await?;

@@ -7,16 +7,16 @@ use std::sync::Arc;
 use base::accounts::api::{Account, UserId};
 use cluster::slots::ShardId;
 use entity::{Data, Key, Kind, Problem, Table as _};
-use files::objects::api::Condition;
-use runtime::led::{self, Scan};
-use social::follows::api::{Follower, Follows, Since};
+use files::objects::api::ObjectPrecondition;
+use runtime::led::{self, LeaderShardScan};
+use social::follows::api::{FollowedSince, Follower, Follows};
 use social::posts::api::{Archive, Author, CommentArchive, Post};
 use warehouse::warehouse::api::{Day, NoteSnapshot, WarehouseId, WarehouseSettings, WarehouseView};
 
 use crate::bucket::{FULL_BYTES, bytes_of, stem};
 use crate::event::milliseconds;
 use crate::parquet_io::ColumnType::{Integer, Text};
-use crate::parquet_io::{Cell, ColumnType, Row, Table};
+use crate::parquet_io::{ColumnType, ParquetCell, ParquetRow, ParquetTable};
 use crate::part::{TaskSchedule, WarehouseNode, failed};
 
 pub(crate) struct SnapshotTable {
@@ -26,7 +26,7 @@ pub(crate) struct SnapshotTable {
     /// Tags of the entity's tables to read; `None` is the head.
     tables: &'static [Option<u8>],
     /// Makes a row of an entity's key, the key of one of its rows, and the value.
-    row: fn(UserId, &[u8], &[u8]) -> Option<Row>,
+    row: fn(UserId, &[u8], &[u8]) -> Option<ParquetRow>,
 }
 
 pub(crate) const SNAPSHOTS: [SnapshotTable; 3] = [
@@ -60,24 +60,24 @@ pub(crate) const SNAPSHOTS: [SnapshotTable; 3] = [
     },
 ];
 
-fn text(id: impl std::fmt::Display) -> Cell {
-    Cell::Text(id.to_string())
+fn text(id: impl std::fmt::Display) -> ParquetCell {
+    ParquetCell::Text(id.to_string())
 }
 
-fn account(user: UserId, _: &[u8], head: &[u8]) -> Option<Row> {
+fn account(user: UserId, _: &[u8], head: &[u8]) -> Option<ParquetRow> {
     let Ok(Account::Active { handle, created_at, .. }) = Account::decode(head) else { return None };
     Some(vec![text(user), text(handle), milliseconds(created_at)])
 }
 
-fn follow(user: UserId, key: &[u8], row: &[u8]) -> Option<Row> {
+fn follow(user: UserId, key: &[u8], row: &[u8]) -> Option<ParquetRow> {
     Some(vec![
         text(user),
         text(UserId::from_bytes(key)?),
-        milliseconds(Since::decode(row).ok()?.time),
+        milliseconds(FollowedSince::decode(row).ok()?.time),
     ])
 }
 
-fn post(user: UserId, key: &[u8], row: &[u8]) -> Option<Row> {
+fn post(user: UserId, key: &[u8], row: &[u8]) -> Option<ParquetRow> {
     let (id, Post { body, details }) = (entity::Id::from_bytes(key)?, Post::decode(row).ok()?);
     let details = details.unwrap_or_default();
     Some(vec![
@@ -86,7 +86,7 @@ fn post(user: UserId, key: &[u8], row: &[u8]) -> Option<Row> {
         milliseconds(id.time()),
         serde_json::to_value(details.visibility).ok()?.as_str()?.into(),
         details.reply_to.map(|it| it.post.to_string()).into(),
-        Cell::Integer(body.chars().count().try_into().ok()?),
+        ParquetCell::Integer(body.chars().count().try_into().ok()?),
     ])
 }
 
@@ -121,13 +121,15 @@ impl SnapshotTable {
         day: Day,
     ) -> Result<(), Problem> {
         let (client, kinds) = (warehouse.client(), [self.kind]);
-        let pick = |it: led::Row| (self.row)(UserId::from_bytes(&it.of.key)?, &it.key, &it.value);
+        let pick =
+            |it: led::ScannedRow| (self.row)(UserId::from_bytes(&it.of.key)?, &it.key, &it.value);
         let (bucket, prefix) =
             (warehouse.bucket(settings), format!("{}/day={day}/{}-", self.name, shard.0));
         let (mut rows, mut bytes, mut written) = (Vec::new(), 0, 0);
         let mut before = bucket.files(&prefix).await?;
         for (at, table) in self.tables.iter().enumerate() {
-            let mut scan = Scan::open(client, shard, &kinds, *table, 0).await.map_err(failed)?;
+            let mut scan =
+                LeaderShardScan::open(client, shard, &kinds, *table, 0).await.map_err(failed)?;
             while let Some(page) = scan.read().await.map_err(failed)? {
                 let found: Vec<_> = page.into_iter().filter_map(pick).collect();
                 bytes += bytes_of(&found);
@@ -136,16 +138,21 @@ impl SnapshotTable {
                     let (erased, key) =
                         (warehouse.erased().await?, format!("{prefix}{written}.parquet"));
                     rows.retain(|it| erased.allows(it));
-                    let table = Table::new(self.columns, std::mem::take(&mut rows));
+                    let table = ParquetTable::new(self.columns, std::mem::take(&mut rows));
                     if let Some(place) =
                         before.iter().position(|it| stem(&it.object.key) == stem(&key))
                     {
                         let old = before.remove(place).object;
                         bucket
-                            .rewrite(&old.key, table, Vec::new(), Condition::Matches(old.etag))
+                            .rewrite(
+                                &old.key,
+                                table,
+                                Vec::new(),
+                                ObjectPrecondition::Matches(old.etag),
+                            )
                             .await?;
                     } else {
-                        bucket.write(&key, table, Vec::new(), Condition::Absent).await?;
+                        bucket.write(&key, table, Vec::new(), ObjectPrecondition::Absent).await?;
                     }
                     written += 1;
                     bytes = 0;

@@ -15,8 +15,10 @@ use entity::digest::hex;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::engine::{Engine, ROWS_MAX, SPARK_MISSING, SqlQuery, all_tables, sql_failed, table};
-use crate::parquet_io::{ColumnType, Table};
+use crate::engine::{
+    ROWS_MAX, SPARK_MISSING, SqlQuery, WarehouseSection, all_tables, sql_failed, table,
+};
+use crate::parquet_io::{ColumnType, ParquetTable};
 use crate::part::{failed, offload};
 
 /// Spark settings that follow the operator's. Without a metastore and without SQL on files, a query sees only our tables.
@@ -43,26 +45,26 @@ const TRANSIENT: [&str; 5] = [
 
 /// The answer to `DESCRIBE … AS JSON`.
 #[derive(Deserialize)]
-struct Description {
-    columns: Vec<Column>,
+struct SparkDescription {
+    columns: Vec<SparkColumn>,
 }
 
 #[derive(Deserialize)]
-struct Column {
+struct SparkColumn {
     name: String,
-    r#type: Type,
+    r#type: SparkType,
 }
 
 #[derive(Deserialize)]
-struct Type {
+struct SparkType {
     name: String,
 }
 
 pub(crate) async fn run(
-    engine: &Engine,
+    engine: &WarehouseSection,
     folder: &Path,
     queries: &[SqlQuery<'_>],
-) -> Result<Vec<Table>, Problem> {
+) -> Result<Vec<ParquetTable>, Problem> {
     let statements: String = queries.iter().map(|it| script(engine, it)).collect();
     tokio::fs::write(folder.join("query.sql"), statements).await.map_err(failed)?;
     let mut command = confine::command(&engine.spark[0]);
@@ -104,7 +106,7 @@ fn tail(log: &Path) -> std::io::Result<Vec<u8>> {
 }
 
 /// The script prints a line that describes the result, one for each row, and [`END`].
-fn script(engine: &Engine, query: &SqlQuery<'_>) -> String {
+fn script(engine: &WarehouseSection, query: &SqlQuery<'_>) -> String {
     let (inputs, mut script) = (query.inputs(), String::new());
     for (name, columns) in all_tables() {
         let columns = columns.iter().map(|(name, of)| match of {
@@ -144,9 +146,9 @@ fn script(engine: &Engine, query: &SqlQuery<'_>) -> String {
     )
 }
 
-fn answer(output: &[u8]) -> Result<Table, Problem> {
+fn answer(output: &[u8]) -> Result<ParquetTable, Problem> {
     let mut lines = output.trim_ascii_end().split(|it| *it == b'\n');
-    let Description { columns } =
+    let SparkDescription { columns } =
         serde_json::from_slice(lines.next().unwrap_or_default()).map_err(failed)?;
     let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let rows = lines.map(|line| {
@@ -206,7 +208,7 @@ mod tests {
         });
         let zone = Zone::default();
         let query = SqlQuery { sql: "SELECT 1", files: &files, days: Day(2)..=Day(3), zone: &zone };
-        let text = script(&Engine::default(), &query);
+        let text = script(&WarehouseSection::default(), &query);
         assert!(text.contains("path '/events/day={1970-01-03,1970-01-04}'"), "{text}");
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use entity::Problem;
-use files::objects::api::Condition;
+use files::objects::api::ObjectPrecondition;
 use warehouse::warehouse::api::{
     Day, ListSqlReports, NoteUpkeep, ReadWarehouse, RunSqlReport, WarehouseId, WarehouseSettings,
 };
@@ -11,7 +11,7 @@ use warehouse::warehouse::api::{
 use crate::bucket::{DayFile, WarehouseBucket};
 use crate::event::actor_of;
 use crate::identity::{self, ErasedAccountCache, ErasedIds};
-use crate::parquet_io::{Cell, Table};
+use crate::parquet_io::{ParquetCell, ParquetTable};
 use crate::part::WarehouseNode;
 use crate::snapshot::SNAPSHOTS;
 use crate::{handles, results};
@@ -66,8 +66,8 @@ pub(crate) async fn run_if_due(
         kept.extend(bucket.files(handles::FOLDER).await?);
         erase_handles(&bucket, &kept, &erased, &with_handles).await?;
         erase_from(&bucket, &kept, &erased, &ids).await?;
-        let empty = Table::new(identity::COLUMNS, Vec::new());
-        bucket.write(ERASURE_MARK, empty, Vec::new(), Condition::Any).await?;
+        let empty = ParquetTable::new(identity::COLUMNS, Vec::new());
+        bucket.write(ERASURE_MARK, empty, Vec::new(), ObjectPrecondition::Any).await?;
         // The links go last, so that an upkeep that is cut off finds the same ids again.
         let links = bucket.files(identity::FOLDER).await?;
         erase_from(&bucket, &links, &erased, &ids).await?;
@@ -121,16 +121,21 @@ async fn erase_from(
 }
 
 /// Removes the rows of deleted accounts and of `ids`, and blanks the accounts in the rows of others. Returns whether there were any.
-fn erase(key: &str, table: &mut Table, erased: &ErasedAccountCache, ids: &ErasedIds) -> bool {
+fn erase(
+    key: &str,
+    table: &mut ParquetTable,
+    erased: &ErasedAccountCache,
+    ids: &ErasedIds,
+) -> bool {
     let is_erased = |id: &str| ids.persons.contains(id) || erased.find(id).is_some();
     let user = table.columns.iter().position(|it| it.0 == "user_id");
     // The id of a product can be any text, which means something else in another column.
     let with_ids: Vec<_> =
         (0..table.columns.len()).filter(|it| table.columns[*it].0.ends_with("id")).collect();
-    let names_erased = |row: &[Cell]| {
+    let names_erased = |row: &[ParquetCell]| {
         !erased.allows(row) || with_ids.iter().filter_map(|it| row[*it].text()).any(is_erased)
     };
-    let is_anonymous = |row: &[Cell]| user.and_then(|it| row[it].text()).is_none();
+    let is_anonymous = |row: &[ParquetCell]| user.and_then(|it| row[it].text()).is_none();
     let is_device = |id: &str| ids.devices.contains(id);
     let mut is_changed = match key.split('/').next() {
         Some("events") => remove(table, |row| {
@@ -151,7 +156,7 @@ fn erase(key: &str, table: &mut Table, erased: &ErasedAccountCache, ids: &Erased
 }
 
 /// Removes rows, and returns whether there were any.
-fn remove(table: &mut Table, is_removed: impl Fn(&[Cell]) -> bool) -> bool {
+fn remove(table: &mut ParquetTable, is_removed: impl Fn(&[ParquetCell]) -> bool) -> bool {
     let count = table.rows.len();
     table.rows.retain(|it| !is_removed(it));
     table.rows.len() < count
@@ -161,12 +166,14 @@ fn remove(table: &mut Table, is_removed: impl Fn(&[Cell]) -> bool) -> bool {
 async fn edit(
     bucket: &WarehouseBucket<'_>,
     file: &DayFile,
-    change: impl FnOnce(&mut Table) -> bool + Send + 'static,
+    change: impl FnOnce(&mut ParquetTable) -> bool + Send + 'static,
 ) -> Result<(), Problem> {
     let key = &file.object.key;
     let found = bucket.find(key).await?;
     let mut table = bucket.read(key, &found).await?;
     let changed = bucket.compute(move || Ok(change(&mut table).then_some(table))).await?;
     let Some(table) = changed else { return Ok(()) };
-    bucket.rewrite(key, table, found.object.metadata, Condition::Matches(found.object.etag)).await
+    bucket
+        .rewrite(key, table, found.object.metadata, ObjectPrecondition::Matches(found.object.etag))
+        .await
 }

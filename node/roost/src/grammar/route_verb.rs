@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use clap::builder::{PossibleValuesParser, StringValueParser, TypedValueParser};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use client::operate::options::{ClientOptions, hint, print, read_input};
-use client::operate::table::{Table, escaped, or_dash};
+use client::operate::table::{TextTable, escaped, or_dash};
 use entity::Route;
 use entity::route::Access;
 use gateway::nouns::{Verb, VerbOutput};
@@ -365,7 +365,7 @@ fn record(reply: &Value) -> String {
     let Some(fields) = reply.as_object() else {
         return if reply.is_null() { "Done.".to_owned() } else { escaped(&text(reply)) };
     };
-    let mut table = Table::new(&["field", "value"]);
+    let mut table = TextTable::new(&["field", "value"]);
     for (name, value) in fields {
         if let Some(inner) = value.as_object() {
             for (part, value) in inner {
@@ -381,7 +381,7 @@ fn record(reply: &Value) -> String {
 /// A row for each item. An item without fields is its own cell.
 pub(super) fn table(items: &[Value], columns: &str) -> String {
     let head: Vec<_> = columns.split(' ').filter_map(|it| it.rsplit('.').next()).collect();
-    let mut table = Table::new(&head);
+    let mut table = TextTable::new(&head);
     for item in items {
         let cell = |column: &str| {
             let path = column.split('.').filter(|_| item.is_object());

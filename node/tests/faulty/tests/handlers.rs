@@ -8,7 +8,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use serde_json::Value;
-use testkit::local_cluster::{DevCluster, SMALL, Signal};
+use testkit::local_cluster::{DevClusterProcess, SMALL, Signal};
 use testkit::{folder, matching, wait_until};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_faulty");
@@ -17,11 +17,11 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_faulty");
 const CONFIG: &str = "operator.toml";
 
 /// `faulty dev` with one shard on all nodes. It restarts those that end.
-struct Cluster(DevCluster);
+struct Cluster(DevClusterProcess);
 
 impl Cluster {
     fn start(name: &str, nodes: usize) -> Self {
-        let dev = DevCluster::start(Path::new(PROGRAM), &folder(name), nodes, |command| {
+        let dev = DevClusterProcess::start(Path::new(PROGRAM), &folder(name), nodes, |command| {
             command.args(["--shards", "1"]).envs(SMALL).env("ROOST_COPIES", nodes.to_string());
         });
         let mut dev = dev.unwrap();

@@ -18,7 +18,7 @@ use roost::auth::{AuthError, Authentication, Jwt, User};
 use roost::route::Of;
 use roost::{App, Context, Id, Method, Route, Service, actor, data};
 use serde_json::{Value, json};
-use testkit::{Site, folder, matching, until};
+use testkit::{MockSite, folder, matching, until};
 
 use crate::socket::Socket;
 
@@ -186,7 +186,7 @@ async fn a_jwt_is_verified_by_the_published_key() {
     let pair = EcdsaKeyPair::from_pkcs8(algorithm, pkcs8.as_ref(), &random).unwrap();
     let [x, y] = [1..33, 33..65].map(|it| BASE64URL_NOPAD.encode(&pair.public_key().as_ref()[it]));
     let keys = json!({ "keys": [{ "kty": "EC", "crv": "P-256", "kid": "a", "x": x, "y": y }] });
-    let issuer = Site::start(81, move |mut request| request.respond(200, "", keys.to_string()));
+    let issuer = MockSite::start(81, move |mut request| request.respond(200, "", keys.to_string()));
     let rig = start(App::new("hotel").authenticate(Jwt::jwks(&issuer.url, "login", "hotel"))).await;
 
     let (key, expiry) = (SigningKey::Es256(pair), rig.client.now().0 / 1_000_000 + 600);

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use entity::sealing::Credentials;
-use rig::{Answer as Response, Rig, ask, quick};
+use entity::sealing::CredentialVisitor;
+use rig::{Rig, TestResponse, ask, quick};
 use roost::prelude::*;
 use serde_json::{Value, json};
 use testkit::{browse, folder, matching, until};
@@ -112,7 +112,7 @@ impl Table for Papers {
     const TAG: u8 = 1;
     type Key = String;
     type Row = String;
-    const CREDENTIALS: Credentials<String> = Some(|row, visit| visit("paper", row));
+    const CREDENTIALS: CredentialVisitor<String> = Some(|row, visit| visit("paper", row));
 }
 
 #[actor("gym.safe", key = u64, tables(Papers))]
@@ -153,7 +153,7 @@ async fn gym(app: roost::App) -> (Rig, Value) {
     (rig, view)
 }
 
-async fn post(rig: &Rig, path: &str, body: Value) -> Response {
+async fn post(rig: &Rig, path: &str, body: Value) -> TestResponse {
     let answer = send(rig, &rig.operator, &format!("POST entities/{path}"), body).await;
     assert!(!answer.text().contains(CANARY), "{answer:?}");
     answer

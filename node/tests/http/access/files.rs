@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use actors::accounts::api::UserId;
 use actors::media::api::{FileId, LibraryId, RestoreFile, TakeDownFile};
-use rig::{Answer, Rig, User, ask, rig};
+use rig::{Rig, TestResponse, User, ask, rig};
 use serde_json::{Value, json};
 use testkit::{matching, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -23,12 +23,12 @@ const BODY_DELAY: Duration = Duration::from_millis(100);
 const PUBLIC: Option<&str> = Some("public, max-age=31536000, immutable");
 pub(super) const PRIVATE: Option<&str> = Some("private, no-cache");
 
-async fn send(rig: &Rig, user: &User, line: &str, body: Value) -> Answer {
+async fn send(rig: &Rig, user: &User, line: &str, body: Value) -> TestResponse {
     let request = ask(line).token(&user.token);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }
 
-pub(super) async fn does(rig: &Rig, user: &User, line: &str, body: Value) -> Answer {
+pub(super) async fn does(rig: &Rig, user: &User, line: &str, body: Value) -> TestResponse {
     let answer = send(rig, user, line, body).await;
     assert!(answer.status < 300, "{line}: {answer:?}");
     answer

@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use actors::accounts::api::Digest;
+use actors::accounts::api::TokenDigest;
 use actors::api_keys::api::{AddApiKey, ApiKey, KeyringId, SCOPED_KEYS_MAX};
 use entity::digest::sha256;
 use futures::{FutureExt, StreamExt, stream};
-use rig::{Answer, Rig, ask, quick, rig};
+use rig::{Rig, TestResponse, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::{curl_signed, matching, until};
 
@@ -44,7 +44,7 @@ impl Key {
         let (id, scopes) = (boot::world::id(), words.iter().map(|it| (*it).to_owned()).collect());
         let secret = format!("roost_key_{id}");
         let key = ApiKey { id, name: "erp".to_owned(), scopes, expires_at: None };
-        let add = AddApiKey { key, digest: Digest(sha256(secret.as_bytes())) };
+        let add = AddApiKey { key, digest: TokenDigest(sha256(secret.as_bytes())) };
         rig.client.context().call(&KeyringId::ONLY, &add).await.expect("it is valid");
         Self { id: id.to_string(), secret }
     }
@@ -57,7 +57,7 @@ impl Key {
         )
     }
 
-    fn of(created: &Answer) -> Self {
+    fn of(created: &TestResponse) -> Self {
         let id = created.json()["key"]["id"].as_str().map(str::to_owned);
         Self { id: id.unwrap_or_else(|| panic!("{created:?}")), secret: created.field("secret") }
     }
@@ -69,7 +69,7 @@ impl Key {
 }
 
 /// Sends a request. A path without a slash at its start is below `/v2/operator/`.
-pub(crate) async fn send(rig: &Rig, token: &str, line: &str, body: Value) -> Answer {
+pub(crate) async fn send(rig: &Rig, token: &str, line: &str, body: Value) -> TestResponse {
     let prefix = if line.contains(" /") { " " } else { " /v2/operator/" };
     let request = ask(&line.replacen(' ', prefix, 1)).token(token);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
@@ -87,7 +87,7 @@ pub(super) async fn listed(rig: &Rig) -> Vec<Value> {
 }
 
 /// `ok`, or the code of the problem.
-pub(crate) fn outcome(answer: &Answer) -> String {
+pub(crate) fn outcome(answer: &TestResponse) -> String {
     if answer.status < 300 { "ok".to_owned() } else { answer.code() }
 }
 

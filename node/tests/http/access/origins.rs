@@ -6,7 +6,7 @@ use axum::Router;
 use axum::response::Html;
 use axum::routing::get;
 use config::Config;
-use rig::{Ask, Rig, ask, quick};
+use rig::{Rig, TestRequest, ask, quick};
 use serde_json::{Value, json};
 use testkit::browse;
 use tokio::net::TcpListener;
@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 const FRIEND: &str = "https://friend.example";
 
 /// The CORS preflight that a browser sends before a request of a page.
-fn preflight(origin: &str) -> Ask {
+fn preflight(origin: &str) -> TestRequest {
     ask("OPTIONS /v2/me/feed")
         .header(format!("Origin: {origin}"))
         .header("Access-Control-Request-Method: POST")

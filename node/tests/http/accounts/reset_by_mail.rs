@@ -5,7 +5,7 @@
 use std::process::Stdio;
 
 use actors::accounts::api::Standing;
-use rig::{Answer, Rig, User, quick, rig};
+use rig::{Rig, TestResponse, User, quick, rig};
 use serde_json::{Value, json};
 use testkit::{ROOT, TIMEOUT, browse, tool};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
@@ -91,7 +91,7 @@ impl Site {
         text.split_once("https://roost.example/reset-password#").expect(text).1.trim().to_owned()
     }
 
-    async fn redeem(&self, token: &str, password: &str) -> Answer {
+    async fn redeem(&self, token: &str, password: &str) -> TestResponse {
         let body = json!({ "token": token, "password": password });
         send(&self.rig, "POST /v2/reset-links/redemption", "", &body).await
     }

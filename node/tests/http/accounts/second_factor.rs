@@ -4,7 +4,7 @@
 
 use actors::accounts::second_factor::{TotpKey, step};
 use data_encoding::BASE32_NOPAD;
-use rig::{Answer, Rig, User, ask, rig};
+use rig::{Rig, TestResponse, User, ask, rig};
 use serde_json::{Value, json};
 
 use crate::accounts::sessions::{log_in, send};
@@ -53,12 +53,12 @@ impl App {
     }
 }
 
-fn recovery_codes(answer: &Answer) -> Vec<String> {
+fn recovery_codes(answer: &TestResponse) -> Vec<String> {
     assert_eq!(answer.status, 200, "{answer:?}");
     serde_json::from_value(answer.json()["recovery_codes"].clone()).expect("texts")
 }
 
-async fn with_code(rig: &Rig, password: &str, code: &str) -> Answer {
+async fn with_code(rig: &Rig, password: &str, code: &str) -> TestResponse {
     let body = json!({ "handle": "ann", "password": password, "code": code });
     send(rig, "POST /v2/sessions", "", &body).await
 }

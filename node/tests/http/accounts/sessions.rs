@@ -11,22 +11,22 @@ use actors::page::PageLimit;
 use actors::polls::api::{MyPolls, PollOwnerId};
 use actors::reactions::api::{ListOwn, Reaction, ReactorId};
 use actors::schedules::api::ListSchedules;
-use cluster::request::Answer as Answered;
-use entity::operation::Request;
-use entity::registry::Outcome;
-use entity::{Address, Caller, Command, Data, Key, Kind, Query, Release};
-use rig::{Answer, Rig, User, ask, rig};
+use cluster::request::ShardResponse;
+use entity::operation::StepRequest;
+use entity::registry::EncodedOutcome;
+use entity::{Caller, Command, Data, EntityAddress, Key, Kind, Query, Release};
+use rig::{Rig, TestResponse, User, ask, rig};
 use serde_json::{Value, json};
 use testkit::{matching, until};
 
 use crate::posts::{becomes, done, get, publish};
 
-pub(crate) async fn send(rig: &Rig, line: &str, token: &str, body: &Value) -> Answer {
+pub(crate) async fn send(rig: &Rig, line: &str, token: &str, body: &Value) -> TestResponse {
     let request = ask(line).json(body.to_string());
     rig.send(if token.is_empty() { request } else { request.token(token) }).await
 }
 
-pub(crate) async fn log_in(rig: &Rig, handle: &str, password: &str) -> Answer {
+pub(crate) async fn log_in(rig: &Rig, handle: &str, password: &str) -> TestResponse {
     let body = json!({ "handle": handle, "password": password });
     send(rig, "POST /v2/sessions", "", &body).await
 }
@@ -115,13 +115,13 @@ async fn operators_reserve_handles() {
 
 /// A list of a user, read without the gateway, because a deleted account cannot log in.
 struct List {
-    request: Request,
+    request: StepRequest,
     items: fn(&[u8]) -> Value,
 }
 
 fn list<Q: Query>(key: &<Q::Kind as Kind>::Key, query: &Q) -> List {
-    let to = Address { kind: Q::Kind::TAG, key: key.to_bytes() };
-    let request = Request { to, tag: Q::TAG, body: query.encoded(Release::NEWEST) };
+    let to = EntityAddress { kind: Q::Kind::TAG, key: key.to_bytes() };
+    let request = StepRequest { to, tag: Q::TAG, body: query.encoded(Release::NEWEST) };
     let items = |reply: &[u8]| {
         let reply = Q::Reply::decode(reply).expect("its reply");
         let reply = serde_json::to_value(reply).expect("it has a JSON form");
@@ -140,7 +140,7 @@ fn list<Q: Query>(key: &<Q::Kind as Kind>::Key, query: &Q) -> List {
 async fn counts(rig: &Rig, list: &List, count: usize) {
     until(&format!("{:?} has {count}", list.request), async || {
         let answers = rig.client.ask(Caller::Operator, vec![list.request.clone()]).await;
-        let [Answered::Outcome(Outcome::Reply(reply))] = &answers[..] else {
+        let [ShardResponse::Outcome(EncodedOutcome::Reply(reply))] = &answers[..] else {
             panic!("{answers:?}")
         };
         matching((list.items)(reply), |it| it.as_array().map(Vec::len) == Some(count))
@@ -171,10 +171,10 @@ fn lists(user: UserId) -> Vec<List> {
 async fn schedule_a_report(rig: &Rig, ann: &User, user: UserId) {
     let queue = QueueId::of_account(user, "reports").expect("a name");
     let open = OpenQueue { queue, settings: QueueSettings::default(), labels: Vec::new() };
-    let to = Address { kind: QueueOwner::TAG, key: QueueOwnerId(user.0).to_bytes() };
-    let request = Request { to, tag: OpenQueue::TAG, body: open.encoded(Release::NEWEST) };
+    let to = EntityAddress { kind: QueueOwner::TAG, key: QueueOwnerId(user.0).to_bytes() };
+    let request = StepRequest { to, tag: OpenQueue::TAG, body: open.encoded(Release::NEWEST) };
     let opened = rig.client.command(Caller::Operator, None, request).await;
-    assert!(matches!(opened, Answered::Outcome(Outcome::Reply(_))), "{opened:?}");
+    assert!(matches!(opened, ShardResponse::Outcome(EncodedOutcome::Reply(_))), "{opened:?}");
     let schedule = json!({ "queue": "reports", "start": "2060-12-31T08:00" });
     let set = send(rig, "PUT /v2/me/schedules/report", &ann.token, &schedule).await;
     assert_eq!(set.status, 200, "{set:?}");

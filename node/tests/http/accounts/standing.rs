@@ -3,7 +3,7 @@
 //! Covers: `accounts`, `gateway`, `links`, `objects`.
 
 use actors::accounts::api::{SetStanding, Standing, UserId};
-use rig::{Answer, Rig, User, rig};
+use rig::{Rig, TestResponse, User, rig};
 use serde_json::json;
 use testkit::{curl_signed, matching, until};
 
@@ -31,7 +31,7 @@ pub(crate) async fn set(rig: &Rig, user: &User, standing: Standing) {
     set.expect("the account exists");
 }
 
-pub(crate) fn problem(answer: &Answer) -> (u16, String) {
+pub(crate) fn problem(answer: &TestResponse) -> (u16, String) {
     (answer.status, answer.code())
 }
 

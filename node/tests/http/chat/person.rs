@@ -1,6 +1,6 @@
 //! A user who chats, and the devices that follow it.
 
-use rig::{Answer, Rig, ask};
+use rig::{Rig, TestResponse, ask};
 use serde_json::{Value, json};
 use testkit::{matching, until};
 
@@ -40,7 +40,7 @@ impl<'a> Person<'a> {
         Self { rig, id: user.id, token: user.token }
     }
 
-    pub(crate) async fn send(&self, line: &str, body: Value) -> Answer {
+    pub(crate) async fn send(&self, line: &str, body: Value) -> TestResponse {
         let request = ask(line).token(&self.token);
         self.rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
     }

@@ -4,7 +4,7 @@ use std::fs;
 
 use actors::drive::api::BlockHash;
 use config::Config;
-use rig::{Answer, Rig, ask, quick, rig};
+use rig::{Rig, TestResponse, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::{folder, until};
 
@@ -13,7 +13,12 @@ use crate::chat::person::{NONE, Person, column};
 use crate::cold_storage::{age, files_in, run};
 
 /// Uploads a text with these parameters.
-pub(crate) async fn put(rig: &Rig, user: &Person<'_>, parameters: &str, text: &str) -> Answer {
+pub(crate) async fn put(
+    rig: &Rig,
+    user: &Person<'_>,
+    parameters: &str,
+    text: &str,
+) -> TestResponse {
     rig.send(ask(&format!("PUT /v2/drive/content?{parameters}")).token(&user.token).bytes(text))
         .await
 }

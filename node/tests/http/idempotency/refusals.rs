@@ -1,7 +1,7 @@
 //! Repeats of requests that were refused or interrupted.
 
 use entity::builtin::prelude::*;
-use rig::{Ask, Rig, User, ask, quick};
+use rig::{Rig, TestRequest, User, ask, quick};
 use serde_json::json;
 use testkit::until;
 
@@ -89,13 +89,13 @@ impl Site {
         Self { ann: rig.register("ann").await, rig }
     }
 
-    fn request(&self, jar: Id, key: &str) -> Ask {
+    fn request(&self, jar: Id, key: &str) -> TestRequest {
         let body = json!({ "jar": jar }).to_string();
         ask(&format!("POST {PATH}")).token(&self.ann.token).key(key).json(body)
     }
 
     /// Sets the mode of a jar, and then sends the request.
-    async fn save(&self, jar: Id, mode: Mode, key: &str) -> rig::Answer {
+    async fn save(&self, jar: Id, mode: Mode, key: &str) -> rig::TestResponse {
         self.rig.client.context().call(&jar, &mode).await.expect("it answers");
         self.rig.send(self.request(jar, key)).await
     }

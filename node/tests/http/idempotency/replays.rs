@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use actors::accounts::api::{ListSessions, UserId};
 use actors::notifications::api::{JoinAllTopic, SubscriberId};
-use cluster::request::Failure;
+use cluster::request::ShardFailure;
 use cluster::slots::{META, SLOTS};
-use cluster::storage::{Class, class_of};
+use cluster::storage::{RowClass, class_of};
 use entity::Key;
 use entity::builtin::prelude::*;
-use entity::transaction::{Order, Range};
-use rig::{Answer, Ask, Count, Rig, ask, quick, rig};
+use entity::transaction::{Range, ScanOrder};
+use rig::{Count, Rig, TestRequest, TestResponse, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::until;
 
@@ -19,7 +19,7 @@ use crate::access::upgrade::finalize;
 use crate::chat::person::{NONE, three};
 
 /// The status and the body of an answer, without the fields that identify the attempt.
-pub(super) fn reply(answer: &Answer) -> (u16, Value) {
+pub(super) fn reply(answer: &TestResponse) -> (u16, Value) {
     let mut body = serde_json::from_str(answer.text()).unwrap_or_else(|_| answer.text().into());
     if let Value::Object(fields) = &mut body {
         fields.remove("request_id");
@@ -32,7 +32,7 @@ pub(super) async fn stored_replies(rig: &Rig) -> BTreeSet<Vec<u8>> {
     let mut all = BTreeSet::new();
     for (shard, hosted) in rig.client.router().all_hosted().into_iter().filter(|it| it.0 != META) {
         let mut range =
-            Range { from: vec![0], to: SLOTS.to_bytes(), order: Order::Up, limit: 1_000 };
+            Range { from: vec![0], to: SLOTS.to_bytes(), order: ScanOrder::Up, limit: 1_000 };
         loop {
             let rows = match rig.client.node().fdb() {
                 Some(fdb) => fdb.rows(shard, &range).await.expect("it answers"),
@@ -43,13 +43,13 @@ pub(super) async fn stored_replies(rig: &Rig) -> BTreeSet<Vec<u8>> {
             let Some((last, _)) = rows.last() else { break };
             range.from = [last, &[0][..]].concat();
             let keys = rows.iter().map(|it| it.0.to_vec());
-            all.extend(keys.filter(|it| class_of(it) == Some(Class::ReplyOutside as u8)));
+            all.extend(keys.filter(|it| class_of(it) == Some(RowClass::ReplyOutside as u8)));
         }
     }
     all
 }
 
-fn keyed(line: &str, token: &str, key: &str, body: &Value) -> Ask {
+fn keyed(line: &str, token: &str, key: &str, body: &Value) -> TestRequest {
     let request = ask(line).token(token).key(key);
     if body.is_null() { request } else { request.json(body.to_string()) }
 }
@@ -178,7 +178,7 @@ async fn a_new_command_is_not_sent_until_the_cluster_is_finalized() {
     let rig = Rig::of_previous_release(&quick()).await;
     let ann = SubscriberId(UserId(Id(1)));
     let join = async || rig.client.context().call(&ann, &JoinAllTopic {}).await;
-    assert_eq!(join().await.map_err(|it| it.class), Err(Failure::Malformed.class()));
+    assert_eq!(join().await.map_err(|it| it.class), Err(ShardFailure::Malformed.class()));
     finalize(&rig).await;
     assert_eq!(join().await, Ok(()));
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use entity::digest::{hex, sha256};
-use rig::{Ask, Rig, ask, rig};
+use rig::{Rig, TestRequest, ask, rig};
 use serde_json::{Map, Value, json};
 
 use super::UUID;
@@ -105,7 +105,7 @@ impl Inputs {
         }
     }
 
-    fn request(&self, write: &Write<'_>) -> Ask {
+    fn request(&self, write: &Write<'_>) -> TestRequest {
         let (mut path, mut query) = (write.path.to_owned(), Vec::new());
         let parameters = write.operation["parameters"].as_array().into_iter().flatten();
         for parameter in parameters.filter(|it| it["required"] == true) {

@@ -2,7 +2,7 @@
 //!
 //! Covers: `accounts`.
 
-use rig::{Answer, Rig, User, ask, rig};
+use rig::{Rig, TestResponse, User, ask, rig};
 use serde_json::{Value, json};
 use testkit::{matching, until};
 
@@ -12,7 +12,7 @@ pub(super) const ACTIONS: &str = "POST /v2/moderation/actions";
 pub(super) const CASES: &str = "GET /v2/moderation/cases";
 pub(super) const NONE: &Value = &Value::Null;
 
-pub(crate) async fn send(rig: &Rig, token: &str, line: &str, body: &Value) -> Answer {
+pub(crate) async fn send(rig: &Rig, token: &str, line: &str, body: &Value) -> TestResponse {
     let request = if token.is_empty() { ask(line) } else { ask(line).token(token) };
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }

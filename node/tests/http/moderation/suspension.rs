@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actors::posts::api::{AuthorId, Publish};
-use cluster::request::Failure;
+use cluster::request::ShardFailure;
 use futures::future::join_all;
 use rig::{ask, rig};
 use serde_json::{Value, json};
@@ -26,7 +26,9 @@ async fn a_large_account_is_hidden_within_two_seconds() {
     // The shard refuses posts while the messages of earlier ones fill its queues.
     let publish = async || {
         let answer = rig.client.context().call(&author, &spam).await;
-        matching(answer, |it| !it.as_ref().is_err_and(|it| it.class == Failure::Overloaded.class()))
+        matching(answer, |it| {
+            !it.as_ref().is_err_and(|it| it.class == ShardFailure::Overloaded.class())
+        })
     };
     for _ in 0..by_day_or_night(200, 100_000) / BATCH_POSTS {
         let batch = join_all((0..BATCH_POSTS).map(|_| until("a post is taken", &publish))).await;

@@ -7,7 +7,7 @@ use actors::objects::api::{
     TextPair, UploadId,
 };
 use entity::Id;
-use rig::{Answer, Rig, User, ask, rig};
+use rig::{Rig, TestResponse, User, ask, rig};
 use testkit::{matching, until};
 
 use crate::files::fetch;
@@ -24,7 +24,7 @@ impl Tus {
         Self { user: rig.register("ann").await, rig }
     }
 
-    async fn send(&self, line: &str, headers: &[&str], body: &str) -> Answer {
+    async fn send(&self, line: &str, headers: &[&str], body: &str) -> TestResponse {
         let request = ask(line).token(&self.user.token).bytes(body);
         let request = request.header("Content-Type: application/offset+octet-stream");
         self.rig.send(headers.iter().fold(request, |it, header| it.header(*header))).await
@@ -35,11 +35,11 @@ impl Tus {
         created.header("location").unwrap_or_else(|| panic!("{created:?}")).to_owned()
     }
 
-    async fn patch(&self, upload: &str, offset: usize, body: &str) -> Answer {
+    async fn patch(&self, upload: &str, offset: usize, body: &str) -> TestResponse {
         self.send(&format!("PATCH {upload}"), &[&format!("Upload-Offset: {offset}")], body).await
     }
 
-    async fn head(&self, upload: &str) -> Answer {
+    async fn head(&self, upload: &str) -> TestResponse {
         self.send(&format!("HEAD {upload}"), &[], "").await
     }
 

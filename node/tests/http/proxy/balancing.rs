@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use futures::future::join_all;
-use rig::{Answer, rig};
+use rig::{TestResponse, rig};
 use serde_json::{Value, json};
 use testkit::wait_until;
 
@@ -78,7 +78,7 @@ async fn a_release_is_switched_mirrored_and_rolled_back_when_its_canary_fails() 
         json!([{ "url": blue.url, "version": "blue" }, { "url": green.url, "version": "green" }]);
     set(&rig, json!({ "servers": servers, "release": { "version": "blue", "mirror": { "version": "green" } } })).await;
     let posted = rig.exchange("POST / HTTP/1.1\r\nHost: shop.example\r\nConnection: close\r\nContent-Length: 2\r\n\r\nhi").await;
-    let posted = Answer::parse(&posted).unwrap();
+    let posted = TestResponse::parse(&posted).unwrap();
     assert_eq!((&*posted.field("server"), &*posted.field("body")), ("b", "hi"));
     wait_until("the copy arrives", || green.requests.load(Relaxed) == 1);
     let release = async |body: Value| {

@@ -9,14 +9,14 @@ use actors::certificates::api::{
     AcmeAccount, AdoptAcmeDirectory, CertifiedChain, KeepAcmeAccount, OrderProgress,
     ReadCertificateKeys, ReportOrder, ScheduleRenewal,
 };
-use actors::upstreams::api::CatalogId;
+use actors::upstreams::api::UpstreamCatalogId;
 use axum::Router;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use cluster::sharing::Prefix;
+use cluster::sharing::ShardKeyPrefix;
 use data_encoding::BASE64URL_NOPAD;
 use entity::Time;
-use entity::transaction::{Order, Range};
+use entity::transaction::{Range, ScanOrder};
 use gateway::Server;
 use rig::{Rig, quick, rig};
 use serde_json::{Value, json};
@@ -174,7 +174,7 @@ async fn a_certificate_outlasts_an_authority_that_is_down_and_forgets_the_accoun
 
     pebble.stop().await;
     let adopt = AdoptAcmeDirectory { directory: "other".into() };
-    rig.client.context().call(&CatalogId::ONLY, &adopt).await.unwrap();
+    rig.client.context().call(&UpstreamCatalogId::ONLY, &adopt).await.unwrap();
     assert!(settled(&rig, 1).await[0]["error"].is_string());
     assert_serves(&rig, &pebble.root(), "a.example").await;
 
@@ -287,7 +287,7 @@ async fn a_certificate_is_renewed_only_while_it_has_a_route() {
             expires_at: expires_at.parse().unwrap(),
             renews_at: Time(0),
         };
-        rig.client.context().call(&CatalogId::ONLY, &due).await.unwrap();
+        rig.client.context().call(&UpstreamCatalogId::ONLY, &due).await.unwrap();
     }
     until_renewed(&rig, &before[1]).await;
     assert_eq!(settled(&rig, 2).await[0]["expires_at"], before[0]["expires_at"]);
@@ -304,7 +304,7 @@ async fn certificates_of_another_directory_are_ordered_anew() {
     pebble.start(rig.address).await;
     // As a node does at its start, if its settings name another directory than that of the certificate.
     let adopt = AdoptAcmeDirectory { directory: "other".into() };
-    rig.client.context().call(&CatalogId::ONLY, &adopt).await.unwrap();
+    rig.client.context().call(&UpstreamCatalogId::ONLY, &adopt).await.unwrap();
     until_renewed(&rig, &before[0]).await;
     assert_serves(&rig, &pebble.root(), "a.example").await;
 }
@@ -334,7 +334,7 @@ async fn an_existing_account_gets_the_contact_of_the_settings() {
     let stored =
         json!({ "id": format!("{base}/account"), "key_pkcs8": key, "directory": directory });
     let account = AcmeAccount { directory, credentials: stored.to_string() };
-    rig.client.context().call(&CatalogId::ONLY, &KeepAcmeAccount(account)).await.unwrap();
+    rig.client.context().call(&UpstreamCatalogId::ONLY, &KeepAcmeAccount(account)).await.unwrap();
     order(&rig, "a.example").await;
     let payload = BASE64URL_NOPAD.encode(br#"{"contact":["mailto:ops@example.com"]}"#);
     until("the contact arrives", async || received.borrow().contains(&payload)).await;
@@ -342,11 +342,11 @@ async fn an_existing_account_gets_the_contact_of_the_settings() {
 
 /// How many rows of entities have a text in their key or value.
 fn rows_with(rig: &Rig, text: &str) -> usize {
-    let all = Range { from: vec![0], to: vec![u8::MAX], order: Order::Up, limit: 100_000 };
+    let all = Range { from: vec![0], to: vec![u8::MAX], order: ScanOrder::Up, limit: 100_000 };
     let hosted = rig.client.router().all_hosted().into_iter();
     let rows = hosted.flat_map(|(shard, it)| {
         let group = it.group.expect("it runs");
-        let range = Prefix::of(group.id(), shard).range(&all);
+        let range = ShardKeyPrefix::of(group.id(), shard).range(&all);
         group.engine().scan(group.id(), &range).expect("they can be read")
     });
     let has_text = |bytes: &[u8]| String::from_utf8_lossy(bytes).contains(text);
@@ -360,7 +360,7 @@ async fn private_keys_are_stored_sealed() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let directory = format!("https://{}/dir", silent.local_addr().unwrap());
     let rig = Rig::start(&quick().with("acme", "directory", directory)).await;
-    let (cx, catalog) = (rig.client.context(), &CatalogId::ONLY);
+    let (cx, catalog) = (rig.client.context(), &UpstreamCatalogId::ONLY);
     let account = |key: &str| AcmeAccount { directory: "other".into(), credentials: key.into() };
     cx.call(catalog, &KeepAcmeAccount(account(KEY))).await.unwrap();
     manage(&rig, "PUT", "certificates/a.example", json!({})).await;

@@ -1,6 +1,6 @@
 //! Log-in with a real `OpenID` provider.
 
-use rig::{Answer, Rig, ask, quick};
+use rig::{Rig, TestResponse, ask, quick};
 use serde_json::{Value, json};
 use testkit::curl;
 
@@ -34,10 +34,10 @@ pub(super) async fn post(
     ticket: &str,
     token: Option<&str>,
     body: Value,
-) -> Answer {
+) -> TestResponse {
     let request =
         ask(&format!("POST /v2/{path}")).header(format!("Cookie: roost_identity={ticket}"));
-    rig.send(token.into_iter().fold(request, rig::Ask::token).json(body.to_string())).await
+    rig.send(token.into_iter().fold(request, rig::TestRequest::token).json(body.to_string())).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,7 +3,7 @@
 use std::net::{SocketAddr, TcpListener};
 use std::process::Stdio;
 
-use rig::{Answer, Rig, ask};
+use rig::{Rig, TestResponse, ask};
 use serde_json::Value;
 use testkit::{TIMEOUT, tool};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
@@ -40,7 +40,7 @@ impl Script {
 }
 
 /// A request below `/v2/operator/` that succeeds.
-pub(super) async fn manage(rig: &Rig, method: &str, path: &str, body: Value) -> Answer {
+pub(super) async fn manage(rig: &Rig, method: &str, path: &str, body: Value) -> TestResponse {
     let request = ask(&format!("{method} /v2/operator/{path}")).token(&rig.operator);
     let answer =
         rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await;

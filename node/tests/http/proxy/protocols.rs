@@ -4,7 +4,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use futures::{SinkExt, StreamExt};
-use rig::{Answer, rig};
+use rig::{TestResponse, rig};
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, tool};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -36,7 +36,7 @@ async fn an_upload_may_outlast_the_timeout_and_a_request_without_response_says_w
     }
     let mut text = String::new();
     slow.read_to_string(&mut text).await.unwrap();
-    assert_eq!(Answer::parse(&text).unwrap().field("body"), "0123456789", "{text}");
+    assert_eq!(TestResponse::parse(&text).unwrap().field("body"), "0123456789", "{text}");
 
     let (read, changed, stalled) = tokio::join!(
         visit(&rig, "GET /hang", ""),

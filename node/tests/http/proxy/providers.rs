@@ -1,6 +1,6 @@
 //! Log-in and registration with stand-ins for public providers.
 
-use rig::{Answer, Rig, ask, quick};
+use rig::{Rig, TestResponse, ask, quick};
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, curl, folder};
 
@@ -53,21 +53,27 @@ impl Site {
     }
 
     /// Visits a provider, and posts with its ticket.
-    async fn post(&mut self, name: &str, path: &str, token: Option<&str>, body: Value) -> Answer {
+    async fn post(
+        &mut self,
+        name: &str,
+        path: &str,
+        token: Option<&str>,
+        body: Value,
+    ) -> TestResponse {
         let ticket = self.visit(name, json!({})).await;
         assert!(ticket.contains('.'), "{name}: {ticket}");
         post(&self.rig, path, &ticket, token, body).await
     }
 
-    async fn join(&mut self, name: &str) -> Answer {
+    async fn join(&mut self, name: &str) -> TestResponse {
         self.post(name, "accounts", None, json!({ "handle": format!("at_{name}") })).await
     }
 
-    async fn log_in(&mut self, name: &str) -> Answer {
+    async fn log_in(&mut self, name: &str) -> TestResponse {
         self.post(name, "identity-sessions", None, json!({})).await
     }
 
-    async fn unlink_first(&self, token: &str) -> Answer {
+    async fn unlink_first(&self, token: &str) -> TestResponse {
         let list = self.rig.send(ask("GET /v2/me/identities").token(token)).await.json();
         let identity = list["items"][0]["identity"].as_str().expect("one is linked");
         self.rig.send(ask(&format!("DELETE /v2/me/identities/{identity}")).token(token)).await

@@ -13,7 +13,7 @@ use axum::extract::{Request, WebSocketUpgrade};
 use axum::http::StatusCode;
 use axum::routing::get;
 use futures::stream::pending;
-use rig::{Answer, Rig, ask};
+use rig::{Rig, TestResponse, ask};
 use serde_json::{Value, json};
 use testkit::matching;
 use tokio::net::TcpListener;
@@ -97,7 +97,7 @@ pub(super) fn raw_server(head: &'static str) -> SocketAddr {
 }
 
 /// An operator's request about the upstream `shop`, with the rest of its path.
-pub(super) async fn operate(rig: &Rig, method: &str, rest: &str, body: &Value) -> Answer {
+pub(super) async fn operate(rig: &Rig, method: &str, rest: &str, body: &Value) -> TestResponse {
     let request = ask(&format!("{method} /v2/operator/upstreams/shop{rest}")).token(&rig.operator);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }
@@ -128,12 +128,12 @@ pub(super) async fn until(rig: &Rig, rest: &str, pointer: &str, expected: Value)
 }
 
 /// A request to `shop.example`, with further lines of its head.
-pub(super) async fn visit(rig: &Rig, line: &str, headers: &str) -> Answer {
+pub(super) async fn visit(rig: &Rig, line: &str, headers: &str) -> TestResponse {
     send_raw(rig, line, &format!("{headers}\r\n")).await
 }
 
 /// A request to `shop.example` with a body.
-pub(super) async fn send(rig: &Rig, line: &str, kind: &str, body: &str) -> Answer {
+pub(super) async fn send(rig: &Rig, line: &str, kind: &str, body: &str) -> TestResponse {
     let length = body.len();
     let head = format!(
         "User-Agent: test\r\nAccept: */*\r\nContent-Type: {kind}\r\nContent-Length: {length}"
@@ -141,11 +141,11 @@ pub(super) async fn send(rig: &Rig, line: &str, kind: &str, body: &str) -> Answe
     send_raw(rig, line, &format!("{head}\r\n\r\n{body}")).await
 }
 
-async fn send_raw(rig: &Rig, line: &str, rest: &str) -> Answer {
+async fn send_raw(rig: &Rig, line: &str, rest: &str) -> TestResponse {
     let request =
         format!("{line} HTTP/1.1\r\nHost: Shop.example.:80\r\nConnection: close\r\n{rest}");
     let text = rig.exchange(request).await;
-    Answer::parse(&text).unwrap_or_else(|| panic!("{line}: {text:?}"))
+    TestResponse::parse(&text).unwrap_or_else(|| panic!("{line}: {text:?}"))
 }
 
 /// The servers that answer some requests.

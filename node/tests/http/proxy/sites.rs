@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use flate2::write::GzDecoder;
-use rig::{Answer, Rig, quick, rig};
+use rig::{Rig, TestResponse, quick, rig};
 use serde_json::json;
 use testkit::{TIMEOUT, curl, folder};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -13,9 +13,9 @@ use tokio::time::timeout;
 use super::programs::free_address;
 use super::servers::{Server, set, visit};
 
-async fn get(rig: &Rig, host: &str, path: &str) -> Answer {
+async fn get(rig: &Rig, host: &str, path: &str) -> TestResponse {
     let request = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n");
-    Answer::parse(&rig.exchange(request).await).expect("it is a response")
+    TestResponse::parse(&rig.exchange(request).await).expect("it is a response")
 }
 
 async fn read_head(from: &mut (impl AsyncBufRead + Unpin)) -> String {

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use futures::future::join_all;
-use rig::{Answer, Rig, quick, rig};
+use rig::{Rig, TestResponse, quick, rig};
 use serde_json::{Value, json};
 use testkit::{folder, tool, until, wait_until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -103,7 +103,7 @@ async fn a_slow_steady_upload_passes_a_mirror_and_field_rules() {
         }
         let mut text = String::new();
         stream.read_to_string(&mut text).await.unwrap();
-        assert_eq!(Answer::parse(&text).unwrap().field("body"), body, "{text}");
+        assert_eq!(TestResponse::parse(&text).unwrap().field("body"), body, "{text}");
     };
     join_all([upload("/"), upload("/fields")]).await;
     wait_until("the copies arrive", || b.requests.load(Relaxed) == 2);

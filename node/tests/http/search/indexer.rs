@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use rig::{Rig, ask, quick};
-use search::search::index::{ANALYSIS, Hits, IndexQuery};
+use search::search::index::{ANALYSIS, IndexHits, IndexQuery};
 use search_view::SearchView;
-use search_view::port::{Checkpoints, IndexBatch, IndexEdit, SearchEngineIndex, ShardFilter};
+use search_view::port::{IndexBatch, IndexCheckpoints, IndexEdit, SearchEngineIndex, ShardFilter};
 use search_view::scan::ScanIndex;
 use serde_json::json;
 use tasks::Shared;
@@ -34,7 +34,7 @@ impl SearchEngineIndex for Engine {
         false
     }
 
-    async fn open(&self) -> io::Result<Checkpoints> {
+    async fn open(&self) -> io::Result<IndexCheckpoints> {
         drop(self.gate.lock().await);
         if self.has_failed.with(|it| *it) {
             self.reopened_at.with(|it| it.push(Instant::now()));
@@ -58,7 +58,7 @@ impl SearchEngineIndex for Engine {
         self.index.write(batch).await
     }
 
-    async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<Hits> {
+    async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<IndexHits> {
         if query.scored == ["boom"] {
             self.has_failed.with(|it| *it = true);
             return Err(io::Error::other("the query has failed"));

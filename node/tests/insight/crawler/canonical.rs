@@ -1,7 +1,7 @@
 //! Canonical addresses, good and bad.
 
 use serde_json::json;
-use testkit::Site;
+use testkit::MockSite;
 
 use super::operator::{crawler, done, found, links, outcomes, start, until};
 
@@ -11,7 +11,7 @@ fn naming(canonical: &str, text: &str) -> String {
 
 #[tokio::test]
 async fn a_bad_canonical_address_hides_no_page() {
-    let site = Site::start(40, |mut visit| {
+    let site = MockSite::start(40, |mut visit| {
         let path = visit.path.clone();
         let mut names = |to| visit.html(&naming(to, &format!("heron {path}")));
         match &*path {
@@ -39,13 +39,13 @@ async fn a_bad_canonical_address_hides_no_page() {
 #[tokio::test]
 async fn a_canonical_page_replaces_the_aliases_that_came_before_and_after_it() {
     let page = format!("{}{}", naming("/page", "egret"), links("/late"));
-    let site = Site::start(41, move |mut visit| match &*visit.path {
+    let site = MockSite::start(41, move |mut visit| match &*visit.path {
         "/early" | "/page" | "/late" => visit.html(&page),
         _ => visit.respond(404, "", ""),
     });
     let canonical = format!("{}/page", site.url);
     let mirrored = naming(&canonical, "a mirrored egret");
-    let mirror = Site::start(42, move |mut visit| visit.html(&mirrored));
+    let mirror = MockSite::start(42, move |mut visit| visit.html(&mirrored));
     let (rig, seeds) = (crawler().await, [format!("{}/early", site.url), mirror.url.clone()]);
     let crawl = start(&rig, json!({ "seeds": seeds, "is_searchable": true })).await;
     let counted = until(&rig, &crawl, |it| it["counts"]["duplicates"] == 3).await;
@@ -58,7 +58,7 @@ async fn a_canonical_page_replaces_the_aliases_that_came_before_and_after_it() {
 
 #[tokio::test]
 async fn an_alias_returns_when_its_canonical_page_has_gone() {
-    let site = Site::start(43, |mut visit| match &*visit.path {
+    let site = MockSite::start(43, |mut visit| match &*visit.path {
         "/page" if visit.earlier == 0 => visit.html(&naming("/page", "stork")),
         "/alias" if visit.head.contains("if-none-match") => visit.respond(304, "", ""),
         "/alias" => visit.respond(

@@ -2,14 +2,14 @@
 
 use rig::ask;
 use serde_json::json;
-use testkit::Site;
+use testkit::MockSite;
 
 use super::failures::{has, with_bucket};
 use super::operator::{crawler, done, found, links, listed, operate, outcomes, start, until};
 
 #[tokio::test]
 async fn products_that_differ_in_a_number_are_kept_and_the_rest_is_explained() {
-    let site = Site::start(60, |mut visit| match &*visit.path.clone() {
+    let site = MockSite::start(60, |mut visit| match &*visit.path.clone() {
         "/" => {
             let items: Vec<_> = (0..70).map(|it| format!("/item/{it}")).collect();
             visit.html(&links(&format!("{} /offer/7 /hidden /zip /cart", items.join(" "))));
@@ -44,7 +44,7 @@ async fn products_that_differ_in_a_number_are_kept_and_the_rest_is_explained() {
 
 #[tokio::test]
 async fn a_crawl_names_links_that_are_too_deep_or_shaped_like_a_trap() {
-    let site = Site::start(69, |mut visit| match &*visit.path.clone() {
+    let site = MockSite::start(69, |mut visit| match &*visit.path.clone() {
         "/" => visit.html(&links("/leaf")),
         "/loop" => visit.html(&links(&"/a".repeat(40))),
         _ => visit.html(&links("/ /cart")),
@@ -65,7 +65,7 @@ async fn a_crawl_names_links_that_are_too_deep_or_shaped_like_a_trap() {
 async fn a_long_page_is_one_document_and_outlasts_a_failed_revisit() {
     // The first part ends within `boundary`.
     let filler = "nightingales ".repeat(3_692);
-    let site = Site::start(61, move |mut visit| match (&*visit.path, visit.earlier) {
+    let site = MockSite::start(61, move |mut visit| match (&*visit.path, visit.earlier) {
         ("/stays", 1..) => visit.respond(500, "", ""),
         ("/shrinks", 1..) => visit.html("brief"),
         ("/stays", _) => visit.html(&format!("{filler}boundary {filler}finale")),
@@ -88,18 +88,18 @@ async fn a_long_page_is_one_document_and_outlasts_a_failed_revisit() {
 
 #[tokio::test]
 async fn requisites_come_from_any_permitted_host_and_are_no_pages() {
-    let cdn = Site::start(63, |mut visit| match &*visit.path {
+    let cdn = MockSite::start(63, |mut visit| match &*visit.path {
         "/a.css" => visit.respond(200, "Content-Type: text/css\r\n", "p{src:url(font)}"),
         "/font" => visit.respond(200, "Content-Type: font/woff2\r\n", "wOF2"),
         _ => visit.html("<a href=/more>plover elsewhere</a>"),
     });
-    let private = Site::start(203, |mut visit| visit.html("inside"));
+    let private = MockSite::start(203, |mut visit| visit.html("inside"));
     let page = format!(
         "plover<link rel=stylesheet href={}/a.css><img src=/b><img src={}/c>",
         cdn.url, private.url
     );
     let location = format!("Location: {}/b\r\n", cdn.url);
-    let site = Site::start(62, move |mut visit| match &*visit.path {
+    let site = MockSite::start(62, move |mut visit| match &*visit.path {
         "/b" => visit.respond(302, &location, ""),
         _ => visit.html(&page),
     });

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use rig::ask;
 use serde_json::{Value, json};
-use testkit::{Site, Visit};
+use testkit::{MockSite, MockSiteRequest};
 
 use super::operator::{crawler, done, found, links, operate, outcomes, start, until};
 
 /// Page `n` links to the next two.
-fn endless(mut visit: Visit) {
+fn endless(mut visit: MockSiteRequest) {
     match visit.path[1..].parse::<u32>() {
         Ok(number) => visit.html(&links(&format!("/{} /{}", number + 1, number + 2))),
         Err(_) => visit.respond(404, "", ""),
@@ -18,7 +18,7 @@ fn endless(mut visit: Visit) {
 
 #[tokio::test]
 async fn a_site_is_read_as_it_asks() {
-    let site = Site::start(1, |mut visit| match &*visit.path.clone() {
+    let site = MockSite::start(1, |mut visit| match &*visit.path.clone() {
         "/robots.txt" => {
             let host = visit.stream.local_addr().unwrap();
             visit.respond(200, "", format!("User-agent: *\nDisallow: /private\nCrawl-delay: 0.05\nSitemap: http://{host}/map"));
@@ -69,7 +69,7 @@ async fn a_site_is_read_as_it_asks() {
 
 #[tokio::test]
 async fn budgets_are_exact_and_two_crawls_share_the_pause_of_a_host() {
-    let (rig, sites) = (crawler().await, [3, 4].map(|it| Site::start(it, endless)));
+    let (rig, sites) = (crawler().await, [3, 4].map(|it| MockSite::start(it, endless)));
     let seeds = sites.each_ref().map(|it| format!("{}/0", it.url));
     let mut crawls = Vec::new();
     for (limit, value, stored) in
@@ -88,9 +88,9 @@ async fn budgets_are_exact_and_two_crawls_share_the_pause_of_a_host() {
 
 #[tokio::test]
 async fn a_crawl_says_that_it_has_left_out_a_host() {
-    let other = Site::start(4, endless);
+    let other = MockSite::start(4, endless);
     let link = links(&format!("{}/0", other.url));
-    let (rig, site) = (crawler().await, Site::start(3, move |mut visit| visit.html(&link)));
+    let (rig, site) = (crawler().await, MockSite::start(3, move |mut visit| visit.html(&link)));
     let crawl = start(&rig, json!({ "seeds": [site.url], "scope": "any", "hosts_max": 1 })).await;
     let ended = done(&rig, &crawl).await;
     let reason = "1 of 2 hosts are incomplete. 127.0.61.4: the crawl has its hosts_max";
@@ -100,7 +100,7 @@ async fn a_crawl_says_that_it_has_left_out_a_host() {
 
 #[tokio::test]
 async fn a_crawl_pauses_resumes_and_ends() {
-    let (rig, site) = (crawler().await, Site::start(5, endless));
+    let (rig, site) = (crawler().await, MockSite::start(5, endless));
     let crawl = start(
         &rig,
         json!({ "seeds": [format!("{}/0", site.url)], "depth_max": 100_000, "pause_ms": 10 }),
@@ -114,7 +114,7 @@ async fn a_crawl_pauses_resumes_and_ends() {
         until(&rig, &crawl, |it| it["counts"]["stored"].as_u64() > before).await;
         let requests = (steer(state).await, site.requests().len()).1;
         // Meanwhile another crawl gets far at the same pace.
-        let other = Site::start(6, endless);
+        let other = MockSite::start(6, endless);
         let marker =
             json!({ "seeds": [format!("{}/0", other.url)], "depth_max": 10, "pause_ms": 10 });
         done(&rig, &start(&rig, marker).await).await;
@@ -134,7 +134,7 @@ async fn a_crawl_pauses_resumes_and_ends() {
 
 #[tokio::test]
 async fn pages_are_fetched_again_as_often_as_they_change() {
-    let site = Site::start(6, |mut visit| match &*visit.path {
+    let site = MockSite::start(6, |mut visit| match &*visit.path {
         "/" => visit.html(&format!(
             "{} news{}",
             links("/still"),
@@ -163,7 +163,7 @@ async fn pages_are_fetched_again_as_often_as_they_change() {
 #[tokio::test]
 async fn revisits_go_on_after_a_wake_up_that_finds_none_due() {
     let (rig, site) =
-        (crawler().await, Site::start(7, |mut visit| visit.html(&visit.path.clone())));
+        (crawler().await, MockSite::start(7, |mut visit| visit.html(&visit.path.clone())));
     let seeds: Vec<_> = (0..20).map(|it| format!("{}/{it}", site.url)).collect();
     let crawl = start(&rig, json!({ "seeds": seeds, "revisit_seconds": 2 })).await;
     until(&rig, &crawl, |it| it["counts"]["revisits"].as_u64() >= Some(40)).await;
@@ -171,8 +171,9 @@ async fn revisits_go_on_after_a_wake_up_that_finds_none_due() {
 
 #[tokio::test]
 async fn a_page_is_published_once_and_its_duplicate_not_at_all() {
-    let site =
-        Site::start(8, |mut visit| visit.html(&format!("<title>Wren</title>{}", links("/copy"))));
+    let site = MockSite::start(8, |mut visit| {
+        visit.html(&format!("<title>Wren</title>{}", links("/copy")))
+    });
     let rig = crawler().await;
     let crawl = start(&rig, json!({ "seeds": [site.url], "revisit_seconds": 1 })).await;
     until(&rig, &crawl, |it| it["counts"]["revisits"].as_u64() >= Some(2)).await;

@@ -4,7 +4,7 @@ use std::io::Read;
 
 use rig::{Rig, User, ask};
 use serde_json::{Value, json};
-use testkit::{Site, curl_signed};
+use testkit::{MockSite, curl_signed};
 
 use super::operator::{crawler, done, links, operate, start, until};
 
@@ -15,9 +15,9 @@ pub(super) fn has(text: &Value, part: &str) -> bool {
 #[tokio::test]
 async fn a_crawl_without_a_page_fails_and_says_why() {
     let (outside, private) =
-        (Site::start(51, |mut it| it.html("a")), Site::start(202, |mut it| it.html("b")));
+        (MockSite::start(51, |mut it| it.html("a")), MockSite::start(202, |mut it| it.html("b")));
     let location = format!("Location: {}/\r\n", outside.url);
-    let site = Site::start(50, move |mut visit| match &*visit.path {
+    let site = MockSite::start(50, move |mut visit| match &*visit.path {
         "/robots.txt" => visit.respond(200, "", "User-agent: *\nDisallow: /closed"),
         "/away" => visit.respond(301, &location, ""),
         "/detour" => visit.respond(301, "Location: /away\r\n", ""),
@@ -50,12 +50,12 @@ async fn a_crawl_without_a_page_fails_and_says_why() {
 #[tokio::test]
 async fn hosts_that_never_answer_time_out_and_hold_up_no_other() {
     // Each keeps its connection until the node closes it.
-    let silent = Site::start(52, |mut visit| drop(visit.stream.read_to_end(&mut Vec::new())));
-    let stalled = Site::start(53, |mut visit| {
+    let silent = MockSite::start(52, |mut visit| drop(visit.stream.read_to_end(&mut Vec::new())));
+    let stalled = MockSite::start(53, |mut visit| {
         visit.respond(200, "Content-Length: 100\r\n", "User-");
         drop(visit.stream.read_to_end(&mut Vec::new()));
     });
-    let (rig, good) = (crawler().await, Site::start(54, |mut visit| visit.html("good")));
+    let (rig, good) = (crawler().await, MockSite::start(54, |mut visit| visit.html("good")));
     let crawl = start(&rig, json!({ "seeds": [silent.url, stalled.url, good.url] })).await;
     until(&rig, &crawl, |it| it["counts"]["stored"] == 1).await;
     assert!(silent.requests().len() <= 1, "its first request is still open");
@@ -75,7 +75,7 @@ pub(super) async fn with_bucket(rig: &Rig) -> User {
 
 /// A crawl that runs for as long as the test, with its settings.
 async fn archiving(rig: &Rig, owner: &User, host: u8) -> (String, Value) {
-    let site = Site::start(host, |mut visit| {
+    let site = MockSite::start(host, |mut visit| {
         let next = visit.path[1..].parse::<u32>().map_or(0, |it| it + 1);
         visit.html(&links(&format!("/{next}")));
     });

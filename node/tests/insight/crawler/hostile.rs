@@ -5,7 +5,7 @@ use std::io::Write;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::json;
-use testkit::Site;
+use testkit::MockSite;
 
 use super::failures::has;
 use super::operator::{crawler, done, links, outcomes, start, until};
@@ -15,11 +15,11 @@ const CALENDAR: &str = "There are no events in this month. Choose another month,
 
 #[tokio::test]
 async fn traps_circles_and_endless_bodies_end() {
-    let inside = Site::start(200, |mut visit| visit.html("inside"));
+    let inside = MockSite::start(200, |mut visit| visit.html("inside"));
     let (to, mut bomb) = (inside.url.clone(), GzEncoder::new(Vec::new(), Compression::fast()));
     bomb.write_all(&vec![0; 20 << 20]).unwrap();
     let bomb = bomb.finish().unwrap();
-    let site = Site::start(10, move |mut visit| match &*visit.path.clone() {
+    let site = MockSite::start(10, move |mut visit| match &*visit.path.clone() {
         "/" => visit.html(&links("/month/1 /circle /endless /bomb /short /inside /nested /again/")),
         "/robots.txt" | "/endless" => {
             visit.respond(200, "Content-Type: image/png\r\nContent-Length: 10000000000\r\n", "");
@@ -65,8 +65,9 @@ async fn traps_circles_and_endless_bodies_end() {
 
 #[tokio::test]
 async fn nothing_is_fetched_while_robots_txt_fails() {
-    let site =
-        Site::start(11, |mut visit| visit.respond([503, 500, 404][visit.earlier.min(2)], "", ""));
+    let site = MockSite::start(11, |mut visit| {
+        visit.respond([503, 500, 404][visit.earlier.min(2)], "", "")
+    });
     let rig = crawler().await;
     let crawl = start(&rig, json!({ "seeds": [site.url] })).await;
     until(&rig, &crawl, |it| it["counts"]["failed"] == 1).await;
@@ -77,7 +78,7 @@ async fn nothing_is_fetched_while_robots_txt_fails() {
 /// Each month has its own title and grid, and links to the months and years around it.
 #[tokio::test]
 async fn a_calendar_ends_and_the_crawl_says_so() {
-    let site = Site::start(12, |mut visit| {
+    let site = MockSite::start(12, |mut visit| {
         let Some(at) = visit.path.strip_prefix("/?month=").and_then(|it| it.parse::<usize>().ok())
         else {
             return visit.respond(404, "", "");

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rig::{Answer, Rig, ask, quick};
+use rig::{Rig, TestResponse, ask, quick};
 use serde_json::{Value, json};
 use testkit::{matching, until_within};
 
@@ -17,7 +17,7 @@ pub(super) async fn crawler() -> Rig {
     Rig::start(&config).await
 }
 
-pub(super) async fn operate(rig: &Rig, method: &str, rest: &str, body: Value) -> Answer {
+pub(super) async fn operate(rig: &Rig, method: &str, rest: &str, body: Value) -> TestResponse {
     let request = ask(&format!("{method} /v2/operator/crawls{rest}")).token(&rig.operator);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }

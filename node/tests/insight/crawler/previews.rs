@@ -5,13 +5,13 @@ use std::io::Cursor;
 use actors::crawls::api::fingerprint;
 use actors::previews::api::{PreviewId, ReadPreviewPicture, WantPreview};
 use image::{ImageFormat, RgbImage};
-use rig::{Answer, Rig, ask, rig};
+use rig::{Rig, TestResponse, ask, rig};
 use serde_json::json;
-use testkit::{Site, curl, folder, matching, until};
+use testkit::{MockSite, curl, folder, matching, until};
 
 use super::operator::crawler;
 
-async fn preview(rig: &Rig, token: &str, url: &str) -> Answer {
+async fn preview(rig: &Rig, token: &str, url: &str) -> TestResponse {
     let request = ask("POST /v2/previews").token(token).json(json!({ "url": url }).to_string());
     until(&format!("{url} is fetched"), async || {
         matching(rig.send(request.clone()).await, |it| it.field("state") != "fetching")
@@ -22,12 +22,12 @@ async fn preview(rig: &Rig, token: &str, url: &str) -> Answer {
 #[tokio::test]
 async fn a_link_is_fetched_once_and_its_picture_served_by_the_node() {
     let (inside, mut png) = (
-        Site::start(201, |mut visit| visit.html("<title>Inside</title>")),
+        MockSite::start(201, |mut visit| visit.html("<title>Inside</title>")),
         Cursor::new(Vec::new()),
     );
     RgbImage::new(900, 300).write_to(&mut png, ImageFormat::Png).unwrap();
     let to = inside.url.clone();
-    let site = Site::start(20, move |mut visit| {
+    let site = MockSite::start(20, move |mut visit| {
         match &*visit.path {
         "/short" => visit.respond(301, "Location: /bird\r\n", ""),
         "/bird" => visit.html("<title>까치 &amp; co</title><meta name=description content='A <b>bird'><meta property=og:image content=/a.png>"),
@@ -94,7 +94,7 @@ async fn a_setting_turns_them_off() {
 async fn a_preview_shows_what_a_browser_arrives_at() {
     let mut png = Cursor::new(Vec::new());
     RgbImage::new(9, 3).write_to(&mut png, ImageFormat::Png).unwrap();
-    let site = Site::start(21, move |mut visit| match &*visit.path {
+    let site = MockSite::start(21, move |mut visit| match &*visit.path {
         "/moved" => visit.html("<meta http-equiv=refresh content='0;/gate'><title>Wait</title>"),
         "/idle" => visit.html("<meta http-equiv=refresh content='900;/gate'><title>Idle</title>"),
         "/gate" if visit.head.contains("cookie: seen=1") => visit.html("<title>Inside</title>"),

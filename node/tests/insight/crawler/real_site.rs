@@ -6,12 +6,12 @@ use std::process::Command;
 
 use rig::ask;
 use serde_json::json;
-use testkit::{Site, by_day_or_night, curl_signed, folder, tool};
+use testkit::{MockSite, by_day_or_night, curl_signed, folder, tool};
 
 use super::operator::{crawler, done, found, outcomes, start};
 
-pub(super) fn serve(host: u8, root: String) -> Site {
-    Site::start(host, move |mut visit| {
+pub(super) fn serve(host: u8, root: String) -> MockSite {
+    MockSite::start(host, move |mut visit| {
         let path = visit.path.split('?').next().unwrap_or_default();
         let kind = if path.split('.').next_back() == Some("html") {
             "text/html"
@@ -25,7 +25,7 @@ pub(super) fn serve(host: u8, root: String) -> Site {
     })
 }
 
-pub(super) fn pages(site: &Site) -> BTreeSet<String> {
+pub(super) fn pages(site: &MockSite) -> BTreeSet<String> {
     site.requests()
         .into_iter()
         .map(|it| it.1)
@@ -41,7 +41,8 @@ async fn the_pages_equal_those_of_wget_and_reach_search_and_the_archive() {
         return;
     };
     let (ours, theirs, folder) = (serve(30, root.clone()), serve(31, root), folder("real-site"));
-    let seed = |site: &Site| format!("{}{}/index.html", site.url, by_day_or_night("/tutorial", ""));
+    let seed =
+        |site: &MockSite| format!("{}{}/index.html", site.url, by_day_or_night("/tutorial", ""));
     let options =
         ["--no-config", "--no-proxy", "--quiet", "--recursive", "--level=inf", "--no-parent"];
     Command::new(wget).current_dir(&folder).args(options).arg(seed(&theirs)).status().unwrap();

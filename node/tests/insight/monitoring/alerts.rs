@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use rig::{Rig, ask, rig};
 use serde_json::{Value, json};
-use testkit::{ROOT, Site, TIMEOUT, browse, folder, tool};
+use testkit::{MockSite, ROOT, TIMEOUT, browse, folder, tool};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use tokio::time::timeout;
@@ -243,7 +243,7 @@ async fn a_receiver_can_be_tested() {
 async fn heartbeats_repeat_and_another_origin_gets_no_password() {
     let (rig, mut hook) = Webhook::with_node().await;
     let location = format!("Location: {}\r\n", hook.sink.url());
-    let front = Site::start(86, move |mut visit| {
+    let front = MockSite::start(86, move |mut visit| {
         let status = if visit.head.contains("authorization: basic") { 307 } else { 401 };
         visit.respond(status, &location, "");
     });

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 
 use config::Config;
-use rig::{Answer, Rig, ask, quick};
-use senders::sink::{Received, Reply, Sink};
+use rig::{Rig, TestResponse, ask, quick};
+use senders::sink::{MockProvider, MockProviderReply, MockProviderRequest};
 use serde_json::Value;
 use tasks::{ClockDrift, NodeContext};
 use testkit::{TIMEOUT, folder, matching};
@@ -14,27 +14,30 @@ use tokio::time::timeout;
 
 /// A server on this machine that takes any request. It redirects `/old` to `/new`, and `/loop` to itself.
 pub(super) struct Webhook {
-    pub(super) sink: Sink,
+    pub(super) sink: MockProvider,
     /// The status that it responds with.
     pub(super) status: Arc<AtomicU16>,
-    pub(super) requests: UnboundedReceiver<(u16, Received)>,
+    pub(super) requests: UnboundedReceiver<(u16, MockProviderRequest)>,
 }
 
 impl Webhook {
     pub(super) async fn start() -> Self {
         let ((sender, requests), status) = (unbounded_channel(), Arc::new(AtomicU16::new(200)));
         let answered = Arc::clone(&status);
-        let answer = move |request: Received| {
+        let answer = move |request: MockProviderRequest| {
             let status = answered.load(Ordering::SeqCst);
-            let moved = |to| Reply { headers: vec![("location", to)], ..Reply::status(308) };
+            let moved = |to| MockProviderReply {
+                headers: vec![("location", to)],
+                ..MockProviderReply::status(308)
+            };
             let reply = match request.path.as_str() {
                 "/loop" => moved("/loop"),
                 "/old" => moved("/new"),
-                _ => Reply::status(status),
+                _ => MockProviderReply::status(status),
             };
             sender.send((reply.status, request)).ok().map(|()| reply)
         };
-        let sink = Sink::start(&NodeContext::new(0, ClockDrift::default()), answer).await;
+        let sink = MockProvider::start(&NodeContext::new(0, ClockDrift::default()), answer).await;
         Self { sink: sink.expect("a port is free"), status, requests }
     }
 
@@ -52,7 +55,7 @@ impl Webhook {
     }
 
     /// The next request, and the status that it has got.
-    pub(super) async fn next(&mut self) -> (u16, Received) {
+    pub(super) async fn next(&mut self) -> (u16, MockProviderRequest) {
         timeout(TIMEOUT, self.requests.recv()).await.expect("a request comes").expect("it listens")
     }
 
@@ -66,7 +69,7 @@ pub(super) fn eager() -> Config {
 }
 
 /// Sends a request such as `GET alerts`.
-pub(super) async fn operate(rig: &Rig, line: &str, body: Value) -> Answer {
+pub(super) async fn operate(rig: &Rig, line: &str, body: Value) -> TestResponse {
     let request = ask(&line.replacen(' ', " /v2/operator/", 1)).token(&rig.operator);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }

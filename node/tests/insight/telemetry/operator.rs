@@ -1,9 +1,9 @@
 //! Requests of the operator, and batches in OTLP's JSON.
 
-use rig::{Answer, Rig, ask};
+use rig::{Rig, TestResponse, ask};
 use serde_json::{Value, json};
 
-pub(super) async fn get(rig: &Rig, path: &str) -> Answer {
+pub(super) async fn get(rig: &Rig, path: &str) -> TestResponse {
     rig.send(ask(&format!("GET /v2/operator/{path}")).token(&rig.operator)).await
 }
 
@@ -13,7 +13,7 @@ pub(super) fn each(list: &Value, field: &str) -> Vec<Value> {
 }
 
 /// Sends spans to `traces`, or lines to `logs`, as the service `shop`.
-pub(super) async fn export(rig: &Rig, signal: &str, records: &Value) -> Answer {
+pub(super) async fn export(rig: &Rig, signal: &str, records: &Value) -> TestResponse {
     let names = [attribute("service.name", "shop"), attribute("service.instance.id", "till")];
     let resource = json!({ "attributes": names });
     let batch = match signal {

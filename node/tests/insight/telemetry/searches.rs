@@ -53,7 +53,8 @@ async fn a_failed_request_is_kept_without_sampling_and_found_by_its_id() {
     let fine = rig.send(ask("GET /v2/me").token(&ann.token)).await;
     let failed = rig.send(ask("POST /v2/test/break").token(&ann.token)).await;
     assert_eq!((fine.status, failed.status), (200, 500), "{failed:?}");
-    let path = |answer: &rig::Answer| format!("traces/{}", answer.header("x-request-id").unwrap());
+    let path =
+        |answer: &rig::TestResponse| format!("traces/{}", answer.header("x-request-id").unwrap());
     assert_eq!(get(&rig, &path(&fine)).await.code(), "not_found");
     let spans = get(&rig, &path(&failed)).await.json()["spans"].take();
     assert_eq!(each(&spans, "level"), ["error", "error"], "{spans}");
@@ -199,7 +200,8 @@ async fn polling_by_operators_has_no_span_and_a_long_poll_spans_its_wait() {
         300_000,
     ))
     .await;
-    let path = |answer: &rig::Answer| format!("traces/{}", answer.header("x-request-id").unwrap());
+    let path =
+        |answer: &rig::TestResponse| format!("traces/{}", answer.header("x-request-id").unwrap());
     let (ann, polled) = (rig.register("ann").await, get(&rig, "flags").await);
     assert_eq!((polled.status, get(&rig, &path(&polled)).await.status), (200, 404));
 

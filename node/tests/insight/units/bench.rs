@@ -3,12 +3,12 @@
 //! Covers: `bench`.
 
 mod figure {
-    use bench::figure::{Figure, heading};
+    use bench::figure::{BenchFigure, heading};
 
     #[test]
     fn people_read_a_table_and_programs_a_line_of_json() {
-        let of_all = Figure::new("failover", "p99_ms", 840.0, "ms");
-        let figure = Figure { case: "writes".to_owned(), ..of_all.clone() };
+        let of_all = BenchFigure::new("failover", "p99_ms", 840.0, "ms");
+        let figure = BenchFigure { case: "writes".to_owned(), ..of_all.clone() };
         let table = [heading(), figure.to_string(), of_all.to_string()];
         assert_eq!(
             table,
@@ -111,13 +111,13 @@ mod progress {
 }
 
 mod failover {
-    use bench::figure::Figure;
+    use bench::figure::BenchFigure;
     use bench::served::connection::ProbeOutcome;
     use bench::served::failover::{FailoverObservations, figures};
     use cluster::slots::ShardId;
     use tokio::time::Instant;
 
-    fn value(figures: &[Figure], metric: &str, case: &str) -> Option<f64> {
+    fn value(figures: &[BenchFigure], metric: &str, case: &str) -> Option<f64> {
         figures.iter().find(|it| it.metric == metric && it.case == case).map(|it| it.value)
     }
 
@@ -183,17 +183,17 @@ mod latency {
 }
 
 mod limits {
-    use bench::served::limits::Spread;
+    use bench::served::limits::KeyDistribution;
 
     #[test]
     fn clients_are_spread_as_named() {
-        let count = |spread: Spread| {
+        let count = |spread: KeyDistribution| {
             let mut counts = [0; 3];
             (0..512).for_each(|client| counts[spread.node(client, 3)] += 1);
             counts
         };
-        assert_eq!(count(Spread::Even), [171, 171, 170]);
-        assert_eq!(count(Spread::Skewed), [256, 128, 128]);
+        assert_eq!(count(KeyDistribution::Even), [171, 171, 170]);
+        assert_eq!(count(KeyDistribution::Skewed), [256, 128, 128]);
     }
 }
 

@@ -17,14 +17,14 @@ mod api {
     use std::time::Duration;
 
     use axum::http::Method;
-    use client::api::{Api, ApiError, Call, judge};
+    use client::api::{ApiCall, ApiClient, ApiError, judge};
 
     #[tokio::test]
     async fn a_caller_chooses_how_long_it_waits() {
         let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let api = Api::new(&format!("http://{}", silent.local_addr().unwrap())).unwrap();
+        let api = ApiClient::new(&format!("http://{}", silent.local_addr().unwrap())).unwrap();
         let api = api.once().waiting(Duration::from_millis(20));
-        let call = Call {
+        let call = ApiCall {
             method: Method::GET,
             path: "/".into(),
             token: None,
@@ -175,7 +175,7 @@ mod proof {
 }
 
 mod table {
-    use client::operate::table::{Table, bytes};
+    use client::operate::table::{TextTable, bytes};
 
     #[test]
     fn bytes_are_short() {
@@ -187,7 +187,7 @@ mod table {
 
     #[test]
     fn columns_are_as_wide_as_what_is_in_them() {
-        let mut table = Table::new(&["a", "long head", "c"]);
+        let mut table = TextTable::new(&["a", "long head", "c"]);
         table.row(["wide cell", "b", ""].map(str::to_owned).to_vec());
         assert_eq!(table.to_string(), "a          long head  c\nwide cell  b\n");
     }
@@ -195,7 +195,7 @@ mod table {
 
 mod transport {
     use axum::http::Method;
-    use client::transport::{Transport, origin};
+    use client::transport::{ApiTransport, origin};
 
     #[test]
     fn addresses_have_one_spelling() {
@@ -217,7 +217,7 @@ mod transport {
 
     #[test]
     fn a_name_leads_to_no_other_route() {
-        let transport = Transport::new(&["http://localhost".to_owned()], "").unwrap();
+        let transport = ApiTransport::new(&["http://localhost".to_owned()], "").unwrap();
         let is_taken =
             |name| transport.request(0, Method::DELETE, &format!("/v2/a/keys/{name}")).is_ok();
         assert!(["a.b", "a%20b", "a?path=/../b"].into_iter().all(is_taken));

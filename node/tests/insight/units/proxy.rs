@@ -39,7 +39,7 @@ mod balancer_pool {
     use std::time::Duration;
 
     use proxy::balancer::{
-        BalancingStrategy, Breaker, BreakerOutcome, BreakerPolicy, NoServer, PoolMember,
+        BalancingStrategy, BreakerOutcome, BreakerPolicy, BreakerState, NoServer, PoolMember,
         PoolPolicy, RetryBudget, ServerPool, ServerState,
     };
 
@@ -212,7 +212,7 @@ mod balancer_pool {
         ];
         let policy = BreakerPolicy { failures: 3, open: Duration::from_secs(2) };
         for (events, admits) in cases {
-            let (mut breaker, mut now) = (Breaker::CLOSED, Duration::ZERO);
+            let (mut breaker, mut now) = (BreakerState::CLOSED, Duration::ZERO);
             for event in events.chars() {
                 let is_probe = event.is_uppercase();
                 match event.to_ascii_lowercase() {
@@ -257,7 +257,7 @@ mod cache_freshness {
     use axum::http::header::{AUTHORIZATION, CACHE_CONTROL};
     use axum::http::{HeaderMap, HeaderName, Response, StatusCode};
     use proxy::http_cache::rules::freshness::{
-        Directives, Exchange, Freshness, OriginFailure, SECONDS_MAX, storable,
+        CacheDirectives, ExchangeTimes, Freshness, OriginFailure, SECONDS_MAX, storable,
     };
 
     /// 1994-11-06T08:49:37Z
@@ -276,9 +276,9 @@ mod cache_freshness {
                 (HeaderName::from_static(name), value.parse().expect("it is valid"))
             })
             .collect();
-        let exchange = Exchange { sent_at: at(NOW), received_at: at(NOW) };
+        let exchange = ExchangeTimes { sent_at: at(NOW), received_at: at(NOW) };
         let status = StatusCode::from_u16(status).expect("it is valid");
-        Freshness::of(&Directives::of(&headers), false, status, &headers, exchange)
+        Freshness::of(&CacheDirectives::of(&headers), false, status, &headers, exchange)
     }
 
     #[test]
@@ -356,7 +356,7 @@ mod cache_freshness {
             ("", None),
         ];
         for (text, expected) in cases {
-            assert_eq!(Directives::parse(text).seconds("max-age"), expected, "{text}");
+            assert_eq!(CacheDirectives::parse(text).seconds("max-age"), expected, "{text}");
         }
     }
 
@@ -374,7 +374,7 @@ mod cache_freshness {
             let headers = [(HeaderName::from_static("cdn-cache-control"), text.parse().unwrap())]
                 .into_iter()
                 .collect();
-            let found = Directives::targeted(&headers).map(|it| it.seconds("max-age"));
+            let found = CacheDirectives::targeted(&headers).map(|it| it.seconds("max-age"));
             assert_eq!(found, expected, "{text}");
         }
     }
@@ -404,7 +404,7 @@ mod cache_freshness {
             }
             let response = Response::builder().status(status).header(CACHE_CONTROL, text);
             let response = response.body(()).unwrap().into_parts().0;
-            let exchange = Exchange { sent_at: UNIX_EPOCH, received_at: UNIX_EPOCH };
+            let exchange = ExchangeTimes { sent_at: UNIX_EPOCH, received_at: UNIX_EPOCH };
             let found = storable(&request, &response, exchange).is_some();
             assert_eq!(found, expected, "{status} {text}, credentials: {has_credentials}");
         }
@@ -421,7 +421,7 @@ mod cache_freshness {
         for (targeted, general, expected) in cases {
             let response = Response::builder().header("cdn-cache-control", targeted);
             let response = response.header(CACHE_CONTROL, general).body(()).unwrap().into_parts().0;
-            let exchange = Exchange { sent_at: UNIX_EPOCH, received_at: UNIX_EPOCH };
+            let exchange = ExchangeTimes { sent_at: UNIX_EPOCH, received_at: UNIX_EPOCH };
             let found = storable(&HeaderMap::new(), &response, exchange);
             let found = found.map(|it| it.remaining_seconds(UNIX_EPOCH));
             assert_eq!(found, expected, "{targeted} / {general}");
@@ -690,8 +690,8 @@ mod cli {
 mod compression {
     use axum::http::header::{ACCEPT_ENCODING, CONTENT_TYPE, ETAG, IF_MATCH, IF_NONE_MATCH};
     use axum::http::{Request, Response, StatusCode};
-    use proxy::compression::Negotiation;
-    use proxy::http_cache::Body;
+    use proxy::compression::CompressionPreferences;
+    use proxy::http_cache::CacheBody;
 
     #[test]
     fn client_and_server_each_see_their_own_etag() {
@@ -708,13 +708,13 @@ mod compression {
                     .header(IF_NONE_MATCH, of_client)
                     .header("if-range", of_client);
                 let mut head = request.body(()).unwrap().into_parts().0;
-                let negotiation = Negotiation::begin(&mut head);
+                let negotiation = CompressionPreferences::begin(&mut head);
                 assert_eq!(head.headers[IF_MATCH], format!("{of_server}, {of_server}"));
                 assert_eq!(head.headers[IF_NONE_MATCH], of_server);
                 assert_eq!(head.headers["if-range"], of_client);
 
                 let response = Response::builder().status(status).header(ETAG, of_server);
-                let response = response.header(CONTENT_TYPE, "text/css").body(Body::default());
+                let response = response.header(CONTENT_TYPE, "text/css").body(CacheBody::default());
                 assert_eq!(negotiation.finish(response.unwrap()).headers()[ETAG], of_client);
             }
         }
@@ -849,19 +849,19 @@ mod settings {
 
 mod shared_invalidations {
     use entity::Offset;
-    use proxy::http_cache::Purge;
+    use proxy::http_cache::CachePurge;
     use proxy::shared::tier::KnownInvalidations;
 
     #[test]
     fn entries_are_invalid_if_a_later_purge_concerns_them_or_is_unknown() {
-        let tag = |at, name: &str| (Offset(at), vec![Purge::Tag(name.to_owned())]);
+        let tag = |at, name: &str| (Offset(at), vec![CachePurge::Tag(name.to_owned())]);
         // The log is at 9. The entries read from it, and the first position at which an entry is valid.
         let cases = [
             (vec![], 9),
             (vec![tag(7, "b"), tag(8, "b"), tag(9, "b")], 6),
             (vec![tag(7, "b"), tag(8, "a"), tag(9, "b")], 8),
-            (vec![(Offset(8), vec![Purge::Address("/a".to_owned())]), tag(9, "b")], 8),
-            (vec![tag(7, "b"), (Offset(8), vec![Purge::All]), tag(9, "b")], 8),
+            (vec![(Offset(8), vec![CachePurge::Address("/a".to_owned())]), tag(9, "b")], 8),
+            (vec![tag(7, "b"), (Offset(8), vec![CachePurge::All]), tag(9, "b")], 8),
             (vec![tag(5, "b"), tag(8, "b"), tag(9, "b")], 7),
             (vec![tag(7, "b"), tag(8, "b")], 9),
         ];
@@ -901,13 +901,13 @@ mod shared_settings {
 }
 
 mod shared_slot {
-    use boot::secret::Secret;
+    use boot::secret::ClusterSecret;
     use proxy::shared::tier::SlotDeriver;
 
     #[test]
     fn a_value_belongs_to_one_label_and_one_secret() {
         let (ours, theirs) =
-            (SlotDeriver::of(&Secret::random()), SlotDeriver::of(&Secret::random()));
+            (SlotDeriver::of(&ClusterSecret::random()), SlotDeriver::of(&ClusterSecret::random()));
         let sealed = ours.get("a").seal(b"value".to_vec());
         assert_eq!(ours.get("a").open(&mut sealed.clone()), Some(&b"value"[..]));
         for other in [ours.get("b"), theirs.get("a")] {

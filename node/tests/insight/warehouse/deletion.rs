@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use testkit::{curl_signed, folder, matching, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use warehouse_plugin::parquet_io::Table;
+use warehouse_plugin::parquet_io::ParquetTable;
 
 use super::lake::Lake;
 
@@ -201,7 +201,7 @@ impl Site {
             curl_signed("s3", keys, &["--no-include", "--output", &copy, &url]).await;
             let mut bytes = fs::read(&copy).expect("curl has written it");
             if bytes.starts_with(b"PAR1") {
-                bytes = Table::from_parquet(bytes.into(), usize::MAX).expect(key).to_csv();
+                bytes = ParquetTable::from_parquet(bytes.into(), usize::MAX).expect(key).to_csv();
             }
             let table = key.split('/').next().expect("a split has a part");
             let has_marker = String::from_utf8_lossy(&bytes).contains(MARKER);

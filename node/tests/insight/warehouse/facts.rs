@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use testkit::{TIMEOUT, matching, tool, until_within};
 use warehouse::warehouse::api::{BATCH_BUCKET, Day};
 use warehouse_plugin::parquet_io::ColumnType::{Integer, Text};
-use warehouse_plugin::parquet_io::{Cell, Table};
+use warehouse_plugin::parquet_io::{ParquetCell, ParquetTable};
 
 use super::lake::Lake;
 
@@ -120,14 +120,15 @@ async fn store(lake: &Lake, facts: &[Fact]) {
     ];
     let columns = names.map(|it| (it, if it.ends_with("_ms") { Integer } else { Text }));
     let row = |it: &Fact| {
-        let at = Cell::Integer(it.at_ms.cast_signed());
+        let at = ParquetCell::Integer(it.at_ms.cast_signed());
         let (source, user) = match it.name {
             "requests.timed" => ("node", None),
             "$pageview" | "purchase" => ("posthog", None),
             "$identify" => ("posthog", Some(it.user.clone())),
             _ => ("service", Some(it.user.clone())),
         };
-        let (id, fields) = (Cell::Text(it.at_ms.to_string()), Cell::Text(it.fields.to_string()));
+        let (id, fields) =
+            (ParquetCell::Text(it.at_ms.to_string()), ParquetCell::Text(it.fields.to_string()));
         vec![
             id,
             at.clone(),
@@ -137,12 +138,12 @@ async fn store(lake: &Lake, facts: &[Fact]) {
             user.into(),
             it.device.clone().into(),
             fields,
-            Cell::Null,
+            ParquetCell::Null,
         ]
     };
     let owner = StorageId(lake.owner.id.parse().expect("it is an id"));
     for (number, facts) in facts.chunks(60).enumerate() {
-        let file = Table::new(&columns, facts.iter().map(row).collect())
+        let file = ParquetTable::new(&columns, facts.iter().map(row).collect())
             .to_parquet()
             .expect("it is a table");
         let place = ObjectPlace { bucket: BATCH_BUCKET.to_owned(), key: number.to_string() };

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use rig::{Answer, Rig, User, ask, quick};
+use rig::{Rig, TestResponse, User, ask, quick};
 use serde_json::{Value, json};
 use testkit::{PYTHON_ENV, TIMEOUT, matching, tool, until_within};
 
@@ -42,7 +42,7 @@ impl Lake {
     }
 
     /// Sets the warehouse, with these fields in the place of the usual ones.
-    pub(super) async fn set(&self, fields: Value) -> Answer {
+    pub(super) async fn set(&self, fields: Value) -> TestResponse {
         let mut settings = json!({ "owner": self.owner.id, "bucket": "lake", "load_seconds": 1 });
         for (name, value) in fields.as_object().expect("it is an object") {
             settings[name] = value.clone();
@@ -50,12 +50,12 @@ impl Lake {
         self.operate("PUT warehouse", settings).await
     }
 
-    pub(super) async fn operate(&self, line: &str, body: Value) -> Answer {
+    pub(super) async fn operate(&self, line: &str, body: Value) -> TestResponse {
         let request = ask(&line.replacen(' ', " /v2/operator/", 1)).token(&self.rig.operator);
         self.rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
     }
 
-    pub(super) async fn capture(&self, events: &[Value]) -> Answer {
+    pub(super) async fn capture(&self, events: &[Value]) -> TestResponse {
         self.rig
             .send(
                 ask("POST /batch/")
@@ -69,7 +69,7 @@ impl Lake {
         (self.rig.client.now() - Duration::from_hours(24 * days)).to_string()
     }
 
-    pub(super) async fn sql(&self, sql: &str) -> Answer {
+    pub(super) async fn sql(&self, sql: &str) -> TestResponse {
         self.operate("POST sql", json!({ "sql": sql })).await
     }
 

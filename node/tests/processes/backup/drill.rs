@@ -7,7 +7,7 @@ use std::net::TcpListener;
 use std::time::Duration;
 
 use boot::world::SystemClock;
-use runtime::clock::Clock;
+use runtime::clock::WallClock;
 use serde_json::{Value, json};
 use testkit::{matching, wait_until};
 

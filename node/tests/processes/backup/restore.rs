@@ -9,7 +9,7 @@ use axum::http::Method;
 use boot::world::SystemClock;
 use entity::Time;
 use futures::future::join_all;
-use runtime::clock::Clock;
+use runtime::clock::WallClock;
 use serde_json::{Value, json};
 use testkit::wait_until;
 use tokio::runtime::Runtime;

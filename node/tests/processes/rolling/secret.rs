@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use boot::secret::{OperatorToken, Secret};
+use boot::secret::{ClusterSecret, OperatorToken};
 use testkit::wait_until;
 
 use super::traffic::{NODES, Traffic};
@@ -47,7 +47,7 @@ fn the_secret_is_replaced_without_a_failed_request() {
     let traffic = Traffic::new(&machines, 1);
     let mut user = traffic.user();
     for (name, secret) in [("old", OLD), ("new", NEW)] {
-        let token = OperatorToken::of(&Secret::of(secret.as_bytes()));
+        let token = OperatorToken::of(&ClusterSecret::of(secret.as_bytes()));
         user.variables.insert(name.to_owned(), token.text().to_owned());
     }
     for line in BEFORE {

@@ -12,5 +12,5 @@ mod wire;
 
 pub use node::{Rig, User, quick, rig};
 pub use probe::{Count, Probe};
-pub use testkit::http::{Answer, Ask, ask};
+pub use testkit::http::{TestRequest, TestResponse, ask};
 pub use wire::{Wire, frame};

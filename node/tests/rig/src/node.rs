@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::{Builder, JoinHandle};
 
 use ::runtime::client::Client;
-use boot::assembly::{DataDirIdentity, Founder, FoundingParameters};
-use boot::secret::Secret;
+use boot::assembly::{DataDirIdentity, FoundingNode, FoundingParameters};
+use boot::secret::ClusterSecret;
 use config::Config;
 use entity::{Release, Service};
 use gateway::Server;
@@ -15,7 +15,7 @@ use gateway::part::Part;
 use roost::{App, Plugin};
 use serde_json::json;
 use server::launch::ServingNode;
-use testkit::http::{Answer, Ask, ask, exchange};
+use testkit::http::{TestRequest, TestResponse, ask, exchange};
 use testkit::{folder, matching, until, wait_until};
 use tokio::runtime;
 use tokio::sync::{oneshot, watch};
@@ -103,7 +103,7 @@ impl Rig {
             DataDirIdentity::check(&data, &cluster, &name, 1).expect("the folder is new");
         let (disk, address) = (stamp.disk.clone(), config.bind.to_string());
         let founders =
-            vec![Founder { name, disk, zone, weight, address, release: Release::OLDEST.0 }];
+            vec![FoundingNode { name, disk, zone, weight, address, release: Release::OLDEST.0 }];
         stamp
             .settle(&data, 1, Some(FoundingParameters { shards, copies, founders, restore: None }))
             .expect("it is ours");
@@ -144,7 +144,7 @@ impl Rig {
     }
 
     /// Sends a request.
-    pub async fn send(&self, request: Ask) -> Answer {
+    pub async fn send(&self, request: TestRequest) -> TestResponse {
         request.send(self.address).await
     }
 
@@ -154,7 +154,7 @@ impl Rig {
     }
 
     /// Sends a request until it ends with none of these codes.
-    pub async fn retry(&self, request: Ask, codes: &[&str]) -> Answer {
+    pub async fn retry(&self, request: TestRequest, codes: &[&str]) -> TestResponse {
         until("an attempt is answered", async || {
             let answer = self.send(request.clone()).await;
             matching(answer, |it| it.status < 400 || !codes.contains(&&*it.code()))
@@ -179,13 +179,13 @@ impl Rig {
     }
 }
 
-fn registration(handle: &str) -> Ask {
+fn registration(handle: &str) -> TestRequest {
     let body = json!({ "handle": handle, "password": "correct horse" });
     ask("POST /v2/accounts").json(body.to_string())
 }
 
 impl User {
-    fn of(registered: &Answer) -> Self {
+    fn of(registered: &TestResponse) -> Self {
         assert_eq!(registered.status, 201, "{registered:?}");
         Self { id: registered.field("user"), token: registered.field("token") }
     }
@@ -226,7 +226,7 @@ fn run(
     let address = server.address().expect("it is bound");
     let begin = server::launch::StartMode { restore: None, waits: &|what| panic!("{what}") };
     let program = app.program().expect("its plugins fit together");
-    let serving = ServingNode::start(config, &Secret::random(), program, begin);
+    let serving = ServingNode::start(config, &ClusterSecret::random(), program, begin);
     let serving = serving.expect("it starts");
     server.certificates().set(serving.certificates());
     runtime.block_on(async {

@@ -3,14 +3,14 @@
 use std::pin::Pin;
 
 use config::Config;
-use gateway::own_port::Stream;
+use gateway::own_port::ConnectionIo;
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, matching, until};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::{Answer, Rig, ask, quick};
+use crate::{Rig, TestResponse, ask, quick};
 
 /// The result of [`Client::read`] when the server has closed the connection.
 pub const CLOSED: &str = "closed";
@@ -23,7 +23,7 @@ pub struct Site {
 }
 
 /// A connection that speaks RESP.
-pub struct Client(BufReader<Box<dyn Stream>>);
+pub struct Client(BufReader<Box<dyn ConnectionIo>>);
 
 impl Site {
     /// Starts a node without stores.
@@ -48,7 +48,7 @@ impl Site {
     }
 
     /// Sends an HTTP request as the operator.
-    pub async fn operate(&self, line: &str, body: &Value) -> Answer {
+    pub async fn operate(&self, line: &str, body: &Value) -> TestResponse {
         let asked = ask(line).token(&self.rig.operator);
         self.rig.send(if body.is_null() { asked } else { asked.json(body.to_string()) }).await
     }
@@ -109,7 +109,7 @@ pub fn encode(words: &[impl AsRef<[u8]>]) -> Vec<u8> {
 
 impl Client {
     /// Wraps an open connection.
-    pub fn new(stream: impl Stream + 'static) -> Self {
+    pub fn new(stream: impl ConnectionIo + 'static) -> Self {
         Self(BufReader::new(Box::new(stream)))
     }
 

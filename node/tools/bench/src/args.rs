@@ -9,12 +9,12 @@ use boot::world::MachineCpuTime;
 use clap::{Args, Parser, Subcommand};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
-use raft::timing::Timing;
+use raft::timing::RaftTiming;
 use tokio::runtime::{Builder, Runtime};
 
 use super::executor::{self, ExecutorBenchConfig};
-use super::figure::{Figure, heading};
-use super::import::Import;
+use super::figure::{BenchFigure, heading};
+use super::import::ImportArgs;
 use super::progress::{BenchProgress, unless_stopped};
 use super::push::PushBench;
 use super::served::ServedError;
@@ -96,7 +96,7 @@ enum BenchTask {
     /// Each person of the list of edges gets an account (`p0007` for person 7), each edge `a b` becomes
     /// two follows, and each row of the column `post` is published by a person who is drawn for it.
     /// An interrupted import resumes when it is started again within 24 hours.
-    Import(Box<Import>),
+    Import(Box<ImportArgs>),
 }
 
 #[derive(Clone, Debug, Subcommand)]
@@ -429,14 +429,14 @@ impl Bench {
         let figures = what.measure(&progress).await;
         progress.clear();
         let mut figures = figures?;
-        if let Some(Figure { bench, .. }) = figures.first() {
+        if let Some(BenchFigure { bench, .. }) = figures.first() {
             let stolen = MachineCpuTime::now().stolen_since(before);
-            figures.push(Figure::new(bench, "stolen", stolen, "%"));
+            figures.push(BenchFigure::new(bench, "stolen", stolen, "%"));
         }
         Ok(self.print(&figures)?)
     }
 
-    fn print(&self, figures: &[Figure]) -> io::Result<()> {
+    fn print(&self, figures: &[BenchFigure]) -> io::Result<()> {
         let mut out = io::stdout().lock();
         if !self.json {
             writeln!(out, "{}", heading())?;
@@ -454,7 +454,7 @@ impl Bench {
 }
 
 impl Benchmark {
-    async fn measure(&self, progress: &BenchProgress) -> Result<Vec<Figure>, Box<dyn Error>> {
+    async fn measure(&self, progress: &BenchProgress) -> Result<Vec<BenchFigure>, Box<dyn Error>> {
         let served: LocalBoxFuture<'_, Result<_, ServedError>> = match self {
             Self::Backup(backup) => backup.run(progress).boxed_local(),
             Self::Broadcast(broadcast) => broadcast.run(progress).boxed_local(),
@@ -504,13 +504,13 @@ impl Benchmark {
 }
 
 impl ClusterBench {
-    fn run(&self) -> Result<Vec<Figure>, cluster::ClusterBenchError> {
+    fn run(&self) -> Result<Vec<BenchFigure>, cluster::ClusterBenchError> {
         let heartbeat = Duration::from_millis(self.heartbeat.into());
-        let timing = Timing {
+        let timing = RaftTiming {
             heartbeat,
             election_min: 4 * heartbeat,
             election_max: 7 * heartbeat,
-            ..Timing::default()
+            ..RaftTiming::default()
         };
         let load = cluster::ClusterBenchConfig {
             nodes: self.nodes,

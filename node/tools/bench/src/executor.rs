@@ -6,15 +6,15 @@ use std::sync::Arc;
 use boot::world::{self, TimeUsage};
 use cluster::executor::{Executor, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup};
 use cluster::memory::MemoryShard;
-use cluster::request::{Answer, Request, Trace, Verb};
+use cluster::request::{EntityRequest, RequestKind, ShardResponse, Trace};
 use cluster::sender::{CommandIdAllocator, PendingCommandId};
-use cluster::slots::{Directory, ShardId};
+use cluster::slots::{ShardId, SlotDirectory};
 use entity::builtin::prelude::*;
 use entity::kind::Kind;
 use entity::registry::Registry;
-use entity::{Address, Command, Data, Key, Query, Release};
+use entity::{Command, Data, EntityAddress, Key, Query, Release};
 
-use super::figure::{Figure, as_float};
+use super::figure::{BenchFigure, as_float};
 
 #[derive(Clone, Copy, Debug)]
 pub struct ExecutorBenchConfig {
@@ -36,7 +36,7 @@ impl Default for ExecutorBenchConfig {
 ///
 /// Each command takes the whole path: it is looked up by its id, decoded and run as a transaction, the state is
 /// encoded, and the reply is stored for retries, later acknowledged and removed, all in fenced records.
-pub fn run(load: ExecutorBenchConfig) -> Vec<Figure> {
+pub fn run(load: ExecutorBenchConfig) -> Vec<BenchFigure> {
     let mut bench = ExecutorDriver::new(ExecutorLimits::default());
     bench.drive(load.warm_up, load, ExecutorRequestKind::Add);
     let before = TimeUsage::now();
@@ -52,7 +52,7 @@ pub fn run(load: ExecutorBenchConfig) -> Vec<Figure> {
 
 /// Fills a shard with `count` entities, evicts them, and measures the cost of loading them again: the memory of each
 /// besides its row in the ledger.
-pub fn idle(count: u64) -> Vec<Figure> {
+pub fn idle(count: u64) -> Vec<BenchFigure> {
     let load = ExecutorBenchConfig { entities: count, ..ExecutorBenchConfig::default() };
     let mut bench =
         ExecutorDriver::new(ExecutorLimits { live_max: 1, ..ExecutorLimits::default() });
@@ -62,12 +62,12 @@ pub fn idle(count: u64) -> Vec<Figure> {
     let before = world::resident_bytes();
     bench.drive(count, load, ExecutorRequestKind::Look);
     let grown = world::resident_bytes().saturating_sub(before);
-    let head = as_float(size_of::<Counter>() as u64);
+    let head = as_float(size_of::<BenchCounterEntity>() as u64);
     vec![figure("bytes_per_idle_entity", as_float(grown) / as_float(count) - head, "B")]
 }
 
-fn figure(metric: &'static str, value: f64, unit: &'static str) -> Figure {
-    Figure::new("executor", metric, value, unit)
+fn figure(metric: &'static str, value: f64, unit: &'static str) -> BenchFigure {
+    BenchFigure::new("executor", metric, value, unit)
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -130,17 +130,20 @@ impl ExecutorDriver {
                 let named = self.sender.name(ShardId(0), now);
                 let (sent, id) = named.expect("fewer wait than a sender may have");
                 self.sent.push_back(Some(sent));
-                (Verb::Command(id), Add::TAG)
+                (RequestKind::Command(id), Add::TAG)
             }
             ExecutorRequestKind::Look => {
                 Look {}.encode(Release::NEWEST, &mut body);
                 self.sent.push_back(None);
-                (Verb::Query, Look::TAG)
+                (RequestKind::Query, Look::TAG)
             }
         };
-        let to = Address { kind: Counter::TAG, key: (self.asked % entities).to_bytes() };
+        let to = EntityAddress {
+            kind: BenchCounterEntity::TAG,
+            key: (self.asked % entities).to_bytes(),
+        };
         let (caller, body, trace) = (Caller::Anyone, body.into(), Trace::default());
-        let request = Request { to, caller, verb, tag, body, trace };
+        let request = EntityRequest { to, caller, verb, tag, body, trace };
         self.executor.input(ExecutorInput::Request { ticket: self.asked, request });
     }
 
@@ -148,7 +151,7 @@ impl ExecutorDriver {
         while let Some(output) = self.executor.output() {
             let ExecutorOutput::Answer { answer, .. } = output else { continue };
             self.answered += 1;
-            self.errors += u64::from(!matches!(answer, Answer::Outcome(_)));
+            self.errors += u64::from(!matches!(answer, ShardResponse::Outcome(_)));
             // Answers leave in the order of the records that they wait for, and so of the commands.
             if let Some(sent) = self.sent.pop_front().expect("it was sent") {
                 self.sender.answered(sent);
@@ -159,12 +162,12 @@ impl ExecutorDriver {
 
 fn setup(knobs: ExecutorLimits) -> ExecutorSetup {
     let mut registry = Registry::default();
-    registry.add::<Counter>();
+    registry.add::<BenchCounterEntity>();
     ExecutorSetup {
         shard: ShardId(0),
         incarnation: 1,
         registry: Arc::new(registry),
-        directory: Arc::new(Directory::even(1)),
+        directory: Arc::new(SlotDirectory::even(1)),
         release: Release::NEWEST,
         chance: 1,
         knobs,
@@ -174,12 +177,12 @@ fn setup(knobs: ExecutorLimits) -> ExecutorSetup {
 /// The smallest entity with state, as load for benchmarks.
 #[data]
 #[derive(Default)]
-pub struct Counter {
+pub struct BenchCounterEntity {
     sum: u64,
 }
 
 #[actor("bench.counter", key = u64, id = 60_000)]
-impl Counter {
+impl BenchCounterEntity {
     #[command(1)]
     fn add(&mut self, _: &mut Context, n: u64) -> u64 {
         self.sum += n;

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Figure {
+pub struct BenchFigure {
     /// Name of the benchmark.
     pub bench: &'static str,
     /// Name of the metric: `rate`, `p50_ms`, `p99_ms`, `p999_ms`, `errors`, `lost`, `duplicates`,
@@ -20,7 +20,7 @@ pub struct Figure {
     pub case: String,
 }
 
-impl Figure {
+impl BenchFigure {
     /// A figure of the only case.
     pub fn new(bench: &'static str, metric: &'static str, value: f64, unit: &'static str) -> Self {
         Self { bench, metric, value, unit, case: String::new() }
@@ -37,7 +37,7 @@ fn row([bench, metric, value, unit, case]: [&str; 5]) -> String {
     line.trim_end().to_owned()
 }
 
-impl fmt::Display for Figure {
+impl fmt::Display for BenchFigure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { bench, metric, value, unit, case } = self;
         f.write_str(&row([bench, metric, &format!("{value:.2}"), unit, case]))

@@ -7,11 +7,11 @@ use std::time::Duration;
 use boot::world::{self, TimeUsage};
 use clap::Args;
 use futures::stream::{StreamExt, iter};
-use senders::sink::{Reply, Sink};
-use senders::{Address, Message, SenderDependencies, Senders, Settings, Urgency};
+use senders::sink::{MockProvider, MockProviderReply};
+use senders::{Address, SenderDependencies, SenderSettings, Senders, Urgency, UserMessage};
 use tasks::{ClockDrift, NodeContext};
 
-use super::figure::{Figure, as_float};
+use super::figure::{BenchFigure, as_float};
 use super::progress::BenchProgress;
 use super::scratch::BenchFolder;
 
@@ -39,16 +39,16 @@ impl PushBench {
     pub(super) async fn run(
         &self,
         progress: &BenchProgress,
-    ) -> Result<Vec<Figure>, Box<dyn Error>> {
+    ) -> Result<Vec<BenchFigure>, Box<dyn Error>> {
         let context = NodeContext::new(world::chance(), ClockDrift::default());
-        let sink = Sink::start(&context, |_| Some(Reply::status(201))).await?;
+        let sink = MockProvider::start(&context, |_| Some(MockProviderReply::status(201))).await?;
         let scratch = BenchFolder::new()?;
         let roots = scratch.path().join("roots.pem");
         fs::write(&roots, &sink.certificate)?;
-        let settings = Settings {
+        let settings = SenderSettings {
             allowed_networks: "127.0.0.0/8".to_owned(),
             root_cert_file: roots.display().to_string(),
-            ..Settings::default()
+            ..SenderSettings::default()
         };
         let ports = SenderDependencies::machine(context.clone(), world::now);
         let senders = Senders::open(&settings, &world::secret(), &ports)?;
@@ -72,7 +72,7 @@ impl PushBench {
         let used = TimeUsage::by_process().since(before);
         context.end();
         let count = as_float(self.count);
-        let figure = |metric, value, unit| Figure::new("push", metric, value, unit);
+        let figure = |metric, value, unit| BenchFigure::new("push", metric, value, unit);
         Ok(vec![
             figure("rate", count / used.wall.as_secs_f64(), "1/s"),
             figure("errors", as_float(failed), "1"),
@@ -81,8 +81,8 @@ impl PushBench {
     }
 }
 
-fn message() -> Message {
-    Message {
+fn message() -> UserMessage {
+    UserMessage {
         title: "ann and 11 others follow you".to_owned(),
         body: "Say hello to them".to_owned(),
         html: String::new(),

@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use boot::world::{self, TimeUsage};
 use bytes::Bytes;
-use engine::{Applied, Change, Engine, EngineError};
+use engine::{ApplyBatch, Engine, EngineError, RowChange};
 use engine_fjall::FjallEngine;
 use wal::disk::DiskFolder;
 use wal::folder::Folder;
-use wal::{LogError, Write};
+use wal::{LogError, WalWrite};
 
-use super::figure::{Figure, as_float};
+use super::figure::{BenchFigure, as_float};
 use super::scratch::BenchFolder;
 
 /// Groups that share log and rows.
@@ -35,20 +35,21 @@ pub enum RecoveryBenchError {
 }
 
 /// Writes `bytes` of log and of rows, closes them, and opens them again. Reads may hit the page cache.
-pub fn run(bytes: u64) -> Result<Vec<Figure>, RecoveryBenchError> {
+pub fn run(bytes: u64) -> Result<Vec<BenchFigure>, RecoveryBenchError> {
     run_in(BenchFolder::new()?.path(), bytes)
 }
 
-fn run_in(folder: &Path, bytes: u64) -> Result<Vec<Figure>, RecoveryBenchError> {
+fn run_in(folder: &Path, bytes: u64) -> Result<Vec<BenchFigure>, RecoveryBenchError> {
     let (log, rows) = (folder.join("log"), folder.join("rows"));
     write_log(&log, bytes)?;
     write_rows(&rows, bytes)?;
     let before = (world::resident_bytes(), TimeUsage::by_process());
-    let opened = (open_log(&log)?, FjallEngine::open(&rows, engine_fjall::Options::default())?);
+    let opened =
+        (open_log(&log)?, FjallEngine::open(&rows, engine_fjall::FjallOptions::default())?);
     let used = TimeUsage::by_process().since(before.1);
     let grown = world::resident_bytes().saturating_sub(before.0);
     let (recovered, engine) = opened;
-    let figure = |metric, value, unit| Figure::new("recovery", metric, value, unit);
+    let figure = |metric, value, unit| BenchFigure::new("recovery", metric, value, unit);
     Ok(vec![
         figure("log", as_float(recovered) / 1e6, "MB"),
         figure("groups_with_rows", as_float(engine.groups().len() as u64), "1"),
@@ -68,12 +69,12 @@ fn disk(path: &Path) -> io::Result<Arc<dyn Folder>> {
 }
 
 fn write_log(path: &Path, bytes: u64) -> Result<(), RecoveryBenchError> {
-    let (appender, mut writer, _) = wal::open(&disk(path)?, &wal::Options::new(0), || {})?;
+    let (appender, mut writer, _) = wal::open(&disk(path)?, &wal::WalOptions::new(0), || {})?;
     let entry = Bytes::from(vec![7; VALUE_BYTES]);
     for round in 0..rounds(bytes) {
         let entries = vec![entry.clone(); usize::try_from(AT_ONCE).expect("a few")];
         let write =
-            |group| (group, Write::Append { first: round * AT_ONCE, entries: entries.clone() });
+            |group| (group, WalWrite::Append { first: round * AT_ONCE, entries: entries.clone() });
         appender.submit((0..GROUPS).map(write).collect(), Box::new(drop))?;
         while writer.write()? {
             writer.sync()?;
@@ -84,12 +85,12 @@ fn write_log(path: &Path, bytes: u64) -> Result<(), RecoveryBenchError> {
 
 /// Returns how many bytes were read.
 fn open_log(path: &Path) -> Result<u64, RecoveryBenchError> {
-    let (_, _, recovered) = wal::open(&disk(path)?, &wal::Options::new(0), || {})?;
+    let (_, _, recovered) = wal::open(&disk(path)?, &wal::WalOptions::new(0), || {})?;
     Ok(recovered.bytes)
 }
 
 fn write_rows(path: &Path, bytes: u64) -> Result<(), RecoveryBenchError> {
-    let engine = FjallEngine::open(path, engine_fjall::Options::default())?;
+    let engine = FjallEngine::open(path, engine_fjall::FjallOptions::default())?;
     for round in 0..rounds(bytes) {
         for group in 0..GROUPS {
             let row = |number: u64| {
@@ -102,11 +103,11 @@ fn write_rows(path: &Path, bytes: u64) -> Result<(), RecoveryBenchError> {
                     .collect();
                 // With its first bit set, a key could begin with the prefix of another shard.
                 let key = Bytes::copy_from_slice(&(place >> 1).to_be_bytes());
-                Change { key, value: Some(value.into()) }
+                RowChange { key, value: Some(value.into()) }
             };
             let changes = (0..AT_ONCE).map(row).collect();
             let detail = Bytes::from_static(b"bench");
-            engine.apply(vec![(group, Applied { changes, applied: round + 1, detail })])?;
+            engine.apply(vec![(group, ApplyBatch { changes, applied: round + 1, detail })])?;
         }
     }
     engine.flush()?;

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use boot::world::TimeUsage;
 use clap::Args;
-use images::{Picture, PictureOutputFormat, ResizeSpec};
+use images::{DecodedPicture, PictureOutputFormat, ResizeSpec};
 
-use crate::figure::Figure;
+use crate::figure::BenchFigure;
 use crate::progress::BenchProgress;
 use crate::scratch::BenchFolder;
 use crate::served::video::used_by_children;
@@ -38,7 +38,7 @@ pub(crate) struct ThumbnailsBench {
 }
 
 impl ThumbnailsBench {
-    pub(crate) fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, Box<dyn Error>> {
+    pub(crate) fn run(&self, progress: &BenchProgress) -> Result<Vec<BenchFigure>, Box<dyn Error>> {
         let photo = fs::canonicalize(&self.photo);
         let photo = photo.map_err(|error| format!("{}: {error}", self.photo.display()))?;
         let scratch = BenchFolder::new()?;
@@ -53,7 +53,10 @@ impl ThumbnailsBench {
         }
         let figure = |(case, cpu): (&str, Duration)| {
             let each = (cpu / self.count).as_secs_f64() * 1e3;
-            Figure { case: case.to_owned(), ..Figure::new("thumbnails", "cpu", each, "ms") }
+            BenchFigure {
+                case: case.to_owned(),
+                ..BenchFigure::new("thumbnails", "cpu", each, "ms")
+            }
         };
         Ok([("roost", ours), ("vipsthumbnail", theirs)].map(figure).into())
     }
@@ -65,7 +68,7 @@ fn by_roost(photos: &[PathBuf], to: &Path) -> Result<Duration, Box<dyn Error>> {
         let bytes = fs::read(photo)?;
         fs::write(
             to,
-            Picture::read(&bytes)?
+            DecodedPicture::read(&bytes)?
                 .render(ResizeSpec::Within { width: WIDTH }, PictureOutputFormat::Jpeg)?,
         )?;
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::http::Method;
 use boot::world;
-use client::api::{Api, ApiError, Call};
+use client::api::{ApiCall, ApiClient, ApiError};
 use serde_json::{Value, json};
 use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::{Instant, sleep};
@@ -36,14 +36,14 @@ pub enum DemoError {
 /// An account that is logged in.
 #[derive(Debug)]
 pub(crate) struct DemoAccount {
-    api: Api,
+    api: ApiClient,
     pub(crate) token: String,
     pub(crate) user: String,
 }
 
 impl DemoAccount {
     pub(crate) async fn register(
-        api: &Api,
+        api: &ApiClient,
         operator_token: &str,
         handle: &str,
     ) -> Result<Self, ApiError> {
@@ -115,8 +115,13 @@ pub(crate) fn text(reply: &Value, field: &str) -> String {
     reply[field].as_str().expect("the route replies this field").to_owned()
 }
 
-pub(crate) fn call(method: Method, path: &str, token: Option<&str>, body: Option<Value>) -> Call {
+pub(crate) fn call(
+    method: Method,
+    path: &str,
+    token: Option<&str>,
+    body: Option<Value>,
+) -> ApiCall {
     // Nodes whose clocks lag hold all writes with other keys.
     let key = format!("demo-{:x}", world::chance());
-    Call { method, path: path.to_owned(), token: token.map(str::to_owned), key, body }
+    ApiCall { method, path: path.to_owned(), token: token.map(str::to_owned), key, body }
 }

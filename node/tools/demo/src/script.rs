@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::http::Method;
 use boot::world;
-use client::api::{Api, ApiError};
+use client::api::{ApiClient, ApiError};
 use futures::future::{try_join_all, try_join3};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -141,7 +141,7 @@ pub async fn play(
     target: DemoCluster<'_>,
     set_lag: impl AsyncFn(Duration),
 ) -> Result<Vec<(String, DemoError)>, DemoError> {
-    let api = Api::new(&format!("http://{}", target.socket()))?;
+    let api = ApiClient::new(&format!("http://{}", target.socket()))?;
     let Some(cast) = DemoAccounts::register(&api, target.token, &script.people).await? else {
         let refused = target.move_webhook(&api).await.err();
         return Ok(refused.into_iter().map(|it| ("webhook".to_owned(), it.into())).collect());
@@ -178,7 +178,7 @@ pub async fn play(
 impl<'a> DemoAccounts<'a> {
     /// Returns `None` if the first handle is taken: the demo is from an earlier start.
     async fn register(
-        api: &Api,
+        api: &ApiClient,
         operator_token: &str,
         people: &'a [ScriptedUser],
     ) -> Result<Option<Self>, ApiError> {
@@ -356,7 +356,7 @@ struct ScriptedRequest {
 impl SystemRequests {
     async fn fill(
         &self,
-        api: &Api,
+        api: &ApiClient,
         target: DemoCluster<'_>,
         cast: &DemoAccounts<'_>,
     ) -> Result<(), DemoError> {
@@ -378,7 +378,7 @@ impl SystemRequests {
 impl ScriptedRequest {
     async fn run(
         &self,
-        api: &Api,
+        api: &ApiClient,
         token: Option<&str>,
         variables: &RequestVariables,
     ) -> Result<Value, DemoError> {
@@ -411,7 +411,7 @@ impl ScriptedRequest {
 
 impl DemoCluster<'_> {
     /// Points the webhook of an earlier start at this node, whose port may be another.
-    async fn move_webhook(self, api: &Api) -> Result<(), ApiError> {
+    async fn move_webhook(self, api: &ApiClient) -> Result<(), ApiError> {
         let request =
             |method, body| call(method, "/v2/operator/webhooks/shop", Some(self.token), body);
         let webhook = match api.send(&request(Method::GET, None)).await {

@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use clap::Args;
 use client::access::{ClusterAccess, LoginRole, account_token_file, login_folder};
-use client::operate::table::{Table, bytes, escaped};
+use client::operate::table::{TextTable, bytes, escaped};
 use drive::drive::api::{DrivePath, ShareKey, fold};
-use drive::drive::reconcile::{Scope, key};
+use drive::drive::reconcile::{SyncScope, key};
 use entity::Backoff;
 use futures::future::LocalBoxFuture;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
@@ -31,7 +31,7 @@ use crate::device::WatchEvents;
 use crate::error::at;
 use crate::patterns::{IgnorePatterns, read_text, remember};
 use crate::remote::DriveClient;
-use crate::state::{Confirmation, FOLDER, StatusFiles, SyncStatus};
+use crate::state::{FOLDER, StatusFiles, SyncStatus, WatchConfirmation};
 use crate::trash::{LocalTrash, TrashLimits};
 use crate::{SyncError, SyncOptions, SyncSummary, SyncedFolder};
 
@@ -154,8 +154,9 @@ impl SyncFolder {
         let files = StatusFiles::of(folder)?;
         let status = files.read();
         let given = [
-            (self.allow_deletes && status.has_held_deletes).then_some(Confirmation::Deletes),
-            (self.accept_patterns && status.has_changed_patterns).then_some(Confirmation::Patterns),
+            (self.allow_deletes && status.has_held_deletes).then_some(WatchConfirmation::Deletes),
+            (self.accept_patterns && status.has_changed_patterns)
+                .then_some(WatchConfirmation::Patterns),
         ];
         if given.iter().all(Option::is_none) {
             return Err(busy);
@@ -204,8 +205,8 @@ impl SyncFolder {
             (FolderWatcher::of(&mut device)?, false, false);
         loop {
             // A prompt at the terminal would stop all other files. A confirmation counts for one run.
-            let is_confirmed = files.take_confirmation(Confirmation::Deletes) && is_holding;
-            if files.take_confirmation(Confirmation::Patterns) && is_retaining {
+            let is_confirmed = files.take_confirmation(WatchConfirmation::Deletes) && is_holding;
+            if files.take_confirmation(WatchConfirmation::Patterns) && is_retaining {
                 device.accept_patterns();
             }
             let may_delete = is_confirmed || self.allow_deletes;
@@ -216,8 +217,8 @@ impl SyncFolder {
                     (is_holding, is_retaining) =
                         (summary.has_held_deletes, summary.has_changed_patterns());
                     let confirmed = async {
-                        while !files.is_confirmed(Confirmation::Deletes)
-                            && !files.is_confirmed(Confirmation::Patterns)
+                        while !files.is_confirmed(WatchConfirmation::Deletes)
+                            && !files.is_confirmed(WatchConfirmation::Patterns)
                         {
                             sleep(CONFIRMATION_POLL).await;
                         }
@@ -308,7 +309,7 @@ fn list_trash(folder: &Path, output: SyncOutputOptions) -> Result<(), SyncError>
         let items = files.iter().map(|it| json!({ "run": it.run, "created_at": it.at.to_string(), "bytes": it.size, "path": it.path.to_string() }));
         return print([json!({ "items": items.collect::<Vec<_>>() }).to_string()]);
     }
-    let mut table = Table::new(&["run", "time", "size", "path"]);
+    let mut table = TextTable::new(&["run", "time", "size", "path"]);
     for it in files {
         table.row(vec![it.run.to_string(), it.at.to_string(), bytes(it.size), it.path.to_string()]);
     }
@@ -500,9 +501,10 @@ impl FolderWatcher {
     }
 
     /// Prepares a run, and returns the scope to scan.
-    pub(crate) fn begin(&mut self) -> Scope {
+    pub(crate) fn begin(&mut self) -> SyncScope {
         self.began = Instant::now();
-        let mut scope = if self.began < self.scans_at { Scope::empty() } else { Scope::default() };
+        let mut scope =
+            if self.began < self.scans_at { SyncScope::empty() } else { SyncScope::default() };
         // One recursive watch would spend the system's limited watches on the trash too. The run reports an unreadable root.
         let is_wanted =
             |it: &DirEntry| it.file_name() != FOLDER && it.file_type().is_ok_and(|it| it.is_dir());
@@ -529,7 +531,7 @@ impl FolderWatcher {
         }
         self.folders = folders;
         self.events.send_modify(|events| {
-            scope.include(&std::mem::replace(&mut events.scope, Scope::empty()));
+            scope.include(&std::mem::replace(&mut events.scope, SyncScope::empty()));
             if events.has_gaps {
                 scope.widen();
             }

@@ -17,7 +17,8 @@ use drive::drive::api::{
     MoveDriveEntry, SetDriveAttributes, ShareKey,
 };
 use drive::drive::reconcile::{
-    Attributes, Base, Excluded, Item, Scope, Side, SyncAction, SyncStep, Tree, key, subtree,
+    ExcludedKeys, SyncAction, SyncAttributes, SyncBaseline, SyncItem, SyncScope, SyncSide,
+    SyncStep, SyncTree, key, subtree,
 };
 use entity::{Id, Time};
 use futures::future::join_all;
@@ -53,7 +54,7 @@ const SAVE_SHARE: u32 = 100;
 const GATHER_SHARE: u32 = 10;
 
 /// The old and the new path of a local file or folder.
-pub(crate) type Rename = (DrivePath, DrivePath);
+pub(crate) type LocalRename = (DrivePath, DrivePath);
 
 /// The two sides of a synchronization, and its options.
 #[derive(Clone, Debug)]
@@ -84,9 +85,9 @@ pub struct SyncedFolder {
     saves_at: Instant,
     pub(crate) trash: Arc<LocalTrash>,
     /// The local renames that a watch observes, in their order.
-    pub(crate) renames: Option<Receiver<Rename>>,
+    pub(crate) renames: Option<Receiver<LocalRename>>,
     /// The paths that may have changed since the last run. Only a watch knows less than the whole tree.
-    pub(crate) scope: Scope,
+    pub(crate) scope: SyncScope,
     pub(crate) outside: UnscannedTree,
     /// The summary of the current run.
     pub(crate) summary: SyncSummary,
@@ -154,7 +155,7 @@ impl SyncedFolder {
         let (home, id) = (store.home()?, store.identity()?);
         let is_dirty = state.home != home || state.home_id != Some(id);
         if state.home != home {
-            (state.base, state.discarded, state.home) = (Base::default(), Vec::new(), home);
+            (state.base, state.discarded, state.home) = (SyncBaseline::default(), Vec::new(), home);
         }
         if state.home_id.replace(id).is_some_and(|it| it != id) {
             state.base.local_ids().for_each(|it| *it.1 = None);
@@ -171,7 +172,7 @@ impl SyncedFolder {
             saves_at,
             trash,
             renames,
-            scope: Scope::default(),
+            scope: SyncScope::default(),
             outside: UnscannedTree::default(),
             summary,
             holds,
@@ -235,8 +236,9 @@ impl SyncedFolder {
                 continue;
             }
             self.hold(&mut actions, &scan);
-            let is_download =
-                |it: &SyncAction| matches!((it.side, &it.step), (Side::Local, SyncStep::Write(_)));
+            let is_download = |it: &SyncAction| {
+                matches!((it.side, &it.step), (SyncSide::Local, SyncStep::Write(_)))
+            };
             // With an outdated state, the next run would take this device's own changes for those of another one.
             if !actions.iter().all(is_download) {
                 self.is_dirty = true;
@@ -244,7 +246,7 @@ impl SyncedFolder {
             }
             // Moves in the drive are quick and touch no local file, so the scan serves the next pass too.
             let is_move =
-                |it: &SyncAction| it.side == Side::Remote && it.step.destination().is_some();
+                |it: &SyncAction| it.side == SyncSide::Remote && it.step.destination().is_some();
             let is_valid = !actions.is_empty() && actions.iter().all(is_move) && is_reusable;
             let gathers = self.renames.is_some() && actions.iter().any(is_download);
             let gather_max = began.elapsed() * GATHER_SHARE;
@@ -288,7 +290,7 @@ impl SyncedFolder {
         self.is_dirty |= base.files() != agreed;
         if actions.is_empty() {
             let ignored =
-                Excluded { ignored: scan.excluded.ignored.clone(), ..Excluded::default() };
+                ExcludedKeys { ignored: scan.excluded.ignored.clone(), ..ExcludedKeys::default() };
             let changed = base.changed_keys(&scan.tree, remote).into_iter();
             // Without an action, only what is excluded or has yet to move can differ.
             for at in
@@ -302,7 +304,7 @@ impl SyncedFolder {
                     scan.skipped.insert(path.to_string(), why.to_owned());
                 }
             }
-            scan.unsettled = Scope::empty();
+            scan.unsettled = SyncScope::empty();
             for key in changed.filter(|it| !ignored.covers(it)).chain(&self.holds.failed.held) {
                 scan.unsettled.add(key);
             }
@@ -310,17 +312,17 @@ impl SyncedFolder {
         actions
     }
 
-    fn take_renames(&mut self) -> Vec<Rename> {
+    fn take_renames(&mut self) -> Vec<LocalRename> {
         // Once a run has moved something, the observed renames include its own, so they wait for its end.
         let mut observed = self.renames.as_mut().filter(|_| self.summary.moved == 0);
         from_fn(|| observed.as_mut()?.try_recv().ok()).collect()
     }
 
-    fn scan(&mut self, mut renames: Vec<Rename>) -> Result<LocalScan, SyncError> {
+    fn scan(&mut self, mut renames: Vec<LocalRename>) -> Result<LocalScan, SyncError> {
         renames.extend(self.take_renames());
         let patterns = self.patterns.with_given(&self.options.ignored)?;
         let mut scan =
-            LocalScan::of(Scope::default(), &self.options.folder, patterns, &self.state)?;
+            LocalScan::of(SyncScope::default(), &self.options.folder, patterns, &self.state)?;
         self.store.check()?;
         let has_new_mounts = scan.mounts != self.state.remembered.mounts;
         self.is_dirty |= scan.has_read || has_new_mounts;
@@ -340,7 +342,7 @@ impl SyncedFolder {
     }
 
     /// Applies to the base the renames that a watch has observed.
-    pub(crate) fn follow(&mut self, renames: &[Rename], scan: &LocalScan) {
+    pub(crate) fn follow(&mut self, renames: &[LocalRename], scan: &LocalScan) {
         // The first key of each renamed file, by its last. A new file that is renamed over another is a save of that one.
         let mut origins = BTreeMap::new();
         for (from, to) in renames {
@@ -366,7 +368,8 @@ impl SyncedFolder {
             self.summary.failed.insert(path, why.to_string());
         }
         self.carry_over(scan.unsettled);
-        let is_settled = self.outside.unsettled == Scope::empty() && !scan.fingerprints.is_empty();
+        let is_settled =
+            self.outside.unsettled == SyncScope::empty() && !scan.fingerprints.is_empty();
         self.state.settled = (is_settled && self.renames.is_none()).then(|| SettledTree {
             ignored: self.options.ignored.clone(),
             folders: scan.fingerprints,
@@ -430,23 +433,24 @@ impl SyncedFolder {
 const REQUESTS_AHEAD: usize = 32;
 
 /// A path with the mode and time that it gets.
-pub(crate) type TargetMetadata = (DrivePath, Attributes);
+pub(crate) type TargetMetadata = (DrivePath, SyncAttributes);
 
 impl SyncedFolder {
     /// Folders get their modes before any file arrives in them.
     async fn act(&mut self, actions: Vec<SyncAction>, scan: &LocalScan) -> Result<(), SyncError> {
         let (mut writes, mut adjusted) = ([Vec::new(), Vec::new()], Vec::new());
         let (mut folders, mut others) = (Vec::new(), Vec::new());
-        let has_new_folders =
-            actions.iter().any(|it| (it.side, &it.step) == (Side::Local, &SyncStep::MakeFolder));
+        let has_new_folders = actions
+            .iter()
+            .any(|it| (it.side, &it.step) == (SyncSide::Local, &SyncStep::MakeFolder));
         for action in actions {
             match (action.side, &action.step) {
                 (side, SyncStep::Write(to)) => writes[side].push((action.path, *to)),
-                (Side::Remote, SyncStep::Adjust(to)) => adjusted.push((action.path, *to)),
-                (Side::Remote, SyncStep::MakeFolder) => folders.push(action.path),
-                (Side::Remote, _) => others.push(action),
-                (Side::Local, _) if self.holds.failed.covers(&key(&action.path)) => {}
-                (Side::Local, _) => {
+                (SyncSide::Remote, SyncStep::Adjust(to)) => adjusted.push((action.path, *to)),
+                (SyncSide::Remote, SyncStep::MakeFolder) => folders.push(action.path),
+                (SyncSide::Remote, _) => others.push(action),
+                (SyncSide::Local, _) if self.holds.failed.covers(&key(&action.path)) => {}
+                (SyncSide::Local, _) => {
                     let done = self.act_locally(&action, scan);
                     self.record(&action, done)?;
                 }
@@ -541,7 +545,7 @@ impl SyncedFolder {
     }
 
     async fn adjust(&self, batch: &[TargetMetadata]) -> Result<Vec<()>, SyncError> {
-        let entries = batch.iter().map(|(path, Attributes { mode, modified_at })| {
+        let entries = batch.iter().map(|(path, SyncAttributes { mode, modified_at })| {
             let seen = &self.state.remote[&key(path)];
             let entry = EntryId(seen.id.expect("every entry has an id"));
             EntryAttributes { entry, base: seen.revision, mode: *mode, modified_at: *modified_at }
@@ -583,10 +587,10 @@ impl SyncedFolder {
                     .map_err(at(&file))?;
                 // The new folder may reuse the inode of a marked folder that this pass has deleted.
                 self.state.marks.remove(&identity(&fs::metadata(&file).map_err(at(&file))?));
-                self.accept(path, &file, Attributes { mode, modified_at: None })?;
+                self.accept(path, &file, SyncAttributes { mode, modified_at: None })?;
             }
             SyncStep::Adjust(attributes) => {
-                if own.is_some_and(Item::is_file) {
+                if own.is_some_and(SyncItem::is_file) {
                     scan.check_unchanged(path)?;
                 }
                 return self.accept(path, &file, *attributes);
@@ -602,24 +606,29 @@ impl SyncedFolder {
     }
 
     /// Gives a local item the attributes of that in the drive, and records the result.
-    fn accept(&mut self, path: &DrivePath, file: &Path, to: Attributes) -> Result<(), SyncError> {
+    fn accept(
+        &mut self,
+        path: &DrivePath,
+        file: &Path,
+        to: SyncAttributes,
+    ) -> Result<(), SyncError> {
         let set = |it: File| set_attributes(&it, to).and_then(|()| it.metadata());
         let found = File::open(file).and_then(set).map_err(at(file))?;
         if let Some(theirs) = self.state.remote.get(&key(path)) {
             self.state
                 .base
-                .accept(&Item { content: theirs.content, ..item_of(path, &found) }, theirs);
+                .accept(&SyncItem { content: theirs.content, ..item_of(path, &found) }, theirs);
         }
         Ok(())
     }
 }
 
-fn folder_mode(tree: &Tree, path: &DrivePath) -> Option<FileMode> {
+fn folder_mode(tree: &SyncTree, path: &DrivePath) -> Option<FileMode> {
     tree.get(&key(path)).filter(|it| !it.is_file())?.mode
 }
 
 /// Sets time and mode. The owner keeps the rights that synchronizing needs, and a folder its special bits.
-pub(crate) fn set_attributes(file: &File, to: Attributes) -> io::Result<()> {
+pub(crate) fn set_attributes(file: &File, to: SyncAttributes) -> io::Result<()> {
     if let Some(time) = to.modified_at {
         file.set_modified(UNIX_EPOCH + time.since(Time(0)))?;
     }
@@ -698,7 +707,7 @@ const FILLING_MAX: Duration = Duration::from_mins(10);
 #[derive(Debug, Default)]
 pub(crate) struct HeldPaths {
     /// The keys at which an action has failed or is held.
-    pub(crate) failed: Excluded,
+    pub(crate) failed: ExcludedKeys,
     /// The keys of the deletions that wait for a confirmation.
     pub(crate) deletes: BTreeSet<String>,
     /// Since when each shared file has been missing from its name, by key.
@@ -706,7 +715,7 @@ pub(crate) struct HeldPaths {
     /// Whether the user has confirmed the held deletions.
     is_confirmed: Option<bool>,
     /// The keys of what was moved to a place that is left out.
-    strayed: Excluded,
+    strayed: ExcludedKeys,
     /// How many actions were planned at each key.
     planned: BTreeMap<String, u8>,
 }
@@ -770,7 +779,7 @@ impl SyncedFolder {
             self.leave_out(path, &SyncError::Changing);
         }
         actions.retain(|action @ SyncAction { side, path, step }| {
-            let (key, deletes) = (key(path), (*side, step) == (Side::Remote, &SyncStep::Delete));
+            let (key, deletes) = (key(path), (*side, step) == (SyncSide::Remote, &SyncStep::Delete));
             let count =
                 *self.holds.planned.entry(key.clone()).and_modify(|it| *it += 1).or_insert(1);
             if count > ACTIONS_MAX {
@@ -782,7 +791,7 @@ impl SyncedFolder {
                 self.summary.skipped.insert(path.to_string(), why.to_owned());
                 self.summary.is_waiting = true;
                 self.holds.failed.held.insert(key.clone());
-            } else if matches!((side, step), (Side::Local, SyncStep::Write(_)))
+            } else if matches!((side, step), (SyncSide::Local, SyncStep::Write(_)))
                 && path.split().is_some_and(|it| database_of(&scan.file(&it.0), it.1).is_some())
             {
                 let why = "the log of another device's database, which would damage this one";
@@ -802,7 +811,7 @@ impl SyncedFolder {
     ) -> bool {
         let ends =
             *step == SyncStep::Delete || step.destination().is_some_and(DrivePath::is_temporary);
-        if self.renames.is_none() || *side != Side::Remote || !ends {
+        if self.renames.is_none() || *side != SyncSide::Remote || !ends {
             return false;
         }
         let key = key(path);
@@ -822,7 +831,8 @@ impl SyncedFolder {
 
     /// Holds the deletion of most files. It stays held however many files are added later, and later deletions proceed.
     fn hold_deletes(&mut self, actions: &[SyncAction], scan: &LocalScan) {
-        let before = Excluded { held: self.state.held_deletes.clone(), ..Excluded::default() };
+        let before =
+            ExcludedKeys { held: self.state.held_deletes.clone(), ..ExcludedKeys::default() };
         let (old, new): (Vec<_>, Vec<_>) = actions
             .iter()
             .filter(|it| it.step == SyncStep::Delete)
@@ -866,7 +876,7 @@ impl SyncedFolder {
 
 /// The new folders that a program is still filling, as by a copy. Their `.roostignore` may come last.
 fn filling_folders<'a>(actions: &'a [SyncAction], scan: &LocalScan) -> Vec<&'a DrivePath> {
-    let created = |it: &Item| {
+    let created = |it: &SyncItem| {
         let nanos = it.id.filter(|_| !it.is_id_reused).map_or(0, |it| it.0 >> u64::BITS);
         Duration::from_nanos(u64::try_from(nanos).expect("it is the upper half"))
     };
@@ -880,8 +890,9 @@ fn filling_folders<'a>(actions: &'a [SyncAction], scan: &LocalScan) -> Vec<&'a D
                 || scan.files.range(subtree(&own)).any(|it| is_recent(it.1.stamp.changed_at()))
                 || failed.any(|it| matches!(it.1, SyncError::Changing)))
     };
-    let new =
-        actions.iter().filter(|it| (it.side, &it.step) == (Side::Remote, &SyncStep::MakeFolder));
+    let new = actions
+        .iter()
+        .filter(|it| (it.side, &it.step) == (SyncSide::Remote, &SyncStep::MakeFolder));
     new.map(|it| &it.path).filter(is_filling).collect()
 }
 
@@ -896,7 +907,7 @@ const NEW_BYTES_MAX: u64 = 16 << 20;
 /// The events that the file system has reported since a run began.
 #[derive(Debug, Default)]
 pub(crate) struct WatchEvents {
-    pub(crate) scope: Scope,
+    pub(crate) scope: SyncScope,
     /// Whether some folder cannot be watched.
     pub(crate) has_gaps: bool,
 }
@@ -906,7 +917,7 @@ pub(crate) struct WatchEvents {
 pub(crate) struct UnscannedTree {
     pub(crate) events: Option<watch::Receiver<WatchEvents>>,
     /// The paths that the last run has left unsettled.
-    pub(crate) unsettled: Scope,
+    pub(crate) unsettled: SyncScope,
     skipped: BTreeMap<String, String>,
     conflicts: Vec<String>,
 }
@@ -915,7 +926,7 @@ impl SyncedFolder {
     /// Scans and plans the scope. If that needs the whole tree, it returns none and leaves the base as it was.
     fn compare_scope(
         &mut self,
-        renames: &[Rename],
+        renames: &[LocalRename],
     ) -> Result<Option<(LocalScan, Vec<SyncAction>)>, SyncError> {
         if let Some(events) = &self.outside.events {
             self.scope.include(&events.borrow().scope);
@@ -961,7 +972,7 @@ impl SyncedFolder {
     /// Whether no link depends on what has happened outside of the scope.
     fn is_self_contained(&self, scan: &LocalScan) -> bool {
         let remote = &self.state.remote;
-        let is_doubtful = |(key, own): (&String, &Item)| {
+        let is_doubtful = |(key, own): (&String, &SyncItem)| {
             remote.get(key).is_some_and(|it| it.is_shared) && !is_marked(own, scan, &self.state)
         };
         self.state.base.is_anchored(&self.scope, [&scan.tree, remote], &scan.excluded)
@@ -980,11 +991,11 @@ impl SyncedFolder {
                     .names()
                     .chain(step.destination().into_iter().flat_map(DrivePath::names))
                     .any(is_patterns)
-                || (*side == Side::Local && is_large && !scan.tree.contains_key(&key))
+                || (*side == SyncSide::Local && is_large && !scan.tree.contains_key(&key))
         };
         // Events may have named only a part of a mass deletion, and its hold has to count all of it.
         let deletes =
-            actions.iter().filter(|it| it.side == Side::Remote && it.step == SyncStep::Delete);
+            actions.iter().filter(|it| it.side == SyncSide::Remote && it.step == SyncStep::Delete);
         deletes.count() >= DELETES_MIN
             || actions.iter().any(reaches_out)
             || (actions.is_empty() && self.has_written_trash())
@@ -992,7 +1003,7 @@ impl SyncedFolder {
 
     /// Completes the summary with the notes about the rest of the tree, and keeps the paths that the next run has to
     /// scan again.
-    fn carry_over(&mut self, mut unsettled: Scope) {
+    fn carry_over(&mut self, mut unsettled: SyncScope) {
         let Self { outside, summary, scope, .. } = self;
         let key_of = |path: &str| path.parse::<DrivePath>().map_or_default(|it| key(&it));
         let is_outside = |path: &str| !scope.touches(&key_of(path));

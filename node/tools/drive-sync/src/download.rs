@@ -16,7 +16,7 @@ use bytes::Bytes;
 use drive::drive::api::{
     BLOCK_BYTES_MAX, BLOCK_BYTES_MIN, BlockHash, DrivePath, LocateContent, ShareKey,
 };
-use drive::drive::reconcile::{Attributes, Item, key};
+use drive::drive::reconcile::{SyncAttributes, SyncItem, key};
 use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt, stream};
 use reqwest::Method;
@@ -40,17 +40,17 @@ const RANGES_MAX: usize = 100;
 type BlockLocation = (BlockHash, u64, u64);
 
 /// An installed file with the one that it has replaced, or the error.
-type InstalledFile = Result<(Item, HashedFile, Option<DiscardedFile>), SyncError>;
+type InstalledFile = Result<(SyncItem, HashedFile, Option<DiscardedFile>), SyncError>;
 
 /// A download in progress.
 #[derive(Clone)]
 struct PendingDownload {
-    theirs: Item,
+    theirs: SyncItem,
     content: BlockHash,
     partial: PathBuf,
     /// The path as the device spells it.
     path: DrivePath,
-    attributes: Attributes,
+    attributes: SyncAttributes,
 }
 
 /// State shared by all downloads of a pass.
@@ -203,7 +203,7 @@ impl Downloader<'_> {
         // Only the time of the rename is taken anew: a write that follows at once shows in the rest.
         let mut stamp = FileStamp::of(&written);
         stamp.changed = FileStamp::of(&file.metadata().map_err(at(&target))?).changed;
-        let own = Item { content: Some(it.content), ..item_of(&it.path, &written) };
+        let own = SyncItem { content: Some(it.content), ..item_of(&it.path, &written) };
         Ok((own, HashedFile { stamp, content: it.content, blocks }, replaced))
     }
 

@@ -9,7 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use drive::drive::api::{DrivePath, fold};
-use drive::drive::reconcile::{Side, SyncAction, SyncStep, key};
+use drive::drive::reconcile::{SyncAction, SyncSide, SyncStep, key};
 use ignore::Match;
 use ignore::gitignore::{Gitignore, GitignoreBuilder, Glob};
 use serde::{Deserialize, Serialize};
@@ -363,7 +363,7 @@ pub(crate) fn is_patterns(name: &str) -> bool {
 /// Keeps only the actions that bring patterns here, if there are any: those say what else is wanted.
 pub(crate) fn go_first(actions: &mut Vec<SyncAction>) {
     let brings = |it: &&SyncAction| {
-        it.side == Side::Local
+        it.side == SyncSide::Local
             && matches!(it.step, SyncStep::Write(_) | SyncStep::Move(_))
             && it.path.names().next_back().is_some_and(is_patterns)
     };

@@ -10,9 +10,9 @@ use boot::world;
 use bytes::Bytes;
 use client::access::ClusterAccess;
 use client::api::ApiError;
-use client::transport::{self, SILENCE_MAX, Transport};
+use client::transport::{self, ApiTransport, SILENCE_MAX};
 use drive::drive::api::{BlockHash, ChangeCursor, DrivePath, FileMode, RevisionId};
-use drive::drive::reconcile::{Item, Tree, apply, key, subtree};
+use drive::drive::reconcile::{SyncItem, SyncTree, apply, key, subtree};
 use entity::{Id, Time};
 use indicatif::ProgressBar;
 use reqwest::{Method, RequestBuilder};
@@ -52,7 +52,7 @@ pub struct TransferStats {
 /// The drive of an account, at any of some nodes.
 #[derive(Debug)]
 pub(crate) struct DriveClient {
-    transport: Transport,
+    transport: ApiTransport,
     /// The node that has answered last.
     node: AtomicUsize,
     token: String,
@@ -372,7 +372,7 @@ impl SyncedFolder {
     }
 
     /// Lists all that is below a folder of the drive, with the cursor for later changes.
-    async fn list(&self, folder: &DrivePath) -> Result<(Tree, ChangeCursor), SyncError> {
+    async fn list(&self, folder: &DrivePath) -> Result<(SyncTree, ChangeCursor), SyncError> {
         let (mut items, mut cursor, mut changes) = (Vec::new(), None, None);
         loop {
             let given = [
@@ -394,17 +394,17 @@ impl SyncedFolder {
         }
     }
 
-    fn item(&self, entry: &RemoteEntryBody) -> Result<Item, SyncError> {
-        let mut item = Item {
+    fn item(&self, entry: &RemoteEntryBody) -> Result<SyncItem, SyncError> {
+        let mut item = SyncItem {
             path: self.relative(&entry.path)?,
             id: Some(entry.id),
             mode: entry.mode.map(|it| FileMode::new(it.bits() & MODE_BITS)),
             // Only the owner gets this field.
             is_shared: entry.is_shared || self.state.share.is_some(),
-            ..Item::default()
+            ..SyncItem::default()
         };
         if let Some(RemoteFileBody { revision, content, size, modified_at }) = entry.file {
-            item = Item {
+            item = SyncItem {
                 content: Some(content),
                 revision: Some(revision),
                 size,

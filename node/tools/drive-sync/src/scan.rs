@@ -16,7 +16,7 @@ use boot::world;
 use drive::drive::api::{
     BLOCK_BYTES_MAX, BlockHash, DrivePath, FileMode, block_length, content_of,
 };
-use drive::drive::reconcile::{Excluded, Item, Scope, Tree, key};
+use drive::drive::reconcile::{ExcludedKeys, SyncItem, SyncScope, SyncTree, key};
 use entity::{Id, Time};
 use rustix::fs::{Advice, FlockOperation, Mode, OFlags, fadvise, fcntl_lock, open};
 
@@ -43,11 +43,11 @@ pub(crate) struct LocalScan {
     pub(crate) root: PathBuf,
     /// When the scan began, since 1970.
     pub(crate) began: Duration,
-    pub(crate) tree: Tree,
+    pub(crate) tree: SyncTree,
     /// The part of the folder that was read.
-    pub(crate) scope: Scope,
+    pub(crate) scope: SyncScope,
     /// The paths that still differ after a plan without actions.
-    pub(crate) unsettled: Scope,
+    pub(crate) unsettled: SyncScope,
     /// Fingerprints of the listed folders. They are dropped if the next scan may decide otherwise about the same entries.
     pub(crate) fingerprints: Vec<(DrivePath, BlockHash)>,
     /// Whether any item has no time of creation.
@@ -55,7 +55,7 @@ pub(crate) struct LocalScan {
     /// The hashed files, by key.
     pub(crate) files: BTreeMap<String, HashedFile>,
     /// The paths that exist and are not synchronized.
-    pub(crate) excluded: Excluded,
+    pub(crate) excluded: ExcludedKeys,
     /// The paths that could not be read, with the errors.
     pub(crate) failed: BTreeMap<String, SyncError>,
     /// The identities of the excluded and failed paths, and of their subtrees.
@@ -79,7 +79,7 @@ pub(crate) struct LocalScan {
 impl LocalScan {
     /// Reads a folder, or a part of it.
     pub(crate) fn of(
-        scope: Scope,
+        scope: SyncScope,
         root: &Path,
         patterns: IgnorePatterns,
         known: &SyncState,
@@ -319,15 +319,15 @@ pub(crate) fn entries_of(folder: &Path) -> io::Result<Vec<DirEntry>> {
 }
 
 /// A local file or folder, but for its content.
-pub(crate) fn item_of(path: &DrivePath, found: &Metadata) -> Item {
-    Item {
+pub(crate) fn item_of(path: &DrivePath, found: &Metadata) -> SyncItem {
+    SyncItem {
         path: path.clone(),
         id: Some(identity(found)),
         is_id_reused: found.created().is_err(),
         size: if found.is_file() { found.len() } else { 0 },
         modified_at: Time(0) + found.modified().map_or_default(since_1970),
         mode: Some(FileMode::new(found.mode() & MODE_BITS)),
-        ..Item::default()
+        ..SyncItem::default()
     }
 }
 

@@ -16,7 +16,7 @@ use boot::world;
 use drive::drive::api::{
     BlockHash, BlockHasher, ChangeCursor, DrivePath, RevisionId, ShareKey, content_of,
 };
-use drive::drive::reconcile::{Base, Item, Scope, Tree, subtree};
+use drive::drive::reconcile::{SyncBaseline, SyncItem, SyncScope, SyncTree, subtree};
 use entity::{Id, Time};
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 use serde::de::DeserializeOwned;
@@ -68,8 +68,8 @@ pub(crate) struct SyncState {
     #[serde(default, rename = "is_finalized")]
     pub(crate) has_modes: bool,
     /// The tree of the drive.
-    pub(crate) remote: Tree,
-    pub(crate) base: Base,
+    pub(crate) remote: SyncTree,
+    pub(crate) base: SyncBaseline,
     /// The blocks of local files, by inode.
     pub(crate) hashed: BTreeMap<u64, HashedFile>,
     #[serde(default)]
@@ -281,7 +281,7 @@ impl StateFolder {
     }
 
     /// Saves a state that has changed only within a scope.
-    pub(crate) fn save(&self, state: &mut SyncState, scope: &Scope) -> Result<(), SyncError> {
+    pub(crate) fn save(&self, state: &mut SyncState, scope: &SyncScope) -> Result<(), SyncError> {
         let appended = state.append(scope, &self.path.join(FILE));
         state.journal.room_bytes = appended.map_or_else(|| self.rewrite(state), Ok)?;
         state.journal.discarded_count = state.discarded.len();
@@ -342,9 +342,9 @@ pub(crate) struct SyncJournal {
 
 #[derive(Deserialize, Serialize)]
 struct SyncJournalRecord {
-    scope: Scope,
-    remote: Tree,
-    base: Base,
+    scope: SyncScope,
+    remote: SyncTree,
+    base: SyncBaseline,
     hashed: Vec<HashedFile>,
     cursor: Option<ChangeCursor>,
     uploaded: Vec<(RevisionId, Option<ChangeCursor>)>,
@@ -354,7 +354,7 @@ struct SyncJournalRecord {
 
 impl SyncState {
     /// Appends a record, and returns the room that is left. If it returns none, the whole state has to be written.
-    pub(crate) fn append(&mut self, scope: &Scope, file: &Path) -> Option<u64> {
+    pub(crate) fn append(&mut self, scope: &SyncScope, file: &Path) -> Option<u64> {
         let SyncJournal { room_bytes, discarded_count } = take(&mut self.journal);
         if scope.is_whole() {
             return None;
@@ -441,7 +441,7 @@ pub(crate) fn check_marks(scan: &LocalScan, state: &mut SyncState) -> bool {
             continue;
         };
         // Until a folder has its mark, one of its files has to vouch for it.
-        let vouches = |(below, own): (&String, &Item)| {
+        let vouches = |(below, own): (&String, &SyncItem)| {
             let theirs = state.remote.get(&[key.as_str(), &below[at.len()..]].concat());
             keys.get(&own.id).is_some_and(|it| subtree(key).contains(it))
                 || theirs.is_some_and(|it| it.size > 0 && it.content == own.content)
@@ -469,16 +469,16 @@ pub(crate) fn check_marks(scan: &LocalScan, state: &mut SyncState) -> bool {
 }
 
 /// Whether a local item has its mark, or needs none.
-pub(crate) fn is_marked(item: &Item, scan: &LocalScan, state: &SyncState) -> bool {
+pub(crate) fn is_marked(item: &SyncItem, scan: &LocalScan, state: &SyncState) -> bool {
     let known = item.id.and_then(|it| state.marks.get(&it));
     !needs_mark(item) || known.is_some_and(|it| mark_of(item, scan) == Some(*it))
 }
 
-fn needs_mark(item: &Item) -> bool {
+fn needs_mark(item: &SyncItem) -> bool {
     item.is_id_reused && !item.is_file()
 }
 
-fn mark_of(folder: &Item, scan: &LocalScan) -> Option<Id> {
+fn mark_of(folder: &SyncItem, scan: &LocalScan) -> Option<Id> {
     fs::symlink_metadata(scan.file(&folder.path).join(FOLDER)).ok().as_ref().map(identity)
 }
 
@@ -510,7 +510,7 @@ pub(crate) struct SyncStatus {
 
 /// The user's confirmation to a running `--watch`, passed by a file in `.roost`.
 #[derive(Clone, Copy)]
-pub(crate) enum Confirmation {
+pub(crate) enum WatchConfirmation {
     Deletes,
     Patterns,
 }
@@ -595,24 +595,24 @@ impl StatusFiles {
         notes
     }
 
-    pub(crate) fn confirm(&self, what: Confirmation) -> Result<(), SyncError> {
+    pub(crate) fn confirm(&self, what: WatchConfirmation) -> Result<(), SyncError> {
         let path = self.file_of(what);
         fs::write(&path, "").map_err(at(&path))
     }
 
-    pub(crate) fn is_confirmed(&self, what: Confirmation) -> bool {
+    pub(crate) fn is_confirmed(&self, what: WatchConfirmation) -> bool {
         self.file_of(what).exists()
     }
 
     /// Uses up a confirmation, and returns whether there was one.
-    pub(crate) fn take_confirmation(&self, what: Confirmation) -> bool {
+    pub(crate) fn take_confirmation(&self, what: WatchConfirmation) -> bool {
         fs::remove_file(self.file_of(what)).is_ok()
     }
 
-    fn file_of(&self, what: Confirmation) -> PathBuf {
+    fn file_of(&self, what: WatchConfirmation) -> PathBuf {
         self.0.join(match what {
-            Confirmation::Deletes => "allow-deletes",
-            Confirmation::Patterns => "accept-patterns",
+            WatchConfirmation::Deletes => "allow-deletes",
+            WatchConfirmation::Patterns => "accept-patterns",
         })
     }
 }
@@ -704,9 +704,9 @@ impl SyncedFolder {
             return Ok(false);
         }
         self.store.check()?;
-        self.scope = Scope::empty();
+        self.scope = SyncScope::empty();
         let pulled = self.pull().await;
-        let is_quiet = take(&mut self.scope) == Scope::empty();
+        let is_quiet = take(&mut self.scope) == SyncScope::empty();
         pulled?;
         if is_quiet {
             self.summary.skipped.clone_from(&settled.skipped);
@@ -751,11 +751,11 @@ mod tests {
         fs::create_dir_all(&root).unwrap();
         let (store, file) = (StateFolder::open(&root).unwrap().0, root.join(".roost/state.json"));
         let (mut state, mut ends) = (SyncState::default(), Vec::new());
-        state.remote.extend((0..9).map(|it| (format!("\0n{it}"), Item::default())));
+        state.remote.extend((0..9).map(|it| (format!("\0n{it}"), SyncItem::default())));
         for key in ["\0a", "\0b", "\0c"] {
-            let mut scope = Scope::empty();
+            let mut scope = SyncScope::empty();
             scope.add(key);
-            state.remote.insert(key.to_owned(), Item::default());
+            state.remote.insert(key.to_owned(), SyncItem::default());
             store.save(&mut state, &scope).unwrap();
             ends.push(fs::read(&file).unwrap().len());
         }
@@ -780,7 +780,7 @@ mod tests {
             let status = Command::new("sh").args(["-ec", line]).current_dir(&root).status();
             assert!(status.unwrap().success());
             let mut scan = LocalScan::of(
-                Scope::default(),
+                SyncScope::default(),
                 &root,
                 IgnorePatterns::accepting(),
                 &SyncState::default(),

@@ -17,7 +17,7 @@ use std::time::Duration;
 use boot::world;
 use clap::Args;
 use drive::drive::api::{DrivePath, FileMode};
-use drive::drive::reconcile::{Attributes, key, subtree};
+use drive::drive::reconcile::{SyncAttributes, key, subtree};
 use entity::{Id, Time};
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use rustix::io::Errno;
@@ -323,7 +323,7 @@ fn move_file(from: &Path, to: &Path) -> Result<(), SyncError> {
         io::copy(&mut File::open(from)?, &mut file)?;
         set_attributes(
             &file,
-            Attributes { mode: Some(FileMode::new(found.mode() & 0o777)), modified_at: None },
+            SyncAttributes { mode: Some(FileMode::new(found.mode() & 0o777)), modified_at: None },
         )?;
         keep_group(&file, from)?;
         file.set_modified(found.modified()?).and_then(|()| file.sync_all())

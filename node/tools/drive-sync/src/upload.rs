@@ -11,7 +11,7 @@ use drive::drive::api::{
     AddDriveLists, BlockHash, COMMITTED_MAX, ChangeCursor, CommitDriveFiles, DrivePath, EntryId,
     FindMissingBlocks, HASHES_MAX, LIST_HASHES_MAX, NewFile, PinDriveFiles, RevisionId, ShareKey,
 };
-use drive::drive::reconcile::{Attributes, Item, key};
+use drive::drive::reconcile::{SyncAttributes, SyncItem, key};
 use entity::Id;
 use futures::{StreamExt, TryStreamExt, stream};
 use reqwest::{Body, Method, RequestBuilder};
@@ -74,7 +74,7 @@ impl SyncedFolder {
         scan: &LocalScan,
     ) -> Result<(), SyncError> {
         let mut uploads = Vec::new();
-        for (path, Attributes { mode, modified_at }) in self.pin_replaced(targets).await? {
+        for (path, SyncAttributes { mode, modified_at }) in self.pin_replaced(targets).await? {
             let Some(folder) = self.folder_of(&path, created) else { continue };
             let content = scan.files[&key(&path)].content;
             let base = self.state.remote.get(&key(&path)).and_then(|it| it.revision);
@@ -106,7 +106,7 @@ impl SyncedFolder {
             if written.conflicted_name.is_none() {
                 let (own, WrittenFileBody { entry, revision, changes, .. }) =
                     (&scan.tree[&key(path)], written);
-                let theirs = Item { id: Some(entry), revision: Some(revision), ..own.clone() };
+                let theirs = SyncItem { id: Some(entry), revision: Some(revision), ..own.clone() };
                 if new.mode == own.mode {
                     self.state.base.accept(own, &theirs);
                 } else {

@@ -26,7 +26,7 @@ Examples:
 /// Creates a Rust project with an actor, its test and its simulation.
 #[derive(Clone, Debug, Parser)]
 #[command(after_help = EXAMPLES)]
-pub struct New {
+pub struct NewProjectArgs {
     /// The folder to create. Its name is that of the application.
     folder: PathBuf,
     /// Takes roost from this git repository.
@@ -39,7 +39,7 @@ pub struct New {
 
 /// The reason why no project was created.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub enum NewProjectError {
     /// The name of the folder is not one of an application.
     #[error(
         "{0:?} cannot name a project: use up to {NAME_CHARS_MAX} lowercase letters, digits, `-` and `_`, \
@@ -64,19 +64,19 @@ pub enum Error {
     Write(PathBuf, io::Error),
 }
 
-impl New {
+impl NewProjectArgs {
     /// Writes the project, and returns the next steps for its user.
     ///
     /// # Errors
     ///
-    /// See [`Error`]. No file is changed or left behind.
-    pub fn run(&self) -> Result<String, Error> {
+    /// See [`NewProjectError`]. No file is changed or left behind.
+    pub fn run(&self) -> Result<String, NewProjectError> {
         if self.folder.symlink_metadata().is_ok() {
-            return Err(Error::Exists(self.folder.clone()));
+            return Err(NewProjectError::Exists(self.folder.clone()));
         }
         let (name, source) = (self.name()?, self.source()?);
         create(&self.folder, &files(&name, &source))
-            .map_err(|error| Error::Write(self.folder.clone(), error))?;
+            .map_err(|error| NewProjectError::Write(self.folder.clone(), error))?;
         Ok(format!(
             "Created {name}, with roost from {source}. In its folder:\n  \
              cargo test          runs the test and the simulation in src/tests.rs\n  \
@@ -84,25 +84,25 @@ impl New {
         ))
     }
 
-    fn name(&self) -> Result<String, Error> {
+    fn name(&self) -> Result<String, NewProjectError> {
         let name = self.folder.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let is_valid = name.starts_with(|it: char| it.is_ascii_lowercase())
             && name.chars().all(|it| matches!(it, 'a'..='z' | '0'..='9' | '-' | '_'))
             && name.len() <= NAME_CHARS_MAX
             && !RESERVED.contains(&name.as_str());
-        if is_valid { Ok(name) } else { Err(Error::Name(name)) }
+        if is_valid { Ok(name) } else { Err(NewProjectError::Name(name)) }
     }
 
     /// Returns the field of the manifest by which cargo finds roost.
-    fn source(&self) -> Result<String, Error> {
+    fn source(&self) -> Result<String, NewProjectError> {
         if let Some(address) = &self.git {
             let field = git_url(address).and_then(|url| field("git", &url));
-            return field.ok_or_else(|| Error::Url(address.clone()));
+            return field.ok_or_else(|| NewProjectError::Url(address.clone()));
         }
         let checkout = self.path.as_deref().unwrap_or(Path::new(CHECKOUT));
         let manifest = checkout.join("node/roost/Cargo.toml").canonicalize().ok();
         let field = manifest.and_then(|it| field("path", it.parent()?.to_str()?));
-        field.ok_or_else(|| Error::Checkout(checkout.to_owned()))
+        field.ok_or_else(|| NewProjectError::Checkout(checkout.to_owned()))
     }
 }
 

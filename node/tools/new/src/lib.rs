@@ -2,4 +2,4 @@
 
 mod command;
 
-pub use command::{Error, New};
+pub use command::{NewProjectArgs, NewProjectError};

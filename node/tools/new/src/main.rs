@@ -6,7 +6,7 @@ use clap::Parser;
 
 #[expect(clippy::print_stdout, reason = "it is the output of the command")]
 fn main() -> ExitCode {
-    match roost_new::New::parse().run() {
+    match roost_new::NewProjectArgs::parse().run() {
         Ok(next_steps) => {
             println!("{next_steps}");
             ExitCode::SUCCESS

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use workload::chance::Odds;
+use workload::chance::Probability;
 
 use crate::cluster::NetworkMode;
 use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
@@ -16,12 +16,12 @@ const DURATION: Duration = Duration::from_secs(10);
 const PERCENT: u32 = 10_000;
 
 const WEATHERS: [(&str, NetworkFaults); 6] = [
-    ("5 % lost", NetworkFaults { lost: Odds(5 * PERCENT), ..FAIR }),
-    ("5 % doubled", NetworkFaults { doubled: Odds(5 * PERCENT), ..FAIR }),
-    ("1 % damaged", NetworkFaults { damaged: Odds(PERCENT), ..FAIR }),
-    ("10 % overtaken", NetworkFaults { overtaken: Odds(10 * PERCENT), ..FAIR }),
+    ("5 % lost", NetworkFaults { lost: Probability(5 * PERCENT), ..FAIR }),
+    ("5 % doubled", NetworkFaults { doubled: Probability(5 * PERCENT), ..FAIR }),
+    ("1 % damaged", NetworkFaults { damaged: Probability(PERCENT), ..FAIR }),
+    ("10 % overtaken", NetworkFaults { overtaken: Probability(10 * PERCENT), ..FAIR }),
     ("50 to 300 ms late", NetworkFaults { delay_micros: (50_000, 300_000), ..FAIR }),
-    ("30 % lost", NetworkFaults { lost: Odds(30 * PERCENT), ..FAIR }),
+    ("30 % lost", NetworkFaults { lost: Probability(30 * PERCENT), ..FAIR }),
 ];
 
 pub(super) const WEATHER: ChaosFault = ChaosFault {

@@ -13,8 +13,8 @@ use simulations::commands::{mutants, replay, run, shrink};
 enum Sim {
     Run(run::RunCommand),
     Replay(Box<replay::ReplayCommand>),
-    Shrink(shrink::Shrink),
-    Mutants(mutants::Mutants),
+    Shrink(shrink::ShrinkCommand),
+    Mutants(mutants::MutantsCommand),
 }
 
 const EXAMPLES: &str = "\

@@ -15,7 +15,7 @@ const FOUND: &str = "target/sim";
 /// Injects each mutant and sabotage, and checks that most of a fixed set of seeds detect it.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
-pub struct Mutants {
+pub struct MutantsCommand {
     /// Only these.
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
@@ -36,7 +36,7 @@ Examples:
   cargo sim mutants --only VotesRepeated --measure 1000..1100";
 
 #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
-impl Mutants {
+impl MutantsCommand {
     /// Runs the trials, and returns whether no mutant survived.
     pub fn run(&self) -> io::Result<bool> {
         let mut simulated = Vec::new();

@@ -14,7 +14,7 @@ use crate::shrink::Shrinker;
 /// Takes faults, workloads, clients and operations away from a failing seed while the same oracle fails.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
-pub struct Shrink {
+pub struct ShrinkCommand {
     #[command(flatten)]
     chosen: CaseArguments,
     /// Time limit, in seconds.
@@ -33,7 +33,7 @@ Examples:
   cargo sim shrink --seed 7
   cargo sim shrink --world executors --seed 7 --seconds 60 --to small.toml";
 
-impl Shrink {
+impl ShrinkCommand {
     /// Shrinks the case, and returns whether it failed at all.
     #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
     pub fn run(&self) -> io::Result<bool> {

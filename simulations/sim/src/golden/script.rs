@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
-use cluster::request::Answer;
-use entity::registry::{Entry, Outcome, Registry};
-use entity::{Address, Caller, Id, Time};
+use cluster::request::ShardResponse;
+use entity::registry::{EncodedOutcome, Registry, RequestDescriptor};
+use entity::{Caller, EntityAddress, Id, Time};
 use serde_json::Value;
 use simulator::single_shard::SingleShard;
 use workload::Call;
@@ -232,8 +232,10 @@ impl ScriptRunner {
     fn request(&mut self, asked: &ScriptRequest) -> Result<String, String> {
         let (request, names) = (self.encode(asked)?, (request_names(asked)));
         let outcome = match self.shard.send(request) {
-            Answer::Outcome(outcome) => outcome,
-            Answer::Failure(failure) => return Ok(format!("failure {}", failure.class().code)),
+            ShardResponse::Outcome(outcome) => outcome,
+            ShardResponse::Failure(failure) => {
+                return Ok(format!("failure {}", failure.class().code));
+            }
         };
         let text = entry(&self.shard.registry, &names)?.1.layouts.show_outcome(&outcome);
         if let Some(binding) = &asked.binding {
@@ -257,7 +259,7 @@ impl ScriptRunner {
             }
         };
         let body = entry.layouts.request.encode(&self.names.replace(&asked.json)?)?;
-        let to = Address { kind: descriptor.tag, key };
+        let to = EntityAddress { kind: descriptor.tag, key };
         Ok(Call {
             to,
             caller,
@@ -270,10 +272,10 @@ impl ScriptRunner {
 
 /// Lets a test run routes and channels on what a script has stored.
 impl workload::QueryBackend for ScriptRunner {
-    fn answer(&mut self, call: Call) -> Result<Outcome, String> {
+    fn answer(&mut self, call: Call) -> Result<EncodedOutcome, String> {
         match self.shard.send(call) {
-            Answer::Outcome(outcome) => Ok(outcome),
-            Answer::Failure(failure) => Err(failure.to_string()),
+            ShardResponse::Outcome(outcome) => Ok(outcome),
+            ShardResponse::Failure(failure) => Err(failure.to_string()),
         }
     }
 
@@ -296,7 +298,7 @@ fn request_names(asked: &ScriptRequest) -> RequestNames<'_> {
 fn entry<'a>(
     registry: &'a Registry,
     RequestNames(kind, way, name): &RequestNames<'_>,
-) -> Result<(&'a entity::registry::KindDescriptor, &'a Entry), String> {
+) -> Result<(&'a entity::registry::KindDescriptor, &'a RequestDescriptor), String> {
     let mut kinds = registry.kinds();
     let descriptor = kinds.find(|it| it.name == *kind).ok_or(format!("no kind is named {kind}"))?;
     let entries = match way {

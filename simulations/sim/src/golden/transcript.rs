@@ -2,13 +2,13 @@
 
 use bytes::Bytes;
 use cluster::envelope::{DeadLetter, Envelope};
-use cluster::events::Published;
-use cluster::record::{Record, Write};
+use cluster::events::EventLogEntry;
+use cluster::record::{Record, RowWrite};
 use cluster::reply::InternalReply;
-use cluster::storage::{self, Class};
+use cluster::storage::{self, RowClass};
 use entity::registry::{KindDescriptor, Registry};
-use entity::transaction::Part;
-use entity::{Address, Data, Key, Offset, data};
+use entity::transaction::EntityRowType;
+use entity::{Data, EntityAddress, Key, Offset, data};
 use simulator::describe;
 
 /// Lines about a record, one per row, without indentation.
@@ -38,7 +38,7 @@ struct RowFormatter<'a> {
 type FormattedRow = (String, Vec<String>);
 
 impl RowFormatter<'_> {
-    fn show(&self, write: &Write) -> Result<FormattedRow, String> {
+    fn show(&self, write: &RowWrite) -> Result<FormattedRow, String> {
         match storage::class_of(&write.key) {
             Some(class) => match self.of_event_log(class, write)? {
                 Some(shown) => Ok((shown, Vec::new())),
@@ -48,7 +48,7 @@ impl RowFormatter<'_> {
         }
     }
 
-    fn of_entity(&self, write: &Write) -> Result<String, String> {
+    fn of_entity(&self, write: &RowWrite) -> Result<String, String> {
         let strange = || format!("a key of another layout: {:02x?}", &write.key[..]);
         let (_, tag) = <(u16, u16)>::from_bytes(&write.key[..4]).ok_or_else(strange)?;
         let length = usize::from(*write.key.get(4).ok_or_else(strange)?);
@@ -59,12 +59,12 @@ impl RowFormatter<'_> {
         Ok(format!("{entity} {part}"))
     }
 
-    fn of_executor(&self, class: u8, write: &Write) -> Result<FormattedRow, String> {
+    fn of_executor(&self, class: u8, write: &RowWrite) -> Result<FormattedRow, String> {
         let strange = || format!("a row of class {class} with another layout");
-        let is = |it: Class| class == it as u8;
+        let is = |it: RowClass| class == it as u8;
         let key = &write.key;
         let mut details = Vec::new();
-        let text = if is(Class::RepliesInside) {
+        let text = if is(RowClass::RepliesInside) {
             let from = storage::replies_inside_from(key).ok_or_else(strange)?;
             let Some(row) = &write.value else {
                 return Ok((format!("replies from {from}"), details));
@@ -72,17 +72,17 @@ impl RowFormatter<'_> {
             let replies = InternalReply::all_of(row).ok_or_else(strange)?.into_iter();
             let names: Vec<_> = replies.map(|it| format!("{}.{}", it.sender, it.number)).collect();
             format!("replies to {}", names.join(", "))
-        } else if is(Class::WakeUp) {
+        } else if is(RowClass::WakeUp) {
             let at = storage::wake_up_at(key).ok_or_else(strange)?;
-            details.extend(decoded::<WakeUp>(write)?.map(|it| self.wake_up(&it)));
+            details.extend(decoded::<WakeUpLayout>(write)?.map(|it| self.wake_up(&it)));
             format!("wake-up at {at}")
-        } else if is(Class::Outbox) {
+        } else if is(RowClass::Outbox) {
             let (to, number) = storage::outbox_of(key).ok_or_else(strange)?;
             if let Some(envelope) = &write.value {
                 details = self.parcels(envelope)?;
             }
             format!("outbox to shard {} number {number}", to.0)
-        } else if is(Class::LinkOut) {
+        } else if is(RowClass::LinkOut) {
             let to = storage::link_of(key).ok_or_else(strange)?;
             let last = write.value.as_deref().and_then(u64::from_bytes);
             format!(
@@ -90,22 +90,22 @@ impl RowFormatter<'_> {
                 to.0,
                 last.map_or(String::new(), |it| format!(" at {it}"))
             )
-        } else if is(Class::LinkIn) {
+        } else if is(RowClass::LinkIn) {
             let from = storage::link_of(key).ok_or_else(strange)?;
-            let position = decoded::<LinkIn>(write)?;
+            let position = decoded::<LinkInLayout>(write)?;
             let position = position.map(|it| format!(" at {}+{}", it.handled, it.messages));
             format!("link from shard {}{}", from.0, position.unwrap_or_default())
-        } else if is(Class::Acknowledged) {
+        } else if is(RowClass::Acknowledged) {
             let sender = storage::acknowledged_of(key).ok_or_else(strange)?;
             format!("acknowledged by {sender}")
-        } else if is(Class::DeadLetter) {
+        } else if is(RowClass::DeadLetter) {
             let id = storage::dead_letter_of(key).ok_or_else(strange)?;
             details.extend(
                 decoded::<DeadLetter>(write)?.map(|it| describe::dead_letter(self.registry, &it)),
             );
             format!("dead letter {id}")
-        } else if is(Class::Counters) {
-            let counters = decoded::<Counters>(write)?;
+        } else if is(RowClass::Counters) {
+            let counters = decoded::<ShardCountersLayout>(write)?;
             format!("counters {}", counters.map_or(String::new(), |it| it.to_string()))
         } else {
             let (name, at) = name_and_slot(class).ok_or_else(strange)?;
@@ -116,24 +116,24 @@ impl RowFormatter<'_> {
     }
 
     /// A row of the event log, if it is one.
-    fn of_event_log(&self, class: u8, write: &Write) -> Result<Option<String>, String> {
-        let is = |it: Class| class == it as u8;
+    fn of_event_log(&self, class: u8, write: &RowWrite) -> Result<Option<String>, String> {
+        let is = |it: RowClass| class == it as u8;
         let strange = || format!("a row of class {class} with another layout");
-        if is(Class::EventPosition) {
+        if is(RowClass::EventPosition) {
             let consumer = storage::event_position_of(&write.key).ok_or_else(strange)?;
             return Ok(Some(format!("position of consumer {consumer}")));
         }
-        if !is(Class::Event) && !is(Class::EventSegment) {
+        if !is(RowClass::Event) && !is(RowClass::EventSegment) {
             return Ok(None);
         }
         let offset = storage::stream_offset(&write.key).ok_or_else(strange)?;
-        if is(Class::EventSegment) {
+        if is(RowClass::EventSegment) {
             return Ok(Some(format!("event segment from {offset}")));
         }
-        let Some(published) = decoded::<Published>(write)? else {
+        let Some(published) = decoded::<EventLogEntry>(write)? else {
             return Ok(Some(format!("event {offset}")));
         };
-        let Published { event, body, .. } = published;
+        let EventLogEntry { event, body, .. } = published;
         let event =
             self.registry.events.get(event).ok_or(format!("no event has the tag {event}"))?;
         let shown = (event.show)(&body).map_err(|error| error.to_string())?;
@@ -145,7 +145,10 @@ impl RowFormatter<'_> {
             Envelope::open(envelope).map_err(|error| format!("an envelope: {error:?}"))?;
         let show = |parcel: &cluster::envelope::Parcel| {
             let target = |key: &Vec<u8>| {
-                describe::address(self.registry, &Address { kind: parcel.kind, key: key.clone() })
+                describe::address(
+                    self.registry,
+                    &EntityAddress { kind: parcel.kind, key: key.clone() },
+                )
             };
             let targets: Vec<_> = parcel.targets.iter().map(target).collect();
             let command =
@@ -165,7 +168,7 @@ impl RowFormatter<'_> {
         Ok(envelope.parcels.iter().map(show).collect())
     }
 
-    fn wake_up(&self, wake_up: &WakeUp) -> String {
+    fn wake_up(&self, wake_up: &WakeUpLayout) -> String {
         let command =
             describe::command(self.registry, wake_up.to.kind, wake_up.command, &wake_up.body);
         format!("{} tells itself: {command}", describe::address(self.registry, &wake_up.to))
@@ -176,24 +179,24 @@ impl RowFormatter<'_> {
 fn part(descriptor: &KindDescriptor, key: &[u8], value: Option<&[u8]>) -> Result<String, String> {
     let strange = || format!("{}: a part of another layout: {key:02x?}", descriptor.name);
     let (part, rest) = key.split_first().ok_or_else(strange)?;
-    if *part == Part::Head as u8 {
+    if *part == EntityRowType::Head as u8 {
         return Ok(value.map_or("head".to_owned(), |it| format!("= {}", descriptor.head.text(it))));
     }
     let (tag, rest) = rest.split_first().ok_or_else(strange)?;
     let table = descriptor.tables.iter().find(|it| it.tag == *tag).ok_or_else(|| {
         format!("{} writes to table {tag}, which its `Tables` do not list", descriptor.name)
     })?;
-    if *part == Part::Stream as u8 {
+    if *part == EntityRowType::Stream as u8 {
         let last = value.and_then(Offset::from_bytes).ok_or_else(strange)?;
         return Ok(format!("{} ends at {last}", table.name));
     }
-    let is_row = [Part::Row as u8, Part::Item as u8].contains(part);
+    let is_row = [EntityRowType::Row as u8, EntityRowType::Item as u8].contains(part);
     let row = value.map_or_default(|it| format!(" = {}", table.row.text(it)));
     is_row.then(|| format!("{} {}{row}", table.name, (table.show_key)(rest))).ok_or_else(strange)
 }
 
 /// The value of a row, if it is written and not removed.
-fn decoded<D: Data>(write: &Write) -> Result<Option<D>, String> {
+fn decoded<D: Data>(write: &RowWrite) -> Result<Option<D>, String> {
     let decode = |bytes: &Bytes| D::decode(bytes).map_err(|error| error.to_string());
     write.value.as_ref().map(decode).transpose()
 }
@@ -201,36 +204,36 @@ fn decoded<D: Data>(write: &Write) -> Result<Option<D>, String> {
 /// The name of a row class, and the position of the slot in its keys.
 fn name_and_slot(class: u8) -> Option<(&'static str, usize)> {
     let names = [
-        (Class::Quarantine, "quarantine", 5),
-        (Class::ReplyOutside, "reply under a key", 0),
-        (Class::ReplyAge, "age of a reply under a key", 0),
-        (Class::ReplyCount, "number of keys", 0),
+        (RowClass::Quarantine, "quarantine", 5),
+        (RowClass::ReplyOutside, "reply under a key", 0),
+        (RowClass::ReplyAge, "age of a reply under a key", 0),
+        (RowClass::ReplyCount, "number of keys", 0),
     ];
     names.into_iter().find(|(it, ..)| *it as u8 == class).map(|(_, name, at)| (name, at))
 }
 
-/// The layout of a [`Class::WakeUp`].
+/// The layout of a [`RowClass::WakeUp`].
 #[data]
-struct WakeUp {
-    to: Address,
+struct WakeUpLayout {
+    to: EntityAddress,
     command: u16,
     body: Vec<u8>,
 }
 
-/// The layout of a [`Class::LinkIn`].
+/// The layout of a [`RowClass::LinkIn`].
 #[data]
-struct LinkIn {
+struct LinkInLayout {
     handled: u64,
     messages: u64,
 }
 
-/// The layout of [`Class::Counters`].
+/// The layout of [`RowClass::Counters`].
 #[data]
-struct Counters {
+struct ShardCountersLayout {
     dead_letters: u64,
 }
 
-impl std::fmt::Display for Counters {
+impl std::fmt::Display for ShardCountersLayout {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "dead_letters={}", self.dead_letters)
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use data_encoding::HEXLOWER;
 use entity::Service;
-use entity::layout::Layout;
+use entity::layout::TypeLayout;
 use entity::service::registry;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
@@ -66,7 +66,10 @@ struct ReleasedLine<'a> {
     value: Value,
 }
 
-fn read<'a>(line: &'a str, layouts: &BTreeMap<&str, Layout>) -> Result<ReleasedLine<'a>, String> {
+fn read<'a>(
+    line: &'a str,
+    layouts: &BTreeMap<&str, TypeLayout>,
+) -> Result<ReleasedLine<'a>, String> {
     let mut words = line.splitn(4, ' ');
     let mut word = || words.next().ok_or("the line is cut short");
     let (name, version, bytes, json) = (word()?, word()?, word()?, word()?);
@@ -85,7 +88,7 @@ fn read<'a>(line: &'a str, layouts: &BTreeMap<&str, Layout>) -> Result<ReleasedL
     Ok(ReleasedLine { name, version, value })
 }
 
-fn line(layout: &Layout, json: &str) -> Result<String, String> {
+fn line(layout: &TypeLayout, json: &str) -> Result<String, String> {
     let name = layout.name;
     let bytes = layout.encode(json);
     let bytes =
@@ -108,7 +111,7 @@ pub struct SampleSchema {
 }
 
 impl SampleSchema {
-    pub fn of(layout: &Layout) -> Self {
+    pub fn of(layout: &TypeLayout) -> Self {
         let mut generator = SchemaSettings::draft2020_12().into_generator();
         let schema = (layout.schema)(&mut generator).to_value();
         Self { schema, definitions: generator.take_definitions(true) }

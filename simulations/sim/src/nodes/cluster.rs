@@ -10,17 +10,17 @@ use bytes::Bytes;
 use centrifugo::Centrifugo;
 use cluster::meta::api::Found;
 use cluster::meta::groups::GroupCount;
-use cluster::meta::{Member, NodeRecord};
+use cluster::meta::{NodeRecord, RaftMember};
 use cluster::placement::{PlacementCandidate, place};
 use cluster::record::Record;
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
-use engine::State;
+use engine::EngineGroupState;
 use fdb::Fdb;
-use fdb::model::{FdbFaults, Model};
-use fdb::port::Error;
-use raft::group::Group;
+use fdb::model::{FdbFaults, FdbModel};
+use fdb::port::FdbErrorCode;
+use raft::group::RaftGroup;
 use raft::machine::{AppliedChange, AppliedRaftEntry};
 use raft::type_config::ApplyVerdict;
 use runtime::meta;
@@ -28,7 +28,7 @@ use runtime::node::Node;
 use tasks::Shared;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
-use workload::{Call, Done};
+use workload::{Call, CallOutcome};
 
 use super::fault_injection::true_time;
 use super::invariants::AppliedEntryChecker;
@@ -44,7 +44,7 @@ use super::sockets::workload_state::{SimulatedGateway, SocketWorkload};
 use crate::case::ObservationOptions;
 use crate::chance::Rng;
 use crate::finding::{Finding, Oracle};
-use crate::timeline::{Colour, Timeline, TimelineOperation};
+use crate::timeline::{Timeline, TimelineCategory, TimelineOperation};
 use crate::workloads::catalogue;
 use crate::world::trace::TraceHash;
 
@@ -123,7 +123,7 @@ impl NodeWorld {
         let candidates: Vec<_> =
             zones.iter().map(|(it, zone)| PlacementCandidate::new(*it, zone, 100)).collect();
         let placed = place(META, &candidates, usize::from(plan.copies));
-        let founders = placed.into_iter().map(|it| Member { node: it.0, life: 1 }).collect();
+        let founders = placed.into_iter().map(|it| RaftMember { node: it.0, life: 1 }).collect();
         let crews = catalogue::crews(plan.seed, &plan.workloads, &shape, &plan.scenario);
         let sockets = plan.sockets.clone().map(|it| Rc::new(SocketWorkload::new(it)));
         let privacy = plan.has_privacy().then(Rc::default);
@@ -131,7 +131,7 @@ impl NodeWorld {
             SimulatedNetwork::new(plan.seed, plan.scenario.regions),
             Arc::new(LivelockDetector::begin()),
         );
-        let database = plan.scenario.foundationdb.then(|| Model::new(plan.seed, CALM));
+        let database = plan.scenario.foundationdb.then(|| FdbModel::new(plan.seed, CALM));
         let parts = SharedNodeSetup {
             began: Instant::now(),
             plan,
@@ -229,7 +229,7 @@ impl NodeWorld {
             return;
         }
         self.note("on", &[u64::from(node.0)], &[]);
-        self.draw(|it, now| it.begin(&lane(node), now, Colour::Alive, lane(node)));
+        self.draw(|it, now| it.begin(&lane(node), now, TimelineCategory::Alive, lane(node)));
         let (entry_checker, seen) = (Arc::clone(&self.entry_checker), Arc::clone(&self.seen));
         let (laws, time_bounds) = (Arc::clone(&self.laws), self.time_bounds());
         let committed = self.sockets.as_ref().map(|it| it.watch());
@@ -260,9 +260,9 @@ impl NodeWorld {
             self.parts.net.open_port(node);
             let (log, rows) = (running.log.clone(), Arc::clone(&running.rows));
             let applied = move |group| match rows.state(group) {
-                Some(State::Sound(mark)) => mark.applied,
+                Some(EngineGroupState::Sound(mark)) => mark.applied,
                 // A damaged replica is discarded, and its member id with it.
-                Some(State::Damaged(_)) => u64::MAX,
+                Some(EngineGroupState::Damaged(_)) => u64::MAX,
                 None => 0,
             };
             let judged = self.laws.with(|it| {
@@ -311,7 +311,7 @@ impl NodeWorld {
     /// Cuts the power of a machine in this moment.
     pub(super) fn cut_power(&self, node: NodeId) {
         self.note("off", &[u64::from(node.0)], &[]);
-        self.draw(|it, now| it.end(&lane(node), now, Colour::Alive, ""));
+        self.draw(|it, now| it.end(&lane(node), now, TimelineCategory::Alive, ""));
         self.up.borrow_mut().remove(&node);
         self.parts.net.close_port(node);
         let killed = self.machines.borrow_mut().get_mut(&node).and_then(SimulatedMachine::kill);
@@ -330,7 +330,7 @@ impl NodeWorld {
     }
 
     /// The members of a group that run.
-    pub(super) fn groups(&self, group: GroupId) -> Vec<Group> {
+    pub(super) fn groups(&self, group: GroupId) -> Vec<RaftGroup> {
         self.going().values().filter_map(|it| it.router().group(group)).collect()
     }
 
@@ -438,7 +438,7 @@ impl NodeWorld {
 
     /// Records a fault of a node.
     pub(super) fn draw_fault(&self, node: NodeId, text: String) {
-        self.draw(|it, now| it.mark(&lane(node), now, Colour::Fault, text));
+        self.draw(|it, now| it.mark(&lane(node), now, TimelineCategory::Fault, text));
     }
 
     /// Records the outcome of a call.
@@ -448,7 +448,7 @@ impl NodeWorld {
         client: usize,
         from: Duration,
         call: &Call,
-        done: &Done,
+        done: &CallOutcome,
     ) {
         self.draw(|it, now| {
             let (entity, text) = (call.to.clone(), format!("{call} {done}"));
@@ -466,7 +466,7 @@ impl NodeWorld {
         }
         kept.looked = now;
         for shard in self.group_ids().map(ShardId) {
-            let leader = self.groups(shard.0).into_iter().find(Group::believes_to_lead);
+            let leader = self.groups(shard.0).into_iter().find(RaftGroup::believes_to_lead);
             let found = leader.map(|it| {
                 (
                     NodeId(it.member().node),
@@ -480,15 +480,15 @@ impl NodeWorld {
             }
             let name = if shard == META { "meta".to_owned() } else { format!("group {}", shard.0) };
             if let Some((node, ..)) = before {
-                kept.timeline.end(&lane(node), now, Colour::Leads, &name);
+                kept.timeline.end(&lane(node), now, TimelineCategory::Leads, &name);
             }
             kept.leaders.remove(&shard);
             if let Some(leading @ (node, term, activation)) = found {
                 kept.leaders.insert(shard, leading);
                 let text = format!("{name} term {term} activation {activation}");
-                kept.timeline.begin(&lane(node), now, Colour::Leads, text.clone());
+                kept.timeline.begin(&lane(node), now, TimelineCategory::Leads, text.clone());
                 if before.is_none_or(|it| it.2 != activation) {
-                    kept.timeline.mark(&lane(node), now, Colour::Activation, text);
+                    kept.timeline.mark(&lane(node), now, TimelineCategory::Activation, text);
                 }
             }
         }
@@ -559,7 +559,11 @@ impl NodeWorld {
             (Rc::clone(self), Rng::of(self.parts.plan.seed, "database: weather"));
         tokio::task::spawn_local(async move {
             while world.phase.get() == NodeWorldPhase::Faults {
-                let outage = *chance.pick(&[Error::TIMED_OUT, Error::LOCKED, Error::THROTTLED[0]]);
+                let outage = *chance.pick(&[
+                    FdbErrorCode::TIMED_OUT,
+                    FdbErrorCode::LOCKED,
+                    FdbErrorCode::THROTTLED[0],
+                ]);
                 model.set(FdbFaults {
                     read: Duration::from_micros(chance.magnitude(200..=20_000)),
                     commit: Duration::from_micros(chance.magnitude(1_000..=50_000)),

@@ -7,9 +7,9 @@ use cluster::meta::api::Join;
 use cluster::meta::{MetaKey, NodeRecord};
 use cluster::transport::NodeId;
 use probe::Knob;
-use raft::group::Group;
+use raft::group::RaftGroup;
 use tokio::time::{Instant, sleep};
-use workload::{Call, Done};
+use workload::{Call, CallOutcome};
 
 use super::cluster::{NodeWorld, NodeWorldPhase};
 use super::load::attempt;
@@ -194,7 +194,7 @@ impl NodeWorld {
         let up = self.up.borrow();
         let Some(running) = up.get(&node) else { return };
         let hosted = running.router().groups();
-        let is_busy = |it: Group| {
+        let is_busy = |it: RaftGroup| {
             let status = it.status();
             status.leads && status.applied < status.last
         };
@@ -204,11 +204,11 @@ impl NodeWorld {
     }
 }
 
-fn joined(answer: cluster::request::Answer) -> Option<NodeId> {
-    use cluster::request::Answer;
-    use entity::registry::Outcome;
-    let Answer::Outcome(Outcome::Reply(bytes)) = answer else { return None };
-    Done::Reply(bytes).reply()
+fn joined(answer: cluster::request::ShardResponse) -> Option<NodeId> {
+    use cluster::request::ShardResponse;
+    use entity::registry::EncodedOutcome;
+    let ShardResponse::Outcome(EncodedOutcome::Reply(bytes)) = answer else { return None };
+    CallOutcome::Reply(bytes).reply()
 }
 
 /// How soon a node has to free a disk that its log has filled: three polls of its compactor.
@@ -300,7 +300,7 @@ impl NodeWorld {
 
     async fn lose_tail_alone(self: &Rc<Self>, chance: &mut Rng) {
         let groups = self.groups(self.any_group(chance));
-        let node = |it: &Group| NodeId(it.member().node);
+        let node = |it: &RaftGroup| NodeId(it.member().node);
         let leader = groups.iter().find(|it| it.believes_to_lead()).map(node);
         let mut followers: Vec<_> = groups.iter().map(node).collect();
         followers.retain(|it| Some(*it) != leader);

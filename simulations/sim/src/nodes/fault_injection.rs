@@ -6,13 +6,13 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cluster::meta::api::Join;
-use cluster::meta::{Member, MetaKey, NodeRecord};
+use cluster::meta::{MetaKey, NodeRecord, RaftMember};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
-use engine::State;
+use engine::EngineGroupState;
 use entity::Time;
-use raft::group::Group;
+use raft::group::RaftGroup;
 use raft::machine::AppliedRaftEntry;
 use runtime::leave::LEAVE_MAX;
 use tasks::NodeContext;
@@ -331,7 +331,7 @@ impl NodeWorld {
     async fn echo(&self, chance: &mut Rng) {
         let id = self.any_group(chance);
         let record = self.entry_checker.with(|entry_checker| entry_checker.any_record(id, chance));
-        let leading = self.groups(id).into_iter().find(Group::believes_to_lead);
+        let leading = self.groups(id).into_iter().find(RaftGroup::believes_to_lead);
         if let (Some(group), Some(record)) = (leading, record) {
             group.propose(record, |_| {}).await;
         }
@@ -367,7 +367,7 @@ impl NodeWorld {
     /// Transfers the leadership of a random shard to another replica.
     async fn hand_over(&self, chance: &mut Rng) {
         let id = self.any_group(chance);
-        let leading = self.groups(id).into_iter().find(Group::believes_to_lead);
+        let leading = self.groups(id).into_iter().find(RaftGroup::believes_to_lead);
         if let Some(group) = leading {
             let voters: Vec<_> = group.status().voters.into_iter().collect();
             let heir = *chance.pick(&voters);
@@ -422,8 +422,8 @@ impl NodeWorld {
         }
         let log = |group| running.log.group(group).damage();
         let rows = |group| match running.rows.state(group) {
-            Some(State::Damaged(what)) => Some(what),
-            Some(State::Sound(_)) | None => None,
+            Some(EngineGroupState::Damaged(what)) => Some(what),
+            Some(EngineGroupState::Sound(_)) | None => None,
         };
         let mut groups = self.group_ids();
         let found = groups.find_map(|it| log(it).or_else(|| rows(it)).map(|what| (it, what)));
@@ -437,14 +437,16 @@ impl NodeWorld {
         let (groups, going) = (self.groups(id), self.going());
         let rosters = going.values().map(|it| it.router().roster());
         let newest = rosters.max_by_key(|it| it.assignments.get(&id).map_or(0, |it| it.version));
-        let wanted: BTreeSet<Member> = newest.iter().flat_map(|it| it.group_members(id)).collect();
+        let wanted: BTreeSet<RaftMember> =
+            newest.iter().flat_map(|it| it.group_members(id)).collect();
         let Some(leader) = groups.iter().find(|it| it.believes_to_lead()) else { return false };
         let (status, committed) =
             (leader.status(), groups.iter().map(|it| it.status().committed).max());
-        let has_all = |member: &Member| {
+        let has_all = |member: &RaftMember| {
             let group = groups.iter().find(|it| it.member() == *member);
             group.is_some_and(|it| {
-                let is_sound = matches!(it.engine().state(it.id()), Some(State::Sound(_)));
+                let is_sound =
+                    matches!(it.engine().state(it.id()), Some(EngineGroupState::Sound(_)));
                 is_sound && Some(it.status().applied) >= committed
             })
         };
@@ -503,7 +505,8 @@ impl NodeWorld {
         if self.entry_checker.with(|it| it.placement.roster.nodes.len()) < 3 {
             return;
         }
-        let leading = self.groups(self.any_group(chance)).into_iter().find(Group::believes_to_lead);
+        let leading =
+            self.groups(self.any_group(chance)).into_iter().find(RaftGroup::believes_to_lead);
         let node = leading.filter(|_| chance.flips()).map_or(node, |it| NodeId(it.member().node));
         let (jump, serving) = {
             let machine = &self.machines.borrow()[&node];
@@ -608,7 +611,7 @@ impl NodeWorld {
     fn read_from_deposed(self: &Rc<Self>, node: NodeId) {
         for group in self.led_by(node) {
             let term = group.status().term;
-            let is_newer = |it: &Group| it.believes_to_lead() && it.status().term > term;
+            let is_newer = |it: &RaftGroup| it.believes_to_lead() && it.status().term > term;
             if !self.groups(group.id()).iter().any(is_newer) {
                 continue;
             }
@@ -632,7 +635,7 @@ impl NodeWorld {
     /// A node that leads a group whose last entries have not committed.
     async fn busy_leader(&self) -> Option<NodeId> {
         for _ in 0..ENTRIES_TICKS_MAX {
-            let is_busy = |it: &Group| it.status().last > it.status().committed;
+            let is_busy = |it: &RaftGroup| it.status().last > it.status().committed;
             let busy = |node: &NodeId| self.led_by(*node).any(|it| is_busy(&it));
             if let Some(node) = self.running().into_iter().find(busy) {
                 return Some(node);
@@ -643,10 +646,10 @@ impl NodeWorld {
     }
 
     /// The groups that a node leads, as far as it knows.
-    fn led_by(&self, node: NodeId) -> impl Iterator<Item = Group> + use<> {
+    fn led_by(&self, node: NodeId) -> impl Iterator<Item = RaftGroup> + use<> {
         let hosted = self.up.borrow().get(&node).map(|it| it.router().groups());
         let groups = hosted.unwrap_or_default().into_iter();
-        groups.filter(Group::believes_to_lead)
+        groups.filter(RaftGroup::believes_to_lead)
     }
 }
 
@@ -719,10 +722,10 @@ impl NodeWorld {
         let groups = self.groups(id);
         let Some(leader) = groups.iter().find(|it| it.believes_to_lead()) else { return false };
         let status = leader.status();
-        let is_sound = |it: &&Group| {
+        let is_sound = |it: &&RaftGroup| {
             let rows = it.engine().state(it.id());
             let is_lost = lost.contains(&NodeId(it.member().node));
-            let is_damaged = matches!(rows, Some(State::Damaged(_)));
+            let is_damaged = matches!(rows, Some(EngineGroupState::Damaged(_)));
             !is_lost && status.voters.contains(&it.member()) && !is_damaged
         };
         let sound = groups.iter().filter(is_sound).count();

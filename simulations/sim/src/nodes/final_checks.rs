@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::executor::ExecutorStatus;
-use cluster::meta::Member;
-use cluster::request::Answer;
+use cluster::meta::RaftMember;
+use cluster::request::ShardResponse;
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
-use engine::{EngineError, Mark, Row, State};
+use engine::{AppliedMark, EngineError, EngineGroupState, EngineRow};
 use entity::Time;
-use entity::registry::Outcome;
-use raft::group::Group;
+use entity::registry::EncodedOutcome;
+use raft::group::RaftGroup;
 use runtime::client::Client;
 use tokio::runtime::Runtime;
 use tokio::task::LocalSet;
@@ -24,7 +24,7 @@ use workload::{Call, QueryBackend};
 use super::cluster::{CALM, NodeWorld, NodeWorldPhase};
 use super::load::attempt;
 use crate::finding::Oracle;
-use crate::timeline::Colour;
+use crate::timeline::TimelineCategory;
 
 /// How long after the last fault everything has to be settled.
 const SETTLING_MAX: Duration = Duration::from_mins(3);
@@ -38,7 +38,7 @@ impl NodeWorld {
         self.phase.set(NodeWorldPhase::Recovery);
         probe::setting::stir(false);
         self.note("calm", &[], &[]);
-        self.draw(|it, now| it.mark("world", now, Colour::Fault, "calm".to_owned()));
+        self.draw(|it, now| it.mark("world", now, TimelineCategory::Fault, "calm".to_owned()));
         self.parts.net.heal();
         self.parts.database.as_ref().inspect(|it| it.set(CALM));
         self.parts.net.set_faults(&self.parts.plan.faults.calm());
@@ -79,7 +79,7 @@ impl NodeWorld {
     }
 
     /// Whether the leader's clock is wrong, although there is a member whose clock is right.
-    fn is_led_wrongly(&self, id: GroupId, leader: Member) -> bool {
+    fn is_led_wrongly(&self, id: GroupId, leader: RaftMember) -> bool {
         let (there, machines) = (self.there(), self.machines.borrow());
         let is_right = |it: &NodeId| there.contains(it) && !machines[it].is_skewed();
         machines[&NodeId(leader.node)].is_skewed() && self.assigned(id).iter().any(is_right)
@@ -154,8 +154,9 @@ impl NodeWorld {
         }
         for id in self.group_ids() {
             let groups = self.groups(id);
-            let is_rotten =
-                |it: &&Group| matches!(it.engine().state(it.id()), Some(State::Damaged(_)));
+            let is_rotten = |it: &&RaftGroup| {
+                matches!(it.engine().state(it.id()), Some(EngineGroupState::Damaged(_)))
+            };
             if let Some(group) = groups.iter().find(is_rotten) {
                 return format!("the rows of {:?} are rotten", group.member());
             }
@@ -170,7 +171,7 @@ impl NodeWorld {
             let found: BTreeSet<_> = groups
                 .iter()
                 .filter(|it| it.status().applied == status.last)
-                .map(Group::member)
+                .map(RaftGroup::member)
                 .collect();
             let found: BTreeSet<_> = found.intersection(&status.voters).copied().collect();
             if found.len() < expected {
@@ -216,10 +217,10 @@ pub(super) struct SettledClusterClient<'a> {
 }
 
 impl QueryBackend for SettledClusterClient<'_> {
-    fn answer(&mut self, call: Call) -> Result<Outcome, String> {
+    fn answer(&mut self, call: Call) -> Result<EncodedOutcome, String> {
         match self.tasks.block_on(self.runtime, attempt(&self.client, &call, None)) {
-            Answer::Outcome(outcome) => Ok(outcome),
-            Answer::Failure(failure) => Err(format!("{failure:?} in answer to {call:?}")),
+            ShardResponse::Outcome(outcome) => Ok(outcome),
+            ShardResponse::Failure(failure) => Err(format!("{failure:?} in answer to {call:?}")),
         }
     }
 
@@ -280,8 +281,12 @@ impl NodeWorld {
         }
     }
 
-    fn compare(&self, id: GroupId, copies: impl IntoIterator<Item = (Member, ReplicaContents)>) {
-        let mut firsts: BTreeMap<u64, (Member, ReplicaContents)> = BTreeMap::new();
+    fn compare(
+        &self,
+        id: GroupId,
+        copies: impl IntoIterator<Item = (RaftMember, ReplicaContents)>,
+    ) {
+        let mut firsts: BTreeMap<u64, (RaftMember, ReplicaContents)> = BTreeMap::new();
         for (member, copy) in copies {
             let Some((first, expected)) = firsts.get(&copy.applied) else {
                 firsts.insert(copy.applied, (member, copy));
@@ -302,15 +307,15 @@ impl NodeWorld {
 struct ReplicaContents {
     applied: u64,
     detail: Bytes,
-    rows: Vec<Row>,
+    rows: Vec<EngineRow>,
 }
 
-fn copy(group: &Group) -> Result<ReplicaContents, EngineError> {
+fn copy(group: &RaftGroup) -> Result<ReplicaContents, EngineError> {
     let mut view = group.engine().snapshot(group.id())?;
     let mut rows = Vec::new();
     while let Some(chunk) = view.next_chunk(1 << 20)? {
         rows.extend(chunk);
     }
-    let Mark { applied, ref detail, .. } = *view.mark();
+    let AppliedMark { applied, ref detail, .. } = *view.mark();
     Ok(ReplicaContents { applied, detail: detail.clone(), rows })
 }

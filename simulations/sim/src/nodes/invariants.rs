@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cluster::meta::ClusterMetadata;
 use cluster::record::{Fence, Record};
-use cluster::sharing::{self, GroupId, Residence, ResidenceStage, is_shared};
+use cluster::sharing::{self, GroupId, ShardGroupStage, ShardGroupState, is_shared};
 use cluster::slots::{META, ShardId};
 use cluster::storage;
 use cluster::transport::NodeId;
@@ -238,7 +238,7 @@ type MigratedRows = BTreeMap<Bytes, Bytes>;
 /// Tracks the state of each shard in each group, from committed records.
 #[derive(Default)]
 pub(super) struct MigrationChecker {
-    stays: BTreeMap<(GroupId, ShardId), (Option<ResidenceStage>, MigratedRows)>,
+    stays: BTreeMap<(GroupId, ShardId), (Option<ShardGroupStage>, MigratedRows)>,
     /// The shards that run nowhere, with their last epoch and rows.
     sealed: BTreeMap<ShardId, (u32, MigratedRows)>,
 }
@@ -261,27 +261,28 @@ impl MigrationChecker {
         let check = |holds, what| {
             Oracle::Moves.checks(holds, || format!("shard {} in group {group} {what}", shard.0))
         };
-        let was_serving = matches!(stage, None | Some(ResidenceStage::Serving));
-        let Some(Residence { epoch, stage: next, .. }) = Residence::in_record(record) else {
-            check(*stage != Some(ResidenceStage::Sealed), "has a record behind its seal")?;
+        let was_serving = matches!(stage, None | Some(ShardGroupStage::Serving));
+        let Some(ShardGroupState { epoch, stage: next, .. }) = ShardGroupState::in_record(record)
+        else {
+            check(*stage != Some(ShardGroupStage::Sealed), "has a record behind its seal")?;
             return Ok(was_serving);
         };
         match next {
-            ResidenceStage::Sealed => {
+            ShardGroupStage::Sealed => {
                 let before = self.sealed.insert(shard, (epoch, rows.clone()));
                 check(was_serving && before.is_none(), "is sealed, and did not run there")?;
             }
-            ResidenceStage::Serving => {
+            ShardGroupStage::Serving => {
                 let is_same =
                     self.sealed.remove(&shard).is_some_and(|it| it.0 + 1 == epoch && it.1 == *rows);
                 check(is_same, "begins with other rows than those of its seal")?;
             }
-            ResidenceStage::Filling(_) | ResidenceStage::Cleared => {
+            ShardGroupStage::Filling(_) | ShardGroupStage::Cleared => {
                 let is_needed = self.sealed.contains_key(&shard)
-                    && *stage == Some(ResidenceStage::Sealed)
+                    && *stage == Some(ShardGroupStage::Sealed)
                     && self.sealed[&shard].0 == epoch;
                 check(
-                    *stage != Some(ResidenceStage::Serving) && !is_needed,
+                    *stage != Some(ShardGroupStage::Serving) && !is_needed,
                     "loses its only rows",
                 )?;
             }

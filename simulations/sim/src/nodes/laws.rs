@@ -21,9 +21,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::transport::NodeId;
 use entity::Key;
-use raft::group::{Ballot, Group, Status};
+use raft::group::{Ballot, RaftGroup, RaftGroupStatus};
 use raft::machine::{AppliedRaftEntry, voters_in};
-use raft::type_config::Member;
+use raft::type_config::RaftMember;
 use tasks::Moment;
 use wal::{Appender, GroupLog};
 
@@ -34,7 +34,7 @@ use super::matching::LogMatching;
 use crate::finding::{Finding, Oracle};
 
 /// A term and its leader. One term may have several leaders, one after the other.
-pub(super) type Leadership = (u64, u64);
+pub(super) type TermAndLeader = (u64, u64);
 
 /// An entry begins with its proposer and term; a vote begins likewise with its candidate.
 pub(super) const LEADERSHIP_BYTES: usize = 16;
@@ -50,7 +50,7 @@ pub struct RaftInvariants {
     /// The logs of all nodes, including the last state of those that are off.
     logs: BTreeMap<NodeId, (Appender, u64)>,
     /// The leaderships seen so far, by group.
-    leaderships: BTreeSet<(u32, Leadership)>,
+    leaderships: BTreeSet<(u32, TermAndLeader)>,
     /// The highest applied index of each group on any node.
     fronts: BTreeMap<u32, u64>,
     /// The last entry of each group that was applied anywhere.
@@ -58,9 +58,9 @@ pub struct RaftInvariants {
     /// Entries that were applied, as bytes.
     entries: BTreeMap<(u32, u64), Bytes>,
     /// The index up to which each member has acknowledged committed entries.
-    said: BTreeMap<(u32, Member), u64>,
+    said: BTreeMap<(u32, RaftMember), u64>,
     /// The last vote that each member has stored.
-    votes: BTreeMap<(u32, Member), Ballot>,
+    votes: BTreeMap<(u32, RaftMember), Ballot>,
     matching: LogMatching,
     /// Nodes whose log was corrupted at its end.
     forgetful: BTreeSet<NodeId>,
@@ -69,7 +69,7 @@ pub struct RaftInvariants {
     members: BTreeMap<(NodeId, u32), ObservedProgress>,
     /// The voters of each group, as applied, by the entry from which on they are: two sets in the middle of
     /// a change.
-    voters: BTreeMap<u32, BTreeMap<u64, Vec<BTreeSet<Member>>>>,
+    voters: BTreeMap<u32, BTreeMap<u64, Vec<BTreeSet<RaftMember>>>>,
     /// The last term in which each group had a leader.
     terms: BTreeMap<u32, u64>,
     lives: u64,
@@ -79,7 +79,7 @@ pub struct RaftInvariants {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct AppliedEntry {
     index: u64,
-    leadership: Leadership,
+    leadership: TermAndLeader,
     sum: u32,
 }
 
@@ -90,12 +90,12 @@ pub struct AppliedPosition {
     pub group: u32,
     pub index: u64,
     /// The leadership under which it was proposed; none when a snapshot was installed.
-    pub leadership: Option<Leadership>,
+    pub leadership: Option<TermAndLeader>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct ObservedProgress {
-    member: Member,
+    member: RaftMember,
     life: u64,
     began: Moment,
     term: u64,
@@ -148,7 +148,7 @@ impl RaftInvariants {
 
     /// Leaders may have a stale match index for a node that lost data, so its log is checked
     /// instead.
-    fn has(&self, member: Member, group: u32, index: u64) -> bool {
+    fn has(&self, member: RaftMember, group: u32, index: u64) -> bool {
         let node = NodeId(member.node);
         let has = |(log, _): &(Appender, u64)| {
             let log = log.group(group);
@@ -163,7 +163,7 @@ impl RaftInvariants {
         log: &Appender,
         applied: impl Fn(u32) -> u64,
     ) -> Result<(), Finding> {
-        let is_its = |log: &GroupLog, member: &Member| {
+        let is_its = |log: &GroupLog, member: &RaftMember| {
             member.node == node.0 && log.damage().is_none() && owner(log) == Some(*member)
         };
         for ((group, member), vote) in &self.votes {
@@ -218,7 +218,7 @@ impl RaftInvariants {
         &mut self,
         group: u32,
         index: u64,
-        voters: &[BTreeSet<Member>],
+        voters: &[BTreeSet<RaftMember>],
     ) -> Result<(), Finding> {
         let all = self.voters.entry(group).or_default();
         let before = all.last_key_value().map(|(at, sets)| (*at, sets.clone()));
@@ -241,7 +241,7 @@ impl RaftInvariants {
     }
 
     /// The voters of a group as of an entry that was applied.
-    fn voters_at(&self, group: u32, index: u64) -> Option<&[BTreeSet<Member>]> {
+    fn voters_at(&self, group: u32, index: u64) -> Option<&[BTreeSet<RaftMember>]> {
         self.voters.get(&group)?.range(..=index).next_back().map(|(_, sets)| &sets[..])
     }
 
@@ -255,8 +255,13 @@ impl RaftInvariants {
         self.leaderships.len() as u64
     }
 
-    fn see(&mut self, node: NodeId, began: Moment, status: &Status) -> Result<(), Finding> {
-        let Status { group, member, term, .. } = *status;
+    fn see(
+        &mut self,
+        node: NodeId,
+        began: Moment,
+        status: &RaftGroupStatus,
+    ) -> Result<(), Finding> {
+        let RaftGroupStatus { group, member, term, .. } = *status;
         let describe = |what: &str| format!("{what}: node {}, {status:?}", node.0);
         let is_ordered = status.purged <= status.snapshot.max(status.applied)
             && status.snapshot <= status.applied
@@ -319,7 +324,7 @@ impl RaftInvariants {
     }
 
     /// Whether a member has left its group, and deleted its log.
-    fn is_gone(&self, group: u32, member: Member) -> bool {
+    fn is_gone(&self, group: u32, member: RaftMember) -> bool {
         let Some((log, _)) = self.logs.get(&NodeId(member.node)) else { return false };
         let label = log.group(group).label();
         // One more byte marks the log as formerly this member's.
@@ -343,10 +348,11 @@ impl RaftInvariants {
         self.entries.insert((group, index), bytes);
         self.committed.insert(group, entry);
         let Some(voters) = self.voters_at(group, index) else { return Ok(()) };
-        let has =
-            |it: &&Member| self.may_have(**it, group, entry) || self.has_lost(**it, group, entry);
-        let is_quorum = |set: &BTreeSet<Member>| 2 * set.iter().filter(has).count() > set.len();
-        let is_quorum_of_next = |member: &Member| {
+        let has = |it: &&RaftMember| {
+            self.may_have(**it, group, entry) || self.has_lost(**it, group, entry)
+        };
+        let is_quorum = |set: &BTreeSet<RaftMember>| 2 * set.iter().filter(has).count() > set.len();
+        let is_quorum_of_next = |member: &RaftMember| {
             let next = self.next_voters(*member, group, entry);
             matches!((voters, &next[..]), ([old], [new]) if majorities_meet(old, new) && is_quorum(new))
         };
@@ -360,10 +366,10 @@ impl RaftInvariants {
     /// The voters of the first change behind an entry in the log of a member that has this entry.
     fn next_voters(
         &self,
-        member: Member,
+        member: RaftMember,
         group: u32,
         entry: AppliedEntry,
-    ) -> Vec<BTreeSet<Member>> {
+    ) -> Vec<BTreeSet<RaftMember>> {
         let log = self.logs.get(&NodeId(member.node)).map(|(log, _)| log.group(group));
         let Some(log) = log.filter(|_| self.may_have(member, group, entry)) else {
             return Vec::new();
@@ -375,7 +381,7 @@ impl RaftInvariants {
 
     /// Whether a member has lost an entry whose acknowledgement still counts. It does not once a later leader has filled
     /// the place: that one was elected without the entry.
-    fn has_lost(&self, member: Member, group: u32, entry: AppliedEntry) -> bool {
+    fn has_lost(&self, member: RaftMember, group: u32, entry: AppliedEntry) -> bool {
         let log = self.logs.get(&NodeId(member.node));
         let present =
             log.and_then(|(log, _)| leadership_of(&bytes_of(&log.group(group), entry.index)?));
@@ -383,7 +389,7 @@ impl RaftInvariants {
     }
 
     /// Whether a member has an entry, as far as can be seen.
-    fn may_have(&self, member: Member, group: u32, entry: AppliedEntry) -> bool {
+    fn may_have(&self, member: RaftMember, group: u32, entry: AppliedEntry) -> bool {
         let Some((log, _)) = self.logs.get(&NodeId(member.node)) else { return true };
         let log = log.group(group);
         // A member that has lost its log has restarted under another id.
@@ -396,13 +402,13 @@ impl RaftInvariants {
 }
 
 /// Whether no two majorities of the sets fit side by side, so that one may follow the other without a joint entry.
-fn majorities_meet(old: &BTreeSet<Member>, new: &BTreeSet<Member>) -> bool {
+fn majorities_meet(old: &BTreeSet<RaftMember>, new: &BTreeSet<RaftMember>) -> bool {
     (old.len() / 2 + 1) + (new.len() / 2 + 1) > old.union(new).count()
 }
 
 /// The member that a log belongs to.
-fn owner(log: &GroupLog) -> Option<Member> {
-    log.label().and_then(|it| u64::from_bytes(&it)).map(Member::of)
+fn owner(log: &GroupLog) -> Option<RaftMember> {
+    log.label().and_then(|it| u64::from_bytes(&it)).map(RaftMember::of)
 }
 
 /// The vote in a log; the lowest one if there is none.
@@ -417,7 +423,7 @@ fn ballot_of(bytes: &Bytes) -> Option<Ballot> {
 }
 
 /// The proposer and the term of an entry.
-pub(super) fn leadership_of(bytes: &Bytes) -> Option<Leadership> {
+pub(super) fn leadership_of(bytes: &Bytes) -> Option<TermAndLeader> {
     let number = |from: usize| bytes.get(from..from + 8)?.try_into().ok().map(u64::from_le_bytes);
     number(0).zip(number(8))
 }
@@ -462,7 +468,7 @@ impl NodeWorld {
         }
     }
 
-    fn group_of(&self, node: NodeId, group: u32) -> Option<Group> {
+    fn group_of(&self, node: NodeId, group: u32) -> Option<RaftGroup> {
         self.up.borrow().get(&node)?.router().group(group)
     }
 }

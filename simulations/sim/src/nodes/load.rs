@@ -5,22 +5,22 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use cluster::request::{Answer, Failure, RequestId};
-use cluster::slots::Slot;
+use cluster::request::{RequestId, ShardFailure, ShardResponse};
+use cluster::slots::HashSlot;
 use cluster::storage;
 use cluster::transport::NodeId;
 use entity::digest::sha256;
-use entity::operation::Request;
-use entity::registry::Outcome;
+use entity::operation::StepRequest;
+use entity::registry::EncodedOutcome;
 use entity::{Id, Kind};
 use runtime::client::Client;
-use workload::{Call, Done};
+use workload::{Call, CallOutcome};
 
 use super::cluster::{NodeWorld, NodeWorldPhase};
 use super::fault_injection::true_time;
-use crate::chance::{Odds, Rng};
-use crate::finding::{Oracle, Wrong};
-use crate::workloads::counter::Counter;
+use crate::chance::{Probability, Rng};
+use crate::finding::{Oracle, Violation};
+use crate::workloads::counter::CounterEntity;
 
 /// Most repeats of a call under a key through other nodes.
 const REPEATS_MAX: u32 = 5;
@@ -32,7 +32,7 @@ const ATTEMPTS_MAX: u32 = 50;
 pub(super) struct KeyedCall {
     call: Call,
     key: RequestId,
-    done: Done,
+    done: CallOutcome,
 }
 
 impl NodeWorld {
@@ -44,7 +44,7 @@ impl NodeWorld {
             for call in calls {
                 let mut chance = Rng::of(self.parts.plan.seed, "ground");
                 let done = self.call(&call, None, &mut chance).await;
-                if !matches!(done, Done::Reply(_)) {
+                if !matches!(done, CallOutcome::Reply(_)) {
                     let what = format!("{done:?} to {call:?} before anything went wrong");
                     self.blame(Oracle::Answers.finds(what));
                 }
@@ -62,7 +62,7 @@ impl NodeWorld {
         let calls = self.parts.plan.calls_max / clients as u64 + 1;
         let duration = u64::try_from(self.parts.plan.duration.as_micros()).expect("seconds");
         for _ in 0..calls {
-            let mean = if chance.hits(Odds(400_000)) { 500 } else { duration / calls };
+            let mean = if chance.hits(Probability(400_000)) { 500 } else { duration / calls };
             tokio::time::sleep(chance.duration(10..=10 + 2 * mean)).await;
             if self.phase.get() != NodeWorldPhase::Faults {
                 return;
@@ -74,16 +74,19 @@ impl NodeWorld {
             let took = self.parts.began.elapsed().saturating_sub(began);
             self.counts.slowest.set(self.counts.slowest.get().max(took));
             self.draw_call(name, client, began, &call, &done);
-            if matches!(done, Done::Reply(_)) && call.is_command && call.to.kind == Counter::TAG {
+            if matches!(done, CallOutcome::Reply(_))
+                && call.is_command
+                && call.to.kind == CounterEntity::TAG
+            {
                 let now = true_time(self.parts.began);
                 self.readers.with(|it| it.added(&call.to, &call.body, now));
             }
-            if done == Done::Unknown {
+            if done == CallOutcome::Unknown {
                 self.counts.unknown.set(self.counts.unknown.get() + 1);
             }
             let learned = self.crews.borrow_mut()[crew].workload.learn(client, &done);
             if let Err(what) = learned {
-                self.blame(Oracle::Workload(name).finds(Wrong::with(&call.to, what)));
+                self.blame(Oracle::Workload(name).finds(Violation::with(&call.to, what)));
             }
         }
     }
@@ -93,30 +96,35 @@ impl NodeWorld {
         let mut chance = Rng::of(self.parts.plan.seed, "repeats");
         for KeyedCall { call, key, done } in self.keyed_calls.take() {
             // The cluster may still be recovering.
-            let mut repeat = Done::Unknown;
+            let mut repeat = CallOutcome::Unknown;
             for _ in 0..REPEATS_MAX {
                 repeat = self.call_under(&call, Some(&key), None, &mut chance).await;
-                if repeat != Done::Unknown {
+                if repeat != CallOutcome::Unknown {
                     break;
                 }
             }
             if repeat != done {
                 let what = format!("{call} is {done}, and its repeat is {repeat}");
-                return self.blame(Oracle::Answers.finds(Wrong::with(&call.to, what)));
+                return self.blame(Oracle::Answers.finds(Violation::with(&call.to, what)));
             }
         }
     }
 
     /// Repeats a call until its outcome is known, or can never be: first through the client's own node,
     /// if it has one.
-    pub(super) async fn call(&self, call: &Call, context: Option<usize>, chance: &mut Rng) -> Done {
+    pub(super) async fn call(
+        &self,
+        call: &Call,
+        context: Option<usize>,
+        chance: &mut Rng,
+    ) -> CallOutcome {
         let number = self.counts.calls.get() + 1;
         self.counts.calls.set(number);
         let (account, key) = (Id(u128::from(number % 3)), number.to_string());
         let is_keyed = call.is_command && chance.hits(self.parts.plan.keyed);
         let key = is_keyed.then(|| RequestId::outside(account, key, sha256(&call.body)));
         let done = self.call_under(call, key.as_ref(), context, chance).await;
-        if let Some(key) = key.filter(|_| done != Done::Unknown) {
+        if let Some(key) = key.filter(|_| done != CallOutcome::Unknown) {
             let (call, done) = (call.clone(), done.clone());
             self.keyed_calls.borrow_mut().push(KeyedCall { call, key, done });
         }
@@ -129,7 +137,7 @@ impl NodeWorld {
         key: Option<&RequestId>,
         context: Option<usize>,
         chance: &mut Rng,
-    ) -> Done {
+    ) -> CallOutcome {
         let mut in_doubt = 0;
         let mut first = context.and_then(|it| self.client_at(it));
         for _ in 0..ATTEMPTS_MAX {
@@ -144,33 +152,43 @@ impl NodeWorld {
                 continue;
             }
             let answer = attempt(&client, call, key.cloned()).await;
-            if let (Answer::Outcome(_), Some(key)) = (&answer, key) {
+            if let (ShardResponse::Outcome(_), Some(key)) = (&answer, key) {
                 self.answered(call, key);
             }
             match answer {
-                Answer::Outcome(Outcome::Reply(bytes)) => return Done::Reply(bytes),
-                Answer::Outcome(Outcome::Refusal(bytes)) => return Done::Refusal(bytes),
-                Answer::Failure(Failure::Moved | Failure::Overloaded | Failure::StorageFull) => {}
-                Answer::Failure(Failure::Unknown) if key.is_some() && in_doubt < REPEATS_MAX => {
+                ShardResponse::Outcome(EncodedOutcome::Reply(bytes)) => {
+                    return CallOutcome::Reply(bytes);
+                }
+                ShardResponse::Outcome(EncodedOutcome::Refusal(bytes)) => {
+                    return CallOutcome::Refusal(bytes);
+                }
+                ShardResponse::Failure(
+                    ShardFailure::Moved | ShardFailure::Overloaded | ShardFailure::StorageFull,
+                ) => {}
+                ShardResponse::Failure(ShardFailure::Unknown)
+                    if key.is_some() && in_doubt < REPEATS_MAX =>
+                {
                     in_doubt += 1;
                 }
-                Answer::Failure(Failure::Unknown) if !call.is_command => {}
-                Answer::Failure(Failure::Unknown | Failure::Expired) => return Done::Unknown,
-                Answer::Failure(failure) => {
+                ShardResponse::Failure(ShardFailure::Unknown) if !call.is_command => {}
+                ShardResponse::Failure(ShardFailure::Unknown | ShardFailure::Expired) => {
+                    return CallOutcome::Unknown;
+                }
+                ShardResponse::Failure(failure) => {
                     let what = format!("{failure:?} in answer to {call:?}");
-                    self.blame(Oracle::Answers.finds(Wrong::with(&call.to, what)));
-                    return Done::Unknown;
+                    self.blame(Oracle::Answers.finds(Violation::with(&call.to, what)));
+                    return CallOutcome::Unknown;
                 }
             }
             tokio::time::sleep(chance.duration(1_000..=200_000)).await;
         }
-        Done::Unknown
+        CallOutcome::Unknown
     }
 
     /// Checks that an acknowledged command is stored.
     fn answered(&self, call: &Call, key: &RequestId) {
         let RequestId::Outside { account, key, .. } = key else { return };
-        let row = storage::reply_outside(Slot::of(&call.to.key), *account, key);
+        let row = storage::reply_outside(HashSlot::of(&call.to.key), *account, key);
         self.entry_checker.with(|entry_checker| entry_checker.answered(&row));
     }
 
@@ -199,14 +217,14 @@ impl NodeWorld {
 }
 
 /// Makes a call once, through one node.
-pub(super) async fn attempt(client: &Client, call: &Call, key: Option<RequestId>) -> Answer {
+pub(super) async fn attempt(client: &Client, call: &Call, key: Option<RequestId>) -> ShardResponse {
     let Call { to, caller, tag, body, .. } = call.clone();
-    let request = Request { to, tag, body };
+    let request = StepRequest { to, tag, body };
     if call.is_command {
         return client.command(caller, key, request).await;
     }
     let mut answers = client.ask(caller, vec![request]).await;
-    answers.pop().unwrap_or(Answer::Failure(Failure::Unknown))
+    answers.pop().unwrap_or(ShardResponse::Failure(ShardFailure::Unknown))
 }
 
 #[derive(Debug, Default)]

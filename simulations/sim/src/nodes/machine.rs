@@ -4,23 +4,23 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
-use cluster::meta::Member;
+use cluster::meta::RaftMember;
 use cluster::transport::NodeId;
 use engine::{Engine, MemoryDisk};
 use entity::Time;
 use entity::registry::Registry;
-use fdb::model::Model;
+use fdb::model::FdbModel;
 use raft::machine::ApplyCallback;
 use runtime::client::Client;
-use runtime::clock::Clock;
-use runtime::disk::Disk;
-use runtime::node::{Node, Setup};
-use tasks::{ClockDrift, Moment, NodeContext, Offload, Shared};
+use runtime::clock::WallClock;
+use runtime::disk::DiskMonitor;
+use runtime::node::{Node, NodeSetup};
+use tasks::{BlockingPool, ClockDrift, Moment, NodeContext, Shared};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use wal::folder::Folder;
 use wal::memory::MemoryFolder;
-use wal::{Appender, Options, Writer};
+use wal::{Appender, WalOptions, WalWriter};
 
 use super::cluster::LivelockDetector;
 use super::network::{SimulatedNetwork, SimulatedSocket};
@@ -64,7 +64,7 @@ pub struct SimulatedMachine {
     /// Whether the last write to its log may be corrupted or lost, with nothing to show that the disk had finished it.
     is_end_lost: bool,
     /// Tracks whether its disk is nearly full.
-    room: Arc<Disk>,
+    room: Arc<DiskMonitor>,
     /// The node, while the machine is on.
     pub running: Option<SimulatedNode>,
 }
@@ -95,7 +95,7 @@ pub struct SimulatedNode {
     /// Whether it refuses new clients, because it is shutting down.
     pub is_closed: bool,
     /// Its cluster time.
-    pub clock: Arc<dyn Clock>,
+    pub clock: Arc<dyn WallClock>,
     pub log: Appender,
 }
 
@@ -106,11 +106,11 @@ pub struct SharedNodeSetup {
     pub plan: NodeSeedPlan,
     pub net: SimulatedNetwork,
     /// `FoundationDB`, if it is the ledger.
-    pub database: Option<Model>,
+    pub database: Option<FdbModel>,
     pub livelock: Arc<LivelockDetector>,
     pub registry: Arc<Registry>,
     /// The members that found the meta group.
-    pub founders: Vec<Member>,
+    pub founders: Vec<RaftMember>,
 }
 
 /// The clock of one node: true time, by its drift, and wrong by its skew and its jump.
@@ -123,7 +123,7 @@ struct NodeClock {
     livelock: Arc<LivelockDetector>,
 }
 
-impl Clock for NodeClock {
+impl WallClock for NodeClock {
     fn now(&self) -> Time {
         self.livelock.count();
         let lived =
@@ -183,8 +183,8 @@ impl SimulatedMachine {
         let (appender, is_log_broken) = self.open_log(&context, parts, on_failure.clone());
         let engine = self.engine.take().unwrap_or_else(|| Arc::new(self.disk.open()));
         let rows = Arc::clone(&engine);
-        let member = Member { node: self.node.0, life: 1 };
-        let setup = Setup {
+        let member = RaftMember { node: self.node.0, life: 1 };
+        let setup = NodeSetup {
             node: self.node,
             meta: member,
             founders: parts.founders.clone(),
@@ -194,13 +194,13 @@ impl SimulatedMachine {
                 net: parts.net.clone(),
                 is_on: Arc::clone(&self.is_on),
             }),
-            clock: Arc::clone(&self.clock) as Arc<dyn Clock>,
+            clock: Arc::clone(&self.clock) as Arc<dyn WallClock>,
             appender: appender.clone(),
             is_log_broken,
             engine,
             fdb: parts.fdb(),
-            offload: Offload::inline(),
-            handlers: Offload::inline(),
+            offload: BlockingPool::inline(),
+            handlers: BlockingPool::inline(),
             monitor: None,
             registry: Arc::clone(&parts.registry),
             knobs: parts.plan.knobs.clone(),
@@ -230,7 +230,7 @@ impl SimulatedMachine {
         let notify = Arc::clone(&submitted);
         let segment_bytes = parts.plan.segment_bytes;
         let options =
-            Options { segment_bytes, tail_bytes: 100_000, ..Options::new(context.seed()) };
+            WalOptions { segment_bytes, tail_bytes: 100_000, ..WalOptions::new(context.seed()) };
         let opened = wal::open(&folder, &options, move || notify.notify_one());
         let (appender, writer, recovered) = opened.expect("a log of this release");
         let chance = Shared::new(Rng::of(context.seed(), "fsync"));
@@ -431,7 +431,7 @@ impl SimulatedMachine {
 
 /// Writes the submitted batches, with simulated fsync latency.
 async fn write(
-    mut writer: Writer,
+    mut writer: WalWriter,
     submitted: Arc<Notify>,
     pause: impl Fn() -> Duration + Send,
     on_failure: impl Fn(&str) + Send,

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use cluster::transport::NodeId;
 use wal::GroupLog;
 
-use super::laws::{Leadership, leadership_of};
+use super::laws::{TermAndLeader, leadership_of};
 use crate::finding::{Finding, Oracle};
 
 /// Entries of a log that are compared again in each check, in case its end was truncated and rewritten.
@@ -22,7 +22,7 @@ const READ_BYTES_MAX: usize = 256 << 10;
 /// Checks Raft's log matching property against the entries seen so far.
 #[derive(Default)]
 pub(super) struct LogMatching {
-    links: BTreeMap<(u32, u64, Leadership), LogLink>,
+    links: BTreeMap<(u32, u64, TermAndLeader), LogLink>,
     /// Up to where the log of each node was compared.
     read: BTreeMap<(NodeId, u32), u64>,
 }
@@ -31,7 +31,7 @@ pub(super) struct LogMatching {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct LogLink {
     sum: u32,
-    before: Option<Leadership>,
+    before: Option<TermAndLeader>,
 }
 
 impl LogMatching {
@@ -58,9 +58,9 @@ impl LogMatching {
 
     fn compare(
         &mut self,
-        place: (u32, u64, Leadership),
+        place: (u32, u64, TermAndLeader),
         bytes: &Bytes,
-        before: Option<Leadership>,
+        before: Option<TermAndLeader>,
         node: NodeId,
     ) -> Result<(), Finding> {
         let link = LogLink { sum: crc32c::crc32c(bytes), before };

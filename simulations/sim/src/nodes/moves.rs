@@ -6,16 +6,17 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use cluster::meta::api::{
-    Drain, MoveError, PinShard, RemoveNode, Resume, ResumeError, SetDrain, SetWeight, WEIGHT_MAX,
+    MoveError, NodeDrain, PinShard, RemoveNode, Resume, ResumeError, SetDrain, SetWeight,
+    WEIGHT_MAX,
 };
 use cluster::meta::groups::{Migrate, MigrationStep};
 use cluster::meta::splits::BeginSplit;
-use cluster::meta::{ClusterMetadata, MetaKey, Starts};
+use cluster::meta::{ClusterMetadata, MetaKey, NodeStartHistory};
 use cluster::sharing::is_shared;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use entity::Data;
-use workload::{Call, Done};
+use workload::{Call, CallOutcome};
 
 use super::cluster::{NodeWorld, NodeWorldPhase};
 use super::machine::SimulatedMachine;
@@ -53,7 +54,7 @@ pub(super) enum MoveSubject {
 /// A command of the operator.
 #[derive(Clone, Copy, Debug)]
 enum OperatorMove {
-    Drain(NodeId, Option<Drain>),
+    Drain(NodeId, Option<NodeDrain>),
     Weigh(NodeId, u32),
     Pin(ShardId, Option<NodeId>),
     Remove(NodeId),
@@ -164,18 +165,18 @@ impl NodeWorld {
     }
 
     /// Sends a command. One that is acknowledged has its effect, and one that is refused has none.
-    async fn order(&self, order: OperatorMove, chance: &mut Rng) -> Done {
+    async fn order(&self, order: OperatorMove, chance: &mut Rng) -> CallOutcome {
         let was_done = order.is_done(&self.roster());
         let done = self.call(&order.call(), None, chance).await;
         self.note("move", &[], format!("{order:?}: {done}").as_bytes());
         let expected = match &done {
-            Done::Reply(_) => true,
-            Done::Refusal(why) => {
+            CallOutcome::Reply(_) => true,
+            CallOutcome::Refusal(why) => {
                 let is_second = MoveError::decode(why) == Ok(MoveError::Draining);
                 probe::sometimes!(SecondDrainRefused, is_second);
                 was_done
             }
-            Done::Unknown => {
+            CallOutcome::Unknown => {
                 self.moves.in_doubt.borrow_mut().insert(order.subject());
                 return done;
             }
@@ -193,7 +194,7 @@ impl NodeWorld {
             self.order(OperatorMove::Pin(self.any_shard(chance), Some(node)), chance).await;
         }
         let [first, second] =
-            [node, other].map(|it| OperatorMove::Drain(it, Some(Drain::default())));
+            [node, other].map(|it| OperatorMove::Drain(it, Some(NodeDrain::default())));
         if other != node && chance.flips() && self.may_empty(other) {
             let twin = &mut Rng::of(chance.draw(), "second drain");
             tokio::join!(self.order(first, chance), self.order(second, twin));
@@ -214,12 +215,13 @@ impl NodeWorld {
 
     /// Drains a node, stops it when it is empty, and removes it. An attempt to remove it before that is refused.
     async fn retire(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
-        let begun = self.order(OperatorMove::Drain(node, Some(Drain::default())), chance).await;
-        if !matches!(begun, Done::Reply(_)) {
+        let begun = self.order(OperatorMove::Drain(node, Some(NodeDrain::default())), chance).await;
+        if !matches!(begun, CallOutcome::Reply(_)) {
             return;
         }
         // An attempt that is still on its way could remove it later.
-        if !matches!(self.order(OperatorMove::Remove(node), chance).await, Done::Refusal(_)) {
+        if !matches!(self.order(OperatorMove::Remove(node), chance).await, CallOutcome::Refusal(_))
+        {
             return;
         }
         for _ in 0..DRAIN_POLLS {
@@ -256,10 +258,10 @@ impl NodeWorld {
         let Some(machine) = self.take_away(node).await else { return };
         self.moves.removed.borrow_mut().insert(node);
         for order in [
-            OperatorMove::Drain(node, Some(Drain { is_complete: true })),
+            OperatorMove::Drain(node, Some(NodeDrain { is_complete: true })),
             OperatorMove::Remove(node),
         ] {
-            while self.order(order, chance).await == Done::Unknown && !self.is_wrong() {}
+            while self.order(order, chance).await == CallOutcome::Unknown && !self.is_wrong() {}
         }
         let is_removed = !self.roster().nodes.contains_key(&node);
         if is_removed && (chance.flips() || self.phase.get() != NodeWorldPhase::Faults) {
@@ -274,12 +276,13 @@ impl NodeWorld {
         self.lost.borrow_mut().insert(node);
         self.switch_on(node).await;
         tokio::time::sleep(chance.duration(1_000..=5_000_000)).await;
-        let resume = Resume { node, starts: Starts { count: 1, heard: 0, marks: vec![1] } };
+        let resume =
+            Resume { node, starts: NodeStartHistory { count: 1, heard: 0, marks: vec![1] } };
         let done = self.call(&Call::command(&MetaKey, &resume), None, chance).await;
         let is_refused = match &done {
-            Done::Refusal(why) => ResumeError::decode(why) == Ok(ResumeError::Removed),
-            Done::Reply(_) => false,
-            Done::Unknown => true,
+            CallOutcome::Refusal(why) => ResumeError::decode(why) == Ok(ResumeError::Removed),
+            CallOutcome::Reply(_) => false,
+            CallOutcome::Unknown => true,
         };
         if !is_refused {
             self.blame(Oracle::Moves.finds(format!("removed node {} resumes: {done}", node.0)));

@@ -7,14 +7,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::transport::{Class, Lane, NodeId, Transport};
+use cluster::transport::{MessageClass, NodeId, Transport, TransportLane};
 use runtime::node::Node;
 use tasks::Shared;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
 use super::plan::NodeFaultRates;
-use crate::chance::{Odds, Rng};
+use crate::chance::{Probability, Rng};
 
 /// How long a message takes from one region to another.
 const BETWEEN_REGIONS: Duration = Duration::from_millis(100);
@@ -33,19 +33,19 @@ struct NetworkShared {
 
 struct NetworkState {
     chance: Rng,
-    loss: Odds,
-    overtaking: Odds,
+    loss: Probability,
+    overtaking: Probability,
     delay_micros: u64,
     /// Directed cuts between pairs of nodes.
     cuts: BTreeSet<(NodeId, NodeId)>,
     /// Packets in flight, by arrival time.
     packets: BTreeMap<(Instant, u64), NetworkPacket>,
     /// When the last message of a lane arrives: the next one is not earlier.
-    lanes: BTreeMap<(NodeId, NodeId, Lane), Instant>,
+    lanes: BTreeMap<(NodeId, NodeId, TransportLane), Instant>,
     /// See [`NodeFaultRates::thin_link`].
     thin_link: Option<(NodeId, u64)>,
     /// When a thin link has sent all that it has of each class and of the classes before it.
-    busy_until: BTreeMap<(NodeId, NodeId), [Instant; Class::ALL.len()]>,
+    busy_until: BTreeMap<(NodeId, NodeId), [Instant; MessageClass::ALL.len()]>,
     sent: u64,
     /// Over how many regions the nodes are spread.
     regions: u32,
@@ -60,13 +60,14 @@ impl NetworkState {
         &mut self,
         from: NodeId,
         to: NodeId,
-        class: Class,
+        class: MessageClass,
         bytes: usize,
     ) -> Option<Instant> {
         let now = Instant::now();
         let thin_link = self.thin_link.filter(|(node, _)| (from == *node) != (to == *node));
         let Some((_, rate)) = thin_link else { return Some(now) };
-        let busy_until = self.busy_until.entry((from, to)).or_insert([now; Class::ALL.len()]);
+        let busy_until =
+            self.busy_until.entry((from, to)).or_insert([now; MessageClass::ALL.len()]);
         let delayed = &mut busy_until[class as usize..];
         if delayed[0] > now + QUEUED_MAX {
             return None;
@@ -93,7 +94,7 @@ pub struct SimulatedSocket {
 }
 
 impl Transport for SimulatedSocket {
-    fn send(&self, to: NodeId, lane: Lane, message: Bytes) {
+    fn send(&self, to: NodeId, lane: TransportLane, message: Bytes) {
         if self.is_on.load(Ordering::Relaxed) {
             self.net.send(self.me, to, lane, message);
         }
@@ -112,8 +113,8 @@ impl SimulatedNetwork {
     pub fn new(seed: u64, regions: Option<u32>) -> Self {
         let state = NetworkState {
             chance: Rng::of(seed, "nodes: net"),
-            loss: Odds::NEVER,
-            overtaking: Odds::NEVER,
+            loss: Probability::NEVER,
+            overtaking: Probability::NEVER,
             delay_micros: 1_000,
             cuts: BTreeSet::new(),
             packets: BTreeMap::new(),
@@ -171,7 +172,7 @@ impl SimulatedNetwork {
         self.0.state.with(|it| it.cuts.clear());
     }
 
-    fn send(&self, from: NodeId, to: NodeId, lane: Lane, message: Bytes) {
+    fn send(&self, from: NodeId, to: NodeId, lane: TransportLane, message: Bytes) {
         self.0.state.with(|state| {
             let is_local = from == to;
             let is_lost = state.chance.hits(state.loss) || state.cuts.contains(&(from, to));

@@ -6,15 +6,15 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use cluster::request::Trace;
-use cluster::slots::Slot;
+use cluster::slots::HashSlot;
 use entity::digest::{hex, sha256};
 use entity::{Caller, Id, Key, Problem, ProblemClass, RequestContext, Time};
 use futures::future::join_all;
-use gateway::driver::{Driver, RequestScope};
+use gateway::driver::{OperationDriver, RequestScope};
 use gateway::idempotency::IdempotencyKey;
-use runtime::clock::Clock;
+use runtime::clock::WallClock;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::cluster::{NodeWorld, NodeWorldPhase};
@@ -66,8 +66,8 @@ async fn operation(number: u64, cx: &RequestContext) -> Result<Vec<u64>, Problem
 
 /// Runs the clients until the faults are over, and then repeats all their requests.
 pub(super) async fn run(world: Rc<NodeWorld>) {
-    let home = Slot::of(&COUNTERS[0].to_bytes());
-    let is_home = |it: &Id| Slot::of(&it.to_bytes()) == home;
+    let home = HashSlot::of(&COUNTERS[0].to_bytes());
+    let is_home = |it: &Id| HashSlot::of(&it.to_bytes()) == home;
     let account = (0..=u128::MAX).map(Id).find(is_home).expect("every slot has ids");
     let client = |name: &str| IdempotentClient {
         world: Rc::clone(&world),
@@ -87,7 +87,7 @@ pub(super) async fn run(world: Rc<NodeWorld>) {
 
 struct ClientClock(runtime::client::Client);
 
-impl Clock for ClientClock {
+impl WallClock for ClientClock {
     fn now(&self) -> Time {
         self.0.now()
     }
@@ -165,7 +165,8 @@ impl IdempotentClient {
             if let Some(client) = self.world.any_client(&mut self.chance) {
                 let context = client.router().peers().context().clone();
                 let ports = ports(self.chance.draw(), Arc::new(ClientClock(client.clone())));
-                let driver = Driver::new(&client, &ports, &config(), &Secret::of(&[0; 32]));
+                let driver =
+                    OperationDriver::new(&client, &ports, &config(), &ClusterSecret::of(&[0; 32]));
                 let scope = RequestScope {
                     caller: Caller::Account(self.account),
                     key: key.clone(),

@@ -6,10 +6,10 @@ use std::time::Duration;
 use cluster::executor::ExecutorLimits;
 use cluster::transport::NodeId;
 use probe::{Knob, Mutant, ProbeConfig};
-use raft::timing::Timing;
+use raft::timing::RaftTiming;
 
 use super::sockets;
-use crate::chance::{Odds, Rng};
+use crate::chance::{Probability, Rng};
 use crate::scenario::Scenario;
 use crate::stir;
 use crate::workloads::catalogue::{self, WorldShape};
@@ -27,7 +27,7 @@ pub struct NodeSeedPlan {
     pub copies: u8,
     pub knobs: ExecutorLimits,
     /// Time and sizes of the groups.
-    pub timing: Timing,
+    pub timing: RaftTiming,
     /// Bytes of a segment of the log.
     pub segment_bytes: u64,
     /// Duration of the fault phase.
@@ -39,7 +39,7 @@ pub struct NodeSeedPlan {
     /// Most commands of one workload during the fault phase.
     pub calls_max: u64,
     /// Probability that a command has an `Idempotency-Key` instead of an id from its node.
-    pub keyed: Odds,
+    pub keyed: Probability,
     /// Whether clients stay with one node each as long as it answers.
     pub are_loyal: bool,
     /// Whether nodes that no quorum needs stay broken for ever.
@@ -106,7 +106,7 @@ impl NodeSeedPlan {
 
     /// Whether the workload of operations runs.
     pub fn has_operations(&self) -> bool {
-        let usual = || Rng::of(self.seed, "whether operations run").hits(Odds(200_000));
+        let usual = || Rng::of(self.seed, "whether operations run").hits(Probability(200_000));
         self.scenario.workloads.as_ref().map_or_else(usual, |it| it.contains(OPERATIONS))
     }
 
@@ -185,9 +185,9 @@ impl NodeSeedPlan {
             are_loyal: Rng::of(seed, "nodes: loyalty").flips(),
             calls_max: scenario.fixed.calls(chance.magnitude(20..=200)),
             keyed: scenario.fixed.keyed(*chance.pick(&[
-                Odds::NEVER,
-                Odds(300_000),
-                Odds(1_000_000),
+                Probability::NEVER,
+                Probability(300_000),
+                Probability(1_000_000),
             ])),
             pull_above_followers: chance.within(256..=290),
             replace_after: Duration::from_millis(chance.magnitude(2_000..=60_000)),
@@ -212,13 +212,13 @@ impl NodeSeedPlan {
     }
 }
 
-fn timing(chance: &mut Rng, scenario: &Scenario) -> Timing {
+fn timing(chance: &mut Rng, scenario: &Scenario) -> RaftTiming {
     let entries = |drawn| scenario.fixed.snapshot_entries.map_or(drawn, u64::from);
-    Timing {
+    RaftTiming {
         snapshot_entries: entries(chance.magnitude(8..=2_000)),
         kept_entries: entries(chance.magnitude(1..=200)),
         append_entries: chance.magnitude(1..=512),
-        ..Timing::default()
+        ..RaftTiming::default()
     }
 }
 
@@ -382,7 +382,7 @@ impl FaultClass {
         }
     }
 
-    fn odds(self) -> Odds {
+    fn odds(self) -> Probability {
         match self {
             Self::BlackOut
             | Self::Wipe
@@ -391,9 +391,9 @@ impl FaultClass {
             | Self::Stall
             | Self::LostTail
             | Self::ThinLink
-            | Self::Drain => Odds(250_000),
-            Self::Split => Odds::NEVER,
-            Self::Delay | Self::SlowSync => Odds(900_000),
+            | Self::Drain => Probability(250_000),
+            Self::Split => Probability::NEVER,
+            Self::Delay | Self::SlowSync => Probability(900_000),
             Self::Loss
             | Self::Drift
             | Self::Skew
@@ -411,7 +411,7 @@ impl FaultClass {
             | Self::Stumble
             | Self::Lose
             | Self::Migrate
-            | Self::Overtake => Odds(500_000),
+            | Self::Overtake => Probability(500_000),
         }
     }
 }
@@ -421,9 +421,9 @@ impl FaultClass {
 pub struct NodeFaultRates {
     on: BTreeSet<FaultClass>,
     /// Messages that are lost.
-    pub loss: Odds,
+    pub loss: Probability,
     /// Messages that do not wait for those of their lane.
-    pub overtaking: Odds,
+    pub overtaking: Probability,
     /// The node whose links have a rate, and that rate in bytes per second.
     pub thin_link: Option<(NodeId, u64)>,
     /// Longest delay of a message, in microseconds.
@@ -435,9 +435,9 @@ pub struct NodeFaultRates {
     /// Largest clock error, in microseconds.
     pub skew_micros: u64,
     /// Share of shutdowns that are graceful, so that the node hands over leadership.
-    pub announced: Odds,
+    pub announced: Probability,
     /// Nodes that are started again with a broken byte in their log, or broken rows.
-    pub rot: Odds,
+    pub rot: Probability,
     /// Mean time between two faults of a class that comes again and again.
     means: Vec<(FaultClass, Duration)>,
 }
@@ -460,11 +460,11 @@ impl NodeFaultRates {
         let fixed = &scenario.fixed;
         let mut odds = |class: FaultClass, max: u64| {
             let drawn = u32::try_from(strength.magnitude(1_000..=max)).expect("at most a million");
-            fixed.odds(class.name(), Odds(drawn))
+            fixed.odds(class.name(), Probability(drawn))
         };
         let (loss, rot) = (odds(FaultClass::Loss, 200_000), odds(FaultClass::Rot, 300_000));
         let overtaking = odds(FaultClass::Overtake, 200_000);
-        let announced = fixed.odds(FaultClass::Announced.name(), Odds(300_000));
+        let announced = fixed.odds(FaultClass::Announced.name(), Probability(300_000));
         let mut micros =
             |class: FaultClass, range| fixed.max_micros(class.name(), strength.magnitude(range));
         let delay_micros = micros(FaultClass::Delay, 500..=40_000);
@@ -487,15 +487,15 @@ impl NodeFaultRates {
         let on: BTreeSet<_> = FaultClass::ALL.into_iter().filter(is_on).collect();
         let has = |class: FaultClass| on.contains(&class);
         Self {
-            loss: if has(FaultClass::Loss) { loss } else { Odds::NEVER },
-            overtaking: if has(FaultClass::Overtake) { overtaking } else { Odds::NEVER },
+            loss: if has(FaultClass::Loss) { loss } else { Probability::NEVER },
+            overtaking: if has(FaultClass::Overtake) { overtaking } else { Probability::NEVER },
             thin_link: has(FaultClass::ThinLink).then(|| thin_link(seed)),
             delay_micros: if has(FaultClass::Delay) { delay_micros } else { QUICK_MICROS },
             sync_micros: if has(FaultClass::SlowSync) { sync_micros } else { QUICK_MICROS },
             drift: if has(FaultClass::Drift) { 20_000 } else { 0 },
             skew_micros: if has(FaultClass::Skew) { skew_micros } else { 0 },
-            announced: if has(FaultClass::Announced) { announced } else { Odds::NEVER },
-            rot: if has(FaultClass::Rot) { rot } else { Odds::NEVER },
+            announced: if has(FaultClass::Announced) { announced } else { Probability::NEVER },
+            rot: if has(FaultClass::Rot) { rot } else { Probability::NEVER },
             means: means.into_iter().filter(|(class, _)| has(*class)).collect(),
             on,
         }
@@ -519,7 +519,7 @@ impl NodeFaultRates {
     /// Makes every shutdown graceful.
     #[must_use]
     pub fn announcing(self) -> Self {
-        Self { announced: Odds(1_000_000), ..self }
+        Self { announced: Probability(1_000_000), ..self }
     }
 
     /// The rates after the fault phase: only clock drift and normal latency remain.

@@ -5,20 +5,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::request::Answer;
+use cluster::request::ShardResponse;
 use cluster::stream::StreamId;
 use cluster::transport::NodeId;
-use entity::operation::Request;
-use entity::registry::Outcome;
-use entity::{Address, Caller, Data, Key, Kind, Offset, Query, Stream, Time};
+use entity::operation::StepRequest;
+use entity::registry::EncodedOutcome;
+use entity::{Caller, Data, EntityAddress, Key, Kind, Offset, Query, Stream, Time};
 use runtime::client::Client;
-use runtime::follow::Event;
+use runtime::follow::StreamReaderEvent;
 use tasks::{NodeContext, Shared};
 use tokio::time::Instant;
 
 use super::fault_injection::true_time;
 use crate::chance::Rng;
-use crate::workloads::counter::{Add, Counter, Log, Total, Totals};
+use crate::workloads::counter::{Add, CounterEntity, CounterTotals, Log, Total};
 
 /// The counters that are read: 0 to this.
 const COUNTERS: u64 = 3;
@@ -46,25 +46,32 @@ pub struct ReaderObservations {
 
 impl ReaderObservations {
     /// Records an acknowledged command to a counter.
-    pub fn added(&mut self, counter: &Address, add: &[u8], now: Time) {
+    pub fn added(&mut self, counter: &EntityAddress, add: &[u8], now: Time) {
         let (Some(counter), Ok(add)) = (u64::from_bytes(&counter.key), Add::decode(add)) else {
             return;
         };
         self.added.entry(counter).or_default().push((now, add.amount));
     }
 
-    fn event(&mut self, node: NodeId, counter: u64, event: Event) -> Result<(), String> {
+    fn event(
+        &mut self,
+        node: NodeId,
+        counter: u64,
+        event: StreamReaderEvent,
+    ) -> Result<(), String> {
         let position = self.positions.get(&(node, counter)).copied();
         let at = |what: &str| format!("node {}, counter {counter}: {what}", node.0);
         match (event, position) {
-            (Event::Begin(begin), _) => {
+            (StreamReaderEvent::Begin(begin), _) => {
                 self.positions.insert((node, counter), begin);
                 Ok(())
             }
-            (Event::Silence, _) => Ok(()),
-            (Event::Gap(before), _) => Err(at(&format!("a gap before {}", before.0))),
-            (Event::Item(offset, _), None) => Err(at(&format!("{} before all", offset.0))),
-            (Event::Item(offset, item), Some(position)) => {
+            (StreamReaderEvent::Silence, _) => Ok(()),
+            (StreamReaderEvent::Gap(before), _) => Err(at(&format!("a gap before {}", before.0))),
+            (StreamReaderEvent::Item(offset, _), None) => {
+                Err(at(&format!("{} before all", offset.0)))
+            }
+            (StreamReaderEvent::Item(offset, item), Some(position)) => {
                 if offset.0 != position.0 + 1 {
                     return Err(at(&format!("{} follows {}", offset.0, position.0)));
                 }
@@ -94,7 +101,12 @@ impl ReaderObservations {
     }
 
     /// Checks the observations once the cluster has settled.
-    pub fn check(&self, nodes: &[NodeId], counter: u64, totals: &Totals) -> Result<(), String> {
+    pub fn check(
+        &self,
+        nodes: &[NodeId],
+        counter: u64,
+        totals: &CounterTotals,
+    ) -> Result<(), String> {
         for (offset, operation) in &totals.log {
             let read = self.items.get(&(counter, Offset(*offset)));
             if read.is_some_and(|it| it != operation) {
@@ -146,7 +158,7 @@ async fn follow(
     counter: u64,
 ) {
     let node = client.router().peers().me();
-    let entity = Address { kind: Counter::TAG, key: counter.to_bytes() };
+    let entity = EntityAddress { kind: CounterEntity::TAG, key: counter.to_bytes() };
     let stream = StreamId { entity, stream: Log::TAG };
     let mut chance = Rng::of(context.seed(), "reader");
     loop {
@@ -176,14 +188,14 @@ async fn ask(
     loop {
         context.sleep(chance.duration(20_000..=500_000)).await;
         let body = Total {}.encoded(entity::Release::NEWEST);
-        let to = Address { kind: Counter::TAG, key: counter.to_bytes() };
-        let request = Request { to, tag: Total::TAG, body };
+        let to = EntityAddress { kind: CounterEntity::TAG, key: counter.to_bytes() };
+        let request = StepRequest { to, tag: Total::TAG, body };
         let asked = true_time(began);
         let answer = client.ask_recent(Caller::Operator, vec![request]).await.pop();
         let answer = answer.expect("one for each question");
-        if let Answer::Outcome(Outcome::Reply(bytes)) = answer {
+        if let ShardResponse::Outcome(EncodedOutcome::Reply(bytes)) = answer {
             readers.with(|it| {
-                let totals = Totals::decode(&bytes).map_err(|error| error.to_string());
+                let totals = CounterTotals::decode(&bytes).map_err(|error| error.to_string());
                 let result = totals.and_then(|totals| it.answered(counter, totals.sum, asked));
                 it.note(result);
             });

@@ -11,7 +11,7 @@ use probe::{Mutant, ProbeReport, setting};
 use simulator::describe;
 use tokio::runtime::{Builder, RngSeed};
 use tokio::task::{JoinHandle, LocalSet};
-use workload::View;
+use workload::SettledWorld;
 
 use super::cluster::{EVENTS_PER_SECOND_MAX, NodeWorld, NodeWorldPhase};
 use super::final_checks::SettledClusterClient;
@@ -20,7 +20,7 @@ use super::readers;
 use super::sockets::workload_state::SocketCounts;
 use crate::case::ObservationOptions;
 use crate::chance::Rng;
-use crate::finding::{Finding, Oracle, Under, Wrong};
+use crate::finding::{Finding, Oracle, Violation, ViolationContext};
 use crate::timeline::Timeline;
 use crate::workloads::counter::Total;
 
@@ -243,7 +243,7 @@ fn check(world: &Rc<NodeWorld>, runtime: &tokio::runtime::Runtime, tasks: &Local
     let Some(client) = world.any_client(&mut chance) else { return };
     let mut gate = SettledClusterClient { runtime, tasks, client };
     for crew in &mut std::mem::take(&mut *world.crews.borrow_mut()) {
-        let view = &mut View::of(&mut gate);
+        let view = &mut SettledWorld::of(&mut gate);
         if let Err(what) = crew.workload.check(view) {
             world.blame(Oracle::Workload(crew.name).finds(what));
         } else if crew.name == "counter"
@@ -254,7 +254,7 @@ fn check(world: &Rc<NodeWorld>, runtime: &tokio::runtime::Runtime, tasks: &Local
     }
 }
 
-fn check_readers(world: &NodeWorld, view: &mut View<'_>) -> Result<(), Wrong> {
+fn check_readers(world: &NodeWorld, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
     let nodes: Vec<_> = world.going().into_keys().collect();
     for counter in readers::counters() {
         let totals = view.ask(&counter, &Total {})?;

@@ -7,11 +7,11 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use cluster::request::Answer;
+use cluster::request::ShardResponse;
 use entity::Data;
-use entity::registry::Outcome;
+use entity::registry::EncodedOutcome;
 use runtime::client::Client;
-use runtime::reads::{Consistency, Reads, SessionStamp};
+use runtime::reads::{Consistency, ReadSession, SessionStamp};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout};
 use workload::Call;
@@ -20,7 +20,7 @@ use super::cluster::{NodeWorld, NodeWorldPhase};
 use super::load::attempt;
 use crate::chance::Rng;
 use crate::finding::Oracle;
-use crate::workloads::counter::{Add, Total, Totals};
+use crate::workloads::counter::{Add, CounterTotals, Total};
 
 /// Cause and effect. No workload uses these counters.
 const PAIRS: [[u64; 2]; 2] = [[9_000, 9_001], [9_002, 9_003]];
@@ -88,7 +88,7 @@ impl SessionClient {
         while self.pause(100_000).await {
             let bound = self.chance.flips().then(|| self.chance.duration(0..=2_000_000));
             let (total, asked) = (Call::query(&counter, &Total {}), Instant::now());
-            let answer = self.ask::<Totals>(Consistency::Eventual(bound), &total).await;
+            let answer = self.ask::<CounterTotals>(Consistency::Eventual(bound), &total).await;
             let Some((totals, reads)) = answer else { continue };
             let age = reads.age();
             let is_due = |it: &&(u64, Instant, u64)| it.0 == counter && it.1 + age < asked;
@@ -115,7 +115,7 @@ impl SessionClient {
     }
 
     async fn sum(&mut self, counter: u64) -> Option<u64> {
-        self.in_session::<Totals>(&Call::query(&counter, &Total {})).await.map(|it| it.sum)
+        self.in_session::<CounterTotals>(&Call::query(&counter, &Total {})).await.map(|it| it.sum)
     }
 
     async fn in_session<R: Data>(&mut self, call: &Call) -> Option<R> {
@@ -124,18 +124,23 @@ impl SessionClient {
         Some(reply)
     }
 
-    async fn ask<R: Data>(&mut self, consistency: Consistency, call: &Call) -> Option<(R, Reads)> {
+    async fn ask<R: Data>(
+        &mut self,
+        consistency: Consistency,
+        call: &Call,
+    ) -> Option<(R, ReadSession)> {
         let stays = |it: &Client| !it.router().peers().context().is_over();
         let client = self.client.take().filter(stays).filter(|_| self.chance.below(50) > 0);
         let client = client.or_else(|| self.world.any_client(&mut self.chance))?;
         self.client = Some(client.clone());
-        let (reads, call) = (Reads::new(client.node(), consistency), call.clone());
+        let (reads, call) = (ReadSession::new(client.node(), consistency), call.clone());
         // As a task of the node, which is suspended and ends with it.
         let asking = client.router().peers().context().clone().spawn(reads.scope(async move {
-            Reads::allow_replicas();
+            ReadSession::allow_replicas();
             attempt(&client, &call, None).await
         }));
-        let Answer::Outcome(Outcome::Reply(bytes)) = timeout(TIMEOUT, asking).await.ok()?.ok()?
+        let ShardResponse::Outcome(EncodedOutcome::Reply(bytes)) =
+            timeout(TIMEOUT, asking).await.ok()?.ok()?
         else {
             return None;
         };

@@ -1,20 +1,20 @@
 //! A bank: what one account pays, others get or it gets back. No money is made or lost.
 
 use entity::builtin::prelude::*;
-use workload::{Call, Done, View, Workload, Wrong, holds};
+use workload::{Call, CallOutcome, SettledWorld, Violation, Workload, holds};
 
 use crate::chance::Rng;
 
 /// An account of the bank.
 #[data]
 #[derive(Default)]
-pub struct Vault {
+pub struct BankAccount {
     is_open: bool,
     money: u64,
 }
 
 #[actor("sim.vault", key = u64, id = 60_002)]
-impl Vault {
+impl BankAccount {
     /// Opens a vault with some money in it.
     #[command(1)]
     fn found(&mut self, _: &mut Context, money: u64) {
@@ -99,12 +99,12 @@ impl Workload for BankWorkload {
         Some(Call::command(&payer, &pay))
     }
 
-    fn learn(&mut self, _: usize, _: &Done) -> Result<(), String> {
+    fn learn(&mut self, _: usize, _: &CallOutcome) -> Result<(), String> {
         Ok(())
     }
 
     /// The violation names no key, since only the sum can be checked.
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let mut sum = 0;
         for vault in 0..self.vaults {
             sum += view.ask(&vault, &Balance {})?;

@@ -8,17 +8,17 @@ use entity::Kind;
 use entity::registry::Registry;
 use entity::sealing::Sealer;
 use entity::service::registry as registry_of;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use workload::Workload;
 
 use super::WorkloadDriver;
-use super::bank::{BankWorkload, Vault};
-use super::counter::{Counter, CounterWorkload};
-use super::letters::{DeadLetterWorkload, Listener, Writer};
-use super::order::{Courier, OrderingWorkload};
-use super::register::{Register, RegisterWorkload};
+use super::bank::{BankAccount, BankWorkload};
+use super::counter::{CounterEntity, CounterWorkload};
+use super::letters::{DeadLetterWorkload, LetterReceiver, LetterSender};
+use super::order::{OrderingPeer, OrderingWorkload};
+use super::register::{RegisterEntity, RegisterWorkload};
 use super::wakes::{Alarm, AlarmWorkload};
-use crate::chance::{Odds, Rng};
+use crate::chance::{Probability, Rng};
 use crate::scenario::Scenario;
 
 /// The workloads that a seed draws from the stream of its plan. The list is closed: one more would shift all that is
@@ -27,7 +27,7 @@ pub const FIRST: [&str; 9] =
     ["accounts", "bank", "counter", "feeds", "follows", "letters", "posts", "register", "wakes"];
 
 /// Probability that a seed includes the workload of a later service.
-const LATER: Odds = Odds(100_000);
+const LATER: Probability = Probability(100_000);
 
 /// The properties of a world that workloads need.
 #[derive(Clone, Copy, Debug)]
@@ -52,7 +52,7 @@ fn later() -> impl Iterator<Item = &'static str> {
 /// The workloads of a seed: some of `first`, drawn from the stream of its plan, and some of later services.
 pub fn draw(seed: u64, chance: &mut Rng, first: &[&'static str]) -> Vec<&'static str> {
     let one = *chance.pick(first);
-    let others = first.iter().filter(|it| **it != one && chance.hits(Odds(200_000)));
+    let others = first.iter().filter(|it| **it != one && chance.hits(Probability(200_000)));
     let mut drawn: Vec<_> = std::iter::once(one).chain(others.copied()).collect();
     drawn.extend(later().filter(|it| Rng::of(seed, &format!("whether {it} runs")).hits(LATER)));
     drawn
@@ -66,14 +66,14 @@ pub fn draw(seed: u64, chance: &mut Rng, first: &[&'static str]) -> Vec<&'static
 /// When the number is outside of its range.
 pub fn registry(shape: &WorldShape) -> Registry {
     let mut registry = registry_of(&actors::services());
-    registry.add::<Counter>();
-    registry.add::<Vault>();
-    registry.add::<Register>();
-    registry.add::<Writer>();
-    registry.add::<Listener>();
+    registry.add::<CounterEntity>();
+    registry.add::<BankAccount>();
+    registry.add::<RegisterEntity>();
+    registry.add::<LetterSender>();
+    registry.add::<LetterReceiver>();
     registry.add::<Alarm>();
-    registry.add::<Courier>();
-    registry.add::<cluster::meta::Meta>();
+    registry.add::<OrderingPeer>();
+    registry.add::<cluster::meta::MetaEntity>();
     registry.settings = settings(shape);
     registry.settings.sealer = Sealer::new(&[[1; 32]]);
     registry
@@ -81,14 +81,14 @@ pub fn registry(shape: &WorldShape) -> Registry {
 
 /// Whether messages to a kind may become dead letters. The workload `letters` counts its own.
 pub fn allows_dead_letters(kind: u16) -> bool {
-    kind == Listener::TAG
+    kind == LetterReceiver::TAG
 }
 
 /// Longer than the clients run.
 const TIMEOUT_MINUTES: u64 = 10;
 
-fn settings(shape: &WorldShape) -> Settings {
-    let mut settings = Settings::default();
+fn settings(shape: &WorldShape) -> SettingValues {
+    let mut settings = SettingValues::default();
     let set = settings.set::<PullAboveFollowers>(shape.pull_above_followers);
     set.expect("the plan keeps to the range");
     settings.set::<PublicFeed>(shape.has_public_feed.into()).expect("within the range");

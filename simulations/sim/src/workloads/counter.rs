@@ -3,14 +3,17 @@
 use std::collections::BTreeMap;
 
 use entity::builtin::prelude::*;
-use workload::{Call, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, SettledWorld, Violation, ViolationContext,
+    Workload, holds,
+};
 
 use crate::chance::Rng;
 
 /// A sum of additions.
 #[data]
 #[derive(Default)]
-pub struct Counter {
+pub struct CounterEntity {
     sum: u64,
 }
 
@@ -32,7 +35,7 @@ refusals! {
 }
 
 #[actor("sim.counter", key = u64, id = 60_001, tables(Added), streams(Log))]
-impl Counter {
+impl CounterEntity {
     /// Adds. Every seventh operation is refused after everything has been written.
     #[command(1)]
     fn add(&mut self, cx: &mut Context, operation: u64, amount: u64) -> Result<u64, AddError> {
@@ -44,16 +47,16 @@ impl Counter {
     }
 
     #[query(1)]
-    fn total(&self, cx: &Context) -> Totals {
+    fn total(&self, cx: &Context) -> CounterTotals {
         let log = cx.read::<Log>(Offset(0), 1_000);
         let log = log.into_iter().map(|(offset, operation)| (offset.0, operation)).collect();
-        Totals { sum: self.sum, added: cx.scan_all::<Added>(1_000), log }
+        CounterTotals { sum: self.sum, added: cx.scan_all::<Added>(1_000), log }
     }
 }
 
 /// A sum and what it is made of.
 #[data]
-pub struct Totals {
+pub struct CounterTotals {
     pub sum: u64,
     /// Operations, and how often each was counted.
     pub added: Vec<(u64, u64)>,
@@ -68,7 +71,7 @@ pub struct CounterWorkload {
     counters: u64,
     operations: u64,
     pending: PendingOperations<(u64, Add)>,
-    fates: BTreeMap<u64, BTreeMap<u64, (u64, Fate)>>,
+    fates: BTreeMap<u64, BTreeMap<u64, (u64, OperationFate)>>,
 }
 
 impl CounterWorkload {
@@ -96,14 +99,14 @@ impl Workload for CounterWorkload {
         Some(Call::command(&counter, &add))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let (counter, add) = self.pending.end(client);
-        let fate = (add.amount, Fate::of(done));
+        let fate = (add.amount, OperationFate::of(done));
         self.fates.entry(counter).or_default().insert(add.operation, fate);
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for (counter, operations) in &self.fates {
             view.ask(counter, &Total {})
                 .and_then(|totals| check_totals(totals, operations))
@@ -113,8 +116,11 @@ impl Workload for CounterWorkload {
     }
 }
 
-fn check_totals(totals: Totals, operations: &BTreeMap<u64, (u64, Fate)>) -> Result<(), String> {
-    let Totals { sum, added, log } = totals;
+fn check_totals(
+    totals: CounterTotals,
+    operations: &BTreeMap<u64, (u64, OperationFate)>,
+) -> Result<(), String> {
+    let CounterTotals { sum, added, log } = totals;
     let counts: BTreeMap<u64, u64> = added.into_iter().collect();
     for (operation, (_, fate)) in operations {
         let count = counts.get(operation).copied().unwrap_or(0);

@@ -7,19 +7,22 @@ use cluster::operator::{ListDeadLetters, ListPendingWork, ManageEntityError};
 use cluster::slots::ShardId;
 use entity::Kind;
 use entity::builtin::prelude::*;
-use workload::{Call, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, SettledWorld, Violation, ViolationContext,
+    Workload, holds,
+};
 
 use crate::chance::Rng;
 
 /// A sender that does not handle refusals.
 #[data]
 #[derive(Default)]
-pub struct Writer {
+pub struct LetterSender {
     told: u64,
 }
 
 #[actor("sim.writer", key = u64, id = 60_005)]
-impl Writer {
+impl LetterSender {
     /// Sends a message to the listener `to`.
     #[command(1)]
     fn tell(&mut self, cx: &mut Context, operation: u64, to: u64) -> u64 {
@@ -32,7 +35,7 @@ impl Writer {
 /// A receiver, which counts its messages in a table.
 #[data]
 #[derive(Default)]
-pub struct Listener {}
+pub struct LetterReceiver {}
 
 tables! {
     /// The count of each received message.
@@ -61,7 +64,7 @@ fn has_timer(listener: u64) -> bool {
 }
 
 #[actor("sim.listener", key = u64, id = 60_006, tables(Heard))]
-impl Listener {
+impl LetterReceiver {
     #[command(1)]
     fn hear(&mut self, cx: &mut Context, operation: u64) -> Result<(), HearError> {
         let is_sound = has_timer(cx.key()) && *cx.caller() != Caller::Itself;
@@ -75,14 +78,14 @@ impl Listener {
     }
 
     #[query(1)]
-    fn recall(&self, cx: &Context) -> Recalled {
-        Recalled { heard: cx.scan_all::<Heard>(1_000) }
+    fn recall(&self, cx: &Context) -> HandledMessages {
+        HandledMessages { heard: cx.scan_all::<Heard>(1_000) }
     }
 }
 
 /// The messages that a listener has handled.
 #[data]
-pub struct Recalled {
+pub struct HandledMessages {
     /// The count of each operation.
     pub heard: Vec<(u64, u64)>,
 }
@@ -96,7 +99,7 @@ pub struct DeadLetterWorkload {
     operations: u64,
     pending: PendingOperations<(u64, u64, u64)>,
     /// Sender, receiver and fate of each message.
-    told: BTreeMap<u64, (u64, u64, Fate)>,
+    told: BTreeMap<u64, (u64, u64, OperationFate)>,
 }
 
 impl DeadLetterWorkload {
@@ -113,7 +116,7 @@ impl DeadLetterWorkload {
     }
 
     /// The count of dead letters for each message.
-    fn letters(&self, view: &mut View<'_>) -> Result<BTreeMap<u64, u64>, String> {
+    fn letters(&self, view: &mut SettledWorld<'_>) -> Result<BTreeMap<u64, u64>, String> {
         let mut letters = BTreeMap::new();
         for shard in (0..self.shards).map(ShardId) {
             let mut after = None;
@@ -137,10 +140,10 @@ impl DeadLetterWorkload {
     /// Each message that a quarantined listener has not handled is parked, or has found no room and is a dead letter.
     fn check_quarantines(
         &self,
-        view: &mut View<'_>,
+        view: &mut SettledWorld<'_>,
         heard: &BTreeMap<(u64, u64), u64>,
         letters: &BTreeMap<u64, u64>,
-    ) -> Result<(), Wrong> {
+    ) -> Result<(), Violation> {
         let (mut has_waiting, mut has_dead) = (false, false);
         for listener in (0..self.listeners).filter(|it| is_ill(*it)) {
             let told = self.told.iter().filter(|(_, it)| it.1 == listener);
@@ -159,8 +162,8 @@ impl DeadLetterWorkload {
     }
 }
 
-fn waiting_count(view: &mut View<'_>, listener: u64) -> Result<usize, String> {
-    let (kind, key) = (Listener::NAME.to_owned(), listener.to_string());
+fn waiting_count(view: &mut SettledWorld<'_>, listener: u64) -> Result<usize, String> {
+    let (kind, key) = (LetterReceiver::NAME.to_owned(), listener.to_string());
     let (mut list, mut count) = (ListPendingWork { kind, key, after: None }, 0);
     let shard = match view.ask_or_refusal(&ShardId(0), &list)? {
         Err(ManageEntityError::OtherShard { shard }) => ShardId(shard),
@@ -188,13 +191,13 @@ impl Workload for DeadLetterWorkload {
         Some(Call::command(&writer, &Tell { operation: self.operations, to }))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let (operation, writer, to) = self.pending.end(client);
-        self.told.insert(operation, (writer, to, Fate::of(done)));
+        self.told.insert(operation, (writer, to, OperationFate::of(done)));
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let mut heard = BTreeMap::new();
         for listener in 0..self.listeners {
             for (operation, count) in view.ask(&listener, &Recall {})?.heard {

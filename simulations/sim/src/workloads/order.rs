@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use entity::builtin::prelude::*;
-use workload::{Call, Done, Under, View, Workload, Wrong, holds};
+use workload::{Call, CallOutcome, SettledWorld, Violation, ViolationContext, Workload, holds};
 
 use crate::chance::Rng;
 
@@ -16,7 +16,7 @@ const REPEAT_AFTER: Duration = Duration::from_millis(700);
 /// Sends numbered messages, and checks those of others.
 #[data]
 #[derive(Default)]
-pub struct Courier {
+pub struct OrderingPeer {
     sent: u64,
     /// Wake-ups that were set and have not come.
     awaited: i64,
@@ -28,7 +28,7 @@ tables! {
 }
 
 #[actor("sim.courier", key = u64, id = 60_007, tables(Received))]
-impl Courier {
+impl OrderingPeer {
     /// Sends the next number to all couriers, now and once more later.
     #[command(1)]
     fn dispatch(&mut self, cx: &mut Context, is_repeat: bool) {
@@ -54,9 +54,9 @@ impl Courier {
     }
 
     #[query(1)]
-    fn review(&self, cx: &Context) -> Reviewed {
+    fn review(&self, cx: &Context) -> OrderingCounts {
         let received = (0..COURIERS).map(|it| cx.get::<Received>(&it).unwrap_or(0)).collect();
-        Reviewed { sent: self.sent, awaited: self.awaited, received }
+        OrderingCounts { sent: self.sent, awaited: self.awaited, received }
     }
 }
 
@@ -69,7 +69,7 @@ refusals! {
 
 /// The message counts of a courier.
 #[data]
-pub struct Reviewed {
+pub struct OrderingCounts {
     sent: u64,
     awaited: i64,
     /// By sender.
@@ -89,11 +89,11 @@ impl Workload for OrderingWorkload {
         Some(Call::command(&chance.below(COURIERS), &Dispatch { is_repeat: false }))
     }
 
-    fn learn(&mut self, _: usize, _: &Done) -> Result<(), String> {
+    fn learn(&mut self, _: usize, _: &CallOutcome) -> Result<(), String> {
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let all =
             (0..COURIERS).map(|it| view.ask(&it, &Review {})).collect::<Result<Vec<_>, _>>()?;
         let sent: Vec<_> = all.iter().map(|it| it.sent).collect();

@@ -3,21 +3,23 @@
 use std::collections::BTreeMap;
 
 use entity::builtin::prelude::*;
-use workload::oracles::history::{History, Observed, OperationIndex};
+use workload::oracles::history::{ObservedAnswer, OperationHistory, OperationIndex};
 use workload::oracles::linear::{self, OPERATIONS_MAX};
-use workload::oracles::register::{Register as Model, RegisterReply, RegisterRequest};
-use workload::{Call, Done, PendingOperations, Under, View, Workload, Wrong};
+use workload::oracles::register::{RegisterReply, RegisterRequest, RegisterSpecification};
+use workload::{
+    Call, CallOutcome, PendingOperations, SettledWorld, Violation, ViolationContext, Workload,
+};
 
-use crate::chance::{Odds, Rng};
+use crate::chance::{Probability, Rng};
 
 #[data]
 #[derive(Copy, Default)]
-pub struct Register {
+pub struct RegisterEntity {
     value: u64,
 }
 
 #[actor("sim.register", key = u64, id = 60_003)]
-impl Register {
+impl RegisterEntity {
     #[command(1)]
     fn write(&mut self, _: &mut Context, value: u64) {
         self.value = value;
@@ -68,7 +70,7 @@ struct RegisterCall {
 /// The observed history of a register.
 #[derive(Debug, Default)]
 struct RegisterHistory {
-    history: History<Model>,
+    history: OperationHistory<RegisterSpecification>,
     /// The value in the latest answer.
     value: u64,
 }
@@ -89,7 +91,7 @@ impl RegisterWorkload {
     /// Draws the next request. Swaps expect the value seen last, so half of them fail where others
     /// write too.
     fn ask(&mut self, client: usize, seen: u64, chance: &mut Rng) -> RegisterRequest {
-        if client < self.readers || chance.hits(Odds(300_000)) {
+        if client < self.readers || chance.hits(Probability(300_000)) {
             return RegisterRequest::Read;
         }
         self.values += 1;
@@ -112,7 +114,7 @@ fn call(register: u64, asked: RegisterRequest) -> Call {
 }
 
 /// Decodes an answer into the reply and the register's resulting value.
-fn said(asked: RegisterRequest, done: &Done) -> Option<(RegisterReply, u64)> {
+fn said(asked: RegisterRequest, done: &CallOutcome) -> Option<(RegisterReply, u64)> {
     match asked {
         RegisterRequest::Read => done.reply().map(|value| (RegisterReply::Value(value), value)),
         RegisterRequest::Write(value) | RegisterRequest::Swap { to: value, .. } => {
@@ -139,23 +141,23 @@ impl Workload for RegisterWorkload {
         Some(call(register, asked))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let RegisterCall { register, asked, place } = self.pending.end(client);
         let known = self.known.entry(register).or_default();
         if let Some((said, value)) = said(asked, done) {
-            known.history.end(place, Observed::Reply(said));
+            known.history.end(place, ObservedAnswer::Reply(said));
             known.value = value;
-        } else if matches!(done, Done::Refusal(_)) {
-            known.history.end(place, Observed::Refusal);
+        } else if matches!(done, CallOutcome::Refusal(_)) {
+            known.history.end(place, ObservedAnswer::Refusal);
         }
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for (register, RegisterHistory { history, .. }) in &mut self.known {
             let place = history.begin(self.clients, RegisterRequest::Read);
             let value = view.ask(register, &Look {}).under(register)?;
-            history.end(place, Observed::Reply(RegisterReply::Value(value)));
+            history.end(place, ObservedAnswer::Reply(RegisterReply::Value(value)));
             let checked = linear::check(&0, history);
             checked.map_err(|fault| format!("register {register}: {fault}")).under(register)?;
         }

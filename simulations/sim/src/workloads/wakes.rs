@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use entity::builtin::prelude::*;
-use workload::{Call, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
+use workload::{
+    Call, CallOutcome, OperationFate, PendingOperations, SettledWorld, Violation, ViolationContext,
+    Workload, holds,
+};
 
 use crate::chance::Rng;
 
@@ -79,7 +82,7 @@ pub struct AlarmWorkload {
     after_millis: u64,
     operations: u64,
     pending: PendingOperations<(u64, Set)>,
-    set: BTreeMap<u64, Vec<(Set, Fate)>>,
+    set: BTreeMap<u64, Vec<(Set, OperationFate)>>,
 }
 
 impl AlarmWorkload {
@@ -109,13 +112,13 @@ impl Workload for AlarmWorkload {
         Some(Call::command(&alarm, &set))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         let (alarm, set) = self.pending.end(client);
-        self.set.entry(alarm).or_default().push((set, Fate::of(done)));
+        self.set.entry(alarm).or_default().push((set, OperationFate::of(done)));
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for (alarm, set) in &self.set {
             view.ask(alarm, &Rung {}).and_then(|rung| check_rings(rung.rings, set)).under(alarm)?;
         }
@@ -123,7 +126,7 @@ impl Workload for AlarmWorkload {
     }
 }
 
-fn check_rings(rings: Vec<(u64, RingCount)>, set: &[(Set, Fate)]) -> Result<(), String> {
+fn check_rings(rings: Vec<(u64, RingCount)>, set: &[(Set, OperationFate)]) -> Result<(), String> {
     let rung: BTreeMap<_, _> = rings.into_iter().collect();
     for (Set { operation, times, .. }, fate) in set {
         let RingCount { count, early } = rung.get(operation).copied().unwrap_or_default();

@@ -1,7 +1,7 @@
 //! Clients of a node that is isolated, is slow or has been idle.
 
 use centrifugo::Centrifugo;
-use cluster::request::{Answer, Failure};
+use cluster::request::{ShardFailure, ShardResponse};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use config::Config;
@@ -17,7 +17,7 @@ use simulations::nodes::sockets::actions::ActionOutcome;
 use simulations::nodes::sockets::http;
 use simulations::nodes::sockets::pipe::{PipeBehavior, PipeFailure, SimulatedPipe};
 use simulations::nodes::sockets::workload_state::SimulatedGateway;
-use simulations::workloads::counter::Totals;
+use simulations::workloads::counter::CounterTotals;
 use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
@@ -33,7 +33,7 @@ fn commands_wait_for_an_id_no_longer_than_their_deadline() {
         cluster.isolate(node);
         let writes = join_all([cluster.try_write(node), cluster.try_write(node)]);
         let answers = timeout(REQUEST_DEADLINE + SECOND, writes).await.unwrap();
-        assert_eq!(answers, vec![Answer::Failure(Failure::Moved); 2]);
+        assert_eq!(answers, vec![ShardResponse::Failure(ShardFailure::Moved); 2]);
     });
 }
 
@@ -84,7 +84,7 @@ fn answers_cached_during_an_earlier_subscription_are_not_served() {
             for _ in 0..2 {
                 let query = total_query();
                 let answers = cluster.node(reader).client.ask_recent(Caller::Operator, query).await;
-                assert_eq!(reply::<Totals>(&answers[0]).sum, sum);
+                assert_eq!(reply::<CounterTotals>(&answers[0]).sum, sum);
                 sleep(SECOND / 2).await;
             }
             // An unused subscription ends after ten seconds, and the leader forgets it after five more.

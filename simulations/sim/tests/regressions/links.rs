@@ -1,9 +1,9 @@
 //! Replicas behind thin links.
 
-use cluster::record::{Fence, Record, Write};
+use cluster::record::{Fence, Record, RowWrite};
 use entity::Time;
 use probe::Mutant;
-use raft::group::Group;
+use raft::group::RaftGroup;
 use tokio::time::{sleep, timeout};
 
 use super::rig::{SECOND, SHARD, ScriptedCluster, assert_kills, assert_passes, until};
@@ -13,13 +13,13 @@ const BYTES_PER_SECOND: u16 = 50_000;
 
 /// Lets the last replica fall behind by entries that its link needs this many seconds for. Returns the leader's member
 /// and its own.
-async fn fall_behind(cluster: &ScriptedCluster, seconds: u32) -> [Group; 2] {
+async fn fall_behind(cluster: &ScriptedCluster, seconds: u32) -> [RaftGroup; 2] {
     let [leader, _, distant] = cluster.replicas;
     let groups = [leader, distant].map(|it| cluster.group(it, SHARD).unwrap());
     cluster.block(leader, distant, SHARD);
     // Its fence is refused, so it is replicated and changes no rows.
     let value = Some(vec![0; BYTES_PER_SECOND.into()].into());
-    let writes = vec![Write { key: "key".into(), value }];
+    let writes = vec![RowWrite { key: "key".into(), value }];
     let record = Record { fence: Fence::default(), time: Time(0), writes };
     for _ in 0..seconds {
         groups[0].propose(record.encode().into(), |_| {}).await;

@@ -1,6 +1,6 @@
 //! Scripts for migrations of a shard between Raft groups, and for quorum reads.
 
-use cluster::backup::Position;
+use cluster::backup::LogPosition;
 use cluster::meta::groups::{Migrate, MigrationStep, ShardGroupPlacement};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
@@ -10,7 +10,7 @@ use futures::FutureExt;
 use probe::{Mutant, Point};
 use runtime::changes::ChangeFeed;
 use runtime::meta;
-use simulations::workloads::counter::Totals;
+use simulations::workloads::counter::CounterTotals;
 use tokio::time::{sleep, timeout};
 
 use super::rig::{
@@ -43,8 +43,10 @@ impl ScriptedCluster {
 
     async fn sum(&self, node: NodeId) -> u64 {
         let total = total_query();
-        reply::<Totals>(&self.node(node).client.ask(Caller::Operator, total).boxed_local().await[0])
-            .sum
+        reply::<CounterTotals>(
+            &self.node(node).client.ask(Caller::Operator, total).boxed_local().await[0],
+        )
+        .sum
     }
 }
 
@@ -76,7 +78,7 @@ fn writes_during_migrations_count_once_and_reach_a_feed() {
 }
 
 /// Reads a feed to its end, and counts the records that change an entity.
-async fn count_writes(feed: &ChangeFeed, position: &mut Position) -> u64 {
+async fn count_writes(feed: &ChangeFeed, position: &mut LogPosition) -> u64 {
     let mut count = 0;
     loop {
         let (records, next) = feed.records(*position).await.unwrap().unwrap();
@@ -84,7 +86,7 @@ async fn count_writes(feed: &ChangeFeed, position: &mut Position) -> u64 {
             return count;
         }
         let is_entity =
-            |it: &cluster::record::Write| cluster::storage::entity_of(&it.key).is_some();
+            |it: &cluster::record::RowWrite| cluster::storage::entity_of(&it.key).is_some();
         count += records.iter().filter(|it| it.writes.iter().any(is_entity)).count() as u64;
     }
 }

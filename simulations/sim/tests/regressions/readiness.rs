@@ -2,7 +2,7 @@
 
 use cluster::slots::META;
 use cluster::transport::NodeId;
-use runtime::readiness::{NotReady, Unready};
+use runtime::readiness::{NodeUnreadyReason, ReplicaUnreadyReason};
 use tokio::time::sleep;
 
 use super::rig::{SECOND, SHARD, ScriptedCluster, assert_passes, throughout, until};
@@ -15,7 +15,7 @@ fn run_ready(nodes: u32, script: impl AsyncFn(ScriptedCluster)) {
     });
 }
 
-fn readiness(cluster: &ScriptedCluster, node: NodeId) -> Result<(), NotReady> {
+fn readiness(cluster: &ScriptedCluster, node: NodeId) -> Result<(), NodeUnreadyReason> {
     cluster.node(node).node.readiness()
 }
 
@@ -38,7 +38,8 @@ fn a_node_with_a_new_disk_is_ready_only_when_no_group_needs_the_old_one() {
             for shard in [SHARD, META] {
                 let mut groups =
                     cluster.nodes().into_iter().filter_map(|it| cluster.group(it, shard));
-                let status = groups.find(raft::group::Group::believes_to_lead).unwrap().status();
+                let status =
+                    groups.find(raft::group::RaftGroup::believes_to_lead).unwrap().status();
                 assert!(status.voters.iter().all(|it| it.node != old.0), "{status:?}");
                 assert!(status.voters.len() == 3 && !status.is_changing, "{status:?}");
             }
@@ -67,7 +68,8 @@ fn a_node_is_not_ready_while_its_replica_is_behind() {
         let [leader, _, node] = cluster.replicas;
         cluster.block(leader, node, SHARD);
         cluster.write(leader).await;
-        let behind = Err(NotReady::Shards([(Unready::Behind, vec![SHARD])].into()));
+        let behind =
+            Err(NodeUnreadyReason::Shards([(ReplicaUnreadyReason::Behind, vec![SHARD])].into()));
         throughout(5 * SECOND, "a short lag is tolerated", &|| are_all_ready(&cluster)).await;
         until("it is behind", &|| readiness(&cluster, node) == behind).await;
         throughout(5 * SECOND, "it stays so", &|| readiness(&cluster, node) == behind).await;
@@ -105,7 +107,10 @@ fn a_node_with_a_stalled_disk_is_not_ready_and_hands_over() {
         cluster.write(leader).await;
         let copies = cluster.node(leader).node.report().await.copies;
         assert!(copies[0].lag > 0, "{copies:?}");
-        until("it is noticed", &|| readiness(&cluster, leader) == Err(NotReady::DiskStalled)).await;
+        until("it is noticed", &|| {
+            readiness(&cluster, leader) == Err(NodeUnreadyReason::DiskStalled)
+        })
+        .await;
         until("another node leads", &|| cluster.leads(heir, SHARD)).await;
         assert_eq!(cluster.write(heir).await, 3);
         assert_eq!(readiness(&cluster, heir), Ok(()));

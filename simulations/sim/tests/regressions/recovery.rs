@@ -12,7 +12,7 @@ use runtime::meta;
 use tokio::time::{sleep, timeout};
 use wal::folder::Folder;
 use wal::memory::MemoryFolder;
-use wal::{Options, Write};
+use wal::{WalOptions, WalWrite};
 
 use super::rig::{SECOND, SHARD, ScriptedCluster, assert_kills, assert_passes, throughout, until};
 
@@ -21,17 +21,18 @@ fn a_segment_stays_until_its_purge_is_durable() {
     probe::assert_kills(Mutant::SegmentFreedEarly, || {
         let open = |folder: MemoryFolder| {
             let folder: Arc<dyn Folder> = Arc::new(folder);
-            wal::open(&folder, &Options { segment_bytes: 1_000, ..Options::new(0) }, || {}).unwrap()
+            wal::open(&folder, &WalOptions { segment_bytes: 1_000, ..WalOptions::new(0) }, || {})
+                .unwrap()
         };
         let folder = MemoryFolder::default();
         let (log, mut writer, _) = open(folder.clone());
         let submit = |write| log.submit(vec![(0, write)], Box::new(drop)).unwrap();
         for first in 0..4 {
-            submit(Write::Append { first, entries: vec![vec![1; 1_000].into()] });
+            submit(WalWrite::Append { first, entries: vec![vec![1; 1_000].into()] });
             assert!(writer.write().unwrap());
             if first == 3 {
                 // It arrives during the last fsync, and is never written.
-                submit(Write::Purge { upto: 2, mark: Bytes::new() });
+                submit(WalWrite::Purge { upto: 2, mark: Bytes::new() });
             }
             writer.sync().unwrap();
         }

@@ -2,14 +2,14 @@
 
 use std::cell::Cell;
 
-use cluster::request::Answer;
+use cluster::request::ShardResponse;
 use cluster::transport::NodeId;
 use entity::Caller;
 use futures::FutureExt;
 use futures::future::{join, join_all};
 use probe::{Mutant, Point, Rare};
-use runtime::reads::{Consistency, Reads, SessionStamp};
-use simulations::workloads::counter::Totals;
+use runtime::reads::{Consistency, ReadSession, SessionStamp};
+use simulations::workloads::counter::CounterTotals;
 use tokio::time::sleep;
 
 use super::recovery::lose_acknowledged_write;
@@ -81,7 +81,7 @@ fn a_lagging_replica_answers_no_read_that_needs_newer_rows() {
             assert_eq!(read(&cluster, node, Consistency::Session(None)).await.0, 1);
             sleep(SECOND).await;
             cluster.block(leader, node, SHARD);
-            let writing = Reads::new(&cluster.node(node).node, Consistency::Session(None));
+            let writing = ReadSession::new(&cluster.node(node).node, Consistency::Session(None));
             assert_eq!(writing.scope(cluster.write(node)).await, 2);
             assert_eq!(
                 read(&cluster, node, Consistency::Session(Some(writing.stamp()))).await.0,
@@ -116,7 +116,7 @@ fn a_strong_read_joins_no_catch_up_that_has_begun() {
         let client = &cluster.node(node).client;
         let sum = || async move {
             let answers = client.ask(Caller::Operator, total_query()).boxed_local().await;
-            reply::<Totals>(&answers[0]).sum
+            reply::<CounterTotals>(&answers[0]).sum
         };
         assert_eq!(sum().await, 1);
 
@@ -173,8 +173,8 @@ async fn read_beside_writer(cluster: &ScriptedCluster) -> u32 {
         sleep(pause * (number / WAVE_READS)).await;
         let (least, client) = (acknowledged.get(), &cluster.node(node).client);
         let answers = client.ask(Caller::Operator, total_query()).boxed_local().await;
-        if matches!(answers[0], Answer::Outcome(_)) {
-            let sum = reply::<Totals>(&answers[0]).sum;
+        if matches!(answers[0], ShardResponse::Outcome(_)) {
+            let sum = reply::<CounterTotals>(&answers[0]).sum;
             assert!(sum >= least, "read {sum} after {least} was acknowledged");
             answered.set(answered.get() + 1);
         }
@@ -190,10 +190,10 @@ async fn read(
     consistency: Consistency,
 ) -> (u64, SessionStamp) {
     let running = cluster.node(node);
-    let reads = Reads::new(&running.node, consistency);
+    let reads = ReadSession::new(&running.node, consistency);
     let asking = reads.scope(Box::pin(async {
-        Reads::allow_replicas();
+        ReadSession::allow_replicas();
         running.client.ask(Caller::Operator, total_query()).await
     }));
-    (reply::<Totals>(&asking.await[0]).sum, reads.stamp())
+    (reply::<CounterTotals>(&asking.await[0]).sum, reads.stamp())
 }

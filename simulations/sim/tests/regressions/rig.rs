@@ -9,19 +9,19 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::executor::ExecutorLimits;
 use cluster::meta::api::{Assign, BeginLife, Found, Join};
-use cluster::meta::{Member, NodeRecord};
-use cluster::request::Answer;
+use cluster::meta::{NodeRecord, RaftMember};
+use cluster::request::ShardResponse;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
-use entity::operation::Request;
-use entity::registry::Outcome;
+use entity::operation::StepRequest;
+use entity::registry::EncodedOutcome;
 use entity::{Caller, Release};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use probe::{Mutant, Point, ProbeConfig};
-use raft::group::Group;
-use raft::peers::{Peers, Topic};
-use raft::timing::Timing;
+use raft::group::RaftGroup;
+use raft::peers::{PeerTopic, Peers};
+use raft::timing::RaftTiming;
 use runtime::meta;
 use runtime::node::Node;
 use runtime::router::Router;
@@ -126,7 +126,7 @@ impl ScriptedCluster {
             copies: 3,
             knobs: ExecutorLimits::default(),
             // A replica that catches up passes through every state.
-            timing: Timing { append_entries: 1, ..Timing::default() },
+            timing: RaftTiming { append_entries: 1, ..RaftTiming::default() },
             segment_bytes: 100_000,
             log_bytes_max: u64::MAX,
             ..NodeSeedPlan::of(SEED, &scenario)
@@ -194,11 +194,11 @@ impl ScriptedCluster {
         self.node(node).node.router()
     }
 
-    pub(super) fn group(&self, node: NodeId, shard: ShardId) -> Option<Group> {
+    pub(super) fn group(&self, node: NodeId, shard: ShardId) -> Option<RaftGroup> {
         self.router(node).hosted(shard)?.group
     }
 
-    pub(super) fn member(&self, node: NodeId, shard: ShardId) -> Option<Member> {
+    pub(super) fn member(&self, node: NodeId, shard: ShardId) -> Option<RaftMember> {
         self.group(node, shard).map(|it| it.member())
     }
 
@@ -298,7 +298,7 @@ impl ScriptedCluster {
         through: NodeId,
         node: NodeId,
         shard: ShardId,
-    ) -> Member {
+    ) -> RaftMember {
         let begin = BeginLife { group: shard.0, node };
         meta::once(self.router(through), "life", &begin).boxed_local().await.unwrap()
     }
@@ -316,7 +316,7 @@ impl ScriptedCluster {
     }
 
     /// Adds 1 to the counter 0.
-    pub(super) fn try_write(&self, through: NodeId) -> LocalBoxFuture<'_, Answer> {
+    pub(super) fn try_write(&self, through: NodeId) -> LocalBoxFuture<'_, ShardResponse> {
         let add = request(Call::command(&0, &Add { operation: 1, amount: 1 }));
         self.node(through).client.command(Caller::Operator, None, add).boxed_local()
     }
@@ -334,7 +334,8 @@ async fn deliver(world: Rc<NodeWorld>, links: Rc<RefCell<Links>>) {
     let decoder =
         Peers::new(NodeId(0), NodeContext::new(0, ClockDrift::default()), Arc::new(socket));
     let arrive = |from, to, message: &Bytes| {
-        let request = decoder.receive(from, message.clone()).filter(|it| it.topic == Topic::Raft);
+        let request =
+            decoder.receive(from, message.clone()).filter(|it| it.topic == PeerTopic::Raft);
         let address = request.and_then(|mut it| raft::address(&mut it.body));
         let Links { up, blocked } = &*links.borrow();
         let is_blocked =
@@ -346,17 +347,19 @@ async fn deliver(world: Rc<NodeWorld>, links: Rc<RefCell<Links>>) {
     world.parts.net.carry(&RefCell::default(), arrive).await;
 }
 
-pub(super) fn request(Call { to, tag, body, .. }: Call) -> Request {
-    Request { to, tag, body }
+pub(super) fn request(Call { to, tag, body, .. }: Call) -> StepRequest {
+    StepRequest { to, tag, body }
 }
 
 /// Queries the counter 0.
-pub(super) fn total_query() -> Vec<Request> {
+pub(super) fn total_query() -> Vec<StepRequest> {
     vec![request(Call::query(&0, &Total {}))]
 }
 
-pub(super) fn reply<R: entity::Data>(answer: &Answer) -> R {
-    let Answer::Outcome(Outcome::Reply(bytes)) = answer else { panic!("no reply: {answer:?}") };
+pub(super) fn reply<R: entity::Data>(answer: &ShardResponse) -> R {
+    let ShardResponse::Outcome(EncodedOutcome::Reply(bytes)) = answer else {
+        panic!("no reply: {answer:?}")
+    };
     R::decode(bytes).unwrap()
 }
 

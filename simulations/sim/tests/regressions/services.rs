@@ -8,19 +8,19 @@ use actors::objects::api::{AppendPart, BeginUpload, TakeOver};
 use actors::posts::api::FOLLOWERS_INLINE_MAX;
 use cluster::executor::{Executor, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup};
 use cluster::memory::{MemoryShard, ReadBehavior};
-use cluster::request::{Answer, Request, Trace, Verb};
+use cluster::request::{EntityRequest, RequestKind, ShardResponse, Trace};
 use cluster::sender::CommandIdAllocator;
-use cluster::slots::Directory;
-use entity::registry::Outcome;
+use cluster::slots::SlotDirectory;
+use entity::registry::EncodedOutcome;
 use entity::service::registry;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use entity::{Command, Id, Release, Time};
 use probe::{Mutant, assert_kills};
 use simulations::chance::Rng;
 use simulations::golden::script::perform;
 use simulations::world::cluster::BEGINNING;
 use simulations::world::shard::SimulatedShard;
-use workload::{Call, Done, QueryBackend, View, Workload};
+use workload::{Call, CallOutcome, QueryBackend, SettledWorld, Workload};
 
 use super::rig::SHARD;
 
@@ -29,7 +29,7 @@ fn setup() -> ExecutorSetup {
         shard: SHARD,
         incarnation: 1,
         registry: Arc::new(registry(&actors::services())),
-        directory: Arc::new(Directory::even(1)),
+        directory: Arc::new(SlotDirectory::even(1)),
         release: Release::NEWEST,
         chance: 0,
         knobs: ExecutorLimits::default(),
@@ -56,20 +56,20 @@ impl ColdShard {
         Self { memory, executor, sender: CommandIdAllocator::new(1), now: BEGINNING }
     }
 
-    fn call(&mut self, call: Call) -> Done {
+    fn call(&mut self, call: Call) -> CallOutcome {
         match self.answer(call).unwrap() {
-            Outcome::Reply(bytes) => Done::Reply(bytes),
-            Outcome::Refusal(bytes) => panic!("refused: {bytes:?}"),
+            EncodedOutcome::Reply(bytes) => CallOutcome::Reply(bytes),
+            EncodedOutcome::Refusal(bytes) => panic!("refused: {bytes:?}"),
         }
     }
 }
 
 impl QueryBackend for ColdShard {
-    fn answer(&mut self, call: Call) -> Result<Outcome, String> {
+    fn answer(&mut self, call: Call) -> Result<EncodedOutcome, String> {
         let Call { to, caller, tag, body, is_command } = call;
         let id = is_command.then(|| self.sender.name(SHARD, self.now).unwrap().1);
-        let verb = id.map_or(Verb::Query, Verb::Command);
-        let request = Request { to, caller, verb, tag, body, trace: Trace::default() };
+        let verb = id.map_or(RequestKind::Query, RequestKind::Command);
+        let request = EntityRequest { to, caller, verb, tag, body, trace: Trace::default() };
         self.executor.input(ExecutorInput::Request { ticket: self.now.0, request });
         for _ in 0..200 {
             self.now = self.now + Duration::from_millis(1);
@@ -78,8 +78,8 @@ impl QueryBackend for ColdShard {
             while let Some(output) = self.executor.output() {
                 if let ExecutorOutput::Answer { answer, .. } = output {
                     return match answer {
-                        Answer::Outcome(outcome) => Ok(outcome),
-                        Answer::Failure(failure) => Err(failure.to_string()),
+                        ShardResponse::Outcome(outcome) => Ok(outcome),
+                        ShardResponse::Failure(failure) => Err(failure.to_string()),
                     };
                 }
             }
@@ -122,7 +122,8 @@ fn the_scan_for_revisits_completes_on_a_cold_store() {
 fn the_objects_workload_counts_a_part_for_its_own_upload() {
     assert_kills(Mutant::PartCountedForOtherUpload, || {
         let (mut shard, mut chance) = (ColdShard::new(), Rng::of(0, "uploads"));
-        let workload = &mut *actors::objects::workload::workload(&mut chance, &Settings::default());
+        let workload =
+            &mut *actors::objects::workload::workload(&mut chance, &SettingValues::default());
         // Executes the client's next command with this tag. Those before it get lost.
         let mut execute = |workload: &mut dyn Workload, client, tag| {
             for _ in 0..1_000 {
@@ -130,7 +131,7 @@ fn the_objects_workload_counts_a_part_for_its_own_upload() {
                 if call.tag == tag {
                     return shard.call(call);
                 }
-                workload.learn(client, &Done::Unknown).unwrap();
+                workload.learn(client, &CallOutcome::Unknown).unwrap();
             }
             panic!("the workload does not send command {tag}");
         };
@@ -142,7 +143,7 @@ fn the_objects_workload_counts_a_part_for_its_own_upload() {
         let part = execute(workload, 0, AppendPart::TAG);
         workload.learn(1, &second_upload).unwrap();
         workload.learn(0, &part).unwrap();
-        workload.check(&mut View::of(&mut shard)).unwrap();
+        workload.check(&mut SettledWorld::of(&mut shard)).unwrap();
     });
 }
 

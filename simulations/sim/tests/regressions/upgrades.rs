@@ -9,7 +9,7 @@ use actors::accounts::api::{Open, PutProfile, UserId};
 use actors::chat::api::{Append, ConversationId, StartDirect};
 use actors::media::api::{AddFile, DetachFiles, FileId, FileUse, LibraryId};
 use actors::moderation::api::{AccountListId, RemoveAccount};
-use actors::notifications::api::{Members, Topic};
+use actors::notifications::api::{Members, NotificationTopic};
 use actors::posts::api::{Author, AuthorId, BucketId, Locked, NoteAuthor, PublishPost};
 use actors::reactions::api::Unrestrict;
 use bytes::Bytes;
@@ -18,11 +18,11 @@ use cluster::meta::api::{Finalize, Join};
 use cluster::slots::SLOTS;
 use cluster::storage::entity_of;
 use cluster::transport::NodeId;
-use entity::transaction::{Order, Part, Range};
+use entity::transaction::{EntityRowType, Range, ScanOrder};
 use entity::{Caller, Command, Id, Key, Kind, Release, Table};
 use futures::FutureExt;
 use runtime::meta;
-use runtime::readiness::NotReady;
+use runtime::readiness::NodeUnreadyReason;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, from_value, json};
 use tokio::time::sleep;
@@ -76,7 +76,7 @@ fn no_shard_runs_until_all_nodes_have_started_with_this_program() {
         announce(&cluster, NODES[1]).await;
         cluster.restart_all().await;
         let waits = |it| {
-            cluster.node(it).node.readiness() == Err(NotReady::BelowFloor)
+            cluster.node(it).node.readiness() == Err(NodeUnreadyReason::BelowFloor)
                 && cluster.group(it, SHARD).is_none()
         };
         until("all wait", &|| NODES.into_iter().all(waits)).await;
@@ -131,8 +131,9 @@ fn a_raised_cluster_is_ready_when_its_data_is_migrated() {
         until("the preferred member leads", &|| cluster.leads(nodes[0], SHARD)).await;
 
         migrate(&cluster, &nodes[1..]);
-        let waits =
-            |it: &NodeId| cluster.node(*it).node.readiness() == Err(NotReady::DataMigration);
+        let waits = |it: &NodeId| {
+            cluster.node(*it).node.readiness() == Err(NodeUnreadyReason::DataMigration)
+        };
         until("the followers wait", &|| nodes[1..].iter().all(waits)).await;
         throughout(10 * SECOND, "the followers wait", &|| nodes[1..].iter().all(waits)).await;
         migrate(&cluster, &nodes[..1]);
@@ -170,13 +171,17 @@ fn migrated(fails_after: Option<u64>) -> (u64, Rows) {
         }
         sleep(20 * SECOND).await;
 
-        let rows = rows(&cluster, &[Part::Head, Part::Row]);
+        let rows = rows(&cluster, &[EntityRowType::Head, EntityRowType::Row]);
         assert_eq!(lacking.difference(&rows).next(), None);
         let count = |kind: u16, table: u8| {
             let keys = rows.iter().filter_map(|it| entity_of(&it.0));
-            keys.filter(|it| it.1 == kind && it.3.starts_with(&[Part::Row as u8, table])).count()
+            keys.filter(|it| it.1 == kind && it.3.starts_with(&[EntityRowType::Row as u8, table]))
+                .count()
         };
-        assert_eq!([count(Author::TAG, Locked::TAG), count(Topic::TAG, Members::TAG)], [1, 2]);
+        assert_eq!(
+            [count(Author::TAG, Locked::TAG), count(NotificationTopic::TAG, Members::TAG)],
+            [1, 2]
+        );
         result.replace((applied(&cluster) - before, rows));
     });
     result.take()
@@ -213,7 +218,7 @@ async fn store_old_rows(cluster: &ScriptedCluster) -> Rows {
     }
     finalize(cluster).await;
 
-    let recorded = rows(cluster, &[Part::Row]);
+    let recorded = rows(cluster, &[EntityRowType::Row]);
     let uses = [FileUse::Post(post.0), FileUse::Message { conversation: chat.0, seq: 1 }];
     for (file, by) in files.into_iter().zip(uses) {
         send::<DetachFiles>(cluster, &library, json!({ "files": [file], "by": by })).await;
@@ -222,7 +227,7 @@ async fn store_old_rows(cluster: &ScriptedCluster) -> Rows {
     send::<NoteAuthor>(cluster, &BucketId::of(post), json!({ "post": post })).await;
     send::<Unrestrict>(cluster, &post, json!({})).await;
     sleep(SECOND).await;
-    let lacking = &recorded - &rows(cluster, &[Part::Row]);
+    let lacking = &recorded - &rows(cluster, &[EntityRowType::Row]);
     assert_eq!(
         lacking.len(),
         6,
@@ -242,8 +247,8 @@ async fn send<C: Command + DeserializeOwned>(
 }
 
 /// These parts of all entities.
-fn rows(cluster: &ScriptedCluster, parts: &[Part]) -> Rows {
-    let all = Range { from: vec![0], to: SLOTS.to_bytes(), order: Order::Up, limit: 1_000 };
+fn rows(cluster: &ScriptedCluster, parts: &[EntityRowType]) -> Rows {
+    let all = Range { from: vec![0], to: SLOTS.to_bytes(), order: ScanOrder::Up, limit: 1_000 };
     let rows = cluster.group(NODES[0], SHARD).unwrap().rows(SHARD).range(&all).unwrap();
     let is_wanted = |rest: &[u8]| parts.iter().any(|it| rest[0] == *it as u8);
     rows.into_iter().filter(|it| entity_of(&it.0).is_some_and(|it| is_wanted(it.3))).collect()

@@ -1,13 +1,13 @@
 //! Workloads against entities that reply as usual and store nothing: each workload has to notice.
 
 use bytes::Bytes;
-use entity::registry::{HandlerResult, Outcome, Registry};
-use entity::transaction::{Effects, Range, Read, RowSource, TransactionScope};
+use entity::registry::{EncodedOutcome, HandlerResult, Registry};
+use entity::transaction::{HandlerEffects, Range, RowReadResult, RowSource, TransactionScope};
 use entity::{Release, Time};
 use simulations::scenario::Scenario;
 use simulations::workloads::WorkloadDriver;
 use simulations::workloads::catalogue::{self, WorldShape};
-use workload::{Call, Done, QueryBackend, View, Wrong};
+use workload::{Call, CallOutcome, QueryBackend, SettledWorld, Violation};
 
 const SHAPE: WorldShape =
     WorldShape { shards: 2, pull_above_followers: 256, has_public_feed: false };
@@ -22,17 +22,17 @@ struct Amnesia {
 }
 
 impl RowSource for Amnesia {
-    fn get(&self, _: &[u8]) -> Read<Option<Bytes>> {
-        Read::Ready(None)
+    fn get(&self, _: &[u8]) -> RowReadResult<Option<Bytes>> {
+        RowReadResult::Ready(None)
     }
 
-    fn scan(&self, _: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        Read::Ready(Vec::new())
+    fn scan(&self, _: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
+        RowReadResult::Ready(Vec::new())
     }
 }
 
 impl QueryBackend for Amnesia {
-    fn answer(&mut self, call: Call) -> Result<Outcome, String> {
+    fn answer(&mut self, call: Call) -> Result<EncodedOutcome, String> {
         self.now.0 += 100;
         let descriptor = self.registry.kind(call.to.kind).expect("the kind is registered");
         let live = (descriptor.load)(None).expect("there is nothing to decode");
@@ -50,7 +50,7 @@ impl QueryBackend for Amnesia {
         let ran = if call.is_command {
             live.run(
                 &scope,
-                &mut Effects { chance: self.now.0, ..Effects::default() },
+                &mut HandlerEffects { chance: self.now.0, ..HandlerEffects::default() },
                 call.tag,
                 &call.body,
             )
@@ -72,18 +72,18 @@ impl QueryBackend for Amnesia {
     }
 }
 
-fn run(mut driver: WorkloadDriver, world: &mut Amnesia) -> Result<(), Wrong> {
+fn run(mut driver: WorkloadDriver, world: &mut Amnesia) -> Result<(), Violation> {
     // These calls count as acknowledged.
     driver.ground();
     for client in (0..driver.clients).cycle().take(CALLS) {
         let Some(call) = driver.next(client) else { continue };
         let done = match world.answer(call)? {
-            Outcome::Reply(bytes) => Done::Reply(bytes),
-            Outcome::Refusal(bytes) => Done::Refusal(bytes),
+            EncodedOutcome::Reply(bytes) => CallOutcome::Reply(bytes),
+            EncodedOutcome::Refusal(bytes) => CallOutcome::Refusal(bytes),
         };
         driver.workload.learn(client, &done)?;
     }
-    driver.workload.check(&mut View::of(world))
+    driver.workload.check(&mut SettledWorld::of(world))
 }
 
 #[test]

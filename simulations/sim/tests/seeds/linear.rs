@@ -1,12 +1,12 @@
 //! Compares our linearizability checker, which is fast and explains violations, with the exhaustive one of stateright.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
-use simulations::chance::{Odds, Rng};
+use simulations::chance::{Probability, Rng};
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use testkit::by_day_or_night;
-use workload::oracles::history::{History, Observed};
+use workload::oracles::history::{ObservedAnswer, OperationHistory};
 use workload::oracles::linear::{self, CONCURRENT_MAX, LinearizabilityError, OPERATIONS_MAX};
-use workload::oracles::register::{Register, RegisterReply, RegisterRequest};
+use workload::oracles::register::{RegisterReply, RegisterRequest, RegisterSpecification};
 
 /// An invocation or a response. A thread that gets no response invokes nothing more.
 #[derive(Clone, Copy, Debug)]
@@ -60,7 +60,7 @@ fn asked(chance: &mut Rng) -> RegisterRequest {
 }
 
 /// Generates a linearizable history of `count` operations by `threads` threads, some of which are never answered.
-fn valid(count: usize, threads: u64, doubts: Odds, chance: &mut Rng) -> Vec<HistoryEvent> {
+fn valid(count: usize, threads: u64, doubts: Probability, chance: &mut Rng) -> Vec<HistoryEvent> {
     let (mut register, mut events) = (StaterightRegister::default(), Vec::new());
     let mut threads: Vec<ThreadState> = (0..threads).map(|_| ThreadState::Nothing).collect();
     let mut begun = 0;
@@ -112,8 +112,8 @@ fn mutate(events: &mut [HistoryEvent], chance: &mut Rng) {
     }
 }
 
-fn history(events: &[HistoryEvent]) -> History<Register> {
-    let (mut history, mut places) = (History::default(), Vec::new());
+fn history(events: &[HistoryEvent]) -> OperationHistory<RegisterSpecification> {
+    let (mut history, mut places) = (OperationHistory::default(), Vec::new());
     for event in events {
         match *event {
             HistoryEvent::Begin(thread, asked) => {
@@ -122,9 +122,9 @@ fn history(events: &[HistoryEvent]) -> History<Register> {
             }
             HistoryEvent::End(thread, told) => {
                 let told = match told {
-                    Return::Value(value) => Observed::Reply(RegisterReply::Value(value)),
-                    Return::Done => Observed::Reply(RegisterReply::Done),
-                    Return::Refused => Observed::Refusal,
+                    Return::Value(value) => ObservedAnswer::Reply(RegisterReply::Value(value)),
+                    Return::Done => ObservedAnswer::Reply(RegisterReply::Done),
+                    Return::Refused => ObservedAnswer::Refusal,
                 };
                 history.end(places[thread].unwrap(), told);
             }
@@ -152,7 +152,7 @@ fn both_checkers_agree_on_random_histories() {
     for number in 0..histories {
         let count = usize::try_from(chance.within(2..=7)).unwrap();
         let threads = chance.within(1..=4);
-        let doubts = *chance.pick(&[Odds::NEVER, Odds(200_000)]);
+        let doubts = *chance.pick(&[Probability::NEVER, Probability(200_000)]);
         let mut events = valid(count, threads, doubts, &mut chance);
         let mutations = chance.below(4);
         for _ in 0..mutations {
@@ -184,7 +184,7 @@ fn large_histories_are_decided() {
     let mut unordered = 0;
     for number in 0..2 {
         let (count, threads) = by_day_or_night((120, 8), (OPERATIONS_MAX, CONCURRENT_MAX as u64));
-        let mut events = valid(count, threads, Odds(40_000), &mut chance);
+        let mut events = valid(count, threads, Probability(40_000), &mut chance);
         let checked = linear::check(&0, &history(&events));
         assert!(checked.is_ok(), "history {number} is in order: {checked:?}");
         for _ in 0..20 {

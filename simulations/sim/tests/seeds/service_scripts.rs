@@ -10,9 +10,9 @@ use actors::chat::channel::{ConversationChannel, InboxChannel};
 use actors::chat::read::{ChatHistory, ConversationMembers};
 use actors::notifications::api::{
     Delivery, HearAuthor, InboxChange, InboxId, Language, ListNotifications, MyNotifications,
-    NotificationEvent, NotificationsChannel, Sendable, SubscriberId, sendable,
+    NotificationEvent, NotificationsChannel, SendDecision, SubscriberId, sendable,
 };
-use actors::objects::api::Condition;
+use actors::objects::api::ObjectPrecondition;
 use actors::presence::api::{PresenceChannel, PresenceId};
 use actors::warehouse::api::{LastFile, next_file};
 use entity::service::registry;
@@ -20,7 +20,7 @@ use entity::{Caller, Channel, Id};
 use probe::{Mutant, assert_kills};
 use serde_json::{Value, from_value, json};
 use simulations::golden::script::{self, ScriptLine, ScriptRunner, difference, perform};
-use workload::{Call, QueryBackend, View};
+use workload::{Call, QueryBackend, SettledWorld};
 
 const ANN: Id = Id(1);
 const BEN: Id = Id(2);
@@ -64,18 +64,18 @@ fn a_former_member_gets_nothing_of_a_conversation() {
     ] {
         assert_kills(mutant, || {
             let mut runner = conversation();
-            assert_eq!(access_of_ben(&mut View::of(&mut runner)), [true; 5]);
+            assert_eq!(access_of_ben(&mut SettledWorld::of(&mut runner)), [true; 5]);
             play(
                 &mut runner,
                 r#"as $ben call chat.conversation $tea RemoveFromConversation {"user": "$ben"}"#,
             );
-            assert_eq!(access_of_ben(&mut View::of(&mut runner)), [false; 5]);
+            assert_eq!(access_of_ben(&mut SettledWorld::of(&mut runner)), [false; 5]);
         });
     }
 }
 
 /// Whether Ben gets the message on his inbox's channel, the history, a preview, the members, and a subscription.
-fn access_of_ben(view: &mut View<'_>) -> [bool; 5] {
+fn access_of_ben(view: &mut SettledWorld<'_>) -> [bool; 5] {
     let history: ChatHistory = from_value(json!({ "conversation": TEA })).unwrap();
     let members: ConversationMembers = from_value(json!({ "conversation": TEA })).unwrap();
     let events =
@@ -95,7 +95,7 @@ fn a_live_message_is_not_shared_with_a_member_who_blocks_its_author() {
     assert_kills(Mutant::ChatBlockUnchecked, || {
         let mut runner = conversation();
         play(&mut runner, r#"call blocks.user $ben Block {"user": "$ann"}"#);
-        let differing = View::of(&mut runner).run(&Caller::Anyone, async |cx| {
+        let differing = SettledWorld::of(&mut runner).run(&Caller::Anyone, async |cx| {
             ConversationChannel::differing(&[first_message()], &[ANN, BEN], &cx).await
         });
         assert_eq!(differing, Ok(vec![BEN]));
@@ -106,7 +106,7 @@ fn a_live_message_is_not_shared_with_a_member_who_blocks_its_author() {
 fn presence_is_shown_only_to_followed_users() {
     assert_kills(Mutant::PresenceUnchecked, || {
         let is_shown = |runner: &mut ScriptRunner| {
-            View::of(runner).run(&AS_BEN, async |cx| {
+            SettledWorld::of(runner).run(&AS_BEN, async |cx| {
                 PresenceChannel::authorizes(&PresenceId(UserId(ANN)), &cx).await
             })
         };
@@ -132,16 +132,19 @@ fn a_notification_quotes_the_current_text() {
             play(&mut runner, "pass 60s");
             let list: MyNotifications = from_value(json!({})).unwrap();
             let stored = ListNotifications { cursor: None, limit: list.limit };
-            let copy =
-                View::of(&mut runner).ask(&InboxId(UserId(BEN)), &stored).unwrap().items.remove(0);
+            let copy = SettledWorld::of(&mut runner)
+                .ask(&InboxId(UserId(BEN)), &stored)
+                .unwrap()
+                .items
+                .remove(0);
             let edit = r#"call posts.author $ann EditPost {"post": "$post", "body": "new", "mentions": []}"#;
             play(&mut runner, edit);
 
-            let mut view = View::of(&mut runner);
+            let mut view = SettledWorld::of(&mut runner);
             assert_eq!(view.perform(&AS_BEN, &list).unwrap().items[0].excerpt, "new");
             let delivery = Delivery::example(copy.line.clone(), Language::default());
             let sent = view.run(&AS_BEN, async |cx| sendable(&delivery, &cx).await).unwrap();
-            assert!(matches!(sent, Sendable::Current(it, _) if it.lines[0].excerpt == "new"));
+            assert!(matches!(sent, SendDecision::Current(it, _) if it.lines[0].excerpt == "new"));
             let changes = [InboxChange::Changed(copy)];
             let shown = view
                 .run(&AS_BEN, async |cx| NotificationsChannel::show(&changes, &cx).await)
@@ -201,7 +204,7 @@ fn a_prepared_key_is_locked_until_its_transaction_ends() {
 fn a_loader_replaces_only_the_file_that_it_has_read() {
     assert_kills(Mutant::LoadUnconditional, || {
         let last = LastFile { number: 4, etag: "read".to_owned(), is_full: false };
-        assert_eq!(next_file(Some(last)), (4, Condition::Matches("read".to_owned())));
+        assert_eq!(next_file(Some(last)), (4, ObjectPrecondition::Matches("read".to_owned())));
     });
 }
 

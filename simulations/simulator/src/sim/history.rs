@@ -1,11 +1,11 @@
 //! The history of a seed: the calls of clients, with their outcomes.
 
-use entity::registry::Outcome;
+use entity::registry::EncodedOutcome;
 use entity::{Command, Data, Key, Kind, Query};
 use workload::Call;
 
 /// A call that was answered: the entity's key, the command or query, and the reply or refusal.
-type Answered<K, T, R, E> = (<K as Kind>::Key, T, Result<R, E>);
+type AnsweredCall<K, T, R, E> = (<K as Kind>::Key, T, Result<R, E>);
 
 /// The calls of all clients, those of the setup included, in the order of their answers.
 ///
@@ -13,28 +13,28 @@ type Answered<K, T, R, E> = (<K as Kind>::Key, T, Result<R, E>);
 /// all. Concurrent calls may have taken effect in another order than that of their answers.
 #[derive(Debug, Default)]
 pub struct History {
-    pub(super) calls: Vec<(Call, Outcome)>,
+    pub(super) calls: Vec<(Call, EncodedOutcome)>,
 }
 
 impl History {
     /// Lists the commands of one type, as `(key, command, outcome)`.
     pub fn commands<C: Command>(
         &self,
-    ) -> impl Iterator<Item = Answered<C::Kind, C, C::Reply, C::Error>> {
+    ) -> impl Iterator<Item = AnsweredCall<C::Kind, C, C::Reply, C::Error>> {
         self.answered::<C::Kind, C, _, _>(|it| it.is_command && it.tag == C::TAG)
     }
 
     /// Lists the queries of one type, as `(key, query, outcome)`.
     pub fn queries<Q: Query>(
         &self,
-    ) -> impl Iterator<Item = Answered<Q::Kind, Q, Q::Reply, Q::Error>> {
+    ) -> impl Iterator<Item = AnsweredCall<Q::Kind, Q, Q::Reply, Q::Error>> {
         self.answered::<Q::Kind, Q, _, _>(|it| !it.is_command && it.tag == Q::TAG)
     }
 
     fn answered<K: Kind, T: Data, R: Data, E: Data>(
         &self,
         is_wanted: fn(&Call) -> bool,
-    ) -> impl Iterator<Item = Answered<K, T, R, E>> {
+    ) -> impl Iterator<Item = AnsweredCall<K, T, R, E>> {
         let calls = self.calls.iter().filter(move |(it, _)| it.to.kind == K::TAG && is_wanted(it));
         calls.map(|(call, outcome)| (key::<K>(&call.to.key), value(&call.body), result(outcome)))
     }
@@ -48,9 +48,9 @@ pub(super) fn value<D: Data>(bytes: &[u8]) -> D {
     D::decode(bytes).expect("encoded by this program")
 }
 
-pub(super) fn result<R: Data, E: Data>(outcome: &Outcome) -> Result<R, E> {
+pub(super) fn result<R: Data, E: Data>(outcome: &EncodedOutcome) -> Result<R, E> {
     match outcome {
-        Outcome::Reply(bytes) => Ok(value(bytes)),
-        Outcome::Refusal(bytes) => Err(value(bytes)),
+        EncodedOutcome::Reply(bytes) => Ok(value(bytes)),
+        EncodedOutcome::Refusal(bytes) => Err(value(bytes)),
     }
 }

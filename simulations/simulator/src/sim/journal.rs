@@ -8,22 +8,22 @@ use std::rc::Rc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Once};
 
-use base::sagas::api::{Coordinator, Receipt};
+use base::sagas::api::{SagaCoordinator, SagaReceipt};
 use bytes::Bytes;
 use cluster::envelope::DeadLetter;
 use cluster::record::Record;
-use cluster::request::Failure;
+use cluster::request::ShardFailure;
 use cluster::slots::ShardId;
-use cluster::storage::{self, Class};
+use cluster::storage::{self, RowClass};
 use entity::registry::{
-    ChangedState, EntityActivation, Entry, HandlerResult, Interceptor, KindDescriptor, Outcome,
-    Registry, Show,
+    ChangedState, EncodedOutcome, EntityActivation, HandlerResult, Interceptor, KindDescriptor,
+    Registry, RequestDescriptor, ToJsonFn,
 };
 use entity::sealing::Sealer;
-use entity::setting::Settings;
-use entity::transaction::{Effects, Message, TransactionScope, WakeUp};
-use entity::{Address, Caller, Data, Kind, Release, Service, Setting, Time};
-use workload::{Call, Done};
+use entity::setting::SettingValues;
+use entity::transaction::{EntityMessage, HandlerEffects, ScheduledWakeUp, TransactionScope};
+use entity::{Caller, Data, EntityAddress, Kind, Release, Service, Setting, Time};
+use workload::{Call, CallOutcome};
 
 use super::history::History;
 use crate::describe;
@@ -98,7 +98,7 @@ impl HandlerJournal {
         }
         let writes = record.writes.iter();
         let letters =
-            writes.filter(|it| storage::class_of(&it.key) == Some(Class::DeadLetter as u8));
+            writes.filter(|it| storage::class_of(&it.key) == Some(RowClass::DeadLetter as u8));
         for row in letters.filter_map(|it| it.value.as_ref()) {
             let letter = DeadLetter::decode(row).expect("written by the executor");
             let text = printable(&describe::dead_letter(&self.program.registry, &letter));
@@ -114,11 +114,11 @@ impl HandlerJournal {
     }
 
     /// A client has got its answer.
-    pub(crate) fn answered(&mut self, call: &Call, done: &Done) {
+    pub(crate) fn answered(&mut self, call: &Call, done: &CallOutcome) {
         let outcome = match done {
-            Done::Reply(bytes) => Outcome::Reply(bytes.clone()),
-            Done::Refusal(bytes) => Outcome::Refusal(bytes.clone()),
-            Done::Unknown => {
+            CallOutcome::Reply(bytes) => EncodedOutcome::Reply(bytes.clone()),
+            CallOutcome::Refusal(bytes) => EncodedOutcome::Refusal(bytes.clone()),
+            CallOutcome::Unknown => {
                 let name = handler(&self.program.registry, call);
                 return self
                     .report(Oracle::Settling, format!("a call of {name} was never answered"));
@@ -143,7 +143,7 @@ impl HandlerJournal {
     }
 
     /// Explains why a call got neither a reply nor a refusal.
-    pub(crate) fn explain(&self, call: &Call, failure: &Failure) -> String {
+    pub(crate) fn explain(&self, call: &Call, failure: &ShardFailure) -> String {
         let registry = &self.program.registry;
         if registry.kind(call.to.kind).is_none() {
             return format!("a call goes to the kind with id {}, {ADD_SERVICE}", call.to.kind);
@@ -210,11 +210,11 @@ pub(crate) struct RecordedHandlerRun {
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct HandlerOutput {
     /// Its reply or refusal, or how it failed.
-    pub(super) result: Result<Outcome, String>,
+    pub(super) result: Result<EncodedOutcome, String>,
     pub(super) head: Option<Bytes>,
     pub(super) rows: BTreeMap<Vec<u8>, Option<Bytes>>,
-    pub(super) messages: Vec<Message>,
-    pub(crate) wake_ups: Vec<WakeUp>,
+    pub(super) messages: Vec<EntityMessage>,
+    pub(crate) wake_ups: Vec<ScheduledWakeUp>,
     pub(super) events: Vec<(u16, Bytes)>,
 }
 
@@ -239,7 +239,7 @@ impl EntityActivation for RecordedEntity {
     fn run(
         &self,
         scope: &TransactionScope<'_>,
-        effects: &mut Effects,
+        effects: &mut HandlerEffects,
         command: u16,
         body: &[u8],
     ) -> HandlerResult {
@@ -255,7 +255,9 @@ impl EntityActivation for RecordedEntity {
 
     fn ask(&self, scope: &TransactionScope<'_>, query: u16, body: &[u8]) -> HandlerResult {
         let call = self.query(scope, query, body);
-        self.record(call, scope, &mut Effects::default(), &|_| self.entity.ask(scope, query, body))
+        self.record(call, scope, &mut HandlerEffects::default(), &|_| {
+            self.entity.ask(scope, query, body)
+        })
     }
 
     fn head(&self, release: Release) -> Bytes {
@@ -266,7 +268,7 @@ impl EntityActivation for RecordedEntity {
 impl RecordedEntity {
     fn query(&self, scope: &TransactionScope<'_>, tag: u16, body: &[u8]) -> Call {
         let (to, caller) =
-            (Address { kind: self.kind, key: scope.key.to_vec() }, scope.caller.clone());
+            (EntityAddress { kind: self.kind, key: scope.key.to_vec() }, scope.caller.clone());
         Call { to, caller, tag, body: Bytes::copy_from_slice(body), is_command: false }
     }
 
@@ -274,8 +276,8 @@ impl RecordedEntity {
         &self,
         call: Call,
         scope: &TransactionScope<'_>,
-        effects: &mut Effects,
-        handler: &dyn Fn(&mut Effects) -> HandlerResult,
+        effects: &mut HandlerEffects,
+        handler: &dyn Fn(&mut HandlerEffects) -> HandlerResult,
     ) -> HandlerResult {
         let mut again = effects.clone();
         let first = handler(effects);
@@ -293,12 +295,12 @@ impl RecordedEntity {
 
 impl HandlerOutput {
     /// None if the handler missed a row, and will run again.
-    fn of(ran: &HandlerResult, effects: Effects) -> Option<Self> {
+    fn of(ran: &HandlerResult, effects: HandlerEffects) -> Option<Self> {
         let (result, changed) = match ran {
             HandlerResult::Done { outcome, changed } => (Ok(outcome.clone()), changed.as_ref()),
             HandlerResult::Miss(_) => return None,
             HandlerResult::Limit(limit) => {
-                let (code, advice) = (limit.class().code, Failure::Limit(*limit));
+                let (code, advice) = (limit.class().code, ShardFailure::Limit(*limit));
                 (Err(format!("exceeded a limit: {code}: {advice}")), None)
             }
             HandlerResult::Panicked(text) => (Err(format!("panicked: {}", located(text))), None),
@@ -306,9 +308,9 @@ impl HandlerOutput {
                 (Err("had an invalid input, row key or value".to_owned()), None)
             }
         };
-        let is_accepted = matches!(result, Ok(Outcome::Reply(_)));
-        let Effects { rows, messages, wake_ups, events, .. } =
-            if is_accepted { effects } else { Effects::default() };
+        let is_accepted = matches!(result, Ok(EncodedOutcome::Reply(_)));
+        let HandlerEffects { rows, messages, wake_ups, events, .. } =
+            if is_accepted { effects } else { HandlerEffects::default() };
         Some(Self {
             result,
             head: changed.map(|it| it.head.clone()),
@@ -333,7 +335,7 @@ pub(super) fn handler(registry: &Registry, call: &Call) -> String {
 
 /// Whether it is the bookkeeping of a saga, whose steps show in the entities that take part.
 fn is_internal(run: &RecordedHandlerRun) -> bool {
-    [Coordinator::TAG, Receipt::TAG].contains(&run.call.to.kind)
+    [SagaCoordinator::TAG, SagaReceipt::TAG].contains(&run.call.to.kind)
 }
 
 pub(super) fn step(registry: &Registry, run: &RecordedHandlerRun) -> String {
@@ -378,8 +380,10 @@ fn printable(text: &str) -> String {
 fn output(registry: &Registry, call: &Call, output: &HandlerOutput) -> String {
     let (descriptor, entry) = contract(registry, call);
     let mut lines = vec![match &output.result {
-        Ok(Outcome::Reply(it)) => format!("ok {}", json(entry.callable.map(|it| it.reply), it)),
-        Ok(Outcome::Refusal(it)) => {
+        Ok(EncodedOutcome::Reply(it)) => {
+            format!("ok {}", json(entry.callable.map(|it| it.reply), it))
+        }
+        Ok(EncodedOutcome::Refusal(it)) => {
             format!("refused {}", (entry.problem)(it).expect("encoded by the entity").class.code)
         }
         Err(failure) => failure.clone(),
@@ -387,7 +391,7 @@ fn output(registry: &Registry, call: &Call, output: &HandlerOutput) -> String {
     let head = descriptor.format.as_ref().map(|it| it.head);
     lines.extend(output.head.iter().map(|it| format!("state {}", json(head, it))));
     lines.extend(output.messages.iter().map(|it| {
-        if it.kind == Coordinator::TAG {
+        if it.kind == SagaCoordinator::TAG {
             return "begins a saga".to_owned();
         }
         format!("sends {}", describe::command(registry, it.kind, it.command, &it.body))
@@ -420,14 +424,17 @@ fn row(descriptor: &KindDescriptor, key: &[u8], value: Option<&[u8]>) -> Option<
     })
 }
 
-fn contract<'a>(registry: &'a Registry, call: &Call) -> (&'a KindDescriptor, &'a Entry) {
+fn contract<'a>(
+    registry: &'a Registry,
+    call: &Call,
+) -> (&'a KindDescriptor, &'a RequestDescriptor) {
     let descriptor = registry.kind(call.to.kind).expect("its handler has run");
     let entry =
         if call.is_command { descriptor.command(call.tag) } else { descriptor.query(call.tag) };
     (descriptor, entry.expect("its handler has run"))
 }
 
-fn json(show: Option<Show>, bytes: &[u8]) -> String {
+fn json(show: Option<ToJsonFn>, bytes: &[u8]) -> String {
     let shown = show.map(|show| show(bytes).unwrap_or_else(|error| error.to_string()));
     shown.unwrap_or_else(|| format!("({} bytes)", bytes.len()))
 }
@@ -463,9 +470,9 @@ fn located(message: &str) -> String {
 }
 
 /// Services and their settings. Jobs and sagas are part of every application.
-pub(super) struct Services {
+pub(super) struct SimulatedServices {
     all: Vec<Service>,
-    settings: Settings,
+    settings: SettingValues,
 }
 
 /// A registry whose handlers are recorded.
@@ -475,10 +482,10 @@ pub(super) struct RecordedRegistry {
     pub(super) runs: Rc<Receiver<RecordedHandlerRun>>,
 }
 
-impl Services {
+impl SimulatedServices {
     pub(super) fn new(service: Service) -> Self {
         let all = vec![base::jobs::service(), base::sagas::service()];
-        let mut services = Self { all, settings: Settings::default() };
+        let mut services = Self { all, settings: SettingValues::default() };
         services.settings.sealer = Sealer::new(&[[1; 32]]);
         services.add(service);
         services

@@ -58,6 +58,6 @@ pub use base::jobs::api::{Ending, FailedAttempt, TakenJob};
 pub use history::History;
 pub use simulation::Simulation;
 pub use test_cluster::TestCluster;
-pub use view::View;
+pub use view::SettledCluster;
 pub use workload::chance::Rng;
 pub use workload::{Call, model};

@@ -7,13 +7,13 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
-use entity::registry::Outcome;
+use entity::registry::EncodedOutcome;
 use entity::{Caller, Kind, Service, Setting};
 use workload::model::{Model, workload_of};
-use workload::{Call, Done, Workload, Wrong, holds};
+use workload::{Call, CallOutcome, Violation, Workload, holds};
 
-use super::journal::{HandlerJournal, RecordedRegistry, STEPS_SHOWN, Services, catch};
-use super::{History, Rng, View};
+use super::journal::{HandlerJournal, RecordedRegistry, STEPS_SHOWN, SimulatedServices, catch};
+use super::{History, Rng, SettledCluster};
 use crate::crew::WorkloadDriver;
 use crate::finding::{Finding, Oracle};
 use crate::scenario::Scenario;
@@ -39,7 +39,7 @@ const REFUSALS_MAX: usize = 200;
 const REPEAT_AFTER: Duration = Duration::from_secs(1);
 
 pub(super) type NextCall = dyn Fn(&mut Rng, &History) -> Call;
-type Invariant = dyn Fn(&mut View<'_>, &History);
+type Invariant = dyn Fn(&mut SettledCluster<'_>, &History);
 
 /// A test of services under crashes, partitions and lost messages. See the [module](super) for an example.
 ///
@@ -48,7 +48,7 @@ type Invariant = dyn Fn(&mut View<'_>, &History);
 /// if a message becomes a dead letter.
 #[must_use = "a simulation does nothing until `run` is called"]
 pub struct Simulation {
-    services: Services,
+    services: SimulatedServices,
     seeds: Range<u64>,
     pub(super) setup: Vec<Call>,
     pub(super) workloads: Vec<Rc<NextCall>>,
@@ -61,7 +61,7 @@ impl Simulation {
     /// Simulates a service, together with job queues and sagas.
     pub fn new(service: impl FnOnce() -> Service) -> Self {
         let (setup, workloads, models, invariants, may_refuse) = Default::default();
-        let services = Services::new(service());
+        let services = SimulatedServices::new(service());
         Self { services, seeds: 0..100, setup, workloads, models, invariants, may_refuse }
     }
 
@@ -96,7 +96,7 @@ impl Simulation {
     pub fn invariant(
         mut self,
         name: &'static str,
-        check: impl Fn(&mut View<'_>, &History) + 'static,
+        check: impl Fn(&mut SettledCluster<'_>, &History) + 'static,
     ) -> Self {
         self.invariants.push((name, Box::new(check)));
         self
@@ -156,7 +156,7 @@ impl Simulation {
                 report.journal.history.borrow().calls.iter().skip(self.setup.len())
             {
                 commands += usize::from(call.is_command);
-                is_any_accepted |= call.is_command && matches!(outcome, Outcome::Reply(_));
+                is_any_accepted |= call.is_command && matches!(outcome, EncodedOutcome::Reply(_));
             }
             (seed, report, Instant::now())
         });
@@ -290,7 +290,7 @@ impl Simulation {
             it.wrong = it.wrong.clone().of("the history is not linearizable to the model");
         }
         for (name, invariant) in &self.invariants {
-            let mut view = View { world, caller: Caller::Operator };
+            let mut view = SettledCluster { world, caller: Caller::Operator };
             if let Err(panic) = catch(|| invariant(&mut view, history)) {
                 world.blame(
                     Oracle::Workload(name)
@@ -316,11 +316,11 @@ impl Workload for CallWorkload {
         Some((self.next)(rng, &self.history.borrow()))
     }
 
-    fn learn(&mut self, _: usize, _: &Done) -> Result<(), String> {
+    fn learn(&mut self, _: usize, _: &CallOutcome) -> Result<(), String> {
         Ok(())
     }
 
-    fn check(&mut self, _: &mut workload::View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, _: &mut workload::SettledWorld<'_>) -> Result<(), Violation> {
         Ok(())
     }
 }

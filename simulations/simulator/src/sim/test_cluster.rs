@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use base::jobs::api::{Ending, Finish, FinishedJob, QueueId, Take, TakenJob};
-use cluster::request::Answer;
+use cluster::request::ShardResponse;
 use cluster::slots::ShardId;
-use entity::operation::{Done, Step};
-use entity::registry::Outcome;
+use entity::operation::{OperationStep, StepResponse};
+use entity::registry::EncodedOutcome;
 use entity::{Caller, Command, Event, Id, Kind, Operation, Problem, Query, Service, Setting, Time};
 use workload::{Call, QueryBackend};
 
 use super::Rng;
 use super::history::{key, result, value};
-use super::journal::{HandlerJournal, STEPS_SHOWN, Services};
+use super::journal::{HandlerJournal, STEPS_SHOWN, SimulatedServices};
 use crate::single_shard::SingleShard;
 
 /// Virtual time that a command takes.
@@ -27,7 +27,7 @@ const ATTEMPTS_MAX: usize = 10_000;
 /// starts on 1 January 2026, and each command takes a millisecond. A handler that panics, exceeds a limit or is not
 /// deterministic fails the test.
 pub struct TestCluster {
-    services: Services,
+    services: SimulatedServices,
     shard: SingleShard,
     journal: HandlerJournal,
     caller: Caller,
@@ -37,7 +37,7 @@ pub struct TestCluster {
 impl TestCluster {
     /// Starts a cluster with a service, job queues and sagas.
     pub fn new(service: impl FnOnce() -> Service) -> Self {
-        Self::of(Services::new(service()))
+        Self::of(SimulatedServices::new(service()))
     }
 
     /// Adds another service. Panics after the first call.
@@ -97,7 +97,7 @@ impl TestCluster {
     #[track_caller]
     pub fn perform<O: Operation>(&mut self, operation: &O) -> Result<O::Reply, Problem> {
         let caller = self.caller.clone();
-        let ran = workload::View::of(&mut TestGateway(self))
+        let ran = workload::SettledWorld::of(&mut TestGateway(self))
             .run_or_refusal(&caller, async |cx| operation.run(&cx).await);
         let (outcome, gathered) = ran.expect("the operation cannot run in a test cluster");
         for command in gathered {
@@ -176,7 +176,7 @@ impl TestCluster {
         }
     }
 
-    fn of(services: Services) -> Self {
+    fn of(services: SimulatedServices) -> Self {
         let program = services.program();
         let (journal, shard) =
             (HandlerJournal::new(&program, None), SingleShard::new(program.registry));
@@ -192,13 +192,13 @@ impl TestCluster {
     }
 
     #[track_caller]
-    fn send(&mut self, call: &Call) -> Outcome {
+    fn send(&mut self, call: &Call) -> EncodedOutcome {
         let answer = self.shard.send(call.clone());
         self.shard.acknowledge();
         self.advance(if call.is_command { COMMAND_DURATION } else { Duration::ZERO });
         match answer {
-            Answer::Outcome(outcome) => outcome,
-            Answer::Failure(failure) => {
+            ShardResponse::Outcome(outcome) => outcome,
+            ShardResponse::Failure(failure) => {
                 panic!(
                     "{}\n\n{}",
                     self.journal.explain(call, &failure),
@@ -224,7 +224,7 @@ impl TestCluster {
 struct TestGateway<'a>(&'a mut TestCluster);
 
 impl QueryBackend for TestGateway<'_> {
-    fn answer(&mut self, call: Call) -> Result<Outcome, String> {
+    fn answer(&mut self, call: Call) -> Result<EncodedOutcome, String> {
         Ok(self.0.send(&call))
     }
 
@@ -237,17 +237,21 @@ impl QueryBackend for TestGateway<'_> {
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "all other steps need a real node")]
-    fn step(&mut self, step: Step) -> Result<Done, String> {
+    fn step(&mut self, step: OperationStep) -> Result<StepResponse, String> {
         let cluster = &mut *self.0;
         Ok(match step {
-            Step::Call(request) => {
-                Done::Outcome(cluster.send(&Call::of(request, &cluster.caller, true)))
+            OperationStep::Call(request) => {
+                StepResponse::Outcome(cluster.send(&Call::of(request, &cluster.caller, true)))
             }
-            Step::Request => Done::Request(Id::random(cluster.now(), cluster.rng.draw())),
-            Step::Secret => Done::Secret(std::array::from_fn(|_| cluster.rng.range(0..=u8::MAX))),
-            Step::Pause(duration) => {
+            OperationStep::Request => {
+                StepResponse::Request(Id::random(cluster.now(), cluster.rng.draw()))
+            }
+            OperationStep::Secret => {
+                StepResponse::Secret(std::array::from_fn(|_| cluster.rng.range(0..=u8::MAX)))
+            }
+            OperationStep::Pause(duration) => {
                 cluster.advance(duration);
-                Done::Paused
+                StepResponse::Paused
             }
             other => return Err(format!("{other:?} needs a real node")),
         })

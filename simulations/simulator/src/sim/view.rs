@@ -7,12 +7,12 @@ use super::history::result;
 use crate::world::cluster::ExecutorWorld;
 
 /// The cluster at rest: every call is answered, every message is handled, and time stands still.
-pub struct View<'a> {
+pub struct SettledCluster<'a> {
     pub(super) world: &'a mut ExecutorWorld,
     pub(super) caller: Caller,
 }
 
-impl View<'_> {
+impl SettledCluster<'_> {
     /// Sends a query to an entity.
     ///
     /// # Errors

@@ -6,7 +6,7 @@ use std::time::Duration;
 use cluster::executor::ExecutorLimits;
 use entity::Time;
 use workload::Call;
-use workload::chance::{Odds, Rng};
+use workload::chance::{Probability, Rng};
 
 use super::cluster::{BEGINNING, ExecutorWorld, ExecutorWorldPhase, shard_id};
 use super::event::WorldEvent;
@@ -33,7 +33,7 @@ const TIMERS_CHAINED: usize = 4;
 const OUTAGE: &str = "outage";
 
 /// Probability of an outage after a call.
-const OUTAGE_ODDS: Odds = Odds(80_000);
+const OUTAGE_ODDS: Probability = Probability(80_000);
 
 /// Earlier timers are reached without an outage.
 const OUTAGE_MIN: Duration = Duration::from_secs(10);
@@ -62,7 +62,12 @@ pub(crate) fn plan(seed: u64, scenario: &Scenario) -> WorldPlan {
     let plan = WorldPlan::draw(seed, scenario, &mut Rng::of(seed, "plan"));
     // Other small limits test the executor alone.
     let knobs = ExecutorLimits { live_max: plan.knobs.live_max, ..ExecutorLimits::default() };
-    WorldPlan { knobs, keyed: Odds(1_000_000), calls_max: plan.calls_max.min(CALLS_MAX), ..plan }
+    WorldPlan {
+        knobs,
+        keyed: Probability(1_000_000),
+        calls_max: plan.calls_max.min(CALLS_MAX),
+        ..plan
+    }
 }
 
 impl ExecutorWorld {

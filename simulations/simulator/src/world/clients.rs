@@ -4,19 +4,19 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::limits::{COMMAND_AGE_MAX, IDEMPOTENCY_KEY_TTL};
-use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
+use cluster::request::{EntityRequest, RequestId, RequestKind, ShardFailure, ShardResponse, Trace};
 use cluster::sender::PendingCommandId;
 use cluster::slots::ShardId;
 use entity::digest::sha256;
-use entity::registry::Outcome;
+use entity::registry::EncodedOutcome;
 use entity::{Durability, Id, Time};
-use workload::chance::Odds;
-use workload::{Call, Done};
+use workload::chance::Probability;
+use workload::{Call, CallOutcome};
 
 use super::cluster::{BEGINNING, ExecutorWorld, ExecutorWorldPhase};
 use super::event::{InFlightMessage, WorldEvent};
 use super::sabotage::Sabotage;
-use crate::finding::{Oracle, Wrong};
+use crate::finding::{Oracle, Violation};
 use crate::timeline::TimelineOperation;
 
 /// An unanswered call.
@@ -28,13 +28,13 @@ pub struct PendingCall {
     client: Option<usize>,
     call: Call,
     gateway: usize,
-    verb: Verb,
+    verb: RequestKind,
     /// The id under which its gateway tracks it; `None` for a query.
     sent: Option<PendingCommandId>,
     birth: Time,
     attempt: u32,
     /// The original answer, if this repeats an answered call.
-    first: Option<Done>,
+    first: Option<CallOutcome>,
 }
 
 /// Time between two repeats.
@@ -61,7 +61,7 @@ impl ExecutorWorld {
         let calls = self.plan.calls_max / crew_of.clients as u64 + 1;
         let mean = u64::try_from(self.plan.duration.as_micros()).expect("minutes") / calls;
         // Sometimes almost without a pause, to cause bursts.
-        let mean = if crew_of.chance.hits(Odds(400_000)) { 500 } else { mean };
+        let mean = if crew_of.chance.hits(Probability(400_000)) { 500 } else { mean };
         let at = self.now + crew_of.chance.duration(10..=10 + 2 * mean);
         self.agenda.plan(at, WorldEvent::Think { crew, client });
     }
@@ -79,19 +79,19 @@ impl ExecutorWorld {
         self.attempt(id);
     }
 
-    fn name(&mut self, gateway: usize, call: &Call) -> (Option<PendingCommandId>, Verb) {
+    fn name(&mut self, gateway: usize, call: &Call) -> (Option<PendingCommandId>, RequestKind) {
         if !call.is_command {
-            return (None, Verb::Query);
+            return (None, RequestKind::Query);
         }
         let shard = self.directory.shard_of(&call.to.key);
         if !self.net.hits(self.plan.keyed)
             && let Some((sent, id)) = self.gateways[gateway].name(shard, self.now)
         {
-            return (Some(sent), Verb::Command(id));
+            return (Some(sent), RequestKind::Command(id));
         }
         let (account, key) = (Id(u128::from(self.counts.calls % 3)), self.counts.calls.to_string());
         let fingerprint = sha256(&call.body);
-        (None, Verb::Command(RequestId::outside(account, key, fingerprint)))
+        (None, RequestKind::Command(RequestId::outside(account, key, fingerprint)))
     }
 
     fn attempt(&mut self, id: u64) {
@@ -103,7 +103,7 @@ impl ExecutorWorld {
         // Every fourth call is sampled: its context must change nothing else, whatever fails.
         let depth = if id.is_multiple_of(4) { cluster::trace::DEPTH_MAX } else { 0 };
         let trace = Trace { id: id.into(), span: 1, depth };
-        let request = Request { to, caller, verb, tag, body, trace };
+        let request = EntityRequest { to, caller, verb, tag, body, trace };
         let ticket = id * ATTEMPTS + u64::from(attempt);
         self.send(&InFlightMessage::Request { to: shard as usize, ticket, request });
         let timeout = self.net.duration(100_000..=2_000_000);
@@ -121,7 +121,7 @@ impl ExecutorWorld {
             return;
         };
         if self.now.since(pending.birth) > COMMAND_AGE_MAX {
-            return self.finish(id, &Done::Unknown);
+            return self.finish(id, &CallOutcome::Unknown);
         }
         if self.plan.sabotage == Sabotage::NameChanged {
             let (gateway, call) = (pending.gateway, pending.call.clone());
@@ -133,27 +133,33 @@ impl ExecutorWorld {
     }
 
     /// An answer arrives.
-    pub(super) fn learn(&mut self, ticket: u64, answer: Answer) {
+    pub(super) fn learn(&mut self, ticket: u64, answer: ShardResponse) {
         let id = ticket / ATTEMPTS;
-        if let Answer::Outcome(outcome) = &answer {
+        if let ShardResponse::Outcome(outcome) = &answer {
             self.compare(id, outcome.bytes());
         }
         let Some(pending) = self.calls.get(&id) else { return };
         let attempt = pending.attempt;
         match answer {
-            Answer::Outcome(Outcome::Reply(bytes)) => self.finish(id, &Done::Reply(bytes)),
-            Answer::Outcome(Outcome::Refusal(bytes)) => self.finish(id, &Done::Refusal(bytes)),
-            Answer::Failure(Failure::Moved | Failure::Overloaded | Failure::Unknown) => {
+            ShardResponse::Outcome(EncodedOutcome::Reply(bytes)) => {
+                self.finish(id, &CallOutcome::Reply(bytes))
+            }
+            ShardResponse::Outcome(EncodedOutcome::Refusal(bytes)) => {
+                self.finish(id, &CallOutcome::Refusal(bytes))
+            }
+            ShardResponse::Failure(
+                ShardFailure::Moved | ShardFailure::Overloaded | ShardFailure::Unknown,
+            ) => {
                 let delay = self.net.duration(1_000..=100_000);
                 self.retry_after(id, attempt, delay);
             }
-            Answer::Failure(Failure::Expired) => self.finish(id, &Done::Unknown),
-            Answer::Failure(failure) => {
+            ShardResponse::Failure(ShardFailure::Expired) => self.finish(id, &CallOutcome::Unknown),
+            ShardResponse::Failure(failure) => {
                 let what = match &self.journal {
                     Some(journal) => journal.explain(&pending.call, &failure),
                     None => format!("{failure:?} in answer to {pending:?}"),
                 };
-                let wrong = Wrong::with(&pending.call.to, what);
+                let wrong = Violation::with(&pending.call.to, what);
                 self.blame(Oracle::Answers.finds(wrong));
             }
         }
@@ -177,17 +183,17 @@ impl ExecutorWorld {
         }
     }
 
-    fn finish(&mut self, id: u64, done: &Done) {
+    fn finish(&mut self, id: u64, done: &CallOutcome) {
         let pending = self.calls.remove(&id).expect("it was not answered");
         if let Some(first) = &pending.first {
             if first != done {
                 let what = format!("{} is {first}, and its repeat is {done}", pending.call);
-                self.blame(Oracle::Answers.finds(Wrong::with(&pending.call.to, what)));
+                self.blame(Oracle::Answers.finds(Violation::with(&pending.call.to, what)));
             }
             return;
         }
-        if matches!(pending.verb, Verb::Command(RequestId::Outside { .. }))
-            && *done != Done::Unknown
+        if matches!(pending.verb, RequestKind::Command(RequestId::Outside { .. }))
+            && *done != CallOutcome::Unknown
         {
             self.repeats.insert(id, PendingCall { first: Some(done.clone()), ..pending.clone() });
             if self.phase == ExecutorWorldPhase::Recovery {
@@ -206,22 +212,22 @@ impl ExecutorWorld {
         if let Some(sent) = sent {
             self.gateways[gateway].answered(sent);
         }
-        self.counts.unknown += u64::from(*done == Done::Unknown);
+        self.counts.unknown += u64::from(*done == CallOutcome::Unknown);
         match client {
             Some(client) => {
                 let judged = self.crews[crew].workload.learn(client, done);
                 let name = self.crews[crew].name;
-                let wrong = |what| Oracle::Workload(name).finds(Wrong::with(&call.to, what));
+                let wrong = |what| Oracle::Workload(name).finds(Violation::with(&call.to, what));
                 self.judge(judged.map_err(wrong));
                 if self.phase == ExecutorWorldPhase::Faults {
                     self.plan_think(crew, client);
                 }
             }
-            None if matches!(done, Done::Reply(_)) => {}
+            None if matches!(done, CallOutcome::Reply(_)) => {}
             None => {
                 let name = self.crews[crew].name;
                 let what = format!("{done:?} to {call:?}");
-                self.blame(Oracle::Workload(name).finds(Wrong::with(&call.to, what)));
+                self.blame(Oracle::Workload(name).finds(Violation::with(&call.to, what)));
             }
         }
     }
@@ -252,7 +258,7 @@ impl ExecutorWorld {
         for id in lost {
             // Its command ids are lost with it.
             self.calls.get_mut(&id).expect("just found").sent = None;
-            self.finish(id, &Done::Unknown);
+            self.finish(id, &CallOutcome::Unknown);
         }
     }
 }

@@ -9,7 +9,7 @@ use cluster::executor::{Executor, ExecutorLimits, ExecutorOutput, ExecutorSetup}
 use cluster::ledger::Ledger;
 use cluster::memory::ReadBehavior;
 use cluster::sender::CommandIdAllocator;
-use cluster::slots::{Directory, ShardId};
+use cluster::slots::{ShardId, SlotDirectory};
 use entity::registry::Registry;
 use entity::{Release, Time};
 use workload::chance::Rng;
@@ -27,7 +27,7 @@ use super::watch::AllowsDeadLetters;
 use crate::crew::WorkloadDriver;
 use crate::finding::{Finding, Oracle};
 use crate::sim::journal::HandlerJournal;
-use crate::timeline::{Colour, Timeline};
+use crate::timeline::{Timeline, TimelineCategory};
 
 /// The start time of every world: 2026-01-01T00:00:00Z.
 pub const BEGINNING: Time = Time(1_767_225_600_000_000);
@@ -69,7 +69,7 @@ pub struct ExecutorWorld {
     pub(super) repeats: BTreeMap<u64, PendingCall>,
     /// The first answer to each command.
     pub(super) answered: BTreeMap<u64, Bytes>,
-    pub(super) directory: Arc<Directory>,
+    pub(super) directory: Arc<SlotDirectory>,
     pub(super) registry: Arc<Registry>,
     allows_dead_letters: AllowsDeadLetters,
     stir: fn(bool),
@@ -132,7 +132,7 @@ impl ExecutorWorld {
             calls: BTreeMap::new(),
             repeats: BTreeMap::new(),
             answered: BTreeMap::new(),
-            directory: Arc::new(Directory::even(plan.shards)),
+            directory: Arc::new(SlotDirectory::even(plan.shards)),
             registry,
             allows_dead_letters,
             stir,
@@ -265,8 +265,8 @@ impl ExecutorWorld {
         let seat = self.shards[shard].begin(setup, if is_wrong { drift } else { 0 });
         self.draw(|it, now| {
             let (lane, text) = (format!("shard {shard}"), format!("executor {seat}"));
-            it.begin(&lane, now, Colour::Alive, text.clone());
-            it.mark(&lane, now, Colour::Activation, text);
+            it.begin(&lane, now, TimelineCategory::Alive, text.clone());
+            it.mark(&lane, now, TimelineCategory::Activation, text);
         });
         self.step_at(shard, seat, self.now);
     }

@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cluster::backup::{ConsistentCut, earliest_cut};
 use cluster::envelope::Envelope;
-use cluster::record::{Fence, Record, Write};
+use cluster::record::{Fence, Record, RowWrite};
 use cluster::slots::ShardId;
-use cluster::storage::{self, Class};
+use cluster::storage::{self, RowClass};
 use entity::{Data, Time};
 use workload::chance::Rng;
 
-use super::watch::LinkIn;
+use super::watch::ObservedLinkIn;
 use crate::finding::{Finding, Oracle};
 
 /// Cuts of each world.
@@ -32,7 +32,8 @@ pub(super) struct LinkHistory(Vec<(ShardId, Record)>);
 
 impl LinkHistory {
     pub(super) fn add(&mut self, shard: ShardId, mut record: Record) {
-        let classes = [Class::Outbox, Class::LinkOut, Class::LinkIn].map(|it| Some(it as u8));
+        let classes =
+            [RowClass::Outbox, RowClass::LinkOut, RowClass::LinkIn].map(|it| Some(it as u8));
         record.writes.retain(|it| classes.contains(&storage::class_of(&it.key)));
         if !record.writes.is_empty() {
             self.0.push((shard, record));
@@ -74,7 +75,8 @@ impl LinkHistory {
             let sent = sent.filter(|it| it.value.is_some()).filter_map(|it| envelope_of(&it.key));
             let is_open = |(to, number): &(ShardId, u64)| {
                 let link = restored[to.0 as usize].get(&storage::link_in(from));
-                *number > link.and_then(|it| LinkIn::decode(it).ok()).map_or(0, |it| it.handled)
+                *number
+                    > link.and_then(|it| ObservedLinkIn::decode(it).ok()).map_or(0, |it| it.handled)
             };
             let mut open: Vec<_> = sent.filter(is_open).collect();
             open.sort();
@@ -98,7 +100,7 @@ impl LinkHistory {
         let mut rows = CutRows::new();
         apply(&mut rows, of(before, shard).flat_map(|it| it.writes.clone()));
         let writes =
-            rows.into_iter().map(|(key, value)| Write { key, value: Some(value) }).collect();
+            rows.into_iter().map(|(key, value)| RowWrite { key, value: Some(value) }).collect();
         let snapshot = Record { fence: Fence::default(), time: Time(0), writes };
         [snapshot].into_iter().chain(of(since, shard).cloned()).map(move |it| (shard, it))
     }
@@ -110,11 +112,11 @@ fn of(records: &[(ShardId, Record)], shard: ShardId) -> impl Iterator<Item = &Re
 
 /// Receiver and number, if it is the key of an envelope.
 fn envelope_of(key: &[u8]) -> Option<(ShardId, u64)> {
-    storage::outbox_of(key).filter(|_| storage::class_of(key) == Some(Class::Outbox as u8))
+    storage::outbox_of(key).filter(|_| storage::class_of(key) == Some(RowClass::Outbox as u8))
 }
 
-fn apply(rows: &mut CutRows, writes: impl IntoIterator<Item = Write>) {
-    for Write { key, value } in writes {
+fn apply(rows: &mut CutRows, writes: impl IntoIterator<Item = RowWrite>) {
+    for RowWrite { key, value } in writes {
         match value {
             Some(value) => rows.insert(key, value),
             None => rows.remove(&key),

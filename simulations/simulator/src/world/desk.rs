@@ -5,12 +5,12 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::ledger::{Completion, FetchResult, Ledger};
+use cluster::ledger::{FetchResult, Ledger, LedgerCompletion};
 use cluster::memory::{CommitFate, MemoryShard, ReadBehavior};
 use cluster::record::{Fence, Record};
 use cluster::storage;
 use entity::Time;
-use entity::transaction::{Range, Read, RowRequest};
+use entity::transaction::{Range, RowReadResult, RowRequest};
 use workload::chance::Rng;
 
 use super::plan::ExecutorFaultRates;
@@ -30,7 +30,7 @@ pub struct FaultyLedger<'a> {
     /// The executor's seat at the ledger.
     pub seat: u32,
     /// Delayed completions.
-    pub completions: &'a mut VecDeque<Completion>,
+    pub completions: &'a mut VecDeque<LedgerCompletion>,
     /// Completions are held until this time: the node is suspended.
     pub still_until: &'a mut Time,
     pub now: Time,
@@ -46,7 +46,7 @@ pub struct FaultyLedger<'a> {
 #[derive(Debug, Default)]
 pub struct StepEffects {
     /// Completions to deliver later.
-    pub late: Vec<(Duration, Completion)>,
+    pub late: Vec<(Duration, LedgerCompletion)>,
     /// Barriers to submit later.
     pub barriers: Vec<(Duration, u64)>,
     /// Whether anything was submitted to the ledger.
@@ -97,7 +97,7 @@ impl FaultyLedger<'_> {
         let rows = read(&memory.seat(self.seat));
         memory.reads = reads;
         let delay = self.chance.duration(1..=50_000);
-        self.ends.late.push((delay, Completion::Fetched { ticket, rows }));
+        self.ends.late.push((delay, LedgerCompletion::Fetched { ticket, rows }));
     }
 
     /// Bypasses the fence: relabels a record of an old activation as one of the current activation.
@@ -107,7 +107,7 @@ impl FaultyLedger<'_> {
         record.fence = Fence { activation, sequence: sequence + 1 };
         record.time = record.time.max(Time(self.memory.get_mut().time().0 + 1));
         self.memory.get_mut().seat(self.seat).commit(record);
-        self.completions.push_back(Completion::Committed { fence: original });
+        self.completions.push_back(LedgerCompletion::Committed { fence: original });
     }
 }
 
@@ -129,7 +129,7 @@ impl Ledger for FaultyLedger<'_> {
             return self.smuggle(record);
         }
         if self.sabotage == Sabotage::CommitInvented && self.chance.hits(Sabotage::ODDS) {
-            self.completions.push_back(Completion::Committed { fence: record.fence });
+            self.completions.push_back(LedgerCompletion::Committed { fence: record.fence });
             return;
         }
         self.memory.get_mut().script([fate]);
@@ -146,11 +146,11 @@ impl Ledger for FaultyLedger<'_> {
         }
     }
 
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         self.memory.borrow_mut().seat(self.seat).get(key)
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         self.memory.borrow_mut().seat(self.seat).scan(range)
     }
 
@@ -165,13 +165,13 @@ impl Ledger for FaultyLedger<'_> {
         self.memory.get_mut().seat(self.seat).fetch(ticket, want);
     }
 
-    fn poll(&mut self) -> Option<Completion> {
+    fn poll(&mut self) -> Option<LedgerCompletion> {
         if let Some(completion) = self.completions.pop_front() {
             return Some(completion);
         }
         loop {
             let completion = self.memory.get_mut().seat(self.seat).poll()?;
-            if let Completion::Claimed { activation, .. } = completion {
+            if let LedgerCompletion::Claimed { activation, .. } = completion {
                 self.watch.claimed(activation);
             }
             let delay = Duration::from_micros(self.chance.magnitude(100..=1_000_000));
@@ -192,9 +192,9 @@ impl Ledger for FaultyLedger<'_> {
 }
 
 /// Unwraps a read from a warm cache, which cannot miss.
-fn here<T>(read: Read<T>) -> T {
+fn here<T>(read: RowReadResult<T>) -> T {
     match read {
-        Read::Ready(rows) => rows,
-        Read::Miss => unreachable!("everything is in memory"),
+        RowReadResult::Ready(rows) => rows,
+        RowReadResult::Miss => unreachable!("everything is in memory"),
     }
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::ledger::Completion;
-use cluster::request::{Answer, Request};
+use cluster::ledger::LedgerCompletion;
+use cluster::request::{EntityRequest, ShardResponse};
 use entity::Time;
 
 use super::trace::TraceHash;
@@ -24,7 +24,7 @@ pub enum WorldEvent {
         shard: usize,
         /// The executor's seat.
         seat: u32,
-        completion: Completion,
+        completion: LedgerCompletion,
     },
     /// A barrier reaches a ledger.
     Barrier {
@@ -67,14 +67,14 @@ pub enum InFlightMessage {
         to: usize,
         /// Identifies the attempt.
         ticket: u64,
-        request: Request,
+        request: EntityRequest,
     },
     /// From a shard to a client.
     Answer {
         from: usize,
         /// Identifies the attempt.
         ticket: u64,
-        answer: Answer,
+        answer: ShardResponse,
     },
     /// From a shard to a shard.
     Envelope { from: usize, to: usize, envelope: Bytes },
@@ -192,10 +192,10 @@ impl InFlightMessage {
             Self::Answer { from, ticket, answer } => {
                 let numbers = [*from as u64, *ticket];
                 match answer {
-                    Answer::Outcome(outcome) => {
+                    ShardResponse::Outcome(outcome) => {
                         trace.note(now, "outcome", &numbers, outcome.bytes());
                     }
-                    Answer::Failure(failure) => {
+                    ShardResponse::Failure(failure) => {
                         trace.note(now, "failure", &numbers, failure.class().code.as_bytes());
                     }
                 }

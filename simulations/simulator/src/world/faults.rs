@@ -8,7 +8,7 @@ use workload::chance::Rng;
 use super::cluster::{ExecutorWorld, ExecutorWorldPhase};
 use super::event::{ExecutorFault, WorldEvent};
 use super::plan::{ExecutorFaultRates, RESTORE};
-use crate::timeline::Colour;
+use crate::timeline::TimelineCategory;
 
 impl ExecutorFault {
     pub const ALL: [Self; 7] = [
@@ -87,7 +87,12 @@ impl ExecutorWorld {
         self.counts.faults += 1;
         let shard = self.fault_chance.index(self.shards.len());
         self.draw(|it, now| {
-            it.mark(&format!("shard {shard}"), now, Colour::Fault, format!("{name} {number}"));
+            it.mark(
+                &format!("shard {shard}"),
+                now,
+                TimelineCategory::Fault,
+                format!("{name} {number}"),
+            );
         });
         self.log_fault(format_args!("shard {shard} {}", fault.effect()));
         match fault {

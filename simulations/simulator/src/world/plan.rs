@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cluster::executor::ExecutorLimits;
 use cluster::memory::CompletionOrder;
-use workload::chance::{Odds, Rng};
+use workload::chance::{Probability, Rng};
 
 use super::sabotage::Sabotage;
 use crate::overrides::Overrides;
@@ -23,7 +23,7 @@ pub struct WorldPlan {
     /// Most commands of one workload during the fault phase.
     pub calls_max: u64,
     /// Probability that a command has an `Idempotency-Key` instead of an id from its gateway.
-    pub keyed: Odds,
+    pub keyed: Probability,
     /// Number of gateways.
     pub gateways: u64,
     pub sabotage: Sabotage,
@@ -36,13 +36,13 @@ pub struct ExecutorFaultRates {
     /// The enabled classes.
     pub on: BTreeSet<&'static str>,
     /// Messages that are lost.
-    pub loss: Odds,
+    pub loss: Probability,
     /// Messages that arrive twice.
-    pub duplicate: Odds,
+    pub duplicate: Probability,
     /// Longest delay of a message, in microseconds.
     pub delay_micros: u64,
     /// Messages that arrive much later.
-    pub late: Odds,
+    pub late: Probability,
     /// Mean time between two partitions of a shard.
     pub cut: Option<Duration>,
     /// Mean time between two crashes of executors.
@@ -58,15 +58,15 @@ pub struct ExecutorFaultRates {
     /// Mean time between two switches of a cache to cold or warm.
     pub cold: Option<Duration>,
     /// Records that are delayed.
-    pub record_delay: Odds,
+    pub record_delay: Probability,
     /// Records that commit without a confirmation.
-    pub commit_unknown: Odds,
+    pub commit_unknown: Probability,
     /// Records that are dropped without notice.
-    pub drop_unknown: Odds,
+    pub drop_unknown: Probability,
     /// Records before which another executor takes the shard.
-    pub rival: Odds,
+    pub rival: Probability,
     /// Completions that are delivered late, out of order.
-    pub completed_late: Odds,
+    pub completed_late: Probability,
     pub completion_order: CompletionOrder,
     /// Mean time between two stops of the whole cluster, at which it is copied or restored.
     pub restore: Option<Duration>,
@@ -85,10 +85,10 @@ impl WorldPlan {
             faults: ExecutorFaultRates::new(seed, scenario),
             calls_max: scenario.fixed.calls(chance.magnitude(20..=240)),
             keyed: scenario.fixed.keyed(*chance.pick(&[
-                Odds::NEVER,
-                Odds::NEVER,
-                Odds(300_000),
-                Odds(1_000_000),
+                Probability::NEVER,
+                Probability::NEVER,
+                Probability(300_000),
+                Probability(1_000_000),
             ])),
             gateways: chance.within(1..=3),
             sabotage: scenario.sabotage.unwrap_or_default(),
@@ -155,7 +155,7 @@ impl ExecutorFaultRates {
         };
         let odds = |chance: &mut Rng, class: &str, max: u64| {
             let odds = u32::try_from(chance.magnitude(1_000..=max)).expect("at most a million");
-            if has(class) { fixed.odds(class, Odds(odds)) } else { Odds::NEVER }
+            if has(class) { fixed.odds(class, Probability(odds)) } else { Probability::NEVER }
         };
         let delay_micros = fixed.max_micros("delay", chance.magnitude(100..=100_000));
         Self {

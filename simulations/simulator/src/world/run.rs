@@ -1,6 +1,6 @@
 //! Runs a seed, from its setup to its final checks.
 
-use workload::View;
+use workload::SettledWorld;
 
 use super::cluster::{ExecutorWorld, ExecutorWorldPhase};
 use crate::finding::Oracle;
@@ -36,7 +36,7 @@ impl ExecutorWorld {
 
     pub(crate) fn check_workloads(&mut self) {
         for crew in &mut std::mem::take(&mut self.crews) {
-            let checked = crew.workload.check(&mut View::of(self));
+            let checked = crew.workload.check(&mut SettledWorld::of(self));
             self.judge(checked.map_err(|what| Oracle::Workload(crew.name).finds(what)));
         }
     }

@@ -1,8 +1,8 @@
 //! Sabotage: faults that a correct system cannot survive, each of which the oracles have to detect.
 
-use cluster::storage::Class;
+use cluster::storage::RowClass;
 use serde::{Deserialize, Serialize};
-use workload::chance::Odds;
+use workload::chance::Probability;
 
 /// A deliberate bug in the environment of executors.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -50,18 +50,18 @@ impl Sabotage {
     ];
 
     /// Probability that a single record is sabotaged.
-    pub const ODDS: Odds = Odds(300_000);
+    pub const ODDS: Probability = Probability(300_000);
 
     /// The class of the rows that ledgers lose, if they lose any.
-    pub fn lost_class(self) -> Option<Class> {
+    pub fn lost_class(self) -> Option<RowClass> {
         match self {
-            Self::ReplyRowLost => Some(Class::RepliesInside),
-            Self::KeyRowLost => Some(Class::ReplyOutside),
-            Self::AcknowledgedRowLost => Some(Class::Acknowledged),
-            Self::LinkInRowLost => Some(Class::LinkIn),
-            Self::LinkOutRowLost => Some(Class::LinkOut),
-            Self::OutboxRowLost => Some(Class::Outbox),
-            Self::WakeUpRowLost => Some(Class::WakeUp),
+            Self::ReplyRowLost => Some(RowClass::RepliesInside),
+            Self::KeyRowLost => Some(RowClass::ReplyOutside),
+            Self::AcknowledgedRowLost => Some(RowClass::Acknowledged),
+            Self::LinkInRowLost => Some(RowClass::LinkIn),
+            Self::LinkOutRowLost => Some(RowClass::LinkOut),
+            Self::OutboxRowLost => Some(RowClass::Outbox),
+            Self::WakeUpRowLost => Some(RowClass::WakeUp),
             Self::None
             | Self::FenceIgnored
             | Self::CommitInvented

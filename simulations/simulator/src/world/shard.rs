@@ -4,9 +4,9 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 
 use cluster::executor::{Executor, ExecutorInput, ExecutorOutput, ExecutorSetup};
-use cluster::ledger::Completion;
+use cluster::ledger::LedgerCompletion;
 use cluster::memory::MemoryShard;
-use cluster::request::{Answer, Request, RequestId, Verb};
+use cluster::request::{EntityRequest, RequestId, RequestKind, ShardResponse};
 use entity::Time;
 use workload::chance::Rng;
 
@@ -39,7 +39,7 @@ pub struct ExecutorIncarnation {
     /// When it steps next.
     pub step_at: Option<Time>,
     /// Delayed completions of its ledger.
-    pub completions: VecDeque<Completion>,
+    pub completions: VecDeque<LedgerCompletion>,
     /// Its completions are held until this time.
     pub still_until: Time,
     /// How often it received each command.
@@ -135,10 +135,10 @@ impl SimulatedShard {
     }
 
     /// Gives an executor a request of a client.
-    pub fn request(&mut self, seat: u32, ticket: u64, request: Request) {
+    pub fn request(&mut self, seat: u32, ticket: u64, request: EntityRequest) {
         let Self { lives, watch, .. } = self;
         let Some(life) = lives.iter_mut().find(|life| life.seat == seat) else { return };
-        if let Verb::Command(RequestId::Inside { sender, number, .. }) = request.verb {
+        if let RequestKind::Command(RequestId::Inside { sender, number, .. }) = request.verb {
             *life.received.entry((sender, number)).or_default() += 1;
             life.attempts.insert(ticket, (sender, number));
             watch.retract((sender, number), life.executor.status().activation);
@@ -151,8 +151,13 @@ impl SimulatedShard {
     /// # Errors
     ///
     /// If the answer says that a command had no effect, but it had.
-    pub fn answers(&mut self, seat: u32, ticket: u64, answer: &Answer) -> Result<(), Finding> {
-        let Answer::Failure(failure) = answer else { return Ok(()) };
+    pub fn answers(
+        &mut self,
+        seat: u32,
+        ticket: u64,
+        answer: &ShardResponse,
+    ) -> Result<(), Finding> {
+        let ShardResponse::Failure(failure) = answer else { return Ok(()) };
         let Some(life) = self.lives.iter().find(|life| life.seat == seat) else { return Ok(()) };
         let Some(name) = life.attempts.get(&ticket) else { return Ok(()) };
         if failure.is_without_effect() && life.received[name] == 1 {

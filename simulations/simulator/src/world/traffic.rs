@@ -1,7 +1,7 @@
 //! The simulated network for requests, answers and envelopes.
 
 use cluster::executor::ExecutorInput;
-use workload::chance::Odds;
+use workload::chance::Probability;
 
 use super::cluster::{ExecutorWorld, shard_id};
 use super::event::{InFlightMessage, WorldEvent};
@@ -16,7 +16,8 @@ impl ExecutorWorld {
         self.counts.faults += u64::from(is_lost) + u64::from(is_twice);
         for copy in 0..=u8::from(is_twice) {
             // Duplicates are often very late, as if they had been stuck.
-            let is_late = self.net.hits(if copy == 0 { self.faults.late } else { Odds(200_000) });
+            let is_late =
+                self.net.hits(if copy == 0 { self.faults.late } else { Probability(200_000) });
             let longest = if is_late { 30_000_000 } else { self.faults.delay_micros };
             let at = self.now + self.net.duration(50..=50 + longest);
             if !is_cut && !is_lost {
@@ -56,7 +57,7 @@ impl ExecutorWorld {
     /// Picks the receiver: usually the shard's newest executor, sometimes a deposed one.
     fn addressee(&mut self, shard: usize) -> Option<u32> {
         let lives = &self.shards[shard].lives;
-        let old = self.net.hits(Odds(300_000)) && lives.len() > 1;
+        let old = self.net.hits(Probability(300_000)) && lives.len() > 1;
         let place =
             if old { self.net.index(lives.len() - 1) } else { lives.len().checked_sub(1)? };
         lives.get(place).map(|life| life.seat)

@@ -1,8 +1,8 @@
 //! Answers the queries of workload checks.
 
-use cluster::request::{Answer, Failure, Request, Trace, Verb};
+use cluster::request::{EntityRequest, RequestKind, ShardFailure, ShardResponse, Trace};
 use entity::Time;
-use entity::registry::Outcome;
+use entity::registry::EncodedOutcome;
 use workload::{Call, QueryBackend};
 
 use super::cluster::ExecutorWorld;
@@ -10,17 +10,17 @@ use super::desk::StepEffects;
 use super::sabotage::Sabotage;
 
 impl QueryBackend for ExecutorWorld {
-    fn answer(&mut self, call: Call) -> Result<Outcome, String> {
+    fn answer(&mut self, call: Call) -> Result<EncodedOutcome, String> {
         let shard = self.directory.shard_for(&call.to).ok_or("there is no such shard")?.0 as usize;
         let mut answer = self.ask(shard, &call)?;
         // Another node has taken the shard, and the former leader notices only now.
-        if answer == Answer::Failure(Failure::Moved) {
+        if answer == ShardResponse::Failure(ShardFailure::Moved) {
             self.begin(shard);
             answer = self.ask(shard, &call)?;
         }
         match answer {
-            Answer::Outcome(outcome) => Ok(outcome),
-            Answer::Failure(failure) => Err(match &self.journal {
+            ShardResponse::Outcome(outcome) => Ok(outcome),
+            ShardResponse::Failure(failure) => Err(match &self.journal {
                 Some(journal) => journal.explain(&call, &failure),
                 None => format!("{:?} fails: {failure:?}", call.to),
             }),
@@ -37,7 +37,7 @@ impl QueryBackend for ExecutorWorld {
 }
 
 impl ExecutorWorld {
-    fn ask(&mut self, number: usize, call: &Call) -> Result<Answer, String> {
+    fn ask(&mut self, number: usize, call: &Call) -> Result<ShardResponse, String> {
         /// Far more steps than a takeover and a query need.
         const STEPS_MAX: usize = 10_000;
         let (now, faults) = (self.now, &self.faults);
@@ -50,8 +50,8 @@ impl ExecutorWorld {
             shard.step(seat, now, faults, Sabotage::None);
         }
         let Call { to, caller, tag, body, .. } = call.clone();
-        let (verb, trace) = (Verb::Query, Trace::default());
-        shard.request(seat, 0, Request { to, caller, verb, tag, body, trace });
+        let (verb, trace) = (RequestKind::Query, Trace::default());
+        shard.request(seat, 0, EntityRequest { to, caller, verb, tag, body, trace });
         for _ in 0..STEPS_MAX {
             let (outputs, StepEffects { .. }) = shard.step(seat, now, faults, Sabotage::None);
             for output in outputs {

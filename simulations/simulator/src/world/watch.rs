@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use cluster::envelope::DeadLetter;
-use cluster::record::{Fence, Record, Write};
+use cluster::record::{Fence, Record, RowWrite};
 use cluster::reply::InternalReply;
 use cluster::slots::ShardId;
-use cluster::storage::{self, Class};
+use cluster::storage::{self, RowClass};
 use entity::limits::RECORD_BYTES_MAX;
 use entity::{Data, Time, data};
 
@@ -39,7 +39,7 @@ pub struct RecordChecker {
     /// Envelopes that records handled, at least in part, since the last call of [`RecordChecker::take_arrivals`].
     arrivals: Vec<EnvelopeHandling>,
     /// How far the link from each shard has been handled.
-    handled: BTreeMap<ShardId, LinkIn>,
+    handled: BTreeMap<ShardId, ObservedLinkIn>,
 }
 
 /// A record that handles an envelope, at least in part.
@@ -53,10 +53,10 @@ pub struct EnvelopeHandling {
     pub at: Time,
 }
 
-/// The layout of a [`Class::LinkIn`].
+/// The layout of a [`RowClass::LinkIn`].
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
-pub(super) struct LinkIn {
+pub(super) struct ObservedLinkIn {
     pub(super) handled: u64,
     messages: u64,
 }
@@ -138,33 +138,33 @@ impl RecordChecker {
     fn write(
         &mut self,
         fence: Fence,
-        write: &Write,
+        write: &RowWrite,
         allows_dead_letters: AllowsDeadLetters,
     ) -> Result<(), Finding> {
         let (key, Some(value)) = (&write.key, &write.value) else { return Ok(()) };
         let class = storage::class_of(key);
-        let is = |it: Class| class == Some(it as u8);
-        let is_reply = is(Class::RepliesInside) || is(Class::ReplyOutside);
+        let is = |it: RowClass| class == Some(it as u8);
+        let is_reply = is(RowClass::RepliesInside) || is(RowClass::ReplyOutside);
         if is_reply && !self.replies.insert((key.clone(), value.clone())) {
             Ok(())
-        } else if is(Class::RepliesInside) {
+        } else if is(RowClass::RepliesInside) {
             let mut replies =
                 InternalReply::all_of(value).ok_or_else(|| unreadable(key))?.into_iter();
             replies.try_for_each(|it| self.execute((it.sender, it.number), fence.activation))
-        } else if is(Class::ReplyOutside) {
+        } else if is(RowClass::ReplyOutside) {
             let is_new = self.keys.insert(key.clone());
             Oracle::Once
                 .checks(is_new, || format!("a command under a key was executed twice: {key:02x?}"))
-        } else if is(Class::Outbox) {
+        } else if is(RowClass::Outbox) {
             let (to, number) = storage::outbox_of(key).ok_or_else(|| unreadable(key))?;
             self.sent_at.insert((to, number), self.time);
             let last = self.sent.insert(to, number).unwrap_or(0);
             Oracle::Links.checks(number == last + 1, || {
                 format!("envelope {number} to shard {} follows {last}", to.0)
             })
-        } else if is(Class::LinkIn) {
+        } else if is(RowClass::LinkIn) {
             let from = storage::link_of(key).ok_or_else(|| unreadable(key))?;
-            let position = LinkIn::decode(value).or(Err(unreadable(key)))?;
+            let position = ObservedLinkIn::decode(value).or(Err(unreadable(key)))?;
             let number = position.handled + u64::from(position.messages > 0);
             self.arrivals.push(EnvelopeHandling { from, number, at: self.time });
             let before = self.handled.insert(from, position);
@@ -172,7 +172,7 @@ impl RecordChecker {
             Oracle::Links.checks(rises, || {
                 format!("the link from shard {} goes back to {position:?}", from.0)
             })
-        } else if is(Class::DeadLetter) {
+        } else if is(RowClass::DeadLetter) {
             let letter = DeadLetter::decode(value).or(Err(unreadable(key)))?;
             let is_expected = allows_dead_letters(letter.to.kind);
             Oracle::Letters.checks(is_expected, || format!("a dead letter: {letter:?}"))

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use entity::{Address, Key};
-use simulator::finding::{Oracle, Under};
+use entity::{EntityAddress, Key};
+use simulator::finding::{Oracle, ViolationContext};
 use simulator::scenario::Scenario;
-use simulator::timeline::{Colour, Timeline, TimelineOperation};
+use simulator::timeline::{Timeline, TimelineCategory, TimelineOperation};
 
 #[test]
 fn a_scenario_comes_back_and_what_is_misspelt_does_not() {
@@ -29,14 +29,14 @@ fn a_scenario_comes_back_and_what_is_misspelt_does_not() {
 fn a_page_shows_what_happened() {
     let mut timeline = Timeline::default();
     let second = Duration::from_secs;
-    timeline.begin("n1", second(0), Colour::Alive, "n1".to_owned());
-    timeline.begin("n1", second(1), Colour::Leads, "shard 0, term 2".to_owned());
-    timeline.end("n1", second(2), Colour::Leads, "shard 0");
-    timeline.mark("n2", second(3), Colour::Fault, "kill <n2>".to_owned());
+    timeline.begin("n1", second(0), TimelineCategory::Alive, "n1".to_owned());
+    timeline.begin("n1", second(1), TimelineCategory::Leads, "shard 0, term 2".to_owned());
+    timeline.end("n1", second(2), TimelineCategory::Leads, "shard 0");
+    timeline.mark("n2", second(3), TimelineCategory::Fault, "kill <n2>".to_owned());
     let operation = |workload, key: u64, text: &str| TimelineOperation {
         workload,
         client: 1,
-        entity: Address { kind: 7, key: key.to_bytes() },
+        entity: EntityAddress { kind: 7, key: key.to_bytes() },
         from: second(1),
         to: None,
         text: text.to_owned(),

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::env;
 use std::process::Command;
 
-use simulator::sim::model::{Model, Step};
+use simulator::sim::model::{Model, ModelStep};
 use simulator::sim::{Call, Rng, Simulation};
 
 use crate::shop::{
@@ -98,16 +98,16 @@ fn sagas_are_undone_under_faults() {
 struct Sum<const N: u64>(u64);
 
 impl<const N: u64> Model for Sum<N> {
-    fn command(&self, _: &mut Rng) -> Step<Self> {
+    fn command(&self, _: &mut Rng) -> ModelStep<Self> {
         let charge = |model: &mut Self| {
             model.0 += N;
             Some(())
         };
-        Step::command(&WALLET, &Charge { order: None }, |reply| reply, charge)
+        ModelStep::command(&WALLET, &Charge { order: None }, |reply| reply, charge)
     }
 
-    fn queries() -> Vec<Step<Self>> {
-        vec![Step::query(&WALLET, &Charges {}, |reply| reply, |model: &Self| Some(model.0))]
+    fn queries() -> Vec<ModelStep<Self>> {
+        vec![ModelStep::query(&WALLET, &Charges {}, |reply| reply, |model: &Self| Some(model.0))]
     }
 }
 

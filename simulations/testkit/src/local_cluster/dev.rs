@@ -17,7 +17,7 @@ const OUTPUT: &str = "dev.out";
 
 /// `roost dev` and its nodes, in a process group of their own. They are stopped when this is dropped.
 #[derive(Debug)]
-pub struct DevCluster {
+pub struct DevClusterProcess {
     /// The process of `roost dev`.
     pub supervisor: OwnedProcess,
     /// The nodes by name, as of the last [poll](Self::poll). Remove one that ends, to wait for its restart.
@@ -33,7 +33,7 @@ pub struct DevCluster {
     ports: ReservedPorts,
 }
 
-/// A node of a [`DevCluster`].
+/// A node of a [`DevClusterProcess`].
 #[derive(Debug)]
 pub struct DevNode {
     pub pid: Pid,
@@ -41,7 +41,7 @@ pub struct DevNode {
     pub url: String,
 }
 
-impl DevCluster {
+impl DevClusterProcess {
     /// Starts nodes in an empty folder, without waiting for them. `configure` adds flags and variables.
     pub fn start(
         program: &Path,
@@ -115,7 +115,7 @@ impl DevCluster {
     }
 }
 
-impl Drop for DevCluster {
+impl Drop for DevClusterProcess {
     fn drop(&mut self) {
         // After a failure the supervisor is killed, which also ends its nodes.
         self.stop().ok();

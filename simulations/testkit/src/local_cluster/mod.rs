@@ -3,6 +3,6 @@
 mod dev;
 mod process;
 
-pub use dev::{DevCluster, DevNode};
+pub use dev::{DevClusterProcess, DevNode};
 pub use process::{NodeFlags, OwnedProcess, ReservedPorts, SMALL, command, memory_bytes};
 pub use rustix::process::{Pid, Signal};

@@ -2,4 +2,4 @@
 
 mod stream;
 
-pub use stream::{Odds, Rng};
+pub use stream::{Probability, Rng};

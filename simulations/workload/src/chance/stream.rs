@@ -11,9 +11,9 @@ pub struct Rng {
 
 /// A probability, in parts per million.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-pub struct Odds(pub u32);
+pub struct Probability(pub u32);
 
-impl Odds {
+impl Probability {
     pub const NEVER: Self = Self(0);
 }
 
@@ -94,14 +94,14 @@ impl Rng {
     }
 
     /// True with this probability.
-    pub fn hits(&mut self, odds: Odds) -> bool {
+    pub fn hits(&mut self, odds: Probability) -> bool {
         // Always draws, so that later draws do not depend on whether the odds are zero.
         self.below(1_000_000) < u64::from(odds.0)
     }
 
     /// True or false, with equal probability.
     pub fn flips(&mut self) -> bool {
-        self.hits(Odds(500_000))
+        self.hits(Probability(500_000))
     }
 
     pub fn shuffle<T>(&mut self, of: &mut [T]) {
@@ -137,8 +137,8 @@ mod tests {
             assert!((5..=80).contains(&chance.magnitude(5..=80)));
             assert!((-2..1).contains(&chance.range(-2..1)));
             assert_eq!(chance.range(255..=u8::MAX), 255);
-            assert!(!chance.hits(Odds::NEVER));
-            assert!(chance.hits(Odds(1_000_000)));
+            assert!(!chance.hits(Probability::NEVER));
+            assert!(chance.hits(Probability(1_000_000)));
         }
         assert_eq!(seen, [true; 4]);
     }

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use super::history::{History, Operation};
+use super::history::{HistoryOperation, OperationHistory};
 use super::search::{LinearizationSearch, PLACES_MAX, SearchAbort};
 use super::specification::Specification;
 
@@ -38,7 +38,7 @@ pub struct ViolationWindow<S: Specification> {
     /// The initial state.
     pub first: S::State,
     /// In the order of invocation.
-    pub operations: Vec<Operation<S>>,
+    pub operations: Vec<HistoryOperation<S>>,
     /// Number of other operations until then, each of which may or may not have taken effect.
     pub others: usize,
 }
@@ -46,7 +46,7 @@ pub struct ViolationWindow<S: Specification> {
 /// Checks that a history is linearizable from the initial state `first`.
 pub fn check<S: Specification>(
     first: &S::State,
-    history: &History<S>,
+    history: &OperationHistory<S>,
 ) -> Result<(), LinearizabilityError<S>> {
     let operations = history.operations();
     if operations.len() > OPERATIONS_MAX || concurrent(operations) > CONCURRENT_MAX {
@@ -63,7 +63,7 @@ pub fn check<S: Specification>(
 }
 
 /// Most operations in progress at one moment, of those that were ever answered.
-fn concurrent<S: Specification>(operations: &[Operation<S>]) -> usize {
+fn concurrent<S: Specification>(operations: &[HistoryOperation<S>]) -> usize {
     let told = operations.iter().filter_map(|it| Some((it.begun, it.ended()?)));
     let told: Vec<_> = told.collect();
     let open_at =
@@ -75,12 +75,12 @@ fn concurrent<S: Specification>(operations: &[Operation<S>]) -> usize {
 /// still not linearizable. Dropping an answer never causes a violation.
 fn window<S: Specification>(
     first: &S::State,
-    operations: &[Operation<S>],
+    operations: &[HistoryOperation<S>],
     place: usize,
 ) -> ViolationWindow<S> {
     let end = operations[place].ended().unwrap_or(u64::MAX);
     let until = operations.iter().filter(|it| it.begun < end).cloned();
-    let mut all: Vec<Operation<S>> = until.collect();
+    let mut all: Vec<HistoryOperation<S>> = until.collect();
     for it in &mut all {
         it.told.take_if(|(at, _)| *at > end);
     }
@@ -127,17 +127,17 @@ impl<S: Specification> fmt::Display for ViolationWindow<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::oracles::history::Observed;
-    use crate::oracles::register::{Register, RegisterReply, RegisterRequest};
+    use crate::oracles::history::ObservedAnswer;
+    use crate::oracles::register::{RegisterReply, RegisterRequest, RegisterSpecification};
 
     /// Builds a history of sequential clients.
     #[derive(Default)]
-    struct Script(History<Register>);
+    struct Script(OperationHistory<RegisterSpecification>);
 
     impl Script {
         fn does(mut self, asked: RegisterRequest, said: RegisterReply) -> Self {
             let place = self.0.begin(1, asked);
-            self.0.end(place, Observed::Reply(said));
+            self.0.end(place, ObservedAnswer::Reply(said));
             self
         }
 
@@ -154,7 +154,7 @@ mod tests {
             self
         }
 
-        fn check(&self) -> Result<(), LinearizabilityError<Register>> {
+        fn check(&self) -> Result<(), LinearizabilityError<RegisterSpecification>> {
             check(&0, &self.0)
         }
     }
@@ -191,12 +191,12 @@ mod tests {
         let of = |count: usize| (0..count).fold(Script::default(), |it, _| it.reads(0));
         assert!(of(OPERATIONS_MAX).check().is_ok());
         assert!(matches!(of(OPERATIONS_MAX + 1).check(), Err(LinearizabilityError::TooLarge)));
-        let mut history = History::<Register>::default();
+        let mut history = OperationHistory::<RegisterSpecification>::default();
         let places: Vec<_> =
             (0..=CONCURRENT_MAX).map(|it| history.begin(it, RegisterRequest::Read)).collect();
         assert!(check(&0, &history).is_ok(), "nobody was told");
         for place in places {
-            history.end(place, Observed::Reply(RegisterReply::Value(0)));
+            history.end(place, ObservedAnswer::Reply(RegisterReply::Value(0)));
         }
         assert!(matches!(check(&0, &history), Err(LinearizabilityError::TooLarge)));
     }

@@ -4,7 +4,7 @@ use super::specification::Specification;
 
 /// A register with read, write and compare-and-swap.
 #[derive(Clone, Copy, Debug)]
-pub enum Register {}
+pub enum RegisterSpecification {}
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum RegisterRequest {
@@ -23,7 +23,7 @@ pub enum RegisterReply {
     Done,
 }
 
-impl Specification for Register {
+impl Specification for RegisterSpecification {
     type State = u64;
     type Operation = RegisterRequest;
     type Reply = RegisterReply;

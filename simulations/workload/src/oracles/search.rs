@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::history::{Observed, Operation};
+use super::history::{HistoryOperation, ObservedAnswer};
 use super::specification::Specification;
 
 /// Why a search failed.
@@ -35,7 +35,7 @@ struct CandidateSet<S: Specification> {
 
 /// A search over a history's operations, which are in the order of invocation.
 pub(super) struct LinearizationSearch<'a, S: Specification> {
-    operations: &'a [Operation<S>],
+    operations: &'a [HistoryOperation<S>],
     /// Operations in progress.
     open: Vec<usize>,
     /// The remaining budget of candidates.
@@ -43,7 +43,7 @@ pub(super) struct LinearizationSearch<'a, S: Specification> {
 }
 
 impl<'a, S: Specification> LinearizationSearch<'a, S> {
-    pub(super) fn new(operations: &'a [Operation<S>], left: &'a mut usize) -> Self {
+    pub(super) fn new(operations: &'a [HistoryOperation<S>], left: &'a mut usize) -> Self {
         Self { operations, open: Vec::new(), left }
     }
 
@@ -92,7 +92,7 @@ impl<'a, S: Specification> LinearizationSearch<'a, S> {
             if guess.done.contains(place) || guess.doubted.contains(place) {
                 continue;
             }
-            let Operation { asked, told, .. } = &self.operations[place];
+            let HistoryOperation { asked, told, .. } = &self.operations[place];
             let Some((state, is_refused)) = self.step(&guess.state, place) else { continue };
             let (done, doubted) = (guess.done, guess.doubted);
             match told {
@@ -111,22 +111,22 @@ impl<'a, S: Specification> LinearizationSearch<'a, S> {
     /// The state after an operation, and whether it was refused; `None` if that contradicts its
     /// answer.
     fn step(&self, before: &S::State, place: usize) -> Option<(S::State, bool)> {
-        let Operation { asked, told, .. } = &self.operations[place];
+        let HistoryOperation { asked, told, .. } = &self.operations[place];
         let mut state = before.clone();
         match (S::apply(&mut state, asked), told) {
-            (Some(reply), Some((_, Observed::Reply(told)))) if reply == *told => {
+            (Some(reply), Some((_, ObservedAnswer::Reply(told)))) if reply == *told => {
                 Some((state, false))
             }
             (Some(_), None) => Some((state, false)),
-            (None, Some((_, Observed::Refusal)) | None) => Some((before.clone(), true)),
-            (Some(_), Some((_, Observed::Reply(_) | Observed::Refusal)))
-            | (None, Some((_, Observed::Reply(_)))) => None,
+            (None, Some((_, ObservedAnswer::Refusal)) | None) => Some((before.clone(), true)),
+            (Some(_), Some((_, ObservedAnswer::Reply(_) | ObservedAnswer::Refusal)))
+            | (None, Some((_, ObservedAnswer::Reply(_)))) => None,
         }
     }
 }
 
 /// The moments at which operations began and were answered.
-fn moments<S: Specification>(operations: &[Operation<S>]) -> Vec<(u64, usize, bool)> {
+fn moments<S: Specification>(operations: &[HistoryOperation<S>]) -> Vec<(u64, usize, bool)> {
     let begun = operations.iter().enumerate().map(|(place, it)| (it.begun, place, false));
     let ended = operations.iter().enumerate();
     let ended = ended.filter_map(|(place, it)| Some((it.ended()?, place, true)));

@@ -14,7 +14,7 @@ fn active_account() -> SingleEntity<Account> {
 }
 
 mod handle {
-    use base::accounts::Holder;
+    use base::accounts::HandleHolder;
     use base::accounts::api::{Reserve, TakenError, UserId};
     use entity::{Handle, Id, Time};
 
@@ -23,11 +23,11 @@ mod handle {
     #[test]
     fn a_held_handle_is_its_holders() {
         let (ann, bob) = (UserId(Id(1)), UserId(Id(2)));
-        let reserved = Holder::Reserved { account: ann, until: Time(60) };
-        let owned = Holder::Owned { account: ann };
+        let reserved = HandleHolder::Reserved { account: ann, until: Time(60) };
+        let owned = HandleHolder::Owned { account: ann };
         let taken = Err(TakenError::Taken);
         let cases = [
-            (Holder::Nobody, bob, 0, Ok(())),
+            (HandleHolder::Nobody, bob, 0, Ok(())),
             (reserved, ann, 0, Ok(())),
             (reserved, bob, 0, taken.clone()),
             (reserved, bob, 59, taken.clone()),
@@ -85,7 +85,7 @@ mod handle_name {
 mod password {
     use base::accounts::api::{Password, PasswordError};
     use entity::Caller;
-    use entity::operation::Step;
+    use entity::operation::OperationStep;
 
     use crate::units::lone::run_scripted;
 
@@ -102,7 +102,7 @@ mod password {
         for (typed, expected) in cases {
             let password = Password(typed.into());
             let ran = run_scripted(&Caller::Anyone, [], async |cx| password.hash(&cx).await);
-            assert_eq!(ran, Err(Step::HashPassword(expected.to_owned())), "{typed}");
+            assert_eq!(ran, Err(OperationStep::HashPassword(expected.to_owned())), "{typed}");
         }
     }
 
@@ -243,8 +243,8 @@ mod reserved {
 
 mod second_factor {
     use base::accounts::api::{
-        Admission, AdmitSession, BeginSecondFactor, CodeOutcome, Digest, FactorCode,
-        FactorCodeError, IssueRecoveryCodes, Proof, StartSession,
+        AdmitSession, BeginSecondFactor, FactorCode, FactorCodeError, FactorCodeOutcome,
+        IssueRecoveryCodes, SecondCredential, SessionAdmission, StartSession, TokenDigest,
     };
     use base::accounts::second_factor::TotpKey;
     use entity::digest::sha256;
@@ -259,17 +259,17 @@ mod second_factor {
     fn check(cases: &[(u64, &str, Result<(), FactorCodeError>)]) {
         let mut account = active_account();
         account.turn(|it, cx| it.handle(BeginSecondFactor { key: KEY }, cx)).expect("it is active");
-        let digests = [b"abcdefgh", b"ijklmnop"].map(|it| Digest(sha256(it))).into();
+        let digests = [b"abcdefgh", b"ijklmnop"].map(|it| TokenDigest(sha256(it))).into();
         let code = FactorCode(KEY.code(1)).digest();
         let issue = IssueRecoveryCodes { code, digests, is_renewal: false };
-        assert_eq!(account.turn(|it, cx| it.handle(issue, cx)), Ok(CodeOutcome::Accepted));
+        assert_eq!(account.turn(|it, cx| it.handle(issue, cx)), Ok(FactorCodeOutcome::Accepted));
         for (row, (seconds, code, expected)) in cases.iter().enumerate() {
-            let start = StartSession { digest: Digest([0; 32]), label: String::new() };
-            let proof = Proof::Code(FactorCode((*code).to_owned()).digest());
+            let start = StartSession { digest: TokenDigest([0; 32]), label: String::new() };
+            let proof = SecondCredential::Code(FactorCode((*code).to_owned()).digest());
             account.now = Time(seconds * 1_000_000);
             let used = match account.turn(|it, cx| it.handle(AdmitSession { start, proof }, cx)) {
-                Ok(Admission::Started(_)) => Ok(()),
-                Ok(Admission::CodeRefused(refusal)) => Err(refusal),
+                Ok(SessionAdmission::Started(_)) => Ok(()),
+                Ok(SessionAdmission::CodeRefused(refusal)) => Err(refusal),
                 other => panic!("row {row}: {other:?}"),
             };
             assert_eq!(used, *expected, "row {row}");
@@ -309,12 +309,12 @@ mod second_factor {
 }
 
 mod token {
-    use base::accounts::api::{Digest, Secret, SessionId, Token, UserId};
+    use base::accounts::api::{SessionId, Token, TokenDigest, TokenSecret, UserId};
     use base::accounts::token::NoToken;
     use entity::Id;
 
     fn token() -> Token {
-        Token { user: UserId(Id(1)), session: SessionId(Id(2)), secret: Secret([0xab; 32]) }
+        Token { user: UserId(Id(1)), session: SessionId(Id(2)), secret: TokenSecret([0xab; 32]) }
     }
 
     #[test]
@@ -332,7 +332,7 @@ mod token {
                 if let Ok(token) = text.parse::<Token>() {
                     assert_eq!(token.to_string(), text);
                 }
-                if let Ok(digest) = text.parse::<Digest>() {
+                if let Ok(digest) = text.parse::<TokenDigest>() {
                     assert_eq!(digest.to_string(), text);
                 }
             },
@@ -370,8 +370,8 @@ mod token {
 mod totp {
     use base::accounts::api::{Password, PasswordHash, Profile, SetUpSecondFactor};
     use base::accounts::second_factor::{TotpKey, step};
-    use entity::operation::Done;
-    use entity::registry::Outcome;
+    use entity::operation::StepResponse;
+    use entity::registry::EncodedOutcome;
     use entity::{Answer, Caller, Data, Id, Operation, Release, Time};
 
     use super::active_account;
@@ -400,13 +400,13 @@ mod totp {
         let mut secret = [0; 32];
         secret[..KEY.0.len()].copy_from_slice(&KEY.0);
         let profile = active_account().turn(|it, cx| it.answer(Profile {}, cx)).unwrap();
-        let answer = |reply| Done::Answers(vec![Outcome::Reply(reply)]);
+        let answer = |reply| StepResponse::Answers(vec![EncodedOutcome::Reply(reply)]);
         let done = [
-            Done::Secret(secret),
+            StepResponse::Secret(secret),
             answer(PasswordHash("hash".into()).encoded(Release::NEWEST)),
-            Done::Verified(true),
+            StepResponse::Verified(true),
             answer(profile.encoded(Release::NEWEST)),
-            Done::Outcome(Outcome::Reply(().encoded(Release::NEWEST))),
+            StepResponse::Outcome(EncodedOutcome::Reply(().encoded(Release::NEWEST))),
         ];
         let password = Password("correct horse".into());
         let set_up = SetUpSecondFactor { password, issuer: Some("새 a&b".into()) };

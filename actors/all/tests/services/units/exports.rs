@@ -2,12 +2,12 @@
 
 mod export {
     use actors::exports::export::{ExportCursor, NoExportCursor};
-    use actors::exports::section::Section;
+    use actors::exports::section::ExportSection;
     use entity::Id;
 
     #[test]
     fn a_cursor_comes_back_from_its_text() {
-        for section in Section::ALL {
+        for section in ExportSection::ALL {
             for after in [None, Some(Id(7))] {
                 let cursor = ExportCursor { section, after, buckets: None };
                 assert_eq!(cursor.to_string().parse(), Ok(cursor));

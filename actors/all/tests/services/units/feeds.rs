@@ -2,7 +2,7 @@
 
 mod channel {
     use base::accounts::api::{Account, UserId};
-    use entity::operation::Step;
+    use entity::operation::OperationStep;
     use entity::{Caller, Channel, Id, Kind};
     use social::feeds::api::{FeedChannel, FeedItem};
     use social::posts::api::{Author, PostId};
@@ -15,7 +15,7 @@ mod channel {
         let item = FeedItem::Post { author, post, body: body.map(str::to_owned) };
         match run_scripted(&Caller::Operator, [], async |cx| FeedChannel::show(&[item], &cx).await)
         {
-            Err(Step::AskRecent(requests)) => requests[0].to.kind,
+            Err(OperationStep::AskRecent(requests)) => requests[0].to.kind,
             ran => panic!("{ran:?}"),
         }
     }
@@ -62,7 +62,7 @@ mod cursor {
 mod merge {
     use base::accounts::api::UserId;
     use entity::Id;
-    use social::feeds::api::{FeedPost, Merge, NewestPosts, SourceList};
+    use social::feeds::api::{FeedPageMerge, FeedPost, NewestPosts, SourceList};
     use social::posts::api::{PostId, PostIdsPage};
 
     fn post(number: u128) -> PostId {
@@ -97,7 +97,7 @@ mod merge {
         lists: &[(&[u128], Option<u128>)],
         expected: (&[u128], Option<u128>, &[u128]),
     ) {
-        let mut merge = Merge::new(known, 3);
+        let mut merge = FeedPageMerge::new(known, 3);
         for (author, (posts, next)) in (2..).zip(lists) {
             merge.add(user(author), list(posts, *next));
         }
@@ -131,7 +131,7 @@ mod merge {
 
     #[test]
     fn a_list_goes_on() {
-        let mut merge = Merge::new(&known(&[4], 0), 3);
+        let mut merge = FeedPageMerge::new(&known(&[4], 0), 3);
         merge.add(user(2), list(&[9], Some(9)));
         assert_eq!(merge.unfinished(), [(user(2), post(9))]);
         merge.add(user(2), list(&[6, 5], None));
@@ -141,13 +141,13 @@ mod merge {
 }
 
 mod public_feed {
-    use entity::{Address, ChannelType, Key, Kind};
+    use entity::{ChannelType, EntityAddress, Key, Kind};
     use social::feeds::api::{Feed, FeedId, PublicChannel};
 
     #[test]
     fn only_the_public_feed_is_public() {
         let channel = ChannelType::of::<PublicChannel>();
-        let public = Address { kind: Feed::TAG, key: FeedId::PUBLIC.to_bytes() };
+        let public = EntityAddress { kind: Feed::TAG, key: FeedId::PUBLIC.to_bytes() };
         assert_eq!(channel.find("all"), Some(public));
         assert_eq!(channel.find(&FeedId::PUBLIC.to_string()), None);
     }

@@ -1,10 +1,12 @@
 //! Unit tests of the service `flags`.
 
 mod evaluation {
-    use edge::flags::api::{EvaluationContext, FlagError, Operand, Reason, SetFlag};
+    use edge::flags::api::{
+        EvaluationContext, EvaluationReason, FlagError, SetFlag, TargetingOperand,
+    };
     use edge::flags::targeting;
     use edge::json::AnyJson;
-    use edge::upstreams::api::CatalogId;
+    use edge::upstreams::api::UpstreamCatalogId;
     use serde_json::{from_value, json};
 
     use crate::world::World;
@@ -19,12 +21,12 @@ mod evaluation {
     #[test]
     fn the_first_rule_that_fits_counts() {
         let cases = [
-            (None, json!({}), Reason::Default),
-            (None, json!({ "plan": ["pro"] }), Reason::TargetingMatch),
-            (None, json!({ "plan": ["free", 7] }), Reason::TargetingMatch),
-            (None, json!({ "plan": ["7"] }), Reason::Default),
-            (None, json!({ "plan": [7.0] }), Reason::TargetingMatch),
-            (Some("ann".to_owned()), json!({}), Reason::Split),
+            (None, json!({}), EvaluationReason::Default),
+            (None, json!({ "plan": ["pro"] }), EvaluationReason::TargetingMatch),
+            (None, json!({ "plan": ["free", 7] }), EvaluationReason::TargetingMatch),
+            (None, json!({ "plan": ["7"] }), EvaluationReason::Default),
+            (None, json!({ "plan": [7.0] }), EvaluationReason::TargetingMatch),
+            (Some("ann".to_owned()), json!({}), EvaluationReason::Split),
         ];
         for (targeting_key, attributes, expected) in cases {
             let context = EvaluationContext {
@@ -52,7 +54,7 @@ mod evaluation {
             let flag: SetFlag = from_value(flag).unwrap();
             let found = flag.evaluate(&EvaluationContext::default());
             let value = found.variant.map(|it| it.value.text());
-            assert_eq!((value, found.reason), (expected, Reason::Disabled), "{values}");
+            assert_eq!((value, found.reason), (expected, EvaluationReason::Disabled), "{values}");
         }
     }
 
@@ -69,7 +71,8 @@ mod evaluation {
         ] {
             let set =
                 SetFlag { rules: Vec::new(), targeting: Some(AnyJson::of(&wrong)), ..flag(0) };
-            let Err(FlagError::Invalid { field, expected }) = world.call(&CatalogId::ONLY, &set)
+            let Err(FlagError::Invalid { field, expected }) =
+                world.call(&UpstreamCatalogId::ONLY, &set)
             else {
                 panic!("{wrong}")
             };
@@ -93,7 +96,7 @@ mod evaluation {
             let context =
                 EvaluationContext { whole: from_value(whole).unwrap(), ..Default::default() };
             let found = targeting::evaluate("Jo", &expression, &context);
-            assert_eq!(found, Some(Operand::Number(bucket)), "{context:?}");
+            assert_eq!(found, Some(TargetingOperand::Number(bucket)), "{context:?}");
         }
     }
 

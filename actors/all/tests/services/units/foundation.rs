@@ -188,7 +188,7 @@ mod url {
 
 mod write_check {
     use base::write_check::{VIEW, WriteKind, check_write};
-    use entity::operation::{Done, Step};
+    use entity::operation::{OperationStep, StepResponse};
     use entity::{Caller, Data, Id, Release};
 
     use crate::units::lone::run_scripted;
@@ -197,12 +197,12 @@ mod write_check {
     fn a_draft_is_encoded_only_for_a_check() {
         let caller = Caller::Account(Id(1));
         for is_needed in [false, true] {
-            let done = [Done::Viewed(is_needed.then(|| true.encoded(Release::NEWEST)))];
+            let done = [StepResponse::Viewed(is_needed.then(|| true.encoded(Release::NEWEST)))];
             let ran = run_scripted(&caller, done, async |cx| {
                 check_write(WriteKind::NewPost, &"Tea", &cx).await
             });
             assert_eq!(ran == Ok(Ok(())), !is_needed);
-            assert_eq!(matches!(ran, Err(Step::AskView(VIEW, _))), is_needed);
+            assert_eq!(matches!(ran, Err(OperationStep::AskView(VIEW, _))), is_needed);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 mod format {
     use base::ids::api::{
-        EPOCH, GeneratorId, IdFields, IdFormat, Place, SEQUENCE_MAX, read, write,
+        EPOCH, GeneratorId, IdFields, IdFormat, IdPosition, SEQUENCE_MAX, read, write,
     };
     use entity::Time;
 
@@ -13,7 +13,7 @@ mod format {
     #[test]
     fn ids_say_what_they_were_made_of() {
         for format in FORMATS {
-            let place = Place(123_456_789 * SEQUENCE_MAX + 4_095);
+            let place = IdPosition(123_456_789 * SEQUENCE_MAX + 4_095);
             let text = write(format, GeneratorId(1_023), place, &SEED);
             let time = Time(EPOCH.0 + 123_456_789 * 1_000);
             let expected =
@@ -25,7 +25,7 @@ mod format {
     #[test]
     fn ids_of_a_generator_sort_as_they_are_made() {
         for format in FORMATS {
-            let places = (0..10_000).map(|it| Place(1_000_000 * SEQUENCE_MAX + 7 * it));
+            let places = (0..10_000).map(|it| IdPosition(1_000_000 * SEQUENCE_MAX + 7 * it));
             let ids: Vec<_> = places.map(|it| write(format, GeneratorId(5), it, &SEED)).collect();
             assert!(ids.is_sorted_by(|one, other| one < other), "{format:?}");
         }

@@ -1,14 +1,14 @@
 //! Unit tests of the service `jobs`.
 
 mod new_job {
-    use base::jobs::api::{EnqueueError, JobId, NewJob, QueueId, Unique};
+    use base::jobs::api::{DeduplicationKey, EnqueueError, JobId, NewJob, QueueId};
     use entity::Id;
 
     #[test]
     fn limits_are_checked() {
         let job = |group: usize, key: usize, seconds| NewJob {
             group: Some("g".repeat(group)),
-            unique: Some(Unique { key: "k".repeat(key), seconds }),
+            unique: Some(DeduplicationKey { key: "k".repeat(key), seconds }),
             ..NewJob::new(JobId(Id(1)), &7_u32)
         };
         let cases = [
@@ -30,7 +30,7 @@ mod new_job {
     fn jobs_that_know_of_each_other_share_a_partition() {
         let queue = QueueId::system("mail.send");
         let job = |id, group: Option<&str>, key: Option<&str>| {
-            let unique = key.map(|key| Unique { key: key.to_owned(), seconds: 1 });
+            let unique = key.map(|key| DeduplicationKey { key: key.to_owned(), seconds: 1 });
             let group = group.map(str::to_owned);
             NewJob { group, unique, ..NewJob::new(JobId(Id(id)), &()) }.partition(&queue)
         };
@@ -65,7 +65,7 @@ mod pieces {
 }
 
 mod queue {
-    use base::jobs::api::{NAME_BYTES_MAX, NoQueue, PARTITIONS_SYSTEM, PartitionId, QueueId};
+    use base::jobs::api::{NAME_BYTES_MAX, NoQueue, PARTITIONS_SYSTEM, QueueId, QueuePartitionId};
     use entity::Key;
 
     const ANN: &str = "0000000000000g000000000001";
@@ -101,14 +101,14 @@ mod queue {
         let cases =
             [("mail.send:7", true), ("mail.send:8", false), ("mail.send:07", false), (&own, true)];
         for (text, expected) in cases {
-            let Ok(partition) = text.parse::<PartitionId>() else {
+            let Ok(partition) = text.parse::<QueuePartitionId>() else {
                 assert!(!expected, "{text}");
                 continue;
             };
             assert!(expected && partition.to_string() == text, "{text}");
-            assert_eq!(PartitionId::from_bytes(&partition.to_bytes()), Some(partition));
+            assert_eq!(QueuePartitionId::from_bytes(&partition.to_bytes()), Some(partition));
         }
-        assert_eq!(format!("{ANN}:3").parse::<PartitionId>(), Err(NoQueue), "that is a queue");
+        assert_eq!(format!("{ANN}:3").parse::<QueuePartitionId>(), Err(NoQueue), "that is a queue");
     }
 
     #[test]
@@ -125,17 +125,17 @@ mod queue {
 mod settings {
     use std::time::Duration;
 
-    use base::jobs::api::{Backoff, QueueSettings, SettingsError};
+    use base::jobs::api::{JobBackoff, QueueSettings, SettingsError};
 
     #[test]
     fn back_off_doubles_up_to_its_limit() {
-        let backoff = Backoff { first_seconds: 2, max_seconds: 60 };
+        let backoff = JobBackoff { first_seconds: 2, max_seconds: 60 };
         for (failures, longest) in [(1, 2), (2, 4), (5, 32), (6, 60), (u32::MAX, 60)] {
             let all = longest * 1_000_000;
             assert_eq!(backoff.after(failures, all).as_secs(), longest, "{failures}");
             assert_eq!(backoff.after(failures, all + 1).as_secs(), 0, "{failures}");
         }
-        assert_eq!(Backoff { first_seconds: 0, max_seconds: 0 }.after(3, 7), Duration::ZERO);
+        assert_eq!(JobBackoff { first_seconds: 0, max_seconds: 0 }.after(3, 7), Duration::ZERO);
     }
 
     #[test]

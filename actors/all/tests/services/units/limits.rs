@@ -6,7 +6,7 @@ mod counter {
 
     use base::limits::api::{Algorithm, CounterId};
     use base::limits::meter::Quota;
-    use base::limits::{Allowance, Counter};
+    use base::limits::{LocalAllowance, RateLimitCounter};
     use entity::{Id, Time};
 
     const ID: CounterId = CounterId(Id(7));
@@ -17,9 +17,9 @@ mod counter {
         const WARM_UP: u64 = 3_000;
         const SECONDS: u64 = 4;
         let at = |milli: u64| Time(1_767_225_600_000_000 + milli * 1_000);
-        let (mut counter, mut passed) = (Counter::default(), 0);
-        let new = |_: &u64| (Allowance::new(ID, quota, at(0)), None, VecDeque::new());
-        let mut nodes: Vec<(Allowance, Option<Time>, VecDeque<_>)> =
+        let (mut counter, mut passed) = (RateLimitCounter::default(), 0);
+        let new = |_: &u64| (LocalAllowance::new(ID, quota, at(0)), None, VecDeque::new());
+        let mut nodes: Vec<(LocalAllowance, Option<Time>, VecDeque<_>)> =
             requests.iter().map(new).collect();
         for milli in 0..WARM_UP + SECONDS * 1_000 {
             let now = at(milli);
@@ -71,7 +71,7 @@ mod meter {
     use std::time::Duration;
 
     use base::limits::api::Algorithm;
-    use base::limits::meter::{Meter, Quota};
+    use base::limits::meter::{Quota, QuotaMeter};
     use entity::Time;
 
     const ALL: [Algorithm; 5] = [
@@ -95,7 +95,7 @@ mod meter {
 
     /// Sends one request at each of these seconds. Returns those at which it was allowed.
     fn allowed(quota: &Quota, seconds: &[u64]) -> Vec<u64> {
-        let mut meter = Meter::new(quota);
+        let mut meter = QuotaMeter::new(quota);
         let mut found = Vec::new();
         for second in seconds {
             if meter.ask(quota, at(*second), 1).is_allowed {
@@ -129,7 +129,8 @@ mod meter {
             for limit in [1, 3, 7, 100] {
                 let burst = if algorithm == Algorithm::LeakyBucket { 2 } else { limit };
                 let quota = Quota { algorithm, limit, window_seconds: 7, burst };
-                let (mut meter, mut now, mut allowed) = (Meter::new(&quota), Time(BEGIN + 77), 0);
+                let (mut meter, mut now, mut allowed) =
+                    (QuotaMeter::new(&quota), Time(BEGIN + 77), 0);
                 for _ in 0..400 {
                     let verdict = meter.ask(&quota, now, 1);
                     if verdict.is_allowed {
@@ -152,7 +153,7 @@ mod meter {
     fn debts_are_paid_back() {
         for algorithm in [Algorithm::TokenBucket, Algorithm::LeakyBucket] {
             let quota = quota(algorithm);
-            let mut meter = Meter::new(&quota);
+            let mut meter = QuotaMeter::new(&quota);
             meter.spend(&quota, at(0), quota.capacity() + 6);
             assert!(!meter.ask(&quota, at(69), 1).is_allowed, "{algorithm:?}");
             assert!(meter.ask(&quota, at(70), 1).is_allowed, "{algorithm:?}");
@@ -162,7 +163,7 @@ mod meter {
     #[test]
     fn leaky_buckets_hold_requests_back() {
         let quota = quota(Algorithm::LeakyBucket);
-        let mut meter = Meter::new(&quota);
+        let mut meter = QuotaMeter::new(&quota);
         for seconds in [0, 10, 20, 30] {
             let verdict = meter.ask(&quota, at(0), 1);
             assert_eq!((verdict.is_allowed, verdict.delay), (true, Duration::from_secs(seconds)));
@@ -174,9 +175,9 @@ mod meter {
     #[test]
     fn logs_stay_small() {
         let quota = Quota { limit: 1_000_000, ..quota(Algorithm::SlidingLog) };
-        let mut meter = Meter::new(&quota);
+        let mut meter = QuotaMeter::new(&quota);
         (0..1_000).for_each(|it| meter.spend(&quota, at(it), 1));
-        let Meter::Log(slots) = &meter else { panic!("{meter:?}") };
+        let QuotaMeter::Log(slots) = &meter else { panic!("{meter:?}") };
         assert!(slots.len() <= 260, "{}", slots.len());
         // `remaining` already excludes the requested unit.
         let spent = 999_999 - meter.ask(&quota, at(999), 1).remaining;
@@ -191,7 +192,7 @@ mod meter {
             window_seconds: 1,
             burst: 1_000_000,
         };
-        let mut meter = Meter::new(&quota);
+        let mut meter = QuotaMeter::new(&quota);
         (0..1_000).for_each(|_| meter.spend(&quota, at(0), 1));
         assert_eq!(meter.ask(&quota, at(0), 1).remaining, 998_999);
     }

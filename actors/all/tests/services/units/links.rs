@@ -24,31 +24,34 @@ mod code {
 }
 
 mod visit {
-    use links::links::visit::{Device, HOSTS_MAX, Tally, Visitor};
+    use links::links::visit::{HOSTS_MAX, LinkVisitor, VisitCounts, VisitorDevice};
 
     #[test]
     fn visitors_are_told_apart() {
         let phone =
             "Mozilla/5.0 (iPhone; CPU iPhone OS 17_0 like Mac OS X) Mobile/15E148 Safari/604.1";
         let cases = [
-            (phone, Device::Phone),
+            (phone, VisitorDevice::Phone),
             (
                 "Mozilla/5.0 (Linux; Android 14; Pixel 8) Chrome/120 Mobile Safari/537.36",
-                Device::Phone,
+                VisitorDevice::Phone,
             ),
-            ("Mozilla/5.0 (Linux; Android 14; SM-X900) Chrome/120 Safari/537.36", Device::Tablet),
-            ("Mozilla/5.0 (iPad; CPU OS 17_0 like Mac OS X)", Device::Tablet),
-            ("Mozilla/5.0 (Windows NT 10.0; Win64; x64) Firefox/121.0", Device::Computer),
+            (
+                "Mozilla/5.0 (Linux; Android 14; SM-X900) Chrome/120 Safari/537.36",
+                VisitorDevice::Tablet,
+            ),
+            ("Mozilla/5.0 (iPad; CPU OS 17_0 like Mac OS X)", VisitorDevice::Tablet),
+            ("Mozilla/5.0 (Windows NT 10.0; Win64; x64) Firefox/121.0", VisitorDevice::Computer),
             (
                 "Mozilla/5.0 (compatible; Googlebot/2.1; +http://www.google.com/bot.html)",
-                Device::Bot,
+                VisitorDevice::Bot,
             ),
-            ("curl/8.5.0", Device::Bot),
-            ("", Device::Bot),
-            ("SmartTV/1.0", Device::Other),
+            ("curl/8.5.0", VisitorDevice::Bot),
+            ("", VisitorDevice::Bot),
+            ("SmartTV/1.0", VisitorDevice::Other),
         ];
         for (agent, expected) in cases {
-            assert_eq!(Visitor::of(Some(agent), None).device, expected, "{agent}");
+            assert_eq!(LinkVisitor::of(Some(agent), None).device, expected, "{agent}");
         }
     }
 
@@ -63,18 +66,22 @@ mod visit {
             (Some("https://a b/"), ""),
         ];
         for (referrer, expected) in cases {
-            assert_eq!(Visitor::of(None, referrer).referrer, expected, "{referrer:?}");
+            assert_eq!(LinkVisitor::of(None, referrer).referrer, expected, "{referrer:?}");
         }
     }
 
     #[test]
     fn tallies_add_up_within_their_bounds() {
-        let mut tally = Tally::default();
+        let mut tally = VisitCounts::default();
         for number in 0..1_000 {
-            let visitor = Visitor { device: Device::Phone, referrer: number.to_string() };
-            tally.add(Tally::of(&visitor));
+            let visitor =
+                LinkVisitor { device: VisitorDevice::Phone, referrer: number.to_string() };
+            tally.add(VisitCounts::of(&visitor));
         }
-        tally.add(Tally::of(&Visitor { device: Device::Bot, referrer: "b".into() }));
+        tally.add(VisitCounts::of(&LinkVisitor {
+            device: VisitorDevice::Bot,
+            referrer: "b".into(),
+        }));
         assert_eq!((tally.visits(), tally.bots, tally.referrers.len()), (1_000, 1, HOSTS_MAX));
         assert_eq!(tally.referrers.iter().map(|it| it.1).sum::<u64>(), 1_000);
     }

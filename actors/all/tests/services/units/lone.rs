@@ -1,8 +1,8 @@
 //! One entity or operation alone, for tests that supply its inputs and inspect each of its effects.
 
-use entity::operation::{Done, Step};
+use entity::operation::{OperationStep, StepResponse};
 use entity::registry::Registry;
-use entity::transaction::{Effects, Transaction, TransactionScope};
+use entity::transaction::{HandlerEffects, Transaction, TransactionScope};
 use entity::{
     Caller, Context, Durability, Entity, Execution, Key, Problem, Release, RequestContext, Service,
     Time,
@@ -17,7 +17,7 @@ pub(super) struct SingleEntity<E> {
     pub(super) head: E,
     pub(super) now: Time,
     /// Effects of the last turn. Only its rows are applied.
-    pub(super) effects: Effects,
+    pub(super) effects: HandlerEffects,
 }
 
 impl<E: Entity> SingleEntity<E> {
@@ -39,7 +39,7 @@ impl<E: Entity> SingleEntity<E> {
             events: &self.registry.events,
             state: &self.stored,
         };
-        self.effects = Effects::default();
+        self.effects = HandlerEffects::default();
         let mut cx = Context::new(Transaction::new(&scope, &mut self.effects));
         let result = work(&mut self.head, &mut cx);
         self.stored.write(self.effects.rows.clone());
@@ -50,9 +50,9 @@ impl<E: Entity> SingleEntity<E> {
 /// Runs an operation whose steps have the given results. The error is the first step that is left without one.
 pub(super) fn run_scripted<T, F: Future<Output = Result<T, Problem>> + Send>(
     caller: &Caller,
-    results: impl IntoIterator<Item = Done>,
+    results: impl IntoIterator<Item = StepResponse>,
     operation: impl FnOnce(RequestContext) -> F,
-) -> Result<Result<T, Problem>, Step> {
+) -> Result<Result<T, Problem>, OperationStep> {
     let mut results = results.into_iter();
     Execution::new(caller, Release::NEWEST, operation).run(|step| results.next().ok_or(step))
 }

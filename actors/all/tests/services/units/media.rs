@@ -1,7 +1,7 @@
 //! Unit tests of the service `media`.
 
 mod custom_size {
-    use files::media::api::{CustomSize, NoCustomSize, Picture, Size};
+    use files::media::api::{CustomSize, NoCustomSize, Picture, PictureSize};
 
     fn picture(width: u32, height: u32) -> Picture {
         let blurhash = String::new();
@@ -10,7 +10,7 @@ mod custom_size {
 
     #[test]
     fn a_picture_is_made_of_the_next_larger_size() {
-        use Size::{Avatar, Medium, Original, Small};
+        use PictureSize::{Avatar, Medium, Original, Small};
         let cases = [
             ("300-whole", (2_000, 1_000), Small, None),
             ("401-whole", (2_000, 1_000), Medium, None),
@@ -69,7 +69,7 @@ mod library {
 }
 
 mod size {
-    use files::media::api::{FileId, FileObject, Picture, Size, is_picture_key};
+    use files::media::api::{FileId, FileObject, Picture, PictureSize, is_picture_key};
 
     fn picture(width: u32) -> Picture {
         let blurhash = String::new();
@@ -79,7 +79,7 @@ mod size {
     #[test]
     fn small_pictures_have_fewer_objects() {
         use FileObject::{Jpeg, Webp};
-        use Size::{Avatar, Large, Medium, Original, Small};
+        use PictureSize::{Avatar, Large, Medium, Original, Small};
         let cases = [
             (300, Original, Webp(Small)),
             (300, Medium, Webp(Small)),

@@ -136,13 +136,18 @@ mod compose {
     use base::accounts::api::UserId;
     use entity::{Id, Time};
     use social::notifications::api::{
-        Address, Category, Delivery, DeliveryId, Language, Line, MessageContext, NotificationId,
-        SetTemplate, Subject, TargetId, Urgency, compose,
+        Address, Category, Delivery, DeliveryId, Language, MessageContext, NotificationId,
+        NotificationSummary, SetTemplate, Subject, TargetId, Urgency, compose,
     };
     use social::posts::api::PostId;
 
-    fn line(category: &'static str, actors: &[u128], others: u32, excerpt: &str) -> Line {
-        Line {
+    fn line(
+        category: &'static str,
+        actors: &[u128],
+        others: u32,
+        excerpt: &str,
+    ) -> NotificationSummary {
+        NotificationSummary {
             notification: NotificationId(Id(1)),
             category: Category::new(category),
             actors: actors.iter().map(|it| UserId(Id(*it))).collect(),
@@ -154,7 +159,7 @@ mod compose {
         }
     }
 
-    fn delivery(language: &str, lines: Vec<Line>, more: u32) -> Delivery {
+    fn delivery(language: &str, lines: Vec<NotificationSummary>, more: u32) -> Delivery {
         Delivery {
             delivery: DeliveryId(Id(1)),
             user: UserId(Id(9)),
@@ -218,8 +223,8 @@ mod compose {
         let plain = || line("like", &[1], 0, "");
         let cases = [
             (plain(), "/u/ann"),
-            (Line { subject, ..plain() }, &post),
-            (Line { subject, link: Some("/files/1".into()), ..plain() }, "/files/1"),
+            (NotificationSummary { subject, ..plain() }, &post),
+            (NotificationSummary { subject, link: Some("/files/1".into()), ..plain() }, "/files/1"),
             (line("like", &[7], 0, ""), "/notifications"),
         ];
         for (line, expected) in cases {
@@ -281,7 +286,7 @@ mod compose {
 mod item {
     use base::accounts::api::UserId;
     use entity::{Id, Time};
-    use social::notifications::api::{Item, Notice};
+    use social::notifications::api::{Notice, NotificationRow};
 
     fn comment(number: u64, user: u128) -> Notice {
         let notice = Notice::new("comment", format!("c{number}"));
@@ -290,14 +295,14 @@ mod item {
     }
 
     /// A group with a notice of each of these users, in order.
-    fn group(users: &[u128]) -> Item {
+    fn group(users: &[u128]) -> NotificationRow {
         let mut notices = (1..).zip(users).map(|(number, user)| comment(number, *user));
-        let first = Item::new(notices.next().expect("one at least"), 1, Time(0));
+        let first = NotificationRow::new(notices.next().expect("one at least"), 1, Time(0));
         notices.fold(first, |item, notice| item.with(notice, Time(1)))
     }
 
     /// The named actors, the number of others, and the excerpt.
-    fn shown(item: &Item) -> (Vec<u128>, u32, String) {
+    fn shown(item: &NotificationRow) -> (Vec<u128>, u32, String) {
         let line = item.line();
         (line.actors.iter().map(|it| it.0.0).collect(), line.others, line.excerpt)
     }
@@ -363,7 +368,7 @@ mod item {
 
     #[test]
     fn what_was_read_before_stays_out() {
-        let item = Item::new(comment(7, 1), 7, Time(0));
+        let item = NotificationRow::new(comment(7, 1), 7, Time(0));
         assert_eq!(item.clone().without(&comment(6, 1).withdrawn(), 6), Some(item));
     }
 }
@@ -579,14 +584,14 @@ mod template {
 }
 
 mod unsubscribe {
-    use base::accounts::api::{Secret, UserId};
+    use base::accounts::api::{TokenSecret, UserId};
     use entity::Id;
     use social::notifications::api::{NoUnsubscribeToken, TargetId, UnsubscribeToken};
 
     #[test]
     fn a_token_comes_back_from_its_text() {
         let (user, target) = (UserId(Id(1)), TargetId(Id(2)));
-        let token = UnsubscribeToken { user, target, secret: Secret([0xAB; 32]) };
+        let token = UnsubscribeToken { user, target, secret: TokenSecret([0xAB; 32]) };
         let text = token.to_string();
         assert_eq!(text.parse(), Ok(token));
         for text in ["", &text[1..], &text.to_uppercase(), &format!("{text}0")] {

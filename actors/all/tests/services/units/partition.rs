@@ -4,18 +4,20 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use entity::transaction::{Effects, Order, Range, Read, RowSource, Transaction, TransactionScope};
+use entity::transaction::{
+    HandlerEffects, Range, RowReadResult, RowSource, ScanOrder, Transaction, TransactionScope,
+};
 use entity::{Caller, Context, Data, Durability, Id, Key, Release, Table, Time};
-use resp::Reply;
-use stores::stores::api::PartitionId;
-use stores::stores::partition::rows::{ID_BYTES, Part, mix};
+use resp::RespReply;
+use stores::stores::api::StorePartitionId;
+use stores::stores::partition::rows::{ElementKeyTag, ID_BYTES, mix};
 use stores::stores::partition::tx::{ROW_BYTES, Tx};
-use stores::stores::{Element, Elements, Partition};
+use stores::stores::{Element, Elements, StorePartition};
 
 /// A partition in memory, which is swept only on demand.
 struct PartitionFixture {
     registry: entity::registry::Registry,
-    head: Partition,
+    head: StorePartition,
     rows: BTreeMap<Vec<u8>, Bytes>,
     /// Rows that the last turn has read, and written.
     read: Cell<usize>,
@@ -24,19 +26,19 @@ struct PartitionFixture {
 }
 
 impl RowSource for PartitionFixture {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         self.read.update(|it| it + 1);
-        Read::Ready(self.rows.get(key).cloned())
+        RowReadResult::Ready(self.rows.get(key).cloned())
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         let rows = self.rows.range(range.from.clone()..range.to.clone()).map(|(key, row)| {
             self.read.update(|it| it + 1);
             (key.clone().into(), row.clone())
         });
-        Read::Ready(match range.order {
-            Order::Up => rows.take(range.limit).collect(),
-            Order::Down => rows.rev().take(range.limit).collect(),
+        RowReadResult::Ready(match range.order {
+            ScanOrder::Up => rows.take(range.limit).collect(),
+            ScanOrder::Down => rows.rev().take(range.limit).collect(),
         })
     }
 }
@@ -49,9 +51,10 @@ impl PartitionFixture {
     }
 
     fn turn<T>(&mut self, work: impl FnOnce(&mut Tx<'_>) -> T) -> T {
-        let (mut head, mut effects) = (self.head.clone(), Effects::default());
+        let (mut head, mut effects) = (self.head.clone(), HandlerEffects::default());
         let scope = TransactionScope {
-            key: &PartitionId { is_volatile: false, store: Id(1), number: 0, count: 1 }.to_bytes(),
+            key: &StorePartitionId { is_volatile: false, store: Id(1), number: 0, count: 1 }
+                .to_bytes(),
             durability: Durability::Durable,
             caller: &Caller::Operator,
             now: Time(1_000_000),
@@ -74,14 +77,14 @@ impl PartitionFixture {
         result
     }
 
-    fn call(&mut self, line: &str) -> Reply {
+    fn call(&mut self, line: &str) -> RespReply {
         let reply =
             self.turn(|tx| tx.call(&line.split(' ').map(str::as_bytes).collect::<Vec<_>>()));
-        assert!(!matches!(reply, Reply::Error(_)), "{line}: {reply:?}");
+        assert!(!matches!(reply, RespReply::Error(_)), "{line}: {reply:?}");
         reply
     }
 
-    fn check(&mut self, line: &str, expected: impl Into<Reply>) {
+    fn check(&mut self, line: &str, expected: impl Into<RespReply>) {
         assert_eq!(self.call(line), expected.into(), "{line}");
     }
 
@@ -100,14 +103,14 @@ impl PartitionFixture {
         }
     }
 
-    fn has(&self, part: Part) -> bool {
+    fn has(&self, part: ElementKeyTag) -> bool {
         self.rows.keys().any(|it| is_of(it, part))
     }
 
     /// Leaves the collections as older ones are stored: without the trees of their counts.
     fn remove_trees(&mut self) {
         let empty_bytes = Element::default().encoded(Release::NEWEST).len();
-        for (key, row) in self.rows.extract_if(.., |key, _| is_of(key, Part::Rank)) {
+        for (key, row) in self.rows.extract_if(.., |key, _| is_of(key, ElementKeyTag::Rank)) {
             self.head.usage.memory_bytes -=
                 (ROW_BYTES + key[2..].len() + row.len() - empty_bytes) as u64;
         }
@@ -127,7 +130,7 @@ impl PartitionFixture {
     }
 }
 
-fn is_of(key: &[u8], part: Part) -> bool {
+fn is_of(key: &[u8], part: ElementKeyTag) -> bool {
     key[1] == Elements::TAG && key[2 + ID_BYTES] == part as u8
 }
 
@@ -135,20 +138,20 @@ fn words(numbers: impl Iterator<Item = usize>) -> String {
     numbers.map(|it| it.to_string()).collect::<Vec<_>>().join(" ")
 }
 
-fn names(numbers: impl IntoIterator<Item = usize>) -> Reply {
-    Reply::array(numbers.into_iter().map(|it| Reply::bulk(it.to_string())))
+fn names(numbers: impl IntoIterator<Item = usize>) -> RespReply {
+    RespReply::array(numbers.into_iter().map(|it| RespReply::bulk(it.to_string())))
 }
 
 /// Checks reads far from both ends of 12,000 numbers, and returns the most rows that one has read.
 fn read_the_middle(world: &mut PartitionFixture) -> usize {
     let cases = [
-        ("ZREVRANK z 5000", Reply::Integer(6_999)),
-        ("ZRANK z 7000 WITHSCORE", Reply::array([Reply::Integer(7_000), 7_000.0.into()])),
-        ("ZCOUNT z 1000 (11000", Reply::Integer(10_000)),
+        ("ZREVRANK z 5000", RespReply::Integer(6_999)),
+        ("ZRANK z 7000 WITHSCORE", RespReply::array([RespReply::Integer(7_000), 7_000.0.into()])),
+        ("ZCOUNT z 1000 (11000", RespReply::Integer(10_000)),
         ("ZRANGE z 6000 6001", names([6_000, 6_001])),
         ("ZREVRANGEBYSCORE z 9000 0 LIMIT 5000 2", names([4_000, 3_999])),
         ("LRANGE l 8000 8001", names([8_000, 8_001])),
-        ("LINDEX l 5000", Reply::bulk("5000")),
+        ("LINDEX l 5000", RespReply::bulk("5000")),
     ];
     cases.into_iter().fold(0, |most, (line, expected)| {
         world.check(line, expected);
@@ -160,7 +163,7 @@ fn read_the_middle(world: &mut PartitionFixture) -> usize {
 fn ranks_and_removals_touch_few_rows() {
     let mut world = PartitionFixture::new();
     world.call(&format!("ZADD small {}", words(0..256)));
-    assert!(!world.has(Part::Rank));
+    assert!(!world.has(ElementKeyTag::Rank));
     world.fill(12);
     assert!(read_the_middle(&mut world) < 300);
     for (line, rows) in
@@ -171,7 +174,7 @@ fn ranks_and_removals_touch_few_rows() {
     }
     world.check("ZRANGE z 4 5", names([4, 11_001]));
     world.check("COPY z copy", true);
-    assert!((0..1_000).any(|_| !world.sweep()) && !world.has(Part::Hole));
+    assert!((0..1_000).any(|_| !world.sweep()) && !world.has(ElementKeyTag::Hole));
     world.check("ZRANGE copy 4 5", names([4, 11_001]));
     world.call("DEL small z copy l");
     world.check_nothing_is_left();
@@ -182,7 +185,7 @@ fn collections_without_a_tree_are_counted_once() {
     let mut world = PartitionFixture::new();
     world.fill(12);
     world.remove_trees();
-    assert!(!world.has(Part::Rank) && !world.has(Part::Hole));
+    assert!(!world.has(ElementKeyTag::Rank) && !world.has(ElementKeyTag::Hole));
 
     assert!(read_the_middle(&mut world) > 5_000);
     assert!(read_the_middle(&mut world) < 300);
@@ -208,7 +211,7 @@ fn sorted_sets_follow_a_model() {
         let count = 1 + world.below(if round % 5 == 4 { model.len() - 1 } else { 200 });
         let start = world.below(model.len() - count + 1);
         world.check(&format!("ZREMRANGEBYRANK z {start} {}", start + count - 1), count);
-        world.check(&format!("ZSCORE z {}", model[start].1), Reply::Null);
+        world.check(&format!("ZSCORE z {}", model[start].1), RespReply::Null);
         for (_, name) in model.drain(start..start + count) {
             scores.remove(&name);
         }
@@ -241,7 +244,8 @@ fn long_members_with_one_beginning_are_in_the_order_of_their_bytes() {
         40..1_140 => format!("b{it:04}"),
         _ => format!("{}{it:04}", "c".repeat(512)),
     };
-    let all = |numbers: &[usize]| Reply::array(numbers.iter().map(|it| Reply::bulk(name(*it))));
+    let all =
+        |numbers: &[usize]| RespReply::array(numbers.iter().map(|it| RespReply::bulk(name(*it))));
     let mut world = PartitionFixture::new();
     let pairs: Vec<_> = (0..1_180).map(|it| format!("0 {}", name(it))).collect();
     world.call(&format!("ZADD z {}", pairs.join(" ")));
@@ -268,7 +272,7 @@ fn floats_are_added_in_all_their_digits() {
     ];
     for (old, by, sum) in cases {
         world.call(&format!("SET k {old}"));
-        world.check(&format!("INCRBYFLOAT k {by}"), Reply::bulk(sum));
+        world.check(&format!("INCRBYFLOAT k {by}"), RespReply::bulk(sum));
     }
 }
 
@@ -317,14 +321,14 @@ fn fields_are_hidden_when_more_expire_than_a_turn_removes() {
         world.call(&format!("HPEXPIRE h 1 FIELDS 1 {name}"));
     }
     let cases = [
-        ("HGET h 8999", Reply::Null),
-        ("HLEN h", Reply::Integer(0)),
-        ("EXISTS h", Reply::Integer(0)),
-        ("HRANDFIELD h", Reply::Null),
-        ("HINCRBY h 8998 1", Reply::Integer(1)),
-        ("HTTL h FIELDS 2 8997 8998", Reply::array([-2_i64, -1])),
-        ("HKEYS h", Reply::array(["8998"])),
-        ("HLEN h", Reply::Integer(1)),
+        ("HGET h 8999", RespReply::Null),
+        ("HLEN h", RespReply::Integer(0)),
+        ("EXISTS h", RespReply::Integer(0)),
+        ("HRANDFIELD h", RespReply::Null),
+        ("HINCRBY h 8998 1", RespReply::Integer(1)),
+        ("HTTL h FIELDS 2 8997 8998", RespReply::array([-2_i64, -1])),
+        ("HKEYS h", RespReply::array(["8998"])),
+        ("HLEN h", RespReply::Integer(1)),
     ];
     world.turn(|tx| {
         tx.now += 1;
@@ -333,12 +337,12 @@ fn fields_are_hidden_when_more_expire_than_a_turn_removes() {
             assert_eq!(tx.call(&words), expected, "{line}");
         }
     });
-    assert!(world.has(Part::Expiry));
+    assert!(world.has(ElementKeyTag::Expiry));
     for _ in 0..5 {
         world.turn(|tx| {
             tx.now += 1;
             tx.sweep();
         });
     }
-    assert_eq!(world.call("HLEN h"), Reply::Integer(1));
+    assert_eq!(world.call("HLEN h"), RespReply::Integer(1));
 }

@@ -4,7 +4,7 @@ mod attach {
     use base::accounts::api::UserId;
     use entity::{Id, Time};
     use files::media::api::{FileId, FileState, FileView};
-    use files::videos::api::{Rate, Source, VideoId, VideoState, VideoView};
+    use files::videos::api::{Rate, VideoId, VideoSource, VideoState, VideoView};
     use social::polls::api::PollId;
     use social::posts::api::{NewAttachment, PublishError, check, video};
 
@@ -31,7 +31,7 @@ mod attach {
     }
     #[test]
     fn videos_are_attached_once_their_size_is_known() {
-        let source = Source {
+        let source = VideoSource {
             duration_ms: 7_000,
             width: 640,
             height: 360,

@@ -1,15 +1,15 @@
 //! Unit tests of the service `recommendations`.
 
 mod audience {
-    use discovery::recommendations::api::{Audience, Taste};
+    use discovery::recommendations::api::{AudienceTaste, TasteVector};
 
     #[test]
     fn lift_is_the_smoothed_ratio_of_observed_to_expected_viewers() {
-        let taste = |bucket| Taste { buckets: vec![bucket] };
+        let taste = |bucket| TasteVector { buckets: vec![bucket] };
         for (viewers, bucket, expected) in
             [(0, 1, [1.0, 1.0]), (6, 1, [1.75, 0.25]), (6, 3, [1.0, 1.0]), (98, 2, [0.125, 1.98])]
         {
-            let mut audiences = [Audience::default(), Audience::default()];
+            let mut audiences = [AudienceTaste::default(), AudienceTaste::default()];
             for _ in 0..viewers {
                 audiences[0].add(&taste(1));
                 audiences[1].add(&taste(2));
@@ -24,7 +24,7 @@ mod audience {
 mod heat {
     use std::time::Duration;
 
-    use discovery::recommendations::api::Heat;
+    use discovery::recommendations::api::DecayingViewScore;
     use entity::Time;
 
     #[test]
@@ -38,7 +38,10 @@ mod heat {
             (&[0; 1_000], 6, 125.0),
         ];
         for (days, at, expected) in cases {
-            let heat = days.iter().map(|it| Heat(day(*it))).fold(Heat::default(), Heat::plus);
+            let heat = days
+                .iter()
+                .map(|it| DecayingViewScore(day(*it)))
+                .fold(DecayingViewScore::default(), DecayingViewScore::plus);
             assert!((heat.weight(day(at)) - expected).abs() < 1e-3, "{days:?}");
         }
     }

@@ -3,17 +3,19 @@
 use entity::{Id, Time};
 
 use drive::drive::api::{BlockHash, DrivePath, FileMode, RevisionId};
-use drive::drive::reconcile::Side::{Local, Remote};
-use drive::drive::reconcile::{Base, Excluded, Item, Side, SyncAction, SyncStep, Tree, key, take};
+use drive::drive::reconcile::SyncSide::{Local, Remote};
+use drive::drive::reconcile::{
+    ExcludedKeys, SyncAction, SyncBaseline, SyncItem, SyncSide, SyncStep, SyncTree, key, take,
+};
 
 /// Items as `PATH#ID` for a folder or `PATH=DIGIT#ID` for a file, each perhaps with `:MODE`. A `!` marks a conflicted
 /// copy. The digit is content and revision, and the id 1 is shared, as are those with a `+`.
-fn tree(text: &str) -> Tree {
+fn tree(text: &str) -> SyncTree {
     let item = |text: &str| {
         let (text, mode) = text.split_once(':').unwrap_or((text, ""));
         let (text, id) = text.split_once('#').expect("it has an id");
         let (path, digit) = text.split_once('=').unwrap_or((text, ""));
-        let item = Item {
+        let item = SyncItem {
             path: format!("/{}", path.replace('!', COPY)).parse().expect("it is a path"),
             content: (!digit.is_empty()).then(|| BlockHash::of(digit.as_bytes())),
             id: id.parse().ok().map(Id),
@@ -21,7 +23,7 @@ fn tree(text: &str) -> Tree {
             size: digit.parse().unwrap_or(0),
             mode: u32::from_str_radix(mode, 8).ok().map(FileMode::new),
             is_shared: id == "1" || id.starts_with('+'),
-            ..Item::default()
+            ..SyncItem::default()
         };
         (key(&item.path), item)
     };
@@ -33,7 +35,7 @@ const COPY: &str = " (conflicted copy 1970-01-01)";
 /// The first id of the items that actions create. It is not shown.
 const NEW: u128 = 100;
 
-fn show(tree: &Tree) -> String {
+fn show(tree: &SyncTree) -> String {
     let items = tree.values().map(|it| {
         let path = Some(it.path.as_str()[1..].replace(COPY, "!"));
         let id = it.id.filter(|it| it.0 < NEW).map(|it| format!("#{}", it.0));
@@ -45,13 +47,13 @@ fn show(tree: &Tree) -> String {
     items.collect::<Vec<_>>().join(" ")
 }
 
-fn act(SyncAction { side, path, step }: SyncAction, trees: &mut [Tree; 2], new: Id) {
+fn act(SyncAction { side, path, step }: SyncAction, trees: &mut [SyncTree; 2], new: Id) {
     let source = trees[if side == Local { Remote } else { Local }]
         .get(&key(&path))
         .cloned()
         .unwrap_or_default();
     let (tree, at) = (&mut trees[side], key(&path));
-    let new = Item { path: path.clone(), id: Some(new), ..Item::default() };
+    let new = SyncItem { path: path.clone(), id: Some(new), ..SyncItem::default() };
     match step {
         SyncStep::MakeFolder => assert_eq!(tree.insert(at, new), None),
         SyncStep::Write(to) | SyncStep::Adjust(to) => {
@@ -62,7 +64,7 @@ fn act(SyncAction { side, path, step }: SyncAction, trees: &mut [Tree; 2], new: 
         SyncStep::Move(to) => {
             for (_, it) in take(tree, &at) {
                 let path = to.concat(&it.path.within(&path).expect("below")).expect("short");
-                assert_eq!(tree.insert(key(&path), Item { path, ..it }), None);
+                assert_eq!(tree.insert(key(&path), SyncItem { path, ..it }), None);
             }
         }
     }
@@ -70,18 +72,23 @@ fn act(SyncAction { side, path, step }: SyncAction, trees: &mut [Tree; 2], new: 
 
 /// Carries out up to `most` actions of each plan, and returns whether the plans come to an end. `watch` sees each state
 /// of the drive.
-fn run(base: &mut Base, trees: &mut [Tree; 2], most: usize, watch: impl Fn(&Tree)) -> bool {
-    let excluded = Excluded { held: ["\0held".to_owned()].into(), ..Excluded::default() };
+fn run(
+    base: &mut SyncBaseline,
+    trees: &mut [SyncTree; 2],
+    most: usize,
+    watch: impl Fn(&SyncTree),
+) -> bool {
+    let excluded = ExcludedKeys { held: ["\0held".to_owned()].into(), ..ExcludedKeys::default() };
     run_beside(&excluded, NEW, base, trees, most, watch)
 }
 
 fn run_beside(
-    excluded: &Excluded,
+    excluded: &ExcludedKeys,
     first_id: u128,
-    base: &mut Base,
-    trees: &mut [Tree; 2],
+    base: &mut SyncBaseline,
+    trees: &mut [SyncTree; 2],
     most: usize,
-    watch: impl Fn(&Tree),
+    watch: impl Fn(&SyncTree),
 ) -> bool {
     let mut ids = (first_id..).map(Id);
     (0..60).any(|_| {
@@ -94,15 +101,15 @@ fn run_beside(
     })
 }
 
-fn agreed_on(tree: &Tree) -> Base {
-    let mut base = Base::default();
-    base.plan(tree, tree, &Excluded::default(), Time(0));
+fn agreed_on(tree: &SyncTree) -> SyncBaseline {
+    let mut base = SyncBaseline::default();
+    base.plan(tree, tree, &ExcludedKeys::default(), Time(0));
     base
 }
 
 /// Checks rows of base, device, drive, and the drive in the end. The device never learns how an action has ended, and
 /// in a second round it is killed after each one.
-fn check(rows: &[&str], prepare: impl Fn(&mut Base, &[Tree; 2])) {
+fn check(rows: &[&str], prepare: impl Fn(&mut SyncBaseline, &[SyncTree; 2])) {
     for (row, most) in rows.iter().flat_map(|it| [(it, usize::MAX), (it, 1)]) {
         let texts: Vec<_> = row.split('|').map(str::trim).collect();
         let (mut base, mut trees) = (agreed_on(&tree(texts[0])), [tree(texts[1]), tree(texts[2])]);
@@ -243,7 +250,7 @@ fn an_edited_file_enters_a_shared_folder_without_its_old_text() {
 fn a_replaced_file_stays_known_until_its_content_is_agreed_on() {
     let rows = [("a=2#1", false), ("a=2#2", true), ("a=2#2 a~=1#1", true), ("a=1#2", false)];
     for (own, expected) in rows {
-        let (first, excluded) = (tree("a=1#1"), Excluded::default());
+        let (first, excluded) = (tree("a=1#1"), ExcludedKeys::default());
         let mut base = agreed_on(&first);
         for _ in 0..2 {
             base.plan(&tree(own), &first, &excluded, Time(0));
@@ -298,8 +305,8 @@ const FIRST: &str =
 const SEEDS: usize = 1_000;
 
 /// Both trees after each of `sides` has moved, deleted or created a random item. Items enter `d` only if they `may_enter`.
-fn rearranged(seed: usize, sides: &[Side], may_enter: bool) -> [Tree; 2] {
-    let (mut trees, root) = ([tree(FIRST), tree(FIRST)], Item::default());
+fn rearranged(seed: usize, sides: &[SyncSide], may_enter: bool) -> [SyncTree; 2] {
+    let (mut trees, root) = ([tree(FIRST), tree(FIRST)], SyncItem::default());
     let chance = blake3::hash(&seed.to_le_bytes()).as_bytes().map(usize::from);
     for (([kind, item, folder, name], &side), id) in
         chance.as_chunks().0.iter().zip(sides).zip(20..)
@@ -335,7 +342,7 @@ fn is_exposed(path: &DrivePath) -> bool {
 
 /// Makes the trees of a history equal, while the drive shows no `private` size in `d`. With an even seed, the device is killed
 /// after each action.
-fn converge(seed: usize, mut trees: [Tree; 2], private: &[u64]) -> Tree {
+fn converge(seed: usize, mut trees: [SyncTree; 2], private: &[u64]) -> SyncTree {
     let row = trees.each_ref().map(show).join(" | ");
     let is_at_rest =
         run(&mut agreed_on(&tree(FIRST)), &mut trees, [1, usize::MAX][seed % 2], |drive| {
@@ -372,9 +379,9 @@ fn moves_that_were_held_arrive_as_they_were_made() {
     for (seed, side) in (0..SEEDS).flat_map(|it| [(it, Local), (it, Remote)]) {
         let (mut base, mut trees) = (agreed_on(&tree(FIRST)), rearranged(seed, &[side; 3], true));
         let wanted = trees[side].clone();
-        let keys: Vec<_> = trees.iter().flat_map(Tree::keys).collect();
+        let keys: Vec<_> = trees.iter().flat_map(SyncTree::keys).collect();
         let held = keys[seed % keys.len()].clone();
-        let excluded = Excluded { held: [held.clone()].into(), ..Excluded::default() };
+        let excluded = ExcludedKeys { held: [held.clone()].into(), ..ExcludedKeys::default() };
         assert!(run_beside(&excluded, 1_000, &mut base, &mut trees, usize::MAX, |_| {}));
         assert!(run(&mut base, &mut trees, usize::MAX, |_| {}));
         let [expected, found] =
@@ -392,7 +399,7 @@ fn edits_outside_of_a_shared_folder_are_kept_and_enter_it_only_by_a_move() {
     for (seed, may_enter) in (0..SEEDS).flat_map(|it| [(it, false), (it, true)]) {
         let (mut trees, mut edits) =
             (rearranged(seed, &[Local, Remote].repeat(4), may_enter), Vec::new());
-        let files = trees.iter_mut().flat_map(Tree::values_mut).filter(|it| it.is_file());
+        let files = trees.iter_mut().flat_map(SyncTree::values_mut).filter(|it| it.is_file());
         for (file, size) in files.filter(|it| !is_exposed(&it.path)).zip(10_u64..) {
             (file.size, file.content) = (size, Some(BlockHash::of(&size.to_le_bytes())));
             edits.push(size);
@@ -432,8 +439,9 @@ fn a_lost_history_takes_nothing_from_the_device() {
 
 #[test]
 fn an_agreement_outlasts_a_pattern_but_not_a_lost_history() {
-    let ignore = |base: &mut Base| {
-        let excluded = Excluded { ignored: ["\0a".to_owned()].into(), ..Excluded::default() };
+    let ignore = |base: &mut SyncBaseline| {
+        let excluded =
+            ExcludedKeys { ignored: ["\0a".to_owned()].into(), ..ExcludedKeys::default() };
         assert_eq!(base.plan(&tree(""), &tree("a=1#2"), &excluded, Time(0)), []);
     };
     let rows = [
@@ -454,6 +462,6 @@ fn an_agreement_outlasts_a_pattern_but_not_a_lost_history() {
 fn an_upload_that_has_arrived_unseen_is_agreed_on() {
     let rows = ["| a=2#1 | a=1#1 | a=2#1", "| | a=1#1 |", "| a=2#1 | a=3#1 | a=3#1 a!=2"];
     check(&rows, |base, _| {
-        drop(base.plan(&tree("a=1#1"), &tree(""), &Excluded::default(), Time(0)));
+        drop(base.plan(&tree("a=1#1"), &tree(""), &ExcludedKeys::default(), Time(0)));
     });
 }

@@ -4,26 +4,26 @@ mod progress {
     use std::time::Duration;
 
     use base::sagas::api::{
-        Advance, Begin, CONFIRM_AGAIN, ReadSaga, SagaId, SagaState, SagaView, Sign, Step,
-        StepCommand,
+        Advance, Begin, CONFIRM_AGAIN, ReadSaga, SagaId, SagaState, SagaStep, SagaStepOutcome,
+        SagaView, StepCommand,
     };
-    use base::sagas::{Coordinator, Positions, Progress};
-    use entity::{Address, Answer, Data, Handle, Id};
+    use base::sagas::{Positions, SagaCoordinator, SagaProgress};
+    use entity::{Answer, Data, EntityAddress, Handle, Id};
 
     use crate::units::lone::SingleEntity;
 
     fn command(name: &str) -> StepCommand {
-        let to = Address { kind: 1, key: Vec::new() };
+        let to = EntityAddress { kind: 1, key: Vec::new() };
         StepCommand { to, tag: 1, body: Vec::new(), name: name.to_owned() }
     }
 
     /// A saga by letters: `b` was begun, `a` may be refused and is undone by `A`, `p` may be refused, `e` is ensured.
-    fn steps(letters: &str) -> Vec<Step> {
+    fn steps(letters: &str) -> Vec<SagaStep> {
         let step = |letter: char| match letter {
-            'b' => Step::Begun { compensation: command("B") },
-            'p' => Step::Try { command: command("p"), compensation: None },
-            'e' => Step::Ensure { command: command("e") },
-            it => Step::Try {
+            'b' => SagaStep::Begun { compensation: command("B") },
+            'p' => SagaStep::Try { command: command("p"), compensation: None },
+            'e' => SagaStep::Ensure { command: command("e") },
+            it => SagaStep::Try {
                 command: command(&it.to_string()),
                 compensation: Some(command(&it.to_uppercase().to_string())),
             },
@@ -40,13 +40,13 @@ mod progress {
         Send,
         /// Queries only the receipt.
         Confirm,
-        Wait(Duration, Sign),
+        Wait(Duration, SagaStepOutcome),
         End,
     }
 
-    impl SingleEntity<Coordinator> {
+    impl SingleEntity<SagaCoordinator> {
         fn begin(letters: &str) -> (Self, NextAction) {
-            let (key, head) = (SAGA.coordinator(), Coordinator::default());
+            let (key, head) = (SAGA.coordinator(), SagaCoordinator::default());
             let mut coordinator = Self::new(base::sagas::service(), &key, head);
             let begin = Begin { saga: SAGA, name: letters.to_owned(), steps: steps(letters) };
             coordinator.turn(|it, cx| it.handle(begin, cx)).expect(letters);
@@ -54,7 +54,7 @@ mod progress {
             (coordinator, next)
         }
 
-        fn advance(&mut self, attempt: u32, sign: Sign) -> Option<NextAction> {
+        fn advance(&mut self, attempt: u32, sign: SagaStepOutcome) -> Option<NextAction> {
             let advance = Advance { saga: SAGA, attempt, sign };
             self.turn(|it, cx| it.handle(advance, cx)).expect("it never refuses");
             self.next()
@@ -78,7 +78,7 @@ mod progress {
             self.turn(|it, cx| it.answer(ReadSaga { saga: SAGA }, cx)).expect("it was begun")
         }
 
-        fn progress(&mut self) -> Option<Progress> {
+        fn progress(&mut self) -> Option<SagaProgress> {
             self.turn(|_, view| view.get::<Positions>(&SAGA))
         }
     }
@@ -92,14 +92,18 @@ mod progress {
             let sign = match next {
                 NextAction::Send => {
                     sent += &coordinator.view().step.expect("it runs");
-                    if refused.contains(&attempt) { Sign::Refused } else { Sign::Handled }
+                    if refused.contains(&attempt) {
+                        SagaStepOutcome::Refused
+                    } else {
+                        SagaStepOutcome::Handled
+                    }
                 }
                 NextAction::Wait(_, sign) => sign,
-                NextAction::Confirm => Sign::Handled,
+                NextAction::Confirm => SagaStepOutcome::Handled,
                 NextAction::End => return (sent, coordinator.view().step),
             };
             next = coordinator.advance(attempt, sign).expect("the last attempt");
-            assert_eq!(coordinator.advance(attempt + 7, Sign::Refused), None);
+            assert_eq!(coordinator.advance(attempt + 7, SagaStepOutcome::Refused), None);
         }
         panic!("{letters}: no end after {sent}");
     }
@@ -133,27 +137,30 @@ mod progress {
         let seconds = [(1, 1), (2, 2), (3, 4), (9, 256), (10, 300), (u32::MAX, 300)];
         for (refusals, expected) in seconds {
             let (mut coordinator, _) = SingleEntity::begin("e");
-            let before = Progress { refusals: refusals - 1, ..coordinator.progress().unwrap() };
+            let before = SagaProgress { refusals: refusals - 1, ..coordinator.progress().unwrap() };
             coordinator.turn(|_, cx| cx.put::<Positions>(&SAGA, &before));
-            let pause = NextAction::Wait(Duration::from_secs(expected), Sign::RetryDue);
-            assert_eq!(coordinator.advance(1, Sign::Refused), Some(pause), "{refusals}");
+            let pause = NextAction::Wait(Duration::from_secs(expected), SagaStepOutcome::RetryDue);
+            assert_eq!(coordinator.advance(1, SagaStepOutcome::Refused), Some(pause), "{refusals}");
         }
     }
 
     #[test]
     fn a_receipt_without_answer_is_asked_again_and_the_command_is_not_repeated() {
         let (mut coordinator, _) = SingleEntity::begin("xy");
-        let next = coordinator.advance(1, Sign::Unconfirmed);
-        assert_eq!(next, Some(NextAction::Wait(CONFIRM_AGAIN, Sign::ConfirmationDue)));
-        assert_eq!(coordinator.advance(1, Sign::ConfirmationDue), Some(NextAction::Confirm));
-        assert_eq!(coordinator.advance(1, Sign::Handled), Some(NextAction::Send));
+        let next = coordinator.advance(1, SagaStepOutcome::Unconfirmed);
+        assert_eq!(next, Some(NextAction::Wait(CONFIRM_AGAIN, SagaStepOutcome::ConfirmationDue)));
+        assert_eq!(
+            coordinator.advance(1, SagaStepOutcome::ConfirmationDue),
+            Some(NextAction::Confirm)
+        );
+        assert_eq!(coordinator.advance(1, SagaStepOutcome::Handled), Some(NextAction::Send));
     }
 
     #[test]
     fn a_saga_is_decided_once_no_step_can_be_refused() {
         let (mut coordinator, _) = SingleEntity::begin("ae");
         assert_eq!(coordinator.view().state, SagaState::Running);
-        coordinator.advance(1, Sign::Handled).expect("the last attempt");
+        coordinator.advance(1, SagaStepOutcome::Handled).expect("the last attempt");
         assert_eq!(coordinator.view().state, SagaState::Decided);
     }
 }

@@ -183,8 +183,8 @@ mod service {
 mod timing {
     use std::str::FromStr;
 
-    use base::schedules::api::{CalendarTime, Exception, LocalTime, ScheduleError};
-    use base::schedules::timing::Timing;
+    use base::schedules::api::{CalendarTime, LocalTime, ScheduleError, ScheduleException};
+    use base::schedules::timing::ScheduleTiming;
     use base::zone::Zone;
     use jiff::civil::DateTime;
 
@@ -196,9 +196,9 @@ mod timing {
         text.parse().expect(text)
     }
 
-    fn timing(zone: &str, start: &str, rule: &str) -> Timing {
+    fn timing(zone: &str, start: &str, rule: &str) -> ScheduleTiming {
         let rule = Some(rule).filter(|it| !it.is_empty());
-        Timing::read(read(start), &read(zone), rule, &[]).expect(start)
+        ScheduleTiming::read(read(start), &read(zone), rule, &[]).expect(start)
     }
 
     /// The first runs of a schedule, as clocks show them, without the year.
@@ -314,10 +314,11 @@ mod timing {
 
     #[test]
     fn exceptions_are_left_out_and_counted() {
-        let except = ["2026-01-02T08:00:00", "2026-01-04T07:00:00Z"].map(read::<Exception>);
+        let except = ["2026-01-02T08:00:00", "2026-01-04T07:00:00Z"].map(read::<ScheduleException>);
         let rule = Some("FREQ=DAILY;COUNT=4");
         let zone = read("Europe/Berlin");
-        let timing = Timing::read(read("2026-01-01T08:00"), &zone, rule, &except).expect("a rule");
+        let timing =
+            ScheduleTiming::read(read("2026-01-01T08:00"), &zone, rule, &except).expect("a rule");
         let runs = timing.runs(timing.next(DateTime::MIN), 9, &zone);
         let days: Vec<_> = runs.iter().map(|it| it.local.to_string()).collect();
         assert_eq!(days, ["2026-01-01T08:00:00", "2026-01-03T08:00:00"]);
@@ -333,7 +334,8 @@ mod timing {
         ];
         let (start, zone) = (read("2026-12-24T23:00"), read("Europe/Berlin"));
         for (rule, except, expected) in cases {
-            let timing = Timing::read(start, &zone, Some(rule), &[read(except)]).expect(rule);
+            let timing =
+                ScheduleTiming::read(start, &zone, Some(rule), &[read(except)]).expect(rule);
             let runs = timing.runs(timing.next(DateTime::MIN), 2, &zone);
             let runs: Vec<_> =
                 runs.iter().map(|it| it.local.to_string()[5..16].to_owned()).collect();

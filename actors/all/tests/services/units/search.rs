@@ -4,7 +4,7 @@ mod parse {
     use entity::search::Document;
     use search::search::Matching::{All, Any, Similar};
     use search::search::api::SynonymTokens;
-    use search::search::index::{Entry, Keyword, Matcher};
+    use search::search::index::{EntryMatcher, IndexEntry, IndexKeyword};
     use search::search::parse::is_quote;
     use search::search::snippet::snippet;
     use search::search::{Matching, ParsedQuery};
@@ -12,7 +12,8 @@ mod parse {
     /// The strictest way in which a query finds a text.
     fn strictest(query: &ParsedQuery, text: &str) -> Option<Matching> {
         let tags = social::posts::api::tags(text).into_iter().map(String::from).collect();
-        let entry = Entry::of(&Document { text: text.to_owned(), tags, ..Document::default() });
+        let entry =
+            IndexEntry::of(&Document { text: text.to_owned(), tags, ..Document::default() });
         let mut all = std::iter::successors(Some(All), |it| query.looser(*it));
         all.find(|it| query.to_index(*it).matches(&entry))
     }
@@ -162,8 +163,8 @@ mod parse {
             ("page", "Release 3.38.1", "release 3.38", false),
         ] {
             let document = Document { kind, text: title.to_owned(), ..Document::default() };
-            let whole = Matcher::any([Keyword::Title(&ParsedQuery::of(typed).name)]);
-            assert_eq!(whole.matches(&Entry::of(&document)), expected, "{typed} for {title}");
+            let whole = EntryMatcher::any([IndexKeyword::Title(&ParsedQuery::of(typed).name)]);
+            assert_eq!(whole.matches(&IndexEntry::of(&document)), expected, "{typed} for {title}");
         }
     }
 

@@ -1,8 +1,8 @@
 //! Unit tests of the service `stores`.
 
 mod blob {
-    use resp::request::{ARGUMENT_BYTES_MAX, CALL_BYTES_MAX, Call};
-    use stores::stores::api::{Binary, Blob, CHUNK_BYTES_MAX, INLINE_BYTES_MAX};
+    use resp::request::{ARGUMENT_BYTES_MAX, CALL_BYTES_MAX, RespCall};
+    use stores::stores::api::{Binary, CHUNK_BYTES_MAX, ChunkedBytes, INLINE_BYTES_MAX};
     use stores::stores::blob::ALL_ALIGNED_BYTES_MAX;
 
     #[test]
@@ -11,8 +11,8 @@ mod blob {
         let many = vec![short.clone(); 20_000];
         let cases = [(vec![short.clone()], 0), (vec![short, long.clone()], 3), (many, 3)];
         for (words, expected) in cases {
-            let (calls, mut chunks) = (Call::of(&words).into_bytes(), Vec::new());
-            let blob = Blob::of_calls(&calls, &mut |bytes| {
+            let (calls, mut chunks) = (RespCall::of(&words).into_bytes(), Vec::new());
+            let blob = ChunkedBytes::of_calls(&calls, &mut |bytes| {
                 chunks.push(bytes.to_vec());
                 Some(chunks.len() as u64 - 1)
             });
@@ -26,18 +26,18 @@ mod blob {
     #[test]
     fn the_longest_calls_fit_into_a_command() {
         for word_bytes in [1_000, INLINE_BYTES_MAX + 1, CHUNK_BYTES_MAX + 1, ARGUMENT_BYTES_MAX] {
-            let call = Call::of(&[vec![0; 100], vec![0; word_bytes]]).into_bytes();
+            let call = RespCall::of(&[vec![0; 100], vec![0; word_bytes]]).into_bytes();
             let calls = call.repeat(CALL_BYTES_MAX / call.len());
-            let blob = Blob::of_calls(&calls, &mut |_| Some(0));
+            let blob = ChunkedBytes::of_calls(&calls, &mut |_| Some(0));
             assert!(blob.bytes() == calls.len() && blob.size() < CHUNK_BYTES_MAX, "{word_bytes}");
         }
     }
 
     #[test]
     fn all_long_words_of_a_call_of_release_3_begin_a_chunk() {
-        let call = Call::of(&[vec![0; 100], vec![0; INLINE_BYTES_MAX + 1]]).into_bytes();
+        let call = RespCall::of(&[vec![0; 100], vec![0; INLINE_BYTES_MAX + 1]]).into_bytes();
         let count = ALL_ALIGNED_BYTES_MAX / call.len();
-        let blob = Blob::of_calls(&call.repeat(count), &mut |_| Some(0));
+        let blob = ChunkedBytes::of_calls(&call.repeat(count), &mut |_| Some(0));
         let words = blob.chunks.iter().filter(|it| it.bytes as usize == INLINE_BYTES_MAX + 1);
         assert_eq!(words.count(), count);
         assert!(blob.size() < CHUNK_BYTES_MAX);
@@ -95,7 +95,7 @@ mod sort {
 }
 
 mod table {
-    use stores::stores::commands::dispatch::Command;
+    use stores::stores::commands::dispatch::RedisCommandSpec;
     use stores::stores::commands::table::{COMMANDS, find, index_of};
 
     #[test]
@@ -121,20 +121,20 @@ mod table {
         ];
         for (call, expected) in cases {
             let words: Vec<_> = call.split(' ').map(str::as_bytes).collect();
-            let keys = Command::of(&words).unwrap().keys_of(&words);
+            let keys = RedisCommandSpec::of(&words).unwrap().keys_of(&words);
             assert_eq!(keys.join(&b' '), expected.as_bytes(), "{call}");
         }
     }
 }
 
 mod counts {
-    use stores::stores::partition::ordered::{Branch, decode, encode};
+    use stores::stores::partition::ordered::{TreeBranch, decode, encode};
 
     #[test]
     fn nodes_keep_their_layout() {
         let branches = [
-            Branch { from: Vec::new(), count: 127, child: None },
-            Branch { from: b"ab".to_vec(), count: 300, child: Some(128) },
+            TreeBranch { from: Vec::new(), count: 127, child: None },
+            TreeBranch { from: b"ab".to_vec(), count: 300, child: Some(128) },
         ];
         let bytes = b"\x7F\0\0\xAC\x02\x80\x01\x02ab";
         assert_eq!(encode(&branches), bytes);
@@ -144,7 +144,7 @@ mod counts {
 
 mod slot {
     use entity::Id;
-    use stores::stores::api::{PartitionId, slot_of};
+    use stores::stores::api::{StorePartitionId, slot_of};
 
     #[test]
     fn slots_are_those_of_redis_cluster() {
@@ -157,7 +157,7 @@ mod slot {
 
     #[test]
     fn a_key_is_in_the_partition_that_has_its_slot() {
-        let first = PartitionId { is_volatile: true, store: Id(1), number: 0, count: 7 };
+        let first = StorePartitionId { is_volatile: true, store: Id(1), number: 0, count: 7 };
         for key in (0..5_000_u32).map(u32::to_be_bytes) {
             assert!(first.of_key(&key).slots().contains(&slot_of(&key).into()));
         }

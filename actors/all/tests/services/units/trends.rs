@@ -3,7 +3,7 @@
 mod score {
     use std::time::Duration;
 
-    use discovery::trends::api::{Score, TREND_POINTS_MIN};
+    use discovery::trends::api::{TREND_POINTS_MIN, TrendScore};
     use entity::Time;
 
     fn after(hours: u64) -> Time {
@@ -12,7 +12,7 @@ mod score {
 
     #[test]
     fn votes_lose_half_of_their_weight_in_the_half_life() {
-        let mut score = Score::default();
+        let mut score = TrendScore::default();
         for _ in 0..100 {
             score.add_vote(after(0));
         }
@@ -27,7 +27,7 @@ mod score {
 
     #[test]
     fn one_account_alone_does_not_trend() {
-        let mut score = Score::default();
+        let mut score = TrendScore::default();
         for day in 0..100 {
             score.add_vote(after(24 * day));
             assert!(score.points(after(24 * day)) < TREND_POINTS_MIN);
@@ -39,19 +39,19 @@ mod score {
 
 mod subject {
     use base::accounts::api::UserId;
-    use discovery::trends::api::{NoSubject, Subject};
+    use discovery::trends::api::{NoSubject, TrendSubject};
     use entity::Key;
     use social::posts::api::{PostId, PostRef};
 
     #[test]
     fn keys_and_texts_name_one_subject() {
         let of = PostRef { author: UserId(entity::Id(7)), post: PostId(entity::Id(9)) };
-        for subject in [Subject::Tag("한글".parse().unwrap()), Subject::Post(of)] {
-            assert_eq!(Subject::from_bytes(&subject.to_bytes()), Some(subject.clone()));
+        for subject in [TrendSubject::Tag("한글".parse().unwrap()), TrendSubject::Post(of)] {
+            assert_eq!(TrendSubject::from_bytes(&subject.to_bytes()), Some(subject.clone()));
             assert_eq!(subject.to_string().parse(), Ok(subject));
         }
         for text in ["", "#", "tag", "#two words", "/", "a/b"] {
-            assert_eq!(text.parse::<Subject>(), Err(NoSubject), "{text}");
+            assert_eq!(text.parse::<TrendSubject>(), Err(NoSubject), "{text}");
         }
     }
 }

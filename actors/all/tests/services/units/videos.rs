@@ -33,7 +33,7 @@ mod coordinates {
 }
 
 mod plan {
-    use files::videos::api::{Plan, Rate, Source, frames_of_chunk};
+    use files::videos::api::{EncodingPlan, Rate, VideoSource, frames_of_chunk};
     use files::videos::plan::{CHUNKS_MAX, renditions};
 
     #[test]
@@ -58,7 +58,7 @@ mod plan {
         let rates = [(30, 1), (30_000, 1_001), (25, 1), (1, 1), (60, 1)];
         for (frames, seconds) in rates {
             for duration_ms in [1, 4_000, 60_000, 14_400_000] {
-                let source = Source {
+                let source = VideoSource {
                     duration_ms,
                     width: 640,
                     height: 360,
@@ -67,7 +67,7 @@ mod plan {
                     sounds: Vec::new(),
                     captions: Vec::new(),
                 };
-                let plan = Plan::of(source);
+                let plan = EncodingPlan::of(source);
                 assert!(plan.chunks <= CHUNKS_MAX);
                 let mut next = 0;
                 for chunk in 0..plan.chunks {
@@ -114,8 +114,8 @@ mod watch_video {
     use std::time::Duration;
 
     use base::accounts::api::UserId;
-    use entity::operation::Done;
-    use entity::registry::Outcome;
+    use entity::operation::StepResponse;
+    use entity::registry::EncodedOutcome;
     use entity::{Caller, Data, Id, Release, Time};
     use files::media::api::{FileAudience, FileId};
     use files::videos::api::{VideoId, VideoState, VideoView, WatchPosition, WatchedVideo};
@@ -144,14 +144,16 @@ mod watch_video {
 
     #[test]
     fn the_address_comes_with_what_can_be_watched() {
-        let answer = |it: &dyn Fn() -> bytes::Bytes| Done::Answers(vec![Outcome::Reply(it())]);
+        let answer = |it: &dyn Fn() -> bytes::Bytes| {
+            StepResponse::Answers(vec![EncodedOutcome::Reply(it())])
+        };
         let position = WatchPosition { position_ms: 9 };
         let hour = Time::default() + Duration::from_hours(1);
         for (is_playable, expected) in [(false, None), (true, Some("/video/VIDEO/90000-abc/"))] {
             let done = [
                 answer(&|| position.encoded(Release::NEWEST)),
-                Done::Request(Id::random(hour, 0)),
-                Done::Signature("abc".to_owned()),
+                StepResponse::Request(Id::random(hour, 0)),
+                StepResponse::Signature("abc".to_owned()),
             ];
             let ran = run_scripted(&Caller::Account(Id(2)), done, async |cx| {
                 WatchedVideo::for_caller(view(is_playable), FileAudience::Public, &cx).await

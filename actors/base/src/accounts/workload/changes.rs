@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use entity::Id;
 use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+    Call, CallOutcome, OperationFate, PendingOperations, Probability, Rng, SettledWorld, Violation,
+    ViolationContext, Workload, holds,
 };
 
 use crate::accounts::account::{FindOwner, Profile, Status};
@@ -17,10 +18,10 @@ use crate::sagas::api::{ReadSaga, SagaId, SagaState};
 const USERS_FROM: u128 = 20_000_000;
 
 /// How often an account is deleted, among all that is done.
-const CLOSED: Odds = Odds(50_000);
+const CLOSED: Probability = Probability(50_000);
 
 /// How often an account is opened.
-const OPENED: Odds = Odds(300_000);
+const OPENED: Probability = Probability(300_000);
 
 /// Changes handles within a small pool, so that most are wanted by several accounts.
 #[derive(Debug, Default)]
@@ -30,7 +31,7 @@ pub(crate) struct HandleChangesWorkload {
     opened: Vec<UserId>,
     /// Accounts whose opening was acknowledged.
     acknowledged: BTreeSet<UserId>,
-    closed: BTreeMap<UserId, Fate>,
+    closed: BTreeMap<UserId, OperationFate>,
     sagas: BTreeSet<SagaId>,
     pending: PendingOperations<HandleCall>,
 }
@@ -61,13 +62,13 @@ impl HandleChangesWorkload {
     }
 
     /// Each handle belongs to the account that shows it, or to none.
-    fn check_handles(&self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check_handles(&self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         let mut shown: BTreeMap<HandleName, Vec<UserId>> = BTreeMap::new();
         for user in &self.opened {
             let status = view.ask(user, &Status {})?;
             let closed = self.closed.get(user);
             let is_allowed = match status {
-                AccountStatus::Active => closed != Some(&Fate::Done),
+                AccountStatus::Active => closed != Some(&OperationFate::Done),
                 AccountStatus::Nobody => closed.is_some() || !self.acknowledged.contains(user),
                 AccountStatus::Refused => true,
                 AccountStatus::Opening => false,
@@ -107,7 +108,7 @@ impl Workload for HandleChangesWorkload {
         let user = *chance.pick(&self.opened);
         if chance.hits(CLOSED) {
             // Of two concurrent deletions the later one is refused, which says nothing about the first.
-            self.closed.insert(user, Fate::Unknown);
+            self.closed.insert(user, OperationFate::Unknown);
             self.pending.begin(client, HandleCall::Close(user));
             return Some(Call::command(&user, &Close { password_hash: password_hash() }));
         }
@@ -115,10 +116,11 @@ impl Workload for HandleChangesWorkload {
         Some(Call::command(&user, &ChangeHandle { handle }))
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         match self.pending.end(client) {
             HandleCall::Open(user) => {
-                self.acknowledged.extend((Fate::of(done) == Fate::Done).then_some(user));
+                self.acknowledged
+                    .extend((OperationFate::of(done) == OperationFate::Done).then_some(user));
             }
             HandleCall::Change => {
                 if let Some(HandleChange::Begun(saga)) = done.reply() {
@@ -126,15 +128,15 @@ impl Workload for HandleChangesWorkload {
                 }
             }
             HandleCall::Close(user) => {
-                if Fate::of(done) == Fate::Done {
-                    self.closed.insert(user, Fate::Done);
+                if OperationFate::of(done) == OperationFate::Done {
+                    self.closed.insert(user, OperationFate::Done);
                 }
             }
         }
         Ok(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for saga in &self.sagas {
             let state = view.ask(&saga.coordinator(), &ReadSaga { saga: *saga })?.state;
             let has_ended = matches!(state, SagaState::Done | SagaState::Compensated);

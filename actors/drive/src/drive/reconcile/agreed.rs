@@ -7,7 +7,7 @@ use entity::builtin::prelude::*;
 use crate::drive::content::BlockHash;
 use crate::drive::path::DrivePath;
 use crate::drive::reconcile::trees::{
-    Excluded, Item, Scope, Side, Sides, Tree, above, key, split, take,
+    ExcludedKeys, SyncItem, SyncPlanInput, SyncScope, SyncSide, SyncTree, above, key, split, take,
 };
 use crate::drive::types::{FileMode, RevisionId};
 
@@ -17,13 +17,13 @@ const REPLACED_MAX: usize = 8;
 /// What both sides last agreed on.
 #[json]
 #[derive(Default)]
-pub struct Base {
-    pub(super) items: BTreeMap<String, Agreed>,
+pub struct SyncBaseline {
+    pub(super) items: BTreeMap<String, BaselineItem>,
     /// The last agreements about what is ignored now.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) ignored: BTreeMap<String, Agreed>,
+    pub(super) ignored: BTreeMap<String, BaselineItem>,
     /// The uploads and new folders of the last plan. A device that is killed does not learn whether they have arrived.
-    pub(super) sent: BTreeMap<String, Agreed>,
+    pub(super) sent: BTreeMap<String, BaselineItem>,
     /// The newest entry that the drive had before those. Later entries have larger ids.
     newest: Option<Id>,
     /// Whether the last plan was one of moves. Until those are done, items keep the keys that they had before.
@@ -34,16 +34,16 @@ pub struct Base {
 #[json]
 #[derive(Default)]
 #[serde(default)]
-pub(super) struct Agreed {
+pub(super) struct BaselineItem {
     pub(super) name: String,
     pub(super) content: Option<BlockHash>,
     pub(super) ids: [Option<Id>; 2],
     pub(super) is_shared: bool,
-    pub(super) seen: [Attributes; 2],
+    pub(super) seen: [SyncAttributes; 2],
     /// Whether the local file may be another document than the one with the agreed content.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_replaced: bool,
-    /// Its key on the device, if [`Base::rebase`] has given it another one.
+    /// Its key on the device, if [`SyncBaseline::rebase`] has given it another one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) local_key: Option<String>,
     revision: Option<RevisionId>,
@@ -51,13 +51,13 @@ pub(super) struct Agreed {
     replaced: Vec<BlockHash>,
 }
 
-impl Agreed {
+impl BaselineItem {
     /// A file on whose content the sides have never agreed.
-    pub(super) fn disputed(local: &Item, remote: &Item) -> Self {
+    pub(super) fn disputed(local: &SyncItem, remote: &SyncItem) -> Self {
         Self { content: Some(no_content()), ids: [local.id, remote.id], ..Self::default() }
     }
 
-    pub(super) fn update(&mut self, local: Option<Id>, remote: &Item) {
+    pub(super) fn update(&mut self, local: Option<Id>, remote: &SyncItem) {
         if self.content != remote.content {
             self.replaced.splice(..0, self.content);
             self.replaced.truncate(REPLACED_MAX);
@@ -73,13 +73,13 @@ impl Agreed {
     }
 
     /// Notes the present id of the item on a side.
-    pub(super) fn identify(&mut self, side: Side, id: Option<Id>) {
-        self.is_replaced |= side == Side::Local && self.ids[side] != id;
+    pub(super) fn identify(&mut self, side: SyncSide, id: Option<Id>) {
+        self.is_replaced |= side == SyncSide::Local && self.ids[side] != id;
         self.ids[side] = id;
     }
 
     /// Whether both sides are equal and as agreed, so that comparing them would change nothing.
-    pub(super) fn is_current(&self, items: [&Item; 2]) -> bool {
+    pub(super) fn is_current(&self, items: [&SyncItem; 2]) -> bool {
         let [own, other] = items;
         own.path == other.path
             && [own.content, other.content] == [self.content; 2]
@@ -88,17 +88,17 @@ impl Agreed {
                 == ([own.id, other.id], other.revision, other.is_shared)
             && self.local_key.is_none()
             && !self.is_replaced
-            && self.seen == items.map(Attributes::of)
-            && Attributes::adjustment(items, self.seen).is_none()
+            && self.seen == items.map(SyncAttributes::of)
+            && SyncAttributes::adjustment(items, self.seen).is_none()
     }
 
     /// Whether an item of a side is this one.
-    pub(super) fn is(&self, side: Side, item: &Item) -> bool {
+    pub(super) fn is(&self, side: SyncSide, item: &SyncItem) -> bool {
         item.id == self.ids[side] && item.is_file() == self.content.is_some()
     }
 }
 
-impl Base {
+impl SyncBaseline {
     /// How many files there are.
     pub fn files(&self) -> usize {
         self.items.values().filter(|it| it.content.is_some()).count()
@@ -106,15 +106,15 @@ impl Base {
 
     /// The key and the local id of each item.
     pub fn local_ids(&mut self) -> impl Iterator<Item = (&String, &mut Option<Id>)> {
-        self.items.iter_mut().map(|(key, it)| (key, &mut it.ids[Side::Local]))
+        self.items.iter_mut().map(|(key, it)| (key, &mut it.ids[SyncSide::Local]))
     }
 
     /// The key and the local id of each item that is shared in the drive, wherever it is there.
-    pub fn shared_local_ids(&mut self, remote: &Tree) -> Vec<(&String, &mut Option<Id>)> {
+    pub fn shared_local_ids(&mut self, remote: &SyncTree) -> Vec<(&String, &mut Option<Id>)> {
         let shared: BTreeSet<_> =
             remote.values().filter(|it| it.is_shared).map(|it| it.id).collect();
-        let items = self.items.iter_mut().filter(|it| shared.contains(&it.1.ids[Side::Remote]));
-        items.map(|(key, it)| (key, &mut it.ids[Side::Local])).collect()
+        let items = self.items.iter_mut().filter(|it| shared.contains(&it.1.ids[SyncSide::Remote]));
+        items.map(|(key, it)| (key, &mut it.ids[SyncSide::Local])).collect()
     }
 
     /// Whether another local file has taken the place of the agreed one: a save by renaming, or another document.
@@ -130,7 +130,7 @@ impl Base {
             let Some(path) = paths.get(split(key).0).map(|it| it.child(&agreed.name)) else {
                 continue;
             };
-            by_id.extend(agreed.ids[Side::Local].map(|it| (it, path.clone())));
+            by_id.extend(agreed.ids[SyncSide::Local].map(|it| (it, path.clone())));
             paths.insert(key, path);
         }
         by_id
@@ -138,13 +138,13 @@ impl Base {
 
     /// Copies the part that a scope touches. The scope has to cover the actions of the last plan.
     #[must_use]
-    pub fn part(&self, scope: &Scope) -> Self {
+    pub fn part(&self, scope: &SyncScope) -> Self {
         let (items, ignored) = (scope.part(&self.items), scope.part(&self.ignored));
         Self { items, ignored, sent: self.sent.clone(), ..*self }
     }
 
     /// Replaces the part that a scope touches.
-    pub fn replace(&mut self, scope: &Scope, part: Self) {
+    pub fn replace(&mut self, scope: &SyncScope, part: Self) {
         scope.replace(&mut self.items, part.items);
         scope.replace(&mut self.ignored, part.ignored);
         (self.sent, self.newest, self.is_moving) = (part.sent, part.newest, part.is_moving);
@@ -152,15 +152,21 @@ impl Base {
 
     /// Whether such a part can be planned alone: its folders and shared files are in their places on both sides, and the
     /// folders above the scope are agreed on.
-    pub fn is_anchored(&self, scope: &Scope, trees: [&Tree; 2], excluded: &Excluded) -> bool {
-        let shared = trees[Side::Remote].values().filter(|it| it.is_shared);
+    pub fn is_anchored(
+        &self,
+        scope: &SyncScope,
+        trees: [&SyncTree; 2],
+        excluded: &ExcludedKeys,
+    ) -> bool {
+        let shared = trees[SyncSide::Remote].values().filter(|it| it.is_shared);
         let shared: BTreeSet<_> = shared.map(|it| it.id).collect();
-        let is_safe = |(key, agreed): (&String, &Agreed)| {
-            let is_at = |side: Side| trees[side].get(key).is_some_and(|it| agreed.is(side, it));
+        let is_safe = |(key, agreed): (&String, &BaselineItem)| {
+            let is_at = |side: SyncSide| trees[side].get(key).is_some_and(|it| agreed.is(side, it));
             let may_move = agreed.content.is_some()
                 && scope.covers(key)
-                && !shared.contains(&agreed.ids[Side::Remote]);
-            agreed.local_key.is_none() && (may_move || (is_at(Side::Local) && is_at(Side::Remote)))
+                && !shared.contains(&agreed.ids[SyncSide::Remote]);
+            agreed.local_key.is_none()
+                && (may_move || (is_at(SyncSide::Local) && is_at(SyncSide::Remote)))
         };
         let mut keys = trees.into_iter().flat_map(BTreeMap::keys);
         self.items.iter().all(is_safe)
@@ -168,24 +174,24 @@ impl Base {
     }
 
     /// Notes that both sides have the same content and time. The next plan compares their modes.
-    pub fn agree(&mut self, local: &Item, remote: &Item) {
+    pub fn agree(&mut self, local: &SyncItem, remote: &SyncItem) {
         let key = key(&remote.path);
         self.sent.remove(&key);
         let agreed = self.items.entry(key).or_default();
         agreed.update(local.id, remote);
         for (seen, item) in agreed.seen.iter_mut().zip([local, remote]) {
-            seen.modified_at = Attributes::of(item).modified_at;
+            seen.modified_at = SyncAttributes::of(item).modified_at;
         }
     }
 
     /// Notes that the device has an item of the drive, with its mode and time as far as it can store them.
-    pub fn accept(&mut self, local: &Item, remote: &Item) {
+    pub fn accept(&mut self, local: &SyncItem, remote: &SyncItem) {
         if !self.is_moving {
             let key = key(&remote.path);
             self.sent.remove(&key);
             let agreed = self.items.entry(key).or_default();
             agreed.update(local.id, remote);
-            agreed.seen = [local, remote].map(Attributes::of);
+            agreed.seen = [local, remote].map(SyncAttributes::of);
         }
     }
 
@@ -197,13 +203,13 @@ impl Base {
     }
 
     /// Notes that a local file was seen to move from one key to another. It may have got another id since, from an editor.
-    pub fn follow(&mut self, from: &str, to: &str, local: &Tree) {
+    pub fn follow(&mut self, from: &str, to: &str, local: &SyncTree) {
         if !self.items.contains_key(to)
             && let Some(to) = local.get(to).filter(|it| it.is_file() && !it.path.is_conflicted())
             && let Some(agreed) = self.items.get_mut(from).filter(|it| it.content.is_some())
-            && local.get(from).is_none_or(|it| !agreed.is(Side::Local, it))
+            && local.get(from).is_none_or(|it| !agreed.is(SyncSide::Local, it))
         {
-            agreed.identify(Side::Local, to.id);
+            agreed.identify(SyncSide::Local, to.id);
         }
     }
 
@@ -211,19 +217,20 @@ impl Base {
     /// edited or moved on the device.
     ///
     /// Returns the files that were written in both histories, with the content that was agreed on. Each is a conflict, unless
-    /// [`Base::trust`] is called.
-    pub fn rebase(&mut self, remote: &Tree) -> Vec<(DrivePath, BlockHash)> {
+    /// [`SyncBaseline::trust`] is called.
+    pub fn rebase(&mut self, remote: &SyncTree) -> Vec<(DrivePath, BlockHash)> {
         let (old, mut disputed) = (std::mem::take(self).items, Vec::new());
-        let by_id: BTreeMap<_, _> = old.iter().map(|it| (it.1.ids[Side::Remote], it)).collect();
+        let by_id: BTreeMap<_, _> = old.iter().map(|it| (it.1.ids[SyncSide::Remote], it)).collect();
         let ids: BTreeSet<_> = remote.values().map(|it| it.id).collect();
         let shared: BTreeSet<_> =
             remote.values().filter(|it| it.is_shared).map(|it| it.id).collect();
         for (key, item) in remote {
-            let is_replaced =
-                |it: &Agreed| item.content.is_some_and(|content| it.replaced.contains(&content));
+            let is_replaced = |it: &BaselineItem| {
+                item.content.is_some_and(|content| it.replaced.contains(&content))
+            };
             // Another device may have sent an older text of a lost file.
             let namesake = old.get_key_value(key).filter(|(_, it)| {
-                is_replaced(it) && !item.is_shared && !ids.contains(&it.ids[Side::Remote])
+                is_replaced(it) && !item.is_shared && !ids.contains(&it.ids[SyncSide::Remote])
             });
             let found = by_id.get(&item.id).copied().or(namesake);
             let Some((at, known)) = found.filter(|it| it.1.content.is_some() == item.is_file())
@@ -232,13 +239,13 @@ impl Base {
             };
             // The item may have been taken out of a shared folder since, and must not be moved back. Both are kept.
             let is_above = |id| above(key).any(|it| remote.get(it).is_some_and(|it| it.id == id));
-            let mut folders = above(at).filter_map(|it| Some(old.get(it)?.ids[Side::Remote]));
+            let mut folders = above(at).filter_map(|it| Some(old.get(it)?.ids[SyncSide::Remote]));
             if folders.any(|id| shared.contains(&id) && !is_above(id)) {
                 continue;
             }
             let mut agreed =
-                Agreed { name: item.name(), seen: Default::default(), ..known.clone() };
-            agreed.ids[Side::Remote] = item.id;
+                BaselineItem { name: item.name(), seen: Default::default(), ..known.clone() };
+            agreed.ids[SyncSide::Remote] = item.id;
             agreed.local_key = agreed.local_key.or_else(|| (at != key).then(|| at.clone()));
             if let Some((own, other)) = known.content.zip(item.content).filter(|it| it.0 != it.1) {
                 let is_older = item.revision < known.revision || is_replaced(known);
@@ -270,12 +277,12 @@ impl Base {
     }
 
     /// Restores the agreements about items that are no longer ignored, if both sides still have the same item.
-    pub(super) fn resume(&mut self, sides: Sides<'_>) {
+    pub(super) fn resume(&mut self, sides: SyncPlanInput<'_>) {
         for (key, agreed) in self.ignored.extract_if(.., |key, _| !sides.excluded.covers(key)) {
             let [Some(own), Some(other)] = sides.trees.map(|it| it.get(&key)) else { continue };
             let is_saved = own.is_file() && other.is_file() && !other.is_shared;
             let is_same =
-                agreed.is(Side::Remote, other) && (is_saved || agreed.is(Side::Local, own));
+                agreed.is(SyncSide::Remote, other) && (is_saved || agreed.is(SyncSide::Local, own));
             let folder = split(&key).0;
             if is_same && (folder.is_empty() || self.items.contains_key(folder)) {
                 self.items.entry(key).or_insert(agreed);
@@ -284,16 +291,17 @@ impl Base {
     }
 
     /// Marks the items that the last plan has sent as agreed, if the drive has them.
-    pub(super) fn note_arrivals(&mut self, remote: &Tree) {
+    pub(super) fn note_arrivals(&mut self, remote: &SyncTree) {
         let before = self.newest;
         self.newest = remote.values().map(|it| it.id).fold(before, Ord::max);
         for (key, sent) in std::mem::take(&mut self.sent) {
             let Some(item) = remote.get(&key).filter(|it| it.content == sent.content) else {
                 continue;
             };
-            if item.id > before || self.items.get(&key).is_some_and(|it| it.is(Side::Remote, item))
+            if item.id > before
+                || self.items.get(&key).is_some_and(|it| it.is(SyncSide::Remote, item))
             {
-                self.items.entry(key).or_default().update(sent.ids[Side::Local], item);
+                self.items.entry(key).or_default().update(sent.ids[SyncSide::Local], item);
             }
         }
     }
@@ -309,24 +317,24 @@ fn no_content() -> BlockHash {
 /// The mode of an item and the time of a file. In an action, none leaves the value as it is.
 #[data(json)]
 #[derive(Copy, Default)]
-pub struct Attributes {
+pub struct SyncAttributes {
     /// Its permissions.
     pub mode: Option<FileMode>,
     /// When it was changed.
     pub modified_at: Option<Time>,
 }
 
-impl Attributes {
-    pub(super) fn of(item: &Item) -> Self {
+impl SyncAttributes {
+    pub(super) fn of(item: &SyncItem) -> Self {
         Self { mode: item.mode, modified_at: item.content.map(|_| item.modified_at) }
     }
 
     /// The attributes of a file that is copied to a side.
-    pub(super) fn written(side: Side, items: [Option<&Item>; 2], seen: [Self; 2]) -> Self {
+    pub(super) fn written(side: SyncSide, items: [Option<&SyncItem>; 2], seen: [Self; 2]) -> Self {
         let source = Self::of(items[side.other()].expect("a copy has a source"));
-        let mode = match (items, seen[Side::Local].mode) {
+        let mode = match (items, seen[SyncSide::Local].mode) {
             ([Some(own), Some(other)], _) => {
-                merged_mode(own, other, seen).or(own.mode.filter(|_| side == Side::Local))
+                merged_mode(own, other, seen).or(own.mode.filter(|_| side == SyncSide::Local))
             }
             // A name stays private when its file has become a conflicted copy.
             ([None, _], Some(own)) => Some(source.mode.map_or(own, |it| restrict(it, own))),
@@ -336,9 +344,9 @@ impl Attributes {
     }
 
     /// The next change that makes two items with the same content equal: first in the drive, then on the device.
-    pub(super) fn adjustment(items: [&Item; 2], seen: [Self; 2]) -> Option<(Side, Self)> {
-        let (now, sides) = (items.map(Self::of), [Side::Remote, Side::Local]);
-        let mode = merged_mode(items[Side::Local], items[Side::Remote], seen);
+    pub(super) fn adjustment(items: [&SyncItem; 2], seen: [Self; 2]) -> Option<(SyncSide, Self)> {
+        let (now, sides) = (items.map(Self::of), [SyncSide::Remote, SyncSide::Local]);
+        let mode = merged_mode(items[SyncSide::Local], items[SyncSide::Remote], seen);
         let time = sides.into_iter().find_map(|side| {
             now[side].modified_at.filter(|it| seen[side].modified_at.is_some_and(|old| old != *it))
         });
@@ -350,7 +358,7 @@ impl Attributes {
     }
 }
 
-impl Item {
+impl SyncItem {
     /// The mode if it is private or executable: a device's default mode would be wrong for such an item.
     pub fn special_mode(&self) -> Option<FileMode> {
         let executable = if self.is_file() { 0o100 } else { 0 };
@@ -359,7 +367,7 @@ impl Item {
 }
 
 /// The mode that both sides should have; none if neither has changed it.
-fn merged_mode(own: &Item, other: &Item, seen: [Attributes; 2]) -> Option<FileMode> {
+fn merged_mode(own: &SyncItem, other: &SyncItem, seen: [SyncAttributes; 2]) -> Option<FileMode> {
     let (local, [was_local, was_remote]) = (own.mode?, seen.map(|it| it.mode));
     match other.mode {
         None if was_local.is_none() => own.special_mode(),

@@ -5,14 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
-use crate::drive::reconcile::Side::{Local, Remote};
-use crate::drive::reconcile::agreed::Agreed;
-use crate::drive::reconcile::trees::{Item, Side, Sides, above, covers, split, subtree};
+use crate::drive::reconcile::SyncSide::{Local, Remote};
+use crate::drive::reconcile::agreed::BaselineItem;
+use crate::drive::reconcile::trees::{
+    SyncItem, SyncPlanInput, SyncSide, above, covers, split, subtree,
+};
 
 /// The agreed items, with their places.
 pub(super) struct ItemMatching<'a> {
-    pub(super) sides: Sides<'a>,
-    base: &'a BTreeMap<String, Agreed>,
+    pub(super) sides: SyncPlanInput<'a>,
+    base: &'a BTreeMap<String, BaselineItem>,
     /// In the order of their keys in the base.
     pub(super) pairs: Vec<AgreedPair<'a>>,
     /// The index of the pair at each key of a side.
@@ -23,7 +25,7 @@ pub(super) struct ItemMatching<'a> {
 #[derive(Clone, Copy)]
 pub(super) struct AgreedPair<'a> {
     pub(super) key: &'a str,
-    pub(super) agreed: &'a Agreed,
+    pub(super) agreed: &'a BaselineItem,
     /// The index of its folder, if the base has that.
     folder: Option<usize>,
     /// Its key on each side where it still is.
@@ -36,24 +38,24 @@ pub(super) struct AgreedPair<'a> {
 
 impl<'a> AgreedPair<'a> {
     /// Its side and key, if only one side has it.
-    pub(super) fn survivor(&self) -> Option<(Side, &'a str)> {
+    pub(super) fn survivor(&self) -> Option<(SyncSide, &'a str)> {
         self.at[Local].map(|it| (Local, it)).xor(self.at[Remote].map(|it| (Remote, it)))
     }
 
     /// Whether a key of a side is at or below it.
-    pub(super) fn contains(&self, side: Side, key: &str) -> bool {
+    pub(super) fn contains(&self, side: SyncSide, key: &str) -> bool {
         above(key).any(|it| Some(it) == self.at[side])
     }
 
     /// Whether it was below a folder, and a side now has it elsewhere.
-    pub(super) fn has_left(&self, side: Side, folder: &Self) -> bool {
+    pub(super) fn has_left(&self, side: SyncSide, folder: &Self) -> bool {
         above(self.key).any(|it| it == folder.key)
             && self.at[side].is_some_and(|at| !folder.contains(side, at))
     }
 }
 
 impl<'a> ItemMatching<'a> {
-    pub(super) fn of(base: &'a BTreeMap<String, Agreed>, sides: Sides<'a>) -> Self {
+    pub(super) fn of(base: &'a BTreeMap<String, BaselineItem>, sides: SyncPlanInput<'a>) -> Self {
         let mut pairs: Vec<AgreedPair<'a>> = Vec::with_capacity(base.len());
         for (key, agreed) in base {
             let folder = pairs.binary_search_by_key(&split(key).0, |it| it.key).ok();
@@ -79,12 +81,16 @@ impl<'a> ItemMatching<'a> {
     }
 
     /// The agreed item at a key of a side; none if what is there is new.
-    pub(super) fn pair_at(&self, side: Side, key: &str) -> Option<&AgreedPair<'a>> {
+    pub(super) fn pair_at(&self, side: SyncSide, key: &str) -> Option<&AgreedPair<'a>> {
         self.claims[side].get(key).map(|it| &self.pairs[*it]).filter(|it| !it.is_rescued)
     }
 
     /// The agreed items at and above a key of a side that are shared in the drive.
-    pub(super) fn shares(&self, side: Side, key: &str) -> impl Iterator<Item = &AgreedPair<'a>> {
+    pub(super) fn shares(
+        &self,
+        side: SyncSide,
+        key: &str,
+    ) -> impl Iterator<Item = &AgreedPair<'a>> {
         let pairs = above(key).filter_map(move |it| self.pair_at(side, it));
         pairs.filter(|it| it.at[Remote].is_some_and(|at| self.sides.trees[Remote][at].is_shared))
     }
@@ -92,15 +98,15 @@ impl<'a> ItemMatching<'a> {
     /// The item that a side has under the agreed name, wherever its folder is now.
     pub(super) fn namesake(
         &self,
-        side: Side,
+        side: SyncSide,
         pair: &AgreedPair<'a>,
-    ) -> Option<(&'a str, &'a Item)> {
+    ) -> Option<(&'a str, &'a SyncItem)> {
         let key = [self.folder(side, pair)?, split(pair.key).1].concat();
         self.sides.trees[side].get_key_value(&key).map(|(key, it)| (&**key, it))
     }
 
     /// Its key, if a side has set an item aside. A conflicted copy in another folder counts as moved there by its user.
-    pub(super) fn aside(&self, side: Side, pair: &AgreedPair<'a>) -> Option<&'a str> {
+    pub(super) fn aside(&self, side: SyncSide, pair: &AgreedPair<'a>) -> Option<&'a str> {
         pair.at[side].filter(|at| {
             self.sides.trees[side][*at].path.is_conflicted()
                 && self.folder(side, pair) == Some(split(at).0)
@@ -108,13 +114,13 @@ impl<'a> ItemMatching<'a> {
     }
 
     /// The items that either side still has, with their present ids.
-    pub(super) fn refreshed(&self) -> BTreeMap<String, Agreed> {
+    pub(super) fn refreshed(&self) -> BTreeMap<String, BaselineItem> {
         let present = self.pairs.iter().filter(|it| it.at != [None, None]);
         present.map(|it| (it.key.to_owned(), self.refresh(it))).collect()
     }
 
     /// The items under their present keys, once no more moves can be made; and the keys of the moves that have to wait.
-    pub(super) fn settled(&self) -> (BTreeMap<String, Agreed>, BTreeSet<String>) {
+    pub(super) fn settled(&self) -> (BTreeMap<String, BaselineItem>, BTreeSet<String>) {
         let (mut items, mut waiting) = (BTreeMap::new(), BTreeSet::new());
         let (mut keys, mut survivors) = (Vec::<String>::new(), BTreeMap::new());
         for pair in &self.pairs {
@@ -159,7 +165,7 @@ impl<'a> ItemMatching<'a> {
         Some([unmoved.and_then(|it| folder.at[it]).unwrap_or(folder.key), rest].concat())
     }
 
-    fn refresh(&self, pair: &AgreedPair<'a>) -> Agreed {
+    fn refresh(&self, pair: &AgreedPair<'a>) -> BaselineItem {
         let mut agreed = pair.agreed.clone();
         agreed.local_key.take_if(|_| pair.at[Local].is_some());
         for side in [Local, Remote] {
@@ -170,25 +176,25 @@ impl<'a> ItemMatching<'a> {
         agreed
     }
 
-    pub(super) fn folder(&self, side: Side, pair: &AgreedPair<'a>) -> Option<&'a str> {
+    pub(super) fn folder(&self, side: SyncSide, pair: &AgreedPair<'a>) -> Option<&'a str> {
         pair.folder.map_or(Some(split(pair.key).0), |it| self.pairs[it].at[side])
     }
 
     /// The key that an item would have on a side that has lost it, perhaps with its folders.
-    pub(super) fn vacated_key(&self, side: Side, pair: &AgreedPair<'a>) -> String {
+    pub(super) fn vacated_key(&self, side: SyncSide, pair: &AgreedPair<'a>) -> String {
         let mut folders = successors(Some(pair), |it| Some(&self.pairs[it.folder?]));
         let (old, new) = folders.find_map(|it| Some((it.key, it.at[side]?))).unwrap_or_default();
         [new, &pair.key[old.len()..]].concat()
     }
 
-    fn claim(&mut self, side: Side, index: usize, key: &'a str) {
+    fn claim(&mut self, side: SyncSide, index: usize, key: &'a str) {
         if *self.claims[side].entry(key).or_insert(index) == index {
             self.pairs[index].at[side] = Some(key);
         }
     }
 
     /// Hard links have the same id, so items that have kept their place or their name are matched first.
-    fn find_by_id(&mut self, side: Side) {
+    fn find_by_id(&mut self, side: SyncSide) {
         let mut others = BTreeMap::<_, Vec<_>>::new();
         for (key, item) in self.sides.trees[side] {
             match self.pairs.binary_search_by_key(&&**key, |it| it.key) {
@@ -222,7 +228,7 @@ impl<'a> ItemMatching<'a> {
         let item = &local[to];
         let Some(theirs) = pair.at[Remote].filter(|_| !pair.is_moved[Remote]) else { return true };
         if !item.is_file() {
-            let is_there = |(key, it): (&String, &Agreed)| {
+            let is_there = |(key, it): (&String, &BaselineItem)| {
                 local
                     .get(&[to, &key[pair.key.len()..]].concat())
                     .is_some_and(|own| own.is_file() && it.is(Local, own))
@@ -239,7 +245,7 @@ impl<'a> ItemMatching<'a> {
     }
 
     /// A new item under the name of one that is gone takes its place: programs save files that way.
-    fn find_by_name(&mut self, side: Side) {
+    fn find_by_name(&mut self, side: SyncSide) {
         for index in 0..self.pairs.len() {
             let pair = self.pairs[index];
             if pair.at[side].is_none()
@@ -277,7 +283,7 @@ impl<'a> ItemMatching<'a> {
         }
     }
 
-    fn successor(&self, side: Side, pair: &AgreedPair<'a>) -> Option<(&'a str, &'a Item)> {
+    fn successor(&self, side: SyncSide, pair: &AgreedPair<'a>) -> Option<(&'a str, &'a SyncItem)> {
         match pair.agreed.local_key.as_deref().filter(|_| side == Local) {
             // A file that was saved again is not deleted, even if it has the old content.
             _ if side == Local && pair.at[Remote].is_none() && pair.agreed.ids[Local].is_some() => {
@@ -290,8 +296,8 @@ impl<'a> ItemMatching<'a> {
     }
 
     /// Whether a new folder takes the place of the old one. If anything in it is shared, it has to be a copy.
-    fn is_same_folder(&self, side: Side, pair: &AgreedPair<'a>, key: &str) -> bool {
-        let below = |side: Side, key| self.sides.trees[side].range(subtree(key));
+    fn is_same_folder(&self, side: SyncSide, pair: &AgreedPair<'a>, key: &str) -> bool {
+        let below = |side: SyncSide, key| self.sides.trees[side].range(subtree(key));
         let theirs = if side == Remote { Some(key) } else { pair.at[Remote] };
         let is_shared = pair.agreed.is_shared
             || theirs.is_some_and(|it| below(Remote, it).any(|it| it.1.is_shared));

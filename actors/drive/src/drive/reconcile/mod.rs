@@ -8,6 +8,6 @@ mod identity;
 pub(super) mod plan;
 pub(super) mod trees;
 
-pub use agreed::{Attributes, Base};
+pub use agreed::{SyncAttributes, SyncBaseline};
 pub use plan::{SyncAction, SyncStep};
-pub use trees::{Excluded, Item, Scope, Side, Tree, apply, key, subtree, take};
+pub use trees::{ExcludedKeys, SyncItem, SyncScope, SyncSide, SyncTree, apply, key, subtree, take};

@@ -5,17 +5,18 @@ use std::collections::BTreeSet;
 use entity::Time;
 
 use crate::drive::path::DrivePath;
-use crate::drive::reconcile::Side::{Local, Remote};
-use crate::drive::reconcile::agreed::{Agreed, Attributes, Base};
+use crate::drive::reconcile::SyncSide::{Local, Remote};
+use crate::drive::reconcile::agreed::{BaselineItem, SyncAttributes, SyncBaseline};
 use crate::drive::reconcile::identity::{AgreedPair, ItemMatching};
 use crate::drive::reconcile::trees::{
-    Excluded, Item, Side, Sides, Tree, above, covers, key, split, subtree, take,
+    ExcludedKeys, SyncItem, SyncPlanInput, SyncSide, SyncTree, above, covers, key, split, subtree,
+    take,
 };
 
 /// One step of a plan, at a path of one side.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct SyncAction {
-    pub side: Side,
+    pub side: SyncSide,
     /// The path, as that side spells it.
     pub path: DrivePath,
     pub step: SyncStep,
@@ -25,11 +26,11 @@ pub struct SyncAction {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum SyncStep {
     MakeFolder,
-    /// Copies the file from the other side. Then call [`Base::agree`].
-    Write(Attributes),
-    /// Sets the mode or the time. On the device, then call [`Base::accept`].
-    Adjust(Attributes),
-    /// Deletes the item with its subtree. Then call [`Base::forget`].
+    /// Copies the file from the other side. Then call [`SyncBaseline::agree`].
+    Write(SyncAttributes),
+    /// Sets the mode or the time. On the device, then call [`SyncBaseline::accept`].
+    Adjust(SyncAttributes),
+    /// Deletes the item with its subtree. Then call [`SyncBaseline::forget`].
     Delete,
     /// Moves it to a free path, or gives it another spelling.
     Move(DrivePath),
@@ -42,18 +43,18 @@ impl SyncStep {
     }
 }
 
-impl Base {
+impl SyncBaseline {
     /// Notes what both sides agree on, and returns the next actions, folders before their contents. Save the base before any
     /// action but a download.
     pub fn plan(
         &mut self,
-        local: &Tree,
-        remote: &Tree,
-        excluded: &Excluded,
+        local: &SyncTree,
+        remote: &SyncTree,
+        excluded: &ExcludedKeys,
         now: Time,
     ) -> Vec<SyncAction> {
         let (sides, mut waiting) =
-            (Sides { trees: [local, remote], excluded, now }, BTreeSet::new());
+            (SyncPlanInput { trees: [local, remote], excluded, now }, BTreeSet::new());
         self.note_arrivals(remote);
         self.resume(sides);
         let (mut actions, deleted) = self.moves(sides, &mut waiting);
@@ -93,7 +94,7 @@ impl Base {
     }
 
     /// The keys that need comparing, in order. It walks the three maps side by side, so an unchanged item costs no lookup.
-    pub fn changed_keys<'a>(&self, local: &'a Tree, remote: &'a Tree) -> Vec<&'a String> {
+    pub fn changed_keys<'a>(&self, local: &'a SyncTree, remote: &'a SyncTree) -> Vec<&'a String> {
         let (mut remote, mut base) = (remote.iter().peekable(), self.items.iter().peekable());
         let mut keys = Vec::new();
         for (key, own) in local {
@@ -114,10 +115,10 @@ impl Base {
     /// perhaps for the deletion of the keys that it also yields.
     fn moves(
         &mut self,
-        sides: Sides<'_>,
+        sides: SyncPlanInput<'_>,
         waiting: &mut BTreeSet<String>,
     ) -> (Vec<SyncAction>, BTreeSet<String>) {
-        let is_in_place = |side: Side| {
+        let is_in_place = |side: SyncSide| {
             let mut tree = sides.trees[side].iter();
             self.items.iter().all(|(key, agreed)| {
                 tree.find(|it| it.0 == key).is_some_and(|it| agreed.is(side, it.1))
@@ -128,7 +129,8 @@ impl Base {
         }
         let old = std::mem::take(&mut self.items);
         let matching = ItemMatching::of(&old, sides);
-        let Moves { actions, recreated, replaced, deleted, .. } = Moves::of(&matching);
+        let IndependentMoves { actions, recreated, replaced, deleted, .. } =
+            IndependentMoves::of(&matching);
         if actions.is_empty() {
             (self.items, *waiting) = matching.settled();
             waiting.extend(replaced.into_iter().map(str::to_owned));
@@ -142,7 +144,7 @@ impl Base {
     }
 
     /// Prepares for an action whose outcome the device may never learn.
-    fn expect(&mut self, key: &str, SyncAction { side, step, .. }: &SyncAction, local: &Tree) {
+    fn expect(&mut self, key: &str, SyncAction { side, step, .. }: &SyncAction, local: &SyncTree) {
         if (*side, step) == (Local, &SyncStep::MakeFolder) {
             self.expect_folder(*side, key);
         }
@@ -152,13 +154,13 @@ impl Base {
     }
 
     /// A deleted folder that the device itself creates again is the same folder.
-    fn expect_folder(&mut self, side: Side, key: &str) {
+    fn expect_folder(&mut self, side: SyncSide, key: &str) {
         if let Some(agreed) = self.items.get_mut(key) {
             (agreed.ids[side], agreed.local_key) = (None, None);
         }
     }
 
-    fn compare(&mut self, key: &str, sides: Sides<'_>) -> Option<SyncAction> {
+    fn compare(&mut self, key: &str, sides: SyncPlanInput<'_>) -> Option<SyncAction> {
         let [Some(own), Some(other)] = sides.trees.map(|it| it.get(key)) else {
             return Some(self.settle(key, sides));
         };
@@ -183,15 +185,15 @@ impl Base {
         }
         let agreed = self.items.entry(key.to_owned()).or_default();
         agreed.update(own.id, other);
-        let Some((side, change)) = Attributes::adjustment(items, agreed.seen) else {
-            agreed.seen = items.map(Attributes::of);
+        let Some((side, change)) = SyncAttributes::adjustment(items, agreed.seen) else {
+            agreed.seen = items.map(SyncAttributes::of);
             return None;
         };
         Some(SyncAction { side, path: items[side].path.clone(), step: SyncStep::Adjust(change) })
     }
 
     /// Whether a local folder with files has only its name in common with that of the drive.
-    fn is_unrelated(&self, key: &str, sides: Sides<'_>) -> bool {
+    fn is_unrelated(&self, key: &str, sides: SyncPlanInput<'_>) -> bool {
         let [local, remote] = sides.trees;
         let mut files = local.range(subtree(key)).filter(|it| it.1.size > 0).peekable();
         self.items.range(subtree(key)).next().is_none()
@@ -200,14 +202,14 @@ impl Base {
     }
 
     /// The action for a key at which the contents differ.
-    fn settle(&mut self, key: &str, sides: Sides<'_>) -> SyncAction {
+    fn settle(&mut self, key: &str, sides: SyncPlanInput<'_>) -> SyncAction {
         let items = sides.trees.map(|it| it.get(key));
         let side = match (sides.trees.map(|it| self.has_changed(it, key, sides.excluded)), items) {
             ([true, false], _) | ([true, true], [_, None]) => Remote,
             ([true, true], [Some(own), Some(other)]) if !self.has_copy(own, sides) => {
                 if own.is_file() && other.is_file() {
                     let agreed = self.items.entry(key.to_owned());
-                    agreed.or_insert_with(|| Agreed::disputed(own, other)).seen[Local].mode =
+                    agreed.or_insert_with(|| BaselineItem::disputed(own, other)).seen[Local].mode =
                         own.mode;
                 }
                 let step = SyncStep::Move(sides.spare(&own.path));
@@ -216,10 +218,10 @@ impl Base {
             _ => Local,
         };
         let (target, source) = (items[side], items[side.other()]);
-        let step = match (source.map(Item::is_file), target.map(Item::is_file)) {
+        let step = match (source.map(SyncItem::is_file), target.map(SyncItem::is_file)) {
             (Some(true), None | Some(true)) => {
                 let agreed = self.items.get(key).filter(|it| it.content.is_some());
-                SyncStep::Write(Attributes::written(
+                SyncStep::Write(SyncAttributes::written(
                     side,
                     items,
                     agreed.map_or_default(|it| it.seen),
@@ -233,7 +235,7 @@ impl Base {
     }
 
     /// Whether an item is new, gone or edited. A folder has changed if anything in it is new or edited.
-    fn has_changed(&self, tree: &Tree, key: &str, excluded: &Excluded) -> bool {
+    fn has_changed(&self, tree: &SyncTree, key: &str, excluded: &ExcludedKeys) -> bool {
         let differs = |key: &str| {
             tree.get(key).map(|it| it.content) != self.items.get(key).map(|it| it.content)
                 && !covers(&excluded.expendable, key)
@@ -242,7 +244,7 @@ impl Base {
     }
 
     /// Whether the drive has a local file as a conflicted copy already, of any day, which the device is going to keep.
-    fn has_copy(&self, own: &Item, sides: Sides<'_>) -> bool {
+    fn has_copy(&self, own: &SyncItem, sides: SyncPlanInput<'_>) -> bool {
         let ([local, remote], copy) = (sides.trees, key(&sides.spare(&own.path)));
         let stem = copy.rfind(" copy ").map_or(&*copy, |at| &copy[..at]);
         let mut copies = remote.range(stem.to_owned()..).take_while(|it| it.0.starts_with(stem));
@@ -261,11 +263,11 @@ impl Base {
 // which is how names are swapped. Moves are not recorded, because the next plan derives their progress from the ids.
 
 /// The next moves. None of them depends on another.
-pub(super) struct Moves<'a> {
+pub(super) struct IndependentMoves<'a> {
     matching: &'a ItemMatching<'a>,
     pub(super) actions: Vec<SyncAction>,
     /// The keys in the base of the deleted folders that a side creates again.
-    pub(super) recreated: Vec<(Side, &'a str)>,
+    pub(super) recreated: Vec<(SyncSide, &'a str)>,
     /// The keys of replaced items, which must not be compared with their successors.
     pub(super) replaced: Vec<&'a str>,
     /// The keys that the drive has to delete before their folder enters a shared one. Some may be held.
@@ -289,7 +291,7 @@ enum MovePass {
     UndoAll,
 }
 
-impl<'a> Moves<'a> {
+impl<'a> IndependentMoves<'a> {
     pub(super) fn of(matching: &'a ItemMatching<'a>) -> Self {
         let (actions, recreated, replaced, deleted, busy, is_held) = Default::default();
         let mut moves = Self { matching, actions, recreated, replaced, deleted, busy, is_held };
@@ -319,11 +321,11 @@ impl<'a> Moves<'a> {
 
     /// The side whose place counts, if an item that both have has moved: that which keeps it out of a shared folder, or else
     /// that which has moved it. Between equals, the drive counts.
-    fn leader(&self, pair: &AgreedPair<'a>) -> Option<Side> {
+    fn leader(&self, pair: &AgreedPair<'a>) -> Option<SyncSide> {
         let at = pair.is_moved.contains(&true).then_some([pair.at[Local]?, pair.at[Remote]?])?;
-        let is_aside = |side: Side| self.matching.aside(side, pair).is_some();
+        let is_aside = |side: SyncSide| self.matching.aside(side, pair).is_some();
         let withdrawn = [Local, Remote].map(|it| self.is_withdrawn(it, pair));
-        let has_private_edits = |it: Side| withdrawn[it] && self.is_edited(it, at[it]);
+        let has_private_edits = |it: SyncSide| withdrawn[it] && self.is_edited(it, at[it]);
         Some(match (pair.is_moved, withdrawn) {
             _ if has_private_edits(Local) => Local,
             _ if has_private_edits(Remote) => Remote,
@@ -337,7 +339,7 @@ impl<'a> Moves<'a> {
     }
 
     /// Whether a side has anything new or edited at or below a key.
-    fn is_edited(&self, side: Side, key: &str) -> bool {
+    fn is_edited(&self, side: SyncSide, key: &str) -> bool {
         self.matching.sides.trees[side].range(subtree(key)).any(|(key, item)| {
             item.content != self.matching.pair_at(side, key).and_then(|it| it.agreed.content)
         })
@@ -352,7 +354,7 @@ impl<'a> Moves<'a> {
     }
 
     /// Whether a side has taken an item out of a shared folder, but not the folder in which the other side has it.
-    fn is_withdrawn(&self, side: Side, pair: &AgreedPair<'a>) -> bool {
+    fn is_withdrawn(&self, side: SyncSide, pair: &AgreedPair<'a>) -> bool {
         let mut folders = pair.at[side.other()].into_iter().flat_map(above).skip(1);
         let folder = folders.find_map(|it| self.matching.pair_at(side.other(), it));
         self.shares_left(side, pair).any(|share| folder.is_none_or(|it| !it.has_left(side, share)))
@@ -361,7 +363,7 @@ impl<'a> Moves<'a> {
     /// The shared folders that an item has left on one side only, by its own move or by that of a folder.
     fn shares_left(
         &self,
-        side: Side,
+        side: SyncSide,
         pair: &AgreedPair<'a>,
     ) -> impl Iterator<Item = &AgreedPair<'a>> {
         let shares = pair.at[side.other()]
@@ -372,7 +374,7 @@ impl<'a> Moves<'a> {
 
     /// Whether the move of `from` into `folder` would take items into or out of a shared folder against the other side's
     /// will. It notes those that the device has deleted.
-    fn waits_for_items(&mut self, side: Side, from: &str, folder: &str) -> bool {
+    fn waits_for_items(&mut self, side: SyncSide, from: &str, folder: &str) -> bool {
         let (matching, leader) = (self.matching, side.other());
         let excluded = matching.sides.excluded;
         let shares = |at, not_at| {
@@ -404,9 +406,9 @@ impl<'a> Moves<'a> {
     fn follow(
         &mut self,
         pair: &AgreedPair<'a>,
-        leader: Side,
+        leader: SyncSide,
         pass: MovePass,
-    ) -> Option<(Side, &'a str)> {
+    ) -> Option<(SyncSide, &'a str)> {
         let (matching, side) = (self.matching, leader.other());
         let (goal, from, tree) = (pair.at[leader]?, pair.at[side]?, matching.sides.trees[side]);
         // The way begins at the nearest folder that both sides have.
@@ -476,7 +478,7 @@ impl<'a> Moves<'a> {
     }
 
     /// Frees a name: deletes what the other side has deleted, and sets anything else aside.
-    fn evict(&mut self, side: Side, key: &str) {
+    fn evict(&mut self, side: SyncSide, key: &str) {
         let (matching, sides) = (self.matching, self.matching.sides);
         let path = self.path(side, key);
         let step = if self.is_deleted(side, key) {
@@ -491,7 +493,7 @@ impl<'a> Moves<'a> {
     }
 
     /// Whether the other side has deleted an item, and this side has changed nothing in it.
-    fn is_deleted(&self, side: Side, key: &str) -> bool {
+    fn is_deleted(&self, side: SyncSide, key: &str) -> bool {
         let (matching, sides) = (self.matching, self.matching.sides);
         !sides.excluded.is_within(key)
             && sides.trees[side].range(subtree(key)).all(|(key, item)| {
@@ -501,7 +503,13 @@ impl<'a> Moves<'a> {
     }
 
     /// Adds an action for the item at some keys, and returns true, unless it has to wait.
-    fn push(&mut self, side: Side, path: DrivePath, step: SyncStep, at: [Option<&str>; 2]) -> bool {
+    fn push(
+        &mut self,
+        side: SyncSide,
+        path: DrivePath,
+        step: SyncStep,
+        at: [Option<&str>; 2],
+    ) -> bool {
         let keys = [Some(key(&path)), step.destination().map(key)];
         let busy = &self.busy[side];
         let is_busy = |it: &String| covers(busy, it) || busy.range(subtree(it)).next().is_some();
@@ -522,7 +530,7 @@ impl<'a> Moves<'a> {
     }
 
     /// The path of a key that a side has, or of the root.
-    fn path(&self, side: Side, key: &str) -> DrivePath {
+    fn path(&self, side: SyncSide, key: &str) -> DrivePath {
         self.matching.sides.trees[side].get(key).map_or_default(|it| it.path.clone())
     }
 }

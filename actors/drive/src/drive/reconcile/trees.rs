@@ -11,12 +11,12 @@ use crate::drive::path::{DrivePath, fold};
 use crate::drive::types::{FileMode, RevisionId};
 
 /// Files and folders by their [`key()`].
-pub type Tree = BTreeMap<String, Item>;
+pub type SyncTree = BTreeMap<String, SyncItem>;
 
 /// A file or folder on one side.
 #[data(json)]
 #[derive(Default)]
-pub struct Item {
+pub struct SyncItem {
     /// Where it is below the synchronized folder, as this side spells it.
     pub path: DrivePath,
     /// The content of a file; none for a folder.
@@ -41,7 +41,7 @@ pub struct Item {
 
 /// The device or the drive. It is the index of a pair.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Side {
+pub enum SyncSide {
     /// In the folder of the device.
     Local,
     Remote,
@@ -49,7 +49,7 @@ pub enum Side {
 
 /// Keys at and below which nothing is done.
 #[derive(Debug, Default)]
-pub struct Excluded {
+pub struct ExcludedKeys {
     /// For now. The base remembers them.
     pub held: BTreeSet<String>,
     /// Paths that are ignored on purpose. The base sets them aside, and an item that is deleted on one side meanwhile
@@ -61,9 +61,9 @@ pub struct Excluded {
 
 /// The input of a plan.
 #[derive(Clone, Copy)]
-pub(super) struct Sides<'a> {
-    pub(super) trees: [&'a Tree; 2],
-    pub(super) excluded: &'a Excluded,
+pub(super) struct SyncPlanInput<'a> {
+    pub(super) trees: [&'a SyncTree; 2],
+    pub(super) excluded: &'a ExcludedKeys,
     pub(super) now: Time,
 }
 
@@ -89,7 +89,7 @@ pub fn subtree(key: &str) -> Range<String> {
 }
 
 /// Applies a change of the drive to a copy of its tree.
-pub fn apply(tree: &mut Tree, path: &DrivePath, item: Option<Item>, is_tree: bool) {
+pub fn apply(tree: &mut SyncTree, path: &DrivePath, item: Option<SyncItem>, is_tree: bool) {
     let key = key(path);
     if is_tree || item.as_ref().is_none_or(|it| it.content.is_some()) {
         take(tree, &key);
@@ -102,7 +102,7 @@ pub fn take<T>(tree: &mut BTreeMap<String, T>, key: &str) -> Vec<(String, T)> {
     tree.extract_if(subtree(key), |_, _| true).collect()
 }
 
-impl Item {
+impl SyncItem {
     /// Whether it is a file.
     pub fn is_file(&self) -> bool {
         self.content.is_some()
@@ -115,27 +115,27 @@ impl Item {
     }
 }
 
-impl Side {
+impl SyncSide {
     pub(super) fn other(self) -> Self {
         if self == Self::Local { Self::Remote } else { Self::Local }
     }
 }
 
-impl<T> Index<Side> for [T; 2] {
+impl<T> Index<SyncSide> for [T; 2] {
     type Output = T;
 
-    fn index(&self, side: Side) -> &T {
+    fn index(&self, side: SyncSide) -> &T {
         &self.as_slice()[side as usize]
     }
 }
 
-impl<T> IndexMut<Side> for [T; 2] {
-    fn index_mut(&mut self, side: Side) -> &mut T {
+impl<T> IndexMut<SyncSide> for [T; 2] {
+    fn index_mut(&mut self, side: SyncSide) -> &mut T {
         &mut self.as_mut_slice()[side as usize]
     }
 }
 
-impl Excluded {
+impl ExcludedKeys {
     /// Whether a key is excluded, or lies below one that is.
     pub fn covers(&self, key: &str) -> bool {
         covers(&self.held, key) || covers(&self.ignored, key)
@@ -147,9 +147,9 @@ impl Excluded {
     }
 }
 
-impl Sides<'_> {
+impl SyncPlanInput<'_> {
     /// A path with the names that a side has for it already.
-    pub(super) fn spell(self, side: Side, path: &DrivePath) -> DrivePath {
+    pub(super) fn spell(self, side: SyncSide, path: &DrivePath) -> DrivePath {
         match (self.trees[side].get(&key(path)), path.split()) {
             (Some(item), _) => item.path.clone(),
             (None, Some((folder, name))) => self.spell(side, &folder).child(name),
@@ -189,11 +189,11 @@ const SUBTREES_MAX: usize = 10_000;
 /// Some subtrees and the folders above them. The default is the whole tree.
 #[data(json)]
 #[derive(Default)]
-pub struct Scope {
+pub struct SyncScope {
     keys: Option<BTreeSet<String>>,
 }
 
-impl Scope {
+impl SyncScope {
     /// A scope without any subtree.
     pub fn empty() -> Self {
         Self { keys: Some(BTreeSet::new()) }

@@ -4,8 +4,8 @@ use workload::Rng;
 
 use crate::drive::content::BlockHash;
 use crate::drive::path::DrivePath;
-use crate::drive::reconcile::trees::{Item, key, take};
-use crate::drive::workload::{SharedDriveModel, SimulatedDevice};
+use crate::drive::reconcile::trees::{SyncItem, key, take};
+use crate::drive::workload::{SharedDriveModel, SimulatedSyncDevice};
 
 /// Few names, so that devices collide.
 const NAMES: [&str; 4] = ["a", "A", "b", "c.txt"];
@@ -13,7 +13,7 @@ const NAMES: [&str; 4] = ["a", "A", "b", "c.txt"];
 /// Prefix of the folders of customers. Users only swap those, and add files to them.
 const CUSTOMER: &str = "/customer";
 
-impl SimulatedDevice {
+impl SimulatedSyncDevice {
     pub(super) fn add_customers(&mut self, world: &mut SharedDriveModel, chance: &mut Rng) {
         for customer in 0..3 {
             let folder = format!("{CUSTOMER} {customer}").parse().expect("it is a path");
@@ -35,7 +35,7 @@ impl SimulatedDevice {
 
     /// The user adds a file for a customer, or swaps the folders of two.
     fn serve_customers(&mut self, world: &mut SharedDriveModel, chance: &mut Rng) {
-        let of = |it: &Item| Some((it.path.split()?.0, *world.customers.get(&it.content?)?));
+        let of = |it: &SyncItem| Some((it.path.split()?.0, *world.customers.get(&it.content?)?));
         let folders: Vec<_> = self.local.values().filter_map(of).collect();
         if folders.is_empty() {
             return;
@@ -101,7 +101,7 @@ impl SimulatedDevice {
         if !self.local.contains_key(&key(&folder)) {
             self.put(&folder, None, world);
         }
-        let new = Item { path: path.clone(), id: Some(world.id()), ..Item::default() };
+        let new = SyncItem { path: path.clone(), id: Some(world.id()), ..SyncItem::default() };
         self.local.entry(key(path)).or_insert(new).content = content;
     }
 
@@ -116,7 +116,7 @@ impl SimulatedDevice {
         for (_, it) in moved {
             let path =
                 to.concat(&it.path.within(from).expect("it was below")).expect("paths are short");
-            self.local.insert(key(&path), Item { path, ..it });
+            self.local.insert(key(&path), SyncItem { path, ..it });
         }
     }
 }

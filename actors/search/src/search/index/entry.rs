@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use entity::digest::sha256;
-use entity::search::{Document, Readers};
+use entity::search::{Document, DocumentReaders};
 use entity::{Id, Time};
 
 use crate::search::text::fold::folded;
@@ -34,20 +34,20 @@ const OVERLAP_BYTES: usize = 4 * QUERY_CHARS_MAX;
 
 /// A document, analysed.
 #[derive(Clone, Debug)]
-pub struct Entry {
+pub struct IndexEntry {
     /// [`Document::at`]
     pub at: Time,
     /// Whether it has an audience. Engines keep such entries in fields of their own, which only private queries read.
     pub is_private: bool,
     /// In the order of their positions. None has white space.
     pub tokens: Vec<String>,
-    /// Whole words and [`Keyword`]s.
+    /// Whole words and [`IndexKeyword`]s.
     pub keywords: BTreeSet<String>,
 }
 
 /// A keyword other than a word. It begins with a colon, which no word or prefix of one has.
 #[derive(Clone, Copy, Debug)]
-pub enum Keyword<'a> {
+pub enum IndexKeyword<'a> {
     /// [`Document::kind`]
     Kind(&'a str),
     /// [`Document::author`]
@@ -57,7 +57,7 @@ pub enum Keyword<'a> {
     /// One of [`Document::tags`], which is written without its accents. Facets do not count it.
     FoldedTag(&'a str),
     /// An element of [`Document::audience`].
-    Readers(Readers),
+    Readers(DocumentReaders),
     /// One of [`Document::names`], in keystrokes or initial consonants.
     Name(&'a str),
     /// The first of [`Document::names`], in keystrokes.
@@ -72,16 +72,16 @@ pub enum Keyword<'a> {
     InTitle(&'a str),
 }
 
-impl fmt::Display for Keyword<'_> {
+impl fmt::Display for IndexKeyword<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Kind(it) => write!(f, ":kind:{it}"),
             Self::Author(it) => write!(f, ":author:{it}"),
             Self::Tag(it) => write!(f, ":tag:{it}"),
             Self::FoldedTag(it) => write!(f, ":folded:{}", folded(it)),
-            Self::Readers(Readers::Account(it)) => write!(f, ":account:{it}"),
-            Self::Readers(Readers::FollowersOf(it)) => write!(f, ":followers:{it}"),
-            Self::Readers(Readers::MembersOf(it)) => write!(f, ":members:{it}"),
+            Self::Readers(DocumentReaders::Account(it)) => write!(f, ":account:{it}"),
+            Self::Readers(DocumentReaders::FollowersOf(it)) => write!(f, ":followers:{it}"),
+            Self::Readers(DocumentReaders::MembersOf(it)) => write!(f, ":members:{it}"),
             Self::Name(it) => write!(f, ":name:{it}"),
             Self::MainName(it) => write!(f, ":main:{it}"),
             Self::Initials(it) => write!(f, ":initials:{it}"),
@@ -92,7 +92,7 @@ impl fmt::Display for Keyword<'_> {
     }
 }
 
-impl Entry {
+impl IndexEntry {
     /// Analyses a document.
     pub fn of(document: &Document) -> Self {
         let Document { kind, at, author, audience, text, names, tags, attached } = document;
@@ -100,14 +100,14 @@ impl Entry {
         let title = text.lines().next().filter(|_| TITLED.contains(kind));
         let keys = names.iter().flat_map(|it| [name_key(it), name_key(&initials(it))]);
         let keys: Vec<_> = keys.filter(|it| !it.is_empty()).collect();
-        let labels = [Keyword::Kind(kind)]
+        let labels = [IndexKeyword::Kind(kind)]
             .into_iter()
-            .chain(author.map(Keyword::Author))
-            .chain(tags.iter().flat_map(|it| [Keyword::Tag(it), Keyword::FoldedTag(it)]))
-            .chain(attached.iter().copied().chain(link).map(Keyword::Has))
-            .chain(audience.iter().flatten().copied().map(Keyword::Readers))
-            .chain(keys.first().map(|it| Keyword::MainName(it)))
-            .chain(keys.iter().map(|it| Keyword::Name(it)));
+            .chain(author.map(IndexKeyword::Author))
+            .chain(tags.iter().flat_map(|it| [IndexKeyword::Tag(it), IndexKeyword::FoldedTag(it)]))
+            .chain(attached.iter().copied().chain(link).map(IndexKeyword::Has))
+            .chain(audience.iter().flatten().copied().map(IndexKeyword::Readers))
+            .chain(keys.first().map(|it| IndexKeyword::MainName(it)))
+            .chain(keys.iter().map(|it| IndexKeyword::Name(it)));
         let titles = title.into_iter().flat_map(|it| title_keywords(kind, it));
         let mut keywords: BTreeSet<_> = labels.map(|it| it.to_string()).chain(titles).collect();
         let mut tokens = Vec::new();
@@ -142,8 +142,8 @@ fn title_keywords(kind: &str, title: &str) -> Vec<String> {
     let whole = [title].into_iter().chain(short).map(name_key).filter(|it| !it.is_empty());
     let mut runs = runs(title);
     runs.extend(variants(title, &runs).into_iter().flat_map(|it| it.1));
-    let parts = tokens(&runs).into_iter().map(|it| Keyword::InTitle(&it.text).to_string());
-    whole.map(|it| Keyword::Title(&it).to_string()).chain(parts).collect()
+    let parts = tokens(&runs).into_iter().map(|it| IndexKeyword::InTitle(&it.text).to_string());
+    whole.map(|it| IndexKeyword::Title(&it).to_string()).chain(parts).collect()
 }
 
 /// The keywords by which prefixes, typing errors, other forms and initial consonants find a word.
@@ -155,7 +155,10 @@ pub(in crate::search) fn word_keywords(run: &ScriptRun) -> Vec<String> {
             let verb = dictionary_form(&word);
             let forms =
                 [Some(&*word), without_particle(&word), verb.as_deref()].into_iter().flatten();
-            forms.map(keystrokes).chain([Keyword::Initials(&initials(&word)).to_string()]).collect()
+            forms
+                .map(keystrokes)
+                .chain([IndexKeyword::Initials(&initials(&word)).to_string()])
+                .collect()
         }
         Script::Unspaced | Script::Emoji => Vec::new(),
     }

@@ -3,9 +3,9 @@
 pub(super) mod entry;
 pub(super) mod query;
 
-pub use entry::{ANALYSIS, Entry, FACETS, Keyword, hit_id};
+pub use entry::{ANALYSIS, FACETS, IndexEntry, IndexKeyword, hit_id};
 pub use query::{
-    BASE_SCORE, Clause, FACET_VALUES_MAX, FRESH_MAX_AGE_MS, FRESHNESS_BOOST, FRESHNESS_HALF_LIFE,
-    Hit, Hits, HitsOrSynonyms, IndexQueries, IndexQuery, Matcher, PhraseTerm, Place, SearchSort,
-    Statistics, THESAURUS_VIEW, VIEW,
+    BASE_SCORE, Bm25Statistics, EntryMatcher, FACET_VALUES_MAX, FRESH_MAX_AGE_MS, FRESHNESS_BOOST,
+    FRESHNESS_HALF_LIFE, HitPosition, HitsOrSynonyms, IndexHit, IndexHits, IndexQueries,
+    IndexQuery, PhraseTerm, QueryClause, SearchSort, THESAURUS_VIEW, VIEW,
 };

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use entity::{Time, data};
 
-use crate::search::index::entry::{Entry, FACETS, Keyword};
+use crate::search::index::entry::{FACETS, IndexEntry, IndexKeyword};
 use crate::search::types::SynonymTokens;
 
-/// The view that operations query. It takes [`IndexQueries`], and answers with their merged [`Hits`].
+/// The view that operations query. It takes [`IndexQueries`], and answers with their merged [`IndexHits`].
 pub const VIEW: &str = "search";
 
 /// The view that a search queries first. It takes [`IndexQueries`] without synonyms, and answers with [`HitsOrSynonyms`].
@@ -32,7 +32,7 @@ pub const FACET_VALUES_MAX: usize = 30;
 
 /// A condition on an entry.
 #[data]
-pub enum Matcher {
+pub enum EntryMatcher {
     /// It has these tokens at consecutive positions.
     Phrase(Vec<PhraseTerm>),
     /// It has one of these keywords.
@@ -59,7 +59,7 @@ pub struct PhraseTerm {
 
 /// Alternatives, of which one has to match.
 #[data]
-pub struct Clause(pub Vec<Matcher>);
+pub struct QueryClause(pub Vec<EntryMatcher>);
 
 /// The order of results.
 #[data(json)]
@@ -84,13 +84,13 @@ pub struct IndexQueries(pub Vec<IndexQuery>);
 pub struct IndexQuery {
     pub is_private: bool,
     /// All of these match. There is one at least.
-    pub required: Vec<Clause>,
+    pub required: Vec<QueryClause>,
     /// None of these matches.
-    pub excluded: Vec<Matcher>,
+    pub excluded: Vec<EntryMatcher>,
     /// Tokens that add their BM25 to the score.
     pub scored: Vec<String>,
     /// Each adds its number to the score. A rare word adds about 10.
-    pub boosted: Vec<(Matcher, u8)>,
+    pub boosted: Vec<(EntryMatcher, u8)>,
     /// The earliest date.
     pub since: Option<Time>,
     /// The first date that is too late.
@@ -99,11 +99,11 @@ pub struct IndexQuery {
     pub dropped: Vec<u64>,
     pub sort: SearchSort,
     /// Hits begin behind this one. Counts do not.
-    pub after: Option<Place>,
+    pub after: Option<HitPosition>,
     /// The time from which ages count, if it is fixed by an earlier page.
     pub now: Option<Time>,
     /// The statistics for scores; those of the index when not given.
-    pub statistics: Option<Statistics>,
+    pub statistics: Option<Bm25Statistics>,
     /// Most hits.
     pub limit: u32,
     /// Whether [`FACETS`] are counted.
@@ -116,7 +116,7 @@ pub struct IndexQuery {
 /// those of public entries, so no score tells of private text.
 #[data(json)]
 #[derive(Default)]
-pub struct Statistics {
+pub struct Bm25Statistics {
     /// Entries with text.
     pub documents: u64,
     /// The total of tokens in those entries.
@@ -128,7 +128,7 @@ pub struct Statistics {
 /// The place of a hit in the order of a query. Greater ones come first.
 #[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
-pub struct Place {
+pub struct HitPosition {
     /// See [`IndexQuery::rank`].
     pub rank: u64,
     /// See [`hit_id`](super::hit_id).
@@ -137,9 +137,9 @@ pub struct Place {
 
 /// An entry that matches.
 #[data(json)]
-pub struct Hit {
+pub struct IndexHit {
     /// Its place.
-    pub place: Place,
+    pub place: HitPosition,
     /// The tag of its entity's kind.
     pub kind: u16,
     /// The encoded key of its entity.
@@ -151,9 +151,9 @@ pub struct Hit {
 /// What queries have found.
 #[data(json)]
 #[derive(Default)]
-pub struct Hits {
+pub struct IndexHits {
     /// In their order.
-    pub hits: Vec<Hit>,
+    pub hits: Vec<IndexHit>,
     /// How many entries match.
     pub total: u64,
     /// Keywords with their counts, the most frequent first.
@@ -161,7 +161,7 @@ pub struct Hits {
     /// [`IndexQuery::now`], as it was used.
     pub now: Option<Time>,
     /// [`IndexQuery::statistics`], as they were used.
-    pub statistics: Option<Statistics>,
+    pub statistics: Option<Bm25Statistics>,
     /// Whether a shard has not answered, or has answered from a lagging index.
     pub is_partial: bool,
 }
@@ -170,25 +170,25 @@ pub struct Hits {
 #[data]
 pub enum HitsOrSynonyms {
     /// The thesaurus is empty, so the queries were run.
-    Hits(Hits),
+    Hits(IndexHits),
     /// The queries were not run, and have to be expanded. None if the node has never read the thesaurus.
     Synonyms(Option<SynonymTokens>),
 }
 
-impl Matcher {
+impl EntryMatcher {
     /// Matches tokens at consecutive positions.
     pub(in crate::search) fn tokens(all: impl IntoIterator<Item = String>) -> Self {
         Self::Phrase(all.into_iter().map(|text| PhraseTerm { text, is_implied: false }).collect())
     }
 
     /// Matches one of some keywords.
-    pub fn any<'a>(keywords: impl IntoIterator<Item = Keyword<'a>>) -> Self {
+    pub fn any<'a>(keywords: impl IntoIterator<Item = IndexKeyword<'a>>) -> Self {
         Self::Keywords(keywords.into_iter().map(|it| it.to_string()).collect())
     }
 }
 
-impl From<Matcher> for Clause {
-    fn from(matcher: Matcher) -> Self {
+impl From<EntryMatcher> for QueryClause {
+    fn from(matcher: EntryMatcher) -> Self {
         Self(vec![matcher])
     }
 }
@@ -225,7 +225,7 @@ impl IndexQuery {
     }
 }
 
-impl Hits {
+impl IndexHits {
     /// Merges in the hits of other entries, and keeps the first `limit`.
     pub fn merge(&mut self, other: Self, limit: u32) {
         self.hits.extend(other.hits);
@@ -251,16 +251,16 @@ impl Hits {
 
 impl IndexQuery {
     /// Whether an entry matches, whatever its date.
-    pub fn matches(&self, entry: &Entry) -> bool {
+    pub fn matches(&self, entry: &IndexEntry) -> bool {
         entry.is_private == self.is_private
             && self.required.iter().all(|clause| clause.0.iter().any(|it| it.matches(entry)))
             && !self.excluded.iter().any(|it| it.matches(entry))
     }
 }
 
-impl Matcher {
+impl EntryMatcher {
     /// Whether an entry meets the condition.
-    pub fn matches(&self, entry: &Entry) -> bool {
+    pub fn matches(&self, entry: &IndexEntry) -> bool {
         match self {
             Self::Phrase(terms) => {
                 entry.tokens.windows(terms.len()).any(|it| PhraseTerm::are(terms, it))

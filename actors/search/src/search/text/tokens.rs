@@ -26,12 +26,12 @@ pub(in crate::search) struct Analysis {
     /// Its runs, and those of their variants.
     pub runs: Vec<ScriptRun>,
     /// Its [`tokens`], then its spaced words as [literals](literal), then the tokens of each variant.
-    pub tokens: Vec<Token>,
+    pub tokens: Vec<TextToken>,
 }
 
 impl Analysis {
     pub(in crate::search) fn of(text: &str) -> Self {
-        let token = |text, span| Token { text, span, is_implied: false };
+        let token = |text, span| TextToken { text, span, is_implied: false };
         let mut runs = runs(text);
         let mut all = tokens(&runs);
         let stretches = runs.split(|it| it.script != Script::Spaced).filter(|it| !it.is_empty());
@@ -71,7 +71,7 @@ pub struct ScriptRun {
 
 /// A unit of text that has a position in the index.
 #[derive(Clone, Debug)]
-pub struct Token {
+pub struct TextToken {
     /// Its normal form.
     pub text: String,
     /// Its bytes in the text.
@@ -114,22 +114,22 @@ pub fn runs(text: &str) -> Vec<ScriptRun> {
 }
 
 /// The tokens of some runs, in the order of their positions.
-pub fn tokens(runs: &[ScriptRun]) -> Vec<Token> {
+pub fn tokens(runs: &[ScriptRun]) -> Vec<TextToken> {
     let (mut tokens, stemmer) = (Vec::new(), Stemmer::new(Algorithm::English));
     for run in runs {
         if matches!(run.script, Script::Spaced | Script::Emoji) {
             let word = run.word();
             let is_english = word.bytes().all(|it| it.is_ascii_alphabetic());
             let text = if is_english { stemmer.stem(&word).into_owned() } else { word };
-            tokens.push(Token { text, span: run.span(), is_implied: false });
+            tokens.push(TextToken { text, span: run.span(), is_implied: false });
             continue;
         }
         let is_implied = run.chars.len() > 1;
         for (at, (it, span)) in run.chars.iter().enumerate() {
-            tokens.push(Token { text: it.to_string(), span: span.clone(), is_implied });
+            tokens.push(TextToken { text: it.to_string(), span: span.clone(), is_implied });
             if let Some((next, end)) = run.chars.get(at + 1) {
                 let (text, span) = (String::from_iter([it, next]), span.start..end.end);
-                tokens.push(Token { text, span, is_implied: false });
+                tokens.push(TextToken { text, span, is_implied: false });
             }
         }
     }

@@ -1,19 +1,19 @@
 //! Batches of Redis commands, and their outcomes.
 
 use entity::{Gather, data};
-use resp::request::{Call, split_encoded};
+use resp::request::{RespCall, split_encoded};
 
-use crate::stores::blob::{Binary, Blob};
-use crate::stores::old_layouts::RanV1;
-use crate::stores::store::Budget;
+use crate::stores::blob::{Binary, ChunkedBytes};
+use crate::stores::old_layouts::BatchResultV1;
+use crate::stores::store::StoreMemoryBudget;
 
 /// Commands of some connections to one partition. They run in order, until the batch has done enough for one turn.
 #[data(json)]
-pub struct Batch {
+pub struct StoreBatch {
     /// As many as fit into a command: at most 64,000 bytes.
-    pub units: Vec<Unit>,
+    pub units: Vec<BatchUnit>,
     /// The memory of the partition, if it is volatile: it forgets that with everything else.
-    pub budget: Option<Budget>,
+    pub budget: Option<StoreMemoryBudget>,
     /// Seeds the random choices of commands.
     pub seed: u64,
     /// Names the sender in [`Ready`].
@@ -22,11 +22,11 @@ pub struct Batch {
 
 /// A command, a transaction, or some commands of a pipeline.
 #[data(json)]
-pub struct Unit {
-    /// Its calls, concatenated, after [its client](Unit::with_client) if that matters.
-    pub calls: Blob,
+pub struct BatchUnit {
+    /// Its calls, concatenated, after [its client](BatchUnit::with_client) if that matters.
+    pub calls: ChunkedBytes,
     /// How they run.
-    pub mode: Mode,
+    pub mode: UnitMode,
     /// The selected database.
     pub database: u8,
     /// Whether the reply is in RESP3.
@@ -35,19 +35,19 @@ pub struct Unit {
     pub is_read_only: bool,
 }
 
-impl Unit {
+impl BatchUnit {
     /// The inline bytes of each piece that is atomic and has a reply: each call of a pipeline, or else the whole.
     pub fn pieces(&self) -> impl Iterator<Item = &[u8]> {
         let mut rest = Some(&self.calls.inline.0[..]);
         std::iter::from_fn(move || match self.mode {
-            Mode::Pipeline => split_encoded(rest.as_mut()?),
-            Mode::Single | Mode::Retry | Mode::Transaction { .. } => rest.take(),
+            UnitMode::Pipeline => split_encoded(rest.as_mut()?),
+            UnitMode::Single | UnitMode::Retry | UnitMode::Transaction { .. } => rest.take(),
         })
     }
 
     /// Puts the id of their client before some calls, as a call without a name.
     pub fn with_client(client: u64, calls: &[u8]) -> Vec<u8> {
-        [&Call::of(&[&[][..], &client.to_le_bytes()]).into_bytes(), calls].concat()
+        [&RespCall::of(&[&[][..], &client.to_le_bytes()]).into_bytes(), calls].concat()
     }
 
     /// Takes the id of their client from the front of some calls, if it is there.
@@ -63,7 +63,7 @@ impl Unit {
 /// How the calls of a unit run.
 #[data(json)]
 #[derive(Copy)]
-pub enum Mode {
+pub enum UnitMode {
     /// One call, which may block.
     Single,
     /// One call that has blocked before. It passes over keys of other types.
@@ -78,27 +78,27 @@ pub enum Mode {
 }
 
 #[data]
-pub struct Run(pub Batch);
+pub struct Run(pub StoreBatch);
 
 /// Runs a batch although the disk is full. Commands that would need room get an error.
 #[data]
-pub struct RunFreeing(pub Batch);
+pub struct RunFreeing(pub StoreBatch);
 
 /// Runs a batch that only reads.
 #[data]
 pub struct Read {
-    pub batch: Batch,
+    pub batch: StoreBatch,
     /// Always 0. It keeps its place in the layout.
     pub skip_bytes: u64,
 }
 
 /// The result of a batch.
-#[data(version = 2, previous = RanV1)]
-pub struct Ran {
-    /// At most one for each [piece](Unit::pieces) of its units, from the first on. The pieces after those have not run.
-    pub outcomes: Vec<Outcome>,
+#[data(version = 2, previous = BatchResultV1)]
+pub struct BatchResult {
+    /// At most one for each [piece](BatchUnit::pieces) of its units, from the first on. The pieces after those have not run.
+    pub outcomes: Vec<UnitOutcome>,
     /// For blocked calls, at most [`SIGNALS_MAX`](crate::stores::api::SIGNALS_MAX).
-    pub signals: Vec<Signal>,
+    pub signals: Vec<KeyReadySignal>,
     /// The hits and misses of a query, which cannot store them itself.
     pub reads: CountReads,
     /// The steps that each outcome has taken, so at most one number for each piece.
@@ -107,23 +107,23 @@ pub struct Ran {
 
 /// The result of a unit.
 #[data(json)]
-pub enum Outcome {
+pub enum UnitOutcome {
     /// The reply, in RESP.
-    Reply(Blob),
+    Reply(ChunkedBytes),
     /// Never sent. It keeps its place in the layout.
     Part {
         /// All chunks, and some of the inline bytes.
-        reply: Blob,
+        reply: ChunkedBytes,
         /// How many inline bytes the whole has.
         inline_bytes: u64,
         /// Tells whether parts are of the same whole.
         digest: u64,
     },
     /// The call found nothing, and blocks.
-    Blocked(Blocked),
+    Blocked(BlockedOnKeys),
     /// The stamp of each key of a `WATCH`, which changes when the key does: at most 1,000.
     Watched(Vec<u64>),
-    /// The short replies of consecutive quick calls of one [pipeline](Mode::Pipeline). None is an error.
+    /// The short replies of consecutive quick calls of one [pipeline](UnitMode::Pipeline). None is an error.
     Replies {
         /// In RESP.
         replies: Binary,
@@ -132,7 +132,7 @@ pub enum Outcome {
     },
 }
 
-impl Outcome {
+impl UnitOutcome {
     /// Number of the pieces that it answers.
     pub fn count(&self) -> usize {
         if let Self::Replies { count, .. } = self { *count as usize } else { 1 }
@@ -141,7 +141,7 @@ impl Outcome {
 
 /// A call that waits for keys.
 #[data(json)]
-pub struct Blocked {
+pub struct BlockedOnKeys {
     /// The marks of its keys, at most 1,000.
     pub marks: Vec<u64>,
     /// How long it waits, in milliseconds; 0 is for ever.
@@ -153,14 +153,14 @@ pub struct Blocked {
 /// A key may have something for blocked calls.
 #[data(json)]
 #[derive(Copy)]
-pub struct Signal {
-    /// A hash of database, key and type; [`Signal::ALL`] for every key.
+pub struct KeyReadySignal {
+    /// A hash of database, key and type; [`KeyReadySignal::ALL`] for every key.
     pub mark: u64,
     /// How many blocked calls to wake at most.
     pub count: u64,
 }
 
-impl Signal {
+impl KeyReadySignal {
     /// Every blocked call has to try again.
     pub const ALL: Self = Self { mark: 0, count: u64::MAX };
 }
@@ -168,10 +168,10 @@ impl Signal {
 /// The signals of a batch: an item of the stream that nodes with blocked calls follow, and the command that appends it.
 #[data]
 pub struct Ready {
-    /// [`Batch::sender`], which already has these signals from its reply.
+    /// [`StoreBatch::sender`], which already has these signals from its reply.
     pub sender: u64,
     /// At most [`SIGNALS_MAX`](crate::stores::api::SIGNALS_MAX).
-    pub signals: Vec<Signal>,
+    pub signals: Vec<KeyReadySignal>,
 }
 
 /// Adds to the hits and misses of a partition.

@@ -29,7 +29,7 @@ pub struct Binary(pub Vec<u8>);
 /// A byte string: bytes, with chunks between them.
 #[data(json)]
 #[derive(Default)]
-pub struct Blob {
+pub struct ChunkedBytes {
     /// All that is in no chunk.
     pub inline: Binary,
     /// In order: at most as many as fit into the 64,000 bytes of a command, row or reply.
@@ -50,15 +50,15 @@ pub struct ChunkRef {
 }
 
 /// Gives some bytes the id of a chunk, or leaves them inline.
-pub type Chunker<'a> = &'a mut dyn FnMut(&[u8]) -> Option<u64>;
+pub type ChunkIdAssigner<'a> = &'a mut dyn FnMut(&[u8]) -> Option<u64>;
 
-impl Blob {
+impl ChunkedBytes {
     pub fn inline(bytes: impl Into<Vec<u8>>) -> Self {
         Self { inline: Binary(bytes.into()), chunks: Vec::new() }
     }
 
     /// A blob of encoded calls. Long words begin a chunk, so that they can be stored by naming the same chunks.
-    pub fn of_calls(calls: &[u8], chunker: Chunker<'_>) -> Self {
+    pub fn of_calls(calls: &[u8], chunker: ChunkIdAssigner<'_>) -> Self {
         let (mut blob, mut rest, mut done) = (Self::default(), calls, 0);
         let words = std::iter::from_fn(|| split_call(&mut rest)).flatten();
         let most = if calls.len() > ALL_ALIGNED_BYTES_MAX { ALIGNED_WORDS_MAX } else { usize::MAX };
@@ -83,13 +83,13 @@ impl Blob {
     }
 
     /// Appends a string, in chunks if it is long.
-    pub fn push(&mut self, bytes: &[u8], chunker: Chunker<'_>) {
+    pub fn push(&mut self, bytes: &[u8], chunker: ChunkIdAssigner<'_>) {
         self.push_within(bytes, INLINE_BYTES_MAX, chunker);
     }
 
     /// Moves inline bytes into chunks until at most `inline_bytes_max` are left.
     #[must_use]
-    pub fn spill(self, inline_bytes_max: usize, chunker: Chunker<'_>) -> Self {
+    pub fn spill(self, inline_bytes_max: usize, chunker: ChunkIdAssigner<'_>) -> Self {
         if self.inline.0.len() <= inline_bytes_max {
             return self;
         }
@@ -123,7 +123,7 @@ impl Blob {
         Some(())
     }
 
-    fn push_within(&mut self, bytes: &[u8], inline_bytes_max: usize, chunker: Chunker<'_>) {
+    fn push_within(&mut self, bytes: &[u8], inline_bytes_max: usize, chunker: ChunkIdAssigner<'_>) {
         if bytes.len() <= inline_bytes_max {
             return self.inline.0.extend_from_slice(bytes);
         }

@@ -9,20 +9,21 @@ use crate::stores::blob::Binary;
 use crate::stores::partition::import::ImportPartition;
 use crate::stores::partition::rows::ReadUsage;
 use crate::stores::partition::sweep::DropPartition;
-use crate::stores::slot::PartitionId;
+use crate::stores::slot::StorePartitionId;
 use crate::stores::store::{
-    Budget, Eviction, Layout, Store, StoreDurability, StoreKey, StoreKeyView, StoreName, StoreUsage,
+    Eviction, Layout, Store, StoreDurability, StoreKey, StoreKeyView, StoreMemoryBudget, StoreName,
+    StoreUsage,
 };
 use crate::stores::types::{
-    ACCESS_KEYS_MAX, AddStoreError, AddStoreKeyError, CATALOG, CatalogId, ImportStoreError,
-    LABEL_CHARS_MAX, MEMORY_BYTES_DEFAULT, MEMORY_BYTES_MAX, MEMORY_BYTES_MIN, PAGE_STORES_MAX,
-    SHARDED_PARTITIONS, STORES_MAX, SetBudgetError, UnknownStoreError,
+    ACCESS_KEYS_MAX, AddStoreError, AddStoreKeyError, CATALOG, ImportStoreError, LABEL_CHARS_MAX,
+    MEMORY_BYTES_DEFAULT, MEMORY_BYTES_MAX, MEMORY_BYTES_MIN, PAGE_STORES_MAX, SHARDED_PARTITIONS,
+    STORES_MAX, SetBudgetError, StoreCatalogId, UnknownStoreError,
 };
 
 /// The catalog.
 #[data(json)]
 #[derive(Default)]
-pub struct Catalog {
+pub struct StoreCatalog {
     stores: u32,
 }
 
@@ -32,7 +33,7 @@ tables! {
     20: pub Imports "imports": Id => Time;
 }
 
-type Cx<'a> = Context<'a, Catalog>;
+type Cx<'a> = Context<'a, StoreCatalog>;
 
 /// Changes the memory of a volatile store. What is left out stays.
 #[data(json)]
@@ -52,8 +53,8 @@ pub struct FindStore(pub StoreName);
 #[data]
 pub struct StoresPage(pub Vec<(StoreName, Store)>);
 
-#[actor("stores.catalog", key = CatalogId, tables(Stores, Imports))]
-impl Catalog {
+#[actor("stores.catalog", key = StoreCatalogId, tables(Stores, Imports))]
+impl StoreCatalog {
     /// Adds a store.
     #[command(1)]
     fn add_store(
@@ -62,7 +63,7 @@ impl Catalog {
         store: StoreName,
         partitions: u8,
         /// Its memory, if it is volatile.
-        budget: Option<Budget>,
+        budget: Option<StoreMemoryBudget>,
     ) -> Result<Store, AddStoreError> {
         if budget.is_some_and(|it| !is_allowed(it)) {
             return Err(AddStoreError::Memory);
@@ -84,7 +85,7 @@ impl Catalog {
     #[command(2)]
     fn set_budget(&mut self, set: SetBudget, cx: &mut Context) -> Result<Store, SetBudgetError> {
         let mut store = cx.get::<Stores>(&set.store).ok_or(SetBudgetError::Unknown)?;
-        let budget = store.budget.map(|old| Budget {
+        let budget = store.budget.map(|old| StoreMemoryBudget {
             bytes: set.memory_bytes_max.unwrap_or(old.bytes),
             eviction: set.eviction.unwrap_or(old.eviction),
         });
@@ -217,7 +218,7 @@ fn save(name: &StoreName, store: &mut Store, cx: &mut Cx<'_>) {
     cx.put::<Stores>(name, store);
 }
 
-fn is_allowed(budget: Budget) -> bool {
+fn is_allowed(budget: StoreMemoryBudget) -> bool {
     (MEMORY_BYTES_MIN..=MEMORY_BYTES_MAX).contains(&budget.bytes)
 }
 
@@ -232,7 +233,7 @@ pub struct ImportStore {
     /// The name that the store is to get.
     pub store: StoreName,
     /// Its first partition, with a new id.
-    pub first: PartitionId,
+    pub first: StorePartitionId,
     pub step: StoreImportStep,
 }
 
@@ -250,7 +251,7 @@ pub enum StoreImportStep {
     Expire,
 }
 
-impl Catalog {
+impl StoreCatalog {
     fn check_name(&self, name: &StoreName, cx: &Cx<'_>) -> Result<(), ImportStoreError> {
         if cx.get::<Stores>(name).is_some() {
             return Err(ImportStoreError::Exists);
@@ -315,7 +316,7 @@ async fn create_store(
     let budget = match durability {
         StoreDurability::Durable if memory_bytes_max.is_none() && eviction.is_none() => None,
         StoreDurability::Durable => return Err(AddStoreError::Memory.into()),
-        StoreDurability::Volatile => Some(Budget {
+        StoreDurability::Volatile => Some(StoreMemoryBudget {
             bytes: memory_bytes_max.unwrap_or(MEMORY_BYTES_DEFAULT),
             eviction: eviction.unwrap_or_default(),
         }),

@@ -4,7 +4,7 @@ use std::fmt;
 
 use entity::{Offset, data};
 
-use crate::stores::blob::{Binary, Blob};
+use crate::stores::blob::{Binary, ChunkedBytes};
 use crate::stores::old_layouts::PublishedV1;
 
 /// The letters of `notify-keyspace-events`, in the order of their bits.
@@ -15,12 +15,12 @@ const ALL_CLASSES: &str = "g$lshzxetd";
 
 /// The offset from which a listener reads.
 #[data]
-pub struct Listening(pub Offset);
+pub struct SubscriberOffset(pub Offset);
 
 /// The subject of a subscription.
 #[data]
 #[derive(Ord, PartialOrd)]
-pub enum Topic {
+pub enum PubSubTopic {
     Channel(Binary),
     /// The channels that match a glob pattern.
     Pattern(Binary),
@@ -32,12 +32,12 @@ pub enum Topic {
 /// It has at most the 64,000 bytes of an item.
 #[data(json, version = 2, previous = PublishedV1)]
 #[derive(Default)]
-pub struct Published(pub Vec<(Audience, Binary, Blob)>);
+pub struct Published(pub Vec<(PubSubAudience, Binary, ChunkedBytes)>);
 
 /// Who gets a message of a channel.
 #[data(json)]
 #[derive(Copy)]
-pub enum Audience {
+pub enum PubSubAudience {
     /// The subscribers of the channel, and of patterns that match it.
     Channel,
     /// The subscribers of the shard channel.
@@ -104,7 +104,7 @@ pub struct Invalidated {
     pub keys: Option<Vec<(Binary, u64)>>,
 }
 
-impl Topic {
+impl PubSubTopic {
     /// The channel or the pattern.
     pub fn name(&self) -> &[u8] {
         let (Self::Channel(name) | Self::Pattern(name) | Self::Shard(name)) = self;

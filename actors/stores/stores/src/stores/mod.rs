@@ -27,12 +27,14 @@ use crate::stores::http::operations::{
 use crate::stores::store::{STORE_DATA, STORES_SCOPE};
 use crate::stores::types::CommandMemoryMib;
 
-pub use catalog::{Catalog, Stores};
-pub use http::coordinator::{Coordinator, Transaction, Transactions, coordinator_of};
+pub use catalog::{StoreCatalog, Stores};
+pub use http::coordinator::{
+    TransactionCoordinator, Transactions, TwoPhaseTransaction, coordinator_of,
+};
 pub use partition::rows::{
-    Chunks, Consumer, Consumers, Creations, Deadlines, Delivery, Element, Elements, Garbage, Group,
-    Groups, Hashes, Holders, Holding, Invalidations, Keys, Locks, Messages, Partition, Pending,
-    Prepared, Raw, Record, Refuse, Signals,
+    ChunkRefCount, Chunks, ConsumerGroup, Consumers, Creations, Deadlines, Element, Elements,
+    Garbage, Groups, Hashes, Holders, Invalidations, KeyRecord, Keys, Locks, Messages, Pending,
+    PendingStreamEntry, Prepared, RawRowKey, Signals, StorePartition, StreamConsumer, SweepGarbage,
 };
 
 pub mod api {
@@ -46,7 +48,7 @@ pub mod api {
     pub use super::partition::channels::Listen;
     pub use super::partition::import::ImportPartition;
     pub use super::partition::notifications::ReadKeyObservers;
-    pub use super::partition::rows::{Partition, ReadUsage};
+    pub use super::partition::rows::{ReadUsage, StorePartition};
     pub use super::partition::sweep::{DropPartition, Sweep};
     pub use super::slot::*;
     pub use super::store::*;
@@ -81,9 +83,9 @@ pub fn service() -> Service {
     ];
 
     let service = Service::new("stores")
-        .entity::<Catalog>()
-        .entity::<Partition>()
-        .entity::<Coordinator>()
+        .entity::<StoreCatalog>()
+        .entity::<StorePartition>()
+        .entity::<TransactionCoordinator>()
         .setting::<CommandMemoryMib>();
     let of_clients =
         of_clients.map(|it| it.anyone().scope(STORE_DATA).header("X-Api-Key", "api_key"));

@@ -15,7 +15,7 @@ pub const SLOTS: u16 = 16_384;
 #[derive(Copy, Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("examples" = ["0000000000000g000000000001.3.16"]))]
-pub struct PartitionId {
+pub struct StorePartitionId {
     /// Whether its keys are in the leader's memory alone.
     pub is_volatile: bool,
     /// Its store.
@@ -37,7 +37,7 @@ pub fn slot_of(key: &[u8]) -> u16 {
     tag.unwrap_or(key).iter().fold(0, add) % SLOTS
 }
 
-impl PartitionId {
+impl StorePartitionId {
     /// The partition of the same store with another number.
     #[must_use]
     pub fn sibling(self, number: u8) -> Self {
@@ -80,7 +80,7 @@ impl PartitionId {
     }
 }
 
-impl Key for PartitionId {
+impl Key for StorePartitionId {
     fn encode(&self, to: &mut Vec<u8>) {
         (u8::from(self.is_volatile), (self.store, (self.number, self.count))).encode(to);
     }
@@ -93,7 +93,7 @@ impl Key for PartitionId {
 }
 
 /// `STORE`, with `.NUMBER.COUNT` if there are several, and `.volatile` if it is.
-impl fmt::Display for PartitionId {
+impl fmt::Display for StorePartitionId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.store)?;
         if self.count != 1 {
@@ -103,7 +103,7 @@ impl fmt::Display for PartitionId {
     }
 }
 
-impl FromStr for PartitionId {
+impl FromStr for StorePartitionId {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -124,4 +124,4 @@ impl FromStr for PartitionId {
     }
 }
 
-text!(PartitionId);
+text!(StorePartitionId);

@@ -7,7 +7,7 @@ use base::text::text;
 use entity::builtin::prelude::*;
 use entity::digest::DIGEST_BYTES;
 
-use crate::stores::slot::PartitionId;
+use crate::stores::slot::StorePartitionId;
 
 /// The scope of all stores.
 pub const STORES_SCOPE: &str = "stores";
@@ -63,7 +63,7 @@ pub enum Eviction {
 /// The memory of a volatile store, or of one of its partitions.
 #[data(json)]
 #[derive(Copy)]
-pub struct Budget {
+pub struct StoreMemoryBudget {
     /// Most bytes.
     pub bytes: u64,
     /// What is evicted.
@@ -80,7 +80,7 @@ pub struct Store {
     /// How many partitions it has.
     pub partitions: u8,
     /// Its memory, if it is volatile.
-    pub budget: Option<Budget>,
+    pub budget: Option<StoreMemoryBudget>,
     /// Its own keys, until a migration moves them into the keyring. At most [`ACCESS_KEYS_MAX`](crate::stores::api::ACCESS_KEYS_MAX).
     pub access_keys: Vec<StoreKey>,
 }
@@ -137,14 +137,15 @@ pub struct PartitionUsage {
 }
 
 impl Store {
-    pub fn first(&self) -> PartitionId {
+    pub fn first(&self) -> StorePartitionId {
         let is_volatile = self.budget.is_some();
-        PartitionId { is_volatile, store: self.id, number: 0, count: self.partitions }
+        StorePartitionId { is_volatile, store: self.id, number: 0, count: self.partitions }
     }
 
     /// The share of each partition in its memory.
-    pub fn partition_budget(&self) -> Option<Budget> {
-        self.budget.map(|it| Budget { bytes: it.bytes / u64::from(self.partitions), ..it })
+    pub fn partition_budget(&self) -> Option<StoreMemoryBudget> {
+        self.budget
+            .map(|it| StoreMemoryBudget { bytes: it.bytes / u64::from(self.partitions), ..it })
     }
 }
 

@@ -5,23 +5,23 @@ use std::time::Duration;
 
 use entity::builtin::prelude::*;
 use entity::limits::BULK_BYTES_MAX;
-use entity::setting::Settings;
+use entity::setting::SettingValues;
 use resp::request::CALL_BYTES_MAX;
 
 use crate::stores::blob::INLINE_BYTES_MAX;
 
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
-pub struct CatalogId(pub Id);
+pub struct StoreCatalogId(pub Id);
 
 /// Names one of 256 coordinators.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
-pub struct CoordinatorId(pub u8);
+pub struct TransactionCoordinatorId(pub u8);
 
-entity::key! { CatalogId(Id) CoordinatorId(u8) }
+entity::key! { StoreCatalogId(Id) TransactionCoordinatorId(u8) }
 
-pub const CATALOG: CatalogId = CatalogId(Id(1));
+pub const CATALOG: StoreCatalogId = StoreCatalogId(Id(1));
 
 /// Most stores of a cluster.
 pub const STORES_MAX: u32 = 1_000;
@@ -59,7 +59,7 @@ pub const TOPIC_BYTES_MAX: usize = 1_000;
 /// Most keys that a connection watches, and that a call waits for: a reply has 8 bytes for each.
 pub const WATCHED_MAX: usize = 1_000;
 
-/// Most signals of a batch. More become `Signal::ALL`.
+/// Most signals of a batch. More become `KeyReadySignal::ALL`.
 pub const SIGNALS_MAX: usize = 100;
 
 /// How long the subscriptions of a node count after its last `Listen`.
@@ -133,7 +133,7 @@ refusals! {
         TooSlow { unit: u32 } => 413 "store_unit_too_slow" "Unit {unit} reads or computes too much.",
         ScriptMemory { unit: u32 } => 413 "store_script_memory" "A script of unit {unit} takes too much memory.",
         Defect { unit: u32 } => 500 "store_unit_panicked" "Unit {unit} has met a defect of roost; report it.",
-        Limit { unit: u16, limit: Limit } => 413 "store_unit_limit" "Unit {unit} has {limit}.",
+        Limit { unit: u16, limit: StoreSizeLimit } => 413 "store_unit_limit" "Unit {unit} has {limit}.",
     }
 
     /// Why subscriptions are not recorded.
@@ -209,7 +209,7 @@ impl Setting for CommandMemoryMib {
 
 impl CommandMemoryMib {
     /// Lowers the setting to a third of a node's memory budget, as much as a picture may take.
-    pub fn fit_budget(budget_mib: u64, settings: &mut Settings) {
+    pub fn fit_budget(budget_mib: u64, settings: &mut SettingValues) {
         let mib = (budget_mib / 3).clamp(Self::MIN, settings.get::<Self>());
         settings.set::<Self>(mib).expect("it is clamped to its range");
     }
@@ -235,7 +235,7 @@ impl MemoryLimits {
 /// A limit of size.
 #[data(json)]
 #[derive(Copy)]
-pub enum Limit {
+pub enum StoreSizeLimit {
     /// The size of a key's name.
     KeyBytes,
     /// The size of the name of a channel, pattern, consumer group or consumer.
@@ -256,7 +256,7 @@ pub enum Limit {
     ReplyBytes,
 }
 
-impl fmt::Display for Limit {
+impl fmt::Display for StoreSizeLimit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The node that words the error may have another budget than the one that ran the command.
         let memory = CommandMemoryMib::NAME;

@@ -9,26 +9,28 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use entity::Id;
-use entity::setting::Settings;
-use resp::request::Call as Words;
-use workload::{Call, Done, PendingOperations, Rng, View, Workload, Wrong, holds};
+use entity::setting::SettingValues;
+use resp::request::RespCall;
+use workload::{
+    Call, CallOutcome, PendingOperations, Rng, SettledWorld, Violation, Workload, holds,
+};
 
-use crate::stores::batch::{Batch, Mode, Outcome, Ran, Read, Run, Unit};
-use crate::stores::blob::{Binary, Blob};
+use crate::stores::batch::{BatchResult, BatchUnit, Read, Run, StoreBatch, UnitMode, UnitOutcome};
+use crate::stores::blob::{Binary, ChunkedBytes};
 use crate::stores::http::apply::{FindEntry, KeyEntry};
-use crate::stores::http::change::{Action, Change, KeyCondition};
+use crate::stores::http::change::{ConditionalWrites, KeyAction, KeyCondition};
 use crate::stores::http::coordinator::{Coordinate, DECISION_TTL, coordinator_of};
-use crate::stores::slot::PartitionId;
+use crate::stores::slot::StorePartitionId;
 use crate::stores::types::KeyError;
 
-const STORE: PartitionId =
-    PartitionId { is_volatile: false, store: Id(55_000_000), number: 0, count: 4 };
+const STORE: StorePartitionId =
+    StorePartitionId { is_volatile: false, store: Id(55_000_000), number: 0, count: 4 };
 
 /// Sets a register if it has the expected value. Replies its count, negative if the value differs.
 const SWAP: &str = "if (redis.call('get', KEYS[1]) or '0') ~= ARGV[1] then return -1 - (redis.call('get', KEYS[2]) or 0) end
 redis.call('set', KEYS[1], ARGV[2]) return redis.call('incr', KEYS[2])";
 
-pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &SettingValues) -> Box<dyn Workload> {
     Box::new(StoresModel {
         clients: chance.within(2..=8).try_into().expect("a few"),
         registers: vec![RegisterModel::default(); chance.index(3) + 1],
@@ -81,17 +83,20 @@ enum RegisterAccess {
 }
 
 /// A transaction of some calls, whose words are separated by `|`.
-fn batch(key: &str, calls: &[String]) -> (PartitionId, Batch) {
-    let encode = |call: &String| Words::of(&call.split('|').collect::<Vec<_>>()).into_bytes();
-    let calls = Blob::inline(calls.iter().flat_map(encode).collect::<Vec<_>>());
-    let unit = Unit {
+fn batch(key: &str, calls: &[String]) -> (StorePartitionId, StoreBatch) {
+    let encode = |call: &String| RespCall::of(&call.split('|').collect::<Vec<_>>()).into_bytes();
+    let calls = ChunkedBytes::inline(calls.iter().flat_map(encode).collect::<Vec<_>>());
+    let unit = BatchUnit {
         calls,
-        mode: Mode::Transaction { watches: 0 },
+        mode: UnitMode::Transaction { watches: 0 },
         database: 0,
         is_resp3: false,
         is_read_only: false,
     };
-    (STORE.of_key(key.as_bytes()), Batch { units: vec![unit], budget: None, seed: 0, sender: 0 })
+    (
+        STORE.of_key(key.as_bytes()),
+        StoreBatch { units: vec![unit], budget: None, seed: 0, sender: 0 },
+    )
 }
 
 fn command(key: &str, calls: &[String]) -> Call {
@@ -100,8 +105,8 @@ fn command(key: &str, calls: &[String]) -> Call {
 }
 
 /// The numbers in the reply of a batch, if it has run. `OK` is 1, and null is 0.
-fn numbers(ran: Option<Ran>) -> Result<Option<Vec<i64>>, String> {
-    let Some(Outcome::Reply(reply)) = ran.and_then(|mut it| it.outcomes.pop()) else {
+fn numbers(ran: Option<BatchResult>) -> Result<Option<Vec<i64>>, String> {
+    let Some(UnitOutcome::Reply(reply)) = ran.and_then(|mut it| it.outcomes.pop()) else {
         return Ok(None);
     };
     let text = String::from_utf8_lossy(&reply.inline.0).replace("$-1", "0").replace("+OK", "1");
@@ -182,10 +187,10 @@ impl StoresModel {
                 Call::query(&STORE.of_key(key.as_bytes()), &FindEntry(key)),
             );
         }
-        let mut both = Change::default();
+        let mut both = ConditionalWrites::default();
         for ((condition, balance), by) in read.drain(..).zip([-1, 1]) {
             let value = Binary((balance + by).to_string().into_bytes());
-            both.writes.push((condition.key.clone(), Action::Put(value, None)));
+            both.writes.push((condition.key.clone(), KeyAction::Put(value, None)));
             both.conditions.push(condition);
         }
         let id = Id(self.counter.into());
@@ -237,7 +242,7 @@ impl Workload for StoresModel {
         Some(call)
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+    fn learn(&mut self, client: usize, done: &CallOutcome) -> Result<(), String> {
         match self.pending.end(client) {
             StoreAction::Register(index, before, access) => numbers(done.reply())?
                 .map_or(Ok(()), |it| self.registers[index].learn(before, access, &it)),
@@ -245,7 +250,7 @@ impl Workload for StoresModel {
             StoreAction::Deposit => {
                 let is_done = numbers(done.reply())?.is_some();
                 self.deposits.0 += i64::from(is_done);
-                self.deposits.1 -= i64::from(!is_done && *done != Done::Unknown);
+                self.deposits.1 -= i64::from(!is_done && *done != CallOutcome::Unknown);
                 Ok(())
             }
             StoreAction::Balance(key) => {
@@ -261,7 +266,7 @@ impl Workload for StoresModel {
         }
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+    fn check(&mut self, view: &mut SettledWorld<'_>) -> Result<(), Violation> {
         for (index, register) in self.registers.iter_mut().enumerate() {
             let key = format!("{{r{index}}}");
             let (partition, batch) = batch(&key, &[format!("MGET|{key}|{key}count")]);

@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::executor::{Executor, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup};
-use cluster::ledger::{Completion, Ledger};
+use cluster::ledger::{Ledger, LedgerCompletion};
 use cluster::memory::MemoryShard;
-use cluster::record::{Fence, Record, Write};
-use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
-use cluster::slots::{Directory, ShardId};
-use cluster::stream::{ChangeMark, Publication};
+use cluster::record::{Fence, Record, RowWrite};
+use cluster::request::{EntityRequest, RequestId, RequestKind, ShardFailure, ShardResponse, Trace};
+use cluster::slots::{ShardId, SlotDirectory};
+use cluster::stream::{ChangeMark, CommittedStreamItem};
 use entity::event::Subscription;
-use entity::registry::{Outcome, Registry};
-use entity::transaction::{Range, Read, RowRequest};
-use entity::{Address, Caller, Command, Data, Id, Key, Kind, Query, Release, Time};
+use entity::registry::{EncodedOutcome, Registry};
+use entity::transaction::{Range, RowReadResult, RowRequest};
+use entity::{Caller, Command, Data, EntityAddress, Id, Key, Kind, Query, Release, Time};
 
 use super::kinds::{Name, Sheet, Tally, listener};
 
@@ -25,9 +25,9 @@ pub(crate) struct World {
     /// The clock of all nodes.
     pub(crate) now: Time,
     /// Answers that the test has not consumed yet.
-    pub(crate) answers: BTreeMap<u64, Answer>,
+    pub(crate) answers: BTreeMap<u64, ShardResponse>,
     /// Stream items that followers got.
-    pub(crate) published: Vec<Publication>,
+    pub(crate) published: Vec<CommittedStreamItem>,
     /// Entities that were reported as changed.
     pub(crate) changed: Vec<ChangeMark>,
     /// Inputs in transit between shards, each with its receiver.
@@ -37,7 +37,7 @@ pub(crate) struct World {
     /// The sender and the receiver whose envelopes are lost.
     pub(crate) broken_link: Option<(ShardId, ShardId)>,
     /// The shards as the meta group has them.
-    pub(crate) directory: Arc<Directory>,
+    pub(crate) directory: Arc<SlotDirectory>,
     /// The registry of the next executors.
     pub(crate) registry: Arc<Registry>,
     /// The release that they write.
@@ -83,7 +83,7 @@ impl World {
             wire: VecDeque::new(),
             is_cut: false,
             broken_link: None,
-            directory: Arc::new(Directory::even(count)),
+            directory: Arc::new(SlotDirectory::even(count)),
             registry: Arc::new(registry),
             release: Release::NEWEST,
             knobs,
@@ -99,7 +99,7 @@ impl World {
     }
 
     /// Shards that begin with rows at a time, and keep their records from then on.
-    pub(crate) fn restored(directory: Directory, time: Time, rows: Vec<Vec<Write>>) -> Self {
+    pub(crate) fn restored(directory: SlotDirectory, time: Time, rows: Vec<Vec<RowWrite>>) -> Self {
         let directory = Arc::new(directory);
         let mut world =
             Self { shards: Vec::new(), now: time, directory, keeps_history: true, ..Self::new(1) };
@@ -287,7 +287,7 @@ impl World {
     }
 
     /// Sends a request, and returns its ticket.
-    pub(crate) fn send(&mut self, request: Request) -> u64 {
+    pub(crate) fn send(&mut self, request: EntityRequest) -> u64 {
         self.tickets += 1;
         let ticket = self.tickets;
         let shard = self.directory.shard_for(&request.to).expect("there is such a shard");
@@ -298,7 +298,7 @@ impl World {
     }
 
     /// Sends a request, and waits for its answer.
-    pub(crate) fn exchange(&mut self, request: Request) -> Answer {
+    pub(crate) fn exchange(&mut self, request: EntityRequest) -> ShardResponse {
         let ticket = self.send(request);
         self.settle();
         self.answers.remove(&ticket).expect("answered")
@@ -307,7 +307,7 @@ impl World {
     /// Sends a command under the next number.
     pub(crate) fn start<C: Command>(&mut self, key: &<C::Kind as Kind>::Key, command: &C) -> u64 {
         let id = self.next_id();
-        self.send(request::<C::Kind, _>(key, C::TAG, command, Verb::Command(id)))
+        self.send(request::<C::Kind, _>(key, C::TAG, command, RequestKind::Command(id)))
     }
 
     /// The id of the next internal command.
@@ -323,10 +323,10 @@ impl World {
         name: &str,
         command: &super::kinds::Add,
         id: RequestId,
-    ) -> Answer {
+    ) -> ShardResponse {
         let key = Name(name.into());
         let tag = super::kinds::Add::TAG;
-        self.exchange(request::<Tally, _>(&key, tag, command, Verb::Command(id)))
+        self.exchange(request::<Tally, _>(&key, tag, command, RequestKind::Command(id)))
     }
 
     /// Sends a command, and waits for its answer.
@@ -334,7 +334,7 @@ impl World {
         &mut self,
         key: &<C::Kind as Kind>::Key,
         command: &C,
-    ) -> Result<Result<C::Reply, C::Error>, Failure> {
+    ) -> Result<Result<C::Reply, C::Error>, ShardFailure> {
         let ticket = self.start(key, command);
         self.settle();
         decode(self.answers.remove(&ticket).expect("answered"))
@@ -345,8 +345,8 @@ impl World {
         &mut self,
         key: &<Q::Kind as Kind>::Key,
         query: &Q,
-    ) -> Result<Result<Q::Reply, Q::Error>, Failure> {
-        decode(self.exchange(request::<Q::Kind, _>(key, Q::TAG, query, Verb::Query)))
+    ) -> Result<Result<Q::Reply, Q::Error>, ShardFailure> {
+        decode(self.exchange(request::<Q::Kind, _>(key, Q::TAG, query, RequestKind::Query)))
     }
 }
 
@@ -366,11 +366,11 @@ impl<L: Ledger> Ledger for UnpolledLedger<L> {
         self.0.barrier(ticket);
     }
 
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn get(&self, key: &[u8]) -> RowReadResult<Option<Bytes>> {
         self.0.get(key)
     }
 
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+    fn scan(&self, range: &Range) -> RowReadResult<Vec<(Bytes, Bytes)>> {
         self.0.scan(range)
     }
 
@@ -378,7 +378,7 @@ impl<L: Ledger> Ledger for UnpolledLedger<L> {
         self.0.fetch(ticket, want);
     }
 
-    fn poll(&mut self) -> Option<Completion> {
+    fn poll(&mut self) -> Option<LedgerCompletion> {
         None
     }
 }
@@ -393,17 +393,26 @@ pub(crate) fn outside(account: u128, key: &str, fingerprint: u8) -> RequestId {
     RequestId::outside(Id(account), key.into(), [fingerprint; 32])
 }
 
-pub(crate) fn request<K: Kind, D: Data>(key: &K::Key, tag: u16, body: &D, verb: Verb) -> Request {
+pub(crate) fn request<K: Kind, D: Data>(
+    key: &K::Key,
+    tag: u16,
+    body: &D,
+    verb: RequestKind,
+) -> EntityRequest {
     let bytes = body.encoded(Release::NEWEST);
-    let to = Address { kind: K::TAG, key: key.to_bytes() };
+    let to = EntityAddress { kind: K::TAG, key: key.to_bytes() };
     let (body, trace) = (bytes, Trace::default());
-    Request { to, caller: Caller::Operator, verb, tag, body, trace }
+    EntityRequest { to, caller: Caller::Operator, verb, tag, body, trace }
 }
 
-pub(crate) fn decode<R: Data, E: Data>(answer: Answer) -> Result<Result<R, E>, Failure> {
+pub(crate) fn decode<R: Data, E: Data>(
+    answer: ShardResponse,
+) -> Result<Result<R, E>, ShardFailure> {
     match answer {
-        Answer::Outcome(Outcome::Reply(bytes)) => Ok(Ok(R::decode(&bytes).unwrap())),
-        Answer::Outcome(Outcome::Refusal(bytes)) => Ok(Err(E::decode(&bytes).unwrap())),
-        Answer::Failure(failure) => Err(failure),
+        ShardResponse::Outcome(EncodedOutcome::Reply(bytes)) => Ok(Ok(R::decode(&bytes).unwrap())),
+        ShardResponse::Outcome(EncodedOutcome::Refusal(bytes)) => {
+            Ok(Err(E::decode(&bytes).unwrap()))
+        }
+        ShardResponse::Failure(failure) => Err(failure),
     }
 }

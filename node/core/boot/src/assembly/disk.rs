@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use runtime::disk::{BLOB_COPIES_FOLDER, Disk};
-use tasks::{NodeContext, Offload, Priority};
+use runtime::disk::{BLOB_COPIES_FOLDER, DiskMonitor};
+use tasks::{BlockingPool, NodeContext, ThreadPriority};
 use wal::Appender;
 
 /// The folder of local backups within a data folder.
@@ -26,17 +26,17 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 const ESSENTIAL: [&str; 3] = [super::identity::FILE, "log", "rows"];
 
 /// Callback for a fatal error of a node.
-pub type OnFailure = Arc<dyn Fn(&str) + Send + Sync>;
+pub type FatalErrorCallback = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// Polls the data folder as long as the node runs, and marks the disk as full below its reserve.
 pub(super) async fn watch(
     context: NodeContext,
     folder: PathBuf,
-    disk: Arc<Disk>,
-    on_failure: OnFailure,
+    disk: Arc<DiskMonitor>,
+    on_failure: FatalErrorCallback,
 ) {
     // A disk that hangs must not block a thread of the runtime.
-    let thread = Offload::pool("disk-monitor", 1, Priority::Interactive);
+    let thread = BlockingPool::pool("disk-monitor", 1, ThreadPriority::Interactive);
     let folder: Arc<Path> = folder.into();
     for poll in (0..POLLS_PER_MEASUREMENT).cycle() {
         let (folder, disk) = (Arc::clone(&folder), Arc::clone(&disk));
@@ -59,7 +59,7 @@ pub(super) async fn watch(
 }
 
 /// Syncs the log periodically, so that a stalled disk is noticed before a request needs it.
-pub(super) async fn probe(context: NodeContext, log: Appender, disk: Arc<Disk>) {
+pub(super) async fn probe(context: NodeContext, log: Appender, disk: Arc<DiskMonitor>) {
     loop {
         context.tick(PROBE_INTERVAL).await;
         let is_due = log.oldest_unsynced().is_none() && !disk.is_full();
@@ -76,7 +76,7 @@ fn missing(folder: &Path) -> Option<PathBuf> {
 }
 
 /// Measures the free space, and if `is_thorough` also the used space.
-fn measure(folder: &Path, disk: &Disk, is_thorough: bool) {
+fn measure(folder: &Path, disk: &DiskMonitor, is_thorough: bool) {
     match rustix::fs::statvfs(folder) {
         Ok(found) => {
             let free = found.f_bavail.saturating_mul(found.f_frsize);

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use cluster::meta::Starts;
+use cluster::meta::NodeStartHistory;
 use entity::Time;
 use entity::digest::{hex, sha256};
 use serde::{Deserialize, Serialize};
@@ -38,7 +38,7 @@ pub struct DataDirIdentity {
     pub founding: Option<FoundingParameters>,
     /// Starts of the node on this folder.
     #[serde(default, skip_serializing_if = "is_unused")]
-    pub starts: Starts,
+    pub starts: NodeStartHistory,
     /// Whether the node was started for a restore, and has no number yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_restore: bool,
@@ -58,7 +58,7 @@ pub struct FoundingParameters {
     pub shards: u32,
     pub copies: u8,
     /// The founders, in the order of their numbers.
-    pub founders: Vec<Founder>,
+    pub founders: Vec<FoundingNode>,
     /// The backup that the cluster begins with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<RestoreMarker>,
@@ -82,7 +82,7 @@ pub struct RestoreMarker {
 }
 
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Founder {
+pub struct FoundingNode {
     pub name: String,
     /// Its disk, as in [`DataDirIdentity::disk`].
     pub disk: String,
@@ -208,7 +208,7 @@ impl DataDirIdentity {
         let (cluster, node) = (cluster.to_owned(), node.to_owned());
         let (disk, checksum) = (format!("{disk:032x}"), String::new());
         let (number, founding) = (None, None);
-        let starts = Starts::default();
+        let starts = NodeStartHistory::default();
         let (format, awaits_restore) = (FORMAT, false);
         let mut stamp = Self {
             format,
@@ -279,7 +279,7 @@ impl DataDirIdentity {
     }
 }
 
-fn is_unused(starts: &Starts) -> bool {
+fn is_unused(starts: &NodeStartHistory) -> bool {
     starts.count == 0
 }
 
@@ -321,7 +321,7 @@ mod tests {
         let folder = stamped("number");
         let mut stamp = DataDirIdentity::check(&folder, "home", "n1", 8).unwrap();
         assert_eq!(stamp.number, None);
-        let founder = Founder {
+        let founder = FoundingNode {
             name: "n1".to_owned(),
             disk: stamp.disk.clone(),
             zone: String::new(),

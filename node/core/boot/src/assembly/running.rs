@@ -7,28 +7,28 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::executor::ExecutorLimits;
-use cluster::meta::Member;
+use cluster::meta::RaftMember;
 use cluster::transport::{NodeId, Transport};
 use engine::{Engine, EngineError};
 use engine_fjall::FjallEngine;
 use entity::registry::Registry;
 use fdb::Fdb;
-use quic::endpoint::Deliver;
+use quic::endpoint::MessageCallback;
 use quic::identity::IdentityError;
 use raft::machine::ApplyCallback;
-use raft::timing::Timing;
+use raft::timing::RaftTiming;
 use runtime::client::Client;
-use runtime::costs::{Class, Costs};
-use runtime::disk::Disk;
-use runtime::follow::follower::Follower;
-use runtime::node::{Node, Setup};
-use tasks::{ClockDrift, NodeContext, Offload, Priority, Shared};
+use runtime::costs::{CostProfile, WorkClass};
+use runtime::disk::DiskMonitor;
+use runtime::follow::follower::ShardFollower;
+use runtime::node::{Node, NodeSetup};
+use tasks::{BlockingPool, ClockDrift, NodeContext, Shared, ThreadPriority};
 use tokio::runtime::{Builder, Handle, Runtime};
 use wal::folder::Folder;
 use wal::thread::WriterThread;
-use wal::{Appender, LogError, Writer};
+use wal::{Appender, LogError, WalWriter};
 
-use super::disk::{self, OnFailure};
+use super::disk::{self, FatalErrorCallback};
 use super::identity::{DataDirError, DataDirIdentity};
 use crate::watchdog::Watchdog;
 use crate::world::{self, SystemClock};
@@ -89,20 +89,20 @@ pub struct AssembledNode {
 
 impl AssembledNode {
     /// Opens a node's storage, and starts it. Call it outside any runtime. After an error nothing is left running.
-    pub fn start(plan: AssemblyConfig) -> Result<Self, StartError> {
+    pub fn start(plan: AssemblyConfig) -> Result<Self, NodeStartError> {
         DataDirIdentity::check(&plan.folder, &plan.cluster, &plan.name, world::disk())?;
         let (registry, on_failure) = (Arc::clone(&plan.registry), Arc::clone(&plan.on_failure));
         let watchdog =
             Arc::new(Watchdog::start(&plan.folder, registry, move |why| on_failure(why))?);
-        let engine = engine_fjall::Options { turn: plan.node.0, ..plan.engine };
+        let engine = engine_fjall::FjallOptions { turn: plan.node.0, ..plan.engine };
         let engine: Arc<dyn Engine> = Arc::new(open_rows(&plan.folder.join("rows"), engine)?);
         let log = (plan.log)(&plan.folder.join("log"))?;
         let cache_bytes = plan.room.cache_bytes_max;
         let options =
-            wal::Options { tail_bytes: cache_bytes, ..wal::Options::new(world::chance()) };
+            wal::WalOptions { tail_bytes: cache_bytes, ..wal::WalOptions::new(world::chance()) };
         let (appender, writer, recovered) = wal::open(&log, &options, || {})?;
         report_damage(&recovered);
-        let disk = Arc::new(Disk::default());
+        let disk = Arc::new(DiskMonitor::default());
         let log = start_writer(writer, Arc::clone(&disk), Arc::clone(&plan.on_failure))?;
         let (workers, handlers_max) = thread_counts(plan.threads);
         let runtime = Builder::new_multi_thread()
@@ -126,9 +126,9 @@ impl AssembledNode {
             disk.set_reserve(plan.room.free_bytes_min);
             context.spawn(disk::watch(context.clone(), folder, Arc::clone(&disk), failed));
             context.spawn(disk::probe(context.clone(), appender.clone(), Arc::clone(&disk)));
-            let setup = Setup {
+            let setup = NodeSetup {
                 node: plan.node,
-                meta: Member { node: plan.node.0, life: 1 },
+                meta: RaftMember { node: plan.node.0, life: 1 },
                 founders: plan.founders,
                 context: context.clone(),
                 transport,
@@ -137,8 +137,8 @@ impl AssembledNode {
                 is_log_broken: recovered.may_lack_groups(),
                 engine,
                 fdb: plan.fdb,
-                offload: Offload::to(move |work| drop(handle.spawn_blocking(work))),
-                handlers: Offload::pool("handlers", handlers_max, Priority::Interactive),
+                offload: BlockingPool::to(move |work| drop(handle.spawn_blocking(work))),
+                handlers: BlockingPool::pool("handlers", handlers_max, ThreadPriority::Interactive),
                 monitor: Some(watchdog.clone()),
                 registry: plan.registry,
                 knobs: plan.knobs,
@@ -150,7 +150,7 @@ impl AssembledNode {
             };
             let failed = move || (plan.on_failure)("a supervised task failed too often");
             let node = context.scope(Node::start(setup, failed)).await;
-            Ok::<_, StartError>((context, node.map_err(StartError::Node)?))
+            Ok::<_, NodeStartError>((context, node.map_err(NodeStartError::Node)?))
         })?;
         receiver.with(|it| *it = Some(Arc::new(node.clone())));
         runtime.spawn(probe_waits(context.clone(), Arc::clone(node.costs())));
@@ -188,12 +188,16 @@ impl AssembledNode {
     }
 }
 
-fn start_writer(writer: Writer, disk: Arc<Disk>, failed: OnFailure) -> io::Result<WriterThread> {
+fn start_writer(
+    writer: WalWriter,
+    disk: Arc<DiskMonitor>,
+    failed: FatalErrorCallback,
+) -> io::Result<WriterThread> {
     let on_sync = move |took| disk.record_sync(took);
     WriterThread::start(writer, on_sync, move |error| failed(&format!("the log: {error}")))
 }
 
-fn report_damage(recovered: &wal::Recovered) {
+fn report_damage(recovered: &wal::WalRecoveryReport) {
     for it in recovered.damage.iter().take(DAMAGE_REPORTED_MAX) {
         tracing::warn!(file = it.file, offset = it.offset, what = it.what, "log damaged");
     }
@@ -210,18 +214,18 @@ fn thread_counts(setting: usize) -> (usize, usize) {
 
 /// Measures how late timers fire on the threads that run Raft, and charges running handlers. It ends with their
 /// runtime.
-async fn probe_waits(context: NodeContext, costs: Arc<Costs>) {
+async fn probe_waits(context: NodeContext, costs: Arc<CostProfile>) {
     loop {
         let due = context.now() + PROBE_INTERVAL;
         context.sleep_until(due).await;
         let now = context.now();
-        costs.note_wait(now, Class::Consensus, now - (due + TIMER_GRANULARITY));
+        costs.note_wait(now, WorkClass::Consensus, now - (due + TIMER_GRANULARITY));
         costs.charge_running(now);
     }
 }
 
 /// Evicts by age, so that the caches hold the working set and do not creep up to their limits. It ends with its runtime.
-async fn age_caches(context: NodeContext, appender: Appender, follower: Follower) {
+async fn age_caches(context: NodeContext, appender: Appender, follower: ShardFollower) {
     loop {
         for _ in 0..READ_CACHE_PERIODS {
             context.tick(LOG_CACHE_PERIOD).await;
@@ -234,7 +238,10 @@ async fn age_caches(context: NodeContext, appender: Appender, follower: Follower
 
 /// Opens the rows of a node. A folder that cannot be read is set aside under another name: the log, and otherwise other
 /// nodes, have what is needed to fill a new one.
-fn open_rows(folder: &Path, options: engine_fjall::Options) -> Result<FjallEngine, StartError> {
+fn open_rows(
+    folder: &Path,
+    options: engine_fjall::FjallOptions,
+) -> Result<FjallEngine, NodeStartError> {
     match FjallEngine::open(folder, options) {
         Err(EngineError::Unreadable { what }) => {
             let aside = engine_fjall::set_aside(folder)?;
@@ -260,13 +267,13 @@ pub struct AssemblyConfig {
     /// Its name, which must match its data folder.
     pub name: String,
     /// The members that found the meta group. Empty for a node that joins.
-    pub founders: Vec<Member>,
+    pub founders: Vec<RaftMember>,
     pub cluster: String,
     /// Its data folder. Rows are in its folder `rows`.
     pub folder: PathBuf,
     /// Location of the log: usually the folder `log` of the data folder.
     pub log: LogFolder,
-    pub engine: engine_fjall::Options,
+    pub engine: engine_fjall::FjallOptions,
     /// `FoundationDB`, if it is the ledger.
     pub fdb: Option<Fdb>,
     /// Threads that run groups and shards. 0: chosen by the number of processors.
@@ -277,19 +284,19 @@ pub struct AssemblyConfig {
     pub registry: Arc<Registry>,
     pub knobs: ExecutorLimits,
     /// Timeouts and size limits of the groups.
-    pub timing: Timing,
+    pub timing: RaftTiming,
     /// A node that is unresponsive for this long is assigned no replicas.
     pub replace_after: Duration,
     pub room: DiskLimits,
     /// Notified of every change of rows.
     pub watch: ApplyCallback,
     /// Called with the reason of a fatal error. The node cannot be trusted from then on.
-    pub on_failure: OnFailure,
+    pub on_failure: FatalErrorCallback,
 }
 
 /// Opens the transport as a part of the node, and delivers incoming messages to the node.
 pub type ConnectTransport =
-    Box<dyn FnOnce(&NodeContext, Deliver) -> Result<Arc<dyn Transport>, StartError>>;
+    Box<dyn FnOnce(&NodeContext, MessageCallback) -> Result<Arc<dyn Transport>, NodeStartError>>;
 
 /// Limits of a node's disk usage and caches.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -312,7 +319,7 @@ impl Default for DiskLimits {
 pub type LogFolder = Box<dyn FnOnce(&Path) -> io::Result<Arc<dyn Folder>>>;
 
 #[derive(Debug, thiserror::Error)]
-pub enum StartError {
+pub enum NodeStartError {
     /// The data folder is another node's, or damaged.
     #[error(transparent)]
     Stamp(#[from] DataDirError),
@@ -329,7 +336,7 @@ pub enum StartError {
     #[error(transparent)]
     Identity(#[from] IdentityError),
     #[error("connections to other nodes cannot be set up: {0}")]
-    Connect(#[from] quic::endpoint::StartError),
+    Connect(#[from] quic::endpoint::QuicStartError),
     #[error("the node does not start: {0}")]
     Node(String),
 }

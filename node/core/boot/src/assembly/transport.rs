@@ -7,8 +7,10 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use cluster::transport::NodeId;
-use quic::endpoint::{Addresses, IsMember, OneOffHandler, Quic, QuicSetup, system_socket};
-use quic::identity::Authority;
+use quic::endpoint::{
+    AddressLookup, MembershipCheck, OneOffHandler, Quic, QuicSetup, system_socket,
+};
+use quic::identity::ClusterAuthority;
 use quic::limits::CERTIFICATE_TTL;
 use tasks::NodeContext;
 
@@ -22,14 +24,14 @@ const RENEWALS: u32 = 3;
 const RENEWAL_POLL: Duration = Duration::from_secs(5);
 
 pub struct TransportConfig {
-    pub authority: Arc<Authority>,
+    pub authority: Arc<ClusterAuthority>,
     pub node: NodeId,
     pub disk: u128,
     /// Checks whether a peer may be a member of the cluster. An unknown one passes: it may have just joined.
-    pub is_member: IsMember,
+    pub is_member: MembershipCheck,
     /// The socket that the node listens on.
     pub socket: UdpSocket,
-    pub addresses: Addresses,
+    pub addresses: AddressLookup,
     /// Handles discovery requests to this address.
     pub answer: OneOffHandler,
 }
@@ -78,7 +80,7 @@ fn with_certificates(
 
 /// Replaces the certificate of an endpoint whenever the time is far from that of its issue, in either direction.
 pub(crate) async fn renew_certificates(
-    authority: &Authority,
+    authority: &ClusterAuthority,
     node: NodeId,
     ttl: Duration,
     mut issued_at: SystemTime,
@@ -108,7 +110,7 @@ pub fn say_nothing() -> OneOffHandler {
 mod tests {
     use std::net::{Ipv4Addr, SocketAddr};
 
-    use cluster::transport::{Lane, Transport};
+    use cluster::transport::{Transport, TransportLane};
     use tasks::ClockDrift;
     use testkit::until;
     use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -134,7 +136,7 @@ mod tests {
 
     impl TestNode {
         fn start(number: u32, socket: UdpSocket, places: Places, ttl: Duration) -> Self {
-            let authority = Authority::of("here", b"a secret that is long enough").unwrap();
+            let authority = ClusterAuthority::of("here", b"a secret that is long enough").unwrap();
             let addresses = move |node: NodeId| {
                 let place = usize::try_from(node.0 - 1).ok()?;
                 places.get(place).map(ToString::to_string)
@@ -159,7 +161,11 @@ mod tests {
         /// Sends a message until it arrives: messages are lost while the peer is not up.
         async fn reaches(&self, number: u32, other: &mut Self) {
             until(&format!("node {number} is reached"), async || {
-                self.transport.send(NodeId(number), Lane::usual(0), Bytes::from_static(b"there?"));
+                self.transport.send(
+                    NodeId(number),
+                    TransportLane::usual(0),
+                    Bytes::from_static(b"there?"),
+                );
                 other.arrived.try_recv()
             })
             .await;

@@ -10,7 +10,7 @@ use cluster::meta::application::RegisterProgram;
 use cluster::meta::backups::{RestoreStage, SetRestore};
 use cluster::transport::NodeId;
 use entity::Refusal;
-use entity::application::Catalog;
+use entity::application::ApplicationCatalog;
 use quic::endpoint::Quic;
 use runtime::meta::{self, MetaError};
 use runtime::router::Router;
@@ -19,7 +19,7 @@ use super::join_handler::{JoinHandler, locate};
 use super::presence::{
     DiscoveryResponse, RestartError, join_through, record, refusal_by_peers, watch_old_peers,
 };
-use crate::assembly::{DataDirIdentity, Founder};
+use crate::assembly::{DataDirIdentity, FoundingNode};
 
 /// Retry interval for requests to the meta group.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -31,7 +31,7 @@ const PERIOD: Duration = Duration::from_secs(5);
 pub struct NodeRegistration {
     pub number: NodeId,
     /// Its member record. An empty address keeps the previous one, unless the node is now only at one of `peers`.
-    pub me: Founder,
+    pub me: FoundingNode,
     /// The setting `peers`.
     pub peers: Vec<String>,
     pub join_handler: JoinHandler,
@@ -39,7 +39,7 @@ pub struct NodeRegistration {
     /// Its data folder, with the stamp.
     pub folder: (PathBuf, DataDirIdentity),
     pub quic: Quic,
-    pub catalog: Option<Catalog>,
+    pub catalog: Option<ApplicationCatalog>,
 }
 
 /// Founds the cluster with the other founders, if there is none yet; then keeps this node's record up to
@@ -101,7 +101,7 @@ async fn check_start(
 }
 
 /// Ends when the cluster has data that this program cannot serve. The node may have been down when that changed.
-async fn incompatible(router: &Router, catalog: Option<&Catalog>) -> String {
+async fn incompatible(router: &Router, catalog: Option<&ApplicationCatalog>) -> String {
     let mut rosters = router.rosters();
     loop {
         if let Err(why) = router.roster().check_program(catalog) {
@@ -115,7 +115,11 @@ async fn incompatible(router: &Router, catalog: Option<&Catalog>) -> String {
 
 /// Records the program of this node. It never ends: the cause of a refusal reaches [`incompatible`] with the cluster
 /// metadata.
-async fn register_program(router: &Router, node: NodeId, catalog: Option<&Catalog>) -> String {
+async fn register_program(
+    router: &Router,
+    node: NodeId,
+    catalog: Option<&ApplicationCatalog>,
+) -> String {
     if let Some(catalog) = catalog.cloned() {
         let register = RegisterProgram { node, catalog };
         while let Err(error) = meta::once(router, "program", &register).await {
@@ -144,8 +148,11 @@ async fn keep_record(router: &Router, registration: &mut NodeRegistration) -> St
 async fn register(router: &Router, registration: &mut NodeRegistration) -> Result<(), String> {
     let Some(node) = changed(router, registration) else { return Ok(()) };
     let stamp = &registration.folder.1;
-    let me =
-        Founder { weight: node.weight, address: node.address.clone(), ..registration.me.clone() };
+    let me = FoundingNode {
+        weight: node.weight,
+        address: node.address.clone(),
+        ..registration.me.clone()
+    };
     let peers = peer_addresses(router, &registration.join_handler, registration.number);
     // Until its start is accepted this may be an outdated copy, which must not replace the real node's address.
     let is_accepted =

@@ -9,11 +9,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::meta::api::FOUNDERS_MAX;
 use cluster::transport::NodeId;
-use entity::application::Catalog;
+use entity::application::ApplicationCatalog;
 use entity::{Problem, Release};
 use futures::future::join_all;
 use quic::endpoint::{Quic, QuicSetup, system_socket};
-use quic::identity::{Authority, IdentityError, UNASSIGNED};
+use quic::identity::{ClusterAuthority, IdentityError, UNASSIGNED};
 use quic::limits::CERTIFICATE_TTL;
 use tasks::{ClockDrift, NodeContext};
 use tokio::runtime::Builder;
@@ -24,7 +24,7 @@ use super::presence::{
     check_restart, decode, disk_id, encode,
 };
 use crate::assembly::{
-    DataDirError, DataDirIdentity, Founder, FoundingParameters, renew_certificates,
+    DataDirError, DataDirIdentity, FoundingNode, FoundingParameters, renew_certificates,
 };
 use crate::world;
 
@@ -49,10 +49,10 @@ pub struct DiscoveryConfig<'a> {
     pub stamp: &'a mut DataDirIdentity,
     /// The identity of this node.
     pub me: PeerStatus,
-    pub catalog: Option<&'a Catalog>,
+    pub catalog: Option<&'a ApplicationCatalog>,
     /// Its advertised address. If empty, the address of the peer that turns out to be this node is used.
     pub advertise: &'a str,
-    pub authority: &'a Authority,
+    pub authority: &'a ClusterAuthority,
     /// The socket that the node listens on.
     pub socket: UdpSocket,
     /// Progress callback: gets the reason for waiting whenever it changes.
@@ -73,7 +73,7 @@ pub enum DiscoveryError {
     #[error(transparent)]
     Identity(#[from] IdentityError),
     #[error("connections to other nodes cannot be set up: {0}")]
-    Quic(#[from] quic::endpoint::StartError),
+    Quic(#[from] quic::endpoint::QuicStartError),
     #[error(transparent)]
     Stamp(#[from] DataDirError),
     /// The restart check has refused the data folder.
@@ -185,7 +185,7 @@ pub fn discover(config: DiscoveryConfig<'_>) -> Result<NodeId, DiscoveryError> {
 
 /// The transport before the node runs: it queries peers, and answers with this node's status.
 struct DiscoveryEndpoint<'a> {
-    authority: &'a Authority,
+    authority: &'a ClusterAuthority,
     node: NodeId,
     disk: u128,
     socket: UdpSocket,
@@ -248,7 +248,7 @@ async fn poll_peers(
     quic: &Quic,
     context: &NodeContext,
     me: &PeerStatus,
-    catalog: Option<&Catalog>,
+    catalog: Option<&ApplicationCatalog>,
     advertise: Option<&str>,
     waits: &dyn Fn(&str),
 ) -> Result<DiscoveryOutcome, DiscoveryError> {
@@ -316,7 +316,7 @@ async fn who(quic: &Quic, address: &str) -> PeerResponse {
 async fn check_program(
     quic: &Quic,
     address: &str,
-    catalog: Option<&Catalog>,
+    catalog: Option<&ApplicationCatalog>,
 ) -> Result<Result<(), String>, DiscoveryError> {
     let asked =
         quic.ask(address, encode(&DiscoveryRequest::Program(catalog.cloned())), ANSWER_MAX).await;
@@ -403,7 +403,7 @@ pub fn decide(me: &PeerStatus, responses: &[PeerResponse]) -> BootstrapDecision 
 }
 
 /// This node's number among the founders.
-fn place(founders: &[Founder], me: &PeerStatus) -> Option<u32> {
+fn place(founders: &[FoundingNode], me: &PeerStatus) -> Option<u32> {
     let at = founders.iter().position(|it| it.name == me.name && it.disk == me.disk)?;
     u32::try_from(at + 1).ok()
 }
@@ -439,7 +439,7 @@ fn found(me: &PeerStatus, responses: &[PeerResponse]) -> BootstrapDecision {
             responses[0].0
         ));
     }
-    let mut founders: Vec<Founder> = Vec::new();
+    let mut founders: Vec<FoundingNode> = Vec::new();
     for (address, it) in there() {
         if let Some(same) = founders.iter().find(|known| known.disk == it.disk) {
             return BootstrapDecision::Wait(format!(

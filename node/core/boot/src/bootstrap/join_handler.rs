@@ -8,11 +8,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::meta::api::{Join, Resume, ResumeError};
 use cluster::meta::backups::RestoreStage;
-use cluster::meta::{NodeRecord, Starts};
+use cluster::meta::{NodeRecord, NodeStartHistory};
 use cluster::transport::NodeId;
 use entity::Release;
 use futures::future::join_all;
-use quic::endpoint::{Addresses, IsMember, OneOffHandler as Answering, Quic, Requester};
+use quic::endpoint::{
+    AddressLookup, MembershipCheck, OneOffHandler as Answering, OneOffRequester, Quic,
+};
 use runtime::meta::{self, MetaError};
 use runtime::router::Router;
 use tasks::Shared;
@@ -58,7 +60,7 @@ impl JoinHandler {
     }
 
     /// Addresses of nodes: where they were found, or else those of their records.
-    pub fn addresses(&self) -> Addresses {
+    pub fn addresses(&self) -> AddressLookup {
         let join_handler = self.clone();
         Arc::new(move |node| join_handler.address(node))
     }
@@ -108,7 +110,7 @@ impl JoinHandler {
     ///
     /// An unknown number may have just joined. If it is of another cluster, it has dialed this node for a number and a
     /// disk that it knows, and refuses the connection itself.
-    pub fn is_member(&self) -> IsMember {
+    pub fn is_member(&self) -> MembershipCheck {
         let join_handler = self.clone();
         Arc::new(move |node, disk| match disk {
             Some(disk) => join_handler.disk(node).is_none_or(|known| known == disk),
@@ -147,7 +149,7 @@ impl JoinHandlerState {
         known.into_iter().chain(founder.map(|it| record(it.0)))
     }
 
-    async fn answer(&self, requester: Requester, question: Bytes) -> Bytes {
+    async fn answer(&self, requester: OneOffRequester, question: Bytes) -> Bytes {
         encode(&match decode(&question) {
             Ok(DiscoveryRequest::Who) => DiscoveryResponse::Here(self.presence().into()),
             Ok(DiscoveryRequest::Join(newcomer)) => match self.join(record(&newcomer)).await {
@@ -180,7 +182,11 @@ impl JoinHandlerState {
     }
 
     /// The local record may be stale, but a folder that it refuses would also be refused by a newer one.
-    fn may_return(&self, requester: Requester, starts: &Starts) -> Result<(), RestartError> {
+    fn may_return(
+        &self,
+        requester: OneOffRequester,
+        starts: &NodeStartHistory,
+    ) -> Result<(), RestartError> {
         let known = self.router().and_then(|it| it.roster().starts.get(&requester.node).copied());
         if known.is_some_and(|it| !starts.include(it)) {
             return Err(RestartError::Refused(ResumeError::Outlived));
@@ -194,7 +200,11 @@ impl JoinHandlerState {
     }
 
     /// The meta group makes the final decision.
-    async fn resume(&self, requester: Requester, starts: Starts) -> DiscoveryResponse {
+    async fn resume(
+        &self,
+        requester: OneOffRequester,
+        starts: NodeStartHistory,
+    ) -> DiscoveryResponse {
         if let Err(error) = self.may_return(requester, &starts) {
             return DiscoveryResponse::Resume(Err(error));
         }
@@ -286,17 +296,17 @@ pub(super) async fn locate(
 }
 
 /// The node that answers at an address.
-struct FoundNode<'a> {
+struct DiscoveredNode<'a> {
     address: &'a str,
     node: NodeId,
     disk: u128,
 }
 
-async fn identify<'a>(quic: &Quic, address: &'a str) -> Option<FoundNode<'a>> {
+async fn identify<'a>(quic: &Quic, address: &'a str) -> Option<DiscoveredNode<'a>> {
     let (node, answer) =
         quic.ask(address, encode(&DiscoveryRequest::Who), ANSWER_MAX).await.ok()?;
     let Ok(DiscoveryResponse::Here(presence)) = decode(&answer) else { return None };
-    Some(FoundNode { address, node, disk: disk_id(&presence.disk) })
+    Some(DiscoveredNode { address, node, disk: disk_id(&presence.disk) })
 }
 
 #[cfg(test)]

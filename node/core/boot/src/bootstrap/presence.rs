@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::meta::api::ResumeError;
-use cluster::meta::{NodeRecord, Starts};
-use entity::application::Catalog;
+use cluster::meta::{NodeRecord, NodeStartHistory};
+use entity::application::ApplicationCatalog;
 use entity::{Refusal, Release};
 use futures::StreamExt;
 use futures::future::join_all;
@@ -17,7 +17,7 @@ use runtime::meta;
 use runtime::router::Router;
 use serde::{Deserialize, Serialize};
 
-use crate::assembly::{DataDirIdentity, Founder, FoundingParameters};
+use crate::assembly::{DataDirIdentity, FoundingNode, FoundingParameters};
 
 /// A request to the node at an address.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -25,13 +25,13 @@ pub(super) enum DiscoveryRequest {
     /// Requests the node's [`PeerStatus`].
     Who,
     /// Requests to join the cluster.
-    Join(Founder),
+    Join(FoundingNode),
     /// Checks a data folder with these starts against the peer's local metadata.
-    Return(Starts),
+    Return(NodeStartHistory),
     /// Like `Return`, and also makes the cluster record the start.
-    Resume(Starts),
+    Resume(NodeStartHistory),
     /// Checks that a program with this catalog can serve the data of the cluster.
-    Program(Option<Catalog>),
+    Program(Option<ApplicationCatalog>),
 }
 
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -86,14 +86,14 @@ pub enum BootstrapStage {
 
 impl PeerStatus {
     /// This node's founder record, with the address where it was found.
-    pub fn at(&self, address: &str) -> Founder {
+    pub fn at(&self, address: &str) -> FoundingNode {
         let Self { name, disk, zone, weight, release, .. } = self.clone();
-        Founder { name, disk, zone, weight, address: address.to_owned(), release }
+        FoundingNode { name, disk, zone, weight, address: address.to_owned(), release }
     }
 }
 
-pub(super) fn record(founder: &Founder) -> NodeRecord {
-    let Founder { name, disk, zone, weight, address, release } = founder.clone();
+pub(super) fn record(founder: &FoundingNode) -> NodeRecord {
+    let FoundingNode { name, disk, zone, weight, address, release } = founder.clone();
     NodeRecord { name, disk: disk_id(&disk), zone, weight, address, release }
 }
 
@@ -156,7 +156,7 @@ pub(super) async fn check_restart(
         return Ok(());
     }
     // With a full disk the last recorded start is another process's, which this one must not be mistaken for.
-    let heard = Starts { heard: stamp.starts.count, ..stamp.starts.clone() };
+    let heard = NodeStartHistory { heard: stamp.starts.count, ..stamp.starts.clone() };
     for question in
         [DiscoveryRequest::Return(heard), DiscoveryRequest::Resume(stamp.starts.clone())]
     {
@@ -208,7 +208,7 @@ pub(super) async fn refusal_by_peers(
 pub(super) async fn join_through(
     quic: &Quic,
     stamp: &DataDirIdentity,
-    me: &Founder,
+    me: &FoundingNode,
     peer: &str,
 ) -> Option<DiscoveryResponse> {
     let ask = |question: DiscoveryRequest| async move {
@@ -304,7 +304,11 @@ mod tests {
             encode(&DiscoveryRequest::Who),
             encode(&join),
             encode(&DiscoveryResponse::Here(Box::new(presence))),
-            encode(&DiscoveryRequest::Resume(Starts { count: 1, heard: 0, marks: vec![7] })),
+            encode(&DiscoveryRequest::Resume(NodeStartHistory {
+                count: 1,
+                heard: 0,
+                marks: vec![7],
+            })),
             encode(&DiscoveryResponse::Joined(7)),
             encode(&DiscoveryResponse::Resume(Err(RestartError::Doubled("a:7400".to_owned())))),
         ];

@@ -1,4 +1,4 @@
-//! Watchdog of handlers: the [`Monitor`](cluster::executor::Monitor) of a real node.
+//! Watchdog of handlers: the [`HandlerMonitor`](cluster::executor::HandlerMonitor) of a real node.
 //!
 //! Each thread keeps a note of the handler that it runs. If that handler crashes or hangs, the note is written to a file in
 //! the data folder, and the process ends. The next process reads the file before it runs any handler, and keeps each fault

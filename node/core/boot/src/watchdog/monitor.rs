@@ -12,7 +12,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread::Builder;
 use std::time::Duration;
 
-use cluster::executor::{FaultCause, HandlerFault, HandlerRun, Monitor};
+use cluster::executor::{FaultCause, HandlerFault, HandlerMonitor, HandlerRun};
 use cluster::operator::ReportFault;
 use entity::kind::APPLICATION_TAGS;
 use entity::registry::Registry;
@@ -21,7 +21,7 @@ use runtime::client::Client;
 use tasks::Shared;
 
 use super::note::{
-    self, FaultProgress, FaultRecord, FaultSlot, PROGRESS_OFFSET, RECORD_BYTES, ThreadNote,
+    self, FaultProgress, FaultRecord, FaultSlot, HandlerThreadState, PROGRESS_OFFSET, RECORD_BYTES,
 };
 use super::signals;
 
@@ -132,21 +132,21 @@ impl Watchdog {
     }
 }
 
-impl Monitor for Watchdog {
+impl HandlerMonitor for Watchdog {
     fn begin(&self, run: &HandlerRun<'_>) {
-        ThreadNote::with(|it| it.begin(run, self.destination));
+        HandlerThreadState::with(|it| it.begin(run, self.destination));
     }
 
     fn set_reading(&self, is_reading: bool) {
-        ThreadNote::with(|it| it.set_reading(is_reading));
+        HandlerThreadState::with(|it| it.set_reading(is_reading));
     }
 
     fn is_overdue(&self) -> bool {
-        ThreadNote::with(ThreadNote::yield_point)
+        HandlerThreadState::with(HandlerThreadState::yield_point)
     }
 
     fn end(&self) {
-        ThreadNote::with(ThreadNote::end);
+        HandlerThreadState::with(HandlerThreadState::end);
     }
 
     fn faults(&self) -> Vec<HandlerFault> {
@@ -225,12 +225,12 @@ pub(super) struct HangDetector {
     /// The node's fault file, which identifies its runs among those of the process.
     descriptor: RawFd,
     /// By thread and run.
-    runs: BTreeMap<(PathBuf, u64), RunTime>,
+    runs: BTreeMap<(PathBuf, u64), HandlerRunTime>,
 }
 
 /// Time charged to a handler run so far.
 #[derive(Default)]
-struct RunTime {
+struct HandlerRunTime {
     last: Option<HandlerSample>,
     total: Duration,
     since_yield: Duration,
@@ -261,7 +261,7 @@ impl HangDetector {
     /// Call it once in each [`SAMPLE_INTERVAL`]. Returns the record of a handler that hangs.
     fn sample(&mut self) -> Option<(FaultSlot, FaultRecord)> {
         let mut before = take(&mut self.runs);
-        for note in ThreadNote::all() {
+        for note in HandlerThreadState::all() {
             let running = note.running().filter(|it| it.destination.descriptor == self.descriptor);
             let Some(mut handler) = running else { continue };
             let id = (note.stat.clone(), handler.run);
@@ -286,7 +286,7 @@ impl HangDetector {
     }
 }
 
-impl RunTime {
+impl HandlerRunTime {
     fn add(&mut self, sample: HandlerSample) {
         let Some(last) = self.last.replace(sample) else { return };
         let slept = if sample.is_asleep { SAMPLE_INTERVAL } else { Duration::ZERO };
@@ -408,7 +408,7 @@ fn disabling(faults: impl Iterator<Item = HandlerFault>) -> Vec<HandlerFault> {
 
 #[cfg(test)]
 mod tests {
-    use entity::{Address, Time};
+    use entity::{EntityAddress, Time};
 
     use super::HangVerdict::{Hung, Overdue};
     use super::*;
@@ -427,7 +427,7 @@ mod tests {
             ("a script on a busy machine", 25, false, true, true, None),
         ];
         for (name, cpu_millis, is_asleep, yields, is_detached, expected) in cases {
-            let mut time = RunTime::default();
+            let mut time = HandlerRunTime::default();
             let found = (0..2_000).find_map(|n| {
                 let (cpu, yield_count) =
                     (Duration::from_millis(n * cpu_millis), n * u64::from(yields));
@@ -440,7 +440,7 @@ mod tests {
 
     #[test]
     fn a_paused_machine_is_no_hang() {
-        let mut time = RunTime::default();
+        let mut time = HandlerRunTime::default();
         for cpu in [Duration::ZERO, Duration::from_hours(1)] {
             time.add(HandlerSample { cpu, is_asleep: true, yield_count: 0 });
         }
@@ -485,7 +485,7 @@ mod tests {
         ];
         for (name, kind, faults, expected) in cases {
             let faults = faults.map(|(key, tag, minute)| HandlerFault {
-                entity: Address { kind, key: vec![key] },
+                entity: EntityAddress { kind, key: vec![key] },
                 tag,
                 is_query: false,
                 at: Time(0) + Duration::from_mins(minute),

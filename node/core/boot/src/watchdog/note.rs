@@ -23,7 +23,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, fence};
 
 use cluster::executor::{FaultCause, HandlerFault, HandlerRun};
 use entity::limits::ENTITY_KEY_BYTES_MAX;
-use entity::{Address, Time};
+use entity::{EntityAddress, Time};
 use tasks::Shared;
 
 use super::signals;
@@ -35,7 +35,7 @@ pub(super) const RECORD_BYTES: usize = 8 * WORDS;
 pub(super) type FaultRecord = [u8; RECORD_BYTES];
 
 /// The notes of all threads that have run a handler, for any node of this process.
-static NOTES: Shared<Vec<Arc<ThreadNote>>> = Shared::new(Vec::new());
+static NOTES: Shared<Vec<Arc<HandlerThreadState>>> = Shared::new(Vec::new());
 
 thread_local! {
     static REGISTRATION: ThreadRegistration = ThreadRegistration::new();
@@ -64,7 +64,7 @@ pub(super) struct FaultSlot {
     pub(super) offset: u64,
 }
 
-pub(super) struct ThreadNote {
+pub(super) struct HandlerThreadState {
     /// Odd while a handler runs, and different for each run.
     run: AtomicU64,
     yield_count: AtomicU64,
@@ -87,9 +87,9 @@ pub(super) struct RunningHandler {
     record: FaultRecord,
 }
 
-struct ThreadRegistration(Arc<ThreadNote>);
+struct ThreadRegistration(Arc<HandlerThreadState>);
 
-impl ThreadNote {
+impl HandlerThreadState {
     /// Runs `work` on the note of this thread.
     pub(super) fn with<T>(work: impl FnOnce(&Self) -> T) -> T {
         REGISTRATION.with(|it| work(&it.0))
@@ -105,7 +105,7 @@ impl ThreadNote {
     }
 
     pub(super) fn begin(&self, run: &HandlerRun<'_>, destination: FaultSlot) {
-        let Address { kind, key } = run.entity;
+        let EntityAddress { kind, key } = run.entity;
         let header = u64::from(run.is_query) << 8
             | u64::from(run.is_detached) << 16
             | (key.len() as u64) << 24
@@ -194,7 +194,7 @@ pub(super) fn decode(record: &FaultRecord) -> Option<(HandlerFault, FaultProgres
     };
     let [kind, tag] = [4, 6].map(|at| u16::from_le_bytes([record[at], record[at + 1]]));
     let at = Time(u64::from_le_bytes(*record[8..].first_chunk()?));
-    let entity = Address { kind, key: record[16..][..record[3].into()].to_vec() };
+    let entity = EntityAddress { kind, key: record[16..][..record[3].into()].to_vec() };
     let progress = match record[2] {
         0 | 1 => FaultProgress::New,
         2 => FaultProgress::Read,
@@ -209,7 +209,7 @@ impl ThreadRegistration {
             tracing::warn!(%error, "handlers that hang are not noticed without /proc");
             PathBuf::from("none")
         });
-        let note = Arc::new(ThreadNote {
+        let note = Arc::new(HandlerThreadState {
             run: AtomicU64::new(0),
             yield_count: AtomicU64::new(0),
             is_reading: AtomicBool::new(false),
@@ -243,15 +243,15 @@ mod tests {
     #[test]
     fn a_record_has_the_run_with_a_key_of_any_length() {
         for length in [ENTITY_KEY_BYTES_MAX, 0, 3, 8, 17] {
-            let entity = Address { kind: 0x0102, key: (1..=u8::MAX).take(length).collect() };
+            let entity = EntityAddress { kind: 0x0102, key: (1..=u8::MAX).take(length).collect() };
             let (tag, at) = (0x0304, Time(5));
             let run = HandlerRun { entity: &entity, tag, is_query: true, at, is_detached: false };
-            ThreadNote::with(|it| it.begin(&run, FaultSlot { descriptor: -1, offset: 0 }));
-            let record = *ThreadNote::running_here().unwrap().record(FaultCause::Timeout);
-            ThreadNote::with(ThreadNote::end);
+            HandlerThreadState::with(|it| it.begin(&run, FaultSlot { descriptor: -1, offset: 0 }));
+            let record = *HandlerThreadState::running_here().unwrap().record(FaultCause::Timeout);
+            HandlerThreadState::with(HandlerThreadState::end);
             assert_eq!(record[..9], [3, 1, 0, u8::try_from(length).unwrap(), 2, 1, 4, 3, 5]);
             assert_eq!(decode(&record), Some((run.fault(FaultCause::Timeout), FaultProgress::New)));
-            assert!(ThreadNote::running_here().is_none());
+            assert!(HandlerThreadState::running_here().is_none());
         }
         assert_eq!(decode(&[0; RECORD_BYTES]), None);
     }

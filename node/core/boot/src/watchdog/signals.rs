@@ -11,7 +11,7 @@ use std::{io, mem, ptr};
 use cluster::executor::FaultCause;
 use libc::{SA_ONSTACK, SA_SIGINFO, SI_TKILL, SIGABRT, SIGBUS, SIGILL, SIGSEGV, siginfo_t};
 
-use super::note::{RunningHandler, ThreadNote};
+use super::note::{HandlerThreadState, RunningHandler};
 
 const SIGNALS: [c_int; 4] = [SIGSEGV, SIGBUS, SIGABRT, SIGILL];
 
@@ -57,7 +57,7 @@ extern "C" fn on_signal(signal: c_int, info: *mut siginfo_t, _context: *mut c_vo
     let is_from_instruction = code > 0;
     // A signal from `kill` goes to any thread, and does not implicate the handler that runs there.
     if (is_from_instruction || code == SI_TKILL)
-        && let Some(handler) = &mut ThreadNote::running_here()
+        && let Some(handler) = &mut HandlerThreadState::running_here()
     {
         let is_access = matches!(signal, SIGSEGV | SIGBUS);
         store_fault(handler, if is_access { FaultCause::StackOverflow } else { FaultCause::Abort });

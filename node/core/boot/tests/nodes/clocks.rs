@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use boot::world;
-use cluster::request::Answer;
+use cluster::request::ShardResponse;
 use entity::Time;
-use runtime::clock::Clock;
+use runtime::clock::WallClock;
 
 use super::rig::Nodes;
 use super::tally::Add;
@@ -13,7 +13,7 @@ use super::tally::Add;
 /// A clock that is ahead by this many microseconds.
 struct Ahead(i64);
 
-impl Clock for Ahead {
+impl WallClock for Ahead {
     fn now(&self) -> Time {
         Time(world::now().0.saturating_add_signed(self.0))
     }
@@ -28,7 +28,7 @@ fn commands_are_accepted_with_any_clock() {
         for tally in 100..110 {
             let clock = Arc::new(Ahead(hours * 3_600_000_000));
             let answer = nodes.once_by(clock, tally, &Add { n: 1, filler: Vec::new() });
-            assert!(matches!(answer, Answer::Outcome(_)), "{hours} hours: {answer:?}");
+            assert!(matches!(answer, ShardResponse::Outcome(_)), "{hours} hours: {answer:?}");
         }
     }
     for tally in 100..110 {

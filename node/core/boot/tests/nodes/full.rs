@@ -10,7 +10,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use boot::assembly::DiskLimits;
-use cluster::request::{Answer, Failure};
+use cluster::request::{ShardFailure, ShardResponse};
 use testkit::skip;
 
 use super::rig::{NODES, Nodes, ROOM};
@@ -105,9 +105,12 @@ fn until_it_is_refused() {
         sleep(FILL_INTERVAL);
         nodes.fill(tally, FILLER_BYTES).err()
     });
-    assert_eq!(refused, Some(Failure::StorageFull), "after {}", nodes.added().len());
+    assert_eq!(refused, Some(ShardFailure::StorageFull), "after {}", nodes.added().len());
     assert!(nodes.added().len() > 50, "{} are too few", nodes.added().len());
-    assert!(matches!(nodes.once(1, &Clear {}), Answer::Outcome(_)), "what makes room is taken");
+    assert!(
+        matches!(nodes.once(1, &Clear {}), ShardResponse::Outcome(_)),
+        "what makes room is taken"
+    );
     assert_eq!(nodes.sum(2, 1), Ok(1), "questions are answered");
     remember("full", nodes.added());
     nodes.stop_all();

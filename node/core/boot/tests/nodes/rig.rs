@@ -9,30 +9,30 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use boot::assembly::{
-    AssembledNode, AssemblyConfig, ConnectTransport, DiskLimits, StartError, TransportConfig,
+    AssembledNode, AssemblyConfig, ConnectTransport, DiskLimits, NodeStartError, TransportConfig,
     over_quic, say_nothing,
 };
 use bytes::Bytes;
 use cluster::executor::ExecutorLimits;
 use cluster::meta::api::Found;
-use cluster::meta::{Member, Meta, NodeRecord};
-use cluster::request::{Answer, Failure, RequestId};
+use cluster::meta::{MetaEntity, NodeRecord, RaftMember};
+use cluster::request::{RequestId, ShardFailure, ShardResponse};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use engine::EngineError;
 use entity::digest::sha256;
-use entity::operation::Request;
-use entity::registry::{Outcome, Registry};
-use entity::transaction::{Order, Range};
-use entity::{Address, Caller, Command, Data, Id, Key, Kind, Query, Release};
+use entity::operation::StepRequest;
+use entity::registry::{EncodedOutcome, Registry};
+use entity::transaction::{Range, ScanOrder};
+use entity::{Caller, Command, Data, EntityAddress, Id, Key, Kind, Query, Release};
 use futures::future::join_all;
-use quic::identity::Authority;
-use raft::group::Group;
-use raft::timing::Timing;
+use quic::identity::ClusterAuthority;
+use raft::group::RaftGroup;
+use raft::timing::RaftTiming;
 use runtime::client::Client;
-use runtime::clock::Clock;
+use runtime::clock::WallClock;
 use runtime::meta;
-use runtime::reads::{Consistency, Reads};
+use runtime::reads::{Consistency, ReadSession};
 use tasks::Shared;
 use testkit::{TIMEOUT, wait_until};
 use wal::disk::DiskFolder;
@@ -87,30 +87,30 @@ impl Nodes {
         self.folder.join(format!("node-{node}"))
     }
 
-    pub(crate) fn start(&mut self, node: u32) -> Result<(), StartError> {
+    pub(crate) fn start(&mut self, node: u32) -> Result<(), NodeStartError> {
         let mut registry = Registry::default();
-        registry.add::<Meta>();
+        registry.add::<MetaEntity>();
         registry.add::<Tally>();
         let failed = Arc::clone(&self.failed);
         let free_bytes_min = self.room.free_bytes_min / 2;
         let plan = AssemblyConfig {
             node: NodeId(node),
             name: format!("n{node}"),
-            founders: (1..=NODES).map(|node| Member { node, life: 1 }).collect(),
+            founders: (1..=NODES).map(|node| RaftMember { node, life: 1 }).collect(),
             cluster: "test".to_owned(),
             folder: self.folder(node),
             log: Box::new(|path| Ok(Arc::new(DiskFolder::open(path, 0)?))),
-            engine: engine_fjall::Options {
+            engine: engine_fjall::FjallOptions {
                 memory_bytes: 32 << 20,
                 free_bytes_min,
-                ..engine_fjall::Options::default()
+                ..engine_fjall::FjallOptions::default()
             },
             fdb: None,
             threads: 1,
             connect: self.connect(NodeId(node)),
             registry: Arc::new(registry),
             knobs: ExecutorLimits::default(),
-            timing: Timing { snapshot_entries: 200, kept_entries: 20, ..Timing::default() },
+            timing: RaftTiming { snapshot_entries: 200, kept_entries: 20, ..RaftTiming::default() },
             replace_after: Duration::from_hours(1),
             room: self.room,
             watch: Arc::new(|_| {}),
@@ -127,7 +127,7 @@ impl Nodes {
 
     /// A restarted node keeps its address.
     fn connect(&self, node: NodeId) -> ConnectTransport {
-        let authority = Authority::of("test", b"a secret that is long enough").unwrap();
+        let authority = ClusterAuthority::of("test", b"a secret that is long enough").unwrap();
         let authority = Arc::new(authority);
         let before = self.places.with(|places| places.get(&node).cloned());
         let socket = UdpSocket::bind(before.unwrap_or("127.0.0.1:0".to_owned())).unwrap();
@@ -206,8 +206,8 @@ impl Nodes {
                 for _ in 0..10 {
                     let (key, request) = (key.clone(), request.clone());
                     match client.command(Caller::Anyone, Some(key), request).await {
-                        Answer::Outcome(_) => return,
-                        Answer::Failure(failure) => eprintln!("{failure:?}, again"),
+                        ShardResponse::Outcome(_) => return,
+                        ShardResponse::Failure(failure) => eprintln!("{failure:?}, again"),
                     }
                 }
                 panic!("a command of tally {tally} is not acknowledged");
@@ -218,24 +218,24 @@ impl Nodes {
     }
 
     /// Sends one command as a new client, and returns the answer.
-    pub(crate) fn once<C: Command<Kind = Tally>>(&self, tally: u64, command: &C) -> Answer {
+    pub(crate) fn once<C: Command<Kind = Tally>>(&self, tally: u64, command: &C) -> ShardResponse {
         self.once_by(self.running[&self.any()].node().clock(), tally, command)
     }
 
     /// Like [`Self::once`], sent by a node with this clock.
     pub(crate) fn once_by<C: Command<Kind = Tally>>(
         &self,
-        clock: Arc<dyn Clock>,
+        clock: Arc<dyn WallClock>,
         tally: u64,
         command: &C,
-    ) -> Answer {
+    ) -> ShardResponse {
         let client = Client::new(self.running[&self.any()].node(), clock);
         let command = client.command(Caller::Anyone, None, request(tally, command));
         self.on(self.any(), command)
     }
 
     /// Adds once, with this many filler bytes, and returns whether it was accepted.
-    pub(crate) fn fill(&mut self, tally: u64, bytes: u64) -> Result<(), Failure> {
+    pub(crate) fn fill(&mut self, tally: u64, bytes: u64) -> Result<(), ShardFailure> {
         // Incompressible bytes.
         let byte = |n: u64| ((n + (tally << 20)).wrapping_mul(0x9e37_79b9) >> 7).to_le_bytes()[0];
         let filler = (0..bytes).map(byte).collect();
@@ -243,11 +243,11 @@ impl Nodes {
         let client = self.clients[&node].clone();
         let add = request(tally, &Add { n: 1, filler });
         match self.on(node, client.command(Caller::Anyone, None, add)) {
-            Answer::Outcome(_) => {
+            ShardResponse::Outcome(_) => {
                 *self.added.entry(tally).or_default() += 1;
                 Ok(())
             }
-            Answer::Failure(failure) => Err(failure),
+            ShardResponse::Failure(failure) => Err(failure),
         }
     }
 
@@ -260,14 +260,16 @@ impl Nodes {
         }
     }
 
-    pub(crate) fn sum(&self, node: u32, tally: u64) -> Result<u64, Failure> {
+    pub(crate) fn sum(&self, node: u32, tally: u64) -> Result<u64, ShardFailure> {
         let client = self.clients[&node].clone();
         let body = Look {}.encoded(Release::NEWEST);
-        let request = Request { to: at(tally), tag: Look::TAG, body };
+        let request = StepRequest { to: at(tally), tag: Look::TAG, body };
         match self.on(node, client.ask(Caller::Anyone, vec![request])).remove(0) {
-            Answer::Outcome(Outcome::Reply(bytes)) => Ok(<u64 as Data>::decode(&bytes).unwrap()),
-            Answer::Outcome(Outcome::Refusal(_)) => unreachable!("it never refuses"),
-            Answer::Failure(failure) => Err(failure),
+            ShardResponse::Outcome(EncodedOutcome::Reply(bytes)) => {
+                Ok(<u64 as Data>::decode(&bytes).unwrap())
+            }
+            ShardResponse::Outcome(EncodedOutcome::Refusal(_)) => unreachable!("it never refuses"),
+            ShardResponse::Failure(failure) => Err(failure),
         }
     }
 
@@ -275,16 +277,16 @@ impl Nodes {
     /// the session.
     pub(crate) fn read_until_replicas_answer(&self, node: u32, tally: u64, in_a_row: u32) {
         let (client, body) = (&self.clients[&node], Look {}.encoded(Release::NEWEST));
-        let request = Request { to: at(tally), tag: Look::TAG, body };
+        let request = StepRequest { to: at(tally), tag: Look::TAG, body };
         let reading = async {
             let (mut stamp, mut count) = (None, 0);
             while count < in_a_row {
-                let reads = Reads::new(client.node(), Consistency::Session(stamp));
+                let reads = ReadSession::new(client.node(), Consistency::Session(stamp));
                 let asking = async {
-                    Reads::allow_replicas();
+                    ReadSession::allow_replicas();
                     client.ask(Caller::Anyone, vec![request.clone()]).await
                 };
-                assert!(matches!(reads.scope(asking).await[0], Answer::Outcome(_)));
+                assert!(matches!(reads.scope(asking).await[0], ShardResponse::Outcome(_)));
                 let before = stamp.replace(reads.stamp());
                 count = if before == stamp { count + 1 } else { 0 };
             }
@@ -312,12 +314,12 @@ impl Nodes {
 
     fn compare(&self, shard: ShardId) -> Result<(), String> {
         let hosted = self.running.values().filter_map(|it| it.node().router().hosted(shard));
-        let groups: Vec<Group> = hosted.filter_map(|it| it.group).collect();
-        let statuses: Vec<_> = groups.iter().map(Group::status).collect();
+        let groups: Vec<RaftGroup> = hosted.filter_map(|it| it.group).collect();
+        let statuses: Vec<_> = groups.iter().map(RaftGroup::status).collect();
         let first = statuses.first().ok_or("nobody hosts it")?;
         let are_equal =
             statuses.iter().all(|it| it.applied == first.applied && it.failure.is_none());
-        let members: Vec<_> = groups.iter().map(Group::member).collect();
+        let members: Vec<_> = groups.iter().map(RaftGroup::member).collect();
         let are_members = members.iter().all(|it| first.voters.contains(it));
         if !are_equal || !are_members || groups.len() != self.running.len() {
             return Err(format!("shard {}: {statuses:?}", shard.0));
@@ -358,10 +360,10 @@ impl Nodes {
 }
 
 /// All rows of a group, as one node has them.
-fn rows(group: &Group) -> Result<Vec<(Bytes, Bytes)>, EngineError> {
+fn rows(group: &RaftGroup) -> Result<Vec<(Bytes, Bytes)>, EngineError> {
     let (mut rows, mut from) = (Vec::new(), Vec::new());
     loop {
-        let range = Range { from, to: vec![u8::MAX; 8], order: Order::Up, limit: 1_000 };
+        let range = Range { from, to: vec![u8::MAX; 8], order: ScanOrder::Up, limit: 1_000 };
         let page = group.engine().scan(group.id(), &range)?;
         let Some((last, _)) = page.last() else { return Ok(rows) };
         from = [last, &[0][..]].concat();
@@ -369,13 +371,13 @@ fn rows(group: &Group) -> Result<Vec<(Bytes, Bytes)>, EngineError> {
     }
 }
 
-fn at(tally: u64) -> Address {
-    Address { kind: Tally::TAG, key: tally.to_bytes() }
+fn at(tally: u64) -> EntityAddress {
+    EntityAddress { kind: Tally::TAG, key: tally.to_bytes() }
 }
 
-fn request<C: Command>(tally: u64, command: &C) -> Request {
+fn request<C: Command>(tally: u64, command: &C) -> StepRequest {
     let body = command.encoded(Release::NEWEST);
-    Request { to: at(tally), tag: C::TAG, body }
+    StepRequest { to: at(tally), tag: C::TAG, body }
 }
 
 /// The files in a folder and below, by name.

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::moves::word;
 use super::options::{ClientOptions, OperateError, hint, print, read, read_input};
 use super::sql::cell;
-use super::table::Table;
+use super::table::TextTable;
 
 /// Manages alerting rules.
 #[derive(Args, Clone, Debug)]
@@ -26,10 +26,10 @@ enum RuleVerb {
     List(ClientOptions),
     /// Creates or replaces a rule.
     #[command(after_help = "Examples:\n  roost alert-rules set DiskLow --input rule.json")]
-    Set(Definition),
+    Set(AlertDefinitionArgs),
     /// Deletes a rule.
     #[command(after_help = "Examples:\n  roost alert-rules delete DiskLow")]
-    Delete(Named),
+    Delete(AlertNameArgs),
 }
 
 /// Manages and tests the receivers of alerts.
@@ -46,18 +46,18 @@ enum ReceiverVerb {
     List(ClientOptions),
     /// Creates or replaces a receiver.
     #[command(after_help = "Examples:\n  roost alert-receivers set pager --input receiver.json")]
-    Set(Definition),
+    Set(AlertDefinitionArgs),
     /// Deletes a receiver.
     #[command(after_help = "Examples:\n  roost alert-receivers delete pager")]
-    Delete(Named),
+    Delete(AlertNameArgs),
     /// Sends a test notification to a receiver.
     #[command(after_help = "Examples:\n  roost alert-receivers test pager")]
-    Test(Named),
+    Test(AlertNameArgs),
 }
 
 /// Manages the silences of alerts.
 #[derive(Args, Clone, Debug)]
-pub struct Silences {
+pub struct SilencesArgs {
     #[command(subcommand)]
     verb: SilenceVerb,
 }
@@ -69,14 +69,14 @@ enum SilenceVerb {
     List(ClientOptions),
     /// Creates or replaces a silence.
     #[command(after_help = "Examples:\n  roost silences set new_disk --input silence.json")]
-    Set(Definition),
+    Set(AlertDefinitionArgs),
     /// Deletes a silence.
     #[command(after_help = "Examples:\n  roost silences delete new_disk")]
-    Delete(Named),
+    Delete(AlertNameArgs),
 }
 
 #[derive(Args, Clone, Debug)]
-struct Named {
+struct AlertNameArgs {
     /// Its name.
     #[arg(value_parser = word)]
     name: String,
@@ -85,12 +85,12 @@ struct Named {
 }
 
 #[derive(Args, Clone, Debug)]
-struct Definition {
+struct AlertDefinitionArgs {
     /// JSON file with the fields that docs/alerts.md describes, or - for standard input.
     #[arg(long, value_name = "FILE")]
     input: String,
     #[command(flatten)]
-    of: Named,
+    of: AlertNameArgs,
 }
 
 impl AlertRules {
@@ -123,7 +123,7 @@ impl AlertReceivers {
     }
 }
 
-impl Silences {
+impl SilencesArgs {
     pub fn run(self) -> LocalBoxFuture<'static, Result<(), OperateError>> {
         Box::pin(async move {
             const COLUMNS: &str = "name silence/ends_at silence/matchers silence/comment";
@@ -136,7 +136,7 @@ impl Silences {
     }
 }
 
-impl Definition {
+impl AlertDefinitionArgs {
     async fn set(&self, noun: &str) -> Result<(), OperateError> {
         let Self { input, of } = self;
         let body = read_input(input)
@@ -146,7 +146,7 @@ impl Definition {
     }
 }
 
-impl Named {
+impl AlertNameArgs {
     async fn delete(&self, noun: &str) -> Result<(), OperateError> {
         self.send(Method::DELETE, &format!("{noun}/{}", self.name), None).await
     }
@@ -167,7 +167,7 @@ async fn list(client: &ClientOptions, noun: &str, columns: &str) -> Result<(), O
     let answer = client.send(Method::GET, noun, None).await?;
     let field = noun.trim_start_matches("alert-");
     let head: Vec<_> = columns.split(' ').filter_map(|it| it.rsplit('/').next()).collect();
-    let mut table = Table::new(&head);
+    let mut table = TextTable::new(&head);
     for item in read::<Vec<Value>>(&answer["items"])? {
         let values = columns.split(' ').map(|it| it.split('/').fold(&item, |at, name| &at[name]));
         table.row(values.map(cell).collect());

@@ -9,7 +9,7 @@ use entity::Time;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::options::{ClientOptions, OperateError, Waiting, print, read};
+use super::options::{ClientOptions, OperateError, WaitArgs, print, read};
 use super::table::{bytes, escaped};
 
 const PATH: &str = "backups";
@@ -31,7 +31,7 @@ pub enum BackupVerb {
         keep_days: Option<u32>,
         /// The cluster, and whether to wait.
         #[command(flatten)]
-        waiting: Waiting,
+        waiting: WaitArgs,
     },
     /// Shows the newest backup, and the one that is running.
     #[command(after_help = "Examples:\n  roost backups status")]
@@ -190,12 +190,12 @@ const RESTORE_PATH: &str = "restores";
 pub enum RestoreVerb {
     /// Restores one store or bucket from a backup into the running cluster. It appears under its new name when it is whole.
     #[command(after_help = EXAMPLES)]
-    Restore(Restore),
+    Restore(RestoreArgs),
 }
 
 /// What to restore.
 #[derive(Args, Clone, Debug)]
-pub struct Restore {
+pub struct RestoreArgs {
     /// A folder on the machine of the node that is asked, or `s3://bucket/prefix`.
     target: String,
     /// The key-value store, as the backup names it.
@@ -221,7 +221,7 @@ pub struct Restore {
     #[arg(long, conflicts_with = "store")]
     skip_lost_blobs: bool,
     #[command(flatten)]
-    waiting: Waiting,
+    waiting: WaitArgs,
 }
 
 const EXAMPLES: &str = "\
@@ -256,7 +256,7 @@ impl RestoreVerb {
     }
 }
 
-impl Restore {
+impl RestoreArgs {
     async fn run(self) -> Result<(), OperateError> {
         let Self {
             target,

@@ -6,14 +6,14 @@ use runtime::report::BlobReport;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::options::{ClientOptions, OperateError, Waiting, print, read};
-use super::table::{Table, bytes, yes};
+use super::options::{ClientOptions, OperateError, WaitArgs, print, read};
+use super::table::{TextTable, bytes, yes};
 
 const PATH: &str = "blob-store/location";
 
 /// Shows where the blobs of files and objects are kept, and which have too few copies; moves them.
 #[derive(Args, Clone, Debug)]
-pub struct Blobs {
+pub struct BlobsArgs {
     #[command(subcommand)]
     command: BlobVerb,
 }
@@ -32,7 +32,7 @@ enum BlobVerb {
         #[arg(value_parser = ["nodes", "place"])]
         location: String,
         #[command(flatten)]
-        waiting: Waiting,
+        waiting: WaitArgs,
     },
 }
 
@@ -50,7 +50,7 @@ struct BlobNodeBody {
     report: Option<BlobReport>,
 }
 
-impl Blobs {
+impl BlobsArgs {
     pub async fn run(self) -> Result<(), OperateError> {
         let (answer, client) = match self.command {
             BlobVerb::Status(client) => (client.send(Method::GET, PATH, None).await?, client),
@@ -85,7 +85,7 @@ impl BlobStatusBody {
 
     fn text(&self) -> String {
         let mut table =
-            Table::new(&["node", "copies", "size", "under-replicated", "damaged", "checked"]);
+            TextTable::new(&["node", "copies", "size", "under-replicated", "damaged", "checked"]);
         for BlobNodeBody { name, report } in &self.nodes {
             let cells =
                 report.as_ref().map(|it| &it.copies).map_or(["-"; 5].map(str::to_owned), |it| {

@@ -7,7 +7,7 @@ use clap::Subcommand;
 use entity::Time;
 
 use super::options::{ClientOptions, OperateError, hint, print};
-use super::table::{Table, or_dash};
+use super::table::{TextTable, or_dash};
 use crate::status::ConsumerStatus;
 
 /// The verbs of `roost event-consumers`.
@@ -56,7 +56,7 @@ pub fn summary(consumers: &[ConsumerStatus], now: Time) -> String {
     for it in consumers {
         by_name.entry(&it.name).or_default().push(it);
     }
-    let mut table = Table::new(&["consumer", "lag", "oldest", "shards", "fallen behind in"]);
+    let mut table = TextTable::new(&["consumer", "lag", "oldest", "shards", "fallen behind in"]);
     for (name, shards) in by_name {
         let lag: u64 = shards.iter().map(|it| it.lag).sum();
         let oldest = shards.iter().filter_map(|it| it.oldest_at).min();
@@ -74,7 +74,7 @@ pub fn summary(consumers: &[ConsumerStatus], now: Time) -> String {
 
 /// A row for each shard in which a consumer has a position.
 pub fn positions(name: &str, consumers: &[ConsumerStatus], now: Time) -> String {
-    let mut table = Table::new(&["shard", "position", "lag", "oldest", "is"]);
+    let mut table = TextTable::new(&["shard", "position", "lag", "oldest", "is"]);
     for it in consumers.iter().filter(|it| it.name == name) {
         let is = if it.is_behind { "FALLEN BEHIND" } else { "consuming" };
         let numbers = [u64::from(it.shard), it.position, it.lag].map(|it| it.to_string());

@@ -6,12 +6,12 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::moves::word;
-use super::options::{ClientOptions, OperateError, Waiting, hint, print, read};
-use super::table::Table;
+use super::options::{ClientOptions, OperateError, WaitArgs, hint, print, read};
+use super::table::TextTable;
 
 /// The verbs of `roost crawls` that show progress.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Crawls {
+pub enum CrawlVerb {
     /// Lists the crawls with their progress.
     #[command(after_help = "Examples:\n  roost crawls list")]
     List(ClientOptions),
@@ -52,7 +52,7 @@ pub struct StartCrawlArgs {
     #[arg(long)]
     follow_traps: bool,
     #[command(flatten)]
-    waiting: Waiting,
+    waiting: WaitArgs,
 }
 
 #[derive(Deserialize)]
@@ -74,7 +74,7 @@ struct CrawlCountsBody {
     skipped: u64,
 }
 
-impl Crawls {
+impl CrawlVerb {
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
             Self::List(client) => list(&client).await,
@@ -118,7 +118,7 @@ impl StartCrawlArgs {
 
 async fn list(client: &ClientOptions) -> Result<(), OperateError> {
     let (answer, crawls) = client.list::<CrawlBody>("crawls").await?;
-    let mut table = Table::new(&["crawl", "state", "seed", "progress"]);
+    let mut table = TextTable::new(&["crawl", "state", "seed", "progress"]);
     for it in crawls {
         let progress = it.progress();
         table.row(vec![it.crawl, it.state, it.seed.replace(char::is_control, " "), progress]);

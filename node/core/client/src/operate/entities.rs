@@ -8,7 +8,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::options::{ClientOptions, OperateError, print};
-use super::table::{Table, escaped, or_dash};
+use super::table::{TextTable, escaped, or_dash};
 use crate::transport::ApiError;
 
 /// The verbs of `roost entities` that take any kind.
@@ -115,7 +115,7 @@ impl InspectEntityArgs {
         };
         let kind = items(&all["items"]).iter().find(|it| it["name"] == name);
         let kind = kind.ok_or_else(|| OperateError::Refused(unknown()))?;
-        let mut table = Table::new(&["inspection", &cell(&kind["inspection"])]);
+        let mut table = TextTable::new(&["inspection", &cell(&kind["inspection"])]);
         for part in ["commands", "queries", "tables"] {
             let names: Vec<_> = items(&kind[part]).iter().map(cell).collect();
             table.row(vec![part.to_owned(), or_dash(&names.join(", "))]);
@@ -167,7 +167,7 @@ fn section(title: &str, list: &Value, columns: &[&str]) -> String {
     if items(list).is_empty() {
         return format!("{title}: none\n\n");
     }
-    let (mut table, fields) = Table::of_fields(columns);
+    let (mut table, fields) = TextTable::of_fields(columns);
     for item in items(list) {
         table.row(fields.iter().map(|it| cell(&item[*it])).collect());
     }

@@ -14,18 +14,18 @@ use crate::transport;
 
 /// The verbs of `roost users` that save an archive.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Exports {
+pub enum ExportVerb {
     /// Saves the drive of an account as a ZIP file.
     #[command(after_help = "Examples:\n  roost users export-drive ann ann.zip")]
-    ExportDrive(Download),
+    ExportDrive(ExportDownloadArgs),
     /// Saves the uploads of an account as a ZIP file.
     #[command(after_help = "Examples:\n  roost users export-files ann uploads.zip")]
-    ExportFiles(Download),
+    ExportFiles(ExportDownloadArgs),
 }
 
 /// Whose archive to save, and where.
 #[derive(Args, Clone, Debug)]
-pub struct Download {
+pub struct ExportDownloadArgs {
     /// The handle of the account.
     #[arg(value_parser = handle)]
     handle: String,
@@ -35,7 +35,7 @@ pub struct Download {
     client: ClientOptions,
 }
 
-impl Exports {
+impl ExportVerb {
     /// Downloads the archive into a file that only its owner can read.
     ///
     /// # Errors
@@ -51,7 +51,7 @@ impl Exports {
     }
 }
 
-impl Download {
+impl ExportDownloadArgs {
     async fn run(self, archive: &str) -> Result<(), OperateError> {
         let file = File::options().write(true).create_new(true).mode(0o600).open(&self.file);
         if let Err(error) = self.save(archive, file.map_err(|it| self.unwritable(&it))?).await {

@@ -16,14 +16,14 @@ use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::options::print_hint;
-use super::table::{Table, bytes};
+use super::table::{TextTable, bytes};
 use crate::access::{AccessError, ClusterAccess, LoginRole, account_token_file, read_token};
-use crate::transport::{self, ApiError, Transport};
+use crate::transport::{self, ApiError, ApiTransport};
 
 /// Uploads, lists, downloads and deletes files of an account.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
-pub struct Files {
+pub struct FilesArgs {
     #[command(subcommand)]
     act: FileVerb,
     /// Address of any node [default: that of `roost login`; with a token file 127.0.0.1:8080]
@@ -116,7 +116,7 @@ pub enum FilesError {
     Answer(#[from] serde_json::Error),
 }
 
-impl Files {
+impl FilesArgs {
     pub async fn run(self) -> Result<(), FilesError> {
         let (to, prefix) = self.to.as_deref().map(split_prefix).unzip();
         let token = account_token_file(self.token_file).as_deref().map(read_token).transpose()?;
@@ -163,7 +163,7 @@ fn print(text: &[u8]) -> Result<(), FilesError> {
 
 /// HTTP client for one account.
 struct FilesClient {
-    transport: Transport,
+    transport: ApiTransport,
     prefix: String,
     token: String,
 }
@@ -223,7 +223,7 @@ impl FilesClient {
     }
 
     async fn list(&self) -> Result<(Vec<Value>, String), FilesError> {
-        let mut table = Table::new(&["id", "uploaded", "size", "state", "name"]);
+        let mut table = TextTable::new(&["id", "uploaded", "size", "state", "name"]);
         let (mut items, mut cursor) = (Vec::new(), String::new());
         loop {
             let page: FilePageBody = self.ask(&format!("/v2/me/files?limit=100{cursor}")).await?;

@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 
 use super::moves::word;
 use super::options::{ClientOptions, OperateError, hint, print, read_text};
-use super::table::{Table, or_dash};
+use super::table::{TextTable, or_dash};
 
 /// Shows and deploys functions, with their versions, secrets and calls.
 #[derive(Args, Clone, Debug)]
-pub struct Functions {
+pub struct FunctionsArgs {
     #[command(subcommand)]
     command: FunctionVerb,
 }
@@ -31,18 +31,18 @@ enum FunctionVerb {
     )]
     Deploy {
         #[command(flatten)]
-        of: OfFunction,
+        of: FunctionNameArgs,
         #[command(flatten)]
-        deploy: Deployment,
+        deploy: DeployFunctionArgs,
     },
     /// Lists the versions that are kept.
     #[command(after_help = "Examples:\n  roost functions versions hello")]
-    Versions(OfFunction),
+    Versions(FunctionNameArgs),
     /// Makes a version the active one, as for a rollback.
     #[command(after_help = "Examples:\n  roost functions activate hello 3")]
     Activate {
         #[command(flatten)]
-        of: OfFunction,
+        of: FunctionNameArgs,
         /// The number of the version.
         version: u32,
     },
@@ -50,7 +50,7 @@ enum FunctionVerb {
     #[command(after_help = "Examples:\n  roost functions secret hello TOKEN")]
     Secret {
         #[command(flatten)]
-        of: OfFunction,
+        of: FunctionNameArgs,
         /// The name of the secret in `env`.
         secret: String,
         /// Deletes the secret instead.
@@ -59,14 +59,14 @@ enum FunctionVerb {
     },
     /// Shows the latest calls, with their output.
     #[command(after_help = "Examples:\n  roost functions calls hello")]
-    Calls(OfFunction),
+    Calls(FunctionNameArgs),
     /// Deletes a function, with the route and the schedule that `deploy` has made. It needs the scope `all`.
     #[command(after_help = "Examples:\n  roost functions delete hello")]
-    Delete(OfFunction),
+    Delete(FunctionNameArgs),
 }
 
 #[derive(Args, Clone, Debug)]
-struct OfFunction {
+struct FunctionNameArgs {
     /// Name of the function: a-z, 0-9, `_` and hyphens.
     #[arg(value_parser = word)]
     name: String,
@@ -75,7 +75,7 @@ struct OfFunction {
 }
 
 #[derive(Args, Clone, Debug)]
-struct Deployment {
+struct DeployFunctionArgs {
     /// One ES module, as a bundler makes it.
     file: PathBuf,
     /// JSON with bindings, allowed hosts, events and limits. Without it they stay as they are.
@@ -92,7 +92,7 @@ struct Deployment {
     staged: bool,
 }
 
-impl Functions {
+impl FunctionsArgs {
     pub async fn run(self) -> Result<(), OperateError> {
         match self.command {
             FunctionVerb::List(client) => {
@@ -141,8 +141,8 @@ impl Functions {
     }
 }
 
-impl OfFunction {
-    async fn deploy(&self, deploy: Deployment) -> Result<(), OperateError> {
+impl FunctionNameArgs {
+    async fn deploy(&self, deploy: DeployFunctionArgs) -> Result<(), OperateError> {
         let parse = |file: &PathBuf| {
             serde_json::from_str::<Value>(&read(file)?).map_err(|it| unreadable(file, &it))
         };
@@ -264,7 +264,7 @@ pub(super) fn table(rows: &Value, columns: &[&str]) -> String {
             Value::Bool(_) | Value::Number(_) | Value::Object(_) => value.to_string(),
         }
     }
-    let (mut table, fields) = Table::of_fields(columns);
+    let (mut table, fields) = TextTable::of_fields(columns);
     for row in rows.as_array().into_iter().flatten() {
         table.row(fields.iter().map(|it| or_dash(&text(&row[it]))).collect());
     }

@@ -11,7 +11,7 @@ use entity::Time;
 use serde_json::{Value, json};
 
 use super::options::{ClientOptions, OperateError, hint, print_hint, read};
-use super::table::{Table, or_dash, yes};
+use super::table::{TextTable, or_dash, yes};
 
 /// The verbs of `roost queues`.
 #[derive(Clone, Debug, Subcommand)]
@@ -22,13 +22,13 @@ pub enum QueueVerb {
     List(ClientOptions),
     /// Shows the running jobs and dead letters of a queue.
     #[command(after_help = "Examples:\n  roost queues show notifications.web_push")]
-    Show(OfQueue),
+    Show(QueueNameArgs),
     /// Sends dead letters again.
     #[command(after_help = "Examples:\n  roost queues retry notifications.web_push all")]
     Retry {
         /// The queue.
         #[command(flatten)]
-        of: OfQueue,
+        of: QueueNameArgs,
         /// The dead letter to send again, or `all` of them.
         job: String,
     },
@@ -37,21 +37,21 @@ pub enum QueueVerb {
     Discard {
         /// The queue.
         #[command(flatten)]
-        of: OfQueue,
+        of: QueueNameArgs,
         /// The job to cancel or the dead letter to discard, or `all` dead letters.
         job: String,
     },
     /// Hands out no more jobs of a queue. Jobs that run go on.
     #[command(after_help = "Examples:\n  roost queues pause notifications.web_push")]
-    Pause(OfQueue),
+    Pause(QueueNameArgs),
     /// Hands out jobs again.
     #[command(after_help = "Examples:\n  roost queues resume notifications.web_push")]
-    Resume(OfQueue),
+    Resume(QueueNameArgs),
 }
 
 /// A queue, and where to ask for it.
 #[derive(Args, Clone, Debug)]
-pub struct OfQueue {
+pub struct QueueNameArgs {
     /// The queue, such as media.process.
     queue: String,
     #[command(flatten)]
@@ -100,7 +100,7 @@ async fn list(client: &ClientOptions) -> Result<String, OperateError> {
     Ok(queue_table(&queues, world::now()) + &missing(silent))
 }
 
-impl OfQueue {
+impl QueueNameArgs {
     /// Sends a request to a path below that of the queue, and returns the resulting status of the queue.
     async fn change(
         &self,
@@ -157,7 +157,7 @@ pub fn queue_table(queues: &[QueueStatus], now: Time) -> String {
         "queue", "serves", "oldest", "ready", "blocked", "delayed", "running", "dead", "done",
         "failed",
     ];
-    let mut table = Table::new(&head);
+    let mut table = TextTable::new(&head);
     for QueueStatus { queue, is_paused, counts, oldest_ready_at, .. } in queues {
         let oldest = oldest_ready_at.map_or_default(|it| seconds(now, it));
         let numbers = [
@@ -178,7 +178,7 @@ pub fn queue_table(queues: &[QueueStatus], now: Time) -> String {
 
 pub fn job_table(jobs: &[JobView], now: Time) -> String {
     let mut table =
-        Table::new(&["job", "is", "since", "node", "progress", "attempts", "error", "payload"]);
+        TextTable::new(&["job", "is", "since", "node", "progress", "attempts", "error", "payload"]);
     for job in jobs {
         let (is, since, node) = match job.stage {
             JobStage::Ready => ("ready", None, None),

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::options::{ClientOptions, OperateError, hint, print, read};
-use super::table::{Table, escaped, or_dash};
+use super::table::{TextTable, escaped, or_dash};
 
 /// Lists, creates and revokes keys.
 #[derive(Args, Clone, Debug)]
@@ -114,7 +114,7 @@ impl KeysArgs {
             }
             KeyVerb::Scopes(client) => {
                 let (answer, scopes) = client.list("scopes").await?;
-                let mut table = Table::new(&["scope", "operations", "such as"]);
+                let mut table = TextTable::new(&["scope", "operations", "such as"]);
                 for ScopeRow { name, mut operations } in scopes {
                     let count = operations.len().to_string();
                     operations.truncate(OPERATIONS_SHOWN);
@@ -152,7 +152,7 @@ fn find(mut keys: Vec<KeyRow>, wanted: &str) -> Result<KeyRow, OperateError> {
 }
 
 fn table(keys: Vec<KeyRow>) -> String {
-    let mut table = Table::new(&["id", "name", "scopes", "expires", "last used", "created by"]);
+    let mut table = TextTable::new(&["id", "name", "scopes", "expires", "last used", "created by"]);
     for it in keys {
         let expires = match it.expires_at {
             Some(at) if at <= world::now() => format!("{} EXPIRED", shown(at)),
@@ -237,7 +237,7 @@ impl AuditSearchArgs {
                 break;
             }
         }
-        let mut table = Table::new(&["time", "who", "from", "operation", "result", "target"]);
+        let mut table = TextTable::new(&["time", "who", "from", "operation", "result", "target"]);
         for entry in &entries {
             let AuditLogRow { created_at, who, address, operation, result, target } = read(entry)?;
             table.row(vec![shown(created_at), who, address, operation, result, or_dash(&target)]);
@@ -347,7 +347,7 @@ impl CredentialVerb {
 fn text(all: LockedCredentials) -> String {
     let mut parts = Vec::new();
     if !all.credentials.is_empty() {
-        let mut table = Table::new(&["locked", "kind", "key", "row"]);
+        let mut table = TextTable::new(&["locked", "kind", "key", "row"]);
         for LockedCredential { kind, key, row, name, .. } in all.credentials {
             table.row(vec![name, kind, key, row]);
         }

@@ -22,7 +22,7 @@ const LINE_BYTES_MAX: u64 = 8_192;
 /// Checks a key, and stores it with the address of its cluster, for all later commands.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
-pub struct Login {
+pub struct LoginArgs {
     /// Address of the cluster. The key is sent to no other.
     url: String,
     /// PEM file with certificate authorities to trust besides those of the system. The login keeps a copy.
@@ -52,9 +52,9 @@ of its own for `roost sync`, which opens only the drive and lasts until it is re
 /// Removes the stored logins. Their keys stay valid until they are revoked.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "Examples:\n  roost logout")]
-pub struct Logout;
+pub struct LogoutArgs;
 
-impl Login {
+impl LoginArgs {
     /// Logs in. A failure leaves the previous login as it is.
     pub async fn run(self) -> Result<(), OperateError> {
         let url = origin(&self.url)?;
@@ -119,7 +119,7 @@ impl Login {
     }
 }
 
-impl Logout {
+impl LogoutArgs {
     /// Removes the stored logins of all roles.
     pub fn run() -> Result<(), AccessError> {
         let mut outcome = "There is no login.";

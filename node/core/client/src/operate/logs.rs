@@ -21,7 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Prints the newest log lines of all nodes and of the programs that send theirs, the oldest first.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
-pub struct Logs {
+pub struct LogsArgs {
     /// Words that all occur in a line. `part*` finds parts of words, and `-word` (after `--`) excludes.
     #[arg(value_name = "WORD")]
     words: Vec<String>,
@@ -78,7 +78,7 @@ struct LogLineBody {
     attributes: BTreeMap<String, Value>,
 }
 
-impl Logs {
+impl LogsArgs {
     pub async fn run(self) -> Result<(), OperateError> {
         let (search, mut warned) = (self.search(), String::new());
         let ask = async |more: String| {

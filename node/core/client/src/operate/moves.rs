@@ -4,9 +4,9 @@ use axum::http::Method;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use super::options::{ClientOptions, OperateError, Waiting, print, read};
+use super::options::{ClientOptions, OperateError, WaitArgs, print, read};
 use super::status::{StatusArgs, TWO_NODES};
-use super::table::{Table, or_dash};
+use super::table::{TextTable, or_dash};
 use crate::status::{NodePlacement, ShardPlacement, ShardRole};
 
 /// Printed for a move that is not awaited.
@@ -22,10 +22,10 @@ pub enum NodeVerb {
     #[command(
         after_help = "Examples:\n  roost nodes drain c\n  roost nodes drain c --no-wait --json"
     )]
-    Drain(OfNode),
+    Drain(NodeMoveArgs),
     /// Ends a drain: the node takes its share again.
     #[command(after_help = "Examples:\n  roost nodes undrain c")]
-    Undrain(OfNode),
+    Undrain(NodeMoveArgs),
     /// Changes a node's share of shards and blobs.
     #[command(after_help = "Examples:\n  roost nodes weigh c 200")]
     Weigh(WeighNodeArgs),
@@ -36,12 +36,12 @@ pub enum NodeVerb {
 
 /// A move that concerns a node.
 #[derive(Args, Clone, Debug)]
-pub struct OfNode {
+pub struct NodeMoveArgs {
     /// Name of the node.
     #[arg(value_parser = word)]
     name: String,
     #[command(flatten)]
-    waiting: Waiting,
+    waiting: WaitArgs,
 }
 
 /// A node to remove.
@@ -58,7 +58,7 @@ pub struct RemoveNodeArgs {
 #[derive(Args, Clone, Debug)]
 pub struct WeighNodeArgs {
     #[command(flatten)]
-    node: OfNode,
+    node: NodeMoveArgs,
     /// 0 to 1000; nodes begin with 100.
     weight: u32,
 }
@@ -86,7 +86,7 @@ pub struct MoveShardArgs {
     #[arg(long, conflicts_with = "name")]
     auto: bool,
     #[command(flatten)]
-    waiting: Waiting,
+    waiting: WaitArgs,
 }
 
 impl NodeVerb {
@@ -107,7 +107,7 @@ impl NodeVerb {
     }
 }
 
-impl OfNode {
+impl NodeMoveArgs {
     async fn drain(&self) -> Result<(), OperateError> {
         let Self { name, waiting } = self;
         let (path, drain) = (format!("nodes/{name}"), format!("nodes/{name}/drain"));
@@ -197,7 +197,7 @@ fn explanation(shard: &ShardPlacement) -> String {
         ShardRole::Learner => "learner",
         ShardRole::None => "-",
     };
-    let mut table = Table::new(&["node", "zone", "is", "should be", "because"]);
+    let mut table = TextTable::new(&["node", "zone", "is", "should be", "because"]);
     for it in &shard.nodes {
         table.row(
             [&it.name, &or_dash(&it.zone), role(it.role), role(it.wanted), &it.reason]

@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::http::Method;
-use boot::secret::{OperatorToken, Secret, SecretError};
+use boot::secret::{ClusterSecret, OperatorToken, SecretError};
 use boot::world;
 use clap::Args;
 use config::ConfigError;
@@ -19,7 +19,7 @@ use tokio::time::sleep;
 use crate::access::{
     AccessError, ClusterAccess, LoginRole, account_token_file, may_exist, read_token,
 };
-use crate::api::{Api, Call};
+use crate::api::{ApiCall, ApiClient};
 use crate::transport::{ApiError, problem};
 
 /// The page that every message about a lost quorum names.
@@ -54,14 +54,14 @@ pub struct ClientOptions {
 /// A client with its credential.
 #[derive(Debug)]
 pub(crate) struct OperatorConnection {
-    api: Api,
+    api: ApiClient,
     access: ClusterAccess,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub enum OperateError {
     #[error(transparent)]
-    Proof(#[from] ProofError),
+    Proof(#[from] OperatorTokenError),
     #[error(transparent)]
     Access(#[from] AccessError),
     #[error(transparent)]
@@ -120,7 +120,7 @@ impl ClientOptions {
         let OperatorConnection { api, access } = self.connection()?;
         let (path, token) = (format!("/v2/operator/{name}"), Some(access.token.clone()));
         let call =
-            Call { method: Method::POST, path, token, key: key.to_owned(), body: Some(body) };
+            ApiCall { method: Method::POST, path, token, key: key.to_owned(), body: Some(body) };
         let result = api.send(&call).await;
         if let Err(ApiError::Refused { status: 404, answer, .. }) = &result
             && let Some(text) = problem(answer)
@@ -182,7 +182,7 @@ impl ClientOptions {
 
 impl OperatorConnection {
     pub(crate) fn new(access: ClusterAccess) -> Result<Self, ApiError> {
-        Ok(Self { api: Api::from(access.transport()?).once(), access })
+        Ok(Self { api: ApiClient::from(access.transport()?).once(), access })
     }
 
     pub(crate) async fn request(
@@ -192,14 +192,14 @@ impl OperatorConnection {
         body: Option<Value>,
     ) -> Result<Value, OperateError> {
         let token = Some(self.access.token.clone()).filter(|it| !it.is_empty());
-        let call = Call { method, path, token, key: world::id().to_string(), body };
+        let call = ApiCall { method, path, token, key: world::id().to_string(), body };
         let mut answer = self.api.send(&call).await;
         // A request that times out waiting for a shard does not reveal that the quorum is lost.
         if let Err(ApiError::Unavailable { last, .. }) = &mut answer
             && last.starts_with("status 50")
             && !last.contains(DISASTERS)
             && let probe =
-                (Call { method: Method::GET, path: "/readyz".to_owned(), body: None, ..call })
+                (ApiCall { method: Method::GET, path: "/readyz".to_owned(), body: None, ..call })
             && let Err(ApiError::Unavailable { last: cause, .. }) = self.api.send(&probe).await
             && cause.contains(DISASTERS)
         {
@@ -237,7 +237,7 @@ pub struct OperatorCredentials {
 
 /// Why the operator token cannot be derived.
 #[derive(Debug, thiserror::Error)]
-pub enum ProofError {
+pub enum OperatorTokenError {
     #[error(transparent)]
     Config(ConfigError),
     #[error("{0}. Name it with ROOST_SECRET_FILE, or in the settings of --config FILE")]
@@ -256,21 +256,22 @@ impl OperatorCredentials {
     }
 
     /// The operator token. As for `roost node`, a flag overrides the environment, which overrides the settings file.
-    pub fn token(&self) -> Result<OperatorToken, ProofError> {
+    pub fn token(&self) -> Result<OperatorToken, OperatorTokenError> {
         let file = self.file()?.unwrap_or_else(|| DEV_SECRET.into());
-        Ok(OperatorToken::of(&Secret::read(&file).map_err(ProofError::Secret)?))
+        Ok(OperatorToken::of(&ClusterSecret::read(&file).map_err(OperatorTokenError::Secret)?))
     }
 
     /// The node on this machine that `--config` describes.
-    pub(super) fn node(&self) -> Result<Option<String>, ProofError> {
+    pub(super) fn node(&self) -> Result<Option<String>, OperatorTokenError> {
         let Some(file) = self.config.as_deref() else { return Ok(None) };
-        Ok(local_url(config::load_common(Some(file)).map_err(ProofError::Config)?.listen))
+        Ok(local_url(config::load_common(Some(file)).map_err(OperatorTokenError::Config)?.listen))
     }
 
     /// The file with the secret, if the command is to use one and not a login.
-    pub(super) fn file(&self) -> Result<Option<PathBuf>, ProofError> {
-        let set =
-            config::load_common(self.config.as_deref()).map_err(ProofError::Config)?.secret_file;
+    pub(super) fn file(&self) -> Result<Option<PathBuf>, OperatorTokenError> {
+        let set = config::load_common(self.config.as_deref())
+            .map_err(OperatorTokenError::Config)?
+            .secret_file;
         let set = Some(set).filter(|it| !it.as_os_str().is_empty());
         let has_default = self.config.is_some() || may_exist(DEV_SECRET.as_ref());
         Ok(self.secret_file.clone().or(set).or_else(|| has_default.then(|| DEV_SECRET.into())))
@@ -308,7 +309,7 @@ Examples:
   curl -H \"Authorization: Bearer $(roost token)\" http://127.0.0.1:8080/v2/operator/nodes";
 
 impl TokenArgs {
-    pub fn run(&self) -> Result<(), ProofError> {
+    pub fn run(&self) -> Result<(), OperatorTokenError> {
         let token = self.proof.token()?;
         let text =
             if self.json { &json!({ "token": token.text() }).to_string() } else { token.text() };
@@ -326,7 +327,7 @@ const FAILURES_MAX: u32 = 60;
 
 /// Where to ask, and whether to wait.
 #[derive(Args, Clone, Debug)]
-pub struct Waiting {
+pub struct WaitArgs {
     #[command(flatten)]
     /// The cluster.
     pub client: ClientOptions,
@@ -335,7 +336,7 @@ pub struct Waiting {
     no_wait: bool,
 }
 
-impl Waiting {
+impl WaitArgs {
     /// Polls `path`, starting with the answer `last`, until `progress` has nothing left to report. Reports go to
     /// standard error. Returns the last answer, and whether the move is over.
     pub async fn follow<T: DeserializeOwned>(

@@ -19,13 +19,13 @@ const PATHS: [&str; 4] = [
 
 /// An unsafe setting, and its remedy.
 #[derive(Serialize)]
-pub(super) struct Risk {
+pub(super) struct ConfigRisk {
     pub(super) code: &'static str,
     pub(super) detail: String,
 }
 
 /// Asks the cluster. `backups` is the answer of the route of that name.
-pub(super) async fn find(client: &ClientOptions, backups: &Value) -> Vec<Risk> {
+pub(super) async fn find(client: &ClientOptions, backups: &Value) -> Vec<ConfigRisk> {
     let mut unknown = Vec::new();
     let answers = join_all(PATHS.map(|it| client.request(Method::GET, it.to_owned(), None))).await;
     let answers = answers.into_iter().map(|answer| match answer {
@@ -33,7 +33,7 @@ pub(super) async fn find(client: &ClientOptions, backups: &Value) -> Vec<Risk> {
         // Another application has no such route.
         Err(OperateError::Refused(why)) if why.starts_with("not_found:") => Value::Null,
         Err(error) => {
-            unknown.push(Risk { code: "not_checked", detail: error.to_string() });
+            unknown.push(ConfigRisk { code: "not_checked", detail: error.to_string() });
             Value::Null
         }
     });
@@ -44,7 +44,7 @@ pub(super) async fn find(client: &ClientOptions, backups: &Value) -> Vec<Risk> {
 fn judge(
     [site, moderators, limits, receivers]: &[Value; 4],
     backups: &Value,
-) -> impl Iterator<Item = Risk> + use<> {
+) -> impl Iterator<Item = ConfigRisk> + use<> {
     let is_empty = |list: &Value| list.as_array().is_some_and(Vec::is_empty);
     let is_enforced = |name: &&str| {
         let mut rules = limits["items"].as_array().into_iter().flatten().map(|it| &it["rule"]);
@@ -91,5 +91,5 @@ fn judge(
     ];
     all.into_iter()
         .filter(|it| it.0)
-        .map(|(_, code, detail)| Risk { code, detail: detail.to_owned() })
+        .map(|(_, code, detail)| ConfigRisk { code, detail: detail.to_owned() })
 }

@@ -8,14 +8,14 @@ use serde::Deserialize;
 use tokio::time::sleep;
 
 use super::options::{ClientOptions, OperateError, print, read};
-use super::table::{Table, or_dash};
+use super::table::{TextTable, or_dash};
 
 /// Poll interval for a rebuild. Nodes have begun theirs after the first one.
 const POLL_PERIOD: Duration = Duration::from_secs(2);
 
 /// Shows how far the search index of each node is; rebuilds it.
 #[derive(Args, Clone, Debug)]
-pub struct Search {
+pub struct SearchIndexArgs {
     #[command(subcommand)]
     command: SearchVerb,
 }
@@ -49,7 +49,7 @@ struct SearchShardBody {
     rebuilt_percent: Option<u8>,
 }
 
-impl Search {
+impl SearchIndexArgs {
     /// Starts a rebuild if requested, and prints the status.
     pub async fn run(self) -> Result<(), OperateError> {
         let is_rebuilding = matches!(self.command, SearchVerb::Rebuild(_));
@@ -75,7 +75,7 @@ impl Search {
 }
 
 fn table(nodes: &[SearchNodeBody]) -> String {
-    let mut table = Table::new(&["node", "shards", "current", "lag", "rebuilt", "error"]);
+    let mut table = TextTable::new(&["node", "shards", "current", "lag", "rebuilt", "error"]);
     for SearchNodeBody { name, index } in nodes {
         let shards = index.as_ref().map_or(&[][..], |it| &it.shards);
         let percents: Vec<_> =

@@ -5,8 +5,8 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 use super::moves::word;
-use super::options::{ClientOptions, OperateError, Waiting, print, read};
-use super::table::{Table, bytes, or_dash};
+use super::options::{ClientOptions, OperateError, WaitArgs, print, read};
+use super::table::{TextTable, bytes, or_dash};
 use crate::status::{LeaderRegion, ShardLoads, SplitProgress};
 
 /// The verbs of `roost regions`.
@@ -36,7 +36,7 @@ pub struct SplitShardArgs {
     #[arg(value_parser = word)]
     shard: String,
     #[command(flatten)]
-    waiting: Waiting,
+    waiting: WaitArgs,
 }
 
 impl RegionVerb {
@@ -81,7 +81,7 @@ pub(super) async fn show_hot(client: &ClientOptions) -> Result<(), OperateError>
 }
 
 fn loads(loads: ShardLoads) -> String {
-    let mut table = Table::new(&["shard", "leader", "per second", "hottest entities"]);
+    let mut table = TextTable::new(&["shard", "leader", "per second", "hottest entities"]);
     for it in loads.shards {
         let hot =
             it.hot.iter().map(|it| format!("{} ({})", it.entity.escape_debug(), it.per_second));
@@ -92,13 +92,13 @@ fn loads(loads: ShardLoads) -> String {
         table.row(vec![shard.to_string(), or_dash(""), or_dash(""), "no answer".to_owned()]);
     }
     let is_shown = [true, !loads.costs.is_empty(), !loads.waits.is_empty()];
-    let mut costs = Table::new(&["cost of", "name", "ms per second"]);
+    let mut costs = TextTable::new(&["cost of", "name", "ms per second"]);
     for it in loads.costs {
         let (of, name) =
             (format!("{:?}", it.of).to_lowercase(), it.name.escape_debug().to_string());
         costs.row(vec![of, name, it.ms_per_second.to_string()]);
     }
-    let mut waits = Table::new(&["class", "longest wait"]);
+    let mut waits = TextTable::new(&["class", "longest wait"]);
     for it in loads.waits {
         waits.row(vec![it.class, format!("{} ms", it.max_ms)]);
     }

@@ -9,14 +9,14 @@ use serde_json::{Value, json};
 
 use super::moves::word;
 use super::options::{ClientOptions, OperateError, hint, print, read};
-use super::table::{Table, or_dash};
+use super::table::{TextTable, or_dash};
 
 /// Longest wait for a query. The node ends it sooner, after `timeout_seconds` of `[warehouse]`.
 const QUERY_WAIT_MAX: Duration = Duration::from_hours(24);
 
 /// The verbs of `roost warehouse`.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Warehouse {
+pub enum WarehouseVerb {
     /// Runs one SELECT.
     #[command(
         after_help = "Examples:\n  roost warehouse query SELECT DISTINCT event FROM events --since 2026-01-31"
@@ -27,13 +27,13 @@ pub enum Warehouse {
         query: Vec<String>,
         /// The days, and the cluster.
         #[command(flatten)]
-        days: Days,
+        days: DayRangeArgs,
     },
 }
 
 /// The verbs of `roost reports`.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Reports {
+pub enum ReportVerb {
     /// Lists the reports with their last runs.
     #[command(after_help = "Examples:\n  roost reports list")]
     List(ClientOptions),
@@ -45,13 +45,13 @@ pub enum Reports {
         report: String,
         /// The days, and the cluster.
         #[command(flatten)]
-        days: Days,
+        days: DayRangeArgs,
     },
 }
 
 /// The days to read, and where to ask for them.
 #[derive(Args, Clone, Debug)]
-pub struct Days {
+pub struct DayRangeArgs {
     /// The first day; for a report 30 days by default.
     #[arg(long, value_name = "DAY", value_parser = word)]
     since: Option<String>,
@@ -73,7 +73,7 @@ struct SqlColumnBody {
     name: String,
 }
 
-impl Warehouse {
+impl WarehouseVerb {
     pub async fn run(self) -> Result<(), OperateError> {
         let Self::Query { query, mut days } = self;
         days.client.answer_max = Some(QUERY_WAIT_MAX);
@@ -86,7 +86,7 @@ impl Warehouse {
     }
 }
 
-impl Reports {
+impl ReportVerb {
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
             Self::List(client) => list(&client).await,
@@ -97,7 +97,7 @@ impl Reports {
     }
 }
 
-impl Days {
+impl DayRangeArgs {
     /// Prints the rows that a path has for these days.
     async fn show(
         &self,
@@ -110,7 +110,7 @@ impl Days {
         let days = days.collect::<Vec<_>>().join("&");
         let answer = self.client.send(method, &format!("{path}?{days}"), body).await?;
         let SqlResultBody { columns, rows } = read(&answer)?;
-        let mut table = Table::new(&columns.iter().map(|it| &*it.name).collect::<Vec<_>>());
+        let mut table = TextTable::new(&columns.iter().map(|it| &*it.name).collect::<Vec<_>>());
         for row in rows {
             table.row(row.iter().map(cell).collect());
         }
@@ -121,7 +121,7 @@ impl Days {
 
 async fn list(client: &ClientOptions) -> Result<(), OperateError> {
     let (answer, reports) = client.list::<Value>("reports").await?;
-    let mut table = Table::new(&["report", "days", "schedule", "last run", "error"]);
+    let mut table = TextTable::new(&["report", "days", "schedule", "last run", "error"]);
     for it in reports {
         let set = &it["report"];
         table.row(

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::backup::BackupStatusBody;
 use super::options::{ClientOptions, OperateError, read};
 use super::risks;
-use super::table::{Table, bytes, or_dash, yes};
+use super::table::{TextTable, bytes, or_dash, yes};
 use crate::status::{CopyStatus, NodeStatus, ShardStatus};
 
 /// Note on the limits of a cluster of two nodes, shown by `roost node`, `roost dev` and `roost status`.
@@ -117,7 +117,7 @@ fn table(nodes: &[NodeStatus]) -> String {
         "node", "name", "zone", "weight", "up", "leaders", "replicas", "log", "disk", "free",
         "clock", "release", "address",
     ];
-    let mut table = Table::new(&head);
+    let mut table = TextTable::new(&head);
     for node in nodes {
         let free = match (node.is_there, node.is_storage_full) {
             (false, _) => "-".to_owned(),
@@ -166,7 +166,7 @@ pub(super) fn shard_table(shards: &[ShardStatus]) -> String {
         "replicas",
         "group",
     ];
-    let mut table = Table::new(&head);
+    let mut table = TextTable::new(&head);
     for shard in shards {
         let of = |get: fn(&runtime::report::LedReport) -> u64| {
             shard.led.as_ref().map_or("-".to_owned(), |it| get(it).to_string())

@@ -4,9 +4,9 @@ use std::fmt;
 
 /// A header, and rows with the same number of cells.
 #[derive(Debug)]
-pub struct Table(Vec<Vec<String>>);
+pub struct TextTable(Vec<Vec<String>>);
 
-impl Table {
+impl TextTable {
     pub fn new(head: &[&str]) -> Self {
         Self(vec![head.iter().map(|it| escaped(it)).collect()])
     }
@@ -24,7 +24,7 @@ impl Table {
     }
 }
 
-impl fmt::Display for Table {
+impl fmt::Display for TextTable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let columns = self.0[0].len();
         let width = |at: usize| self.0.iter().map(|row| row[at].chars().count()).max().unwrap_or(0);

@@ -14,7 +14,7 @@ const STATES: [&str; 3] = ["pending", "delivered", "failed"];
 
 /// Sends events to your servers, shows and replays deliveries, and has writes checked.
 #[derive(Args, Clone, Debug)]
-pub struct Webhooks {
+pub struct WebhooksArgs {
     #[command(subcommand)]
     command: WebhookVerb,
 }
@@ -30,18 +30,18 @@ enum WebhookVerb {
     )]
     Set {
         #[command(flatten)]
-        of: OfWebhook,
+        of: WebhookNameArgs,
         #[command(flatten)]
         settings: WebhookSettingsArgs,
     },
     /// Sends the event `webhooks.test`.
     #[command(after_help = "Examples:\n  roost webhooks test shop")]
-    Test(OfWebhook),
+    Test(WebhookNameArgs),
     /// Shows the latest deliveries, or one with its payload and attempts.
     #[command(after_help = "Examples:\n  roost webhooks deliveries shop --state failed")]
     Deliveries {
         #[command(flatten)]
-        of: OfWebhook,
+        of: WebhookNameArgs,
         /// The id of one delivery.
         #[arg(conflicts_with = "state")]
         delivery: Option<Id>,
@@ -55,7 +55,7 @@ enum WebhookVerb {
     )]
     Replay {
         #[command(flatten)]
-        of: OfWebhook,
+        of: WebhookNameArgs,
         /// The id of one delivery.
         #[arg(conflicts_with_all = ["state", "since"])]
         delivery: Option<Id>,
@@ -68,25 +68,25 @@ enum WebhookVerb {
     },
     /// Prints the secret that signs the requests.
     #[command(after_help = "Examples:\n  roost webhooks secret shop")]
-    Secret(OfWebhook),
+    Secret(WebhookNameArgs),
     /// Replaces the secret, and prints the new one.
     #[command(after_help = "Examples:\n  roost webhooks rotate shop")]
     Rotate {
         #[command(flatten)]
-        of: OfWebhook,
+        of: WebhookNameArgs,
         /// For how long the previous secret signs too.
         #[arg(long, value_name = "NUMBER", default_value_t = 86_400)]
         overlap_seconds: u32,
     },
     /// Logs events as failed instead of sending them.
     #[command(after_help = "Examples:\n  roost webhooks disable shop")]
-    Disable(OfWebhook),
+    Disable(WebhookNameArgs),
     /// Sends new events again.
     #[command(after_help = "Examples:\n  roost webhooks enable shop")]
-    Enable(OfWebhook),
+    Enable(WebhookNameArgs),
     /// Deletes a webhook with its log and its pending deliveries.
     #[command(after_help = "Examples:\n  roost webhooks delete shop")]
-    Delete(OfWebhook),
+    Delete(WebhookNameArgs),
     /// Has a function check posts or messages before they are written.
     #[command(
         after_help = "Examples:\n  roost webhooks check posts --function filter --on-failure refuse\n  roost webhooks check posts --off"
@@ -95,7 +95,7 @@ enum WebhookVerb {
 }
 
 #[derive(Args, Clone, Debug)]
-struct OfWebhook {
+struct WebhookNameArgs {
     /// Name of the webhook: a-z, 0-9, `_` and hyphens.
     #[arg(value_parser = word)]
     name: String,
@@ -143,7 +143,7 @@ struct WriteCheckArgs {
     client: ClientOptions,
 }
 
-impl Webhooks {
+impl WebhooksArgs {
     pub async fn run(self) -> Result<(), OperateError> {
         const QUEUED: &str = "Sending has begun; `roost webhooks deliveries` shows the result.";
         let (of, method, below, body, text) = match self.command {
@@ -206,7 +206,7 @@ async fn list(client: &ClientOptions) -> Result<(), OperateError> {
     Ok(())
 }
 
-impl OfWebhook {
+impl WebhookNameArgs {
     async fn set(&self, changes: &Value) -> Result<(), OperateError> {
         let mut settings = match self.get("").await {
             Err(OperateError::Refused(why)) if why.starts_with("webhook_unknown") => {

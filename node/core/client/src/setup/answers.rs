@@ -7,7 +7,7 @@ use std::path::{self, Path, PathBuf};
 
 use base::accounts::api::{HandleName, Password};
 use clap::Args;
-use config::{Config, Network};
+use config::{Config, IpNetwork};
 use entity::Refusal;
 use reqwest::Url;
 use rustls::client::verify_server_name;
@@ -245,7 +245,7 @@ impl SetupArgs {
         let mut set = |name: &str, value: String| settings.insert(name.to_owned(), value.into());
         if certificate == "proxy" {
             let proxies = PROXIES.ask(self.proxies.as_deref(), |it| {
-                let is_valid = it.split(',').all(|it| it.trim().parse::<Network>().is_ok());
+                let is_valid = it.split(',').all(|it| it.trim().parse::<IpNetwork>().is_ok());
                 is_valid
                     .then(|| it.to_owned())
                     .ok_or("expected an address or a network such as 10.0.0.0/8".to_owned())

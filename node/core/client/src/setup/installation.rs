@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use axum::http::Method;
 use boot::file::replace;
-use boot::secret::{OperatorToken, Secret};
+use boot::secret::{ClusterSecret, OperatorToken};
 use boot::world;
 use config::Config;
 use entity::digest::hex;
@@ -245,7 +245,7 @@ impl Installation {
             "setup_answer_invalid: --listen: name a port of 0.0.0.0, [::] or a loopback address";
         LocalOperatorClient::new(
             local_url(config.listen).ok_or(why)?,
-            &Secret::of(self.secret.as_bytes()),
+            &ClusterSecret::of(self.secret.as_bytes()),
         )
     }
 
@@ -399,7 +399,7 @@ impl Drop for StagingNode {
 }
 
 impl LocalOperatorClient {
-    pub(super) fn new(url: String, secret: &Secret) -> Result<Self, SetupError> {
+    pub(super) fn new(url: String, secret: &ClusterSecret) -> Result<Self, SetupError> {
         let token = OperatorToken::of(secret).text().to_owned();
         Ok(Self(OperatorConnection::new(ClusterAccess {
             to: vec![url],

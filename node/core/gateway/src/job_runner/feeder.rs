@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::jobs::api::{
-    Configure, ERROR_BYTES_MAX, Ending, FailedAttempt, Partition, PartitionId, ReadPartition, Take,
-    TakenJob, WorkerId,
+    Configure, ERROR_BYTES_MAX, Ending, FailedAttempt, QueuePartition, QueuePartitionId,
+    ReadPartition, Take, TakenJob, WorkerId,
 };
 use cluster::trace::{Span, SpanKind};
 use entity::Problem;
@@ -35,7 +35,7 @@ const RETRY: Duration = Duration::from_millis(200);
 
 /// Feeds one worker from one partition.
 #[derive(Clone)]
-pub(crate) struct Feeder {
+pub(crate) struct JobFeeder {
     pub(crate) client: Client,
     pub(crate) worker: Arc<Worker>,
     pub(crate) partition: Arc<PartitionState>,
@@ -49,7 +49,7 @@ pub(crate) struct Feeder {
     pub(crate) configured: watch::Sender<Option<Configure>>,
 }
 
-impl Feeder {
+impl JobFeeder {
     /// Takes jobs, except while the pool is drained.
     pub(crate) async fn feed(mut self) -> Result<(), String> {
         let context = self.client.router().peers().context().clone();
@@ -171,8 +171,8 @@ impl Feeder {
     }
 }
 
-pub(crate) fn is_led_here(client: &Client, partition: &PartitionId) -> bool {
-    let address = address::<Partition>(partition);
+pub(crate) fn is_led_here(client: &Client, partition: &QueuePartitionId) -> bool {
+    let address = address::<QueuePartition>(partition);
     let shard = client.router().roster().shard_for(&address);
     shard.is_ok_and(|it| client.router().hosted(it).is_some_and(|it| it.inbox.is_some()))
 }
@@ -201,8 +201,8 @@ struct JobSpan {
 
 impl JobSpan {
     /// Starts the span at the time when the job was enqueued.
-    fn begin(client: &Client, partition: &PartitionId, job: &TakenJob) -> Self {
-        let shard = client.router().roster().shard_for(&address::<Partition>(partition));
+    fn begin(client: &Client, partition: &QueuePartitionId, job: &TakenJob) -> Self {
+        let shard = client.router().roster().shard_for(&address::<QueuePartition>(partition));
         let cause = shard.ok().and_then(|it| client.tracer().cause_at(it, job.enqueued_at));
         let span = cause.map(|trace| {
             let name = format!("job {}", partition.queue().name());

@@ -7,5 +7,5 @@ pub mod probe;
 pub mod survey;
 pub mod worker;
 
-pub use pool::Pool;
+pub use pool::WorkerPool;
 pub use worker::{Failure, Job, JobHandle, Worker, run_bulk};

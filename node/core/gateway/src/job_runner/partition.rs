@@ -7,14 +7,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::jobs::api::{
-    Ending, Extend, Extension, Finish, FinishedJob, JobId, Lease, LeaseState, Partition,
-    PartitionId, Progress, QueueEvent,
+    Ending, Extend, Finish, FinishedJob, JobId, JobLease, LeaseExtension, LeaseState, Progress,
+    QueueEvent, QueuePartition, QueuePartitionId,
 };
-use base::jobs::partition::Events;
+use base::jobs::partition::JobQueueEvents;
 use cluster::stream::StreamId;
 use entity::{Data, Stream};
 use runtime::client::{Client, address};
-use runtime::follow::Event;
+use runtime::follow::StreamReaderEvent;
 use tasks::{Moment, Shared};
 use tokio::sync::{Notify, oneshot};
 use tokio::task::AbortHandle;
@@ -24,7 +24,7 @@ pub(crate) const LEASE_SECONDS: u32 = 10;
 
 /// The pool's state of one partition.
 pub(crate) struct PartitionState {
-    pub(crate) id: PartitionId,
+    pub(crate) id: QueuePartitionId,
     /// The partition may have ready jobs.
     pub(crate) is_ready: AtomicBool,
     /// Jobs are being taken.
@@ -38,7 +38,7 @@ pub(crate) struct PartitionState {
 
 #[derive(Default)]
 struct PartitionJobs {
-    running: BTreeMap<Lease, LeasedJobTask>,
+    running: BTreeMap<JobLease, LeasedJobTask>,
     finished: Vec<FinishedJob>,
     /// Whether a report of finished jobs is in flight.
     is_reporting: bool,
@@ -58,7 +58,7 @@ struct LeasedJobTask {
 }
 
 impl PartitionState {
-    pub(crate) fn new(id: PartitionId) -> Self {
+    pub(crate) fn new(id: QueuePartitionId) -> Self {
         Self {
             id,
             is_ready: AtomicBool::new(true),
@@ -76,7 +76,7 @@ impl PartitionState {
     }
 
     /// Registers a started job, with the checkpoint of an earlier attempt.
-    pub(crate) fn begin(&self, lease: Lease, checkpoint: Option<String>, now: Moment) {
+    pub(crate) fn begin(&self, lease: JobLease, checkpoint: Option<String>, now: Moment) {
         self.jobs.with(|jobs| {
             jobs.held.get_or_insert(now);
             jobs.running.insert(lease, LeasedJobTask { checkpoint, ..LeasedJobTask::default() });
@@ -84,7 +84,7 @@ impl PartitionState {
     }
 
     /// The task of a job, to be aborted when its lease is lost. It may have ended already.
-    pub(crate) fn attach(&self, lease: Lease, task: AbortHandle) {
+    pub(crate) fn attach(&self, lease: JobLease, task: AbortHandle) {
         self.jobs.with(|jobs| {
             if let Some(running) = jobs.running.get_mut(&lease) {
                 running.task = Some(task);
@@ -92,13 +92,13 @@ impl PartitionState {
         });
     }
 
-    pub(crate) fn end(&self, lease: Lease, ending: Ending) {
+    pub(crate) fn end(&self, lease: JobLease, ending: Ending) {
         self.jobs.with(|jobs| jobs.end(lease, ending));
         self.reports.notify_one();
     }
 
     /// Queues a checkpoint. The receiver resolves once the partition has stored it, and closes if the lease ends.
-    pub(crate) fn save(&self, lease: Lease, checkpoint: String) -> oneshot::Receiver<()> {
+    pub(crate) fn save(&self, lease: JobLease, checkpoint: String) -> oneshot::Receiver<()> {
         let (sender, saved) = oneshot::channel();
         self.jobs.with(|jobs| {
             if let Some(running) = jobs.running.get_mut(&lease) {
@@ -112,7 +112,7 @@ impl PartitionState {
     }
 
     /// Notes the progress of a job. The next extension reports it.
-    pub(crate) fn progress(&self, lease: Lease, progress: Progress) {
+    pub(crate) fn progress(&self, lease: JobLease, progress: Progress) {
         self.jobs.with(|jobs| {
             if let Some(running) = jobs.running.get_mut(&lease) {
                 running.progress = Some(progress);
@@ -135,22 +135,22 @@ impl PartitionState {
 
     /// The lease extensions to send: for all leases, or for those with updates. Each comes with the length of the
     /// checkpoint that the partition writes with it.
-    pub(crate) fn extensions(&self, is_due: bool) -> Vec<(usize, Extension)> {
+    pub(crate) fn extensions(&self, is_due: bool) -> Vec<(usize, LeaseExtension)> {
         self.jobs.with(|jobs| {
             let wanted = jobs.running.iter_mut().filter(|(_, it)| is_due || it.is_new);
-            let extension = |(lease, running): (&Lease, &mut LeasedJobTask)| {
+            let extension = |(lease, running): (&JobLease, &mut LeasedJobTask)| {
                 let checkpoint = running.checkpoint.clone().filter(|_| running.is_new);
                 running.is_new = false;
                 let (lease, progress) = (*lease, running.progress.take());
                 let bytes = running.checkpoint.as_ref().map_or(0, String::len);
-                (bytes, Extension { lease, seconds: LEASE_SECONDS, checkpoint, progress })
+                (bytes, LeaseExtension { lease, seconds: LEASE_SECONDS, checkpoint, progress })
             };
             wanted.map(extension).collect()
         })
     }
 
     /// Requeues extensions that got no answer.
-    pub(crate) fn resend(&self, extensions: &[Extension]) {
+    pub(crate) fn resend(&self, extensions: &[LeaseExtension]) {
         self.jobs.with(|jobs| {
             for it in extensions {
                 if let Some(running) = jobs.running.get_mut(&it.lease) {
@@ -161,7 +161,12 @@ impl PartitionState {
     }
 
     /// Records the results of extensions that were requested at `asked`.
-    pub(crate) fn extended(&self, extensions: &[Extension], states: &[LeaseState], asked: Moment) {
+    pub(crate) fn extended(
+        &self,
+        extensions: &[LeaseExtension],
+        states: &[LeaseState],
+        asked: Moment,
+    ) {
         self.jobs.with(|jobs| {
             jobs.held = Some(asked);
             for (it, state) in extensions.iter().zip(states) {
@@ -231,7 +236,7 @@ impl PartitionState {
 }
 
 impl PartitionJobs {
-    fn end(&mut self, lease: Lease, ending: Ending) {
+    fn end(&mut self, lease: JobLease, ending: Ending) {
         // A stopped job is no longer tracked, and was already reported if necessary.
         if let Some(running) = self.running.remove(&lease) {
             let checkpoint = running.checkpoint.filter(|_| running.is_new);
@@ -240,7 +245,7 @@ impl PartitionJobs {
     }
 
     /// Aborts the task of a job, and reports `ending`. Pass `None` if the lease has ended: nothing is reported then.
-    fn stop(&mut self, lease: Lease, ending: Option<Ending>) {
+    fn stop(&mut self, lease: JobLease, ending: Option<Ending>) {
         let Some(running) = self.running.get(&lease) else { return };
         if let Some(task) = &running.task {
             task.abort();
@@ -258,19 +263,20 @@ const RETRY: Duration = Duration::from_millis(200);
 /// Follows the events of a partition, so that the pool need not poll. Never returns.
 pub(crate) async fn listen(client: Client, partition: Arc<PartitionState>) -> Result<(), String> {
     let context = client.router().peers().context().clone();
-    let stream = StreamId { entity: address::<Partition>(&partition.id), stream: Events::TAG };
+    let stream =
+        StreamId { entity: address::<QueuePartition>(&partition.id), stream: JobQueueEvents::TAG };
     loop {
         // Subscribing fails until the node has the cluster metadata.
         if let Ok(mut events) = client.follower().read_in_background(&stream) {
             while let Some(event) = events.recv().await {
                 match event {
-                    Event::Item(_, item) => match QueueEvent::decode(&item) {
+                    StreamReaderEvent::Item(_, item) => match QueueEvent::decode(&item) {
                         Ok(QueueEvent::Cancelled(job)) => partition.cancel(job),
                         Ok(QueueEvent::Ready) | Err(_) => partition.wake(),
                     },
                     // A missed item may have announced jobs.
-                    Event::Begin(_) | Event::Gap(_) => partition.wake(),
-                    Event::Silence => {}
+                    StreamReaderEvent::Begin(_) | StreamReaderEvent::Gap(_) => partition.wake(),
+                    StreamReaderEvent::Silence => {}
                 }
             }
         }
@@ -370,7 +376,7 @@ fn batches<T>(reports: Vec<T>, text_bytes: impl Fn(&T) -> usize) -> Vec<Vec<T>> 
     batches
 }
 
-async fn extend(client: &Client, partition: &PartitionState, extensions: &[Extension]) {
+async fn extend(client: &Client, partition: &PartitionState, extensions: &[LeaseExtension]) {
     let asked = client.router().peers().context().now();
     match client.context().try_call(&partition.id, &Extend { leases: extensions.to_vec() }).await {
         Ok(Ok(states)) => partition.extended(extensions, &states.leases, asked),

@@ -11,13 +11,13 @@ use base::jobs::api::{
 };
 use runtime::client::Client;
 use runtime::router::Router;
-use runtime::supervisor::{Child, Supervisor};
+use runtime::supervisor::{SupervisedTaskSpec, Supervisor};
 use tasks::NodeContext;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
-use crate::job_runner::feeder::{Feeder, is_led_here};
+use crate::job_runner::feeder::{JobFeeder, is_led_here};
 use crate::job_runner::partition::{PartitionState, listen, report};
 use crate::job_runner::worker::Worker;
 
@@ -35,7 +35,7 @@ const PERIOD: Duration = Duration::from_millis(10);
 
 const RETRY: Duration = Duration::from_secs(1);
 
-pub struct Pool {
+pub struct WorkerPool {
     intake: IntakeState,
     threads: Runtime,
     supervisor: Supervisor,
@@ -53,7 +53,7 @@ struct IntakeState {
     is_final: Arc<AtomicBool>,
 }
 
-impl Pool {
+impl WorkerPool {
     /// Starts the workers of a node. Fails if their threads cannot be spawned.
     pub fn start(client: &Client, workers: Vec<Worker>) -> io::Result<Self> {
         let threads = Builder::new_multi_thread()
@@ -68,7 +68,7 @@ impl Pool {
         for worker in workers.into_iter().map(Arc::new) {
             let capacity = Arc::new(Semaphore::new(worker.at_once as usize));
             let configured = watch::Sender::new(None);
-            feeders.extend(worker.queue.partitions().map(|partition| Feeder {
+            feeders.extend(worker.queue.partitions().map(|partition| JobFeeder {
                 client: client.clone(),
                 worker: Arc::clone(&worker),
                 partition: Arc::new(PartitionState::new(partition)),
@@ -84,7 +84,9 @@ impl Pool {
         let mut children = supervise(client, feeders, me);
         let (supervisor, name) = (client.supervisor().clone(), format!("jobs.drain {}", me.life));
         let (following, router) = (intake.clone(), client.router().clone());
-        supervisor.run(Child::transient(&name, move || following.clone().follow(router.clone())));
+        supervisor.run(SupervisedTaskSpec::transient(&name, move || {
+            following.clone().follow(router.clone())
+        }));
         children.push(name);
         Ok(Self { intake, threads, supervisor, children })
     }
@@ -140,14 +142,14 @@ impl IntakeState {
     }
 }
 
-impl fmt::Debug for Pool {
+impl fmt::Debug for WorkerPool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Pool(..)")
     }
 }
 
 /// Runs all parts of the pool, each restarted by itself when it fails. Returns their names.
-fn supervise(client: &Client, feeders: Vec<Feeder>, me: WorkerId) -> Vec<String> {
+fn supervise(client: &Client, feeders: Vec<JobFeeder>, me: WorkerId) -> Vec<String> {
     let mut names = Vec::new();
     let mut name = |task: &str, subject: &dyn fmt::Display| {
         let name = format!("jobs.{task} {subject}");
@@ -161,27 +163,27 @@ fn supervise(client: &Client, feeders: Vec<Feeder>, me: WorkerId) -> Vec<String>
         if id.number() == 0 {
             let first = feeder.clone();
             let work = move || configure(first.clone());
-            top.run(Child::transient(name("configure", &id.queue()), work));
+            top.run(SupervisedTaskSpec::transient(name("configure", &id.queue()), work));
         }
         let (to, of) = (client.clone(), Arc::clone(&partition));
         let work = move || report(to.clone(), Arc::clone(&of));
-        top.run(Child::transient(name("report", &id), work));
+        top.run(SupervisedTaskSpec::transient(name("report", &id), work));
         let to = client.clone();
         let work = move || listen(to.clone(), Arc::clone(&partition));
-        top.run(Child::transient(name("listen", &id), work));
-        top.run(Child::transient(name("feed", &id), move || feeder.clone().feed()));
+        top.run(SupervisedTaskSpec::transient(name("listen", &id), work));
+        top.run(SupervisedTaskSpec::transient(name("feed", &id), move || feeder.clone().feed()));
     }
     // The first partition distinguishes this pool from others on the node.
     if let Some(first) = partitions.first().map(|it| it.id.clone()) {
         let to = client.clone();
         let work = move || release(to.clone(), partitions.clone(), me);
-        top.run(Child::transient(name("release", &first), work));
+        top.run(SupervisedTaskSpec::transient(name("release", &first), work));
     }
     names
 }
 
 /// Gives a queue the settings of its worker.
-async fn configure(Feeder { client, worker, configured, .. }: Feeder) -> Result<(), String> {
+async fn configure(JobFeeder { client, worker, configured, .. }: JobFeeder) -> Result<(), String> {
     let (cx, owner, queue) = (client.context(), QueueOwnerId::SYSTEM, worker.queue.clone());
     let (settings, labels) = (worker.settings.clone(), Vec::new());
     loop {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use base::jobs::api::{
-    Backoff, ENQUEUED_MAX, Ending, Enqueue, Finish, FinishedJob, JobId, NewJob, PartitionId,
-    QueueId, QueueSettings, Take, TakenJob,
+    ENQUEUED_MAX, Ending, Enqueue, Finish, FinishedJob, JobBackoff, JobId, NewJob, QueueId,
+    QueuePartitionId, QueueSettings, Take, TakenJob,
 };
 use entity::{Id, data};
 use futures::future::{try_join, try_join_all};
@@ -52,7 +52,7 @@ pub struct ProbeCheckpoint {
 }
 
 pub fn worker() -> Worker {
-    let backoff = Backoff { first_seconds: 1, max_seconds: 60 };
+    let backoff = JobBackoff { first_seconds: 1, max_seconds: 60 };
     let settings = QueueSettings { backoff, ..QueueSettings::default() };
     Worker { settings, at_once: AT_ONCE, ..Worker::new(QueueId::system(QUEUE), run) }
 }
@@ -120,7 +120,7 @@ pub(crate) async fn fill(
 ) -> Result<(), Failure> {
     let batches = (0..count.div_ceil(FILLED_AT_ONCE)).flat_map(|it| {
         let from = it * FILLED_AT_ONCE;
-        let mut partitions: BTreeMap<PartitionId, Vec<NewJob>> = BTreeMap::new();
+        let mut partitions: BTreeMap<QueuePartitionId, Vec<NewJob>> = BTreeMap::new();
         for number in from + 1..=count.min(from + FILLED_AT_ONCE) {
             let job = job(first, number);
             partitions.entry(job.partition(queue)).or_default().push(job);
@@ -143,7 +143,7 @@ pub(crate) async fn pass(
     first: JobId,
     count: u64,
 ) -> Result<(), Failure> {
-    let mut counts: BTreeMap<PartitionId, u64> = BTreeMap::new();
+    let mut counts: BTreeMap<QueuePartitionId, u64> = BTreeMap::new();
     for number in 1..=count {
         *counts.entry(job(first, number).partition(queue)).or_default() += 1;
     }
@@ -151,7 +151,7 @@ pub(crate) async fn pass(
     try_join(enqueue(client, queue, first, count), finished).await.map(drop)
 }
 
-async fn finish(client: &Client, partition: PartitionId, count: u64) -> Result<(), Failure> {
+async fn finish(client: &Client, partition: QueuePartitionId, count: u64) -> Result<(), Failure> {
     let (cx, mut left) = (client.context(), count);
     while left > 0 {
         let limit = u32::try_from(left).unwrap_or(u32::MAX).min(TAKEN_AT_ONCE);
@@ -174,6 +174,6 @@ fn job(first: JobId, number: u64) -> NewJob {
     NewJob::new(JobId(Id(first.0.0.wrapping_add(number.into()))), &ProbeJob::default())
 }
 
-async fn send(client: &Client, to: PartitionId, jobs: Vec<NewJob>) -> Result<(), Failure> {
+async fn send(client: &Client, to: QueuePartitionId, jobs: Vec<NewJob>) -> Result<(), Failure> {
     client.context().call(&to, &Enqueue { jobs }).await.map(drop).map_err(Failure::retry)
 }

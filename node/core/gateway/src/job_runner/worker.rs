@@ -7,12 +7,12 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use base::jobs::api::{
-    CHECKPOINT_BYTES_MAX, JobId, Lease, Progress, QueueId, QueueSettings, TakenJob,
+    CHECKPOINT_BYTES_MAX, JobId, JobLease, Progress, QueueId, QueueSettings, TakenJob,
 };
 use runtime::client::Client;
-use runtime::costs::Class;
+use runtime::costs::WorkClass;
 use serde_json::Error;
-use tasks::{Offload, Priority};
+use tasks::{BlockingPool, ThreadPriority};
 
 use crate::job_runner::partition::PartitionState;
 
@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_hours(1);
 /// Default number of concurrent jobs of a queue on one node.
 const AT_ONCE: u32 = 16;
 
-type Run = dyn Fn(Job, JobHandle) -> Pin<Box<dyn Future<Output = Result<(), Failure>> + Send>>
+type JobHandlerFn = dyn Fn(Job, JobHandle) -> Pin<Box<dyn Future<Output = Result<(), Failure>> + Send>>
     + Send
     + Sync;
 
@@ -35,7 +35,7 @@ pub struct Worker {
     pub at_once: u32,
     /// How long a job may run.
     pub timeout: Duration,
-    pub(crate) run: Arc<Run>,
+    pub(crate) run: Arc<JobHandlerFn>,
 }
 
 impl Worker {
@@ -116,7 +116,7 @@ impl<E: std::error::Error> From<E> for Failure {
 #[derive(Clone)]
 pub struct JobHandle {
     pub(crate) partition: Arc<PartitionState>,
-    pub(crate) lease: Lease,
+    pub(crate) lease: JobLease,
     pub(crate) client: Client,
 }
 
@@ -162,10 +162,10 @@ impl fmt::Debug for JobHandle {
 /// Most computations of a process at once. Bounds their memory.
 const THREADS_MAX: usize = 4;
 
-static THREADS: LazyLock<Offload> =
-    LazyLock::new(|| Offload::pool("bulk", THREADS_MAX, Priority::Bulk));
+static THREADS: LazyLock<BlockingPool> =
+    LazyLock::new(|| BlockingPool::pool("bulk", THREADS_MAX, ThreadPriority::Bulk));
 
-/// Runs a computation at [`Priority::Bulk`], and records its wait for a thread. Processes that it starts inherit the
+/// Runs a computation at [`ThreadPriority::Bulk`], and records its wait for a thread. Processes that it starts inherit the
 /// priority. Fails if the work panics.
 pub async fn run_bulk<T: Send + 'static>(
     client: &Client,
@@ -175,7 +175,7 @@ pub async fn run_bulk<T: Send + 'static>(
     let (costs, queued_at) = (Arc::clone(client.node().costs()), context.now());
     let timed = move || {
         let now = context.now();
-        costs.note_wait(now, Class::Bulk, now - queued_at);
+        costs.note_wait(now, WorkClass::Bulk, now - queued_at);
         work()
     };
     THREADS.run(timed).await

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use base::accounts::api::Digest;
+use base::accounts::api::TokenDigest;
 use base::api_keys::api::{
     API_KEY_PREFIX, ApiKey, ApiKeyError, FindApiKey, Keyring, KeyringChanges, KeyringId,
     NoteKeyUses, ReadScopedKeys, ReadSigningSecret, ScopedKey, ScopedKeys, USES_MAX, is_copied,
@@ -20,11 +20,11 @@ use entity::digest::sha256;
 use entity::{Data, Id, Problem, Refusal, Release, Stream, Time};
 use futures::future::BoxFuture;
 use runtime::client::{Client, address};
-use tasks::{Offload, Shared};
+use tasks::{BlockingPool, Shared};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use crate::changes::{Loaded, on_change};
+use crate::changes::{StateLoadOutcome, on_change};
 use crate::problem::{NOT_READY, TOKEN_EXPIRED, TOKEN_INVALID};
 
 /// Timeout for reading the keyring.
@@ -43,7 +43,7 @@ pub struct KeyCache {
     pub(super) known: watch::Sender<KeyCacheState>,
     /// Last-use times that are not yet reported to the keyring.
     pub(super) uses: Arc<Shared<BTreeMap<Id, Time>>>,
-    pub(super) old: Arc<OnceLock<Box<dyn OldKeys>>>,
+    pub(super) old: Arc<OnceLock<Box<dyn LegacyKeySource>>>,
 }
 
 #[derive(Debug, Default)]
@@ -68,7 +68,7 @@ impl KeyCache {
     }
 
     /// Accepts these keys too, in all clones.
-    pub fn accept(&self, old: impl OldKeys + 'static) {
+    pub fn accept(&self, old: impl LegacyKeySource + 'static) {
         self.old.get_or_init(|| Box::new(old));
     }
 
@@ -81,7 +81,7 @@ impl KeyCache {
     pub async fn verify(&self, secret: &str) -> Result<ApiKey, Problem> {
         let found = if let Some(id) = key_id(secret).filter(|_| is_copied(secret)) {
             let ScopedKey { key, digest } = self.get(id).await?;
-            digest.is(&Digest(sha256(secret.as_bytes()))).then_some(key)
+            digest.is(&TokenDigest(sha256(secret.as_bytes()))).then_some(key)
         } else {
             Box::pin(self.look_up(secret)).await?
         };
@@ -147,7 +147,7 @@ impl KeyCache {
 
     async fn look_up(&self, secret: &str) -> Result<Option<ApiKey>, Problem> {
         if secret.starts_with(API_KEY_PREFIX) {
-            let find = FindApiKey(Digest(sha256(secret.as_bytes())));
+            let find = FindApiKey(TokenDigest(sha256(secret.as_bytes())));
             let cx = self.client.context();
             if let Ok(key) = cx.ask_recent_as_caller(KeyringId::ONLY, find).await? {
                 return Ok(Some(if key_id(secret).is_some() { key } else { key.into_scoped() }));
@@ -223,16 +223,18 @@ impl KeyCache {
     }
 
     /// Follows the keyring, reports the uses of keys, and keeps a file for a restart without a quorum.
-    pub(super) async fn maintain(self, path: PathBuf, offload: Offload) {
+    pub(super) async fn maintain(self, path: PathBuf, offload: BlockingPool) {
         let entity = address::<Keyring>(&KeyringId::ONLY);
         let stream = StreamId { entity, stream: KeyringChanges::TAG };
-        let load = || async { if self.reload().await { Loaded::Whole } else { Loaded::Failed } };
+        let load = || async {
+            if self.reload().await { StateLoadOutcome::Whole } else { StateLoadOutcome::Failed }
+        };
         let following = on_change(&self.client, stream, load);
         futures::future::join3(following, self.keep_file(&path, &offload), self.report_uses())
             .await;
     }
 
-    async fn keep_file(&self, path: &Path, offload: &Offload) {
+    async fn keep_file(&self, path: &Path, offload: &BlockingPool) {
         loop {
             let (changed, all) = (self.changed(), self.known.borrow().all.clone());
             let file = path.to_owned();
@@ -284,7 +286,7 @@ fn replace(path: &Path, all: &ScopedKeys) -> io::Result<()> {
 
 /// Legacy keys, which stores and the warehouse hold until a migration moves them into the keyring. The gateway
 /// knows neither service.
-pub trait OldKeys: Debug + Send + Sync {
+pub trait LegacyKeySource: Debug + Send + Sync {
     /// The key of a secret, whether it was moved or not.
     fn find<'a>(&'a self, secret: &'a str) -> BoxFuture<'a, Result<Option<ApiKey>, Problem>>;
 

@@ -8,7 +8,7 @@ pub use base::api_keys::api::{
     API_KEY_HEADER, API_SCOPE, ApiKey, ApiKeyError, CAPTURE_SCOPE, find_api_key, is_copied, is_key,
     key_id,
 };
-pub use cache::{KeyCache, OldKeys};
-pub use routes::Keys;
+pub use cache::{KeyCache, LegacyKeySource};
+pub use routes::ApiKeysPart;
 pub(crate) use scopes::{ScopeDeclarations, check_key};
 pub use scopes::{ScopeForm, scope_missing};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use axum::response::Response;
 use base::api_keys::api::{
-    ApiKey, CAPTURE_SCOPE, ClientKey, CreateKey, DeleteApiKey, KeyringError, KeyringId,
+    ApiKey, CAPTURE_SCOPE, ClientKeyRecord, CreateKey, DeleteApiKey, KeyringError, KeyringId,
     ListApiKeys, ListClientKeys, ReadKeyUses, ReadScopedKeys,
 };
 use base::page::PageLimit;
@@ -20,11 +20,11 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::{KeyCache, ScopeDeclarations};
-use crate::action::{Action, Invocation, Nothing};
+use crate::action::{ActionInvocation, ActionSpec, EmptyBody};
 use crate::adapter::AdapterRequest;
 use crate::admission::Pass;
 use crate::audit::OPERATOR_TOKEN;
-use crate::page::Page;
+use crate::page::PageSpec;
 use crate::paging::{PageSelection, own_parameters};
 use crate::part::{Mount, OpenError, Part};
 use crate::problem::{DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND, TIMEOUT};
@@ -63,8 +63,13 @@ struct ScopeView {
 
 pub(super) fn add(node: &mut Mount<'_>) {
     let bytes_max = node.gateway.body_bytes_max;
-    let action =
-        |name, method, path, summary, problems| Action { name, method, path, summary, problems };
+    let action = |name, method, path, summary, problems| ActionSpec {
+        name,
+        method,
+        path,
+        summary,
+        problems,
+    };
     let problems = [KeyringError::PROBLEMS, &[OUTLIVES, SCOPE_UNKNOWN]].concat();
     let summary = "Creates a key. Its secret is shown only in this reply, and in a repeat with the same `Idempotency-Key`.";
     node.add_action(&action("CreateKey", Post, KEYS, summary, &problems[..]), bytes_max, create);
@@ -74,9 +79,11 @@ pub(super) fn add(node: &mut Mount<'_>) {
     );
     node.add_action(&action("RevokeKey", Delete, path, summary, &[KEY_UNKNOWN]), bytes_max, revoke);
     let (path, summary) = ("/v2/operator/whoami", "Shows the key of the request.");
-    node.add_action(&action("ReadOwnKey", Get, path, summary, &[]), bytes_max, |it, Nothing {}| {
-        std::future::ready(Ok(own_key(it.pass.key().cloned())))
-    });
+    node.add_action(
+        &action("ReadOwnKey", Get, path, summary, &[]),
+        bytes_max,
+        |it, EmptyBody {}| std::future::ready(Ok(own_key(it.pass.key().cloned()))),
+    );
     add_lists(node);
 
     let changes = Permission::ALL.naming(&["key/id", "name", "scopes", "expires_at"]);
@@ -85,22 +92,26 @@ pub(super) fn add(node: &mut Mount<'_>) {
 }
 
 fn add_lists(node: &mut Mount<'_>) {
-    let key_list = Page {
+    let key_list = PageSpec {
         access: Access::Operator,
         schema: node.description.schema::<KeyPage>(),
         problems: &[DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND, TIMEOUT],
-        ..Page::json("ListKeyring", KEYS, "Lists the keys, but not those that users create.")
+        ..PageSpec::json("ListKeyring", KEYS, "Lists the keys, but not those that users create.")
     };
     node.add_page(&key_list, |request, pass| list(request, pass.expect("it is for operators")));
     key_list.outline(own_parameters()).add(&mut node.description, "get", KEYS);
 
     let items = node.description.schema::<Vec<ScopeView>>();
-    let scope_list = Page {
+    let scope_list = PageSpec {
         access: Access::Operator,
         schema: json!({ "type": "object", "required": ["items"], "properties": { "items": items } }),
         problems: &[NOT_FOUND, TIMEOUT],
         list: Some("items"),
-        ..Page::json("ListScopes", "/v2/operator/scopes", "Lists the scopes that a key can have.")
+        ..PageSpec::json(
+            "ListScopes",
+            "/v2/operator/scopes",
+            "Lists the scopes that a key can have.",
+        )
     };
     node.page(&scope_list, async |request: AdapterRequest| {
         let scopes = scopes(request.gateway.declarations());
@@ -108,8 +119,8 @@ fn add_lists(node: &mut Mount<'_>) {
     });
 }
 
-async fn create(invocation: Invocation, create: CreateKey) -> Result<CreatedKey, Problem> {
-    let Invocation { request: AdapterRequest { gateway, .. }, pass, .. } = invocation;
+async fn create(invocation: ActionInvocation, create: CreateKey) -> Result<CreatedKey, Problem> {
+    let ActionInvocation { request: AdapterRequest { gateway, .. }, pass, .. } = invocation;
     let declared = gateway.declarations();
     let form = |scope: &str| declared.forms.iter().find(|it| (it.fits)(scope));
     let signs = |scope: &str| form(scope).is_some_and(|it| it.signs);
@@ -140,8 +151,9 @@ async fn create(invocation: Invocation, create: CreateKey) -> Result<CreatedKey,
     Ok(CreatedKey { key: ListedKey::of(KeyKind::Keyring, key, creator), secret })
 }
 
-async fn revoke(invocation: Invocation, _: Nothing) -> Result<ListedKey, Problem> {
-    let Invocation { request: AdapterRequest { gateway, .. }, pass, parameter, .. } = invocation;
+async fn revoke(invocation: ActionInvocation, _: EmptyBody) -> Result<ListedKey, Problem> {
+    let ActionInvocation { request: AdapterRequest { gateway, .. }, pass, parameter, .. } =
+        invocation;
     let unknown = || KEY_UNKNOWN.because("No key has this id. `roost keys list` lists them.");
     let id = parameter.parse().ok().ok_or_else(unknown)?;
     let start = (id, PageLimit::try_from(1).expect("a page may have one item"));
@@ -291,7 +303,7 @@ async fn of_keyring(
         let creator = creators.get(&it.key.id).copied();
         ListedKey::of(KeyKind::Keyring, it.key, creator)
     });
-    let client = |ClientKey { key, creator, is_adopted, .. }| {
+    let client = |ClientKeyRecord { key, creator, is_adopted, .. }| {
         if is_adopted { ListedKey::old(key) } else { ListedKey::of(KeyKind::Keyring, key, creator) }
     };
     let of_plain = |key: ApiKey| ListedKey::of(KeyKind::ApiKey, key.into_scoped(), None);
@@ -301,9 +313,9 @@ async fn of_keyring(
 
 /// The keyring and the audit log on a node.
 #[derive(Debug)]
-pub struct Keys;
+pub struct ApiKeysPart;
 
-impl Part for Keys {
+impl Part for ApiKeysPart {
     fn read(_: &Config) -> Result<Self, SettingError> {
         Ok(Self)
     }

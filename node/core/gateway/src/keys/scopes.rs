@@ -12,9 +12,9 @@ use tokio::time::timeout_at;
 
 use super::ApiKey;
 use crate::Gateway;
-use crate::admission::{Credentials, Entry, Target};
+use crate::admission::{AdmissionRequest, Credentials, LimitTarget};
 use crate::endpoint::Endpoint;
-use crate::openapi::Description;
+use crate::openapi::OpenApiBuilder;
 use crate::outline::scopes_of;
 use crate::part::Mount;
 use crate::problem::{SCOPE_MISSING, late};
@@ -77,7 +77,7 @@ impl ScopeDeclarations {
     pub(crate) fn complete(
         &mut self,
         endpoints: &BTreeMap<String, Arc<Endpoint>>,
-        description: &mut Description,
+        description: &mut OpenApiBuilder,
     ) {
         for (name, endpoint) in endpoints {
             if let Some(permission) = endpoint.route.permission {
@@ -94,7 +94,7 @@ impl ScopeDeclarations {
     }
 
     /// The permission that is declared for a request.
-    pub(crate) fn permission(&self, target: Target<'_>) -> Option<Permission> {
+    pub(crate) fn permission(&self, target: LimitTarget<'_>) -> Option<Permission> {
         let path = target.path.strip_suffix('/').unwrap_or(target.path).replace("{*", "{");
         self.permissions.get(&path)?.get(target.method).copied()
     }
@@ -139,7 +139,7 @@ pub fn scope_missing(permission: &Permission) -> Problem {
 
 type KeyVerifyFuture = BoxFuture<'static, Result<Caller, Problem>>;
 
-type KeyVerifyFn = dyn Fn(&str, Target<'_>) -> Option<KeyVerifyFuture> + Send + Sync;
+type KeyVerifyFn = dyn Fn(&str, LimitTarget<'_>) -> Option<KeyVerifyFuture> + Send + Sync;
 
 /// The verifier of one part.
 pub(crate) struct AccountKeys(Box<KeyVerifyFn>);
@@ -149,7 +149,7 @@ impl Mount<'_> {
     /// key does not allow.
     pub fn account_keys(
         &mut self,
-        verify: impl Fn(&str, Target<'_>) -> Option<KeyVerifyFuture> + Send + Sync + 'static,
+        verify: impl Fn(&str, LimitTarget<'_>) -> Option<KeyVerifyFuture> + Send + Sync + 'static,
     ) {
         self.declarations.account_keys.push(AccountKeys(Box::new(verify)));
     }
@@ -159,7 +159,7 @@ impl Gateway {
     /// Finds the caller of a request to a route, and checks its access.
     pub(crate) async fn authorize_route(
         &self,
-        entry: Entry<'_>,
+        entry: AdmissionRequest<'_>,
         headers: &HeaderMap,
     ) -> Result<Caller, Problem> {
         if let Some(user) = &entry.visitor.acts_for {

@@ -14,18 +14,18 @@ use entity::{Id, Time};
 use tasks::Shared;
 
 use super::rules::CompiledRule;
-use crate::admission::Target;
+use crate::admission::LimitTarget;
 use crate::authentication::bearer_text;
 use crate::cookie;
 use crate::delegation::named_user;
-use crate::peer::Peer;
+use crate::peer::ForwardedClient;
 
 /// Path of the route that registers accounts.
 const REGISTRATION: &str = "/v2/accounts";
 
 /// Client of a request or of a WebSocket connection.
 #[derive(Clone, Debug)]
-pub struct Visitor {
+pub struct RequestClient {
     pub(crate) address: IpAddr,
     pub(crate) is_relayed: bool,
     pub(crate) is_secure: bool,
@@ -38,13 +38,13 @@ pub struct Visitor {
 /// The attributes of a request that are known so far.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LimitedRequest<'a> {
-    pub(super) target: Target<'a>,
+    pub(super) target: LimitTarget<'a>,
     pub(super) account: Option<Id>,
 }
 
-impl Visitor {
+impl RequestClient {
     /// The client that has sent these headers from an address.
-    pub(crate) fn new(peer: &Peer, headers: &HeaderMap) -> Self {
+    pub(crate) fn new(peer: &ForwardedClient, headers: &HeaderMap) -> Self {
         let token = bearer_text(headers).ok().flatten().or_else(|| cookie::token(headers));
         Self {
             token: token.map(Into::into),
@@ -66,15 +66,15 @@ impl Visitor {
         }
     }
 
-    /// As [`Visitor::of_socket`], for a connection that began with an HTTP request.
-    pub fn of_peer(peer: &Peer) -> Self {
-        let Peer { address, is_secure, is_relayed, .. } = *peer;
+    /// As [`RequestClient::of_socket`], for a connection that began with an HTTP request.
+    pub fn of_peer(peer: &ForwardedClient) -> Self {
+        let ForwardedClient { address, is_secure, is_relayed, .. } = *peer;
         Self { is_relayed, is_secure, ..Self::of_socket(address) }
     }
 
     /// Whether the exempt networks of rules apply to a request. A registration that a proxy on this machine forwards is
     /// never exempt: otherwise a proxy that is missing in `trusted_proxies` would turn the limit off.
-    pub(super) fn may_be_exempt(&self, target: Target<'_>) -> bool {
+    pub(super) fn may_be_exempt(&self, target: LimitTarget<'_>) -> bool {
         !(self.is_relayed && self.address.is_loopback() && target.path == REGISTRATION)
     }
 
@@ -96,7 +96,7 @@ impl Visitor {
 
 impl LimitedRequest<'_> {
     /// The request's counter under a rule; `None` if it lacks an attribute by which the rule counts.
-    pub(super) fn counter(&self, visitor: &Visitor, rule: &SetLimit) -> Option<CounterId> {
+    pub(super) fn counter(&self, visitor: &RequestClient, rule: &SetLimit) -> Option<CounterId> {
         let mut subject = Vec::with_capacity(192);
         add(&mut subject, rule.name.as_str().as_bytes());
         for part in &rule.by {
@@ -241,12 +241,12 @@ mod tests {
             serde_json::from_str::<SetLimit>(&text).expect("a rule")
         };
         let visitor = |address: &str, token: &str| {
-            let mut visitor = Visitor::of_socket(address.parse().expect("an address"));
+            let mut visitor = RequestClient::of_socket(address.parse().expect("an address"));
             visitor.identify(token);
             visitor
         };
         let asked = |path, account: u128, handle| LimitedRequest {
-            target: Target { method: "GET", path, handle },
+            target: LimitTarget { method: "GET", path, handle },
             account: Some(Id(account)).filter(|it| it.0 > 0),
         };
         let all = [

@@ -15,11 +15,11 @@ use runtime::client::Client;
 use tasks::{Moment, Shared};
 use tokio::time::sleep;
 
-use super::client::{LimitedRequest, QuotaStatus, Visitor, seconds};
-use super::rules::{ActiveRules, Alias, CompiledRule, FREE, counters};
+use super::client::{LimitedRequest, QuotaStatus, RequestClient, seconds};
+use super::rules::{ActiveRules, CompiledRule, FREE, RouteAlias, counters};
 use super::table::CounterCache;
 use super::upkeep::{TASKS, keep, learn_rules};
-use crate::admission::Target;
+use crate::admission::LimitTarget;
 use crate::ports::Ports;
 use crate::problem::TOO_MANY_REQUESTS;
 
@@ -28,7 +28,7 @@ const SPREAD_PART: u64 = 4;
 
 /// The rate limiter. Clones share state.
 #[derive(Clone)]
-pub(crate) struct Limiter(pub(super) Arc<LimiterState>);
+pub(crate) struct RateLimiter(pub(super) Arc<LimiterState>);
 
 pub(super) struct LimiterState {
     pub(super) client: Client,
@@ -47,7 +47,7 @@ pub(super) struct LimiterState {
 
 /// The set of rules to apply.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Scope {
+pub enum LimitScope {
     /// Rules that need only address and route.
     Arrival,
     /// Rules that need account, token or input.
@@ -58,13 +58,13 @@ pub enum Scope {
 
 /// An admitted request. It counts as running until this is dropped.
 #[derive(Debug)]
-pub(crate) struct Permit {
+pub(crate) struct RateLimitPermit {
     /// None while there are no counters.
-    limiter: Option<Limiter>,
+    limiter: Option<RateLimiter>,
     counters: Vec<CounterId>,
 }
 
-impl Drop for Permit {
+impl Drop for RateLimitPermit {
     fn drop(&mut self) {
         if let Some(limiter) = &self.limiter {
             let now = limiter.now();
@@ -75,7 +75,7 @@ impl Drop for Permit {
     }
 }
 
-impl Limiter {
+impl RateLimiter {
     /// Starts with the configured rules, until those of operators are loaded.
     pub(crate) fn new(client: Client, ports: Ports, settings: Vec<SetLimit>) -> Self {
         let born = (client.router().peers().context().now(), ports.clock.now());
@@ -102,7 +102,7 @@ impl Limiter {
     }
 
     /// Sets the route aliases, before the first request, and starts loading the rules of operators.
-    pub(super) fn set_aliases(&self, aliases: Vec<Alias>) {
+    pub(super) fn set_aliases(&self, aliases: Vec<RouteAlias>) {
         let rules =
             ActiveRules::new(&self.0.settings, Vec::new(), aliases.into(), &self.0.requests);
         self.0.rules.with(|it| *it = Arc::new(rules));
@@ -116,28 +116,35 @@ impl Limiter {
     /// Checks a request of which only the address and route are known. No rule counts one that `is_free`.
     pub(crate) fn arrive(
         &self,
-        visitor: &Visitor,
-        target: Target<'_>,
+        visitor: &RequestClient,
+        target: LimitTarget<'_>,
         is_free: bool,
-    ) -> impl Future<Output = Result<Permit, Problem>> + use<> {
+    ) -> impl Future<Output = Result<RateLimitPermit, Problem>> + use<> {
         // It is then treated as a health check, which also gets the headers.
-        let target = if is_free { Target { path: FREE[0], ..target } } else { target };
-        held_back(self.decide(visitor, &LimitedRequest { target, account: None }, Scope::Arrival))
+        let target = if is_free { LimitTarget { path: FREE[0], ..target } } else { target };
+        held_back(self.decide(
+            visitor,
+            &LimitedRequest { target, account: None },
+            LimitScope::Arrival,
+        ))
     }
 
     /// Checks a request whose caller is known.
     pub(crate) fn admit(
         &self,
-        visitor: &Visitor,
-        target: Target<'_>,
+        visitor: &RequestClient,
+        target: LimitTarget<'_>,
         caller: &Caller,
-        scope: Scope,
-    ) -> impl Future<Output = Result<Permit, Problem>> + use<> {
+        scope: LimitScope,
+    ) -> impl Future<Output = Result<RateLimitPermit, Problem>> + use<> {
         held_back(self.decide(visitor, &LimitedRequest { target, account: account(caller) }, scope))
     }
 
     /// Whether a rule counts the requests to a target by account.
-    pub(crate) fn counts_accounts(&self, Target { method, path, .. }: Target<'_>) -> bool {
+    pub(crate) fn counts_accounts(
+        &self,
+        LimitTarget { method, path, .. }: LimitTarget<'_>,
+    ) -> bool {
         let is_counting = |it: &SetLimit| {
             it.mode != Mode::Off
                 && it.by.contains(&Part::Account)
@@ -147,22 +154,22 @@ impl Limiter {
     }
 
     /// Writes the client's rate limit headers into a response.
-    pub(crate) fn write_headers(&self, visitor: &Visitor, headers: &mut HeaderMap) {
+    pub(crate) fn write_headers(&self, visitor: &RequestClient, headers: &mut HeaderMap) {
         visitor.quotas.write(headers, self.0.ports.clock.now());
     }
 
     /// Applies the rules in order, up to the first that refuses. Those before it have counted the request.
     pub(super) fn decide(
         &self,
-        visitor: &Visitor,
+        visitor: &RequestClient,
         asked: &LimitedRequest<'_>,
-        scope: Scope,
-    ) -> Result<(Permit, Duration), Problem> {
+        scope: LimitScope,
+    ) -> Result<(RateLimitPermit, Duration), Problem> {
         let (rules, now) = (self.0.rules.with(|it| Arc::clone(it)), self.now());
         self.wake(now);
         let (method, path) = (asked.target.method, &*as_documented(asked.target.path));
         let is_free = FREE.contains(&path);
-        let mut permit = Permit { limiter: None, counters: Vec::new() };
+        let mut permit = RateLimitPermit { limiter: None, counters: Vec::new() };
         let mut delay = Duration::ZERO;
         for rule in rules.iter().filter(|it| it.is_due(scope)) {
             let is_of_server =
@@ -197,7 +204,7 @@ impl Limiter {
         Ok((permit, delay))
     }
 
-    fn refuse(&self, visitor: &Visitor, rule: &Arc<CompiledRule>, wait: Duration) -> Problem {
+    fn refuse(&self, visitor: &RequestClient, rule: &Arc<CompiledRule>, wait: Duration) -> Problem {
         let wait = seconds(wait);
         let drawn = u64::from_le_bytes(self.0.ports.bytes());
         let wait = wait + drawn % (wait / SPREAD_PART + 2);
@@ -231,7 +238,9 @@ fn as_documented(path: &str) -> Cow<'_, str> {
 }
 
 /// Waits out the delay that the rules impose on a request.
-async fn held_back(decided: Result<(Permit, Duration), Problem>) -> Result<Permit, Problem> {
+async fn held_back(
+    decided: Result<(RateLimitPermit, Duration), Problem>,
+) -> Result<RateLimitPermit, Problem> {
     let (permit, delay) = decided?;
     if !delay.is_zero() {
         sleep(delay).await;
@@ -246,7 +255,7 @@ fn account(caller: &Caller) -> Option<entity::Id> {
     }
 }
 
-impl fmt::Debug for Limiter {
+impl fmt::Debug for RateLimiter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Limiter(..)")
     }

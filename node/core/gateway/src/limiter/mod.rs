@@ -9,8 +9,8 @@ mod table;
 mod upkeep;
 
 pub use base::limits::rule::SAFE_RULES;
-pub use client::Visitor;
-pub use limiter::Scope;
-pub(crate) use limiter::{Limiter, Permit};
+pub use client::RequestClient;
+pub use limiter::LimitScope;
+pub(crate) use limiter::{RateLimitPermit, RateLimiter};
 pub(crate) use rules::{KnownRoutes, is_default, is_of_console};
 pub use rules::{LIMITS, limits};

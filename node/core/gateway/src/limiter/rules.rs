@@ -7,18 +7,20 @@ use std::ops::BitOr;
 use std::sync::{Arc, OnceLock};
 
 use axum::http::HeaderValue;
-use base::limits::api::{Algorithm, Counts, LimitName, Mode, Part, RouteCost, SetLimit, Source};
+use base::limits::api::{
+    Algorithm, LimitCounts, LimitName, Mode, Part, RouteCost, SetLimit, Source,
+};
 use base::limits::meter::Quota;
 use base::limits::rule::{RoutePattern, defaults, safe_rules};
 use config::load::nearest;
 use config::{Config, Section, SettingError};
-use entity::route::{Access, Input};
+use entity::route::{Access, RouteInput};
 use entity::{Problem, Refusal};
 use prometheus::{IntCounter, IntCounterVec, Opts};
 
-use super::Scope;
+use super::LimitScope;
 use crate::endpoint::Endpoint;
-use crate::prefix::{Prefixes, stable, to_v2};
+use crate::prefix::{PrefixRewriter, stable, to_v2};
 use crate::problem::INVALID_INPUT;
 use crate::router::Gateway;
 
@@ -28,7 +30,7 @@ pub(super) struct ActiveRules {
     all: Vec<Arc<CompiledRule>>,
     /// The operators' rules from which this was built.
     of_operators: Vec<SetLimit>,
-    pub(super) aliases: Arc<[Alias]>,
+    pub(super) aliases: Arc<[RouteAlias]>,
 }
 
 /// A rule, ready to be applied.
@@ -65,7 +67,7 @@ impl ActiveRules {
     pub(super) fn new(
         settings: &[SetLimit],
         of_operators: Vec<SetLimit>,
-        aliases: Arc<[Alias]>,
+        aliases: Arc<[RouteAlias]>,
         requests: &IntCounterVec,
     ) -> Self {
         let settings = settings.iter().map(|it| (&it.name, (it, Source::Settings)));
@@ -89,7 +91,12 @@ impl ActiveRules {
 }
 
 impl CompiledRule {
-    fn new(rule: SetLimit, source: Source, aliases: &[Alias], requests: &IntCounterVec) -> Self {
+    fn new(
+        rule: SetLimit,
+        source: Source,
+        aliases: &[RouteAlias],
+        requests: &IntCounterVec,
+    ) -> Self {
         let counter = |outcome| requests.with_label_values(&[&rule.name.as_str(), &outcome]);
         let (passed, refused, would_refuse) =
             (counter("passed"), counter("refused"), counter("would_refuse"));
@@ -130,11 +137,11 @@ impl CompiledRule {
     }
 
     /// Whether the rule is applied in this scope.
-    pub(super) fn is_due(&self, scope: Scope) -> bool {
+    pub(super) fn is_due(&self, scope: LimitScope) -> bool {
         let is_in_scope = match scope {
-            Scope::Arrival => !self.needs_input,
-            Scope::Input => self.needs_input,
-            Scope::All => true,
+            LimitScope::Arrival => !self.needs_input,
+            LimitScope::Input => self.needs_input,
+            LimitScope::All => true,
         };
         is_in_scope && self.rule.mode != Mode::Off
     }
@@ -157,8 +164,8 @@ impl CompiledRule {
     }
 
     /// Requests since the node started.
-    pub(super) fn counts(&self) -> Counts {
-        Counts {
+    pub(super) fn counts(&self) -> LimitCounts {
+        LimitCounts {
             passed: self.passed.get(),
             refused: self.refused.get(),
             would_refuse: self.would_refuse.get(),
@@ -235,9 +242,9 @@ const SET_PATH: &str = "/v2/operator/limits/{name}";
 #[derive(Default)]
 pub(crate) struct KnownRoutes {
     /// Each route under each of its names, its own included.
-    names: OnceLock<Vec<Alias>>,
+    names: OnceLock<Vec<RouteAlias>>,
     /// The successors of removed routes, under the old names.
-    former: OnceLock<Vec<Alias>>,
+    former: OnceLock<Vec<RouteAlias>>,
     /// Returns the path prefixes that are served for other hosts.
     foreign: OnceLock<Box<dyn Fn() -> Vec<String> + Send + Sync>>,
 }
@@ -251,8 +258,8 @@ impl KnownRoutes {
     /// Names the successor if a pattern of a rule stands only for a route that was removed.
     fn check_not_gone(&self, rule: &SetLimit) -> Result<(), String> {
         for pattern in rule.routes.iter().chain(rule.costs.iter().map(|it| &it.route)) {
-            let is_named = |it: &&Alias| fits(pattern, &it.name);
-            if let Some(Alias { route, .. }) =
+            let is_named = |it: &&RouteAlias| fits(pattern, &it.name);
+            if let Some(RouteAlias { route, .. }) =
                 self.former.get().into_iter().flatten().find(is_named)
                 && !self.names.get().into_iter().flatten().any(|it| is_named(&it))
             {
@@ -312,7 +319,7 @@ impl Gateway {
     pub(crate) fn set_routes(
         &self,
         routes: &[String],
-        prefixes: &Prefixes,
+        prefixes: &PrefixRewriter,
     ) -> Result<(), SettingError> {
         let names = self.known_routes.names.get_or_init(|| names(routes, prefixes));
         let former = self.known_routes.former.get_or_init(|| former_names(routes, prefixes));
@@ -336,7 +343,11 @@ impl Gateway {
     }
 
     /// Refuses a request that sets a rule which would count nothing. The entity of the rules knows no routes.
-    pub(crate) fn check_limit(&self, endpoint: &Endpoint, input: &Input) -> Result<(), Problem> {
+    pub(crate) fn check_limit(
+        &self,
+        endpoint: &Endpoint,
+        input: &RouteInput,
+    ) -> Result<(), Problem> {
         if endpoint.route.path != SET_PATH {
             return Ok(());
         }
@@ -438,30 +449,30 @@ const SUCCESSORS: [(&str, &str); 10] = [
 
 /// A route as requests reach it, and a name for it. Both are a method and a path, such as `POST /v2/posts`.
 #[derive(Clone, Debug)]
-pub(super) struct Alias {
+pub(super) struct RouteAlias {
     pub(super) route: String,
     pub(super) name: String,
 }
 
 /// Each route under its own name, and under the other prefix if that leads to it.
-pub(super) fn names(routes: &[String], prefixes: &Prefixes) -> Vec<Alias> {
+pub(super) fn names(routes: &[String], prefixes: &PrefixRewriter) -> Vec<RouteAlias> {
     routes.iter().flat_map(|it| spellings(it, it, prefixes)).collect()
 }
 
 /// Each successor among the routes under the names of its predecessor, unless an application has a route of that name.
-fn former_names(routes: &[String], prefixes: &Prefixes) -> Vec<Alias> {
+fn former_names(routes: &[String], prefixes: &PrefixRewriter) -> Vec<RouteAlias> {
     let has = |route: &str| routes.iter().any(|it| it == route);
     let gone = SUCCESSORS.iter().filter(|(name, route)| has(route) && !has(name));
     gone.flat_map(|(name, route)| spellings(route, name, prefixes)).collect()
 }
 
-fn spellings(route: &str, name: &str, prefixes: &Prefixes) -> Vec<Alias> {
+fn spellings(route: &str, name: &str, prefixes: &PrefixRewriter) -> Vec<RouteAlias> {
     let (method, path) = name.split_once(' ').expect("a route has a method");
     let other = to_v2(path).unwrap_or_else(|| stable(path).into_owned());
     let other =
         (prefixes.rewrite(&other).as_deref() == Some(path)).then(|| format!("{method} {other}"));
     let names = other.into_iter().chain([name.to_owned()]);
-    names.map(|name| Alias { route: route.to_owned(), name }).collect()
+    names.map(|name| RouteAlias { route: route.to_owned(), name }).collect()
 }
 
 /// A pattern with the prefix `/v2` in place of `/v1`, as the built-in rules have it.
@@ -479,9 +490,9 @@ pub(crate) fn is_default(rule: &SetLimit) -> bool {
 }
 
 /// Adds the routes that a rule names only by an alias.
-fn widen(rule: &SetLimit, aliases: &[Alias]) -> SetLimit {
+fn widen(rule: &SetLimit, aliases: &[RouteAlias]) -> SetLimit {
     let mut wide = rule.clone();
-    for Alias { route, name } in aliases {
+    for RouteAlias { route, name } in aliases {
         let Ok(pattern) = route.parse::<RoutePattern>() else { continue };
         if rule.routes.iter().any(|it| fits(it, name))
             && !wide.routes.iter().any(|it| fits(it, route))
@@ -510,7 +521,7 @@ mod tests {
     use serde_json::{from_value, json};
 
     use super::*;
-    use crate::openapi::Description;
+    use crate::openapi::OpenApiBuilder;
 
     #[test]
     fn rules_of_operators_replace_those_of_the_settings() {
@@ -584,7 +595,7 @@ mod tests {
     #[test]
     fn a_stored_rule_counts_the_successor_of_its_route_at_the_same_cost() {
         let routes = ["POST /v2/posts", "GET /v2/search", "GET /v2/me"].map(str::to_owned);
-        let prefixes = Prefixes::new(&mut Description::new());
+        let prefixes = PrefixRewriter::new(&mut OpenApiBuilder::new());
         let aliases = [names(&routes, &prefixes), former_names(&routes, &prefixes)].concat();
         let rule = from_value(json!({
             "name": "old", "limit": 100, "window_seconds": 60, "by": ["account"],

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::limits::Allowance;
-use base::limits::api::{CounterId, Settle, Settled};
+use base::limits::LocalAllowance;
+use base::limits::api::{CounterId, CounterSettlement, Settle};
 use base::limits::meter::{Quota, RateLimitVerdict};
 use entity::Time;
 
@@ -24,7 +24,7 @@ pub(super) struct CounterCache {
 
 #[derive(Debug)]
 struct CachedCounter {
-    allowance: Allowance,
+    allowance: LocalAllowance,
     /// Its key in [`CounterCache::agenda`].
     due: Option<Time>,
 }
@@ -43,7 +43,7 @@ impl CounterCache {
         }
         let entry = self.young.get_mut(&id).expect("it was brought in");
         if entry.allowance.quota() != quota {
-            entry.allowance = Allowance::new(id, *quota, now);
+            entry.allowance = LocalAllowance::new(id, *quota, now);
         }
         let verdict = entry.allowance.take(now, units);
         plan(&mut self.agenda, id, entry, now, verdict.remaining);
@@ -52,7 +52,7 @@ impl CounterCache {
 
     /// Ends a request under a concurrency limit.
     pub(super) fn end(&mut self, id: CounterId, now: Time) {
-        self.change(id, now, Allowance::end);
+        self.change(id, now, LocalAllowance::end);
     }
 
     /// The reports to counters that are due now, at most `max`.
@@ -71,7 +71,13 @@ impl CounterCache {
     }
 
     /// Applies a counter's answer to a report.
-    pub(super) fn settled(&mut self, id: CounterId, asked: Time, now: Time, settled: Settled) {
+    pub(super) fn settled(
+        &mut self,
+        id: CounterId,
+        asked: Time,
+        now: Time,
+        settled: CounterSettlement,
+    ) {
         self.change(id, now, |it| it.settled(asked, now, settled));
     }
 
@@ -85,7 +91,7 @@ impl CounterCache {
         self.agenda.is_empty()
     }
 
-    fn change(&mut self, id: CounterId, now: Time, change: impl FnOnce(&mut Allowance)) {
+    fn change(&mut self, id: CounterId, now: Time, change: impl FnOnce(&mut LocalAllowance)) {
         let entry = self.young.get_mut(&id).or_else(|| self.old.get_mut(&id));
         if let Some(entry) = entry {
             change(&mut entry.allowance);
@@ -101,7 +107,7 @@ impl CounterCache {
                 entry.due.map(|due| self.agenda.remove(&(due, id)));
             }
         }
-        let new = || CachedCounter { allowance: Allowance::new(id, *quota, now), due: None };
+        let new = || CachedCounter { allowance: LocalAllowance::new(id, *quota, now), due: None };
         let entry = self.old.remove(&id).unwrap_or_else(new);
         self.young.insert(id, entry);
     }

@@ -5,16 +5,19 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use base::limits::api::{BookId, Counter, ListRules, Report, RuleList, Settle, Settled, Tally};
-use cluster::request::Answer;
-use entity::operation::Request;
-use entity::registry::Outcome;
-use entity::{Address, Caller, Command, Data, Key, Kind, Release, Time};
+use base::limits::api::{
+    CounterSettlement, LimitSingletonId, ListRules, RateLimitCounter, Report, RuleList,
+    RuleUsageReports, Settle,
+};
+use cluster::request::ShardResponse;
+use entity::operation::StepRequest;
+use entity::registry::EncodedOutcome;
+use entity::{Caller, Command, Data, EntityAddress, Key, Kind, Release, Time};
 use futures::stream::iter;
 use futures::{FutureExt, StreamExt};
 use tokio::time::timeout;
 
-use super::Limiter;
+use super::RateLimiter;
 use super::rules::ActiveRules;
 
 /// Poll interval for due work.
@@ -42,7 +45,7 @@ const FIRST_ATTEMPTS: u32 = 60;
 pub(super) const TASKS: &str = "rate-limits";
 
 /// Runs the background work until the limiter is idle.
-pub(super) async fn keep(limiter: Limiter) {
+pub(super) async fn keep(limiter: RateLimiter) {
     let (context, supervisor) =
         (limiter.0.client.router().peers().context(), limiter.0.client.supervisor());
     for tick in 0_u64.. {
@@ -71,23 +74,27 @@ pub(super) async fn keep(limiter: Limiter) {
 }
 
 /// Reports this node's usage to a counter, and learns the remaining quota.
-async fn settle(limiter: &Limiter, id: base::limits::api::CounterId, report: Settle) {
+async fn settle(limiter: &RateLimiter, id: base::limits::api::CounterId, report: Settle) {
     let asked = limiter.now();
-    let answer = command::<Counter, _>(limiter, &id, &report).await;
+    let answer = command::<RateLimitCounter, _>(limiter, &id, &report).await;
     let now = limiter.now();
     limiter.0.table.with(|table| match answer {
-        Some(Answer::Outcome(Outcome::Reply(bytes))) => match Settled::decode(&bytes) {
-            Ok(settled) => table.settled(id, asked, now, settled),
-            // The answer is from a later release.
-            Err(_layout) => table.failed(id, now, false),
-        },
-        Some(Answer::Failure(failure)) => table.failed(id, now, failure.is_without_effect()),
-        Some(Answer::Outcome(Outcome::Refusal(_))) | None => table.failed(id, now, false),
+        Some(ShardResponse::Outcome(EncodedOutcome::Reply(bytes))) => {
+            match CounterSettlement::decode(&bytes) {
+                Ok(settled) => table.settled(id, asked, now, settled),
+                // The answer is from a later release.
+                Err(_layout) => table.failed(id, now, false),
+            }
+        }
+        Some(ShardResponse::Failure(failure)) => table.failed(id, now, failure.is_without_effect()),
+        Some(ShardResponse::Outcome(EncodedOutcome::Refusal(_))) | None => {
+            table.failed(id, now, false)
+        }
     });
 }
 
 /// Loads the rules of operators at startup, so that they apply to the first requests too.
-pub(super) async fn learn_rules(limiter: Limiter) {
+pub(super) async fn learn_rules(limiter: RateLimiter) {
     let context = limiter.0.client.router().peers().context();
     for _ in 0..FIRST_ATTEMPTS {
         if follow_rules(limiter.clone()).await.is_some() {
@@ -98,9 +105,9 @@ pub(super) async fn learn_rules(limiter: Limiter) {
 }
 
 /// Reloads the rules of operators. On failure it returns `None`, and the previous rules stay in effect.
-async fn follow_rules(limiter: Limiter) -> Option<()> {
+async fn follow_rules(limiter: RateLimiter) -> Option<()> {
     let cx = limiter.0.client.context();
-    let asking = cx.ask_recent_as_caller(BookId::ONLY, ListRules {});
+    let asking = cx.ask_recent_as_caller(LimitSingletonId::ONLY, ListRules {});
     let Ok(Ok(Ok(RuleList { rules }))) = timeout(answer_timeout(&limiter), asking).await else {
         return None;
     };
@@ -119,28 +126,28 @@ async fn follow_rules(limiter: Limiter) -> Option<()> {
 }
 
 /// Reports to operators how often each rule was applied.
-async fn report_to_operators(limiter: Limiter) {
+async fn report_to_operators(limiter: RateLimiter) {
     let node = limiter.0.client.router().peers().me().0;
     let rules = limiter.0.rules.with(|it| Arc::clone(it));
     for it in rules.iter() {
         let (rule, source, counts) = (it.rule.clone(), it.source, it.counts());
         let report = Report { node, rule, source, counts };
         // A lost report is harmless: the next one replaces it.
-        command::<Tally, _>(&limiter, &BookId::ONLY, &report).await;
+        command::<RuleUsageReports, _>(&limiter, &LimitSingletonId::ONLY, &report).await;
     }
 }
 
 async fn command<K: Kind, C: Command<Kind = K>>(
-    limiter: &Limiter,
+    limiter: &RateLimiter,
     key: &K::Key,
     command: &C,
-) -> Option<Answer> {
-    let to = Address { kind: K::TAG, key: key.to_bytes() };
-    let request = Request { to, tag: C::TAG, body: command.encoded(Release::NEWEST) };
+) -> Option<ShardResponse> {
+    let to = EntityAddress { kind: K::TAG, key: key.to_bytes() };
+    let request = StepRequest { to, tag: C::TAG, body: command.encoded(Release::NEWEST) };
     let asking = limiter.0.client.command(Caller::Anyone, None, request);
     timeout(answer_timeout(limiter), asking).await.ok()
 }
 
-fn answer_timeout(limiter: &Limiter) -> Duration {
+fn answer_timeout(limiter: &RateLimiter) -> Duration {
     limiter.0.client.router().peers().context().true_time(ANSWER_TIMEOUT)
 }

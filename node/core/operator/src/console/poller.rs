@@ -7,9 +7,9 @@ use client::status::{CopyStatus, NodeStatus, ShardStatus};
 use cluster::transport::NodeId;
 use futures::Stream;
 use futures::stream::unfold;
-use gateway::status::Figures;
+use gateway::status::StatusField;
 use runtime::client::Client;
-use runtime::readiness::Unready;
+use runtime::readiness::ReplicaUnreadyReason;
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
@@ -25,7 +25,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// Polls the cluster, and derives rates from consecutive polls.
 pub(crate) struct StatusPoller {
     client: Client,
-    figures: Vec<Figures>,
+    figures: Vec<StatusField>,
     rates: RateTracker<CounterKey>,
     /// Since when each shard has been unserved.
     unserved: BTreeMap<u32, Instant>,
@@ -41,7 +41,7 @@ enum CounterKey {
 }
 
 impl StatusPoller {
-    pub(crate) fn new(client: Client, figures: Vec<Figures>) -> Self {
+    pub(crate) fn new(client: Client, figures: Vec<StatusField>) -> Self {
         Self { client, figures, rates: RateTracker::default(), unserved: BTreeMap::new() }
     }
 
@@ -129,9 +129,9 @@ fn line(overview: &ClusterSnapshot, status: &CopyStatus, head: u64) -> CopyLine 
     let CopyStatus { node, copy } = status;
     let trouble = match copy {
         // An unresponsive node has no further details.
-        None => overview.report(*node).map(|_| Unready::NotStarted.why()),
+        None => overview.report(*node).map(|_| ReplicaUnreadyReason::NotStarted.why()),
         Some(copy) if copy.failure.is_some() => Some("replica failed: see the log of its node"),
-        Some(copy) => overview::trouble(copy, NodeId(*node)).map(Unready::why),
+        Some(copy) => overview::trouble(copy, NodeId(*node)).map(ReplicaUnreadyReason::why),
     };
     let applied = copy.as_ref().map(|it| it.applied);
     CopyLine { node: *node, applied, lag: applied.map(|it| head.saturating_sub(it)), trouble }

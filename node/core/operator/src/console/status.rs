@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use client::status::NodeStatus;
 use cluster::slots::META;
-use gateway::status::Figures;
+use gateway::status::StatusField;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::Value;
@@ -138,7 +138,7 @@ pub(super) struct CopyLine {
 
 impl ClusterStatus {
     /// Its JSON schema, with the figures of parts.
-    pub(crate) fn schema(generator: &mut SchemaGenerator, figures: &[Figures]) -> Value {
+    pub(crate) fn schema(generator: &mut SchemaGenerator, figures: &[StatusField]) -> Value {
         let mut schema = Self::json_schema(generator).to_value();
         for it in figures {
             schema["properties"][it.name] = it.schema.clone();
@@ -261,7 +261,7 @@ mod tests {
     use cluster::meta::api::{
         ADDRESS_BYTES_MAX, COPIES_MAX, NAME_BYTES_MAX, NODES_MAX, SHARDS_MAX,
     };
-    use runtime::readiness::Unready;
+    use runtime::readiness::ReplicaUnreadyReason;
 
     use super::*;
 
@@ -325,8 +325,12 @@ mod tests {
         let nodes: Vec<_> = (0..NODES_MAX).map(largest).collect();
         let worst = |number| {
             let (applied, lag) = (Some(u64::MAX), Some(u64::MAX));
-            let copy =
-                CopyLine { node: u32::MAX, applied, lag, trouble: Some(Unready::NoLeader.why()) };
+            let copy = CopyLine {
+                node: u32::MAX,
+                applied,
+                lag,
+                trouble: Some(ReplicaUnreadyReason::NoLeader.why()),
+            };
             let (activation, commits) = (Some(u64::MAX), Some(1e15));
             let (unserved_ms, copies) = (Some(u64::MAX), vec![copy; COPIES_MAX]);
             ShardLine { unserved_ms, activation, commits, copies, ..shard(number) }

@@ -10,18 +10,19 @@ use data_encoding::BASE64URL_NOPAD;
 use entity::Method::Post;
 use entity::inspection::{HIDDEN, names_credential, redacted};
 use entity::limits::ENTITY_KEY_BYTES_MAX;
-use entity::operation::{ASKED_MAX, Request};
+use entity::operation::{ASKED_MAX, StepRequest};
 use entity::permission::narrowed;
-use entity::registry::{Entry, KindDescriptor, Outcome, Registry};
+use entity::registry::{EncodedOutcome, KindDescriptor, Registry, RequestDescriptor};
 use entity::route::Access;
 use entity::{
-    Address, Data, Id, Inspection, Permission, Problem, ProblemClass, Release, RequestContext, Time,
+    Data, EntityAddress, Id, Inspection, Permission, Problem, ProblemClass, Release,
+    RequestContext, Time,
 };
-use gateway::action::{Action, Invocation};
+use gateway::action::{ActionInvocation, ActionSpec};
 use gateway::adapter::AdapterRequest;
 use gateway::admission::Pass;
 use gateway::keys::{ScopeForm, scope_missing};
-use gateway::page::Page;
+use gateway::page::PageSpec;
 use gateway::part::Mount;
 use gateway::problem::{INTERNAL, INVALID_INPUT, NOT_FOUND};
 use schemars::JsonSchema;
@@ -41,12 +42,12 @@ struct EntityKind {
 
 pub(crate) fn add(node: &mut Mount<'_>) {
     let kinds = node.description.schema::<Vec<EntityKind>>();
-    let page = Page {
+    let page = PageSpec {
         access: Access::Operator,
         schema: json!({ "type": "object", "required": ["items"], "properties": { "items": kinds } }),
         problems: &[NOT_FOUND],
         list: Some("items"),
-        ..Page::json("ListEntityKinds", "/v2/operator/entities", "Lists the kinds of entities.")
+        ..PageSpec::json("ListEntityKinds", "/v2/operator/entities", "Lists the kinds of entities.")
     };
     node.page(&page, async |request: AdapterRequest| {
         let mut kinds: Vec<_> =
@@ -56,7 +57,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     });
 
     let bytes_max = node.gateway.body_bytes_max;
-    let action = Action {
+    let action = ActionSpec {
         name: "InspectEntity",
         method: Post,
         path: "/v2/operator/entities/{kind}/inspect",
@@ -64,7 +65,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
         problems: &[KIND_HIDDEN, KIND_UNKNOWN, TABLE_UNKNOWN],
     };
     node.add_action(&action, bytes_max, view);
-    let action = Action {
+    let action = ActionSpec {
         name: "CallEntity",
         method: Post,
         path: "/v2/operator/entities/{kind}/call",
@@ -93,7 +94,7 @@ fn names_kind(scope: &str, system: &str) -> bool {
 }
 
 fn describe(descriptor: &KindDescriptor) -> EntityKind {
-    let names = |entries: &[Entry]| entries.iter().map(|it| it.name).collect();
+    let names = |entries: &[RequestDescriptor]| entries.iter().map(|it| it.name).collect();
     EntityKind {
         name: descriptor.name,
         inspection: descriptor.inspection,
@@ -112,10 +113,10 @@ const KIND_UNKNOWN: ProblemClass = ProblemClass { status: 404, code: "kind_unkno
 /// The kind that the path names, and the address of its entity with this key.
 fn locate<'a>(
     registry: &'a Registry,
-    invocation: &Invocation,
+    invocation: &ActionInvocation,
     permission: Permission,
     key: &str,
-) -> Result<(&'a KindDescriptor, Address), Problem> {
+) -> Result<(&'a KindDescriptor, EntityAddress), Problem> {
     let name = &*percent_encoding::percent_decode_str(&invocation.parameter).decode_utf8_lossy();
     let Some(descriptor) = registry.kinds().find(|it| it.name == name) else {
         let known = registry.kinds().filter(|it| it.inspection.shows_values());
@@ -128,7 +129,7 @@ fn locate<'a>(
             "The field \"key\" is not a key of {name}, or has over {ENTITY_KEY_BYTES_MAX} bytes."
         ))
     })?;
-    Ok((descriptor, Address { kind: descriptor.tag, key }))
+    Ok((descriptor, EntityAddress { kind: descriptor.tag, key }))
 }
 
 /// Checks that the key of a request has a permission for a kind.
@@ -182,7 +183,10 @@ pub(super) struct EntityReply {
     reply: Value,
 }
 
-pub(super) async fn call(invocation: Invocation, call: CallEntity) -> Result<EntityReply, Problem> {
+pub(super) async fn call(
+    invocation: ActionInvocation,
+    call: CallEntity,
+) -> Result<EntityReply, Problem> {
     let registry = invocation.request.gateway.client.node().registry().clone();
     let (descriptor, to) = locate(&registry, &invocation, CALL, &call.key)?;
     let entries = || descriptor.commands.iter().chain(&descriptor.queries);
@@ -201,18 +205,18 @@ pub(super) async fn call(invocation: Invocation, call: CallEntity) -> Result<Ent
     })?;
 
     let (request, is_command) =
-        (Request { to, tag: entry.tag, body }, index < descriptor.commands.len());
+        (StepRequest { to, tag: entry.tag, body }, index < descriptor.commands.len());
     let outcome = invocation.pass.run(async |cx| {
         let request = request.clone();
         if is_command { cx.call_encoded(request) } else { cx.ask_encoded(request) }.await
     });
     match outcome.await? {
-        Outcome::Reply(bytes) => {
+        EncodedOutcome::Reply(bytes) => {
             let reply = scrub(redacted(callable.reply, &bytes));
             let is_shown = shows_messages(descriptor) || reply.is_null();
             Ok(EntityReply { reply: if is_shown { reply } else { HIDDEN.into() } })
         }
-        Outcome::Refusal(bytes) => {
+        EncodedOutcome::Refusal(bytes) => {
             let unreadable =
                 |error| INTERNAL.because(format!("The refusal cannot be read: {error}."));
             let mut problem = (entry.problem)(&bytes).map_err(unreadable)?;
@@ -224,7 +228,7 @@ pub(super) async fn call(invocation: Invocation, call: CallEntity) -> Result<Ent
 }
 
 /// A command that has a route for operators needs the scope of that route too.
-fn check_routes(invocation: &Invocation, kind: u16, command: &str) -> Result<(), Problem> {
+fn check_routes(invocation: &ActionInvocation, kind: u16, command: &str) -> Result<(), Problem> {
     let Some(key) = invocation.pass.key() else { return Ok(()) };
     let routes = invocation.request.gateway.endpoints.values().map(|it| &it.route);
     for route in routes.filter(|it| it.kind() == Some(kind) && it.name == command) {
@@ -318,13 +322,13 @@ struct EntityRenderer<'a> {
     registry: &'a Registry,
     pass: &'a Pass,
     descriptor: &'a KindDescriptor,
-    entity: &'a Address,
+    entity: &'a EntityAddress,
 }
 
-type Letters = Vec<(Id, u32, DeadLetter)>;
+type ShardDeadLetters = Vec<(Id, u32, DeadLetter)>;
 
 pub(super) async fn view(
-    invocation: Invocation,
+    invocation: ActionInvocation,
     wanted: InspectEntity,
 ) -> Result<EntityView, Problem> {
     let registry = invocation.request.gateway.client.node().registry().clone();
@@ -332,7 +336,7 @@ pub(super) async fn view(
     let pass = &invocation.pass;
     let viewer = EntityRenderer { registry: &registry, pass, descriptor, entity: &entity };
     let body = ReadEntity { table: viewer.page_start(&wanted)? }.encoded(Release::NEWEST);
-    let request = Request { to: entity.clone(), tag: ReadEntity::TAG, body };
+    let request = StepRequest { to: entity.clone(), tag: ReadEntity::TAG, body };
 
     let outcome = pass.run(async |cx| cx.ask_encoded(request.clone()).await).await?;
     let contents = EntityContents::decode(outcome.bytes())
@@ -374,11 +378,11 @@ fn shown(value: &[u8], show: impl FnOnce(&[u8]) -> Value) -> Value {
 /// Queries every shard, since a dead letter stays where its receiver was. Also returns whether the result is complete.
 async fn search_dead_letters(
     cx: &RequestContext,
-    entity: &Address,
-) -> Result<(Letters, bool), Problem> {
+    entity: &EntityAddress,
+) -> Result<(ShardDeadLetters, bool), Problem> {
     let shards = cx.ask(&MetaKey, &Describe {}).await?.cluster.shards;
     let mut pending: Vec<_> = (0..shards).map(|it| (it, Id::MIN)).collect();
-    let (mut letters, mut have_all_answered) = (Letters::new(), true);
+    let (mut letters, mut have_all_answered) = (ShardDeadLetters::new(), true);
     for _ in 0..SEARCH_STEPS_MAX {
         let asked = pending.split_off(pending.len().saturating_sub(ASKED_MAX));
         let find = |&(shard, after): &(u32, Id)| {
@@ -477,7 +481,7 @@ impl EntityRenderer<'_> {
     }
 
     /// The name and input of a command. The input is shown only if the caller may see both its receiver and its sender.
-    fn command(&self, kind: u16, tag: u16, body: &[u8], from: &Address) -> (String, Value) {
+    fn command(&self, kind: u16, tag: u16, body: &[u8], from: &EntityAddress) -> (String, Value) {
         let Some(entry) = self.registry.kind(kind).and_then(|it| it.command(tag)) else {
             return (tag.to_string(), HIDDEN.into());
         };
@@ -489,7 +493,7 @@ impl EntityRenderer<'_> {
         )
     }
 
-    fn address(&self, address: &Address) -> String {
+    fn address(&self, address: &EntityAddress) -> String {
         let kind = self.registry.kind(address.kind).map_or("unknown", |it| it.name);
         let key = self.visible(address.kind).map(|it| scrub_text(&(it.show_key)(&address.key)));
         format!("{kind} {}", key.as_deref().unwrap_or(HIDDEN))

@@ -7,9 +7,9 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use backup::{KeyPair, OfflineTarget, TargetContents};
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use clap::{Args, Subcommand};
-use client::operate::table::{Table, bytes, escaped};
+use client::operate::table::{TextTable, bytes, escaped};
 use entity::Problem;
 use indicatif::{ProgressBar, ProgressStyle};
 
@@ -101,7 +101,7 @@ impl OfflineBackupsArgs {
             }
             OfflineBackupVerb::Keygen { file, post_quantum, from_secret, json } => {
                 let shown = file.display();
-                let secret = from_secret.as_deref().map(Secret::read).transpose()?;
+                let secret = from_secret.as_deref().map(ClusterSecret::read).transpose()?;
                 let pair = secret
                     .as_ref()
                     .map_or_else(|| KeyPair::generate(post_quantum), KeyPair::of)
@@ -141,7 +141,7 @@ impl BackupTargetArgs {
 
 fn table(contents: &TargetContents) -> String {
     let head = ["from", "until", "backups", "cluster", "rows", "encrypted to", "state"];
-    let mut table = Table::new(&head);
+    let mut table = TextTable::new(&head);
     for chain in &contents.chains {
         let state = match chain.sound_until {
             Some(until) if until < chain.until => format!("DAMAGED after {until}"),

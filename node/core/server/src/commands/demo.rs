@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use config::Config;
 use futures::future::LocalBoxFuture;
-use gateway::plugin::DevCluster;
+use gateway::plugin::DevClusterSetup;
 
 use super::CommandError;
 use super::lag::ClockLag;
@@ -19,7 +19,7 @@ pub struct Demo {
     /// How far in the past the clocks of a new cluster start.
     pub age: fn() -> Duration,
     /// Prepares files and settings before the nodes start.
-    pub prepare: fn(&mut DevCluster<'_>) -> Result<(), CommandError>,
+    pub prepare: fn(&mut DevClusterSetup<'_>) -> Result<(), CommandError>,
     /// Writes the data once all nodes serve, and moves the clocks to the present. Until then its writes need keys that
     /// begin with [`DEMO_KEY_PREFIX`](super::lag::DEMO_KEY_PREFIX).
     pub write: fn(DemoTarget<'_>) -> LocalBoxFuture<'_, Result<(), CommandError>>,

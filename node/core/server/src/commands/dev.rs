@@ -11,13 +11,13 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use boot::secret::{OperatorToken, Secret};
+use boot::secret::{ClusterSecret, OperatorToken};
 use boot::watchdog::stored_faults;
 use clap::Args;
 use client::operate::status::TWO_NODES;
 use client::operate::table::escaped;
 use config::{Config, program};
-use gateway::plugin::DevCluster;
+use gateway::plugin::DevClusterSetup;
 use rcgen::generate_simple_self_signed;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
@@ -39,7 +39,7 @@ use crate::launch::Program;
 /// the whole cluster is stopped and started again.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
-pub struct Dev {
+pub struct DevArgs {
     /// Number of nodes, 1 to 9. An existing data folder may get more nodes later, not fewer.
     #[arg(long, value_name = "NUMBER", default_value_t = 3,
           value_parser = clap::value_parser!(u16).range(1..=9))]
@@ -81,7 +81,7 @@ struct BannerInfo<'a> {
     hints: &'a [(&'static str, String)],
 }
 
-impl Dev {
+impl DevArgs {
     /// Runs until Ctrl-C or SIGTERM.
     pub async fn run(self, mut program: Program, demo: Option<Demo>) -> Result<(), CommandError> {
         let demo = self.demo.then(|| demo.ok_or(CommandError::NoDemo)).transpose()?;
@@ -92,7 +92,7 @@ impl Dev {
         if places.nodes.len() > nodes {
             return Err(CommandError::FewerNodes { nodes: places.nodes.len() });
         }
-        let secret = Secret::read_or_make(&self.data.join("secret"))?;
+        let secret = ClusterSecret::read_or_make(&self.data.join("secret"))?;
         let stopping = stop_signal()?;
         let (stop, stopped) = watch::channel(false);
         let (events, mut received) = mpsc::channel(16);
@@ -150,7 +150,7 @@ impl Dev {
         config: &'a Config,
         program: &Program,
         demo: Option<Demo>,
-    ) -> Result<DevCluster<'a>, CommandError> {
+    ) -> Result<DevClusterSetup<'a>, CommandError> {
         let mut settings = config.settings.clone();
         for &(name, value) in demo.iter().flat_map(|it| it.settings) {
             settings.entry(name.to_owned()).or_insert(value);
@@ -161,7 +161,8 @@ impl Dev {
             variables.push(["ROOST_ORIGINS".to_owned(), LOCAL_ORIGINS.to_owned()]);
         }
         let variables = vec![variables; usize::from(self.nodes)];
-        let mut cluster = DevCluster { config, data: &self.data, variables, hints: Vec::new() };
+        let mut cluster =
+            DevClusterSetup { config, data: &self.data, variables, hints: Vec::new() };
         if program.development_users.is_some() {
             let hint =
                 "send `Authorization: Bearer dev-NAME` with any name; only `dev` takes these";
@@ -178,7 +179,7 @@ impl Dev {
 
     fn specs(
         &self,
-        cluster: &DevCluster<'_>,
+        cluster: &DevClusterSetup<'_>,
         places: &DevAddresses,
         tls: &DevCertificateFiles,
     ) -> io::Result<Vec<ChildSpec>> {

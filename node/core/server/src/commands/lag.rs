@@ -9,7 +9,7 @@ use std::time::Duration;
 use axum::http::header::UPGRADE;
 use boot::world::{self, SystemClock};
 use gateway::Responder;
-use runtime::clock::Clock;
+use runtime::clock::WallClock;
 use tokio::sync::watch;
 
 /// The prefix of the `Idempotency-Key` of each write of a demo. Other writes wait until the clocks have reached the

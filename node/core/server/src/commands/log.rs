@@ -10,7 +10,7 @@ use std::time::Duration;
 use std::{fmt, panic};
 
 use config::{Config, LogFormat};
-use gateway::plugin::LogLayer;
+use gateway::plugin::BoxedLogLayer;
 use prometheus::IntCounter;
 use tracing::{Event, Level, Metadata, Subscriber};
 use tracing_subscriber::filter::ParseError;
@@ -46,7 +46,7 @@ impl Drop for LogOutputs {
 pub(super) fn log(
     config: &Config,
     node: &str,
-    mut layers: Vec<LogLayer>,
+    mut layers: Vec<BoxedLogLayer>,
 ) -> Result<LogOutputs, CommandError> {
     let help = "Lines of the log that were dropped because their reader was stuck or gone.";
     let dropped = IntCounter::new("roost_log_lines_dropped_total", help).expect("a sound name");

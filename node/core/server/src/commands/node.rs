@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use backup::RestoreRequest;
 use boot::open_files::OpenFileBudget;
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use boot::world;
 use clap::Args;
 use client::operate::backup::absolute;
@@ -137,9 +137,9 @@ impl NodeArgs {
         if config.secret_file.as_os_str().is_empty() {
             return Err(CommandError::NoSecret);
         }
-        let mut secret = Secret::read(&config.secret_file)?;
+        let mut secret = ClusterSecret::read(&config.secret_file)?;
         if !config.second_secret_file.as_os_str().is_empty() {
-            secret = secret.accepting(Secret::read(&config.second_secret_file)?);
+            secret = secret.accepting(ClusterSecret::read(&config.second_secret_file)?);
             tracing::warn!("two secrets are accepted; remove second_secret_file to end one");
         }
         let (stop, hangups, leash) = (stop_signal()?, ignore_hangups()?, leash(&self, set_lag));
@@ -234,7 +234,7 @@ struct NodeStartOptions {
 /// Starts a node and serves until `stop` resolves.
 async fn serve(
     config: Config,
-    secret: Secret,
+    secret: ClusterSecret,
     program: Program,
     NodeStartOptions { restore, finalize, lag }: NodeStartOptions,
     outputs: LogOutputs,

@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use backup::recover::{LossPolicy, RecoverySources, RecoverySurvey, SurveyReport};
 use boot::assembly::DataDirIdentity;
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use boot::{sealing_keys, world};
 use clap::{Args, Command, FromArgMatches};
 use client::operate::backup::absolute;
-use client::operate::table::{Table, bytes, escaped, or_dash};
+use client::operate::table::{TextTable, bytes, escaped, or_dash};
 use config::Config;
 use entity::Problem;
 use fdb::Fdb;
@@ -32,7 +32,7 @@ const LINE_PERIOD: Duration = Duration::from_secs(2);
 /// that is all. It never changes the folders.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
-pub struct Recover {
+pub struct RecoverArgs {
     /// Data folders of stopped nodes of one cluster. Name all that are left.
     #[arg(value_name = "FOLDER", required = true)]
     folders: Vec<PathBuf>,
@@ -62,7 +62,7 @@ Examples:
 
 docs/disasters.md has the whole procedure; the package installs it in /usr/share/doc/roost.";
 
-impl Recover {
+impl RecoverArgs {
     /// Reports, writes the backup, and runs the node, as the flags request. After an error the folders are unchanged.
     pub async fn run(mut self, mut program: Program) -> Result<(), Box<dyn Error>> {
         self.to = self.to.map(absolute);
@@ -123,7 +123,7 @@ impl Recover {
         };
 
         let file = Some(&config.secret_file).filter(|it| it.is_file());
-        let secret = file.map(|it| Secret::read(it)).transpose()?;
+        let secret = file.map(|it| ClusterSecret::read(it)).transpose()?;
         let losses = if self.accept_loss { LossPolicy::Accepted } else { LossPolicy::Refused };
         let known: BTreeSet<_> = survey.report.missing_blobs.iter().cloned().collect();
         let written = survey.write(target, secret.as_ref(), losses).await;
@@ -196,7 +196,7 @@ async fn open_ledger(
 
 fn describe(report: &SurveyReport) -> String {
     let mut table =
-        Table::new(&["shard", "state", "last write", "size", "read from", "replicas not read"]);
+        TextTable::new(&["shard", "state", "last write", "size", "read from", "replicas not read"]);
     for it in &report.shards {
         table.row(vec![
             it.shard.to_string(),

@@ -3,14 +3,14 @@
 use std::fs;
 use std::path::PathBuf;
 
-use boot::secret::Secret;
-use cluster::record::{Fence, Write};
-use entity::transaction::Part;
+use boot::secret::ClusterSecret;
+use cluster::record::{Fence, RowWrite};
+use entity::transaction::EntityRowType;
 use entity::{Id, Kind, Table};
-use files::objects::api::{Blobs, Storage};
+use files::objects::api::{AccountStorage, Blobs};
 
 use super::*;
-use crate::chain::{Chain, collect_garbage, expire};
+use crate::chain::{BackupChain, collect_garbage, expire};
 use crate::encryption::{KeyPair, Recipients};
 use crate::manifest::ShardBackup;
 use crate::problems::{RECIPIENTS_MISSING, TARGET_FOREIGN};
@@ -31,7 +31,7 @@ async fn target(name: &str) -> (Archive, PathBuf) {
 
 fn encrypting(archive: &Archive, pair: &KeyPair, secret: &str) -> Archive {
     let recipients = Recipients::try_from(vec![pair.recipient.clone()]).unwrap();
-    archive.clone().encrypting(&recipients, &Secret::of(secret.as_bytes()))
+    archive.clone().encrypting(&recipients, &ClusterSecret::of(secret.as_bytes()))
 }
 
 fn blob(number: u128) -> BlobName {
@@ -40,11 +40,14 @@ fn blob(number: u128) -> BlobName {
 
 /// A chunk with the row that names a blob.
 fn chunk(number: u128) -> Vec<u8> {
-    let (kind, owner, table) =
-        (Storage::TAG.to_be_bytes(), 1_u128.to_be_bytes(), [Part::Row as u8, Blobs::TAG]);
+    let (kind, owner, table) = (
+        AccountStorage::TAG.to_be_bytes(),
+        1_u128.to_be_bytes(),
+        [EntityRowType::Row as u8, Blobs::TAG],
+    );
     let key = [&[0, 0][..], &kind, &[16], &owner, &table, &number.to_be_bytes()].concat();
     let (writes, mut chunk) =
-        (vec![Write { key: key.into(), value: Some(CONTENT.into()) }], Vec::new());
+        (vec![RowWrite { key: key.into(), value: Some(CONTENT.into()) }], Vec::new());
     append(&mut chunk, &Record { fence: Fence::default(), time: Time(0), writes }.encode());
     chunk
 }
@@ -81,7 +84,7 @@ async fn write_chain(
 }
 
 /// The damaged objects that a scheduled backup detects.
-async fn checked(chain: &mut Chain, archive: &Archive, count: usize) -> Vec<BackupObject> {
+async fn checked(chain: &mut BackupChain, archive: &Archive, count: usize) -> Vec<BackupObject> {
     chain.refresh(archive).await.unwrap();
     chain.check(archive, count).await.unwrap();
     chain.damaged.iter().cloned().collect()
@@ -105,12 +108,16 @@ async fn each_missing_cut_or_changed_object_is_found_without_an_identity() {
         changed[5] ^= 1;
         for bytes in [None, Some(&sound[..0]), Some(&sound[..sound.len() - 1]), Some(&changed[..])]
         {
-            let mut running = Chain::default();
+            let mut running = BackupChain::default();
             assert_eq!(checked(&mut running, &archive, 99).await, [], "a sound copy is no damage");
             bytes.map_or_else(|| fs::remove_file(&file).unwrap(), |it| overwrite(&file, it));
             assert_eq!(checked(&mut running, &archive, 99).await, expected);
             assert_eq!(running.stamp(object), None);
-            assert_eq!(checked(&mut Chain::default(), &archive, 99).await, expected, "restarted");
+            assert_eq!(
+                checked(&mut BackupChain::default(), &archive, 99).await,
+                expected,
+                "restarted"
+            );
             let found = verify(&archive, async |_| {}).await.unwrap();
             assert_eq!(found.damage.keys().collect::<Vec<_>>(), [&path]);
             assert_eq!(found.sound_until[&Time(10)], (at >= 3).then_some(Time(10)), "{path}");
@@ -147,7 +154,7 @@ async fn a_chain_that_was_cut_at_its_end_is_damaged_until_it_expires() {
 
 #[tokio::test]
 async fn a_long_listing_is_spread_over_backups() {
-    let ((archive, _), mut chain) = (target("listing").await, Chain::default());
+    let ((archive, _), mut chain) = (target("listing").await, BackupChain::default());
     let objects = write_chain(&archive, 4, 10, &[1, 2, 3, 4, 5, 6]).await;
     for _ in 0..4 {
         assert_eq!(checked(&mut chain, &archive, 2).await, []);
@@ -167,7 +174,7 @@ async fn a_long_listing_is_spread_over_backups() {
 
 #[tokio::test]
 async fn a_damaged_page_of_an_inventory_costs_no_blob() {
-    let ((archive, _), mut chain) = (target("pages").await, Chain::default());
+    let ((archive, _), mut chain) = (target("pages").await, BackupChain::default());
     for number in 100..10_100 {
         archive.note(BackupObject::Blob(blob(number)), ObjectStamp(0));
     }
@@ -180,7 +187,7 @@ async fn a_damaged_page_of_an_inventory_costs_no_blob() {
     assert!(chain.stamp(&last).is_some() && chain.stamp(&page).is_some());
 
     archive.remove(&page).await.unwrap();
-    assert_eq!(checked(&mut Chain::default(), &archive, 0).await, [page]);
+    assert_eq!(checked(&mut BackupChain::default(), &archive, 0).await, [page]);
     assert_eq!(collect_garbage(&archive).await.unwrap_err().class, DAMAGED);
     assert!(archive.has(&last).await.unwrap());
 }
@@ -257,7 +264,7 @@ async fn only_its_own_cluster_mends_the_owner_of_a_target() {
 #[tokio::test]
 async fn stored_bytes_do_not_change() {
     let (archive, folder) = target("golden").await;
-    let writes = vec![Write { key: "key".into(), value: Some("row".into()) }];
+    let writes = vec![RowWrite { key: "key".into(), value: Some("row".into()) }];
     let (record, mut chunk) =
         (Record { fence: Fence::default(), time: Time(3), writes }, Vec::new());
     append(&mut chunk, &record.encode());

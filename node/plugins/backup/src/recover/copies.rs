@@ -47,7 +47,7 @@ impl RecoveryBlobSources {
             // Older data folders keep their blobs in this folder.
             holders.push(BlobHolder::Store(BlobStore::in_folder(&folder).map_err(failed)?));
         }
-        let settings = blob_store::Settings::read(config).map_err(unread)?;
+        let settings = blob_store::BlobSettings::read(config).map_err(unread)?;
         for place in [settings.place, settings.cold].iter().filter(|it| it.is_set()) {
             // Checked first, because opening the store would create the folder.
             if !place.place.starts_with("s3://") && !Path::new(&place.place).is_dir() {

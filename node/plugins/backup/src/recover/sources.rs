@@ -4,13 +4,13 @@ use std::cmp::Reverse;
 use std::io;
 use std::path::{self, Path, PathBuf};
 
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use boot::stopped::{StoppedFolder, StoppedReplica, UNREADABLE};
-use cluster::backup::Position;
+use cluster::backup::LogPosition;
 use cluster::meta::ClusterMetadata;
 use cluster::meta::backups::RestoreStage;
-use cluster::record::{Record, Write};
-use cluster::slots::{Directory, ShardId};
+use cluster::record::{Record, RowWrite};
+use cluster::slots::{ShardId, SlotDirectory};
 use entity::Problem;
 use fdb::Fdb;
 use futures::stream::{self, LocalBoxStream, StreamExt};
@@ -26,16 +26,16 @@ pub struct RecoverySources {
     /// Sorted with the newest roster first.
     pub(super) folders: Vec<StoppedFolder>,
     /// The shards, as far as that roster knows them.
-    pub(super) directory: Directory,
+    pub(super) directory: SlotDirectory,
 }
 
 /// The place from which a shard is read.
 pub(super) enum ReplicaSource<'a> {
     Folder(&'a StoppedFolder, Box<StoppedReplica<'a>>),
-    Ledger(&'a Fdb, ShardId, Position),
+    Ledger(&'a Fdb, ShardId, LogPosition),
 }
 
-pub(super) type Records<'a> = LocalBoxStream<'a, io::Result<Record>>;
+pub(super) type RecordStream<'a> = LocalBoxStream<'a, io::Result<Record>>;
 
 impl RecoverySources {
     /// Opens and locks data folders for reading: no node can start on them until this is dropped. Fails if one is in
@@ -63,7 +63,7 @@ impl RecoverySources {
         }
         let of_roster = roster.directory().map(|it| (roster.cluster.name.clone(), (*it).clone()));
         let of_founder = folders.iter().filter_map(|it| it.stamp.as_ref()).find_map(|stamp| {
-            Some((stamp.cluster.clone(), Directory::even(stamp.founding.as_ref()?.shards)))
+            Some((stamp.cluster.clone(), SlotDirectory::even(stamp.founding.as_ref()?.shards)))
         });
         let (cluster, directory) = of_roster.or(of_founder).ok_or_else(unknown)?;
         Ok(Self { cluster, ledger: None, folders, directory })
@@ -99,7 +99,7 @@ impl RecoverySources {
     }
 
     /// The contents of the folders besides rows and blobs.
-    pub(super) fn extras(&self, secret: Option<&Secret>) -> BackupExtras {
+    pub(super) fn extras(&self, secret: Option<&ClusterSecret>) -> BackupExtras {
         let folders: Vec<_> = self.folders.iter().map(|it| it.path.clone()).collect();
         BackupExtras::of(self.roster(), &folders, secret).with_audit_log(&folders)
     }
@@ -107,7 +107,7 @@ impl RecoverySources {
 
 impl<'a> ReplicaSource<'a> {
     /// The snapshot's rows, and the log records after them.
-    pub(super) fn read(&self) -> (Records<'a>, Records<'a>) {
+    pub(super) fn read(&self) -> (RecordStream<'a>, RecordStream<'a>) {
         match *self {
             Self::Folder(_, ref it) => {
                 (stream::iter(it.rows()).boxed_local(), stream::iter(it.records()).boxed_local())
@@ -131,16 +131,16 @@ impl<'a> ReplicaSource<'a> {
 async fn page(
     fdb: &Fdb,
     shard: ShardId,
-    at: Position,
+    at: LogPosition,
     from: Vec<u8>,
 ) -> io::Result<Option<(Record, Vec<u8>)>> {
-    let failed = |error: fdb::port::Error| io::Error::other(error.to_string());
+    let failed = |error: fdb::port::FdbErrorCode| io::Error::other(error.to_string());
     let rows = fdb.rows_from(shard, from).await.map_err(failed)?;
     let Some(next) = rows.last().map(|(last, _)| [&last[..], &[0]].concat()) else {
         let is_still = fdb.position(shard).await.map_err(failed)? == at;
         let changed = || io::Error::other("a node still writes to it; stop all old nodes");
         return is_still.then_some(None).ok_or_else(changed);
     };
-    let writes = rows.into_iter().map(|(key, row)| Write { key, value: Some(row) }).collect();
+    let writes = rows.into_iter().map(|(key, row)| RowWrite { key, value: Some(row) }).collect();
     Ok(Some((Record { fence: at.fence, time: at.time, writes }, next)))
 }

@@ -8,8 +8,10 @@ use std::io;
 use blob_store::BlobName;
 use boot::stopped::{StoppedFolder, UNREADABLE};
 use boot::world;
-use cluster::record::Write;
-use cluster::recovery::{AHEAD_MAX, LinkMismatch, Recovery, Survivor, Survivors};
+use cluster::record::RowWrite;
+use cluster::recovery::{
+    AHEAD_MAX, LinkMismatch, RecoveryPlan, SurvivingReplica, SurvivingReplicas,
+};
 use cluster::slots::{META, ShardId};
 use config::Config;
 use entity::{Problem, Time};
@@ -27,7 +29,7 @@ pub struct RecoverySurvey<'a> {
     pub(super) sources: &'a RecoverySources,
     pub(super) config: &'a Config,
     pub(super) progress: &'a dyn Fn(&str),
-    pub(super) recovery: Recovery,
+    pub(super) recovery: RecoveryPlan,
     pub(super) scans: BTreeMap<ShardId, ReplicaScan<'a>>,
     pub(super) copies: RecoveryBlobSources,
     pub(super) blobs: BTreeSet<BlobName>,
@@ -99,7 +101,7 @@ impl<'a> RecoverySurvey<'a> {
             .chain((0..sources.directory.count()).map(ShardId));
         let mut unread: BTreeSet<_> =
             sources.folders.iter().flat_map(StoppedFolder::shards).chain(assigned).collect();
-        let (mut survivors, mut scans) = (Survivors::default(), BTreeMap::new());
+        let (mut survivors, mut scans) = (SurvivingReplicas::default(), BTreeMap::new());
         let mut read = BTreeSet::new();
         while let Some(shard) = unread.pop_first() {
             progress(&format!(
@@ -146,7 +148,7 @@ impl<'a> RecoverySurvey<'a> {
         self.scans.get(&self.recovery.source(shard)?)
     }
 
-    fn describe(&mut self, survivors: &Survivors) {
+    fn describe(&mut self, survivors: &SurvivingReplicas) {
         let (roster, recovery) = (self.sources.roster(), &self.recovery);
         let stamps = self.sources.folders.iter().filter_map(|it| it.stamp.as_ref());
         let present: BTreeSet<_> = stamps.filter_map(|it| it.number).collect();
@@ -202,7 +204,7 @@ async fn newest<'a>(
     sources: &'a RecoverySources,
     shard: ShardId,
     damage: &mut Vec<String>,
-) -> Result<Option<(ReplicaScan<'a>, Survivor)>, Problem> {
+) -> Result<Option<(ReplicaScan<'a>, SurvivingReplica)>, Problem> {
     if let Some(fdb) = &sources.ledger {
         let at = fdb.position(shard).await.map_err(|it| unread(shard, it))?;
         return scan(ReplicaSource::Ledger(fdb, shard, at))
@@ -236,9 +238,9 @@ async fn newest<'a>(
     Ok(None)
 }
 
-async fn scan(replica: ReplicaSource<'_>) -> io::Result<(ReplicaScan<'_>, Survivor)> {
+async fn scan(replica: ReplicaSource<'_>) -> io::Result<(ReplicaScan<'_>, SurvivingReplica)> {
     let (rows, log) = replica.read();
-    let (mut records, mut survivor) = (rows.chain(log), Survivor::default());
+    let (mut records, mut survivor) = (rows.chain(log), SurvivingReplica::default());
     let mut scan = ReplicaScan { replica, bytes: 0, blob_keys: BTreeSet::new() };
     while let Some(record) = records.try_next().await? {
         survivor.note(&record);
@@ -248,8 +250,8 @@ async fn scan(replica: ReplicaSource<'_>) -> io::Result<(ReplicaScan<'_>, Surviv
     Ok((scan, survivor))
 }
 
-fn note_blobs(keys: &mut BTreeSet<Vec<u8>>, writes: &[Write]) {
-    for Write { key, value } in writes.iter().filter(|it| blob_of(&it.key).is_some()) {
+fn note_blobs(keys: &mut BTreeSet<Vec<u8>>, writes: &[RowWrite]) {
+    for RowWrite { key, value } in writes.iter().filter(|it| blob_of(&it.key).is_some()) {
         _ = if value.is_some() { keys.insert(key.to_vec()) } else { keys.remove(&key[..]) };
     }
 }

@@ -4,25 +4,25 @@
 use std::cell::Cell;
 use std::mem::take;
 
-use base::jobs::api::Partition;
-use boot::secret::Secret;
-use cluster::record::Write;
+use base::jobs::api::QueuePartition;
+use boot::secret::ClusterSecret;
+use cluster::record::RowWrite;
 use cluster::slots::ShardId;
 use cluster::storage::entity_of;
-use entity::transaction::Part;
+use entity::transaction::EntityRowType;
 use entity::{Data, Id, Kind, Problem, Release, Time};
 use futures::future::try_join_all;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 
 use super::copies::COPIES_AT_ONCE;
-use super::sources::Records;
+use super::sources::RecordStream;
 use super::survey::{RecoverySurvey, unread};
 use crate::archive::{Archive, CHUNKS_AT_ONCE};
-use crate::capture::Chunker;
+use crate::capture::RowChunker;
 use crate::manifest::{Manifest, ShardBackup};
 use crate::problems::{DATA_MISSING, TARGET_FAILED};
 use crate::rows::is_reply;
-use crate::settings::{Settings, check_target};
+use crate::settings::{BackupSettings, check_target};
 
 /// The policy for damage, and for shards and blobs that no source has.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -40,7 +40,7 @@ impl RecoverySurvey<'_> {
     pub async fn write(
         &mut self,
         target: &str,
-        secret: Option<&Secret>,
+        secret: Option<&ClusterSecret>,
         losses: LossPolicy,
     ) -> Result<(), Problem> {
         self.check(losses)?;
@@ -89,16 +89,17 @@ impl RecoverySurvey<'_> {
         )))
     }
 
-    async fn open(&self, target: &str, secret: Option<&Secret>) -> Result<Archive, Problem> {
+    async fn open(&self, target: &str, secret: Option<&ClusterSecret>) -> Result<Archive, Problem> {
         check_target(target)
             .map_err(|why| TARGET_FAILED.because(format!("As the target, {why}.")))?;
-        let mut settings = Settings::read(self.config);
+        let mut settings = BackupSettings::read(self.config);
         if let Some(secret) = secret {
             settings = settings.and_then(|it| it.with_secret(secret));
         }
         let settings = settings.map_err(|it| TARGET_FAILED.because(it.to_string()))?;
         let archive = Archive::open(&settings.place(target))?;
-        let archive = archive.encrypting(&settings.recipients, secret.unwrap_or(&Secret::random()));
+        let archive =
+            archive.encrypting(&settings.recipients, secret.unwrap_or(&ClusterSecret::random()));
         // A repeat has the same id, and no cluster that runs has it.
         archive.claim(Id(self.sources.folders[0].disks().pop_first().unwrap_or_default())).await?;
         Ok(archive)
@@ -122,9 +123,9 @@ impl RecoverySurvey<'_> {
     fn taken(
         &self,
         shard: ShardId,
-        records: Records<'_>,
+        records: RecordStream<'_>,
         read_bytes: &Cell<u64>,
-    ) -> impl Stream<Item = Result<Vec<Write>, Problem>> + Unpin {
+    ) -> impl Stream<Item = Result<Vec<RowWrite>, Problem>> + Unpin {
         let total = self.report.shards.iter().map(|it| it.bytes).sum::<u64>().div_ceil(1 << 20);
         let takes = self.recovery.filter(shard);
         records.map_err(move |it| unread(shard, it)).map_ok(move |mut record| {
@@ -142,9 +143,9 @@ impl RecoverySurvey<'_> {
 /// Stores writes in their order. Returns the names of the chunks.
 async fn put(
     archive: &Archive,
-    mut writes: impl Stream<Item = Result<Vec<Write>, Problem>> + Unpin,
+    mut writes: impl Stream<Item = Result<Vec<RowWrite>, Problem>> + Unpin,
 ) -> Result<Vec<String>, Problem> {
-    let (mut chunker, mut names, mut is_open) = (Chunker::default(), Vec::new(), true);
+    let (mut chunker, mut names, mut is_open) = (RowChunker::default(), Vec::new(), true);
     while is_open {
         let next = writes.try_next().await?;
         is_open = next.is_some();
@@ -165,28 +166,30 @@ async fn put(
 // tokens of stores, need nothing here: they follow the time of their shard.
 
 /// A write as a cluster imports it that is restored at `now`.
-pub(crate) fn raised(write: Write, now: Time) -> Write {
-    let is_partition = entity_of(&write.key)
-        .is_some_and(|(_, kind, _, rest)| kind == Partition::TAG && rest == [Part::Head as u8]);
+pub(crate) fn raised(write: RowWrite, now: Time) -> RowWrite {
+    let is_partition = entity_of(&write.key).is_some_and(|(_, kind, _, rest)| {
+        kind == QueuePartition::TAG && rest == [EntityRowType::Head as u8]
+    });
     let head = write.value.as_ref().filter(|_| is_partition);
-    let Some(Ok(mut partition)) = head.map(|it| Partition::decode(it)) else { return write };
+    let Some(Ok(mut partition)) = head.map(|it| QueuePartition::decode(it)) else { return write };
     partition.raise_counters(now);
-    Write { value: Some(partition.encoded(Release::NEWEST)), ..write }
+    RowWrite { value: Some(partition.encoded(Release::NEWEST)), ..write }
 }
 
 #[cfg(test)]
 mod tests {
     use cluster::storage::head;
-    use entity::Address;
+    use entity::EntityAddress;
 
     use super::*;
 
     #[test]
     fn only_the_leases_of_partitions_are_raised() {
-        for (kind, expected) in [(Partition::TAG, 7), (Partition::TAG + 1, 0)] {
-            let key = head(&Address { kind, key: vec![1] });
-            let write = Write { key, value: Some(Partition::default().encoded(Release::NEWEST)) };
-            let partition = Partition::decode(&raised(write, Time(7)).value.unwrap()).unwrap();
+        for (kind, expected) in [(QueuePartition::TAG, 7), (QueuePartition::TAG + 1, 0)] {
+            let key = head(&EntityAddress { kind, key: vec![1] });
+            let write =
+                RowWrite { key, value: Some(QueuePartition::default().encoded(Release::NEWEST)) };
+            let partition = QueuePartition::decode(&raised(write, Time(7)).value.unwrap()).unwrap();
             assert_eq!(serde_json::json!(partition)["fence"], expected);
         }
     }

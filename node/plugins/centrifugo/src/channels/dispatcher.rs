@@ -10,7 +10,7 @@ use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use base::realtime::api::{ChannelName, JoinOrLeave};
-use cluster::request::Failure;
+use cluster::request::ShardFailure;
 use cluster::stream::StreamId;
 use cluster::trace::{Span, SpanKind};
 use entity::channel::SHOWN_MAX;
@@ -19,16 +19,17 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use runtime::client::Client;
 use runtime::follow::follower::READER_ITEMS_MAX;
-use runtime::follow::{Event, StreamReader};
+use runtime::follow::{StreamReader, StreamReaderEvent};
 use serde_json::value::RawValue;
 use tasks::Shared;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::outbox::ChannelPush;
-use super::publication::{EncodedPush, Publication, PushContent};
+use super::publication::{ClientPublication, EncodedPush, PushContent};
 use super::topic::{
-    ChannelTopic, Item, ItemReservation, PublicationRenderer, SharedRendering, TOGETHER_MAX,
+    ChannelTopic, ItemReservation, PositionedItem, PublicationRenderer, SharedRendering,
+    TOGETHER_MAX,
 };
 
 /// The supervisor's name for the tasks of channels.
@@ -92,7 +93,7 @@ struct TopicQueue {
 
 #[derive(Default)]
 struct TopicQueueState {
-    events: VecDeque<Event>,
+    events: VecDeque<StreamReaderEvent>,
     /// Whether the topic is ready or in a batch.
     is_scheduled: bool,
 }
@@ -106,7 +107,7 @@ struct TopicReader {
 /// A topic in a batch. If it is dropped unfinished, also by a panic, the topic ends and its members subscribe again.
 struct TopicTurn {
     queue: Arc<TopicQueue>,
-    items: Vec<Item>,
+    items: Vec<PositionedItem>,
     reservation: ItemReservation,
     /// Whether the topic ends after these items.
     is_last: bool,
@@ -124,7 +125,7 @@ impl ItemDispatcher {
         topic: Arc<ChannelTopic>,
         stream: &StreamId,
         source: ItemSource,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ShardFailure> {
         self.start.call_once(|| {
             let dispatcher = Arc::clone(self);
             self.client.supervisor().keep(TASKS, move || Arc::clone(&dispatcher).run());
@@ -229,12 +230,12 @@ impl ItemDispatcher {
     /// Publishes items of a channel in a namespace, which need no rendering.
     async fn publish_stored(&self, turn: TopicTurn) {
         let TopicQueue { topic, source, .. } = &*turn.queue;
-        let push = |(offset, item): &Item| {
+        let push = |(offset, item): &PositionedItem| {
             Some(if matches!(source, ItemSource::Presence) {
                 let content = PushContent::Presence(JoinOrLeave::decode(item).ok()?.into());
                 ChannelPush::Presence(EncodedPush::new(&topic.name, *offset, content).into())
             } else {
-                ChannelPush::Item(Publication::stored(*offset, item).line(&topic.name).into())
+                ChannelPush::Item(ClientPublication::stored(*offset, item).line(&topic.name).into())
             })
         };
         let Some(pushes) = turn.items.iter().map(push).collect::<Option<Vec<_>>>() else { return };
@@ -243,7 +244,7 @@ impl ItemDispatcher {
     }
 
     /// Records a span for each item of a sampled command: from its handling until the sockets have it in their queues.
-    fn record_spans(&self, stream: &StreamId, items: &[Item]) {
+    fn record_spans(&self, stream: &StreamId, items: &[PositionedItem]) {
         let (client, tracer) = (&self.client, self.client.tracer());
         for (trace, at) in items.iter().filter_map(|(offset, _)| tracer.cause_of(stream, *offset)) {
             let span = tracer.begin(trace, "send to sockets".to_owned(), SpanKind::Producer, at);
@@ -308,7 +309,7 @@ impl TopicQueue {
 
 impl TopicReader {
     /// Queues an event, unless the topic is over or `events_max` wait already.
-    fn push(&self, event: Event, events_max: usize) -> bool {
+    fn push(&self, event: StreamReaderEvent, events_max: usize) -> bool {
         let was_scheduled = self.queue.state.with(|state| {
             if self.is_closed() || state.events.len() >= events_max {
                 return None;
@@ -324,7 +325,7 @@ impl TopicReader {
 }
 
 impl StreamReader for TopicReader {
-    fn offer(&self, event: Event) -> bool {
+    fn offer(&self, event: StreamReaderEvent) -> bool {
         self.push(event, probe::knob!(ReaderItems, READER_ITEMS_MAX))
     }
 
@@ -336,7 +337,7 @@ impl StreamReader for TopicReader {
 impl Drop for TopicReader {
     /// The topic is disconnected: all that follows the queued items is a gap.
     fn drop(&mut self) {
-        self.push(Event::Gap(Offset::MAX), usize::MAX);
+        self.push(StreamReaderEvent::Gap(Offset::MAX), usize::MAX);
     }
 }
 
@@ -351,11 +352,11 @@ impl TopicTurn {
         let TopicQueue { topic, state, .. } = &*self.queue;
         while self.items.len() < SHOWN_MAX && !self.is_last {
             match state.with(|it| it.events.pop_front()) {
-                Some(Event::Begin(position)) => topic.begin(position),
-                Some(Event::Item(offset, item)) => self.items.push((offset, item)),
-                Some(Event::Silence) => topic.silence(),
+                Some(StreamReaderEvent::Begin(position)) => topic.begin(position),
+                Some(StreamReaderEvent::Item(offset, item)) => self.items.push((offset, item)),
+                Some(StreamReaderEvent::Silence) => topic.silence(),
                 // Clients find out what is missing when they return.
-                Some(Event::Gap(_)) => self.is_last = true,
+                Some(StreamReaderEvent::Gap(_)) => self.is_last = true,
                 None => break,
             }
         }
@@ -422,7 +423,7 @@ impl Drop for TopicTurn {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use entity::Address;
+    use entity::EntityAddress;
     use tokio::time::Instant;
 
     use super::*;
@@ -434,16 +435,16 @@ mod tests {
         let topic = Arc::new(ChannelTopic::new("c", &Arc::default()));
         let outbox = Arc::new(SendQueue::new(1_000));
         let members = (0..member_count).map(|_| topic.join(&outbox, None).unwrap()).collect();
-        let stream = StreamId { entity: Address { kind: 1, key: Vec::new() }, stream: 1 };
+        let stream = StreamId { entity: EntityAddress { kind: 1, key: Vec::new() }, stream: 1 };
         let (source, state) = (ItemSource::Presence, Shared::default());
         let queue = Arc::new(TopicQueue { topic, stream, source, state });
         let reader = TopicReader { queue, ready: Arc::clone(ready) };
-        assert!(reader.offer(Event::Begin(Offset(0))));
+        assert!(reader.offer(StreamReaderEvent::Begin(Offset(0))));
         (reader, members)
     }
 
-    fn item(offset: u64, text: &'static str) -> Event {
-        Event::Item(Offset(offset), Bytes::from(text))
+    fn item(offset: u64, text: &'static str) -> StreamReaderEvent {
+        StreamReaderEvent::Item(Offset(offset), Bytes::from(text))
     }
 
     fn batch(ready: &ReadyTopics) -> Vec<TopicTurn> {

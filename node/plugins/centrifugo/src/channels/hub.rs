@@ -9,10 +9,10 @@ use base::realtime::api::{
 };
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use entity::channel::{Audience, SHOWN_MAX, View};
-use entity::{Address, Caller, ChannelType, Id, Key, Kind, Offset, Stream};
+use entity::{Caller, ChannelType, EntityAddress, Id, Key, Kind, Offset, Stream};
 use futures::{StreamExt, stream};
 use gateway::admission::Pass;
-use gateway::driver::Driver;
+use gateway::driver::OperationDriver;
 use gateway::status::StatusChannel;
 use runtime::client::Client;
 use runtime::client::address;
@@ -21,9 +21,10 @@ use tokio::time::{sleep, timeout};
 
 use super::dispatcher::{ItemDispatcher, ItemSource, TASKS};
 use super::outbox::SendQueue;
-use super::publication::Publication;
+use super::publication::ClientPublication;
 use super::topic::{
-    ChannelTopic, Item, PublicationRenderer, TopicJoin, TopicMembership, Topics, background_scope,
+    ChannelTopic, PositionedItem, PublicationRenderer, TopicJoin, TopicMembership, TopicsByName,
+    background_scope,
 };
 use crate::plugin::SessionLimits;
 
@@ -57,7 +58,7 @@ pub(crate) struct ChannelHistoryPage {
     /// Position of the last item that was ever published.
     pub(crate) last: Offset,
     /// In order. The first is later than requested if the requested one has been dropped.
-    pub(crate) publications: Vec<Publication>,
+    pub(crate) publications: Vec<ClientPublication>,
 }
 
 /// A connection that follows a channel.
@@ -76,21 +77,21 @@ pub(crate) struct ChannelHub(Arc<ChannelHubInner>);
 #[derive(Debug)]
 struct ChannelHubInner {
     client: Client,
-    driver: Driver,
+    driver: OperationDriver,
     status: Option<StatusChannel>,
     showing: PublicationRenderer,
     dispatcher: Arc<ItemDispatcher>,
     knobs: SessionLimits,
     channels: BTreeMap<&'static str, Arc<ChannelType>>,
-    topics: Arc<Topics>,
+    topics: Arc<TopicsByName>,
     /// Joins and leaves, by the name of their channel.
-    presence_topics: Arc<Topics>,
+    presence_topics: Arc<TopicsByName>,
 }
 
 impl ChannelHub {
     /// The channels that services declare.
     pub(crate) fn new(
-        driver: Driver,
+        driver: OperationDriver,
         channels: Vec<ChannelType>,
         knobs: SessionLimits,
         status: Option<StatusChannel>,
@@ -130,7 +131,7 @@ impl ChannelHub {
         self.0.status.as_ref().filter(|it| it.name == name)
     }
 
-    fn declared(&self, name: &str) -> Option<(&Arc<ChannelType>, Address)> {
+    fn declared(&self, name: &str) -> Option<(&Arc<ChannelType>, EntityAddress)> {
         let (kind, key) = name.split_once(':')?;
         let channel = self.0.channels.get(kind)?;
         Some((channel, channel.find(key)?))
@@ -156,7 +157,8 @@ impl ChannelHub {
             None
         } else if channel.audience == Audience::Authorized && matches!(caller, Caller::Account(_)) {
             let (driver, channel) = (self.0.driver.clone(), Arc::clone(channel));
-            let authorizer = Arc::new(Authorizer { driver, channel, entity: entity.clone() });
+            let authorizer =
+                Arc::new(ChannelAuthorizer { driver, channel, entity: entity.clone() });
             authorizer.check(caller.clone()).await?;
             Some((authorizer, caller.clone()))
         } else {
@@ -279,7 +281,7 @@ impl ChannelHub {
             let page = self.0.client.follower().page(stream, from, wanted).await;
             let page = page.map_err(|_failure| SubscribeError::Unavailable)?;
             past.last = page.last;
-            let items: Vec<Item> =
+            let items: Vec<PositionedItem> =
                 page.items.into_iter().map(|(offset, item)| (offset, item.into())).collect();
             if let ItemSource::Service(channel) | ItemSource::Owned(channel, _) = source {
                 let reader = found.reader.filter(|_| !probe::mutant!(HistoryUnchecked));
@@ -293,7 +295,8 @@ impl ChannelHub {
                 if bytes > REPLY_BYTES_MAX {
                     return Err(SubscribeError::TooLarge);
                 }
-                past.publications.extend(items.iter().map(|(at, it)| Publication::stored(*at, it)));
+                past.publications
+                    .extend(items.iter().map(|(at, it)| ClientPublication::stored(*at, it)));
             }
             match items.last() {
                 Some((offset, _)) if past.publications.len() < limit && *offset < past.last => {
@@ -320,7 +323,7 @@ pub(crate) struct ResolvedChannel {
     /// None for the status of the cluster, which is no stream.
     pub(super) stream: Option<(StreamId, ItemSource)>,
     /// The authorizer and the caller, if the authorization must be rechecked.
-    pub(super) authorized: Option<(Arc<Authorizer>, Caller)>,
+    pub(super) authorized: Option<(Arc<ChannelAuthorizer>, Caller)>,
     /// The account for which items are shown, if they depend on the reader.
     pub(super) reader: Option<Id>,
 }
@@ -329,9 +332,9 @@ impl ResolvedChannel {
     /// The channel of an entity, for a caller who may follow it.
     fn of_service(
         channel: &Arc<ChannelType>,
-        entity: Address,
+        entity: EntityAddress,
         caller: &Caller,
-        authorized: Option<(Arc<Authorizer>, Caller)>,
+        authorized: Option<(Arc<ChannelAuthorizer>, Caller)>,
     ) -> Self {
         let is_owned = channel.audience == Audience::Owner;
         let reader = match (channel.view, caller) {
@@ -381,13 +384,13 @@ const UNVERIFIED_MAX: Duration = Duration::from_secs(5);
 
 /// Checks with a service whether a client may follow the channel of one entity.
 #[derive(Debug)]
-pub(super) struct Authorizer {
-    pub(super) driver: Driver,
+pub(super) struct ChannelAuthorizer {
+    pub(super) driver: OperationDriver,
     pub(super) channel: Arc<ChannelType>,
-    pub(super) entity: Address,
+    pub(super) entity: EntityAddress,
 }
 
-impl Authorizer {
+impl ChannelAuthorizer {
     /// Checks that a caller may subscribe. Also fails if the service is unavailable.
     pub(super) async fn check(&self, caller: Caller) -> Result<(), SubscribeError> {
         let scope = background_scope(caller, ASK_MAX);
@@ -456,7 +459,7 @@ pub(crate) struct HistoryPage {
     pub(crate) epoch: String,
     /// Offset of the last item ever published.
     pub(crate) offset: Offset,
-    pub(crate) publications: Vec<Publication>,
+    pub(crate) publications: Vec<ClientPublication>,
 }
 
 /// A client's last seen position in a channel.
@@ -478,7 +481,7 @@ impl ChannelHistoryQuery {
         &self,
         hub: &ChannelHub,
         found: &ResolvedChannel,
-    ) -> Result<HistoryPage, Code> {
+    ) -> Result<HistoryPage, ProtocolErrorCode> {
         let Self { limit, since, is_reverse } = self;
         let epoch = hub.epoch();
         if since.as_ref().is_some_and(|it| !it.is_of(&epoch)) {
@@ -520,59 +523,61 @@ impl ClientPosition {
 }
 
 /// Why a command was refused, as the protocol numbers it.
-pub(crate) type Code = (u16, &'static str);
+pub(crate) type ProtocolErrorCode = (u16, &'static str);
 
 /// There is no channel of this name.
-pub(crate) const UNKNOWN_CHANNEL: Code = (102, "unknown channel");
+pub(crate) const UNKNOWN_CHANNEL: ProtocolErrorCode = (102, "unknown channel");
 /// The channel is not for this client.
-pub(crate) const PERMISSION_DENIED: Code = (103, "permission denied");
+pub(crate) const PERMISSION_DENIED: ProtocolErrorCode = (103, "permission denied");
 /// There is no route of this name.
-pub(crate) const METHOD_NOT_FOUND: Code = (104, "method not found");
+pub(crate) const METHOD_NOT_FOUND: ProtocolErrorCode = (104, "method not found");
 /// The client follows the channel already.
-pub(crate) const ALREADY_SUBSCRIBED: Code = (105, "already subscribed");
+pub(crate) const ALREADY_SUBSCRIBED: ProtocolErrorCode = (105, "already subscribed");
 /// The connection follows as many channels as it may.
-pub(crate) const LIMIT_EXCEEDED: Code = (106, "limit exceeded");
+pub(crate) const LIMIT_EXCEEDED: ProtocolErrorCode = (106, "limit exceeded");
 /// A publication is beyond its limits.
-pub(crate) const PUBLICATION_TOO_LARGE: Code =
+pub(crate) const PUBLICATION_TOO_LARGE: ProtocolErrorCode =
     (106, "limit exceeded: a publication has at most 60,000 bytes and 32 tags");
 /// The history or the list of subscribers does not fit a reply.
-pub(crate) const REPLY_TOO_LARGE: Code = (106, "limit exceeded: a reply has at most 2 MiB");
+pub(crate) const REPLY_TOO_LARGE: ProtocolErrorCode =
+    (106, "limit exceeded: a reply has at most 2 MiB");
 /// The fields of a request to the server API do not fit its method.
-pub(crate) const BAD_FIELDS: Code =
+pub(crate) const BAD_FIELDS: ProtocolErrorCode =
     (107, "bad request: a field is missing, unknown, or has the wrong type");
 /// The data to publish is not JSON.
-pub(crate) const NO_JSON: Code =
+pub(crate) const NO_JSON: ProtocolErrorCode =
     (107, "bad request: the data have to be JSON, nested at most 32 deep");
 /// A subscriber wants only publications with certain tags.
-pub(crate) const NO_FILTERS: Code = (107, "bad request: tag filters are not supported");
+pub(crate) const NO_FILTERS: ProtocolErrorCode =
+    (107, "bad request: tag filters are not supported");
 /// A command is for a kind of channel that has keys.
-pub(crate) const NO_MAPS: Code =
+pub(crate) const NO_MAPS: ProtocolErrorCode =
     (107, "bad request: map and shared poll channels are not supported");
 /// The data of an rpc is not an object with the fields of its route.
-pub(crate) const BAD_DATA: Code =
+pub(crate) const BAD_DATA: ProtocolErrorCode =
     (107, "bad request: the data have to be an object with the fields of the route");
 /// The feature is not supported, or not for this channel.
-pub(crate) const NOT_AVAILABLE: Code = (108, "not available");
+pub(crate) const NOT_AVAILABLE: ProtocolErrorCode = (108, "not available");
 /// The channel cannot be read now.
-pub(crate) const INTERNAL_ERROR: Code = (100, "internal server error");
+pub(crate) const INTERNAL_ERROR: ProtocolErrorCode = (100, "internal server error");
 /// The session of the token is over: the client gets another one, and connects again.
-pub(crate) const TOKEN_EXPIRED: Code = (109, "token expired");
+pub(crate) const TOKEN_EXPIRED: ProtocolErrorCode = (109, "token expired");
 /// The connection has reached its limit of concurrent requests.
-pub(crate) const TOO_MANY_REQUESTS: Code = (111, "too many requests");
+pub(crate) const TOO_MANY_REQUESTS: ProtocolErrorCode = (111, "too many requests");
 /// Items behind this position are not known.
-pub(crate) const UNRECOVERABLE: Code = (112, "unrecoverable position");
+pub(crate) const UNRECOVERABLE: ProtocolErrorCode = (112, "unrecoverable position");
 
 /// Why a subscription ends that the client may no longer have.
-pub(crate) const UNSUBSCRIBED: Code = (2000, "server unsubscribe");
+pub(crate) const UNSUBSCRIBED: ProtocolErrorCode = (2000, "server unsubscribe");
 /// Why a subscription ends of which items may have been missed.
-pub(crate) const INSUFFICIENT_STATE: Code = (2500, "insufficient state");
+pub(crate) const INSUFFICIENT_STATE: ProtocolErrorCode = (2500, "insufficient state");
 /// Why a subscription ends whose token was not refreshed.
-pub(crate) const SUBSCRIPTION_EXPIRED: Code = (2501, "subscription expired");
+pub(crate) const SUBSCRIPTION_EXPIRED: ProtocolErrorCode = (2501, "subscription expired");
 
 /// Why a connection ends by an order of the server API, unless that names another code.
-pub(crate) const FORCE_DISCONNECT: Code = (3503, "force disconnect");
+pub(crate) const FORCE_DISCONNECT: ProtocolErrorCode = (3503, "force disconnect");
 
-impl From<SubscribeError> for Code {
+impl From<SubscribeError> for ProtocolErrorCode {
     fn from(refused: SubscribeError) -> Self {
         match refused {
             SubscribeError::Unknown => UNKNOWN_CHANNEL,

@@ -17,5 +17,7 @@ pub(crate) use hub::{
     ClientPosition, HistoryPage, REPLY_BYTES_MAX, ResolvedChannel, SubscribeError,
 };
 pub(crate) use outbox::{ChannelPush, OutboxClosed, SendQueue};
-pub(crate) use publication::{EncodedPush, Publication, PushContent, info_bytes, presence_json};
+pub(crate) use publication::{
+    ClientPublication, EncodedPush, PushContent, info_bytes, presence_json,
+};
 pub(crate) use topic::{TopicMembership, background_scope};

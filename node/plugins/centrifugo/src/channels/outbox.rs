@@ -173,14 +173,14 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::channels::Publication;
+    use crate::channels::ClientPublication;
 
     const DATA_BYTES: usize = 100;
 
     /// An item with this many bytes of data.
     fn item(offset: u64) -> ChannelPush {
         let data = serde_json::value::to_raw_value(&"x".repeat(DATA_BYTES)).expect("it is JSON");
-        ChannelPush::Item(Publication::new(Offset(offset), data).line(&"c".into()).into())
+        ChannelPush::Item(ClientPublication::new(Offset(offset), data).line(&"c".into()).into())
     }
 
     #[tokio::test]

@@ -19,7 +19,7 @@ const LINE_FRAME_BYTES: usize = 72;
 
 /// An item as clients get it.
 #[derive(Clone, Debug)]
-pub(crate) struct Publication {
+pub(crate) struct ClientPublication {
     /// Position in the stream; 0 for a state, which has none.
     pub(crate) offset: Offset,
     pub(crate) data: PublicationPayload,
@@ -55,7 +55,7 @@ pub(crate) struct EncodedPush {
 /// The content of a line.
 #[derive(Debug)]
 pub(crate) enum PushContent {
-    Publication(Publication),
+    Publication(ClientPublication),
     Presence(Box<JoinOrLeave>),
 }
 
@@ -79,7 +79,7 @@ struct ClientJson<'a> {
     chan_info: Option<&'a RawValue>,
 }
 
-impl Publication {
+impl ClientPublication {
     /// A publication with nothing but data.
     pub(crate) fn new(offset: Offset, data: impl Into<Arc<RawValue>>) -> Self {
         Self {
@@ -152,7 +152,7 @@ impl EncodedPush {
 
     /// The line for a state, which has no position.
     pub(crate) fn state(channel: &Arc<str>, data: &Value) -> Self {
-        Publication::new(Offset(0), to_raw_value(data).expect("it is JSON")).line(channel)
+        ClientPublication::new(Offset(0), to_raw_value(data).expect("it is JSON")).line(channel)
     }
 
     /// As a line of JSON.
@@ -170,7 +170,7 @@ impl EncodedPush {
         self.protobuf.get_or_init(|| write(self))
     }
 
-    /// As [`Publication::delta`]. The line before is the same for all subscribers, so they share the patch.
+    /// As [`ClientPublication::delta`]. The line before is the same for all subscribers, so they share the patch.
     pub(crate) fn delta(self: &Arc<Self>, before: Option<&Self>) -> Arc<Self> {
         let Some(publication) = self.publication() else { return Arc::clone(self) };
         let before = before.and_then(Self::publication);
@@ -179,7 +179,7 @@ impl EncodedPush {
     }
 
     /// None for a join or a leave.
-    pub(super) fn publication(&self) -> Option<&Publication> {
+    pub(super) fn publication(&self) -> Option<&ClientPublication> {
         match &self.content {
             PushContent::Publication(publication) => Some(publication),
             PushContent::Presence(_) => None,
@@ -207,7 +207,7 @@ impl<'a> ClientJson<'a> {
     }
 }
 
-impl Serialize for Publication {
+impl Serialize for ClientPublication {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut fields = serializer.serialize_map(None)?;
         if self.offset.0 > 0 {
@@ -327,8 +327,9 @@ mod tests {
     #[test]
     fn lines_have_only_the_fields_that_are_set() {
         let (channel, data) = (Arc::from("c"), json!([1]));
-        let item =
-            Arc::new(Publication::new(Offset(7), to_raw_value(&data).unwrap()).line(&channel));
+        let item = Arc::new(
+            ClientPublication::new(Offset(7), to_raw_value(&data).unwrap()).line(&channel),
+        );
         let push = |publication| format!(r#"{{"push":{{"channel":"c","pub":{publication}}}}}"#);
         assert_eq!(item.json(), push(r#"{"offset":7,"data":[1]}"#));
         assert_eq!(item.delta(None).json(), push(r#"{"offset":7,"data":"[1]"}"#));

@@ -10,7 +10,7 @@ use cluster::request::Trace;
 use entity::channel::{READERS_MAX, SHOWN_MAX, View};
 use entity::{Caller, ChannelType, Id, Offset, Problem};
 use futures::future::try_join_all;
-use gateway::driver::{Driver, RequestScope};
+use gateway::driver::{OperationDriver, RequestScope};
 use serde_json::Value;
 use serde_json::value::RawValue;
 use tasks::Shared;
@@ -18,10 +18,10 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep};
 
 use super::outbox::{ChannelPush, OutboxClosed, SendQueue};
-use super::publication::{EncodedPush, Publication};
+use super::publication::{ClientPublication, EncodedPush};
 
 /// The topics that connections can join, by name.
-pub(super) type Topics = Shared<BTreeMap<Arc<str>, Arc<ChannelTopic>>>;
+pub(super) type TopicsByName = Shared<BTreeMap<Arc<str>, Arc<ChannelTopic>>>;
 
 /// A channel with followers on this node.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ pub(super) struct ChannelTopic {
     /// Set under the lock of `state`, and read without it: a push to many members holds that for long.
     is_over: AtomicBool,
     /// Where it is listed until it ends.
-    topics: Weak<Topics>,
+    topics: Weak<TopicsByName>,
     /// Notified when the last subscriber leaves.
     left: Notify,
 }
@@ -77,7 +77,7 @@ pub(super) struct TopicJoin {
 }
 
 impl ChannelTopic {
-    pub(super) fn new(name: &str, topics: &Arc<Topics>) -> Self {
+    pub(super) fn new(name: &str, topics: &Arc<TopicsByName>) -> Self {
         Self {
             name: name.into(),
             state: Shared::default(),
@@ -329,12 +329,12 @@ pub(super) const TOGETHER_MAX: Duration = Duration::from_secs(1);
 const SHOW_PAUSE: Duration = Duration::from_millis(100);
 
 /// An encoded item and its position.
-pub(super) type Item = (Offset, Bytes);
+pub(super) type PositionedItem = (Offset, Bytes);
 
 /// Renders stream items into publications.
 #[derive(Clone, Debug)]
 pub(super) struct PublicationRenderer {
-    driver: Driver,
+    driver: OperationDriver,
 }
 
 /// Results for a topic's items from rendering them together with those of other topics.
@@ -350,7 +350,7 @@ pub(super) struct SharedRendering<'a> {
 pub(super) type TopicPushes = (Vec<ChannelPush>, BTreeMap<Id, Vec<ChannelPush>>);
 
 impl PublicationRenderer {
-    pub(super) fn new(driver: Driver) -> Self {
+    pub(super) fn new(driver: OperationDriver) -> Self {
         Self { driver }
     }
 
@@ -359,14 +359,16 @@ impl PublicationRenderer {
         &self,
         topic: &ChannelTopic,
         channel: &ChannelType,
-        (items, readers): (&[Item], &[Id]),
+        (items, readers): (&[PositionedItem], &[Id]),
         shared: SharedRendering<'_>,
     ) -> Option<TopicPushes> {
         let SharedRendering { shown, mut differing } = shared;
-        let push = |it: Publication| ChannelPush::Item(it.line(&topic.name).into());
+        let push = |it: ClientPublication| ChannelPush::Item(it.line(&topic.name).into());
         let common = if let Some(shown) = shown {
             let shown = items.iter().zip(shown);
-            shown.map(|(item, data)| push(Publication::new(item.0, Arc::clone(data)))).collect()
+            shown
+                .map(|(item, data)| push(ClientPublication::new(item.0, Arc::clone(data))))
+                .collect()
         } else {
             let shown = Box::pin(retry(topic, || self.show(channel, items, None))).await?;
             shown.into_iter().map(push).collect()
@@ -385,13 +387,13 @@ impl PublicationRenderer {
     pub(super) async fn show(
         &self,
         channel: &ChannelType,
-        items: &[Item],
+        items: &[PositionedItem],
         reader: Option<Id>,
-    ) -> Result<Vec<Publication>, Problem> {
+    ) -> Result<Vec<ClientPublication>, Problem> {
         let encoded: Vec<&[u8]> = items.iter().map(|(_, item)| &**item).collect();
         let shown = self.run(channel, &encoded, reader, SHOW_MAX).await?;
         let offsets = items.iter().map(|(offset, _)| *offset);
-        Ok(offsets.zip(shown).map(|(offset, data)| Publication::new(offset, data)).collect())
+        Ok(offsets.zip(shown).map(|(offset, data)| ClientPublication::new(offset, data)).collect())
     }
 
     /// The common JSON of each of some items, of any channels of one kind. Equal items are shown once. None if one of
@@ -415,7 +417,7 @@ impl PublicationRenderer {
     pub(super) async fn differing(
         &self,
         channel: &ChannelType,
-        items: &[Item],
+        items: &[PositionedItem],
         readers: &[Id],
         timeout: Duration,
     ) -> Result<Vec<Id>, Problem> {
@@ -433,10 +435,10 @@ impl PublicationRenderer {
     async fn show_differing(
         &self,
         channel: &ChannelType,
-        items: &[Item],
+        items: &[PositionedItem],
         readers: &[Id],
         known: Option<Vec<Id>>,
-    ) -> Result<BTreeMap<Id, Vec<Publication>>, Problem> {
+    ) -> Result<BTreeMap<Id, Vec<ClientPublication>>, Problem> {
         let differing = match known {
             Some(known) => known,
             None => self.differing(channel, items, readers, SHOW_MAX).await?,
@@ -536,7 +538,7 @@ mod tests {
 
     #[test]
     fn a_topic_ends_with_its_last_member_and_leaves_its_successor_listed() {
-        let (topics, outbox) = (Arc::<Topics>::default(), Arc::new(SendQueue::new(1_000)));
+        let (topics, outbox) = (Arc::<TopicsByName>::default(), Arc::new(SendQueue::new(1_000)));
         let [(old, first), (_, second)] = [(); 2].map(|()| {
             let topic = Arc::new(ChannelTopic::new("c", &topics));
             topics.with(|it| it.insert(Arc::clone(&topic.name), Arc::clone(&topic)));

@@ -17,11 +17,11 @@ use base64::engine::general_purpose::STANDARD;
 use config::{Config, Section, SettingError};
 use entity::digest::{hex, sha256};
 use entity::{Caller, Offset, Problem, RequestContext, Time};
-use gateway::driver::{Driver, RequestScope};
+use gateway::driver::{OperationDriver, RequestScope};
 use gateway::idempotency::IdempotencyKey;
 use gateway::json;
-use gateway::middleware::Arrival;
-use jwt::Secret;
+use gateway::middleware::RequestArrival;
+use jwt::HmacSecret;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
@@ -31,16 +31,17 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::connections::ConnectionRegistry;
 use crate::channels::hub::{
-    Code, INTERNAL_ERROR, NO_JSON, NOT_AVAILABLE, PUBLICATION_TOO_LARGE, REPLY_TOO_LARGE,
+    INTERNAL_ERROR, NO_JSON, NOT_AVAILABLE, PUBLICATION_TOO_LARGE, ProtocolErrorCode,
+    REPLY_TOO_LARGE,
 };
 use crate::channels::{ChannelHub, REPLY_BYTES_MAX, ResolvedChannel, background_scope, info_bytes};
 
 /// All channels in namespaces.
 #[derive(Debug)]
-pub(crate) struct Broker {
+pub(crate) struct NamespaceBroker {
     pub(super) settings: RealtimeSettings,
     pub(crate) connections: ConnectionRegistry,
-    driver: Driver,
+    driver: OperationDriver,
     hub: ChannelHub,
     tracker: PresenceTracker,
 }
@@ -54,21 +55,25 @@ pub(crate) struct NamespacedChannel {
 
 impl NamespacedChannel {
     /// The channel's history stream, if it has one.
-    pub(crate) fn history(&self) -> Result<ResolvedChannel, Code> {
+    pub(crate) fn history(&self) -> Result<ResolvedChannel, ProtocolErrorCode> {
         self.namespace
             .has_history()
             .then(|| ResolvedChannel::publications(&self.name))
             .ok_or(NOT_AVAILABLE)
     }
 
-    fn presence(&self) -> Result<&ChannelName, Code> {
+    fn presence(&self) -> Result<&ChannelName, ProtocolErrorCode> {
         self.namespace.presence.then_some(&self.name).ok_or(NOT_AVAILABLE)
     }
 }
 
-impl Broker {
+impl NamespaceBroker {
     /// Starts no task: each one begins with the first client that needs it.
-    pub(crate) fn new(settings: RealtimeSettings, driver: Driver, hub: ChannelHub) -> Self {
+    pub(crate) fn new(
+        settings: RealtimeSettings,
+        driver: OperationDriver,
+        hub: ChannelHub,
+    ) -> Self {
         let connections = ConnectionRegistry::new(driver.client.clone());
         let tracker = PresenceTracker::new(driver.clone(), settings.presence_ttl);
         Self { settings, connections, driver, hub, tracker }
@@ -94,8 +99,8 @@ impl Broker {
         &self,
         token: &str,
         channel: Option<&str>,
-    ) -> Result<RealtimeClaims, TokenError> {
-        let verifier = self.settings.verifier.as_ref().ok_or(TokenError::Invalid)?;
+    ) -> Result<RealtimeClaims, RealtimeTokenError> {
+        let verifier = self.settings.verifier.as_ref().ok_or(RealtimeTokenError::Invalid)?;
         verifier.verify(token, channel, self.driver.client.now())
     }
 
@@ -118,8 +123,8 @@ impl Broker {
         channel: &NamespacedChannel,
         publication: ChannelPublication,
         key: Option<&str>,
-        arrival: Arrival,
-    ) -> Result<Offset, Code> {
+        arrival: RequestArrival,
+    ) -> Result<Offset, ProtocolErrorCode> {
         let ChannelPublication { data, tags, .. } = &publication;
         let tag_bytes: usize = tags.iter().map(|it| it.name.len() + it.value.len()).sum();
         if data.len() + tag_bytes > PUBLICATION_BYTES_MAX || tags.len() > TAGS_MAX {
@@ -139,8 +144,8 @@ impl Broker {
     pub(super) async fn remove_history(
         &self,
         channel: &NamespacedChannel,
-        arrival: Arrival,
-    ) -> Result<(), Code> {
+        arrival: RequestArrival,
+    ) -> Result<(), ProtocolErrorCode> {
         channel.history()?;
         self.run(arrival, None, async |cx| cx.call(&channel.name, &RemoveHistory {}).await).await
     }
@@ -150,7 +155,7 @@ impl Broker {
         &self,
         channel: &NamespacedChannel,
         info: ClientInfo,
-    ) -> Result<PresenceGuard, Code> {
+    ) -> Result<PresenceGuard, ProtocolErrorCode> {
         self.tracker.enter(&channel.name, info).await.ok_or(INTERNAL_ERROR)
     }
 
@@ -158,8 +163,8 @@ impl Broker {
     pub(crate) async fn presence(
         &self,
         channel: &NamespacedChannel,
-        arrival: Arrival,
-    ) -> Result<Vec<ClientInfo>, Code> {
+        arrival: RequestArrival,
+    ) -> Result<Vec<ClientInfo>, ProtocolErrorCode> {
         let name = channel.presence()?;
         let (mut all, mut bytes, mut next) = (Vec::new(), 0, Some(PagePresence::FIRST));
         while let Some(from) = next {
@@ -178,18 +183,18 @@ impl Broker {
     pub(crate) async fn presence_stats(
         &self,
         channel: &NamespacedChannel,
-        arrival: Arrival,
-    ) -> Result<PresenceStats, Code> {
+        arrival: RequestArrival,
+    ) -> Result<PresenceStats, ProtocolErrorCode> {
         let name = channel.presence()?;
         self.run(arrival, None, async |cx| cx.ask(name, &CountPresence {}).await).await
     }
 
     async fn run<T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send>(
         &self,
-        Arrival { deadline, trace, .. }: Arrival,
+        RequestArrival { deadline, trace, .. }: RequestArrival,
         key: Option<IdempotencyKey>,
         operation: impl Fn(RequestContext) -> F + Send + Sync,
-    ) -> Result<T, Code> {
+    ) -> Result<T, ProtocolErrorCode> {
         let scope =
             RequestScope { caller: Caller::Operator, key, deadline, trace, is_counted: false };
         self.driver.run(&scope, operation).await.map_err(|problem| {
@@ -200,7 +205,7 @@ impl Broker {
 }
 
 /// JSON as it was written, but in one line: line breaks separate the replies to a client.
-pub(crate) fn json_line(data: &[u8]) -> Result<String, Code> {
+pub(crate) fn json_line(data: &[u8]) -> Result<String, ProtocolErrorCode> {
     let value = serde_json::from_slice::<&RawValue>(data).ok();
     let value = value.filter(|_| json::depth(data) <= json::DEPTH_MAX).ok_or(NO_JSON)?;
     Ok(value.get().replace(['\n', '\r'], ""))
@@ -217,7 +222,7 @@ pub(crate) struct Namespace {
     /// Empty for the channels without a colon.
     pub(super) name: String,
     pub(super) history_size: u32,
-    pub(super) history_ttl: Seconds,
+    pub(super) history_ttl: DurationSetting,
     pub(crate) force_positioning: bool,
     pub(crate) force_recovery: bool,
     pub(crate) presence: bool,
@@ -389,8 +394,8 @@ pub(super) struct PresenceTracker(Arc<PresenceTrackerInner>);
 
 #[derive(Debug)]
 struct PresenceTrackerInner {
-    driver: Driver,
-    ttl: Seconds,
+    driver: OperationDriver,
+    ttl: DurationSetting,
     channels: Shared<BTreeMap<ChannelName, ChannelSubscribers>>,
 }
 
@@ -416,7 +421,7 @@ pub(crate) struct PresenceGuard {
 }
 
 impl PresenceTracker {
-    pub(super) fn new(driver: Driver, ttl: Seconds) -> Self {
+    pub(super) fn new(driver: OperationDriver, ttl: DurationSetting) -> Self {
         Self(Arc::new(PresenceTrackerInner { driver, ttl, channels: Shared::default() }))
     }
 
@@ -559,27 +564,27 @@ const PRESENCE_TTL_SECONDS_MIN: u32 = 3;
 pub(crate) struct RealtimeSettings {
     pub(super) namespaces: BTreeMap<String, Arc<Namespace>>,
     pub(super) verifier: Option<RealtimeTokenVerifier>,
-    pub(super) presence_ttl: Seconds,
-    pub(super) expired_close_delay: Seconds,
+    pub(super) presence_ttl: DurationSetting,
+    pub(super) expired_close_delay: DurationSetting,
     pub(super) websocket_compression: bool,
 }
 
 /// A duration as settings write it: `"300s"`, `"5m"`, `"24h"`.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(try_from = "String")]
-pub(super) struct Seconds(pub(super) u32);
+pub(super) struct DurationSetting(pub(super) u32);
 
 /// The table `[realtime]`.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct Written {
+struct RealtimeSection {
     /// Refused unless it is empty, with the name of its replacement.
     api_key_file: String,
     token_hmac_secret_file: String,
     token_audience: String,
     token_issuer: String,
-    expired_close_delay: Option<Seconds>,
-    presence_ttl: Option<Seconds>,
+    expired_close_delay: Option<DurationSetting>,
+    presence_ttl: Option<DurationSetting>,
     websocket_compression: bool,
 }
 
@@ -600,12 +605,12 @@ impl RealtimeSettings {
         Ok(settings)
     }
 
-    fn of(written: Written) -> Result<Self, String> {
+    fn of(written: RealtimeSection) -> Result<Self, String> {
         if !written.api_key_file.is_empty() {
             let why = "api_key_file: remove it, and send a key from `roost keys create NAME --scope realtime`";
             return Err(why.to_owned());
         }
-        let presence_ttl = written.presence_ttl.unwrap_or(Seconds(60));
+        let presence_ttl = written.presence_ttl.unwrap_or(DurationSetting(60));
         if presence_ttl.0 < PRESENCE_TTL_SECONDS_MIN {
             return Err(format!("presence_ttl is at least \"{PRESENCE_TTL_SECONDS_MIN}s\""));
         }
@@ -616,7 +621,7 @@ impl RealtimeSettings {
             namespaces: BTreeMap::new(),
             verifier,
             presence_ttl,
-            expired_close_delay: written.expired_close_delay.unwrap_or(Seconds(25)),
+            expired_close_delay: written.expired_close_delay.unwrap_or(DurationSetting(25)),
             websocket_compression: written.websocket_compression,
         })
     }
@@ -634,7 +639,7 @@ fn secret(file: &str) -> Result<Option<String>, String> {
     Ok(Some(text.trim().to_owned()))
 }
 
-impl TryFrom<String> for Seconds {
+impl TryFrom<String> for DurationSetting {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
@@ -647,8 +652,8 @@ impl TryFrom<String> for Seconds {
     }
 }
 
-impl From<Seconds> for Duration {
-    fn from(seconds: Seconds) -> Self {
+impl From<DurationSetting> for Duration {
+    fn from(seconds: DurationSetting) -> Self {
         Self::from_secs(seconds.0.into())
     }
 }
@@ -660,7 +665,7 @@ const TTL_MAX: Duration = Duration::from_hours(24 * 24);
 
 #[derive(Debug)]
 pub(crate) struct RealtimeTokenVerifier {
-    secret: Secret,
+    secret: HmacSecret,
     /// Empty matches any.
     audience: String,
     /// Empty matches any.
@@ -682,7 +687,7 @@ pub(crate) struct RealtimeClaims {
 
 /// Why a token is refused.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum TokenError {
+pub(crate) enum RealtimeTokenError {
     Invalid,
     Expired,
 }
@@ -720,7 +725,7 @@ struct SubscriptionOptions {
 
 impl RealtimeTokenVerifier {
     pub(super) fn new(secret: &[u8], audience: String, issuer: String) -> Self {
-        Self { secret: Secret::new(secret), audience, issuer }
+        Self { secret: HmacSecret::new(secret), audience, issuer }
     }
 
     /// Verifies the subscription token of a channel; without a channel, a connection token.
@@ -729,20 +734,21 @@ impl RealtimeTokenVerifier {
         token: &str,
         channel: Option<&str>,
         now: Time,
-    ) -> Result<RealtimeClaims, TokenError> {
-        let payload: RealtimeTokenPayload = self.secret.open(token).or(Err(TokenError::Invalid))?;
+    ) -> Result<RealtimeClaims, RealtimeTokenError> {
+        let payload: RealtimeTokenPayload =
+            self.secret.open(token).or(Err(RealtimeTokenError::Invalid))?;
         let now = Duration::from_micros(now.micros()).as_secs_f64();
         let is_valid = self.is_addressed(&payload)
             && payload.channel.as_deref().filter(|it| !it.is_empty()) == channel
             && payload.sub.as_ref().is_none_or(|it| it.len() <= USER_BYTES_MAX);
         if !is_valid {
-            return Err(TokenError::Invalid);
+            return Err(RealtimeTokenError::Invalid);
         }
         let ends_at = payload.expire_at.map_or(payload.exp, |it| (it != 0.0).then_some(it));
         // Clients try an expired token again, and an invalid one never: the signer's clock may be a little ahead.
         let is_early = payload.nbf.is_some_and(|it| now < it);
         if is_early || payload.exp.into_iter().chain(ends_at).any(|it| it <= now) {
-            return Err(TokenError::Expired);
+            return Err(RealtimeTokenError::Expired);
         }
 
         let ttl =
@@ -770,21 +776,21 @@ impl RealtimeTokenVerifier {
 
 impl SubscriptionOptions {
     /// The JSON that other subscribers see. Options that cannot be honoured make the token invalid.
-    fn info(self) -> Result<Option<String>, TokenError> {
+    fn info(self) -> Result<Option<String>, RealtimeTokenError> {
         let Self { info, b64info, r#override, data, b64data } = self;
         let is_empty =
             |it: &Value| it.is_null() || *it == "" || it.as_object().is_some_and(Map::is_empty);
         if ![r#override, data, b64data].iter().all(is_empty) {
             tracing::warn!("token refused: `override`, `data` and `b64data` are not supported");
-            return Err(TokenError::Invalid);
+            return Err(RealtimeTokenError::Invalid);
         }
         let written = match (b64info.filter(|it| !it.is_empty()), info) {
-            (Some(encoded), _) => STANDARD.decode(encoded).or(Err(TokenError::Invalid))?,
+            (Some(encoded), _) => STANDARD.decode(encoded).or(Err(RealtimeTokenError::Invalid))?,
             (None, Some(info)) => info.get().into(),
             (None, None) => return Ok(None),
         };
         let line = json_line(&written).ok().filter(|it| it.len() <= INFO_BYTES_MAX);
-        line.map(Some).ok_or(TokenError::Invalid)
+        line.map(Some).ok_or(RealtimeTokenError::Invalid)
     }
 }
 
@@ -796,7 +802,7 @@ mod tests {
 
     use super::ChannelAction::{History, Publish, Subscribe};
     use super::ClientRole::{Account, External, Guest, Operator};
-    use super::TokenError::{Expired, Invalid};
+    use super::RealtimeTokenError::{Expired, Invalid};
     use super::*;
 
     #[test]

@@ -11,11 +11,11 @@ use cluster::transport::NodeId;
 use entity::Id;
 use futures::future::join_all;
 use runtime::client::Client;
-use runtime::mailboxes::{Delivery, Mailbox};
+use runtime::mailboxes::{Mailbox, MailboxSendOutcome};
 use serde::{Deserialize, Serialize};
 use tasks::Shared;
 
-use crate::channels::hub::{Code, INTERNAL_ERROR};
+use crate::channels::hub::{INTERNAL_ERROR, ProtocolErrorCode};
 use crate::channels::{ChannelPush, OutboxClosed, SendQueue};
 
 /// The mailbox for orders. `/emulation` reaches only those whose names begin with the number of a node.
@@ -39,7 +39,7 @@ struct ConnectionRegistryInner {
 
 struct RegisteredConnection {
     outbox: Arc<SendQueue>,
-    closed: Option<Arc<Close>>,
+    closed: Option<Arc<DisconnectNotice>>,
 }
 
 /// A connection takes orders until this is dropped.
@@ -63,13 +63,13 @@ pub(super) struct ConnectionOrder {
 /// The effect of an order on a connection.
 #[derive(Debug, Deserialize, Serialize)]
 pub(super) enum OrderEffect {
-    Disconnect(Arc<Close>),
+    Disconnect(Arc<DisconnectNotice>),
     Unsubscribe(Arc<str>),
 }
 
 /// The notice that a disconnected client gets.
 #[derive(Debug, Deserialize, Serialize)]
-pub(crate) struct Close {
+pub(crate) struct DisconnectNotice {
     pub(crate) code: u16,
     #[serde(default)]
     pub(crate) reason: String,
@@ -106,15 +106,15 @@ impl ConnectionRegistry {
     }
 
     /// Sends an order to all nodes. Fails if a node may have missed it; the others still apply it.
-    pub(super) async fn order(&self, order: &ConnectionOrder) -> Result<(), Code> {
+    pub(super) async fn order(&self, order: &ConnectionOrder) -> Result<(), ProtocolErrorCode> {
         let message = &Bytes::from(serde_json::to_vec(order).expect("it is plain data"));
         let me = self.0.client.node();
         let nodes: Vec<_> = me.router().roster().nodes.keys().copied().collect();
         let sent = nodes.into_iter().map(|node| async move {
             match me.send_mail(node, MAILBOX, message.clone()).await {
                 // A node without the mailbox has had no connection yet.
-                Delivery::Done | Delivery::Closed => true,
-                Delivery::Unknown => self.is_gone(node).await,
+                MailboxSendOutcome::Done | MailboxSendOutcome::Closed => true,
+                MailboxSendOutcome::Unknown => self.is_gone(node).await,
             }
         });
         if join_all(sent).await.contains(&false) { Err(INTERNAL_ERROR) } else { Ok(()) }
@@ -177,7 +177,7 @@ impl ConnectionRegistration {
     }
 
     /// The notice for the client, if an order has ended its connection.
-    pub(crate) fn closed(&self) -> Option<Arc<Close>> {
+    pub(crate) fn closed(&self) -> Option<Arc<DisconnectNotice>> {
         self.connections.0.all.with(|all| all.get(&self.key)?.closed.clone())
     }
 }

@@ -7,16 +7,16 @@ use base::realtime::api::{ChannelPublication, PublicationTag};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures::{StreamExt, stream};
-use gateway::middleware::Arrival;
+use gateway::middleware::RequestArrival;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::broker::{NamespacedChannel, json_line};
-use super::connections::{Close, ConnectionOrder, OrderEffect};
+use super::connections::{ConnectionOrder, DisconnectNotice, OrderEffect};
 use crate::channels::hub::{
-    BAD_FIELDS, Code, FORCE_DISCONNECT, METHOD_NOT_FOUND, NO_JSON, UNKNOWN_CHANNEL,
+    BAD_FIELDS, FORCE_DISCONNECT, METHOD_NOT_FOUND, NO_JSON, ProtocolErrorCode, UNKNOWN_CHANNEL,
 };
 use crate::channels::{ChannelHistoryQuery, ClientPosition, presence_json};
 use crate::plugin::RealtimeState;
@@ -30,12 +30,14 @@ const CLOSE_CODES: RangeInclusive<u16> = 3000..=4999;
 /// Longest reason of a close frame, in bytes. Source: RFC 6455, 5.5.
 const REASON_BYTES_MAX: usize = 123;
 
-const BAD_CLOSE: Code =
+const BAD_CLOSE: ProtocolErrorCode =
     (107, "bad request: use a code from 3000 to 4999, and a reason of at most 123 bytes");
-const NO_SKIPPING: Code = (108, "not available: `skip_history` in a namespace with a history");
-const NO_SESSIONS: Code = (108, "not available: `session`; name the connection by `client`");
-const NO_VERSIONS: Code = (108, "not available: `version`");
-const NO_LABELS: Code = (108, "not available: `label_filter` and `all_users`");
+const NO_SKIPPING: ProtocolErrorCode =
+    (108, "not available: `skip_history` in a namespace with a history");
+const NO_SESSIONS: ProtocolErrorCode =
+    (108, "not available: `session`; name the connection by `client`");
+const NO_VERSIONS: ProtocolErrorCode = (108, "not available: `version`");
+const NO_LABELS: ProtocolErrorCode = (108, "not available: `label_filter` and `all_users`");
 
 /// The methods that there are.
 const METHODS: [&str; 9] = [
@@ -51,20 +53,20 @@ const METHODS: [&str; 9] = [
 ];
 
 /// The result of a method as JSON, or its error.
-pub(super) type Outcome = Result<Box<RawValue>, Code>;
+pub(super) type ServerApiResult = Result<Box<RawValue>, ProtocolErrorCode>;
 
 /// An authenticated request to the server API.
 #[derive(Clone, Copy)]
 pub(super) struct ServerApiCall<'a> {
     pub(super) realtime: &'a RealtimeState,
-    pub(super) arrival: Arrival,
+    pub(super) arrival: RequestArrival,
 }
 
 /// The fields of all methods. Clients leave out what is not set, or send null. A field that is not here is
 /// refused; one without effect begins with `_`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Fields {
+struct ServerApiFields {
     channel: Option<String>,
     channels: Option<Vec<String>>,
     data: Option<Box<RawValue>>,
@@ -74,13 +76,13 @@ struct Fields {
     skip_history: Option<bool>,
     version: Option<u64>,
     limit: Option<i64>,
-    since: Option<Since>,
+    since: Option<HistorySince>,
     reverse: Option<bool>,
     user: Option<String>,
     client: Option<String>,
     session: Option<String>,
     whitelist: Option<Vec<String>>,
-    disconnect: Option<Close>,
+    disconnect: Option<DisconnectNotice>,
     label_filter: Option<IgnoredAny>,
     all_users: Option<bool>,
     /// Subscribers that request patches get them in any case.
@@ -93,18 +95,18 @@ struct Fields {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Since {
+struct HistorySince {
     offset: u64,
     epoch: String,
 }
 
 impl ServerApiCall<'_> {
     /// Runs a method with its fields, which are JSON.
-    pub(super) async fn run(self, method: &str, fields: &[u8]) -> Outcome {
+    pub(super) async fn run(self, method: &str, fields: &[u8]) -> ServerApiResult {
         if !METHODS.contains(&method) {
             return Err(METHOD_NOT_FOUND);
         }
-        let fields: Fields = serde_json::from_slice(fields).map_err(|_type| BAD_FIELDS)?;
+        let fields: ServerApiFields = serde_json::from_slice(fields).map_err(|_type| BAD_FIELDS)?;
         let (broker, arrival) = (&self.realtime.broker, self.arrival);
         let channel =
             given(fields.channel.as_deref()).ok_or(BAD_FIELDS).and_then(|it| self.find(it));
@@ -124,7 +126,7 @@ impl ServerApiCall<'_> {
         }
     }
 
-    fn find(self, name: &str) -> Result<NamespacedChannel, Code> {
+    fn find(self, name: &str) -> Result<NamespacedChannel, ProtocolErrorCode> {
         self.realtime.broker.find(name).ok_or(UNKNOWN_CHANNEL)
     }
 
@@ -132,8 +134,8 @@ impl ServerApiCall<'_> {
         self,
         channel: &NamespacedChannel,
         publication: ChannelPublication,
-        fields: &Fields,
-    ) -> Outcome {
+        fields: &ServerApiFields,
+    ) -> ServerApiResult {
         let has_history = channel.namespace.has_history();
         if has_history && fields.skip_history == Some(true) {
             return Err(NO_SKIPPING);
@@ -144,7 +146,7 @@ impl ServerApiCall<'_> {
         Ok(if has_history { raw(&position) } else { nothing() })
     }
 
-    async fn broadcast(self, mut fields: Fields) -> Outcome {
+    async fn broadcast(self, mut fields: ServerApiFields) -> ServerApiResult {
         let names = fields.channels.take().filter(|it| !it.is_empty()).ok_or(BAD_FIELDS)?;
         let (publication, fields) = (&fields.publication()?, &fields);
         let publish = |name: String| async move {
@@ -156,7 +158,11 @@ impl ServerApiCall<'_> {
         Ok(raw(&BTreeMap::from([("responses", responses)])))
     }
 
-    async fn history(self, channel: &NamespacedChannel, fields: Fields) -> Outcome {
+    async fn history(
+        self,
+        channel: &NamespacedChannel,
+        fields: ServerApiFields,
+    ) -> ServerApiResult {
         let wanted = ChannelHistoryQuery {
             limit: fields.limit.unwrap_or_default(),
             since: fields.since.map(|it| ClientPosition::new(it.epoch, it.offset, 0)),
@@ -165,16 +171,19 @@ impl ServerApiCall<'_> {
         Ok(raw(&wanted.read(&self.realtime.hub, &channel.history()?).await?))
     }
 
-    async fn disconnect(self, mut fields: Fields) -> Outcome {
+    async fn disconnect(self, mut fields: ServerApiFields) -> ServerApiResult {
         let (code, reason) = FORCE_DISCONNECT;
-        let close = fields.disconnect.take().unwrap_or(Close { code, reason: reason.to_owned() });
+        let close = fields
+            .disconnect
+            .take()
+            .unwrap_or(DisconnectNotice { code, reason: reason.to_owned() });
         if !CLOSE_CODES.contains(&close.code) || close.reason.len() > REASON_BYTES_MAX {
             return Err(BAD_CLOSE);
         }
         self.order(OrderEffect::Disconnect(close.into()), fields).await
     }
 
-    async fn order(self, effect: OrderEffect, fields: Fields) -> Outcome {
+    async fn order(self, effect: OrderEffect, fields: ServerApiFields) -> ServerApiResult {
         if given(fields.session.as_deref()).is_some() {
             return Err(NO_SESSIONS);
         }
@@ -205,8 +214,8 @@ impl ServerApiCall<'_> {
     }
 }
 
-impl Fields {
-    fn publication(&self) -> Result<ChannelPublication, Code> {
+impl ServerApiFields {
+    fn publication(&self) -> Result<ChannelPublication, ProtocolErrorCode> {
         if self.version.is_some_and(|it| it > 0) {
             return Err(NO_VERSIONS);
         }
@@ -226,12 +235,12 @@ fn given(text: Option<&str>) -> Option<&str> {
 }
 
 /// An object with a result under its name, or with an error.
-pub(super) fn outcome(name: &str, outcome: Outcome) -> Box<RawValue> {
+pub(super) fn outcome(name: &str, outcome: ServerApiResult) -> Box<RawValue> {
     raw(&named(name, outcome))
 }
 
 /// The fields of that object.
-pub(super) fn named(name: &str, outcome: Outcome) -> BTreeMap<&str, Box<RawValue>> {
+pub(super) fn named(name: &str, outcome: ServerApiResult) -> BTreeMap<&str, Box<RawValue>> {
     BTreeMap::from([match outcome {
         Ok(result) => (name, result),
         Err((code, message)) => ("error", raw(&json!({ "code": code, "message": message }))),

@@ -8,8 +8,8 @@ mod methods;
 mod server_api;
 
 pub(crate) use broker::{
-    Broker, ChannelAction, ClientRole, NamespacedChannel, PresenceGuard, RealtimeClaims,
-    RealtimeSettings, TokenError, json_line,
+    ChannelAction, ClientRole, NamespaceBroker, NamespacedChannel, PresenceGuard, RealtimeClaims,
+    RealtimeSettings, RealtimeTokenError, json_line,
 };
 pub(crate) use connections::ConnectionRegistration;
 pub(crate) use server_api::{LEGACY_API, SERVER_API, serve_api};

@@ -53,7 +53,7 @@ const NUMBERED: [&str; 10] = [
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Batch {
+struct ServerApiBatch {
     /// Each is a method with its fields. The size of a body bounds them.
     commands: Vec<BTreeMap<String, Box<RawValue>>>,
     /// Permits any order, so sequential execution satisfies it.
@@ -148,7 +148,7 @@ async fn legacy(call: ServerApiCall<'_>, body: &[u8]) -> Result<String, Problem>
 /// Runs commands one after the other. One that fails does not stop the rest.
 async fn batch(call: ServerApiCall<'_>, body: &[u8]) -> Result<Box<RawValue>, Problem> {
     let wrong = |_| MALFORMED_JSON.because("`commands` has to be a list of objects.");
-    let Batch { commands, .. } = serde_json::from_slice(body).map_err(wrong)?;
+    let ServerApiBatch { commands, .. } = serde_json::from_slice(body).map_err(wrong)?;
     let mut replies = Vec::new();
     for mut command in commands {
         replies.push(match command.pop_first() {

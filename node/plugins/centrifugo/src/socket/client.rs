@@ -9,7 +9,7 @@ use futures::future::{BoxFuture, Shared};
 use gateway::problem::{NOT_READY, TOKEN_EXPIRED, TOKEN_INVALID};
 use tokio::time::{Instant, timeout_at};
 
-use super::disconnect::{Disconnect, EXPIRED, INVALID_TOKEN, NOT_NOW, SILENT};
+use super::disconnect::{DisconnectCode, EXPIRED, INVALID_TOKEN, NOT_NOW, SILENT};
 use super::transport::TOKEN_VERIFIED;
 use crate::plugin::RealtimeState;
 
@@ -27,7 +27,7 @@ pub(super) enum SocketAuthError {
     Later(Problem),
 }
 
-impl From<SocketAuthError> for Disconnect {
+impl From<SocketAuthError> for DisconnectCode {
     fn from(why: SocketAuthError) -> Self {
         match why {
             SocketAuthError::Invalid => INVALID_TOKEN,
@@ -81,7 +81,7 @@ async fn verify(realtime: Arc<RealtimeState>, token: String) -> AuthenticationRe
 }
 
 /// Fails if this node needs other nodes and none responds, so that its clients reconnect to another one.
-pub(super) fn check_can_serve(realtime: &RealtimeState) -> Result<(), Disconnect> {
+pub(super) fn check_can_serve(realtime: &RealtimeState) -> Result<(), DisconnectCode> {
     if realtime.gateway.client.node().is_alone() {
         probe::sometimes!(AloneReported);
         return Err(SILENT);

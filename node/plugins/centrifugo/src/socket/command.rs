@@ -19,7 +19,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
-use crate::channels::hub::{BAD_DATA, Code, NO_MAPS};
+use crate::channels::hub::{BAD_DATA, NO_MAPS, ProtocolErrorCode};
 use crate::channels::{ChannelHistoryQuery, ClientPosition};
 
 /// A command from a client.
@@ -36,7 +36,7 @@ pub(super) enum ClientCommand {
     },
     Subscribe {
         id: u64,
-        asked: Subscribe,
+        asked: SubscribeCommand,
     },
     Unsubscribe {
         id: u64,
@@ -70,7 +70,7 @@ pub(super) enum ClientCommand {
     /// A command of the protocol that cannot be served.
     Refused {
         id: u64,
-        why: Code,
+        why: ProtocolErrorCode,
     },
     /// A request to a route.
     Rpc {
@@ -101,7 +101,7 @@ impl RpcData {
 
 /// A client's subscribe request.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(super) struct Subscribe {
+pub(super) struct SubscribeCommand {
     pub(super) channel: String,
     /// Signed by the operator's back end; empty if there is none.
     pub(super) token: String,
@@ -190,7 +190,7 @@ impl ClientCommand {
                     filter: fields.get("tf").is_some_and(Value::is_object),
                 };
                 let since = recovery(&mut fields);
-                Self::Subscribe { id, asked: Subscribe { channel, token, since, features } }
+                Self::Subscribe { id, asked: SubscribeCommand { channel, token, since, features } }
             }
             "unsubscribe" => Self::Unsubscribe { id, channel },
             "history" => {
@@ -276,7 +276,11 @@ mod tests {
         let data = Map::from_iter([("a".to_owned(), Value::from(1))]);
         let subscribe = |since| ClientCommand::Subscribe {
             id: 3,
-            asked: Subscribe { channel: "c".to_owned(), since, ..Subscribe::default() },
+            asked: SubscribeCommand {
+                channel: "c".to_owned(),
+                since,
+                ..SubscribeCommand::default()
+            },
         };
         let connect = |token: &str| ClientCommand::Connect {
             id: 1,

@@ -22,14 +22,14 @@ use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig
 use zlib_rs::{Deflate, DeflateFlush, Inflate, InflateFlush, Status};
 
 use crate::socket::disconnect::{
-    BAD_REQUEST, Disconnect, NO_DEFLATE, NO_FRAME, NO_TEXT, TOO_LARGE,
+    BAD_REQUEST, DisconnectCode, NO_DEFLATE, NO_FRAME, NO_TEXT, TOO_LARGE,
 };
 use crate::socket::encoding::{ProtocolEncoding, ReplyFrame};
 use crate::socket::transport::{FrameSendResult, READ_BYTES, WRITE_MAX, write};
 
 /// A WebSocket on which each message may be compressed.
 pub(super) struct DeflateSocket {
-    socket: WebSocketStream<Relabel<TokioIo<Upgraded>>>,
+    socket: WebSocketStream<RelabelledSocket<TokioIo<Upgraded>>>,
     window_bits: u8,
     /// Limit of a client's message, both compressed and inflated.
     bytes_max: usize,
@@ -42,7 +42,7 @@ impl DeflateSocket {
             .write_buffer_size(0)
             .max_message_size(Some(bytes_max))
             .max_frame_size(Some(bytes_max));
-        let stream = Relabel::new(TokioIo::new(upgraded));
+        let stream = RelabelledSocket::new(TokioIo::new(upgraded));
         let socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
         Self { socket, window_bits: offer.window_bits(), bytes_max }
     }
@@ -51,7 +51,7 @@ impl DeflateSocket {
         &mut self,
         encoding: ProtocolEncoding,
         cx: &mut Context<'_>,
-    ) -> Poll<Result<Option<Bytes>, Disconnect>> {
+    ) -> Poll<Result<Option<Bytes>, DisconnectCode>> {
         // One read may hold dozens of messages of the largest size: other tasks get their turn.
         ready!(poll_proceed(cx)).made_progress();
         Poll::Ready(loop {
@@ -61,16 +61,19 @@ impl DeflateSocket {
                 }
                 Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => {}
                 Some(Ok(Message::Close(_))) | None => break Ok(None),
-                Some(Err(error)) => break Disconnect::of_broken(&error).map_or(Ok(None), Err),
+                Some(Err(error)) => break DisconnectCode::of_broken(&error).map_or(Ok(None), Err),
             }
         })
     }
 
-    pub(crate) async fn send(&mut self, frame: ReplyFrame) -> Result<FrameSendResult, Disconnect> {
+    pub(crate) async fn send(
+        &mut self,
+        frame: ReplyFrame,
+    ) -> Result<FrameSendResult, DisconnectCode> {
         write(self.socket.send(encode(frame, self.window_bits))).await
     }
 
-    pub(crate) async fn end(mut self: Box<Self>, why: Disconnect, until: Instant) {
+    pub(crate) async fn end(mut self: Box<Self>, why: DisconnectCode, until: Instant) {
         let close = CloseFrame { code: why.code.into(), reason: (&*why.reason).into() };
         timeout_at(until, self.socket.send(Message::Close(Some(close)))).await.map(drop).ok();
     }
@@ -79,7 +82,11 @@ impl DeflateSocket {
         timeout(WRITE_MAX, self.socket.flush()).await.map(drop).ok();
     }
 
-    fn decode(&mut self, payload: Bytes, encoding: ProtocolEncoding) -> Result<Bytes, Disconnect> {
+    fn decode(
+        &mut self,
+        payload: Bytes,
+        encoding: ProtocolEncoding,
+    ) -> Result<Bytes, DisconnectCode> {
         let label = self.socket.get_mut().take_label().ok_or(NO_FRAME)?;
         let is_text = label.data == Data::Text;
         if is_text != matches!(encoding, ProtocolEncoding::Json) {
@@ -147,7 +154,7 @@ fn deflate(message: &[u8], window_bits: u8) -> Option<Vec<u8>> {
 }
 
 /// Decompresses a message, and stops as soon as it is too long.
-fn inflate(payload: &[u8], bytes_max: usize) -> Result<Vec<u8>, Disconnect> {
+fn inflate(payload: &[u8], bytes_max: usize) -> Result<Vec<u8>, DisconnectCode> {
     let input = [payload, FLUSH_END, FINAL_BLOCK].concat();
     let mut inflater = Inflate::new(false, WINDOW_BITS_MAX);
     let (mut message, mut step, mut read) = (Vec::new(), [0; STEP_BYTES], 0);
@@ -253,7 +260,7 @@ struct MessageLabel {
 }
 
 /// A connection whose incoming messages are relabelled.
-struct Relabel<S> {
+struct RelabelledSocket<S> {
     stream: S,
     /// The bytes of the current frame's header received so far.
     header: Vec<u8>,
@@ -263,7 +270,7 @@ struct Relabel<S> {
     labels: VecDeque<MessageLabel>,
 }
 
-impl<S> Relabel<S> {
+impl<S> RelabelledSocket<S> {
     fn new(stream: S) -> Self {
         Self { stream, header: Vec::new(), payload_bytes: 0, labels: VecDeque::new() }
     }
@@ -307,7 +314,7 @@ impl<S> Relabel<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Relabel<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for RelabelledSocket<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -320,7 +327,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Relabel<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Relabel<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for RelabelledSocket<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,

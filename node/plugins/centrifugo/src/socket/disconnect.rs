@@ -10,12 +10,12 @@ use crate::channels::hub::FORCE_DISCONNECT;
 
 /// A close code and its reason. Codes from 3000 to 3499 make the client reconnect.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct Disconnect {
+pub(super) struct DisconnectCode {
     pub(super) code: u16,
     pub(super) reason: Cow<'static, str>,
 }
 
-impl Disconnect {
+impl DisconnectCode {
     const fn new(code: u16, reason: &'static str) -> Self {
         Self { code, reason: Cow::Borrowed(reason) }
     }
@@ -53,46 +53,46 @@ impl Disconnect {
 }
 
 /// The node is shutting down; clients reconnect to another one.
-pub(super) const SHUTDOWN: Disconnect = Disconnect::new(3001, "shutdown");
+pub(super) const SHUTDOWN: DisconnectCode = DisconnectCode::new(3001, "shutdown");
 
 /// The token could not be verified now.
-pub(super) const NOT_NOW: Disconnect = Disconnect::new(3004, "internal server error");
+pub(super) const NOT_NOW: DisconnectCode = DisconnectCode::new(3004, "internal server error");
 
 /// The session of the token has expired: the client reconnects, with another token if it can get one.
-pub(super) const EXPIRED: Disconnect = Disconnect::new(3005, "connection expired");
+pub(super) const EXPIRED: DisconnectCode = DisconnectCode::new(3005, "connection expired");
 
 /// The client has not read what it was sent.
-pub(super) const SLOW: Disconnect = Disconnect::new(3008, "slow");
+pub(super) const SLOW: DisconnectCode = DisconnectCode::new(3008, "slow");
 
 /// This node gets no updates of the client's channels; another node may.
-pub(super) const SILENT: Disconnect = Disconnect::new(3010, "insufficient state");
+pub(super) const SILENT: DisconnectCode = DisconnectCode::new(3010, "insufficient state");
 
 /// A refreshed token names other channels than the one before: the client reconnects, and gets those.
-pub(super) const OTHER_CHANNELS: Disconnect = Disconnect::new(3010, "insufficient state");
+pub(super) const OTHER_CHANNELS: DisconnectCode = DisconnectCode::new(3010, "insufficient state");
 
 /// The client has not answered a ping.
-pub(super) const NO_PONG: Disconnect = Disconnect::new(3012, "no pong");
+pub(super) const NO_PONG: DisconnectCode = DisconnectCode::new(3012, "no pong");
 
 /// The token is not valid, or not any more.
-pub(super) const INVALID_TOKEN: Disconnect = Disconnect::new(3500, "invalid token");
+pub(super) const INVALID_TOKEN: DisconnectCode = DisconnectCode::new(3500, "invalid token");
 
 /// The message is not a command, or the command is not allowed now.
-pub(super) const BAD_REQUEST: Disconnect = Disconnect::new(3501, "bad request");
+pub(super) const BAD_REQUEST: DisconnectCode = DisconnectCode::new(3501, "bad request");
 
 /// The client has not sent `connect`.
-pub(super) const STALE: Disconnect = Disconnect::new(3502, "stale");
+pub(super) const STALE: DisconnectCode = DisconnectCode::new(3502, "stale");
 
 /// The token names more channels than a connection may follow.
-pub(super) const CHANNEL_LIMIT: Disconnect = Disconnect::new(3505, "channel limit");
+pub(super) const CHANNEL_LIMIT: DisconnectCode = DisconnectCode::new(3505, "channel limit");
 
 /// The message exceeds the size limit. Clients do not reconnect to resend it.
-pub(super) const TOO_LARGE: Disconnect = Disconnect::new(1009, "message too large");
+pub(super) const TOO_LARGE: DisconnectCode = DisconnectCode::new(1009, "message too large");
 
 /// The data violates the WebSocket protocol (RFC 6455).
-pub(super) const NO_FRAME: Disconnect = Disconnect::new(1002, "protocol error");
+pub(super) const NO_FRAME: DisconnectCode = DisconnectCode::new(1002, "protocol error");
 
 /// A text message is not UTF-8 (RFC 6455).
-pub(super) const NO_TEXT: Disconnect = Disconnect::new(1007, "invalid UTF-8");
+pub(super) const NO_TEXT: DisconnectCode = DisconnectCode::new(1007, "invalid UTF-8");
 
 /// A message cannot be inflated (RFC 7692).
-pub(super) const NO_DEFLATE: Disconnect = Disconnect::new(1007, "invalid compressed data");
+pub(super) const NO_DEFLATE: DisconnectCode = DisconnectCode::new(1007, "invalid compressed data");

@@ -7,7 +7,7 @@ use entity::Problem;
 
 use super::command::ClientCommand;
 use super::protobuf;
-use super::reply::Reply;
+use super::reply::ClientReply;
 use crate::channels::{ChannelPush, EncodedPush};
 
 /// Wire format of a connection.
@@ -82,7 +82,7 @@ fn line<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
 }
 
 impl ReplyFrame {
-    pub(super) fn add(&mut self, reply: Reply) {
+    pub(super) fn add(&mut self, reply: ClientReply) {
         match self {
             Self::Text(text) => {
                 next_line(text);
@@ -151,7 +151,7 @@ mod tests {
         pushed.publish(&line);
         assert_eq!(pushed, ReplyFrame::Text(format!("{0}\n{0}", line.json())));
         pinged.publish(&line);
-        pinged.add(Reply::Ping);
+        pinged.add(ClientReply::Ping);
         assert_eq!(pinged, ReplyFrame::Text(format!("{}\n{{}}", line.json())));
     }
 

@@ -14,16 +14,16 @@ use tokio::time::Instant;
 
 use super::client::{SocketAuthError, SocketClient};
 use super::disconnect::{
-    BAD_REQUEST, CHANNEL_LIMIT, Disconnect, EXPIRED, INVALID_TOKEN, NOT_NOW, OTHER_CHANNELS,
+    BAD_REQUEST, CHANNEL_LIMIT, DisconnectCode, EXPIRED, INVALID_TOKEN, NOT_NOW, OTHER_CHANNELS,
 };
 use super::encoding::ReplyFrame;
-use super::reply::{Connected, Reply, refused};
+use super::reply::{ClientReply, ConnectReply, refused};
 use super::session::RealtimeSession;
 use super::subscription::SubscriptionGrant;
 use super::transport::SUBSCRIPTIONS_MAX;
 use crate::channels::ClientPosition;
 use crate::channels::hub::{SUBSCRIPTION_EXPIRED, TOKEN_EXPIRED, UNKNOWN_CHANNEL};
-use crate::namespaces::{ClientRole, ConnectionRegistration, RealtimeClaims, TokenError};
+use crate::namespaces::{ClientRole, ConnectionRegistration, RealtimeClaims, RealtimeTokenError};
 use crate::plugin::RealtimeState;
 
 /// Time before a token's expiry at which the client is asked to refresh it.
@@ -71,7 +71,7 @@ impl RealtimeSession {
         id: u64,
         token: String,
         positions: BTreeMap<String, ClientPosition>,
-    ) -> Result<Reply, Disconnect> {
+    ) -> Result<ClientReply, DisconnectCode> {
         if self.client.is_some() {
             return Err(BAD_REQUEST);
         }
@@ -80,9 +80,9 @@ impl RealtimeSession {
                 self.visitor.identify(&token);
                 return self.connect_external(id, claims, positions).await;
             }
-            Err(TokenError::Expired) => return Ok(refused(id, TOKEN_EXPIRED)),
+            Err(RealtimeTokenError::Expired) => return Ok(refused(id, TOKEN_EXPIRED)),
             // The token may have been issued by roost itself.
-            Err(TokenError::Invalid) => {}
+            Err(RealtimeTokenError::Invalid) => {}
         }
         let cookie = self.cookie.take().filter(|_| token.is_empty());
         // A page cannot read its cookie, so it has no token to refresh with.
@@ -100,11 +100,11 @@ impl RealtimeSession {
         };
         self.watch(&token);
         let ttl_seconds = refresh_in(&self.realtime, &token).await.filter(|_| can_refresh);
-        let result = Connected { ttl_seconds, ..self.admit(client) };
+        let result = ConnectReply { ttl_seconds, ..self.admit(client) };
         if self.realtime.broker.is_used() {
             self.identity = Some(Box::new(self.register(role, user, result.client)));
         }
-        Ok(Reply::Connected { id, result: Box::new(result) })
+        Ok(ClientReply::Connected { id, result: Box::new(result) })
     }
 
     /// Connects a user of the operator's back end. To routes and to channels of services it has no account.
@@ -113,7 +113,7 @@ impl RealtimeSession {
         id: u64,
         claims: RealtimeClaims,
         mut positions: BTreeMap<String, ClientPosition>,
-    ) -> Result<Reply, Disconnect> {
+    ) -> Result<ClientReply, DisconnectCode> {
         let RealtimeClaims { user, info, ttl_seconds, subscriptions } = claims;
         if subscriptions.len() > SUBSCRIPTIONS_MAX {
             return Err(CHANNEL_LIMIT);
@@ -125,7 +125,7 @@ impl RealtimeSession {
         };
 
         let mut result =
-            Connected { ttl_seconds, ..self.admit(SocketClient::new(&realtime, String::new())) };
+            ConnectReply { ttl_seconds, ..self.admit(SocketClient::new(&realtime, String::new())) };
         let ends_at = ends_at(&realtime, ttl_seconds);
         let identity = ConnectionIdentity {
             info,
@@ -144,15 +144,15 @@ impl RealtimeSession {
             self.subscriptions.insert(name, subscription);
         }
         self.identity = Some(Box::new(identity));
-        Ok(Reply::Connected { id, result: Box::new(result) })
+        Ok(ClientReply::Connected { id, result: Box::new(result) })
     }
 
-    fn admit(&mut self, client: SocketClient) -> Connected {
+    fn admit(&mut self, client: SocketClient) -> ConnectReply {
         self.client = Some(client);
         self.heartbeat.connected();
         let router = self.realtime.gateway.client.router();
         let node = router.roster().nodes.get(&router.peers().me()).map(|it| it.name.clone());
-        Connected {
+        ConnectReply {
             client: self.realtime.gateway.driver.ports.id(),
             node: node.unwrap_or_default(),
             session: self.name.take(),
@@ -174,14 +174,18 @@ impl RealtimeSession {
     }
 
     /// Handles `refresh`: replaces the token with another one of the same user.
-    pub(super) async fn refresh(&mut self, id: u64, token: String) -> Result<Reply, Disconnect> {
+    pub(super) async fn refresh(
+        &mut self,
+        id: u64,
+        token: String,
+    ) -> Result<ClientReply, DisconnectCode> {
         if let Some(identity) = self.identity.as_mut().filter(|it| it.role == ClientRole::External)
         {
             let RealtimeClaims { ttl_seconds, subscriptions, .. } =
                 match self.realtime.broker.verify(&token, None) {
                     Ok(claims) if claims.user == identity.registration.user() => claims,
-                    Ok(_) | Err(TokenError::Invalid) => return Err(INVALID_TOKEN),
-                    Err(TokenError::Expired) => return Err(EXPIRED),
+                    Ok(_) | Err(RealtimeTokenError::Invalid) => return Err(INVALID_TOKEN),
+                    Err(RealtimeTokenError::Expired) => return Err(EXPIRED),
                 };
             let has_new = subscriptions.keys().any(|it| !self.subscriptions.contains_key(it));
             let has_lost = self.subscriptions.iter().any(|(name, it)| {
@@ -192,7 +196,7 @@ impl RealtimeSession {
             }
             identity.ends_at = ends_at(&self.realtime, ttl_seconds);
             self.plan_expiry();
-            return Ok(Reply::Refreshed { id, ttl_seconds });
+            return Ok(ClientReply::Refreshed { id, ttl_seconds });
         }
         let before = self.client.as_mut().ok_or(BAD_REQUEST)?;
         // Subscriptions made with a key end with that key.
@@ -206,7 +210,7 @@ impl RealtimeSession {
         }
         self.client = Some(client);
         self.watch(&token);
-        Ok(Reply::Refreshed { id, ttl_seconds: refresh_in(&self.realtime, &token).await })
+        Ok(ClientReply::Refreshed { id, ttl_seconds: refresh_in(&self.realtime, &token).await })
     }
 
     fn watch(&mut self, token: &str) {
@@ -225,7 +229,7 @@ impl RealtimeSession {
     }
 
     /// Ends the subscriptions, or the connection, whose tokens were not refreshed in time.
-    pub(super) fn expire(&mut self, replies: &mut ReplyFrame) -> Result<(), Disconnect> {
+    pub(super) fn expire(&mut self, replies: &mut ReplyFrame) -> Result<(), DisconnectCode> {
         let is_over = |end: Option<Instant>| end.is_some_and(|it| it <= Instant::now());
         if self.identity.as_ref().is_some_and(|it| is_over(it.ends_at)) {
             return Err(EXPIRED);
@@ -234,7 +238,7 @@ impl RealtimeSession {
             .subscriptions
             .extract_if(.., |_, it| it.extras().is_some_and(|it| is_over(it.ends_at)));
         for (channel, _) in expired {
-            replies.add(Reply::Removed { channel, why: SUBSCRIPTION_EXPIRED });
+            replies.add(ClientReply::Removed { channel, why: SUBSCRIPTION_EXPIRED });
         }
         self.plan_expiry();
         Ok(())

@@ -24,9 +24,9 @@ pub(super) struct WireCommand {
     #[prost(message, optional, tag = "10")]
     pub(super) history: Option<HistoryRequest>,
     #[prost(message, optional, tag = "11")]
-    pub(super) ping: Option<Empty>,
+    pub(super) ping: Option<EmptyMessage>,
     #[prost(message, optional, tag = "12")]
-    pub(super) send: Option<Empty>,
+    pub(super) send: Option<EmptyMessage>,
     #[prost(message, optional, tag = "13")]
     pub(super) rpc: Option<RpcRequest>,
     #[prost(message, optional, tag = "14")]
@@ -37,7 +37,7 @@ pub(super) struct WireCommand {
 
 /// A message without fields, or with fields of no use here.
 #[derive(Clone, Copy, PartialEq, Message)]
-pub(super) struct Empty {}
+pub(super) struct EmptyMessage {}
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ConnectRequest {
@@ -82,7 +82,7 @@ pub(super) struct SubscribeRequest {
     #[prost(string, tag = "12")]
     pub(super) delta: String,
     #[prost(message, optional, tag = "13")]
-    pub(super) tf: Option<Empty>,
+    pub(super) tf: Option<EmptyMessage>,
     #[prost(int64, tag = "14")]
     pub(super) flag: i64,
     /// `type`: 0 for a stream.
@@ -164,9 +164,9 @@ pub(super) struct WireReply {
     #[prost(message, optional, tag = "6")]
     pub(super) subscribe: Option<SubscribeResult>,
     #[prost(message, optional, tag = "7")]
-    pub(super) unsubscribe: Option<Empty>,
+    pub(super) unsubscribe: Option<EmptyMessage>,
     #[prost(message, optional, tag = "8")]
-    pub(super) publish: Option<Empty>,
+    pub(super) publish: Option<EmptyMessage>,
     #[prost(message, optional, tag = "9")]
     pub(super) presence: Option<PresenceResult>,
     #[prost(message, optional, tag = "10")]
@@ -174,7 +174,7 @@ pub(super) struct WireReply {
     #[prost(message, optional, tag = "11")]
     pub(super) history: Option<HistoryResult>,
     #[prost(message, optional, tag = "12")]
-    pub(super) ping: Option<Empty>,
+    pub(super) ping: Option<EmptyMessage>,
     #[prost(message, optional, tag = "13")]
     pub(super) rpc: Option<WireRpcResult>,
     #[prost(message, optional, tag = "14")]

@@ -10,13 +10,13 @@ use serde_json::value::RawValue;
 use super::command::{self, ChannelCommand, ClientCommand, FOSSIL, RpcData, SubscribeFeatures};
 use super::disconnect;
 use super::messages::{
-    ChannelRequest, ConnectRequest, ConnectResult, DisconnectPush, Empty, HistoryRequest,
+    ChannelRequest, ConnectRequest, ConnectResult, DisconnectPush, EmptyMessage, HistoryRequest,
     HistoryResult, JoinOrLeavePush, PresenceResult, PresenceStatsResult, PublishRequest,
     RefreshRequest, RefreshResult, RpcRequest, StreamPosition, SubRefreshRequest, SubRefreshResult,
     SubscribeRequest, SubscribeResult, UnsubscribePush, WireClientInfo, WireCommand, WireError,
     WirePublication, WirePush, WireReply, WireRpcResult,
 };
-use super::reply::{self, Reply, VERSION};
+use super::reply::{self, ClientReply, VERSION};
 use super::transport::PING_PERIOD;
 use crate::channels::hub::{BAD_DATA, NO_MAPS};
 use crate::channels::{self, ClientPosition, EncodedPush, HistoryPage, PushContent};
@@ -92,16 +92,16 @@ fn command(wire: WireCommand) -> Result<ClientCommand, Problem> {
     })
 }
 
-fn asked(it: SubscribeRequest) -> command::Subscribe {
+fn asked(it: SubscribeRequest) -> command::SubscribeCommand {
     let SubscribeRequest { channel, token, epoch, positioned, recoverable, join_leave, .. } = it;
     let (delta, filter) = (it.delta == FOSSIL, it.tf.is_some());
     let features = SubscribeFeatures { positioned, recoverable, join_leave, delta, filter };
     let since = it.recover.then(|| ClientPosition::new(epoch, it.offset, it.flag));
-    command::Subscribe { channel, token, since, features }
+    command::SubscribeCommand { channel, token, since, features }
 }
 
 /// Adds a reply to a frame.
-pub(super) fn write(reply: Reply, frame: &mut Vec<u8>) {
+pub(super) fn write(reply: ClientReply, frame: &mut Vec<u8>) {
     let message = to_message(reply);
     message.encode_length_delimited(frame).expect("there is memory");
 }
@@ -120,50 +120,52 @@ pub(super) fn push(line: &EncodedPush) -> Vec<u8> {
     pushed(push).encode_length_delimited_to_vec()
 }
 
-fn to_message(reply: Reply) -> WireReply {
+fn to_message(reply: ClientReply) -> WireReply {
     let none = WireReply::default();
     match reply {
-        Reply::Ping => none,
-        Reply::Connected { id, result } => {
+        ClientReply::Ping => none,
+        ClientReply::Connected { id, result } => {
             WireReply { id, connect: Some(connected(*result)), ..none }
         }
-        Reply::Refreshed { id, ttl_seconds } => {
+        ClientReply::Refreshed { id, ttl_seconds } => {
             let (version, (expires, ttl)) = (VERSION.to_owned(), expiry(ttl_seconds));
             WireReply { id, refresh: Some(RefreshResult { version, expires, ttl }), ..none }
         }
-        Reply::Subscribed { id, result } => {
+        ClientReply::Subscribed { id, result } => {
             WireReply { id, subscribe: Some(subscribed(*result)), ..none }
         }
-        Reply::SubscriptionRefreshed { id, ttl_seconds } => {
+        ClientReply::SubscriptionRefreshed { id, ttl_seconds } => {
             let (expires, ttl) = expiry(ttl_seconds);
             WireReply { id, sub_refresh: Some(SubRefreshResult { expires, ttl }), ..none }
         }
-        Reply::Published { id } => WireReply { id, publish: Some(Empty {}), ..none },
-        Reply::Presence { id, clients } => {
+        ClientReply::Published { id } => WireReply { id, publish: Some(EmptyMessage {}), ..none },
+        ClientReply::Presence { id, clients } => {
             let presence =
                 clients.iter().map(|it| (it.client.to_string(), client_info(it))).collect();
             WireReply { id, presence: Some(PresenceResult { presence }), ..none }
         }
-        Reply::PresenceStats { id, stats: api::PresenceStats { num_clients, num_users } } => {
+        ClientReply::PresenceStats { id, stats: api::PresenceStats { num_clients, num_users } } => {
             WireReply {
                 id,
                 presence_stats: Some(PresenceStatsResult { num_clients, num_users }),
                 ..none
             }
         }
-        Reply::Unsubscribed { id } => WireReply { id, unsubscribe: Some(Empty {}), ..none },
-        Reply::History {
+        ClientReply::Unsubscribed { id } => {
+            WireReply { id, unsubscribe: Some(EmptyMessage {}), ..none }
+        }
+        ClientReply::History {
             id,
             page: HistoryPage { epoch, offset: Offset(offset), publications },
         } => {
             let publications = publications.iter().map(publication).collect();
             WireReply { id, history: Some(HistoryResult { publications, epoch, offset }), ..none }
         }
-        Reply::Pong { id } => WireReply { id, ping: Some(Empty {}), ..none },
-        Reply::Served { id, data } => {
+        ClientReply::Pong { id } => WireReply { id, ping: Some(EmptyMessage {}), ..none },
+        ClientReply::Served { id, data } => {
             WireReply { id, rpc: Some(WireRpcResult { data: bytes(data) }), ..none }
         }
-        Reply::Refused { id, error } => {
+        ClientReply::Refused { id, error } => {
             let (code, message) = (error.code.into(), error.message.into_owned());
             WireReply {
                 id,
@@ -171,12 +173,12 @@ fn to_message(reply: Reply) -> WireReply {
                 ..none
             }
         }
-        Reply::Removed { channel, why: (code, reason) } => {
+        ClientReply::Removed { channel, why: (code, reason) } => {
             let unsubscribe =
                 Some(UnsubscribePush { code: code.into(), reason: reason.to_owned() });
             pushed(WirePush { channel, unsubscribe, ..WirePush::default() })
         }
-        Reply::Ended(disconnect::Disconnect { code, reason }) => {
+        ClientReply::Ended(disconnect::DisconnectCode { code, reason }) => {
             let disconnect = Some(DisconnectPush { code: code.into(), reason: reason.into() });
             pushed(WirePush { disconnect, ..WirePush::default() })
         }
@@ -187,7 +189,7 @@ fn pushed(push: WirePush) -> WireReply {
     WireReply { push: Some(push), ..WireReply::default() }
 }
 
-fn connected(it: reply::Connected) -> ConnectResult {
+fn connected(it: reply::ConnectReply) -> ConnectResult {
     let (expires, ttl) = expiry(it.ttl_seconds);
     ConnectResult {
         client: it.client.to_string(),
@@ -202,7 +204,7 @@ fn connected(it: reply::Connected) -> ConnectResult {
     }
 }
 
-fn subscribed(it: reply::Subscribed) -> SubscribeResult {
+fn subscribed(it: reply::SubscribeReply) -> SubscribeResult {
     let (expires, ttl) = expiry(it.ttl_seconds);
     let (recoverable, delta) = (it.is_recoverable, it.has_deltas);
     let plain = SubscribeResult { expires, ttl, recoverable, delta, ..SubscribeResult::default() };
@@ -222,7 +224,7 @@ fn expiry(ttl_seconds: Option<u32>) -> (bool, u32) {
     (ttl_seconds.is_some(), ttl_seconds.unwrap_or_default())
 }
 
-fn publication(it: &channels::Publication) -> WirePublication {
+fn publication(it: &channels::ClientPublication) -> WirePublication {
     WirePublication {
         data: it.data.text().into(),
         info: it.publisher.as_deref().map(client_info),
@@ -272,7 +274,8 @@ mod tests {
         let all = channels::ChannelHistoryQuery { limit: -1, since: None, is_reverse: false };
         let features =
             SubscribeFeatures { recoverable: true, delta: true, ..SubscribeFeatures::default() };
-        let asked = command::Subscribe { channel: "dl".to_owned(), features, ..Default::default() };
+        let asked =
+            command::SubscribeCommand { channel: "dl".to_owned(), features, ..Default::default() };
         let cases = [
             ("00", ClientCommand::Pong),
             (
@@ -331,7 +334,7 @@ mod tests {
                 r#"{"id":2,"rpc":{"method":"M","data":null}}"#,
             ),
             (WireCommand { rpc: rpc("7"), ..wire() }, r#"{"id":2,"rpc":{"method":"M","data":7}}"#),
-            (WireCommand { ping: Some(Empty {}), ..wire() }, r#"{"id":2,"ping":{}}"#),
+            (WireCommand { ping: Some(EmptyMessage {}), ..wire() }, r#"{"id":2,"ping":{}}"#),
             (
                 WireCommand { presence: Some(ChannelRequest::default()), ..wire() },
                 r#"{"id":2,"presence":{}}"#,
@@ -377,10 +380,10 @@ mod tests {
         let channel: Arc<str> = "c".into();
         let line = EncodedPush::state(&channel, &json!({}));
         let cases = [
-            (Reply::Ping, "00"),
+            (ClientReply::Ping, "00"),
             // An empty result says what has succeeded.
-            (Reply::Unsubscribed { id: 7 }, "0408073a00"),
-            (Reply::Pong { id: 7 }, "0408076200"),
+            (ClientReply::Unsubscribed { id: 7 }, "0408073a00"),
+            (ClientReply::Pong { id: 7 }, "0408076200"),
             (refused(7, (103, "no")), "0a08071206086712026e6f"),
             (refused(7, (100, "no")), "0c08071208086412026e6f1801"),
         ];

@@ -12,23 +12,23 @@ use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use super::disconnect::Disconnect;
+use super::disconnect::DisconnectCode;
 use super::subscription::SubscriptionCursor;
 use super::transport::PING_PERIOD;
-use crate::channels::hub::Code;
+use crate::channels::hub::ProtocolErrorCode;
 use crate::channels::{HistoryPage, presence_json};
 
 /// A message to a client. The reply to a command has its id.
 #[derive(Debug)]
-pub(super) enum Reply {
+pub(super) enum ClientReply {
     /// Checks that the client is still there.
     Ping,
     /// Reply to `connect`.
-    Connected { id: u64, result: Box<Connected> },
+    Connected { id: u64, result: Box<ConnectReply> },
     /// The token was replaced, and has to be refreshed again after `ttl_seconds`, if set.
     Refreshed { id: u64, ttl_seconds: Option<u32> },
     /// Reply to `subscribe`.
-    Subscribed { id: u64, result: Box<Subscribed> },
+    Subscribed { id: u64, result: Box<SubscribeReply> },
     /// A subscription has another token now.
     SubscriptionRefreshed { id: u64, ttl_seconds: Option<u32> },
     /// The publication is committed.
@@ -46,16 +46,16 @@ pub(super) enum Reply {
     /// The reply of a route.
     Served { id: u64, data: Box<RawValue> },
     /// Error reply to any command.
-    Refused { id: u64, error: Error },
+    Refused { id: u64, error: ClientReplyError },
     /// The server ends a subscription. From code 2500 on the client begins it again, from where it was.
-    Removed { channel: String, why: Code },
+    Removed { channel: String, why: ProtocolErrorCode },
     /// The end of a connection whose transport has no close frame for the reason.
-    Ended(Disconnect),
+    Ended(DisconnectCode),
 }
 
 /// Result of a successful `connect`.
 #[derive(Debug)]
-pub(super) struct Connected {
+pub(super) struct ConnectReply {
     /// Id of the connection.
     pub(super) client: Id,
     /// The node that it is connected to.
@@ -65,12 +65,12 @@ pub(super) struct Connected {
     /// Seconds until the client has to refresh its token, if it expires.
     pub(super) ttl_seconds: Option<u32>,
     /// Server-side subscriptions: the channels that the token names.
-    pub(super) subscriptions: BTreeMap<String, Subscribed>,
+    pub(super) subscriptions: BTreeMap<String, SubscribeReply>,
 }
 
 /// Result of a successful `subscribe`.
 #[derive(Debug, Default)]
-pub(super) struct Subscribed {
+pub(super) struct SubscribeReply {
     /// The stream position, if the subscription has positions.
     pub(super) place: Option<SubscriptionCursor>,
     pub(super) is_recoverable: bool,
@@ -81,7 +81,7 @@ pub(super) struct Subscribed {
 
 /// Why a command has failed.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct Error {
+pub(super) struct ClientReplyError {
     pub(super) code: u16,
     pub(super) message: Cow<'static, str>,
     /// Clients repeat by themselves what met a temporary error: it must have changed nothing.
@@ -95,26 +95,32 @@ pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
 const SERVED_OVERHEAD_BYTES: usize = 43;
 
 /// The reply to an RPC.
-pub(super) fn replied(id: u64, answer: Result<Box<RawValue>, Problem>) -> Reply {
+pub(super) fn replied(id: u64, answer: Result<Box<RawValue>, Problem>) -> ClientReply {
     match answer {
-        Ok(data) => Reply::Served { id, data },
+        Ok(data) => ClientReply::Served { id, data },
         Err(problem) => {
             let Problem { class, detail } = problem;
             let ProblemClass { status, code } = class;
             let message = format!("{code}: {detail}").into();
             let is_temporary = is_repeated(class) || class == TIMEOUT;
-            Reply::Refused { id, error: Error { code: status, message, is_temporary } }
+            ClientReply::Refused {
+                id,
+                error: ClientReplyError { code: status, message, is_temporary },
+            }
         }
     }
 }
 
 /// Answers with an error of the protocol.
-pub(super) fn refused(id: u64, (code, message): Code) -> Reply {
+pub(super) fn refused(id: u64, (code, message): ProtocolErrorCode) -> ClientReply {
     let is_temporary = matches!(code, 100 | 111);
-    Reply::Refused { id, error: Error { code, message: message.into(), is_temporary } }
+    ClientReply::Refused {
+        id,
+        error: ClientReplyError { code, message: message.into(), is_temporary },
+    }
 }
 
-impl Reply {
+impl ClientReply {
     /// Appends the reply to a string as one line of JSON.
     pub(super) fn write_json(&self, text: &mut String) {
         let (id, name, result) = match self {
@@ -130,7 +136,7 @@ impl Reply {
                 let push = json!({ "channel": channel, "unsubscribe": unsubscribe });
                 return text.push_str(&json!({ "push": push }).to_string());
             }
-            Self::Ended(Disconnect { code, reason }) => {
+            Self::Ended(DisconnectCode { code, reason }) => {
                 let disconnect = json!({ "code": code, "reason": reason });
                 return text.push_str(&json!({ "push": { "disconnect": disconnect } }).to_string());
             }
@@ -152,7 +158,7 @@ impl Reply {
             Self::Published { id } => (id, "publish", json!({})),
             Self::Unsubscribed { id } => (id, "unsubscribe", json!({})),
             Self::Pong { id } => (id, "ping", json!({})),
-            Self::Refused { id, error: Error { code, message, is_temporary } } => {
+            Self::Refused { id, error: ClientReplyError { code, message, is_temporary } } => {
                 let error = json!({ "code": code, "message": message, "temporary": is_temporary });
                 (id, "error", error)
             }
@@ -174,7 +180,7 @@ fn expiry(ttl_seconds: Option<u32>) -> Value {
     }
 }
 
-impl Serialize for Connected {
+impl Serialize for ConnectReply {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut fields = serializer.serialize_map(None)?;
         fields.serialize_entry("client", &self.client)?;
@@ -192,7 +198,7 @@ impl Serialize for Connected {
     }
 }
 
-impl Serialize for Subscribed {
+impl Serialize for SubscribeReply {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut fields = serializer.serialize_map(None)?;
         fields.serialize_entry("recoverable", &self.is_recoverable)?;
@@ -233,7 +239,7 @@ mod tests {
             [(OVERLOADED, true), (TIMEOUT, true), (OUTCOME_UNKNOWN, false), (NOT_FOUND, false)];
         for (class, expected) in cases {
             let reply = replied(1, Err(class.because("Because.")));
-            let Reply::Refused { error, .. } = reply else { panic!("{reply:?}") };
+            let ClientReply::Refused { error, .. } = reply else { panic!("{reply:?}") };
             assert_eq!(error.is_temporary, expected, "{}", class.code);
         }
     }

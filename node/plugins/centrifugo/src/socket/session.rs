@@ -13,13 +13,13 @@ use entity::{Caller, Problem};
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
-use gateway::admission::{Credentials, Entry};
+use gateway::admission::{AdmissionRequest, Credentials};
 use gateway::connections::Connection;
 use gateway::endpoint::Endpoint;
 use gateway::idempotency::{IdempotencyKey, checked_key, fingerprint};
-use gateway::limiter::{Scope, Visitor};
-use gateway::middleware::{Arrival, Panicked, caught};
-use gateway::peer::Peer;
+use gateway::limiter::{LimitScope, RequestClient};
+use gateway::middleware::{PanicMarker, RequestArrival, caught};
+use gateway::peer::ForwardedClient;
 use gateway::problem::{HTTP_ONLY, IDEMPOTENCY_KEY_INVALID, INTERNAL, OVERLOADED};
 use runtime::traffic::OpenSocket;
 use serde_json::value::RawValue;
@@ -29,11 +29,11 @@ use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::client::{SocketAuthError, SocketClient, check_can_serve};
 use super::command::{ClientCommand, KEY_FIELD, RpcData};
-use super::disconnect::{BAD_REQUEST, Disconnect, NO_PONG, SHUTDOWN, SILENT, STALE};
+use super::disconnect::{BAD_REQUEST, DisconnectCode, NO_PONG, SHUTDOWN, SILENT, STALE};
 use super::encoding::{FrameCommands, ReplyFrame};
 use super::identity::ConnectionIdentity;
 use super::poller::{EventPoller, EventSource};
-use super::reply::{Reply, refused, replied};
+use super::reply::{ClientReply, refused, replied};
 use super::revocation::RevocationGuard;
 use super::subscription::{ClientSubscription, DeferredCommand, PushAction};
 use super::transport::{
@@ -60,8 +60,8 @@ pub(super) struct RealtimeSession {
     connection: Arc<Connection>,
     _counted: OpenSocket,
     pub(super) trace: Trace,
-    peer: Peer,
-    pub(super) visitor: Visitor,
+    peer: ForwardedClient,
+    pub(super) visitor: RequestClient,
     pub(super) cookie: Option<String>,
     /// The id under which the client sends commands, if those arrive on another connection.
     pub(super) name: Option<Box<str>>,
@@ -82,14 +82,14 @@ pub(super) struct RealtimeSession {
     pub(super) watching: Option<RevocationGuard>,
     /// When the client is disconnected because the node stops or is drained.
     ends_at: Option<Instant>,
-    pub(super) heartbeat: Heartbeat,
+    pub(super) heartbeat: HeartbeatTimer,
 }
 
 /// A request that is served.
 pub(super) struct CompletedRequest {
     /// Size of the request.
     pub(super) bytes: usize,
-    pub(super) reply: Result<Reply, Disconnect>,
+    pub(super) reply: Result<ClientReply, DisconnectCode>,
     /// The channel that is followed from now on, or is not.
     pub(super) joined: Option<SessionSubscribeResult>,
 }
@@ -102,7 +102,7 @@ pub(super) struct SessionSubscribeResult {
 }
 
 enum SessionEvent {
-    Received(Result<Option<Bytes>, Disconnect>),
+    Received(Result<Option<Bytes>, DisconnectCode>),
     Replied(CompletedRequest),
     Pushed(Result<Vec<ChannelPush>, OutboxClosed>),
     Due,
@@ -122,7 +122,7 @@ impl RealtimeSession {
         realtime: Arc<RealtimeState>,
         connection: Arc<Connection>,
         trace: Trace,
-        peer: Peer,
+        peer: ForwardedClient,
         cookie: Option<String>,
     ) -> Self {
         let room = realtime.hub.knobs().outbox_bytes_max;
@@ -132,7 +132,7 @@ impl RealtimeSession {
             realtime,
             connection,
             trace,
-            visitor: Visitor::of_peer(&peer),
+            visitor: RequestClient::of_peer(&peer),
             peer,
             cookie,
             name: None,
@@ -146,7 +146,7 @@ impl RealtimeSession {
             joins: 0,
             watching: None,
             ends_at: None,
-            heartbeat: Heartbeat::new(),
+            heartbeat: HeartbeatTimer::new(),
         }
     }
 
@@ -162,7 +162,7 @@ impl RealtimeSession {
     async fn serve(&mut self, mut wire: SessionTransport) {
         self.name = wire.name().map(Box::from);
         let Err(disconnect) = self.talk(&mut wire).await else { return wire.leave().await };
-        let (Disconnect { code, reason }, client) = (&disconnect, self.peer.address);
+        let (DisconnectCode { code, reason }, client) = (&disconnect, self.peer.address);
         tracing::debug!(trace = %self.trace, %client, code, %reason, "closing client connection");
         // Subscribers learn of the leave without waiting for the close handshake.
         if self.identity.is_some() {
@@ -171,7 +171,7 @@ impl RealtimeSession {
         wire.end(disconnect, self.heartbeat.due_at()).await;
     }
 
-    async fn talk(&mut self, wire: &mut SessionTransport) -> Result<(), Disconnect> {
+    async fn talk(&mut self, wire: &mut SessionTransport) -> Result<(), DisconnectCode> {
         let connection = Arc::clone(&self.connection);
         let (timer, shutdown) = (pin!(sleep_until(self.due_at())), pin!(connection.ended()));
         let mut waits = SessionWaits { poller: EventPoller::new(), timer, shutdown };
@@ -217,7 +217,7 @@ impl RealtimeSession {
                 SessionEvent::Due => {
                     self.heartbeat.due()?;
                     check_can_serve(&self.realtime)?;
-                    replies.add(Reply::Ping);
+                    replies.add(ClientReply::Ping);
                     // Pings are spread over their interval, and so are the clients that a drain sends away.
                     if self.realtime.gateway.client.router().is_drained() {
                         self.ends_at = Some(Instant::now());
@@ -272,10 +272,10 @@ impl RealtimeSession {
         expiry.map_or(ping_at, |it| it.min(ping_at))
     }
 
-    fn ended(&self, end: OutboxClosed) -> Disconnect {
+    fn ended(&self, end: OutboxClosed) -> DisconnectCode {
         match self.identity.as_ref().and_then(|it| it.registration.closed()) {
-            Some(close) => Disconnect { code: close.code, reason: close.reason.clone().into() },
-            None => Disconnect::when(end),
+            Some(close) => DisconnectCode { code: close.code, reason: close.reason.clone().into() },
+            None => DisconnectCode::when(end),
         }
     }
 
@@ -284,7 +284,7 @@ impl RealtimeSession {
         &mut self,
         first: CompletedRequest,
         replies: &mut ReplyFrame,
-    ) -> Result<(), Disconnect> {
+    ) -> Result<(), DisconnectCode> {
         let mut next = Some(first);
         while let Some(CompletedRequest { bytes, reply, joined }) = next {
             self.running_bytes -= bytes;
@@ -303,7 +303,7 @@ impl RealtimeSession {
         &mut self,
         joined: SessionSubscribeResult,
         replies: &mut ReplyFrame,
-    ) -> Result<(), Disconnect> {
+    ) -> Result<(), DisconnectCode> {
         let SessionSubscribeResult { channel, number, begun } = joined;
         // The client may have unsubscribed and resubscribed meanwhile.
         let current = self.subscriptions.get(&channel);
@@ -332,7 +332,7 @@ impl RealtimeSession {
         &mut self,
         pushes: Vec<ChannelPush>,
         replies: &mut ReplyFrame,
-    ) -> Result<(), Disconnect> {
+    ) -> Result<(), DisconnectCode> {
         let mut items = 0;
         replies.reserve(&pushes);
         for push in pushes {
@@ -353,7 +353,7 @@ impl RealtimeSession {
                 }
                 PushAction::End { channel, why } => {
                     self.subscriptions.remove(&*channel);
-                    replies.add(Reply::Removed { channel: channel.to_string(), why });
+                    replies.add(ClientReply::Removed { channel: channel.to_string(), why });
                 }
             }
         }
@@ -369,7 +369,7 @@ impl RealtimeSession {
 
 /// The timer that runs while a connection is silent.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Heartbeat {
+pub(super) enum HeartbeatTimer {
     /// The client has to send `connect`.
     Connecting { until: Instant },
     /// The client has answered.
@@ -386,7 +386,7 @@ pub(super) enum Heartbeat {
     },
 }
 
-impl Heartbeat {
+impl HeartbeatTimer {
     pub(super) fn new() -> Self {
         Self::Connecting { until: Instant::now() + CONNECT_MAX }
     }
@@ -403,7 +403,7 @@ impl Heartbeat {
         }
     }
 
-    /// When [`Heartbeat::due`] is to be called.
+    /// When [`HeartbeatTimer::due`] is to be called.
     pub(super) fn due_at(&self) -> Instant {
         match self {
             Self::Connecting { until } | Self::Pinged { until, .. } => *until,
@@ -412,7 +412,7 @@ impl Heartbeat {
     }
 
     /// Called when a ping is due. Fails if the connection has timed out.
-    pub(super) fn due(&mut self) -> Result<(), Disconnect> {
+    pub(super) fn due(&mut self) -> Result<(), DisconnectCode> {
         match self {
             Self::Connecting { .. } => Err(STALE),
             Self::Pinged { .. } => Err(NO_PONG),
@@ -431,7 +431,7 @@ impl RealtimeSession {
         &mut self,
         input: FrameCommands<'_>,
         replies: &mut ReplyFrame,
-    ) -> Result<(), Disconnect> {
+    ) -> Result<(), DisconnectCode> {
         check_can_serve(&self.realtime)?;
         self.heartbeat.heard();
         for read in input {
@@ -455,7 +455,7 @@ impl RealtimeSession {
                     Some(Box::pin(self.refresh(id, token)).await?)
                 }
                 ClientCommand::Rpc { id, method, data } => self.rpc(id, &method, data, bytes)?,
-                ClientCommand::Ping { id } => Some(Reply::Pong { id }),
+                ClientCommand::Ping { id } => Some(ClientReply::Pong { id }),
                 ClientCommand::Refused { id, why } => Some(refused(id, why)),
                 ClientCommand::Subscribe { id, asked } => self
                     .subscribe(DeferredCommand { id, bytes }, asked)
@@ -463,7 +463,7 @@ impl RealtimeSession {
                     .map(|why| refused(id, why)),
                 ClientCommand::Unsubscribe { id, channel } => {
                     self.leave(&channel);
-                    Some(Reply::Unsubscribed { id })
+                    Some(ClientReply::Unsubscribed { id })
                 }
                 ClientCommand::RefreshSubscription { id, channel, token } => {
                     let refreshed = self.refresh_subscription(id, &channel, &token);
@@ -488,7 +488,7 @@ impl RealtimeSession {
         method: &str,
         data: RpcData,
         bytes: usize,
-    ) -> Result<Option<Reply>, Disconnect> {
+    ) -> Result<Option<ClientReply>, DisconnectCode> {
         let realtime = Arc::clone(&self.realtime);
         let client = self.client.as_mut().ok_or(BAD_REQUEST)?;
         let verified = client.verified(&realtime);
@@ -499,7 +499,8 @@ impl RealtimeSession {
             let detail = format!("A connection has at most {RPCS_MAX} requests at once.");
             return Ok(Some(replied(id, Err(OVERLOADED.because(detail)))));
         }
-        let (arrival, visitor) = (Arrival::new(&realtime.gateway, None), self.visitor.clone());
+        let (arrival, visitor) =
+            (RequestArrival::new(&realtime.gateway, None), self.visitor.clone());
         self.running.push(Box::pin(async move {
             let served = caught(async {
                 match verified.await {
@@ -515,7 +516,7 @@ impl RealtimeSession {
                 Ok(Err(disconnect)) => {
                     return CompletedRequest { bytes, reply: Err(disconnect), joined: None };
                 }
-                Err(Panicked) => {
+                Err(PanicMarker) => {
                     tracing::error!(trace = %arrival.trace, "request handler panicked");
                     let detail = "Internal error: the request handler panicked. Report it.";
                     Err(INTERNAL.because(detail))
@@ -524,7 +525,8 @@ impl RealtimeSession {
             let status = answer.as_ref().map_or_else(|it| it.class.status, |_| 200);
             realtime.gateway.metrics.answered(endpoint.route.name, status, arrival.at.elapsed());
             let (route, problem) = (endpoint.route.name, answer.as_ref().err());
-            let outcome = gateway::middleware::Outcome { method: "rpc", route, status, problem };
+            let outcome =
+                gateway::middleware::RequestOutcome { method: "rpc", route, status, problem };
             arrival.end(&realtime.gateway, format_args!("rpc {route}"), outcome);
             CompletedRequest { bytes, reply: Ok(replied(id, answer)), joined: None }
         }));
@@ -536,14 +538,20 @@ impl RealtimeSession {
 async fn serve(
     realtime: &RealtimeState,
     endpoint: &Endpoint,
-    arrival: &Arrival,
-    visitor: &Visitor,
+    arrival: &RequestArrival,
+    visitor: &RequestClient,
     caller: Caller,
     RpcData { fields: mut data, custom }: RpcData,
 ) -> Result<Box<RawValue>, Problem> {
     let access = endpoint.route.access;
     // Built for each call, so that the future does not keep it.
-    let entry = |target| Entry { arrival: *arrival, visitor, target, access, scope: Scope::All };
+    let entry = |target| AdmissionRequest {
+        arrival: *arrival,
+        visitor,
+        target,
+        access,
+        scope: LimitScope::All,
+    };
     let gateway = &realtime.gateway;
     // Before the input is read: its errors would reveal routes that the caller must not know.
     let credentials = Credentials::Authenticated(caller);

@@ -24,15 +24,15 @@ use gateway::problem::{
 };
 use gateway::{body, cookie, json, query};
 use prost::Message;
-use runtime::mailboxes::Delivery;
+use runtime::mailboxes::MailboxSendOutcome;
 use serde_json::Value;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
-use super::disconnect::Disconnect;
+use super::disconnect::DisconnectCode;
 use super::encoding::{ProtocolEncoding, ReplyFrame};
 use super::messages;
-use super::reply::Reply;
+use super::reply::ClientReply;
 use super::session::RealtimeSession;
 use super::transport::{FrameSendResult, SessionTransport, check_origin, write};
 use crate::plugin::RealtimeState;
@@ -207,13 +207,16 @@ impl HttpStreamTransport {
         self.input.poll_next_unpin(cx)
     }
 
-    pub(super) async fn send(&mut self, frame: ReplyFrame) -> Result<FrameSendResult, Disconnect> {
+    pub(super) async fn send(
+        &mut self,
+        frame: ReplyFrame,
+    ) -> Result<FrameSendResult, DisconnectCode> {
         write(pin!(self.sender.send(self.form.write(frame)))).await
     }
 
-    pub(super) async fn end(mut self: Box<Self>, why: Disconnect, until: Instant) {
+    pub(super) async fn end(mut self: Box<Self>, why: DisconnectCode, until: Instant) {
         let mut farewell = self.encoding().frame();
-        farewell.add(Reply::Ended(why));
+        farewell.add(ClientReply::Ended(why));
         timeout_at(until, self.send(farewell)).await.map(drop).ok();
         self.connection.finish();
     }
@@ -241,8 +244,10 @@ pub(crate) async fn emulate(
     let node = node.ok_or_else(|| NOT_FOUND.because("No node has this session. Connect again."))?;
     match client.node().send_mail(node, &session, commands).await {
         // The stream of a session that is over has ended: its client knows why.
-        Delivery::Done | Delivery::Closed => Ok(StatusCode::NO_CONTENT.into_response()),
-        Delivery::Unknown => {
+        MailboxSendOutcome::Done | MailboxSendOutcome::Closed => {
+            Ok(StatusCode::NO_CONTENT.into_response())
+        }
+        MailboxSendOutcome::Unknown => {
             Err(OUTCOME_UNKNOWN.because("The node of the session does not answer. Connect again."))
         }
     }
@@ -274,8 +279,8 @@ mod tests {
     fn frames_are_written_as_their_stream_wants_them() {
         let frame = |encoding: ProtocolEncoding| {
             let mut frame = encoding.frame();
-            frame.add(Reply::Ping);
-            frame.add(Reply::Ended(BAD_REQUEST));
+            frame.add(ClientReply::Ping);
+            frame.add(ClientReply::Ended(BAD_REQUEST));
             frame
         };
         let push = r#"{"push":{"disconnect":{"code":3501,"reason":"bad request"}}}"#;

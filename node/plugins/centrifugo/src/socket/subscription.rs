@@ -8,29 +8,30 @@ use entity::Offset;
 use entity::route::Access;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use gateway::admission::{Credentials, Entry, Pass, Target};
-use gateway::limiter::Scope;
-use gateway::middleware::Arrival;
+use gateway::admission::{AdmissionRequest, Credentials, LimitTarget, Pass};
+use gateway::limiter::LimitScope;
+use gateway::middleware::RequestArrival;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::command::{ChannelCommand, Subscribe, SubscribeFeatures};
+use super::command::{ChannelCommand, SubscribeCommand, SubscribeFeatures};
 use super::identity::{ConnectionIdentity, ends_at};
-use super::reply::{Reply, Subscribed, refused};
+use super::reply::{ClientReply, SubscribeReply, refused};
 use super::session::{CompletedRequest, RealtimeSession, SessionSubscribeResult};
 use super::transport::{PATH, RPCS_MAX, SUBSCRIPTIONS_MAX};
 use crate::channels::hub::{
-    ALREADY_SUBSCRIBED, Code, INSUFFICIENT_STATE, LIMIT_EXCEEDED, NO_FILTERS, NOT_AVAILABLE,
-    PERMISSION_DENIED, TOKEN_EXPIRED, TOO_MANY_REQUESTS, UNKNOWN_CHANNEL, UNRECOVERABLE,
-    UNSUBSCRIBED,
+    ALREADY_SUBSCRIBED, INSUFFICIENT_STATE, LIMIT_EXCEEDED, NO_FILTERS, NOT_AVAILABLE,
+    PERMISSION_DENIED, ProtocolErrorCode, TOKEN_EXPIRED, TOO_MANY_REQUESTS, UNKNOWN_CHANNEL,
+    UNRECOVERABLE, UNSUBSCRIBED,
 };
 use crate::channels::{
     CHANNEL_BYTES_MAX, ChannelHistoryPage, ChannelHistoryQuery, ChannelHub, ChannelPush,
-    ChannelSubscription, ClientPosition, EncodedPush, Publication, ResolvedChannel, SendQueue,
-    SubscribeError, TopicMembership,
+    ChannelSubscription, ClientPosition, ClientPublication, EncodedPush, ResolvedChannel,
+    SendQueue, SubscribeError, TopicMembership,
 };
 use crate::namespaces::{
-    Broker, ChannelAction, NamespacedChannel, PresenceGuard, RealtimeClaims, TokenError, json_line,
+    ChannelAction, NamespaceBroker, NamespacedChannel, PresenceGuard, RealtimeClaims,
+    RealtimeTokenError, json_line,
 };
 use crate::plugin::{RealtimeState, SessionLimits};
 
@@ -79,7 +80,7 @@ pub(super) struct SubscriptionCursor {
     /// Whether all missed publications were recovered.
     pub(super) is_recovered: bool,
     /// The publications that the client missed.
-    pub(super) publications: Vec<Publication>,
+    pub(super) publications: Vec<ClientPublication>,
 }
 
 /// Action that the session takes for a push.
@@ -90,7 +91,7 @@ pub(super) enum PushAction {
     /// Send this line.
     Line(Arc<EncodedPush>),
     /// The subscription ends. The code says whether the client should resubscribe.
-    End { channel: Arc<str>, why: Code },
+    End { channel: Arc<str>, why: ProtocolErrorCode },
 }
 
 impl BufferedPushes {
@@ -170,7 +171,7 @@ pub(super) async fn begin(
     found: &ResolvedChannel,
     outbox: &Arc<SendQueue>,
     since: Option<ClientPosition>,
-) -> Result<SubscriptionStart, Code> {
+) -> Result<SubscriptionStart, ProtocolErrorCode> {
     // Subscribe first, so that no item is missed while the history is read.
     let ChannelSubscription { membership, position } = hub.follow(channel, found, outbox).await?;
     let Some(position) = position else { return Ok(SubscriptionStart { membership, place: None }) };
@@ -271,11 +272,11 @@ impl SubscriptionGrant {
 
     /// The grant for a client's `subscribe` command.
     pub(super) fn asked(
-        broker: &Broker,
+        broker: &NamespaceBroker,
         identity: &ConnectionIdentity,
         channel: NamespacedChannel,
-        asked: &Subscribe,
-    ) -> Result<Self, Code> {
+        asked: &SubscribeCommand,
+    ) -> Result<Self, ProtocolErrorCode> {
         let (namespace, role, user) =
             (&channel.namespace, identity.role, identity.registration.user());
         let (chan_info, ttl_seconds) = if !asked.token.is_empty() {
@@ -310,7 +311,7 @@ impl SubscriptionGrant {
         realtime: &RealtimeState,
         outbox: &Arc<SendQueue>,
         since: Option<ClientPosition>,
-    ) -> Result<(Subscribed, ClientSubscription), Code> {
+    ) -> Result<(SubscribeReply, ClientSubscription), ProtocolErrorCode> {
         let Self { channel, info, features, ttl_seconds, is_server_side } = self;
         let (NamespacedChannel { name, namespace }, hub) = (&channel, &realtime.hub);
         let is_recoverable =
@@ -349,7 +350,7 @@ impl SubscriptionGrant {
             // In full: patches would be made for this client alone.
             place.publications.iter_mut().for_each(|it| *it = it.delta(None));
         }
-        Ok((Subscribed { place, is_recoverable, has_deltas, ttl_seconds }, subscription))
+        Ok((SubscribeReply { place, is_recoverable, has_deltas, ttl_seconds }, subscription))
     }
 }
 
@@ -367,20 +368,20 @@ impl NamespaceSubscription {
 
 /// Verifies a subscription token, which has to be for this user and this channel.
 pub(super) fn verify(
-    broker: &Broker,
+    broker: &NamespaceBroker,
     identity: &ConnectionIdentity,
     channel: &str,
     token: &str,
-) -> Result<RealtimeClaims, Code> {
+) -> Result<RealtimeClaims, ProtocolErrorCode> {
     match broker.verify(token, Some(channel)) {
         Ok(claims) if claims.user == identity.registration.user() => Ok(claims),
-        Ok(_) | Err(TokenError::Invalid) => Err(PERMISSION_DENIED),
-        Err(TokenError::Expired) => Err(TOKEN_EXPIRED),
+        Ok(_) | Err(RealtimeTokenError::Invalid) => Err(PERMISSION_DENIED),
+        Err(RealtimeTokenError::Expired) => Err(TOKEN_EXPIRED),
     }
 }
 
 /// The route that rate limits attribute channel commands to.
-const TARGET: Target<'_> = Target { method: "GET", path: PATH, handle: None };
+const TARGET: LimitTarget<'_> = LimitTarget { method: "GET", path: PATH, handle: None };
 
 /// A command that is answered later.
 #[derive(Clone, Copy, Debug)]
@@ -396,8 +397,8 @@ impl RealtimeSession {
     pub(super) fn subscribe(
         &mut self,
         ticket: DeferredCommand,
-        asked: Subscribe,
-    ) -> Result<(), Code> {
+        asked: SubscribeCommand,
+    ) -> Result<(), ProtocolErrorCode> {
         if asked.channel.is_empty() || asked.channel.len() > CHANNEL_BYTES_MAX {
             return Err(UNKNOWN_CHANNEL);
         }
@@ -415,7 +416,7 @@ impl RealtimeSession {
             .transpose()?;
 
         self.joins += 1;
-        let (Subscribe { channel, since, .. }, number) = (asked, self.joins);
+        let (SubscribeCommand { channel, since, .. }, number) = (asked, self.joins);
         self.subscriptions.insert(
             channel.clone(),
             ClientSubscription::Joining { number, held: BufferedPushes::default() },
@@ -430,11 +431,18 @@ impl RealtimeSession {
                 let (place, live) =
                     begin(&realtime.hub, &channel, &found, &outbox, since).await?.live(None);
                 (
-                    Subscribed { is_recoverable: place.is_some(), place, ..Subscribed::default() },
+                    SubscribeReply {
+                        is_recoverable: place.is_some(),
+                        place,
+                        ..SubscribeReply::default()
+                    },
                     live,
                 )
             };
-            Ok((Reply::Subscribed { id: ticket.id, result: Box::new(result) }, Some(subscription)))
+            Ok((
+                ClientReply::Subscribed { id: ticket.id, result: Box::new(result) },
+                Some(subscription),
+            ))
         });
         Ok(())
     }
@@ -445,7 +453,7 @@ impl RealtimeSession {
         id: u64,
         channel: &str,
         token: &str,
-    ) -> Result<Reply, Code> {
+    ) -> Result<ClientReply, ProtocolErrorCode> {
         let identity = self.identity.as_ref().ok_or(NOT_AVAILABLE)?;
         let Some(ClientSubscription::Live { extras: Some(extras), .. }) =
             self.subscriptions.get_mut(channel)
@@ -455,7 +463,7 @@ impl RealtimeSession {
         let ttl_seconds = verify(&self.realtime.broker, identity, channel, token)?.ttl_seconds;
         extras.ends_at = ends_at(&self.realtime, ttl_seconds);
         self.plan_expiry();
-        Ok(Reply::SubscriptionRefreshed { id, ttl_seconds })
+        Ok(ClientReply::SubscriptionRefreshed { id, ttl_seconds })
     }
 
     /// Begins to serve another command about a channel.
@@ -464,7 +472,7 @@ impl RealtimeSession {
         ticket: DeferredCommand,
         name: String,
         what: ChannelCommand,
-    ) -> Result<(), Code> {
+    ) -> Result<(), ProtocolErrorCode> {
         self.check_room()?;
         match what {
             ChannelCommand::History(wanted) => self.history(ticket, name, wanted),
@@ -472,15 +480,15 @@ impl RealtimeSession {
             ChannelCommand::Presence | ChannelCommand::PresenceStats => {
                 let channel =
                     self.permitted(&name, ChannelAction::Presence)?.ok_or(NOT_AVAILABLE)?;
-                let (id, arrival) = (ticket.id, Arrival::untraced(&self.realtime.gateway));
+                let (id, arrival) = (ticket.id, RequestArrival::untraced(&self.realtime.gateway));
                 self.work(ticket, None, move |realtime, _| async move {
                     let reply = if what == ChannelCommand::Presence {
-                        Reply::Presence {
+                        ClientReply::Presence {
                             id,
                             clients: realtime.broker.presence(&channel, arrival).await?,
                         }
                     } else {
-                        Reply::PresenceStats {
+                        ClientReply::PresenceStats {
                             id,
                             stats: realtime.broker.presence_stats(&channel, arrival).await?,
                         }
@@ -497,7 +505,7 @@ impl RealtimeSession {
         ticket: DeferredCommand,
         name: String,
         wanted: ChannelHistoryQuery,
-    ) -> Result<(), Code> {
+    ) -> Result<(), ProtocolErrorCode> {
         let in_namespace = self.permitted(&name, ChannelAction::History)?;
         self.work(ticket, None, move |realtime, pass| async move {
             let found = match in_namespace {
@@ -505,14 +513,22 @@ impl RealtimeSession {
                 None => realtime.hub.find(&name, &pass).await?,
             };
             Ok((
-                Reply::History { id: ticket.id, page: wanted.read(&realtime.hub, &found).await? },
+                ClientReply::History {
+                    id: ticket.id,
+                    page: wanted.read(&realtime.hub, &found).await?,
+                },
                 None,
             ))
         });
         Ok(())
     }
 
-    fn publish(&mut self, ticket: DeferredCommand, name: &str, data: &[u8]) -> Result<(), Code> {
+    fn publish(
+        &mut self,
+        ticket: DeferredCommand,
+        name: &str,
+        data: &[u8],
+    ) -> Result<(), ProtocolErrorCode> {
         let channel = self.permitted(name, ChannelAction::Publish)?.ok_or(NOT_AVAILABLE)?;
         let identity = self.identity.as_mut().ok_or(NOT_AVAILABLE)?;
         let chan_info = self.subscriptions.get(name).and_then(|it| it.extras()?.chan_info.clone());
@@ -525,9 +541,9 @@ impl RealtimeSession {
         let answering = self.answer(ticket, None, move |realtime, _| async move {
             realtime
                 .broker
-                .publish(&channel, publication, None, Arrival::untraced(&realtime.gateway))
+                .publish(&channel, publication, None, RequestArrival::untraced(&realtime.gateway))
                 .await?;
-            Ok((Reply::Published { id: ticket.id }, None))
+            Ok((ClientReply::Published { id: ticket.id }, None))
         });
         // The publications of a connection keep their order, also if one between them is refused.
         let in_turn = async move {
@@ -546,7 +562,7 @@ impl RealtimeSession {
         &self,
         name: &str,
         action: ChannelAction,
-    ) -> Result<Option<NamespacedChannel>, Code> {
+    ) -> Result<Option<NamespacedChannel>, ProtocolErrorCode> {
         let Some((identity, channel)) = self.identity.as_ref().zip(self.realtime.broker.find(name))
         else {
             return Ok(None);
@@ -560,7 +576,7 @@ impl RealtimeSession {
         if is_allowed { Ok(Some(channel)) } else { Err(PERMISSION_DENIED) }
     }
 
-    fn check_room(&self) -> Result<(), Code> {
+    fn check_room(&self) -> Result<(), ProtocolErrorCode> {
         if self.running.len() < RPCS_MAX { Ok(()) } else { Err(TOO_MANY_REQUESTS) }
     }
 
@@ -571,7 +587,9 @@ impl RealtimeSession {
         work: W,
     ) where
         W: FnOnce(Arc<RealtimeState>, Arc<Pass>) -> F + Send + 'static,
-        F: Future<Output = Result<(Reply, Option<ClientSubscription>), Code>> + Send + 'static,
+        F: Future<Output = Result<(ClientReply, Option<ClientSubscription>), ProtocolErrorCode>>
+            + Send
+            + 'static,
     {
         let answering = self.answer(ticket, joined, work);
         self.running.push(answering);
@@ -586,7 +604,9 @@ impl RealtimeSession {
     ) -> BoxFuture<'static, CompletedRequest>
     where
         W: FnOnce(Arc<RealtimeState>, Arc<Pass>) -> F + Send + 'static,
-        F: Future<Output = Result<(Reply, Option<ClientSubscription>), Code>> + Send + 'static,
+        F: Future<Output = Result<(ClientReply, Option<ClientSubscription>), ProtocolErrorCode>>
+            + Send
+            + 'static,
     {
         let DeferredCommand { id, bytes } = ticket;
         let verified = self.client.as_mut().expect("it is connected").verified(&self.realtime);
@@ -599,13 +619,13 @@ impl RealtimeSession {
                     return CompletedRequest { bytes, reply: Err(why.into()), joined: None };
                 }
             };
-            let (arrival, visitor) = (Arrival::untraced(&realtime.gateway), &visitor);
-            let entry = Entry {
+            let (arrival, visitor) = (RequestArrival::untraced(&realtime.gateway), &visitor);
+            let entry = AdmissionRequest {
                 arrival,
                 visitor,
                 target: TARGET,
                 access: Access::Anyone,
-                scope: Scope::All,
+                scope: LimitScope::All,
             };
             let done = match realtime.gateway.enter(entry, Credentials::Authenticated(caller)).await
             {
@@ -633,7 +653,7 @@ mod tests {
 
     fn item(offset: u64) -> ChannelPush {
         let data = serde_json::value::to_raw_value("0123456789").expect("it is JSON");
-        let publication = Publication::new(Offset(offset), data);
+        let publication = ClientPublication::new(Offset(offset), data);
         ChannelPush::Item(publication.line(&"feed:1".into()).into())
     }
 

@@ -16,15 +16,15 @@ use futures::future::poll_immediate;
 use futures::{SinkExt, StreamExt};
 use gateway::connections::Connection;
 use gateway::cookie;
-use gateway::middleware::Arrival;
-use gateway::peer::Peer;
+use gateway::middleware::RequestArrival;
+use gateway::peer::ForwardedClient;
 use gateway::problem::{ORIGIN_FORBIDDEN, UPGRADE_REQUIRED, respond};
 use hyper::upgrade::OnUpgrade;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
 use super::deflate::{DeflateOffer, DeflateSocket};
-use super::disconnect::{BAD_REQUEST, Disconnect, SLOW};
+use super::disconnect::{BAD_REQUEST, DisconnectCode, SLOW};
 use super::encoding::{ProtocolEncoding, ReplyFrame};
 use super::session::{RealtimeSession, TASKS};
 use super::stream::HttpStreamTransport;
@@ -68,7 +68,7 @@ impl SessionTransport {
     pub(super) fn poll_receive(
         &mut self,
         cx: &mut Context<'_>,
-    ) -> Poll<Result<Option<Bytes>, Disconnect>> {
+    ) -> Poll<Result<Option<Bytes>, DisconnectCode>> {
         match self {
             Self::Socket(socket, encoding) => poll_receive(socket, *encoding, cx),
             Self::Deflate(socket, encoding) => socket.poll_receive(*encoding, cx),
@@ -77,7 +77,10 @@ impl SessionTransport {
     }
 
     /// Sends a frame. Fails if the client reads too slowly.
-    pub(super) async fn send(&mut self, frame: ReplyFrame) -> Result<FrameSendResult, Disconnect> {
+    pub(super) async fn send(
+        &mut self,
+        frame: ReplyFrame,
+    ) -> Result<FrameSendResult, DisconnectCode> {
         let socket = match self {
             Self::Socket(socket, _) => socket,
             Self::Deflate(socket, _) => return socket.send(frame).await,
@@ -93,14 +96,14 @@ impl SessionTransport {
 
     /// Ends the connection, and says why. A client that does not read it does not need it. The time for that counts from
     /// `due_at` if that has passed, so that a write which was blocked then does not keep a dead connection for longer.
-    pub(super) async fn end(self, why: Disconnect, due_at: Instant) {
+    pub(super) async fn end(self, why: DisconnectCode, due_at: Instant) {
         let until = due_at.min(Instant::now()) + WRITE_MAX;
         let mut socket = match self {
             Self::Socket(socket, _) => socket,
             Self::Deflate(socket, _) => return Box::pin(socket.end(why, until)).await,
             Self::Stream(stream) => return Box::pin(stream.end(why, until)).await,
         };
-        let Disconnect { code, reason } = why;
+        let DisconnectCode { code, reason } = why;
         let close = Message::Close(Some(CloseFrame { code, reason: (&*reason).into() }));
         timeout_at(until, socket.send(close)).await.map(drop).ok();
     }
@@ -120,7 +123,7 @@ impl SessionTransport {
 /// Awaits a write, for at most [`WRITE_MAX`]. Only one that blocks gets a timer.
 pub(super) async fn write<E>(
     mut writing: impl Future<Output = Result<(), E>> + Unpin,
-) -> Result<FrameSendResult, Disconnect> {
+) -> Result<FrameSendResult, DisconnectCode> {
     let is_sent = match poll_immediate(&mut writing).await.map(|it| it.is_ok()) {
         Some(is_sent) => is_sent,
         // Boxed: an idle connection needs no room for the timer.
@@ -133,7 +136,7 @@ fn poll_receive(
     socket: &mut WebSocket,
     encoding: ProtocolEncoding,
     cx: &mut Context<'_>,
-) -> Poll<Result<Option<Bytes>, Disconnect>> {
+) -> Poll<Result<Option<Bytes>, DisconnectCode>> {
     Poll::Ready(loop {
         match (ready!(socket.poll_next_unpin(cx)), encoding) {
             (Some(Ok(Message::Text(text))), ProtocolEncoding::Json) => break Ok(Some(text.into())),
@@ -144,7 +147,7 @@ fn poll_receive(
             // The WebSocket library answers these itself.
             (Some(Ok(Message::Ping(_) | Message::Pong(_))), _) => {}
             (Some(Ok(Message::Close(_))) | None, _) => break Ok(None),
-            (Some(Err(error)), _) => break Disconnect::of(&error).map_or(Ok(None), Err),
+            (Some(Err(error)), _) => break DisconnectCode::of(&error).map_or(Ok(None), Err),
         }
     })
 }
@@ -188,7 +191,7 @@ const PROTOBUF: &str = "centrifuge-protobuf";
 /// Makes a socket of a request.
 pub(crate) async fn upgrade(
     State(realtime): State<Arc<RealtimeState>>,
-    (Extension(arrival), Extension(peer)): (Extension<Arrival>, Extension<Peer>),
+    (Extension(arrival), Extension(peer)): (Extension<RequestArrival>, Extension<ForwardedClient>),
     Extension(connection): Extension<Arc<Connection>>,
     head: (Uri, HeaderMap, Option<Extension<OnUpgrade>>),
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
@@ -259,7 +262,7 @@ fn asks_for_protobuf(uri: &Uri) -> bool {
 pub(super) fn check_origin(
     realtime: &RealtimeState,
     headers: &HeaderMap,
-    peer: &Peer,
+    peer: &ForwardedClient,
 ) -> Result<(), Problem> {
     if realtime.gateway.origins.admit(headers, peer) {
         return Ok(());

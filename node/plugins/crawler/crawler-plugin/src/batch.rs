@@ -11,15 +11,15 @@ use base::accounts::api::{ReadStanding, Standing};
 use blobs::{ObjectClient, StoredContent};
 use bytes::Bytes;
 use crawler::crawls::api::{
-    AddLinks, BatchPage, BatchView, Canonicity, Content, CrawlArchive, CrawlId, CrawlJob,
-    CrawlScope, CrawlSettings, CrawlState, EndBatch, Fetched, HostFailure, HostName, IsCanonical,
-    Link, NOTE_BYTES_MAX, PageName, PageNote, PageOutcome, PageText, ROBOTS_BYTES_MAX, ReadBatch,
-    ReadCrawl, ReadCrawlSettings, SteerCrawl, StoreNotes, StoreRobots, StoreTextPart, StoreTexts,
-    TEXT_PART_BYTES_MAX, Validators, WantTurns, fingerprint,
+    AddLinks, BatchPage, BatchView, CacheValidators, Canonicity, CrawlArchive, CrawlId, CrawlJob,
+    CrawlLink, CrawlScope, CrawlSettings, CrawlState, EndBatch, HostFailure, HostName, IsCanonical,
+    NOTE_BYTES_MAX, PageContent, PageFetchResult, PageName, PageNote, PageOutcome, PageText,
+    ROBOTS_BYTES_MAX, ReadBatch, ReadCrawl, ReadCrawlSettings, SteerCrawl, StoreNotes, StoreRobots,
+    StoreTextPart, StoreTexts, TEXT_PART_BYTES_MAX, WantTurns, fingerprint,
 };
 use entity::digest::hex;
 use entity::{Id, Problem, RequestContext, Time};
-use files::objects::api::{Condition, ObjectHeaders, ObjectPlace, PutObject, StorageId};
+use files::objects::api::{ObjectHeaders, ObjectPlace, ObjectPrecondition, PutObject, StorageId};
 use futures::{StreamExt, TryStreamExt, stream};
 use gateway::job_runner::{Failure, Job, run_bulk};
 use http::StatusCode;
@@ -32,7 +32,7 @@ use runtime::client::Client;
 use tokio::time::{Instant, sleep};
 use web_pages::{Robots, Warc, WebPage, is_trap, normalize, pattern};
 
-use crate::fetcher::{BODY_BYTES_MAX, FetchedResponse, Fetcher, REDIRECTS_MAX};
+use crate::fetcher::{BODY_BYTES_MAX, FetchedResponse, PageFetcher, REDIRECTS_MAX};
 
 /// After this time a batch fetches no further page.
 const BATCH_MAX: Duration = Duration::from_secs(30);
@@ -48,7 +48,7 @@ const REASON_CHARS_MAX: usize = 300;
 
 /// A batch that is being fetched.
 pub(crate) struct CrawlBatch<'a> {
-    fetcher: &'a Fetcher,
+    fetcher: &'a PageFetcher,
     pub(crate) client: &'a Client,
     cx: &'a RequestContext,
     pub(crate) host: &'a HostName,
@@ -63,11 +63,11 @@ pub(crate) struct CrawlBatch<'a> {
     /// Notes on what is left out of each page.
     pub(crate) notes: BTreeMap<Id, Vec<String>>,
     archive: Option<WarcBatch>,
-    results: Vec<Fetched>,
+    results: Vec<PageFetchResult>,
 }
 
 pub(crate) async fn run(
-    fetcher: Arc<Fetcher>,
+    fetcher: Arc<PageFetcher>,
     objects: ObjectClient,
     job: Job,
 ) -> Result<(), Failure> {
@@ -172,7 +172,7 @@ impl CrawlBatch<'_> {
                 && DiscoverySource::of(link) != DiscoverySource::Requisite;
             if is_in_trap || !robots.allows(&link.url) {
                 let outcome = if is_in_trap { PageOutcome::Trap } else { PageOutcome::Disallowed };
-                self.results.push(Fetched::Other(outcome));
+                self.results.push(PageFetchResult::Other(outcome));
                 continue;
             }
             let fetch = match self.get(&link.url, validators, BODY_BYTES_MAX).await {
@@ -200,7 +200,7 @@ impl CrawlBatch<'_> {
     pub(crate) async fn get(
         &mut self,
         url: &str,
-        known: &Validators,
+        known: &CacheValidators,
         bytes_max: usize,
     ) -> Result<FetchedResponse, HostFailure> {
         let pause = self.pause.max(std::mem::take(&mut self.first_pause));
@@ -270,8 +270,8 @@ fn host_failure(why: &str) -> HostFailure {
     HostFailure { why: shortened(why), retry_seconds: None, is_of_page: false, is_permanent: false }
 }
 
-fn failed(why: &str) -> Fetched {
-    Fetched::Other(PageOutcome::Failed(shortened(why)))
+fn failed(why: &str) -> PageFetchResult {
+    PageFetchResult::Other(PageOutcome::Failed(shortened(why)))
 }
 
 fn shortened(why: &str) -> String {
@@ -315,7 +315,7 @@ impl WarcBatch {
             metadata: Vec::new(),
             tags: Vec::new(),
             checksum: None,
-            condition: Condition::Any,
+            condition: ObjectPrecondition::Any,
         };
         objects.put(owner, &put).await.map(drop)
     }
@@ -354,7 +354,7 @@ const LINKS_MAX: usize = 100_000;
 const TOO_DEEP: &str = "beyond depth_max";
 const TRAP_SHAPED: &str = "shaped like a trap";
 
-/// How an address was first found. It is mixed into [`Link::pattern`], so traps are counted apart for each.
+/// How an address was first found. It is mixed into [`CrawlLink::pattern`], so traps are counted apart for each.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) enum DiscoverySource {
     /// As a seed, or on a page of another pattern, such as a list of products.
@@ -366,7 +366,7 @@ pub(crate) enum DiscoverySource {
 }
 
 impl DiscoverySource {
-    pub(crate) fn of(link: &Link) -> Self {
+    pub(crate) fn of(link: &CrawlLink) -> Self {
         let mark = link.pattern ^ pattern(&link.url);
         [Self::Chained, Self::Requisite]
             .into_iter()
@@ -376,7 +376,7 @@ impl DiscoverySource {
 }
 
 /// A link that is not followed: the reason, and its URL.
-pub(crate) type Unfollowed = (&'static str, String);
+pub(crate) type SkippedLink = (&'static str, String);
 
 /// The links that a job has found.
 pub(crate) struct DiscoveredLinks<'a> {
@@ -385,7 +385,7 @@ pub(crate) struct DiscoveredLinks<'a> {
     /// The folders of the seeds, by their hosts without `www.`.
     seeds: BTreeMap<String, Vec<String>>,
     /// Links by URL, each with its sequence number, because pages are queued in document order.
-    found: BTreeMap<String, (usize, Link)>,
+    found: BTreeMap<String, (usize, CrawlLink)>,
     /// The refused links that make the crawl incomplete, with the reasons.
     cut: BTreeMap<String, &'static str>,
 }
@@ -450,11 +450,11 @@ impl<'a> DiscoveredLinks<'a> {
     /// Adds the links of a page, a sitemap or a redirect, and returns those that the crawl refuses.
     pub(crate) fn add(
         &mut self,
-        from: &Link,
+        from: &CrawlLink,
         urls: impl IntoIterator<Item = String>,
         depth: u32,
         hops: u8,
-    ) -> Vec<Unfollowed> {
+    ) -> Vec<SkippedLink> {
         let (own, mut refused) = (pattern(&from.url), Vec::new());
         for url in urls {
             if self.found.contains_key(&url) {
@@ -469,14 +469,14 @@ impl<'a> DiscoveredLinks<'a> {
                 } else {
                     DiscoverySource::Listed
                 };
-                self.insert(Link { pattern: link.pattern ^ source as u64, ..link });
+                self.insert(CrawlLink { pattern: link.pattern ^ source as u64, ..link });
             }
         }
         refused
     }
 
     /// Adds requisites, whatever the scope and the depth, and returns those that the crawl refuses.
-    fn add_requisites(&mut self, urls: Vec<String>, depth: u32, hops: u8) -> Vec<Unfollowed> {
+    fn add_requisites(&mut self, urls: Vec<String>, depth: u32, hops: u8) -> Vec<SkippedLink> {
         let mut refused = Vec::new();
         for url in urls {
             if let Some(why) =
@@ -485,7 +485,7 @@ impl<'a> DiscoveredLinks<'a> {
                 refused.push((why, url));
             } else if !self.found.contains_key(&url) {
                 let link = link(url, depth, hops);
-                self.insert(Link {
+                self.insert(CrawlLink {
                     pattern: link.pattern ^ DiscoverySource::Requisite as u64,
                     ..link
                 });
@@ -519,7 +519,7 @@ impl<'a> DiscoveredLinks<'a> {
         let is_own =
             |it: &String| self.seeds.contains_key(bare(split(it).0)) || self.is_in_scope(it);
         if let Some(url) = normalize(url, None).filter(is_own) {
-            self.insert(Link { is_sitemap: true, ..link(url, 0, hops) });
+            self.insert(CrawlLink { is_sitemap: true, ..link(url, 0, hops) });
         }
     }
 
@@ -533,7 +533,7 @@ impl<'a> DiscoveredLinks<'a> {
         for (_, link) in found {
             hosts.entry(HostName(split(&link.url).0.to_owned())).or_default().push(link);
         }
-        let add = |(host, links): (HostName, Vec<Link>)| async move {
+        let add = |(host, links): (HostName, Vec<CrawlLink>)| async move {
             let mut has_work = false;
             for links in in_commands(links, |it| it.url.len()) {
                 has_work = cx.call(&host, &AddLinks { crawl, host_pages_max, links }).await?;
@@ -552,15 +552,15 @@ impl<'a> DiscoveredLinks<'a> {
         Ok(())
     }
 
-    fn insert(&mut self, link: Link) {
+    fn insert(&mut self, link: CrawlLink) {
         if self.found.len() < LINKS_MAX && host(&link.url).is_some() {
             self.found.insert(link.url.clone(), (self.found.len(), link));
         }
     }
 }
 
-fn link(url: String, depth: u32, hops: u8) -> Link {
-    Link { pattern: pattern(&url), url, depth, hops, is_sitemap: false }
+fn link(url: String, depth: u32, hops: u8) -> CrawlLink {
+    CrawlLink { pattern: pattern(&url), url, depth, hops, is_sitemap: false }
 }
 
 /// Cuts items into lists that each fit into a command.
@@ -605,14 +605,14 @@ const VALIDATOR_BYTES_MAX: usize = 200;
 impl CrawlBatch<'_> {
     pub(crate) async fn read(
         &mut self,
-        link: &Link,
+        link: &CrawlLink,
         fetch: &FetchedResponse,
-    ) -> Result<Fetched, Failure> {
+    ) -> Result<PageFetchResult, Failure> {
         let status = fetch.head.status;
         if let Some(to) = fetch.redirect() {
             return Ok(self.follow(link, to));
         } else if status == StatusCode::NOT_MODIFIED {
-            return Ok(Fetched::NotModified);
+            return Ok(PageFetchResult::NotModified);
         } else if !status.is_success() {
             return Ok(failed(&format!("status {}", status.as_u16())));
         }
@@ -633,12 +633,12 @@ impl CrawlBatch<'_> {
             for url in sitemap.sitemaps.iter().filter(|_| link.hops < REDIRECTS_MAX) {
                 self.links.add_sitemap(url, link.hops + 1);
             }
-            return Ok(Fetched::Other(PageOutcome::Sitemap));
+            return Ok(PageFetchResult::Other(PageOutcome::Sitemap));
         }
 
         let page = if let Some(page) = page { Ok(page) } else { fetch.read(&content).await };
         match page {
-            Ok(page) => self.keep(link, fetch, page, &content).await.map(Fetched::Content),
+            Ok(page) => self.keep(link, fetch, page, &content).await.map(PageFetchResult::Content),
             Err(why) => Ok(failed(&why)),
         }
     }
@@ -646,11 +646,11 @@ impl CrawlBatch<'_> {
     /// Takes the links and the text of a page, and notes what it leaves out.
     async fn keep(
         &mut self,
-        link: &Link,
+        link: &CrawlLink,
         fetch: &FetchedResponse,
         mut page: WebPage,
         body: &[u8],
-    ) -> Result<Content, Failure> {
+    ) -> Result<PageContent, Failure> {
         let source = DiscoverySource::of(link);
         if source == DiscoverySource::Requisite
             && self.links.refusal(&link.url, link.depth).is_some()
@@ -707,17 +707,17 @@ impl CrawlBatch<'_> {
             fetch.header(name).filter(|it| it.len() <= VALIDATOR_BYTES_MAX).map(str::to_owned)
         };
         let validators =
-            Validators { etag: validator(&ETAG), last_modified: validator(&LAST_MODIFIED) };
+            CacheValidators { etag: validator(&ETAG), last_modified: validator(&LAST_MODIFIED) };
         let digest = digest.unwrap_or_else(|| fingerprint(body));
-        Ok(Content { digest, simhash, title: page.title, validators, canonicity, has_text })
+        Ok(PageContent { digest, simhash, title: page.title, validators, canonicity, has_text })
     }
 
-    fn note(&mut self, link: &Link, sentence: &str) {
+    fn note(&mut self, link: &CrawlLink, sentence: &str) {
         self.notes.entry(fingerprint(link.url.as_bytes())).or_default().push(sentence.to_owned());
     }
 
     /// Notes how many links each reason has kept out, and the first of them.
-    fn note_links(&mut self, link: &Link, refused: Vec<Unfollowed>) {
+    fn note_links(&mut self, link: &CrawlLink, refused: Vec<SkippedLink>) {
         let mut reasons = BTreeMap::new();
         for (why, url) in refused {
             self.links.note_refusal(&url, why);
@@ -728,7 +728,7 @@ impl CrawlBatch<'_> {
         }
     }
 
-    fn follow(&mut self, link: &Link, to: String) -> Fetched {
+    fn follow(&mut self, link: &CrawlLink, to: String) -> PageFetchResult {
         if link.hops >= REDIRECTS_MAX {
             return failed("there are too many redirects");
         } else if link.is_sitemap {
@@ -746,11 +746,15 @@ impl CrawlBatch<'_> {
             };
             self.note_links(link, refused);
         }
-        Fetched::Other(PageOutcome::Redirect)
+        PageFetchResult::Other(PageOutcome::Redirect)
     }
 
     /// None unless the page names another address of the crawl as canonical.
-    async fn canonicity(&self, link: &Link, page: &WebPage) -> Result<Option<Canonicity>, Failure> {
+    async fn canonicity(
+        &self,
+        link: &CrawlLink,
+        page: &WebPage,
+    ) -> Result<Option<Canonicity>, Failure> {
         let url =
             page.canonical.as_ref().filter(|it| **it != link.url && self.links.is_in_scope(it));
         let named =
@@ -817,8 +821,10 @@ impl CrawlBatch<'_> {
             |it: HostFailure| HostFailure { why: format!("robots.txt: {}", it.why), ..it };
         let mut url = format!("{}/robots.txt", self.view.origin);
         for _ in 0..=REDIRECTS_MAX {
-            let fetch =
-                self.get(&url, &Validators::default(), FILE_BYTES_MAX).await.map_err(of_robots)?;
+            let fetch = self
+                .get(&url, &CacheValidators::default(), FILE_BYTES_MAX)
+                .await
+                .map_err(of_robots)?;
             let status = fetch.head.status;
             match fetch.redirect() {
                 Some(next) => url = next,

@@ -28,7 +28,7 @@ const RESPONSE_MAX: Duration = Duration::from_secs(20);
 const PROGRAM: &str = "/proc/self/exe";
 
 /// Sends requests. The guard of its client checks each address when it connects.
-pub(crate) struct Fetcher {
+pub(crate) struct PageFetcher {
     pub(crate) web: WebClient,
     pub(crate) agent: HeaderValue,
     pub(crate) demo: Option<DemoSite>,
@@ -50,7 +50,7 @@ pub(crate) struct FetchedResponse {
     pub(crate) is_truncated: bool,
 }
 
-impl Fetcher {
+impl PageFetcher {
     /// Reads at most `bytes_max` bytes of a response. It follows no redirect.
     pub(crate) async fn get(
         &self,

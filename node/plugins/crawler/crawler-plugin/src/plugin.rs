@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use blobs::ObjectClient;
-use client::operate::crawl::Crawls;
+use client::operate::crawl::CrawlVerb;
 use config::{Config, Section, SettingError};
 use crawler::crawls::api::batches_queue;
 use crawler::previews::api::previews_queue;
@@ -17,7 +17,7 @@ use http::HeaderValue;
 use outbound::{Egress, Guard};
 use serde::Deserialize;
 
-use crate::fetcher::{DemoSite, Fetcher};
+use crate::fetcher::{DemoSite, PageFetcher};
 use crate::{batch, preview};
 
 /// Adds crawls, link previews, and the command `crawls`.
@@ -29,7 +29,7 @@ pub fn plugin() -> Plugin {
         .process(web_pages::PDF_WORKER_ARGUMENT, web_pages::serve_pdf)
         .part::<Crawler>()
         .nouns(NOUNS)
-        .verbs("crawls", Crawls::run)
+        .verbs("crawls", CrawlVerb::run)
 }
 
 const NOUNS: &[Noun] =
@@ -68,7 +68,7 @@ pub struct Crawler {
 /// The section; `config/roost.toml` explains it.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct Settings {
+struct CrawlerSection {
     allowed_networks: String,
     contact: String,
     /// Set by `dev --demo` alone: see [`DemoSite`].
@@ -79,7 +79,8 @@ impl Part for Crawler {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        let Settings { allowed_networks, contact, demo_address_file } = SECTION.read(config)?;
+        let CrawlerSection { allowed_networks, contact, demo_address_file } =
+            SECTION.read(config)?;
         let guard = Guard::new(&allowed_networks);
         let guard = guard.map_err(|why| SECTION.refuse(format_args!("allowed_networks: {why}")))?;
         let agent = if contact.is_empty() { "roost".into() } else { format!("roost (+{contact})") };
@@ -91,11 +92,11 @@ impl Part for Crawler {
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let web = node.need::<Egress>().client(Some(self.guard));
         let for_previews =
-            Arc::new(Fetcher { web: web.clone(), agent: self.agent.clone(), demo: None });
+            Arc::new(PageFetcher { web: web.clone(), agent: self.agent.clone(), demo: None });
         let demo = Some(self.demo_address_file)
             .filter(|it| !it.as_os_str().is_empty())
             .map(|address_file| DemoSite { address_file, web: node.need::<Egress>().client(None) });
-        let fetcher = Arc::new(Fetcher { web, agent: self.agent, demo });
+        let fetcher = Arc::new(PageFetcher { web, agent: self.agent, demo });
         let objects = node.need::<ObjectClient>();
         let mut batches = Worker::new(batches_queue(), move |job, _| {
             batch::run(Arc::clone(&fetcher), objects.clone(), job)

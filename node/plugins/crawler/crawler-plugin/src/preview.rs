@@ -9,12 +9,12 @@ use crawler::previews::api::{PICTURE_BYTES_MAX, PreviewJob, PreviewPicture, Stor
 use gateway::job_runner::{Failure, Job, JobHandle};
 use gateway::picture_memory::PictureMemory;
 use http::header::{CONTENT_TYPE, COOKIE, SET_COOKIE};
-use images::{Picture, PictureOutputFormat, ResizeSpec, decoding_bytes};
+use images::{DecodedPicture, PictureOutputFormat, ResizeSpec, decoding_bytes};
 use tokio::task::spawn_blocking;
 use web_pages::{WebPage, file_name, normalize, oembed};
 
 use crate::batch::host;
-use crate::fetcher::{BODY_BYTES_MAX, FetchedResponse, Fetcher, REDIRECTS_MAX};
+use crate::fetcher::{BODY_BYTES_MAX, FetchedResponse, PageFetcher, REDIRECTS_MAX};
 
 /// Most of a page that is read, in bytes. Some have a megabyte of scripts before their title.
 const PAGE_BYTES_MAX: usize = 2 << 20;
@@ -27,7 +27,7 @@ const WIDTHS: [u32; 3] = [640, 400, 200];
 
 /// A page that fails has no preview. Its URL is in no log: it may come from a private message.
 pub(crate) async fn run(
-    fetcher: Arc<Fetcher>,
+    fetcher: Arc<PageFetcher>,
     memory: PictureMemory,
     job: Job,
     handle: JobHandle,
@@ -37,7 +37,7 @@ pub(crate) async fn run(
     Ok(handle.client().context().call(&preview, &found).await?)
 }
 
-async fn fetch(fetcher: &Fetcher, memory: &PictureMemory, url: &str) -> Option<StorePreview> {
+async fn fetch(fetcher: &PageFetcher, memory: &PictureMemory, url: &str) -> Option<StorePreview> {
     let mut visit = PreviewFetch { fetcher, cookies: CookieJar::default() };
     let (mut fetch, mut page) = visit.page(url).await?;
     let mut refresh = page.refresh.take().filter(|it| *it != fetch.url);
@@ -101,7 +101,7 @@ async fn picture(memory: &PictureMemory, fetch: FetchedResponse) -> Option<Previ
         .ok()??;
     let _reserved = memory.reserve(file.clone(), decoding_bytes).await.ok()?;
     let encode = move || {
-        let picture = Picture::read(&file).ok()?.into_still();
+        let picture = DecodedPicture::read(&file).ok()?.into_still();
         let mut sizes = WIDTHS.into_iter().filter_map(|width| {
             picture.render(ResizeSpec::Within { width }, PictureOutputFormat::Webp).ok()
         });
@@ -112,7 +112,7 @@ async fn picture(memory: &PictureMemory, fetch: FetchedResponse) -> Option<Previ
 
 /// The requests of one preview.
 struct PreviewFetch<'a> {
-    fetcher: &'a Fetcher,
+    fetcher: &'a PageFetcher,
     cookies: CookieJar,
 }
 

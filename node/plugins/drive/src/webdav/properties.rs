@@ -6,11 +6,11 @@ use axum::body::Body;
 use axum::http::StatusCode;
 use axum::response::Response;
 use drive::drive::api::{
-    Change, ChangeCursor, DESCRIBED_MAX, DriveChange, DriveEntry, DriveError, DrivePath,
-    LISTED_MAX, ListDriveChanges, ListDriveEntries, Lock, Property, ReadProperties,
+    ChangeCursor, DESCRIBED_MAX, DavLock, DeadProperty, DriveChange, DriveEntry, DriveError,
+    DrivePath, LISTED_MAX, ListDriveChanges, ListDriveEntries, PathChange, ReadProperties,
 };
 use entity::{Problem, Refusal, Time};
-use files::objects::api::{ReadUsage, Usage};
+use files::objects::api::{ReadUsage, StorageUsage};
 use futures::{Stream, stream};
 use roxmltree::Node;
 
@@ -52,9 +52,9 @@ pub(super) enum PropertySelection {
 pub(super) struct PropertyWriter {
     session: Arc<DriveSession>,
     wanted: PropertySelection,
-    locks: Vec<Lock>,
+    locks: Vec<DavLock>,
     now: Time,
-    usage: Option<Usage>,
+    usage: Option<StorageUsage>,
     token: Option<String>,
 }
 
@@ -79,11 +79,11 @@ impl DavRequest {
         let (body, entry) = (self.request.read(body).await?, self.entry()?);
         let document = xml::parse(&body, "propertyupdate")?;
         let (changes, modified_at) = (changes(document.root_element())?, windows_time(&document));
-        let is_live = |it: &&Property| {
+        let is_live = |it: &&DeadProperty| {
             it.namespace == DAV && is_computed(&it.name) && it.name != "displayname"
         };
-        let names = |all: Vec<&Property>| -> String {
-            let name = |it: &Property| {
+        let names = |all: Vec<&DeadProperty>| -> String {
+            let name = |it: &DeadProperty| {
                 PropertyName { namespace: it.namespace.clone(), local: it.name.clone() }.element()
             };
             all.into_iter().map(name).collect()
@@ -91,7 +91,7 @@ impl DavRequest {
         let (live, dead) = changes.iter().partition(is_live);
         let (live, dead) = (names(live), names(dead));
         let result = if live.is_empty() {
-            self.change(Change::Describe { changes, modified_at }).await?;
+            self.change(PathChange::Describe { changes, modified_at }).await?;
             propstat(&dead, StatusCode::OK)
         } else {
             propstat(&live, StatusCode::FORBIDDEN) + &propstat(&dead, StatusCode::FAILED_DEPENDENCY)
@@ -187,7 +187,7 @@ impl PropertyWriter {
         Ok(text)
     }
 
-    fn properties(&self, entry: &DriveEntry, dead: &[Property]) -> String {
+    fn properties(&self, entry: &DriveEntry, dead: &[DeadProperty]) -> String {
         let value = |name: &PropertyName| {
             let set =
                 dead.iter().find(|it| (&it.namespace, &it.name) == (&name.namespace, &name.local));
@@ -283,7 +283,7 @@ fn windows_time(document: &roxmltree::Document<'_>) -> Option<Time> {
     )
 }
 
-fn changes(root: Node<'_, '_>) -> Result<Vec<Property>, Problem> {
+fn changes(root: Node<'_, '_>) -> Result<Vec<DeadProperty>, Problem> {
     let mut changes = Vec::new();
     for step in root
         .children()
@@ -292,7 +292,7 @@ fn changes(root: Node<'_, '_>) -> Result<Vec<Property>, Problem> {
         for element in xml::properties(step) {
             let PropertyName { namespace, local: name } = PropertyName::of(element);
             let xml = step.has_tag_name((DAV, "set")).then(|| xml::standalone(element));
-            changes.push(Property { namespace, name, xml });
+            changes.push(DeadProperty { namespace, name, xml });
         }
     }
     (!changes.is_empty())

@@ -8,10 +8,11 @@ use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use base::outcome::partly_done;
-use cluster::request::Failure;
+use cluster::request::ShardFailure;
 use drive::drive::api::{
-    Change, ChangeGuarded, Changed, DeleteGuarded, DriveEntry, DriveError, DrivePath, Expected,
-    Inspect, Inspected, Lock, LockPath, RefreshLock, Role, ShareKey, Unlock,
+    ChangeGuarded, DavLock, DeleteGuarded, DriveEntry, DriveError, DrivePath, Inspect,
+    InspectedPath, LockPath, PathChange, PathChangeResult, PathPrecondition, RefreshLock, Role,
+    ShareKey, Unlock,
 };
 use entity::operation::NOT_FINALIZED;
 use entity::route::Access;
@@ -53,9 +54,9 @@ pub(super) struct DavRequest {
     pub(super) request: AdapterRequest,
     pub(super) session: Arc<DriveSession>,
     pub(super) path: DrivePath,
-    pub(super) found: Inspected,
+    pub(super) found: InspectedPath,
     /// The state that its preconditions saw. A write checks it again in its transaction.
-    pub(super) expected: Vec<Expected>,
+    pub(super) expected: Vec<PathPrecondition>,
     /// The lock tokens in its header `If`.
     pub(super) tokens: Vec<Id>,
 }
@@ -277,7 +278,7 @@ impl DavRequest {
             .filter(|_| !is_read)
             .map(|it| !has_any(&it.replace("W/", "")));
         let mut expected =
-            Vec::from_iter(matched.or(unmatched).map(|_| Expected::of(&self.path, entry)));
+            Vec::from_iter(matched.or(unmatched).map(|_| PathPrecondition::of(&self.path, entry)));
 
         let lists =
             self.header("if")?.map(|it| read(it).ok_or_else(|| malformed("If"))).transpose()?;
@@ -311,7 +312,7 @@ impl DavRequest {
                             })
                         }
                         IfTerm::Tag(tag) => {
-                            expected.push(Expected::of(&path, entry.as_ref()));
+                            expected.push(PathPrecondition::of(&path, entry.as_ref()));
                             has_tag(entry.as_ref(), tag)
                         }
                     };
@@ -373,16 +374,16 @@ const COPIES_AHEAD: usize = 32;
 
 impl DavRequest {
     /// Changes the path of the request, under its conditions.
-    pub(super) async fn change(&self, change: Change) -> Result<Changed, Problem> {
+    pub(super) async fn change(&self, change: PathChange) -> Result<PathChangeResult, Problem> {
         self.change_at(self.path.clone(), self.expected.clone(), change).await
     }
 
     async fn change_at(
         &self,
         path: DrivePath,
-        expected: Vec<Expected>,
-        change: Change,
-    ) -> Result<Changed, Problem> {
+        expected: Vec<PathPrecondition>,
+        change: PathChange,
+    ) -> Result<PathChangeResult, Problem> {
         let (share, tokens) = (self.session.share, self.tokens.clone());
         self.session.call(&ChangeGuarded { share, path, expected, tokens, change }).await
     }
@@ -409,7 +410,7 @@ impl DavRequest {
         }
         self.session.verify_login(&self.request).await?;
         let modified_at = seconds.map(|it| Time(0) + Duration::from_secs(it));
-        let changed = self.change(Change::Put { content, modified_at }).await?;
+        let changed = self.change(PathChange::Put { content, modified_at }).await?;
         let mut response = written(changed);
         response
             .headers_mut()
@@ -428,7 +429,7 @@ impl DavRequest {
         let made = if self.found.entry.is_some() {
             Err(exists.clone())
         } else {
-            self.change(Change::MakeFolder).await
+            self.change(PathChange::MakeFolder).await
         };
         made.map(written).map_err(|it| if it == exists { METHOD.because(it.detail) } else { it })
     }
@@ -437,8 +438,8 @@ impl DavRequest {
         if self.entry()?.file.is_none() {
             self.depth(&["infinity"])?;
         }
-        let full = match self.change(Change::Delete).await {
-            Err(it) if it.class == Failure::StorageFull.class() => it,
+        let full = match self.change(PathChange::Delete).await {
+            Err(it) if it.class == ShardFailure::StorageFull.class() => it,
             deleted => return deleted.map(written),
         };
         let Self { session, path, expected, tokens, .. } = &self;
@@ -463,7 +464,7 @@ impl DavRequest {
         let is_same = to.within(&self.path).is_some_and(|it| it.is_root());
         match self.header("overwrite")?.unwrap_or("T") {
             _ if to == self.path => return Err(DriveError::IntoItself.problem()),
-            "F" | "f" if !is_same => self.expected.push(Expected::of(&to, None)),
+            "F" | "f" if !is_same => self.expected.push(PathPrecondition::of(&to, None)),
             "F" | "f" | "T" | "t" => {}
             _ => return Err(malformed("Overwrite")),
         }
@@ -471,11 +472,11 @@ impl DavRequest {
             self.check_form(&to).await?;
         }
         if is_move {
-            let moved = self.change(Change::Move(to)).await?;
-            return Ok(written(Changed { is_new: moved.is_new || is_same, ..moved }));
+            let moved = self.change(PathChange::Move(to)).await?;
+            return Ok(written(PathChangeResult { is_new: moved.is_new || is_same, ..moved }));
         }
 
-        let copied = self.change(Change::Copy(to.clone())).await?;
+        let copied = self.change(PathChange::Copy(to.clone())).await?;
         if is_deep {
             self.copy_contents(&source, &to).await.map_err(partly_done)?;
         }
@@ -487,7 +488,7 @@ impl DavRequest {
         let copy = async |it: DriveEntry| {
             let target = it.path.within(&source.path).and_then(|it| to.concat(&it).ok());
             let target = target.ok_or_else(|| DriveError::PathSize.problem())?;
-            self.change_at(it.path, Vec::new(), Change::Copy(target)).await.map(|_copied| ())
+            self.change_at(it.path, Vec::new(), PathChange::Copy(target)).await.map(|_copied| ())
         };
         while let Some(mut asked) = list {
             let page = self.session.ask(&asked).await?;
@@ -505,7 +506,7 @@ impl DavRequest {
     }
 }
 
-fn written(changed: Changed) -> Response {
+fn written(changed: PathChangeResult) -> Response {
     if changed.is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT }.into_response()
 }
 
@@ -569,7 +570,7 @@ fn read_lock(body: &[u8]) -> Result<(bool, String), Problem> {
 }
 
 /// A lock as an `activelock`.
-pub(super) fn discovery(lock: &Lock, share: Option<ShareKey>, now: Time) -> String {
+pub(super) fn discovery(lock: &DavLock, share: Option<ShareKey>, now: Time) -> String {
     let scope = if lock.is_shared { "shared" } else { "exclusive" };
     let depth = if lock.is_deep { "infinity" } else { "0" };
     let (owner, seconds) = (&lock.owner, lock.until.since(now).as_millis().div_ceil(1_000));

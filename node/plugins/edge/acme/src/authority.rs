@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use edge::certificates::api::{AcmeAccount, ForgetAcmeAccount, KeepAcmeAccount};
-use edge::upstreams::api::CatalogId;
+use edge::upstreams::api::UpstreamCatalogId;
 use entity::{RequestContext, Time};
 use futures::future::BoxFuture;
 use http::header::RETRY_AFTER;
@@ -82,7 +82,7 @@ impl AcmeAuthority {
             return Ok(order?);
         }
         tracing::warn!("the certificate authority does not know the account; creating a new one");
-        self.cx.call(&CatalogId::ONLY, &ForgetAcmeAccount(stored)).await?;
+        self.cx.call(&UpstreamCatalogId::ONLY, &ForgetAcmeAccount(stored)).await?;
         let (account, _) = self.account().await?;
         Ok(account.new_order(&NewOrder::new(&names)).await?)
     }
@@ -137,7 +137,7 @@ impl AcmeAuthority {
 
     async fn store_account(&self, credentials: String) -> Result<AcmeAccount, AcmeError> {
         let account = AcmeAccount { directory: self.settings.directory.clone(), credentials };
-        Ok(self.cx.call(&CatalogId::ONLY, &KeepAcmeAccount(account)).await?)
+        Ok(self.cx.call(&UpstreamCatalogId::ONLY, &KeepAcmeAccount(account)).await?)
     }
 
     fn builder(&self) -> AccountBuilder {

@@ -9,10 +9,10 @@ use edge::certificates::api::{
     CertificateCatalog, CertificateChanges, CertificateOwner, CertifiedChain, HostKeys,
     OrderDetails, ReadCertificateKeys, ReadOrderDetails,
 };
-use edge::upstreams::api::CatalogId;
+use edge::upstreams::api::UpstreamCatalogId;
 use entity::{Problem, RequestContext, Stream, Time};
-use gateway::certificates::{HostCertificates, Purpose, wildcard};
-use gateway::changes::{Loaded, on_change};
+use gateway::certificates::{HostCertificates, TlsPurpose, wildcard};
+use gateway::changes::{StateLoadOutcome, on_change};
 use prometheus::proto::MetricFamily;
 use prometheus::{GaugeVec, Opts, Registry};
 use runtime::client::{Client, address};
@@ -23,7 +23,7 @@ use tasks::Shared;
 use tokio::time::sleep;
 
 use crate::leaf::LeafCertificate;
-use crate::settings::CertificateFiles;
+use crate::settings::OperatorCertificateFiles;
 
 /// Poll interval for replaced files.
 const RELOAD_PERIOD: Duration = Duration::from_secs(10);
@@ -33,9 +33,9 @@ pub(crate) struct CertificateInventory {
     /// The certificates that the listener serves.
     pub(crate) served: HostCertificates,
     /// The tables `[[certificates]]`.
-    pub(crate) files: Vec<CertificateFiles>,
+    pub(crate) files: Vec<OperatorCertificateFiles>,
     /// `tls_cert_file`, which the listener serves itself.
-    pub(crate) fallback: Option<CertificateFiles>,
+    pub(crate) fallback: Option<OperatorCertificateFiles>,
     pub(crate) state: Shared<InventoryState>,
 }
 
@@ -57,11 +57,11 @@ pub(crate) struct InventoryState {
 impl CertificateInventory {
     /// Applies each change of the catalog, until the node ends.
     pub(crate) async fn follow(self: Arc<Self>, client: Client) {
-        let entity = address::<CertificateCatalog>(&CatalogId::ONLY);
+        let entity = address::<CertificateCatalog>(&UpstreamCatalogId::ONLY);
         let load = || async {
             self.load(&client.context()).await.unwrap_or_else(|error| {
                 tracing::warn!(%error, "reading the certificates failed; the known ones stay");
-                Loaded::Failed
+                StateLoadOutcome::Failed
             })
         };
         on_change(&client, StreamId { entity, stream: CertificateChanges::TAG }, load).await;
@@ -100,30 +100,30 @@ impl CertificateInventory {
         })
     }
 
-    async fn load(&self, cx: &RequestContext) -> Result<Loaded, Problem> {
-        let hosts = cx.ask(&CatalogId::ONLY, &ReadCertificateKeys {}).await?.hosts;
-        let details = cx.ask(&CatalogId::ONLY, &ReadOrderDetails {}).await?;
+    async fn load(&self, cx: &RequestContext) -> Result<StateLoadOutcome, Problem> {
+        let hosts = cx.ask(&UpstreamCatalogId::ONLY, &ReadCertificateKeys {}).await?.hosts;
+        let details = cx.ask(&UpstreamCatalogId::ONLY, &ReadOrderDetails {}).await?;
         let is_whole = hosts.iter().all(|it| it.issued.is_some() || it.view.expires_at.is_none());
         self.state.with(|state| {
             (state.hosts, state.details) = (hosts, details);
             state.revision += 1;
             self.publish(state);
         });
-        Ok(if is_whole { Loaded::Whole } else { Loaded::Locked })
+        Ok(if is_whole { StateLoadOutcome::Whole } else { StateLoadOutcome::Locked })
     }
 
     fn publish(&self, state: &InventoryState) {
         let mut all = Vec::new();
         for it in &state.hosts {
             for (purpose, chain) in
-                [(Purpose::Clients, &it.issued), (Purpose::Challenge, &it.challenge)]
+                [(TlsPurpose::Clients, &it.issued), (TlsPurpose::Challenge, &it.challenge)]
             {
                 let key = chain.clone().and_then(usable);
                 all.extend(key.map(|key| (it.view.host.clone(), purpose, key)));
             }
         }
         for (_, (leaf, key)) in state.own.range(..self.files.len()) {
-            all.extend(leaf.names.iter().map(|it| (it.clone(), Purpose::Clients, key.clone())));
+            all.extend(leaf.names.iter().map(|it| (it.clone(), TlsPurpose::Clients, key.clone())));
         }
         self.served.replace(all);
     }

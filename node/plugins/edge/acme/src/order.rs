@@ -10,7 +10,7 @@ use edge::certificates::api::{
     OrderProgress, OrderRouteCertificate, ReadCertificateKeys, ReadOrderDetails, ReportAttempt,
     ReportOrder, ScheduleRenewal,
 };
-use edge::upstreams::api::CatalogId;
+use edge::upstreams::api::UpstreamCatalogId;
 use entity::{Refusal, Time};
 use gateway::certificates::{HttpsHosts, wildcard};
 use gateway::job_runner::{Failure, Job};
@@ -56,7 +56,8 @@ impl OrderWorker {
     pub(crate) async fn run(self: Arc<Self>, job: Job) -> Result<(), Failure> {
         let host: String = job.read()?;
         let AcmeAuthority { cx, settings, .. } = &self.authority;
-        let mut hosts = cx.ask(&CatalogId::ONLY, &ReadCertificateKeys {}).await?.hosts.into_iter();
+        let mut hosts =
+            cx.ask(&UpstreamCatalogId::ONLY, &ReadCertificateKeys {}).await?.hosts.into_iter();
         // An earlier attempt may have completed the order.
         let Some(keys) = hosts.find(|it| it.view.host == host && it.view.renews_at.is_none())
         else {
@@ -89,7 +90,7 @@ impl AcmeOrderAttempt {
         if self.host.starts_with('*') && !challenges.contains(&ChallengeType::Dns01) {
             return Err("a wildcard host needs `dns_hook` in the section [acme], or a table [[certificates]]".into());
         }
-        let details = self.authority.cx.ask(&CatalogId::ONLY, &ReadOrderDetails {}).await?;
+        let details = self.authority.cx.ask(&UpstreamCatalogId::ONLY, &ReadOrderDetails {}).await?;
         if !self.authority.settings.has_authority(&self.host, &details) {
             return Err("this node has no `directory` in the section [acme]".into());
         }
@@ -160,7 +161,7 @@ impl AcmeOrderAttempt {
         let report = ReportOrder { host: self.host.clone(), progress };
         let (directory, retry_at) = (settings.directory.clone(), self.authority.retry_at());
         let attempt = OrderAttempt { directory, http_answer, retry_at };
-        Ok(cx.call(&CatalogId::ONLY, &ReportAttempt { report, attempt }).await?)
+        Ok(cx.call(&UpstreamCatalogId::ONLY, &ReportAttempt { report, attempt }).await?)
     }
 }
 
@@ -261,14 +262,15 @@ impl RenewalScheduler {
         if hosts.is_empty() {
             return Ok(refused);
         }
-        let known = cx.ask(&CatalogId::ONLY, &ListCertificates {}).await?;
+        let known = cx.ask(&UpstreamCatalogId::ONLY, &ListCertificates {}).await?;
         for host in hosts {
             let soon = client.now() + SKEW_MAX;
             if !self.inventory.state.with(|it| needs_order(host, &known.certificates, it, soon)) {
                 continue;
             }
-            let ordered =
-                cx.try_call(&CatalogId::ONLY, &OrderRouteCertificate { host: host.clone() }).await;
+            let ordered = cx
+                .try_call(&UpstreamCatalogId::ONLY, &OrderRouteCertificate { host: host.clone() })
+                .await;
             if let Err(refusal) = ordered? {
                 let error = refusal.problem().detail;
                 tracing::warn!(%host, %error, "the certificate of a route cannot be ordered");
@@ -287,7 +289,7 @@ impl RenewalScheduler {
             state.hosts.iter().any(|it| settings.has_authority(&it.view.host, &state.details))
         };
         while !self.inventory.state.with(is_needed)
-            || cx.try_call(&CatalogId::ONLY, &adopt).await.is_err()
+            || cx.try_call(&UpstreamCatalogId::ONLY, &adopt).await.is_err()
         {
             sleep(POLL_PERIOD).await;
         }
@@ -327,7 +329,7 @@ impl RenewalScheduler {
             let Some(renews_at) = authority.suggested_renewal(leaf).await? else { return Ok(()) };
             let schedule =
                 ScheduleRenewal { host: host.to_owned(), expires_at: leaf.expires_at, renews_at };
-            Ok::<_, AcmeError>(authority.cx.call(&CatalogId::ONLY, &schedule).await?)
+            Ok::<_, AcmeError>(authority.cx.call(&UpstreamCatalogId::ONLY, &schedule).await?)
         };
         let usual = match check.await {
             Ok(()) => CHECK_PERIOD,

@@ -17,7 +17,7 @@ use outbound::Egress;
 use crate::authority::AcmeAuthority;
 use crate::inventory::CertificateInventory;
 use crate::order::{OrderWorker, RenewalScheduler};
-use crate::settings::{ACME, AcmeSettings, CERTIFICATES, CertificateFiles};
+use crate::settings::{ACME, AcmeSettings, CERTIFICATES, OperatorCertificateFiles};
 
 /// Adds certificates that are ordered and renewed by ACME.
 pub fn plugin() -> Plugin {
@@ -35,14 +35,17 @@ const TASKS: &str = "certificates";
 #[derive(Debug)]
 pub struct Acme {
     settings: AcmeSettings,
-    files: Vec<CertificateFiles>,
+    files: Vec<OperatorCertificateFiles>,
 }
 
 impl Part for Acme {
     const SECTIONS: &[Section] = &[ACME, CERTIFICATES];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        Ok(Self { settings: AcmeSettings::read(config)?, files: CertificateFiles::read(config)? })
+        Ok(Self {
+            settings: AcmeSettings::read(config)?,
+            files: OperatorCertificateFiles::read(config)?,
+        })
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
@@ -87,11 +90,14 @@ fn open_plain_port(node: &mut Mount<'_>, settings: &AcmeSettings) -> Result<bool
     Ok(opened.inspect_err(|error| tracing::warn!(%error, "no redirects to HTTPS")).is_ok())
 }
 
-fn open_inventory(node: &mut Mount<'_>, files: Vec<CertificateFiles>) -> Arc<CertificateInventory> {
+fn open_inventory(
+    node: &mut Mount<'_>,
+    files: Vec<OperatorCertificateFiles>,
+) -> Arc<CertificateInventory> {
     let (cert_file, key_file) =
         (node.config.tls_cert_file.clone(), node.config.tls_key_file.clone());
-    let fallback =
-        (!cert_file.as_os_str().is_empty()).then_some(CertificateFiles { cert_file, key_file });
+    let fallback = (!cert_file.as_os_str().is_empty())
+        .then_some(OperatorCertificateFiles { cert_file, key_file });
     let inventory =
         Arc::new(CertificateInventory { files, fallback, ..CertificateInventory::default() });
     inventory.load_files();

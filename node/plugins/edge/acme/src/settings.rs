@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use config::{Config, Section, SettingError};
 use edge::certificates::api::OrderDetails;
 use gateway::plain_port::{HTTP_PORT, HTTPS_PORT};
-use gateway::plugin::DevCluster;
+use gateway::plugin::DevClusterSetup;
 use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -50,7 +50,7 @@ pub(crate) struct AcmeSettings {
 /// A certificate of the operator.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct CertificateFiles {
+pub(crate) struct OperatorCertificateFiles {
     pub(crate) cert_file: PathBuf,
     pub(crate) key_file: PathBuf,
 }
@@ -110,7 +110,7 @@ impl AcmeSettings {
     }
 }
 
-impl CertificateFiles {
+impl OperatorCertificateFiles {
     /// Reads the tables, and checks their files.
     pub(crate) fn read(config: &Config) -> Result<Vec<Self>, SettingError> {
         let mut all = Vec::new();
@@ -141,7 +141,7 @@ fn is_public(config: &Config) -> bool {
 }
 
 /// A development cluster has no default authority, and only its first node gets a named plain port.
-pub(crate) fn prepare_dev(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
+pub(crate) fn prepare_dev(cluster: &mut DevClusterSetup<'_>) -> Result<(), SettingError> {
     let settings: AcmeSettings = ACME.read(cluster.config)?;
     // The self-signed certificate that the nodes get does not count as a `tls_cert_file` of the operator.
     let plain_routes = !settings.redirects_all(cluster.config);
@@ -195,8 +195,12 @@ mod tests {
             assert_eq!(settings.has_authority("new.example", &details), !directory.is_empty());
             assert!(!settings.has_authority("released.example", &details));
 
-            let mut dev =
-                DevCluster { config, data: &config.data, variables: vec![vec![]], hints: vec![] };
+            let mut dev = DevClusterSetup {
+                config,
+                data: &config.data,
+                variables: vec![vec![]],
+                hints: vec![],
+            };
             prepare_dev(&mut dev).unwrap();
             let expected = r#"{directory = "", contact = "", http_listen = "", plain_routes = true, dns_hook = ""}"#;
             assert_eq!(dev.variables[0][0], ["ROOST_ACME", expected]);

@@ -6,18 +6,18 @@ use std::time::Duration;
 use base::accounts::api::UserId;
 use base::erasure::user_of;
 use base::jobs::api::{
-    ENQUEUED_MAX, Enqueue, JobId, NewJob, PAYLOAD_BYTES_MAX, PartitionId, Unique,
+    DeduplicationKey, ENQUEUED_MAX, Enqueue, JobId, NewJob, PAYLOAD_BYTES_MAX, QueuePartitionId,
 };
 use cluster::events::{ERASED_NAME, EventView, ReadEvents};
 use cluster::slots::ShardId;
 use edge::functions::api::{FunctionJob, FunctionView, ListFunctions, calls_queue};
 use edge::json::AnyJson;
-use edge::upstreams::api::CatalogId;
+use edge::upstreams::api::UpstreamCatalogId;
 use entity::{Id, Offset, Problem, RequestContext, Time};
 use futures::future::join_all;
 use gateway::job_runner::{Failure, Job};
 use runtime::client::Client;
-use runtime::led::{self, Consumer};
+use runtime::led::{self, EventLogConsumer};
 use serde::{Deserialize, Serialize};
 
 /// Its name among the consumers of a shard.
@@ -98,7 +98,7 @@ pub(crate) async fn consume(client: Client) {
             client.router().peers().context().tick(period).await;
         }
         // The cache would have the shard polled more often than this.
-        let Ok(list) = cx.ask(&CatalogId::ONLY, &ListFunctions {}).await else {
+        let Ok(list) = cx.ask(&UpstreamCatalogId::ONLY, &ListFunctions {}).await else {
             period = period.max(PERIOD);
             continue;
         };
@@ -109,7 +109,7 @@ pub(crate) async fn consume(client: Client) {
         }
         let client = &client;
         let steps = led::shards(client).into_iter().map(|shard| {
-            Consumer { client, shard, name: CONSUMER }
+            EventLogConsumer { client, shard, name: CONSUMER }
                 .step(since, 1, move |it| deliver(client, shard, it))
         });
         for result in join_all(steps).await {
@@ -131,7 +131,7 @@ pub(crate) async fn consume(client: Client) {
 async fn deliver(client: &Client, shard: ShardId, events: Vec<EventView>) -> Result<(), Problem> {
     let cx = client.context();
     // Read again, so that a subscription that was added meanwhile does not miss these events.
-    let list = cx.ask(&CatalogId::ONLY, &ListFunctions {}).await?;
+    let list = cx.ask(&UpstreamCatalogId::ONLY, &ListFunctions {}).await?;
     let is_finalized = client.router().roster().release().is_finalized();
     let jobs = events.iter().flat_map(|it| jobs(shard, it, &list.functions, is_finalized));
     enqueue(&cx, jobs.collect()).await
@@ -171,7 +171,7 @@ fn jobs(
             };
             job.payload = serde_json::json!(reference).to_string();
         }
-        NewJob { unique: Some(Unique { key, seconds: UNIQUE_SECONDS }), ..job }
+        NewJob { unique: Some(DeduplicationKey { key, seconds: UNIQUE_SECONDS }), ..job }
     };
     functions.iter().filter(wants).map(job).collect()
 }
@@ -186,7 +186,7 @@ fn call_with(function: String, event: &EventView) -> FunctionJob {
 
 /// Enqueues in batches, concurrently for different partitions.
 async fn enqueue(cx: &RequestContext, jobs: Vec<NewJob>) -> Result<(), Problem> {
-    let mut batches = BTreeMap::<PartitionId, Vec<Vec<NewJob>>>::new();
+    let mut batches = BTreeMap::<QueuePartitionId, Vec<Vec<NewJob>>>::new();
     let bytes = |it: &NewJob| it.payload.len() + 200;
     for job in jobs {
         let batches = batches.entry(job.partition(&calls_queue())).or_default();
@@ -199,7 +199,7 @@ async fn enqueue(cx: &RequestContext, jobs: Vec<NewJob>) -> Result<(), Problem> 
             None => batches.push(vec![job]),
         }
     }
-    let send = |(partition, batches): (PartitionId, Vec<Vec<NewJob>>)| async move {
+    let send = |(partition, batches): (QueuePartitionId, Vec<Vec<NewJob>>)| async move {
         for jobs in batches {
             cx.call(&partition, &Enqueue { jobs }).await?;
         }

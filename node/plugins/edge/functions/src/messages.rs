@@ -11,7 +11,7 @@ use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Full, StreamBody};
 use hyper::body::{Body as _, Frame, Incoming};
 use hyper::ext::ReasonPhrase;
-use isolate::{Body, CHUNK_BYTES_MAX};
+use isolate::{CHUNK_BYTES_MAX, ScriptBody};
 use proxy::http_cache::BodyError;
 
 /// A body from a function.
@@ -30,19 +30,19 @@ const FRAMING: [&str; 8] = [
 ];
 
 pub(crate) async fn to_function(
-    request: Request<proxy::http_cache::Body>,
-) -> Result<isolate::Request, String> {
+    request: Request<proxy::http_cache::CacheBody>,
+) -> Result<isolate::ScriptHttpRequest, String> {
     let (head, body) = request.into_parts();
     let (method, url) = (head.method.to_string(), head.uri.to_string());
     let body = incoming(body).await?;
-    Ok(isolate::Request { method, url, headers: pairs(&head.headers), body })
+    Ok(isolate::ScriptHttpRequest { method, url, headers: pairs(&head.headers), body })
 }
 
 /// The response to a `HEAD` may say how long the body would be.
 pub(crate) fn from_function(
-    response: isolate::Response,
+    response: isolate::ScriptHttpResponse,
     is_head: bool,
-) -> Result<Response<proxy::http_cache::Body>, String> {
+) -> Result<Response<proxy::http_cache::CacheBody>, String> {
     let claimed = response.headers.iter().find(|it| is_head && CONTENT_LENGTH == *it.0);
     let claimed = claimed.and_then(|it| it.1.parse::<u64>().ok());
     let (body, length) = outgoing(response.body);
@@ -61,7 +61,7 @@ pub(crate) fn from_function(
 }
 
 /// The request of a `fetch`. An empty body has its length stated too (RFC 9110, 8.6).
-pub(crate) fn to_web(request: isolate::Request) -> Result<Request<OutgoingBody>, String> {
+pub(crate) fn to_web(request: isolate::ScriptHttpRequest) -> Result<Request<OutgoingBody>, String> {
     let (body, length) = outgoing(request.body);
     let made = Request::builder().method(&*request.method).uri(request.url);
     let mut made = made.body(body).map_err(|it| it.to_string())?;
@@ -72,7 +72,9 @@ pub(crate) fn to_web(request: isolate::Request) -> Result<Request<OutgoingBody>,
     Ok(made)
 }
 
-pub(crate) async fn from_web(response: Response<Incoming>) -> Result<isolate::Response, String> {
+pub(crate) async fn from_web(
+    response: Response<Incoming>,
+) -> Result<isolate::ScriptHttpResponse, String> {
     let (head, body) = response.into_parts();
     let reason = match head.extensions.get::<ReasonPhrase>() {
         Some(reason) => String::from_utf8_lossy(reason.as_bytes()).into_owned(),
@@ -80,27 +82,27 @@ pub(crate) async fn from_web(response: Response<Incoming>) -> Result<isolate::Re
     };
     let (status, headers) = (head.status.as_u16(), pairs(&head.headers));
     let reading = incoming(body.map_err(BodyError::from).boxed_unsync());
-    Ok(isolate::Response { status, reason, headers, body: reading.await? })
+    Ok(isolate::ScriptHttpResponse { status, reason, headers, body: reading.await? })
 }
 
 /// Reads a body that is known to be short, so that it reaches the process in one frame with its head.
-fn incoming(body: proxy::http_cache::Body) -> BoxFuture<'static, Result<Body, String>> {
+fn incoming(body: proxy::http_cache::CacheBody) -> BoxFuture<'static, Result<ScriptBody, String>> {
     let length = body.size_hint().exact();
     let chunks = body.into_data_stream().map(|it| it.map(Vec::from).map_err(|it| it.to_string()));
     if length.is_some_and(|it| it <= CHUNK_BYTES_MAX as u64) {
-        return chunks.try_concat().map_ok(Body::Whole).boxed();
+        return chunks.try_concat().map_ok(ScriptBody::Whole).boxed();
     }
-    std::future::ready(Ok(Body::Stream { chunks: chunks.boxed(), length })).boxed()
+    std::future::ready(Ok(ScriptBody::Stream { chunks: chunks.boxed(), length })).boxed()
 }
 
 /// Returns a body with its length, if that is known.
-fn outgoing(body: Body) -> (OutgoingBody, Option<u64>) {
+fn outgoing(body: ScriptBody) -> (OutgoingBody, Option<u64>) {
     match body {
-        Body::Whole(bytes) => {
+        ScriptBody::Whole(bytes) => {
             let length = Some(bytes.len() as u64);
             (Full::new(Bytes::from(bytes)).map_err(io::Error::other).boxed_unsync(), length)
         }
-        Body::Stream { chunks, length } => {
+        ScriptBody::Stream { chunks, length } => {
             let frames = chunks.map_ok(|it| Frame::data(Bytes::from(it))).map_err(io::Error::other);
             (StreamBody::new(frames).boxed_unsync(), length)
         }

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::operate::functions::Functions;
+use client::operate::functions::FunctionsArgs;
 use config::{Config, Section, SettingError};
 use edge::functions::api::{
     AddFunctionVersion, FunctionError, FunctionSettings, FunctionView, LoadFunction, REFUSED,
     SOURCE_BYTES_MAX, calls_queue, deploy,
 };
-use edge::upstreams::api::CatalogId;
+use edge::upstreams::api::UpstreamCatalogId;
 use entity::{Method, Permission, Problem, Refusal};
 use futures::FutureExt;
 use gateway::Plugin;
-use gateway::action::Action;
+use gateway::action::ActionSpec;
 use gateway::job_runner::Worker;
 use gateway::part::{Mount, OpenError, Part};
 use isolate::ScriptFailure;
@@ -34,7 +34,7 @@ pub fn plugin() -> Plugin {
         .services(stores::services())
         .process(isolate::WORKER_ARGUMENT, isolate::serve)
         .part::<FunctionsPart>()
-        .command("functions", about, Functions::run)
+        .command("functions", about, FunctionsArgs::run)
 }
 
 const SECTION: Section = Section::table("functions");
@@ -105,7 +105,7 @@ struct DeployFunction {
 }
 
 fn add_route(node: &mut Mount<'_>, runner: &Arc<FunctionRunner>) {
-    let action = Action {
+    let action = ActionSpec {
         name: "DeployFunction",
         method: Method::Post,
         path: "/v2/operator/functions/{name}/versions",
@@ -124,7 +124,7 @@ async fn add_version(
     DeployFunction { source, settings, is_staged }: DeployFunction,
 ) -> Result<FunctionView, Problem> {
     let (gateway, load) = (&runner.gateway, LoadFunction { name: name.clone(), version: None });
-    let before = gateway.client.context().try_ask(&CatalogId::ONLY, &load).await?;
+    let before = gateway.client.context().try_ask(&UpstreamCatalogId::ONLY, &load).await?;
     let settings = settings.or(before.ok().map(|it| it.version.settings)).unwrap_or_default();
     settings.check(&name).map_err(|it| it.problem())?;
     let known = &gateway.client.node().registry().events;

@@ -19,7 +19,7 @@ use edge::functions::api::{
     FunctionJob, FunctionSettings, LoadFunction, LoadedFunction, calls_queue, read_source,
 };
 use edge::json::AnyJson;
-use edge::upstreams::api::CatalogId;
+use edge::upstreams::api::UpstreamCatalogId;
 use entity::sealing::{LOCKED, is_sealed};
 use entity::{
     Caller, Method, Operation, Permission, Problem, ProblemClass, Refusal, RequestContext, Time,
@@ -27,24 +27,25 @@ use entity::{
 use futures::FutureExt;
 use futures::future::{join, try_join_all};
 use gateway::Gateway;
-use gateway::action::{Action, Nothing};
+use gateway::action::{ActionSpec, EmptyBody};
 use gateway::driver::RequestScope;
 use gateway::job_runner::{Failure, Job};
 use gateway::metrics::Metrics;
 use gateway::part::Mount;
 use isolate::{
-    BODY_BYTES_MAX, Binding, Call, ConsoleLine, Host, HostCall, HostReply, IsolatePool,
-    KvListEntry, METADATA_BYTES_MAX, Script, ScriptFailure,
+    BODY_BYTES_MAX, ConsoleLine, EnvBinding, HostCall, HostReply, IsolateHost, IsolatePool,
+    KvListEntry, METADATA_BYTES_MAX, Script, ScriptCall, ScriptFailure,
 };
 use outbound::WebClient;
 use prometheus::{HistogramOpts, HistogramVec};
-use proxy::http_cache::Body;
-use resp::request::Call as RedisCall;
+use proxy::http_cache::CacheBody;
+use resp::request::RespCall;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use stores::stores::api::{
-    Batch, BatchError, Binary, Blob, CATALOG, CHANGE_BYTES_MAX, FindStore, KeyEntry, KeyError,
-    Mode, Outcome, PartitionId, Read, ReadChunk, Run, Stage, StoreName, Unit,
+    BatchError, BatchUnit, Binary, CATALOG, CHANGE_BYTES_MAX, ChunkedBytes, FindStore, KeyEntry,
+    KeyError, Read, ReadChunk, Run, Stage, StoreBatch, StoreName, StorePartitionId, UnitMode,
+    UnitOutcome,
 };
 use stores::stores::http::operations::{DeleteEntry, GetKey, ListEntries, PutKey};
 use tasks::Shared;
@@ -81,7 +82,7 @@ struct LoadedVersion {
     name: String,
     function: LoadedFunction,
     pool: IsolatePool,
-    host: Host,
+    host: IsolateHost,
 }
 
 impl FunctionRunner {
@@ -94,8 +95,8 @@ impl FunctionRunner {
     pub(crate) async fn fetch(
         self: Arc<Self>,
         named: String,
-        request: http::Request<Body>,
-    ) -> Result<http::Response<Body>, Problem> {
+        request: http::Request<CacheBody>,
+    ) -> Result<http::Response<CacheBody>, Problem> {
         self.gateway.client.router().roster().check_not_paused()?;
         let (name, version) =
             named.split_once(':').map_or((&*named, None), |it| (it.0, it.1.parse().ok()));
@@ -104,7 +105,7 @@ impl FunctionRunner {
             loaded.ok_or_else(|| MISSING.because("The function of this route is gone."))?;
         let is_head = request.method() == http::Method::HEAD;
         let request = to_function(request).await.map_err(|why| FAILED.because(why))?;
-        let (call, (sender, receiver)) = (Call::Fetch(request), oneshot::channel());
+        let (call, (sender, receiver)) = (ScriptCall::Fetch(request), oneshot::channel());
         let supervisor = self.gateway.client.supervisor().clone();
         supervisor.spawn("functions", async move {
             let mut sender = Some(sender);
@@ -141,8 +142,10 @@ impl FunctionRunner {
         let gone = || Failure::Permanent(format!("there is no function {function}"));
         let (id, at_ms) = (job.id.to_string(), job.id.0.time().0 / 1_000);
         let call = match body.map(|it| it.text().to_owned()) {
-            Some(json) => Call::Queue { queue: cause, id, attempts: job.attempt, at_ms, json },
-            None => Call::Scheduled { cron: cause, at_ms },
+            Some(json) => {
+                ScriptCall::Queue { queue: cause, id, attempts: job.attempt, at_ms, json }
+            }
+            None => ScriptCall::Scheduled { cron: cause, at_ms },
         };
         Ok(self.call(&*loaded.ok_or_else(gone)?, call, drop).await?)
     }
@@ -177,12 +180,12 @@ impl FunctionRunner {
     async fn call(
         &self,
         loaded: &LoadedVersion,
-        call: Call,
-        respond: impl FnOnce(isolate::Response) + Send,
+        call: ScriptCall,
+        respond: impl FnOnce(isolate::ScriptHttpResponse) + Send,
     ) -> Result<(), ScriptFailure> {
         let (version, began) = (loaded.function.version.version, Instant::now());
         let mut record = CallJournal::begin(version, &call, self.gateway.client.now());
-        let respond = |response: isolate::Response| {
+        let respond = |response: isolate::ScriptHttpResponse| {
             record.status = Some(response.status);
             respond(response);
         };
@@ -198,8 +201,12 @@ impl FunctionRunner {
         version: Option<u32>,
     ) -> Result<Option<Arc<LoadedVersion>>, Problem> {
         let load = LoadFunction { name: name.to_owned(), version };
-        let answer =
-            self.gateway.client.context().ask_recent_as_caller(CatalogId::ONLY, load).await?;
+        let answer = self
+            .gateway
+            .client
+            .context()
+            .ask_recent_as_caller(UpstreamCatalogId::ONLY, load)
+            .await?;
         let Ok(function) = answer else { return Ok(None) };
         if function.secrets.iter().any(|(_, value)| is_sealed(value)) {
             return Err(LOCKED
@@ -244,13 +251,14 @@ pub(crate) fn pool(
 ) -> IsolatePool {
     let bind = |FunctionBinding { name, to }: &FunctionBinding| {
         let binding = match to {
-            BindingTarget::Text(text) => Binding::Text(text.clone()),
-            BindingTarget::Store(_) => Binding::Store,
-            BindingTarget::Queue(_) | BindingTarget::Function(_) => Binding::Queue,
+            BindingTarget::Text(text) => EnvBinding::Text(text.clone()),
+            BindingTarget::Store(_) => EnvBinding::Store,
+            BindingTarget::Queue(_) | BindingTarget::Function(_) => EnvBinding::Queue,
         };
         (name.clone(), binding)
     };
-    let secrets = secrets.iter().map(|(name, value)| (name.clone(), Binding::Text(value.clone())));
+    let secrets =
+        secrets.iter().map(|(name, value)| (name.clone(), EnvBinding::Text(value.clone())));
     let bindings: BTreeMap<_, _> = settings.bindings.iter().map(bind).chain(secrets).collect();
     let script = Script {
         source,
@@ -276,7 +284,7 @@ pub(crate) fn host(
     runner: &Arc<FunctionRunner>,
     function: &str,
     settings: &FunctionSettings,
-) -> Host {
+) -> IsolateHost {
     let (runner, function) = (Arc::clone(runner), function.to_owned());
     let bound = Arc::new(FunctionHost { runner, function, settings: settings.clone() });
     Arc::new(move |call| Arc::clone(&bound).answer(call).boxed())
@@ -301,7 +309,7 @@ impl FunctionHost {
         Ok(HostReply::Done)
     }
 
-    async fn fetch(&self, request: isolate::Request) -> HostResult {
+    async fn fetch(&self, request: isolate::ScriptHttpRequest) -> HostResult {
         let request = to_web(request)?;
         let host = request.uri().host().unwrap_or_default().trim_end_matches('.').to_lowercase();
         if !self.settings.allows(&host) {
@@ -377,7 +385,7 @@ impl KvNamespace<'_> {
             Ok(entry) => value_of(entry),
             Err(problem) if problem.class == KeyError::Unknown.problem().class => None,
             Err(problem) if problem.class == KeyError::EntrySize.problem().class => {
-                let call = RedisCall::of(&["GET", get.key.as_str()]);
+                let call = RespCall::of(&["GET", get.key.as_str()]);
                 string_of(self.command(&get.key, call).await?)?
             }
             Err(problem) => return Err(problem.detail),
@@ -401,7 +409,7 @@ impl KvNamespace<'_> {
             if let Some(ttl) = &ttl {
                 words.extend([b"EX".as_slice(), ttl.as_bytes()]);
             }
-            return string_of(self.command(&key, RedisCall::of(&words)).await?).map(drop);
+            return string_of(self.command(&key, RespCall::of(&words)).await?).map(drop);
         }
         let put = PutKey {
             store: self.store.clone(),
@@ -449,7 +457,7 @@ impl KvNamespace<'_> {
         let (name, expiration) = (entry.key.clone(), entry.expires_at.map(|it| it.0 / 1_000_000));
         let mut start = value_of(entry);
         if start.is_none() {
-            let call = RedisCall::of(&[
+            let call = RespCall::of(&[
                 "GETRANGE",
                 name.as_str(),
                 "0",
@@ -463,15 +471,16 @@ impl KvNamespace<'_> {
 
     /// Runs a Redis command on the partition of a key, and returns its reply in RESP2. Its query adds no hit:
     /// [`GetKey`] has counted that.
-    async fn command(&self, key: &str, call: RedisCall) -> Result<Vec<u8>, String> {
+    async fn command(&self, key: &str, call: RespCall) -> Result<Vec<u8>, String> {
         let store =
             self.run(async |cx| cx.ask(&CATALOG, &FindStore(self.store.clone())).await).await?;
         let partition = store.first().of_key(key.as_bytes());
         let is_read_only = call.words()[0] != b"SET";
         let calls = self.stage(partition, call).await?;
-        let unit = Unit { calls, mode: Mode::Single, database: 0, is_resp3: false, is_read_only };
+        let unit =
+            BatchUnit { calls, mode: UnitMode::Single, database: 0, is_resp3: false, is_read_only };
         let batch =
-            Batch { units: vec![unit], budget: store.partition_budget(), seed: 0, sender: 0 };
+            StoreBatch { units: vec![unit], budget: store.partition_budget(), seed: 0, sender: 0 };
         let (read, run) = (Read { batch: batch.clone(), skip_bytes: 0 }, Run(batch));
         let attempt = async |cx: &RequestContext| -> Result<_, Problem> {
             let mut ran = if is_read_only {
@@ -487,7 +496,7 @@ impl KvNamespace<'_> {
             }
             Ok(ran?.outcomes.pop())
         };
-        let Some(Outcome::Reply(reply)) =
+        let Some(UnitOutcome::Reply(reply)) =
             self.run(async |cx| poll(&cx, || attempt(&cx)).await).await?
         else {
             return Err(KeyError::Locked.problem().detail);
@@ -495,9 +504,13 @@ impl KvNamespace<'_> {
         self.assemble(partition, &reply).await
     }
 
-    async fn stage(&self, partition: PartitionId, call: RedisCall) -> Result<Blob, String> {
+    async fn stage(
+        &self,
+        partition: StorePartitionId,
+        call: RespCall,
+    ) -> Result<ChunkedBytes, String> {
         let mut chunks = Vec::new();
-        let mut blob = Blob::of_calls(&call.into_bytes(), &mut |bytes| {
+        let mut blob = ChunkedBytes::of_calls(&call.into_bytes(), &mut |bytes| {
             chunks.push(Stage(Binary(bytes.to_vec())));
             Some(chunks.len() as u64 - 1)
         });
@@ -515,7 +528,11 @@ impl KvNamespace<'_> {
         Ok(blob)
     }
 
-    async fn assemble(&self, partition: PartitionId, blob: &Blob) -> Result<Vec<u8>, String> {
+    async fn assemble(
+        &self,
+        partition: StorePartitionId,
+        blob: &ChunkedBytes,
+    ) -> Result<Vec<u8>, String> {
         if blob.bytes() > BODY_BYTES_MAX + 2 * LINE_BYTES_MAX {
             return Err(format!("the value is larger than {BODY_BYTES_MAX} bytes"));
         }
@@ -624,21 +641,21 @@ enum CallInputKind {
 }
 
 impl CallInputKind {
-    fn of(call: &Call) -> Self {
+    fn of(call: &ScriptCall) -> Self {
         match call {
-            Call::Scheduled { .. } => Self::Impersonal,
-            Call::Fetch(request) if request.url == CHECK_URL => Self::Unknown,
-            Call::Fetch(request) => {
+            ScriptCall::Scheduled { .. } => Self::Impersonal,
+            ScriptCall::Fetch(request) if request.url == CHECK_URL => Self::Unknown,
+            ScriptCall::Fetch(request) => {
                 let header = request.headers.iter().find(|it| it.0 == "roost-user");
                 let user = header.and_then(|it| it.1.parse::<UserId>().ok());
                 user.map_or(Self::Impersonal, |it| Self::Of(vec![TextSource::Account(it)]))
             }
             // Events have a dot in their names, and functions have none.
-            Call::Queue { queue, json, .. } if queue.contains('.') => {
+            ScriptCall::Queue { queue, json, .. } if queue.contains('.') => {
                 let account = user_of(json).map(TextSource::Account);
                 Self::Of(sources_of(json).into_iter().chain(account).collect())
             }
-            Call::Queue { .. } => Self::Unknown,
+            ScriptCall::Queue { .. } => Self::Unknown,
         }
     }
 
@@ -668,13 +685,13 @@ impl CallJournal {
         Self { latest: Shared::default(), seconds }
     }
 
-    fn begin(version: u32, call: &Call, created_at: Time) -> FunctionCall {
+    fn begin(version: u32, call: &ScriptCall, created_at: Time) -> FunctionCall {
         let mut trigger = match call {
-            Call::Fetch(it) => {
+            ScriptCall::Fetch(it) => {
                 format!("{} {}", it.method, it.url.split('?').next().unwrap_or_default())
             }
-            Call::Scheduled { cron, .. } => format!("scheduled {cron}"),
-            Call::Queue { queue, .. } => format!("queue {queue}"),
+            ScriptCall::Scheduled { cron, .. } => format!("scheduled {cron}"),
+            ScriptCall::Queue { queue, .. } => format!("queue {queue}"),
         };
         trigger.truncate(trigger.floor_char_boundary(TRIGGER_BYTES_MAX));
         let (log, input) = (Vec::new(), CallInputKind::of(call));
@@ -765,7 +782,7 @@ impl CallJournal {
 
 /// Adds the route with the calls of all nodes.
 pub(crate) fn show_calls(node: &mut Mount<'_>, runner: &Arc<FunctionRunner>) {
-    let action = Action {
+    let action = ActionSpec {
         name: "ListFunctionCalls",
         method: Method::Get,
         path: "/v2/operator/functions/{name}/calls",
@@ -773,7 +790,7 @@ pub(crate) fn show_calls(node: &mut Mount<'_>, runner: &Arc<FunctionRunner>) {
         problems: &[],
     };
     node.permit(Permission::of("functions"), &[action.name]);
-    node.action(&action, runner, |runner, name, Nothing {}| gather(runner, name));
+    node.action(&action, runner, |runner, name, EmptyBody {}| gather(runner, name));
     let runner = Arc::clone(runner);
     node.gateway.client.supervisor().keep(SERVICE, move || {
         let runner = Arc::clone(&runner);

@@ -4,19 +4,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::jobs::api::Backoff;
+use base::jobs::api::JobBackoff;
 use base::write_check::{FAILED, REJECTED, WriteDraft, WriteKind};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use client::operate::webhooks::Webhooks;
+use client::operate::webhooks::WebhooksArgs;
 use cluster::events::EventView;
 use cluster::slots::ShardId;
 use cluster::stream::StreamId;
 use config::{Config, Section, SettingError};
 use edge::functions::api::CHECK_URL;
 use edge::json::AnyJson;
-use edge::upstreams::api::CatalogId;
+use edge::upstreams::api::UpstreamCatalogId;
 use edge::webhooks::api::{
     AddPayloads, AttemptReport, BATCH_MAX, CheckFallback, CheckSubject, DATA_BYTES_MAX,
     DETAIL_BYTES_MAX, DisableWebhook, LoadWebhooks, LoadedWebhooks, RETRY_SECONDS_MAX, RUNNING_MAX,
@@ -28,12 +28,12 @@ use entity::digest::sha256;
 use entity::{Id, Method, Permission, Problem, Refusal, RequestContext, Stream, Time};
 use futures::FutureExt;
 use futures::future::join_all;
-use gateway::action::Action;
-use gateway::changes::{Loaded, on_change};
+use gateway::action::ActionSpec;
+use gateway::changes::{StateLoadOutcome, on_change};
 use gateway::job_runner::{Failure, Job, Worker};
 use gateway::metrics::Metrics;
 use gateway::part::{Mount, OpenError, Part};
-use gateway::plugin::DevCluster;
+use gateway::plugin::DevClusterSetup;
 use gateway::write_check::WriteChecker;
 use gateway::{Gateway, Plugin};
 use http::header::{CONTENT_TYPE, LOCATION, RETRY_AFTER};
@@ -43,7 +43,7 @@ use outbound::{Egress, FetchError, FunctionInvoker, Guard, WebClient, retry_afte
 use prometheus::{IntCounterVec, Opts};
 use ring::hmac;
 use runtime::client::{Client, address};
-use runtime::led::{self, Consumer};
+use runtime::led::{self, EventLogConsumer};
 use serde::Deserialize;
 use tasks::Shared;
 use tokio::sync::{Mutex, Semaphore, oneshot, watch};
@@ -60,7 +60,7 @@ pub fn plugin() -> Plugin {
         .services(edge::services())
         .part::<WebhooksPart>()
         .dev(allow_loopback)
-        .command("webhooks", about, Webhooks::run)
+        .command("webhooks", about, WebhooksArgs::run)
 }
 
 struct WebhooksPart(Guard);
@@ -94,7 +94,7 @@ impl Part for WebhooksPart {
         supervisor.keep("webhooks.catalog", move || followed.clone().follow());
         supervisor.keep("webhooks.events", move || consume(catalog.clone()));
 
-        let action = Action {
+        let action = ActionSpec {
             name: "SetWebhook",
             method: Method::Put,
             path: "/v2/operator/webhooks/{name}",
@@ -109,7 +109,7 @@ impl Part for WebhooksPart {
 }
 
 /// Lets a development cluster reach receivers on its machine, unless other networks are set.
-fn allow_loopback(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
+fn allow_loopback(cluster: &mut DevClusterSetup<'_>) -> Result<(), SettingError> {
     if SECTION.read::<WebhooksSection>(cluster.config)?.allowed_networks.is_empty() {
         for variables in &mut cluster.variables {
             variables.push(
@@ -146,7 +146,11 @@ async fn set_webhook(
     }
 
     let secret = WebhookSecret::of(&gateway.driver.ports.secret());
-    gateway.client.context().call(&CatalogId::ONLY, &StoreWebhook { name, settings, secret }).await
+    gateway
+        .client
+        .context()
+        .call(&UpstreamCatalogId::ONLY, &StoreWebhook { name, settings, secret })
+        .await
 }
 
 // Copy of the catalog in the memory of a node, so that writes and deliveries do not depend on the shard that has it.
@@ -172,7 +176,7 @@ impl WebhookCatalogCache {
         while self.load().await.is_err() {
             self.client.router().peers().context().sleep(RETRY).await;
         }
-        let entity = address::<WebhookCatalog>(&CatalogId::ONLY);
+        let entity = address::<WebhookCatalog>(&UpstreamCatalogId::ONLY);
         let stream = StreamId { entity, stream: WebhookChanges::TAG };
         on_change(&self.client, stream, || self.refresh()).await;
     }
@@ -196,7 +200,8 @@ impl WebhookCatalogCache {
 
     /// Reads the entity, and updates the copy.
     pub(crate) async fn load(&self) -> Result<Arc<LoadedWebhooks>, Problem> {
-        let loaded = Arc::new(self.client.context().ask(&CatalogId::ONLY, &LoadWebhooks {}).await?);
+        let loaded =
+            Arc::new(self.client.context().ask(&UpstreamCatalogId::ONLY, &LoadWebhooks {}).await?);
         self.copy.send_if_modified(|copy| {
             let is_new =
                 copy.as_ref().is_none_or(|it| it.version <= loaded.version && *it != loaded);
@@ -208,11 +213,13 @@ impl WebhookCatalogCache {
         Ok(loaded)
     }
 
-    async fn refresh(&self) -> Loaded {
+    async fn refresh(&self) -> StateLoadOutcome {
         match self.load().await {
-            Ok(all) if all.webhooks.iter().all(|it| it.secret.key().is_some()) => Loaded::Whole,
-            Ok(_) => Loaded::Locked,
-            Err(_) => Loaded::Failed,
+            Ok(all) if all.webhooks.iter().all(|it| it.secret.key().is_some()) => {
+                StateLoadOutcome::Whole
+            }
+            Ok(_) => StateLoadOutcome::Locked,
+            Err(_) => StateLoadOutcome::Failed,
         }
     }
 }
@@ -321,7 +328,7 @@ pub(crate) async fn consume(catalog: WebhookCatalogCache) {
         let since = copy.iter().flat_map(|it| &it.webhooks).map(|it| it.webhook.created_at).min();
         let mut steps = Vec::new();
         for shard in led::shards(client).into_iter().filter(|_| copy.is_some()) {
-            let consumer = Consumer { client, shard, name: CONSUMER };
+            let consumer = EventLogConsumer { client, shard, name: CONSUMER };
             steps.push(consumer.step(since, PAGES_MAX, move |it| fan_out(catalog, shard, it)));
         }
         let results = join_all(steps).await;
@@ -416,7 +423,7 @@ pub(crate) fn worker(catalog: WebhookCatalogCache, web: WebClient, metrics: &Met
     worker.settings.running_per_group_max = RUNNING_MAX;
     // A job fails only when the cluster does, which must not end its delivery.
     worker.settings.attempts_max = None;
-    worker.settings.backoff = Backoff { first_seconds: 1, max_seconds: 10 };
+    worker.settings.backoff = JobBackoff { first_seconds: 1, max_seconds: 10 };
     worker
 }
 
@@ -463,7 +470,7 @@ impl WebhookSender {
                 webhook = webhook.name.as_str(),
                 "receiver answered 410; disabling its webhook"
             );
-            cx.call(&CatalogId::ONLY, &DisableWebhook { webhook }).await?;
+            cx.call(&UpstreamCatalogId::ONLY, &DisableWebhook { webhook }).await?;
         }
         lane.record(&cx, AttemptReport { job, attempt, retry_seconds }).await
     }
@@ -571,7 +578,7 @@ impl WebhookLane {
             let _turn = tokio::select! {
                 biased;
                 result = &mut recorded => {
-                    return result.unwrap_or_else(|_aborted| Err(cluster::request::Failure::Unknown.problem()));
+                    return result.unwrap_or_else(|_aborted| Err(cluster::request::ShardFailure::Unknown.problem()));
                 }
                 turn = self.committing.lock() => turn,
             };

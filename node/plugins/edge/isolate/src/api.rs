@@ -14,7 +14,7 @@ pub struct Script {
     /// One ES module without imports, whose default export has the handlers.
     pub source: String,
     /// The properties of `env`.
-    pub bindings: Vec<(String, Binding)>,
+    pub bindings: Vec<(String, EnvBinding)>,
     /// Size of the JavaScript heap of one process.
     pub memory_bytes: usize,
     /// CPU time of one call since its request or response last moved.
@@ -28,7 +28,7 @@ pub struct Script {
 
 /// A property of `env`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub enum Binding {
+pub enum EnvBinding {
     Text(String),
     /// A Workers KV namespace.
     Store,
@@ -37,27 +37,27 @@ pub enum Binding {
 }
 
 /// The chunks of a body. An error ends them early; dropping them cancels their source.
-pub type Chunks = BoxStream<'static, Result<Vec<u8>, String>>;
+pub type BodyChunks = BoxStream<'static, Result<Vec<u8>, String>>;
 
 /// The body of a request or a response.
-pub enum Body {
+pub enum ScriptBody {
     /// At most [`BODY_BYTES_MAX`](crate::BODY_BYTES_MAX) bytes, which travel with the head.
     Whole(Vec<u8>),
     /// Any number of bytes, which are produced no faster than they are read.
     Stream {
-        chunks: Chunks,
+        chunks: BodyChunks,
         /// The length in bytes, if it is known.
         length: Option<u64>,
     },
 }
 
-impl Default for Body {
+impl Default for ScriptBody {
     fn default() -> Self {
         Self::Whole(Vec::new())
     }
 }
 
-impl fmt::Debug for Body {
+impl fmt::Debug for ScriptBody {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Whole(bytes) => write!(f, "{} bytes", bytes.len()),
@@ -68,7 +68,7 @@ impl fmt::Debug for Body {
 
 /// An HTTP request, to a script or from it.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Request {
+pub struct ScriptHttpRequest {
     pub method: String,
     /// The absolute URL.
     pub url: String,
@@ -76,12 +76,12 @@ pub struct Request {
     pub headers: Vec<(String, String)>,
     /// The body, in the encoding that the headers name.
     #[serde(skip)]
-    pub body: Body,
+    pub body: ScriptBody,
 }
 
 /// An HTTP response, from a script or to it.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Response {
+pub struct ScriptHttpResponse {
     /// From a script, 200 to 599.
     pub status: u16,
     /// The reason phrase. A script may leave it empty.
@@ -91,14 +91,14 @@ pub struct Response {
     pub headers: Vec<(String, String)>,
     /// The body, in the encoding that the headers name.
     #[serde(skip)]
-    pub body: Body,
+    pub body: ScriptBody,
 }
 
 /// An invocation of a handler.
 #[derive(Debug, Serialize)]
-pub enum Call {
+pub enum ScriptCall {
     /// Runs `fetch`.
-    Fetch(Request),
+    Fetch(ScriptHttpRequest),
     /// Runs `scheduled`.
     Scheduled {
         /// The expression that is due.
@@ -124,7 +124,7 @@ pub enum Call {
 #[derive(Debug, Deserialize)]
 pub enum HostCall {
     /// Sends a request without following redirects. The reply is [`HostReply::Response`].
-    Fetch(Request),
+    Fetch(ScriptHttpRequest),
     /// Reads a value. The reply is [`HostReply::Value`].
     Get {
         /// The name of the store in `env`.
@@ -179,7 +179,7 @@ pub enum HostCall {
 /// The result of a [`HostCall`].
 #[derive(Debug)]
 pub enum HostReply {
-    Response(Response),
+    Response(ScriptHttpResponse),
     /// The value of a key, if it has one, and the JSON of its metadata.
     Value(Option<(Vec<u8>, Option<String>)>),
     Keys {
@@ -203,7 +203,7 @@ pub struct KvListEntry {
 }
 
 /// Runs the host calls of a script. An error becomes a rejected promise; a future is dropped when its call ends.
-pub type Host =
+pub type IsolateHost =
     Arc<dyn Fn(HostCall) -> BoxFuture<'static, Result<HostReply, String>> + Send + Sync>;
 
 /// The reason why a call has failed.
@@ -243,11 +243,11 @@ pub struct ConsoleLine {
 
 /// The handlers that a script exports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-pub struct Handlers {
-    /// It handles [`Call::Fetch`].
+pub struct ExportedHandlers {
+    /// It handles [`ScriptCall::Fetch`].
     pub fetch: bool,
-    /// It handles [`Call::Scheduled`].
+    /// It handles [`ScriptCall::Scheduled`].
     pub scheduled: bool,
-    /// It handles [`Call::Queue`].
+    /// It handles [`ScriptCall::Queue`].
     pub queue: bool,
 }

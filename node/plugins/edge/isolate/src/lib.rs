@@ -13,8 +13,9 @@ mod wire;
 mod worker;
 
 pub use api::{
-    Binding, Body, Call, Chunks, ConsoleLine, Handlers, Host, HostCall, HostReply, KvListEntry,
-    Request, Response, Script, ScriptFailure,
+    BodyChunks, ConsoleLine, EnvBinding, ExportedHandlers, HostCall, HostReply, IsolateHost,
+    KvListEntry, Script, ScriptBody, ScriptCall, ScriptFailure, ScriptHttpRequest,
+    ScriptHttpResponse,
 };
 pub use limits::{
     BACKGROUND_CALLS_PER_PLACE, BODY_BYTES_MAX, CHUNK_BYTES_MAX, HEAD_BYTES_MAX,

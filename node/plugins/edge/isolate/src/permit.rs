@@ -13,7 +13,7 @@ use tasks::Shared;
 use tokio::sync::{Notify, Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::api::Chunks;
+use crate::api::BodyChunks;
 
 /// A call keeps its permit this long after its response: waiting for its process is quicker than starting another.
 const BACKGROUND_DELAY: Duration = Duration::from_millis(10);
@@ -42,7 +42,7 @@ impl CallProgress {
     }
 
     /// Suspends the deadline while the reader of a response waits for a chunk. The reader limits such a pause itself.
-    pub(crate) fn deliver(self: &Arc<Self>, mut chunks: Chunks) -> Chunks {
+    pub(crate) fn deliver(self: &Arc<Self>, mut chunks: BodyChunks) -> BodyChunks {
         let (progress, mut pause) = (Arc::clone(self), None);
         let delivered = stream::poll_fn(move |cx| {
             let polled = chunks.poll_next_unpin(cx);

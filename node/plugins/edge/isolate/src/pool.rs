@@ -8,7 +8,10 @@ use tasks::Shared;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout};
 
-use crate::api::{Body, Call, ConsoleLine, Handlers, Host, Response, Script, ScriptFailure};
+use crate::api::{
+    ConsoleLine, ExportedHandlers, IsolateHost, Script, ScriptBody, ScriptCall, ScriptFailure,
+    ScriptHttpResponse,
+};
 use crate::limits::{BACKGROUND_CALLS_PER_PLACE, WAITING_CALLS_MAX};
 use crate::permit::CallProgress;
 use crate::process::{CallLog, CallStreams, IsolateProcess};
@@ -46,7 +49,7 @@ impl IsolatePool {
     /// # Errors
     ///
     /// On a syntax error, an exception or an exceeded limit at the top level, or a missing default export.
-    pub async fn check(&self) -> Result<Handlers, ScriptFailure> {
+    pub async fn check(&self) -> Result<ExportedHandlers, ScriptFailure> {
         let _permit = self.admit(0).await?;
         let mut log = CallLog::default();
         let loading = timeout(self.script.wall_max, self.take(&mut log));
@@ -58,21 +61,22 @@ impl IsolatePool {
 
     /// Runs one call to its end, including `ctx.waitUntil`. Dropping the future kills the process.
     ///
-    /// `respond` is called as soon as a [`Call::Fetch`] has its response; the call can still fail after that. A fetch that
+    /// `respond` is called as soon as a [`ScriptCall::Fetch`] has its response; the call can still fail after that. A fetch that
     /// succeeds has responded. A streamed body has to be read or dropped while the call runs.
     pub async fn call(
         &self,
-        call: Call,
-        host: Host,
-        respond: impl FnOnce(Response) + Send,
+        call: ScriptCall,
+        host: IsolateHost,
+        respond: impl FnOnce(ScriptHttpResponse) + Send,
     ) -> (Result<(), ScriptFailure>, Vec<ConsoleLine>) {
-        let uploads = matches!(&call, Call::Fetch(it) if matches!(it.body, Body::Stream { .. }));
+        let uploads =
+            matches!(&call, ScriptCall::Fetch(it) if matches!(it.body, ScriptBody::Stream { .. }));
         let [mut stream, place] = match self.admit(uploads.into()).await {
             Ok(permits) => permits,
             Err(failure) => return (Err(failure), Vec::new()),
         };
         let mut log = CallLog::default();
-        let respond = matches!(call, Call::Fetch(_)).then_some(|response, content| {
+        let respond = matches!(call, ScriptCall::Fetch(_)).then_some(|response, content| {
             // A stream is refused before its head, so that no response is cut off for lack of room.
             if matches!(content, BodyTransfer::Written(..)) && !uploads {
                 stream.merge(self.streaming.try_acquire().or(Err(ScriptFailure::Streams))?);

@@ -22,8 +22,8 @@ use tokio::sync::mpsc::{Sender, channel};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::api::{
-    Binding, Body, Call, Chunks, ConsoleLine, Handlers, Host, HostCall, HostReply, Response,
-    Script, ScriptFailure,
+    BodyChunks, ConsoleLine, EnvBinding, ExportedHandlers, HostCall, HostReply, IsolateHost,
+    Script, ScriptBody, ScriptCall, ScriptFailure, ScriptHttpResponse,
 };
 use crate::limits::{
     CHUNK_BYTES_MAX, HOST_CALLS_IN_FLIGHT_MAX, HOST_CALLS_MAX, KEY_BYTES_MAX, LIST_KEYS_MAX,
@@ -39,7 +39,7 @@ const READ_BYTES: usize = 64 << 10;
 
 /// A worker that has loaded its script. Dropping it kills the worker.
 pub(crate) struct IsolateProcess {
-    pub(crate) handlers: Handlers,
+    pub(crate) handlers: ExportedHandlers,
     pipes: WorkerPipes,
     watchdog: WorkerWatchdog,
 }
@@ -72,7 +72,7 @@ impl IsolateProcess {
     }
 
     /// Queues the frame of a call, and returns its streams.
-    pub(crate) fn begin(&mut self, call: Call, mut streams: CallStreams) -> CallStreams {
+    pub(crate) fn begin(&mut self, call: ScriptCall, mut streams: CallStreams) -> CallStreams {
         self.pipes.send(streams.begin(call));
         streams
     }
@@ -82,8 +82,10 @@ impl IsolateProcess {
         &mut self,
         script: &Script,
         mut streams: CallStreams,
-        host: Host,
-        mut respond: Option<impl FnOnce(Response, BodyTransfer) -> Result<(), ScriptFailure>>,
+        host: IsolateHost,
+        mut respond: Option<
+            impl FnOnce(ScriptHttpResponse, BodyTransfer) -> Result<(), ScriptFailure>,
+        >,
         log: &mut CallLog,
     ) -> Result<Result<(), String>, ScriptFailure> {
         let pipes = &mut self.pipes;
@@ -115,7 +117,7 @@ impl IsolateProcess {
                 {
                     let respond = respond.take().ok_or_else(|| crashed("unexpected response"))?;
                     let body = streams.response(content, body).ok_or_else(invalid)?;
-                    respond(Response { body, ..head }, content)?;
+                    respond(ScriptHttpResponse { body, ..head }, content)?;
                 }
                 (OutputFrame::Host(id, call, content), body) => {
                     host_calls += 1;
@@ -157,7 +159,7 @@ impl IsolateProcess {
 }
 
 /// Joins a host call with its body, unless it breaks the contract of [`HostCall`].
-fn validate(script: &Script, mut call: HostCall, body: Body) -> Option<HostCall> {
+fn validate(script: &Script, mut call: HostCall, body: ScriptBody) -> Option<HostCall> {
     let has = |name: &str, kind| script.bindings.iter().any(|it| it.0 == name && it.1 == kind);
     let is_key = |key: &str| (1..=KEY_BYTES_MAX).contains(&key.len());
     let is_json = |text: &str| serde_json::from_str::<IgnoredAny>(text).is_ok();
@@ -167,23 +169,23 @@ fn validate(script: &Script, mut call: HostCall, body: Body) -> Option<HostCall>
             true
         }
         HostCall::Get { binding, key } | HostCall::Delete { binding, key } => {
-            has(binding, Binding::Store) && is_key(key)
+            has(binding, EnvBinding::Store) && is_key(key)
         }
         HostCall::Put { binding, key, value, metadata, .. } => {
-            let Body::Whole(body) = body else { return None };
+            let ScriptBody::Whole(body) = body else { return None };
             *value = body;
             let fits =
                 |it: &str| it.len() <= METADATA_BYTES_MAX && !it.contains('\n') && is_json(it);
-            has(binding, Binding::Store) && is_key(key) && metadata.as_deref().is_none_or(fits)
+            has(binding, EnvBinding::Store) && is_key(key) && metadata.as_deref().is_none_or(fits)
         }
         HostCall::List { binding, prefix, limit, .. } => {
             let is_bounded = prefix.len() <= KEY_BYTES_MAX && (1..=LIST_KEYS_MAX).contains(limit);
-            has(binding, Binding::Store) && is_bounded
+            has(binding, EnvBinding::Store) && is_bounded
         }
         HostCall::Send { binding, json, .. } => {
-            let Body::Whole(body) = body else { return None };
+            let ScriptBody::Whole(body) = body else { return None };
             *json = String::from_utf8(body).ok()?;
-            has(binding, Binding::Queue) && is_json(json)
+            has(binding, EnvBinding::Queue) && is_json(json)
         }
     };
     is_valid.then_some(call)
@@ -398,7 +400,7 @@ pub(crate) struct CallStreams {
 
 /// A body that the worker may read.
 struct BodySource {
-    chunks: Chunks,
+    chunks: BodyChunks,
     length: Option<u64>,
     /// Whether the worker waits for a chunk.
     is_wanted: bool,
@@ -413,9 +415,9 @@ impl CallStreams {
     }
 
     /// Returns the frame that begins a call, and keeps the stream of its request.
-    pub(crate) fn begin(&mut self, call: Call) -> Vec<u8> {
+    pub(crate) fn begin(&mut self, call: ScriptCall) -> Vec<u8> {
         let frame = wire::call(&call);
-        if let Call::Fetch(request) = call {
+        if let ScriptCall::Fetch(request) = call {
             self.offer(REQUEST_ID, self.paced_by_client(request.body));
         }
         frame
@@ -431,23 +433,23 @@ impl CallStreams {
     }
 
     /// Returns the body of the response to the client.
-    pub(crate) fn response(&mut self, content: BodyTransfer, bytes: Vec<u8>) -> Option<Body> {
+    pub(crate) fn response(&mut self, content: BodyTransfer, bytes: Vec<u8>) -> Option<ScriptBody> {
         self.progress.allow_background();
         Some(match (content, self.body(content, bytes)?) {
-            (BodyTransfer::Written(..), Body::Stream { chunks, length }) => {
-                Body::Stream { chunks: self.progress.deliver(chunks), length }
+            (BodyTransfer::Written(..), ScriptBody::Stream { chunks, length }) => {
+                ScriptBody::Stream { chunks: self.progress.deliver(chunks), length }
             }
             (_, body) => body,
         })
     }
 
     /// Returns the body of a message from the worker, whose frame has `bytes`.
-    pub(crate) fn body(&mut self, content: BodyTransfer, bytes: Vec<u8>) -> Option<Body> {
+    pub(crate) fn body(&mut self, content: BodyTransfer, bytes: Vec<u8>) -> Option<ScriptBody> {
         match content {
-            BodyTransfer::Whole => Some(Body::Whole(bytes)),
+            BodyTransfer::Whole => Some(ScriptBody::Whole(bytes)),
             BodyTransfer::Relayed(id) => {
                 let BodySource { chunks, length, .. } = self.sources.remove(&id)?;
-                Some(Body::Stream { chunks, length })
+                Some(ScriptBody::Stream { chunks, length })
             }
             BodyTransfer::Written(id, length) => {
                 let (sender, receiver) = channel(CHUNKS_AHEAD_MAX);
@@ -458,7 +460,7 @@ impl CallStreams {
                     let chunk = receiver.recv().await.ok_or(BROKEN)??;
                     Ok((!chunk.is_empty()).then_some((chunk, receiver)))
                 });
-                Some(Body::Stream { chunks: chunks.boxed(), length })
+                Some(ScriptBody::Stream { chunks: chunks.boxed(), length })
             }
         }
     }
@@ -508,8 +510,8 @@ impl CallStreams {
         .await
     }
 
-    fn offer(&mut self, id: u64, body: Body) {
-        let Body::Stream { chunks, length } = body else { return };
+    fn offer(&mut self, id: u64, body: ScriptBody) {
+        let ScriptBody::Stream { chunks, length } = body else { return };
         let chunks = chunks.try_filter(|it| ready(!it.is_empty())).fuse().boxed();
         let is_unread = id != REQUEST_ID;
         self.sources.insert(id, BodySource { chunks, length, is_wanted: false, is_unread });
@@ -520,11 +522,11 @@ impl CallStreams {
         }
     }
 
-    fn paced_by_client(&self, body: Body) -> Body {
-        let Body::Stream { chunks, length } = body else { return body };
+    fn paced_by_client(&self, body: ScriptBody) -> ScriptBody {
+        let ScriptBody::Stream { chunks, length } = body else { return body };
         let progress = Arc::clone(&self.progress);
         progress.allow_background();
-        Body::Stream { chunks: chunks.inspect(move |_| progress.moved()).boxed(), length }
+        ScriptBody::Stream { chunks: chunks.inspect(move |_| progress.moved()).boxed(), length }
     }
 }
 
@@ -536,7 +538,7 @@ mod tests {
     fn host_calls_are_validated() {
         let script = Script {
             source: String::new(),
-            bindings: vec![("KV".into(), Binding::Store), ("JOBS".into(), Binding::Queue)],
+            bindings: vec![("KV".into(), EnvBinding::Store), ("JOBS".into(), EnvBinding::Queue)],
             memory_bytes: 0,
             cpu_max: Duration::ZERO,
             wall_max: Duration::ZERO,
@@ -554,7 +556,7 @@ mod tests {
             (r#"{"Send":{"binding":"KV","delay_seconds":0}}"#, "{}", false),
         ] {
             let call = serde_json::from_str(head).unwrap();
-            let call = validate(&script, call, Body::Whole(body.into()));
+            let call = validate(&script, call, ScriptBody::Whole(body.into()));
             assert_eq!(call.is_some(), is_valid, "{head} {body}");
         }
     }

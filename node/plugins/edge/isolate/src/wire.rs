@@ -6,7 +6,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::api::{Binding, Body, Call, Handlers, HostCall, HostReply, Response, Script};
+use crate::api::{
+    EnvBinding, ExportedHandlers, HostCall, HostReply, Script, ScriptBody, ScriptCall,
+    ScriptHttpResponse,
+};
 use crate::limits::{
     BODY_BYTES_MAX, CHUNK_BYTES_MAX, HEAD_BYTES_MAX, HOST_CALLS_IN_FLIGHT_MAX, HOST_CALLS_MAX,
     KEY_BYTES_MAX, LIST_KEYS_MAX, METADATA_BYTES_MAX, TEXT_BYTES_MAX,
@@ -18,7 +21,7 @@ pub(crate) const PREFIX_BYTES: usize = 16;
 /// The head of the first frame to a worker. Its body is the source.
 #[derive(Serialize)]
 struct LoadFrame<'a> {
-    bindings: &'a [(String, Binding)],
+    bindings: &'a [(String, EnvBinding)],
     limits: serde_json::Value,
 }
 
@@ -26,7 +29,7 @@ struct LoadFrame<'a> {
 #[derive(Serialize)]
 enum InputFrame<'a> {
     /// A call, and whether the body of its request is a stream.
-    Call(&'a Call, bool),
+    Call(&'a ScriptCall, bool),
     /// The reader of this stream has gone.
     Gone(u64),
     Reply(u64, serde_json::Value),
@@ -49,9 +52,9 @@ pub(crate) enum BodyTransfer {
 #[derive(Deserialize)]
 pub(crate) enum OutputFrame {
     /// The script is loaded.
-    Ready(Handlers),
+    Ready(ExportedHandlers),
     /// The response of a `fetch` handler.
-    Response(Response, BodyTransfer),
+    Response(ScriptHttpResponse, BodyTransfer),
     /// A host call, with the id for its reply.
     Host(u64, HostCall, BodyTransfer),
     /// Requests the next chunk of a stream. The reply has its id, and is empty at the end.
@@ -107,11 +110,11 @@ pub(crate) fn load(script: &Script) -> Vec<u8> {
     encode(&LoadFrame { bindings: &script.bindings, limits }, script.source.as_bytes())
 }
 
-pub(crate) fn call(call: &Call) -> Vec<u8> {
+pub(crate) fn call(call: &ScriptCall) -> Vec<u8> {
     let body = match call {
-        Call::Fetch(request) => whole(&request.body),
-        Call::Scheduled { .. } => Some(&[][..]),
-        Call::Queue { json, .. } => Some(json.as_bytes()),
+        ScriptCall::Fetch(request) => whole(&request.body),
+        ScriptCall::Scheduled { .. } => Some(&[][..]),
+        ScriptCall::Queue { json, .. } => Some(json.as_bytes()),
     };
     encode(&InputFrame::Call(call, body.is_none()), body.unwrap_or_default())
 }
@@ -149,10 +152,10 @@ pub(crate) fn wake() -> Vec<u8> {
     encode(&InputFrame::Wake(()), &[])
 }
 
-fn whole(body: &Body) -> Option<&[u8]> {
+fn whole(body: &ScriptBody) -> Option<&[u8]> {
     match body {
-        Body::Whole(bytes) => Some(bytes),
-        Body::Stream { .. } => None,
+        ScriptBody::Whole(bytes) => Some(bytes),
+        ScriptBody::Stream { .. } => None,
     }
 }
 

@@ -17,7 +17,7 @@ use rquickjs::{
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::limits::{LOAD_CPU_MIN, TEXT_BYTES_MAX};
-use crate::native::{self, Bytes};
+use crate::native::{self, JsBytes};
 use crate::wire;
 
 /// The first argument of a program that is to call [`serve`]. Further arguments follow it.
@@ -110,7 +110,7 @@ pub fn serve() -> ExitCode {
 fn load_runtime<'js>(ctx: &Ctx<'js>, node: &Rc<NodePipes>) -> rquickjs::Result<Object<'js>> {
     let native = native::functions(ctx)?;
     let sender = Rc::clone(node);
-    let send = move |head: String, body: Bytes| sender.send(&head, &body.0);
+    let send = move |head: String, body: JsBytes| sender.send(&head, &body.0);
     native.set("send", Function::new(ctx.clone(), send)?)?;
     let checked = Rc::clone(node);
     let check_heap = move |ctx: Ctx<'js>| checked.check_heap(&ctx);

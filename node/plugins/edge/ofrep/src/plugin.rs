@@ -8,7 +8,7 @@ use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, ETAG, IF_NONE_MATCH};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use config::{Config, SettingError};
-use edge::flags::api::{EvaluationContext, Reason, SetFlag, visible_flags};
+use edge::flags::api::{EvaluationContext, EvaluationReason, SetFlag, visible_flags};
 use edge::json::AnyJson;
 use entity::digest::{hex, sha256};
 use entity::route::Access;
@@ -143,15 +143,15 @@ fn context(body: &[u8]) -> Result<EvaluationContext, (&'static str, String)> {
 fn result(flag: &SetFlag, context: &EvaluationContext) -> Value {
     let evaluation = flag.evaluate(context);
     let reason = match evaluation.reason {
-        Reason::Static => "STATIC",
-        Reason::Default => "DEFAULT",
-        Reason::Error => {
+        EvaluationReason::Static => "STATIC",
+        EvaluationReason::Default => "DEFAULT",
+        EvaluationReason::Error => {
             let details = "The targeting yields no variant of the flag for this context.";
             return json!({ "key": flag.key, "errorCode": "GENERAL", "errorDetails": details });
         }
-        Reason::Disabled => "DISABLED",
-        Reason::TargetingMatch => "TARGETING_MATCH",
-        Reason::Split => "SPLIT",
+        EvaluationReason::Disabled => "DISABLED",
+        EvaluationReason::TargetingMatch => "TARGETING_MATCH",
+        EvaluationReason::Split => "SPLIT",
     };
     let Some(variant) = evaluation.variant else {
         return json!({ "key": flag.key, "reason": reason });

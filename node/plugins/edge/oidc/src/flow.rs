@@ -20,11 +20,11 @@ use gateway::admission::{Credentials, Pass};
 use gateway::cookie;
 use gateway::cors::is_cookie_valid;
 use gateway::problem::{NOT_FOUND, ORIGIN_FORBIDDEN, TOKEN_INVALID};
-use jwt::{Claims, ExpectedClaims, Issuers, TokenError};
+use jwt::{Claims, ExpectedClaims, IssuerKeyCache, JwtError};
 use outbound::WebClient;
 use serde_json::Value;
 
-use crate::provider::{Provider, needs_form_post};
+use crate::provider::{OidcProvider, needs_form_post};
 
 /// The cookie of a browser that is at a provider.
 const FLOW_COOKIE: &str = cookie::CROSS_SITE;
@@ -58,14 +58,14 @@ pub(crate) const TOKEN_PROBLEMS: [ProblemClass; 4] =
 
 /// State shared by all log-ins.
 pub(crate) struct OidcFlow {
-    pub(crate) providers: Vec<Provider>,
-    pub(crate) issuers: Issuers,
+    pub(crate) providers: Vec<OidcProvider>,
+    pub(crate) issuers: IssuerKeyCache,
     pub(crate) client: WebClient,
 }
 
 struct OidcLoginAttempt<'a> {
     flow: &'a OidcFlow,
-    provider: &'a Provider,
+    provider: &'a OidcProvider,
     request: &'a AdapterRequest,
     pass: Pass,
 }
@@ -75,7 +75,7 @@ pub(crate) async fn begin(
     request: AdapterRequest,
 ) -> Result<Response, Problem> {
     let attempt = OidcLoginAttempt::enter(&flow, &request).await?;
-    let Provider { issuer, client_id, .. } = attempt.provider;
+    let OidcProvider { issuer, client_id, .. } = attempt.provider;
     let metadata = match flow.issuers.metadata(issuer).await {
         Ok(metadata) => metadata,
         Err(error) => return Ok(attempt.fail("provider_failed", &error.to_string())),
@@ -163,7 +163,7 @@ pub(crate) async fn accept_token(
     };
     let claims = match attempt.verify(&token, &hex(&sha256(nonce.as_bytes())), apps).await {
         Ok(claims) => claims,
-        Err(TokenError::Unavailable(_)) => {
+        Err(JwtError::Unavailable(_)) => {
             return Err(UNAVAILABLE.because("The keys of the provider cannot be read now."));
         }
         Err(error) => return Err(TOKEN_INVALID.because(format!("Refused: {error}."))),
@@ -206,7 +206,7 @@ impl<'a> OidcLoginAttempt<'a> {
 
     /// Trades a code for an ID token, and verifies that.
     async fn exchange(&self, code: &str, verifier: &str, nonce: &str) -> Result<Claims, String> {
-        let Provider { issuer, client_id, .. } = self.provider;
+        let OidcProvider { issuer, client_id, .. } = self.provider;
         let metadata = self.flow.issuers.metadata(issuer).await.map_err(|it| it.to_string())?;
         let (callback, secret) = (self.callback(), self.provider.secret(self.now()));
         let mut fields = vec![
@@ -238,7 +238,7 @@ impl<'a> OidcLoginAttempt<'a> {
         let missing = || format!("no ID token: {} {}", response.status(), tokens["error"]);
         let token = tokens["id_token"].as_str().ok_or_else(missing)?;
         let mut outcome = self.verify(token, nonce, &[]).await;
-        if matches!(outcome, Err(TokenError::Signature)) {
+        if matches!(outcome, Err(JwtError::Signature)) {
             self.flow.issuers.refresh(issuer).await;
             outcome = self.verify(token, nonce, &[]).await;
         }
@@ -246,13 +246,8 @@ impl<'a> OidcLoginAttempt<'a> {
     }
 
     /// Verifies an ID token that was issued to the site, or to one of these apps.
-    async fn verify(
-        &self,
-        token: &str,
-        nonce: &str,
-        apps: &[String],
-    ) -> Result<Claims, TokenError> {
-        let Provider { issuer, client_id, .. } = self.provider;
+    async fn verify(&self, token: &str, nonce: &str, apps: &[String]) -> Result<Claims, JwtError> {
+        let OidcProvider { issuer, client_id, .. } = self.provider;
         let expected =
             ExpectedClaims { issuer, audience: client_id, jwks_url: None, now: self.now() };
         let claims = self.flow.issuers.verify_any_tenant(token, &expected, apps).await?;
@@ -262,7 +257,7 @@ impl<'a> OidcLoginAttempt<'a> {
             ("nonce", claims.text("nonce") == Some(nonce)),
             ("tid or hd", self.provider.admits_tenant(&claims)),
         ];
-        checks.into_iter().find(|it| !it.1).map_or(Ok(claims), |it| Err(TokenError::Claim(it.0)))
+        checks.into_iter().find(|it| !it.1).map_or(Ok(claims), |it| Err(JwtError::Claim(it.0)))
     }
 
     fn now(&self) -> Duration {

@@ -11,10 +11,10 @@ use entity::{Method, Refusal};
 use gateway::Plugin;
 use gateway::adapter::Adapter;
 use gateway::outline::Outline;
-use gateway::page::Page;
+use gateway::page::PageSpec;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::site::{Registration, Site};
-use jwt::Issuers;
+use jwt::IssuerKeyCache;
 use outbound::Egress;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -22,7 +22,7 @@ use serde::Serialize;
 use crate::flow::{
     FORM, OidcFlow, PROBLEMS, TOKEN_PROBLEMS, accept_token, begin, finish, relay_form,
 };
-use crate::provider::Provider;
+use crate::provider::OidcProvider;
 
 /// Adds log-in and registration with an outside provider.
 pub fn plugin() -> Plugin {
@@ -42,7 +42,7 @@ pub fn plugin() -> Plugin {
 const SECTION: Section = Section::list("login_providers");
 
 /// Log-in with the providers of the settings.
-pub struct Oidc(Vec<Provider>);
+pub struct Oidc(Vec<OidcProvider>);
 
 /// The providers with which users can log in.
 #[derive(JsonSchema, Serialize)]
@@ -63,9 +63,9 @@ impl Part for Oidc {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        let mut all = Vec::<Provider>::new();
+        let mut all = Vec::<OidcProvider>::new();
         for table in SECTION.tables(config) {
-            let it = Provider::read(table.clone()).map_err(|it| SECTION.refuse(it))?;
+            let it = OidcProvider::read(table.clone()).map_err(|it| SECTION.refuse(it))?;
             let is_plain = it.name.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'-'));
             if !is_plain
                 || !(1..64).contains(&it.name.len())
@@ -79,24 +79,27 @@ impl Part for Oidc {
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
-        let shown = |Provider { name, label, .. }: &Provider| LoginProvider {
+        let shown = |OidcProvider { name, label, .. }: &OidcProvider| LoginProvider {
             name: name.clone(),
             label: label.as_ref().unwrap_or(name).clone(),
         };
         let list = LoginProviders { items: self.0.iter().map(shown).collect() };
         let list = serde_json::to_string(&list).expect("it is plain data");
         let summary = "Lists the OpenID Connect providers with which users can log in.";
-        let page = Page {
+        let page = PageSpec {
             schema: node.description.schema::<LoginProviders>(),
             list: Some("items"),
-            ..Page::json("ListLoginProviders", "/v2/login-providers", summary)
+            ..PageSpec::json("ListLoginProviders", "/v2/login-providers", summary)
         };
         let list = ([(CONTENT_TYPE, "application/json")], list);
         node.page(&page, move |_| std::future::ready(Ok(list.clone().into_response())));
 
         let client = node.need::<Egress>().client(None);
-        let flow =
-            Arc::new(OidcFlow { providers: self.0, issuers: Issuers::new(client.clone()), client });
+        let flow = Arc::new(OidcFlow {
+            providers: self.0,
+            issuers: IssuerKeyCache::new(client.clone()),
+            client,
+        });
         add_routes(node, &flow);
         Ok(())
     }

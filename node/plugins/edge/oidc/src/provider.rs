@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use jwt::{Claims, Metadata, SigningKey};
+use jwt::{Claims, IssuerMetadata, SigningKey};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -12,7 +12,7 @@ const SIGNED_SECRET_TTL: Duration = Duration::from_mins(5);
 /// A table `[[login_providers]]`; `docs/login-providers.md` explains it.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Provider {
+pub(crate) struct OidcProvider {
     pub(crate) name: String,
     pub(crate) label: Option<String>,
     pub(crate) issuer: String,
@@ -29,7 +29,7 @@ pub(crate) struct Provider {
     key: Option<SigningKey>,
 }
 
-impl Provider {
+impl OidcProvider {
     /// Checks a table and reads its key. No error shows the table: it has a secret.
     pub(crate) fn read(table: toml::Table) -> Result<Self, String> {
         let mut it: Self =
@@ -53,7 +53,7 @@ impl Provider {
     }
 
     /// The scopes to request. Only `openid` is needed; the others give the identity a readable label.
-    pub(crate) fn scope(&self, metadata: &Metadata) -> String {
+    pub(crate) fn scope(&self, metadata: &IssuerMetadata) -> String {
         let mut offered = vec!["openid"];
         offered.extend(["email", "profile"].into_iter().filter(|it| offers(metadata, it)));
         self.scope.clone().unwrap_or_else(|| offered.join(" "))
@@ -82,10 +82,10 @@ impl Provider {
 
 /// Whether a provider grants scopes only with `response_mode=form_post`. Discovery has no field for this rule of Apple, which
 /// is recognised by its scope `name` in place of `profile`.
-pub(crate) fn needs_form_post(metadata: &Metadata) -> bool {
+pub(crate) fn needs_form_post(metadata: &IssuerMetadata) -> bool {
     offers(metadata, "name") && !offers(metadata, "profile")
 }
 
-fn offers(metadata: &Metadata, scope: &str) -> bool {
+fn offers(metadata: &IssuerMetadata, scope: &str) -> bool {
     metadata.scopes_supported.iter().flatten().any(|it| it == scope)
 }

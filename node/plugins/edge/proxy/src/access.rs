@@ -22,11 +22,11 @@ use gateway::keys::{
 use gateway::problem::{NOT_READY, SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
 use gateway::{Gateway, cookie};
 use http_body_util::{BodyStream, StreamBody};
-use jwt::{Claims, ExpectedClaims, Issuers, TokenError};
+use jwt::{Claims, ExpectedClaims, IssuerKeyCache, JwtError};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-use crate::http_cache::Body;
+use crate::http_cache::CacheBody;
 
 /// The scopes of the clients of routes.
 pub(crate) const FORM: ScopeForm = ScopeForm {
@@ -54,12 +54,12 @@ pub(crate) enum ProxyClientIdentity {
 pub(crate) async fn admit(
     route: &ProxyRoute,
     request: &AdapterRequest,
-    issuers: &Issuers,
-) -> Result<(Pass, ProxyClientIdentity, Revocation), Problem> {
+    issuers: &IssuerKeyCache,
+) -> Result<(Pass, ProxyClientIdentity, RevocationSignal), Problem> {
     let headers = &request.head.headers;
     let public = || request.enter(Access::Anyone, Credentials::Public(headers));
     if !route.needs_identity() {
-        return Ok((public().await?, ProxyClientIdentity::Anonymous, Revocation::default()));
+        return Ok((public().await?, ProxyClientIdentity::Anonymous, RevocationSignal::default()));
     }
     let text = |name| headers.get(name).and_then(|it| it.to_str().ok());
     let bearer = text(AUTHORIZATION.as_str()).and_then(|it| it.split_once(' '));
@@ -74,7 +74,7 @@ pub(crate) async fn admit(
             return Err(SCOPE_MISSING.because("This route needs a key with the scope `api`."));
         }
         check_scopes(&rule.scopes, |scope| key.has_scope(&format!("{API_SCOPE}:{scope}")))?;
-        let revocation = Revocation::of_key(&request.gateway, &key, secret);
+        let revocation = RevocationSignal::of_key(&request.gateway, &key, secret);
         return Ok((pass, ProxyClientIdentity::Key(key), revocation));
     }
     // Tokens of roost have no dots.
@@ -83,7 +83,7 @@ pub(crate) async fn admit(
         let claims = Box::pin(verify_token(rule, token, request, issuers)).await?;
         check_scopes(&rule.scopes, |scope| claims.scopes().any(|it| it == scope))?;
         check_roles(rule, &claims)?;
-        let revocation = Revocation::of_jwt(&claims, request.gateway.client.now());
+        let revocation = RevocationSignal::of_jwt(&claims, request.gateway.client.now());
         return Ok((pass, ProxyClientIdentity::Subject(claims), revocation));
     }
     if !route.needs_session {
@@ -101,22 +101,26 @@ pub(crate) async fn admit(
     let pass = request.enter(Access::Account, Credentials::Headers(&headers)).await?;
     let Caller::Account(user) = *pass.caller() else { unreachable!("only accounts pass") };
     let token = bearer.or_else(|| cookie::token(&headers)).unwrap_or_default();
-    Ok((pass, ProxyClientIdentity::Account(user), Revocation::of_token(&request.gateway, token)))
+    Ok((
+        pass,
+        ProxyClientIdentity::Account(user),
+        RevocationSignal::of_token(&request.gateway, token),
+    ))
 }
 
 async fn verify_token(
     JwtRule { issuer, audience, audiences, jwks_url, .. }: &JwtRule,
     token: &str,
     request: &AdapterRequest,
-    issuers: &Issuers,
+    issuers: &IssuerKeyCache,
 ) -> Result<Claims, Problem> {
     let now = Duration::from_micros(request.gateway.client.now().0);
     let expected = ExpectedClaims { issuer, audience, jwks_url: jwks_url.as_deref(), now };
     issuers.verify_for(token, &expected, audiences).await.map_err(|error| match error {
         // The reason is in the log; it names addresses behind the proxy.
-        TokenError::Unavailable(_) => ISSUER.because("The keys of the issuer cannot be read now."),
-        TokenError::Expired => TOKEN_EXPIRED.because("The token has expired."),
-        TokenError::Malformed | TokenError::Signature | TokenError::Claim(_) => {
+        JwtError::Unavailable(_) => ISSUER.because("The keys of the issuer cannot be read now."),
+        JwtError::Expired => TOKEN_EXPIRED.because("The token has expired."),
+        JwtError::Malformed | JwtError::Signature | JwtError::Claim(_) => {
             TOKEN_INVALID.because(format!("Refused: {error}."))
         }
     })
@@ -186,9 +190,9 @@ const JWT_LEEWAY: Duration = Duration::from_mins(1);
 
 /// Resolves when the credentials of a request end. The default never resolves.
 #[derive(Default)]
-pub(crate) struct Revocation(Option<BoxFuture<'static, Problem>>);
+pub(crate) struct RevocationSignal(Option<BoxFuture<'static, Problem>>);
 
-impl Revocation {
+impl RevocationSignal {
     /// Resolves when a key is revoked or expires.
     fn of_key(gateway: &Gateway, key: &ApiKey, secret: &str) -> Self {
         let (keys, secret) = (gateway.keys().clone(), secret.to_owned());
@@ -246,7 +250,7 @@ impl Revocation {
     }
 
     /// Aborts a body when the credentials end.
-    pub(crate) fn limit(self, body: Body) -> AxumBody {
+    pub(crate) fn limit(self, body: CacheBody) -> AxumBody {
         let Some(ended) = self.0.filter(|_| !body.is_end_stream()) else {
             return AxumBody::new(body);
         };

@@ -29,7 +29,7 @@ use hyper::body::{Body as HttpBody, Bytes, Frame, Incoming, SizeHint};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::rt::{Read, Write};
 use outbound::{
-    ConnectionPool, Connector, Egress, FunctionInvoker, PoolOptions, SocketPool, UnixSocket,
+    ConnectionPool, Egress, EgressConnector, FunctionInvoker, PoolOptions, SocketPool, UnixSocket,
 };
 use runtime::client::Client;
 use tasks::{NodeContext, Shared};
@@ -43,7 +43,7 @@ use crate::balancer::{
     PoolPolicy, RetryBudget, ServerLease, ServerPool, ServerStatus,
 };
 use crate::headers::{REAL_IP, is_encoded};
-use crate::http_cache::{Body, BodyError};
+use crate::http_cache::{BodyError, CacheBody};
 use crate::tcp;
 use crate::traffic::TrafficMetrics;
 
@@ -78,7 +78,7 @@ pub(crate) struct CanaryTrial {
 }
 
 /// Counts a request for its server until it is dropped.
-pub(crate) struct InFlight {
+pub(crate) struct InFlightGuard {
     backend: Arc<UpstreamBackend>,
     lease: ServerLease,
 }
@@ -160,7 +160,7 @@ impl UpstreamBackend {
         upload: &ProxyRequestBody,
         version: &str,
         selection: BalancingStrategy,
-    ) -> Result<Response<Body>, ForwardFailure> {
+    ) -> Result<Response<CacheBody>, ForwardFailure> {
         let mut tried = Vec::new();
         let is_repeatable = head.method.is_idempotent() && upload.is_empty();
         let lease = |tried: &[Arc<str>]| {
@@ -204,7 +204,7 @@ impl UpstreamBackend {
             {
                 tried.push(Arc::clone(&flight.lease.url));
                 let is_allowed =
-                    |_: &InFlight| is_repeatable && self.servers.with(|it| it.1.withdraw());
+                    |_: &InFlightGuard| is_repeatable && self.servers.with(|it| it.1.withdraw());
                 next = match &result {
                     Err(ForwardFailure::Server { is_sent: false, .. }) => {
                         self.lease_unsent(version, selection, &tried).ok()
@@ -229,7 +229,7 @@ impl UpstreamBackend {
     pub(crate) async fn connect(
         self: &Arc<Self>,
         selection: BalancingStrategy,
-    ) -> Option<(TcpStream, InFlight)> {
+    ) -> Option<(TcpStream, InFlightGuard)> {
         let mut tried = Vec::new();
         for _ in 0..=self.upstream.retries {
             let mut flight =
@@ -254,7 +254,7 @@ impl UpstreamBackend {
         version: &str,
         selection: BalancingStrategy,
         tried: &[Arc<str>],
-    ) -> Result<InFlight, NoServer> {
+    ) -> Result<InFlightGuard, NoServer> {
         let lease = self.pool(|pool, now| match pool.lease(version, selection, tried, now) {
             Err(NoServer::Unavailable) if version == self.upstream.release.version.as_str() => {
                 pool.lease_ignoring_breakers(version, selection, tried, now)
@@ -264,16 +264,16 @@ impl UpstreamBackend {
         Ok(self.count(lease))
     }
 
-    fn count(self: &Arc<Self>, lease: ServerLease) -> InFlight {
-        InFlight { backend: Arc::clone(self), lease }
+    fn count(self: &Arc<Self>, lease: ServerLease) -> InFlightGuard {
+        InFlightGuard { backend: Arc::clone(self), lease }
     }
 
     fn deliver(
         &self,
-        response: Response<Body>,
+        response: Response<CacheBody>,
         upload: &ProxyRequestBody,
-        flight: InFlight,
-    ) -> Response<Body> {
+        flight: InFlightGuard,
+    ) -> Response<CacheBody> {
         let responding = upload.watchdog().map(|watchdog| {
             let (responding, responded) = oneshot::channel();
             let watching = watchdog.run(responded, seconds(self.upstream.timeout_seconds));
@@ -290,7 +290,7 @@ impl UpstreamBackend {
         head: &Parts,
         upload: &ProxyRequestBody,
         mut since: Instant,
-    ) -> Result<Response<Body>, ForwardFailure> {
+    ) -> Result<Response<CacheBody>, ForwardFailure> {
         if let Some(function) = url.strip_prefix(FUNCTION_SCHEME) {
             return Box::pin(self.call_function(function, head, upload.clone())).await;
         }
@@ -339,14 +339,14 @@ impl UpstreamBackend {
     }
 }
 
-impl InFlight {
+impl InFlightGuard {
     fn report(&mut self, outcome: BreakerOutcome, at: Instant) {
         let now = at - self.backend.node.began;
         self.backend.servers.with(|it| it.0.report(&mut self.lease, outcome, now));
     }
 }
 
-impl Drop for InFlight {
+impl Drop for InFlightGuard {
     fn drop(&mut self) {
         self.backend.servers.with(|it| it.0.release(&mut self.lease));
     }
@@ -367,7 +367,7 @@ pub(crate) fn seconds(count: u32) -> Duration {
 }
 
 /// Gives a response at most one length, which is true: the cache and clients of HTTP/2 rely on that.
-fn framed(mut response: Response<Body>) -> Result<Response<Body>, ForwardFailure> {
+fn framed(mut response: Response<CacheBody>) -> Result<Response<CacheBody>, ForwardFailure> {
     let (length, is_empty) =
         (response.body().size_hint().exact(), response.status() == StatusCode::NO_CONTENT);
     let headers = response.headers_mut();
@@ -411,7 +411,7 @@ impl UpstreamBackend {
         function: &str,
         head: &Parts,
         upload: ProxyRequestBody,
-    ) -> Result<Response<Body>, ForwardFailure> {
+    ) -> Result<Response<CacheBody>, ForwardFailure> {
         let text = |name| head.headers.get(name).and_then(|it| it.to_str().ok());
         let url = Uri::builder()
             .scheme(text("x-forwarded-proto").unwrap_or("http"))
@@ -452,7 +452,7 @@ pub(crate) struct ProxyRequestBody(Option<Arc<Shared<RequestBodySource>>>);
 
 struct RequestBodySource {
     /// None once the upload has been aborted for stalling.
-    body: Option<Body>,
+    body: Option<CacheBody>,
     progress: RequestBodyProgress,
     /// The task that waits for the client.
     reader: Option<Waker>,
@@ -477,16 +477,16 @@ pub(crate) struct RequestBodyProgress {
 
 /// The body of a response. It ends with an error when it is silent for too long.
 pub(crate) struct ProxyResponseBody {
-    body: Body,
+    body: CacheBody,
     idle_max: Duration,
     silence: Option<Pin<Box<Sleep>>>,
-    _counted: InFlight,
+    _counted: InFlightGuard,
     /// Dropping it starts the [`UploadWatchdog`] of the upload.
     _responding: Option<oneshot::Sender<()>>,
 }
 
 impl ProxyRequestBody {
-    pub(crate) fn new(body: Body) -> Self {
+    pub(crate) fn new(body: CacheBody) -> Self {
         Self((!body.is_end_stream()).then(|| {
             let (body, progress) = (Some(body), RequestBodyProgress::default());
             Arc::new(Shared::new(RequestBodySource {
@@ -594,9 +594,9 @@ impl UploadWatchdog {
 
 impl ProxyResponseBody {
     pub(crate) fn new(
-        body: Body,
+        body: CacheBody,
         idle_max: Duration,
-        counted: InFlight,
+        counted: InFlightGuard,
         responding: Option<oneshot::Sender<()>>,
     ) -> Self {
         Self { body, idle_max, silence: None, _counted: counted, _responding: responding }
@@ -631,7 +631,7 @@ impl HttpBody for ProxyResponseBody {
 
 /// Reads a body of at most `bytes_max` bytes. Boxed, because the compiler cannot prove the bounds of `Limited` within a future.
 pub(crate) fn read_whole(
-    body: Body,
+    body: CacheBody,
     bytes_max: usize,
 ) -> BoxFuture<'static, Result<Bytes, BodyError>> {
     Limited::new(body, bytes_max).collect().map_ok(Collected::to_bytes).boxed()
@@ -686,7 +686,7 @@ impl UpstreamClient {
         url: &str,
         head: &Parts,
         upload: &ProxyRequestBody,
-    ) -> Result<Response<Body>, SendError> {
+    ) -> Result<Response<CacheBody>, SendError> {
         let mut request = Request::new(upload.clone());
         *request.method_mut() = head.method.clone();
         *request.uri_mut() = head.uri.clone();
@@ -721,7 +721,7 @@ impl Http2Pool {
         &self,
         url: &str,
         mut request: Request<ProxyRequestBody>,
-    ) -> Result<Response<Body>, SendError> {
+    ) -> Result<Response<CacheBody>, SendError> {
         let socket = UnixSocket::of(url);
         let base = if socket.is_some() { SOCKET_ORIGIN } else { url };
         *request.uri_mut() = rebase(base, request.uri()).map_err(SendError::unsent)?;
@@ -768,14 +768,14 @@ fn options(version: Version) -> PoolOptions {
 const SWEEP_PERIOD: Duration = Duration::from_secs(1);
 
 /// The servers that have connections, by URL.
-type Servers = Arc<Shared<BTreeMap<String, Arc<ServerConnections>>>>;
+type ConnectionsByServer = Arc<Shared<BTreeMap<String, Arc<ServerConnections>>>>;
 
 /// Sends requests in HTTP/1.1. It has no more connections to a server than it had requests at once.
 pub(crate) struct Http1Pool {
-    connector: Connector,
+    connector: EgressConnector,
     context: NodeContext,
     idle_max: Duration,
-    servers: Servers,
+    servers: ConnectionsByServer,
 }
 
 struct ServerConnections {
@@ -817,7 +817,7 @@ impl Http1Pool {
         &self,
         url: &str,
         mut request: Request<ProxyRequestBody>,
-    ) -> Result<Response<Body>, SendError> {
+    ) -> Result<Response<CacheBody>, SendError> {
         let server = self.server(url).map_err(SendError::unsent)?;
         let prefix = server.uri.path().trim_end_matches('/');
         if !prefix.is_empty() || request.uri().authority().is_some() {
@@ -902,7 +902,7 @@ fn receive(
     pooled: PooledConnection,
     server: Arc<ServerConnections>,
     upload: &ProxyRequestBody,
-) -> Response<Body> {
+) -> Response<CacheBody> {
     // An upload that is answered early, and an upgrade, have to continue whether or not the response is read.
     if !upload.has_ended() || response.status() == StatusCode::SWITCHING_PROTOCOLS {
         upload.set_connection(pooled.detach(&server.context));
@@ -913,7 +913,7 @@ fn receive(
 }
 
 /// Closes idle connections, and ends when no server has a connection left.
-async fn sweep(servers: Servers) {
+async fn sweep(servers: ConnectionsByServer) {
     loop {
         sleep(SWEEP_PERIOD).await;
         let all: Vec<_> = servers.with(|it| it.values().cloned().collect());

@@ -6,7 +6,7 @@ use axum::http::Method;
 use clap::{Args, Subcommand};
 use client::operate::moves::word;
 use client::operate::options::{ClientOptions, OperateError, hint, print, read};
-use client::operate::table::{Table, or_dash};
+use client::operate::table::{TextTable, or_dash};
 use edge::upstreams::api::{ProxyRoute, SetUpstream, UNIX_SCHEME, UpstreamServer};
 use serde_json::{Value, json};
 
@@ -17,19 +17,19 @@ Examples:
 
 /// The arguments of the command.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Upstreams {
+pub(crate) struct UpstreamsArgs {
     #[command(subcommand)]
-    command: Command,
+    command: UpstreamVerb,
 }
 
 #[derive(Clone, Debug, Subcommand)]
-enum Command {
+enum UpstreamVerb {
     /// Lists the upstreams.
     #[command(after_help = "Examples:\n  roost upstreams list")]
     List(ClientOptions),
     /// Puts an application behind the proxy. A repeat replaces its servers or a redirect, and keeps other rules.
     #[command(after_help = EXAMPLES)]
-    Add(Add),
+    Add(AddUpstreamArgs),
     /// Deletes an upstream with its routes.
     #[command(after_help = "Examples:\n  roost upstreams delete shop-example-com")]
     Delete {
@@ -42,7 +42,7 @@ enum Command {
 }
 
 #[derive(Args, Clone, Debug)]
-struct Add {
+struct AddUpstreamArgs {
     /// What clients ask for. It gets HTTPS, unless it is localhost or an address, or begins with `http://`.
     #[arg(value_name = "HOST[/PATH]")]
     from: String,
@@ -59,10 +59,10 @@ struct Add {
     asking: ClientOptions,
 }
 
-impl Upstreams {
+impl UpstreamsArgs {
     pub(crate) async fn run(self) -> Result<(), OperateError> {
         match self.command {
-            Command::List(asking) => {
+            UpstreamVerb::List(asking) => {
                 let (answer, items) = asking.list::<Value>("upstreams").await?;
                 let all = items.iter().map(|it| read(&it["upstream"]));
                 let all: Vec<SetUpstream> = all.collect::<Result<_, _>>()?;
@@ -73,8 +73,8 @@ impl Upstreams {
                     "There are no upstreams. Add one with `roost upstreams add HOST SERVER`.",
                 );
             }
-            Command::Add(add) => add.run().await?,
-            Command::Delete { name, asking } => {
+            UpstreamVerb::Add(add) => add.run().await?,
+            UpstreamVerb::Delete { name, asking } => {
                 let path = format!("upstreams/{name}");
                 // A mistyped name is an error.
                 asking.send(Method::GET, &path, None).await?;
@@ -89,7 +89,7 @@ impl Upstreams {
     }
 }
 
-impl Add {
+impl AddUpstreamArgs {
     async fn run(self) -> Result<(), OperateError> {
         let route = ProxyRoute { is_compressed: self.compress, ..route(&self.from) };
         let address =
@@ -161,7 +161,7 @@ pub fn address(route: &ProxyRoute) -> String {
 }
 
 fn table<'a>(upstreams: impl Iterator<Item = &'a SetUpstream>) -> String {
-    let mut table = Table::new(&["name", "routes", "servers"]);
+    let mut table = TextTable::new(&["name", "routes", "servers"]);
     for it in upstreams {
         let routes: Vec<_> = it.routes.iter().map(address).collect();
         let servers: Vec<_> = it.servers.iter().map(|it| &*it.url).collect();

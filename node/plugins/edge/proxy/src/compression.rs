@@ -17,7 +17,7 @@ use http_body_util::BodyExt;
 use hyper::body::{Body as HttpBody, Bytes, Frame};
 
 use crate::http_cache::rules::headers::{combined, members};
-use crate::http_cache::{Body, BodyError};
+use crate::http_cache::{BodyError, CacheBody};
 
 /// Shortest body that is compressed, in bytes. A shorter one fits a packet anyway.
 const BYTES_MIN: u64 = 1024;
@@ -42,15 +42,15 @@ const QUOTED_MARK: &str = "W/\"roost-gzip-";
 const BARE_MARK: &str = "W/roost-gzip-";
 
 /// A request's preferences for the compression of its response.
-pub struct Negotiation {
+pub struct CompressionPreferences {
     accepts_gzip: bool,
     /// `If-None-Match` as the client has sent it.
     cached_tags: String,
 }
 
 /// A body that is compressed while it streams.
-struct Gzip {
-    body: Body,
+struct GzipBody {
+    body: CacheBody,
     /// None after the end of the data.
     encoder: Option<GzEncoder<Vec<u8>>>,
     /// Input that is not compressed yet.
@@ -59,7 +59,7 @@ struct Gzip {
     trailers: Option<Frame<Bytes>>,
 }
 
-impl Negotiation {
+impl CompressionPreferences {
     /// Reads a request, and restores the tags of the server in its conditions. `If-Range` keeps the mark, because a
     /// range of the plain bytes does not continue the compressed ones.
     pub fn begin(head: &mut Parts) -> Self {
@@ -77,7 +77,7 @@ impl Negotiation {
     }
 
     /// Compresses a response if it is fit for that. A 304 gets the tag under which the client has stored the response.
-    pub fn finish(self, mut response: Response<Body>) -> Response<Body> {
+    pub fn finish(self, mut response: Response<CacheBody>) -> Response<CacheBody> {
         let status = response.status();
         let headers = response.headers_mut();
         if status == StatusCode::NOT_MODIFIED {
@@ -114,7 +114,7 @@ fn add_vary(headers: &mut HeaderMap) {
     }
 }
 
-fn compress(mut response: Response<Body>) -> Response<Body> {
+fn compress(mut response: Response<CacheBody>) -> Response<CacheBody> {
     let headers = response.headers_mut();
     for name in OF_PLAIN {
         headers.remove(name);
@@ -125,7 +125,7 @@ fn compress(mut response: Response<Body>) -> Response<Body> {
     }
     let encoder = Some(GzEncoder::new(Vec::new(), Compression::new(LEVEL)));
     response.map(|body| {
-        Gzip { body, encoder, plain: Bytes::new(), needs_flush: false, trailers: None }
+        GzipBody { body, encoder, plain: Bytes::new(), needs_flush: false, trailers: None }
             .boxed_unsync()
     })
 }
@@ -143,7 +143,7 @@ fn is_compressible(headers: &HeaderMap) -> bool {
         && !combined(headers, &CACHE_CONTROL).to_ascii_lowercase().contains("no-transform")
 }
 
-impl HttpBody for Gzip {
+impl HttpBody for GzipBody {
     type Data = Bytes;
     type Error = BodyError;
 

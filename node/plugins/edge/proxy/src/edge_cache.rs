@@ -21,14 +21,14 @@ use http_body_util::BodyExt;
 use prometheus::proto::MetricFamily;
 use prometheus::{GaugeVec, IntCounterVec, IntGauge, Opts, Registry};
 use runtime::client::{Client, address};
-use runtime::follow::Event;
+use runtime::follow::StreamReaderEvent;
 use schemars::JsonSchema;
 use serde::Serialize;
 use tasks::NodeContext;
 
 use crate::http_cache::{
-    Body, CacheOutcome, CacheStats, DiskTierConfig, HttpCache, HttpCacheConfig, Origin,
-    OriginError, Purge, SecondTier,
+    CacheBody, CacheOrigin, CacheOutcome, CachePurge, CacheStats, DiskTierConfig, HttpCache,
+    HttpCacheConfig, OriginError, SecondTier,
 };
 use crate::routes::host_name;
 use crate::shared::{SharedCache, SharedCounts};
@@ -118,9 +118,9 @@ impl EdgeCache {
     pub(crate) async fn serve_site(
         &self,
         site: &str,
-        request: Request<Body>,
-        origin: &Origin,
-    ) -> Result<Response<Body>, OriginError> {
+        request: Request<CacheBody>,
+        origin: &CacheOrigin,
+    ) -> Result<Response<CacheBody>, OriginError> {
         self.cache.serve_with(self.second_tier(), site, request, origin).await
     }
 
@@ -145,7 +145,7 @@ pub async fn within<F>(
 where
     F: Future<Output = Response> + Send + 'static,
 {
-    let origin: Origin = Arc::new(move |request| {
+    let origin: CacheOrigin = Arc::new(move |request| {
         let response = origin(request.map(AxumBody::new));
         response.map(|it| Ok(it.map(streaming))).boxed()
     });
@@ -153,10 +153,10 @@ where
     Ok(response.map(AxumBody::new))
 }
 
-pub(crate) fn streaming(body: AxumBody) -> Body {
+pub(crate) fn streaming(body: AxumBody) -> CacheBody {
     if hyper::body::Body::is_end_stream(&body) {
         // An empty body needs no allocation.
-        return Body::default();
+        return CacheBody::default();
     }
     body.map_err(Into::into).boxed_unsync()
 }
@@ -278,7 +278,7 @@ pub(crate) async fn follow(client: Client, cache: HttpCache, shared: Option<Arc<
         if let Ok(mut events) = client.follower().read_changes(&stream) {
             while let Some(event) = events.recv().await {
                 match event {
-                    Event::Item(at, item) => {
+                    StreamReaderEvent::Item(at, item) => {
                         known = Some(at);
                         let purges = purges(&item);
                         if let Some(shared) = &shared {
@@ -289,7 +289,7 @@ pub(crate) async fn follow(client: Client, cache: HttpCache, shared: Option<Arc<
                         }
                     }
                     // Purges may have been missed since the last one that is known.
-                    Event::Begin(at) | Event::Gap(at) => {
+                    StreamReaderEvent::Begin(at) | StreamReaderEvent::Gap(at) => {
                         if known != Some(at)
                             && let Some(shared) = &shared
                         {
@@ -298,11 +298,11 @@ pub(crate) async fn follow(client: Client, cache: HttpCache, shared: Option<Arc<
                         }
                         // A node that starts has missed nothing if the log is empty.
                         if known.unwrap_or(Offset(0)) != at {
-                            cache.purge(Purge::All);
+                            cache.purge(CachePurge::All);
                         }
                         known = Some(at);
                     }
-                    Event::Silence => {}
+                    StreamReaderEvent::Silence => {}
                 }
             }
         }
@@ -311,7 +311,11 @@ pub(crate) async fn follow(client: Client, cache: HttpCache, shared: Option<Arc<
 }
 
 /// The purges up to `last` that the log still has. With them a node can use shared entries from before its start.
-async fn history(client: &Client, stream: &StreamId, last: Offset) -> Vec<(Offset, Vec<Purge>)> {
+async fn history(
+    client: &Client,
+    stream: &StreamId,
+    last: Offset,
+) -> Vec<(Offset, Vec<CachePurge>)> {
     let (mut history, mut from) = (Vec::new(), Offset(last.0.saturating_sub(PURGES_MAX) + 1));
     while from <= last {
         let page = client.follower().page(stream, from, PAGE_ITEMS_MAX).await;
@@ -328,12 +332,12 @@ async fn history(client: &Client, stream: &StreamId, last: Offset) -> Vec<(Offse
 }
 
 /// The purges in an item of the log.
-fn purges(item: &[u8]) -> Vec<Purge> {
+fn purges(item: &[u8]) -> Vec<CachePurge> {
     match LoggedPurge::decode(item).map(|it| it.target) {
-        Ok(Target::Url(url)) => addresses(&url).into_iter().map(Purge::Address).collect(),
-        Ok(Target::Tag(tag)) => vec![Purge::Tag(tag)],
+        Ok(Target::Url(url)) => addresses(&url).into_iter().map(CachePurge::Address).collect(),
+        Ok(Target::Tag(tag)) => vec![CachePurge::Tag(tag)],
         // An unreadable item from a later release could purge anything.
-        Ok(Target::All) | Err(_) => vec![Purge::All],
+        Ok(Target::All) | Err(_) => vec![CachePurge::All],
     }
 }
 

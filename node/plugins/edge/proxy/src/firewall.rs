@@ -34,7 +34,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::plugin::GATEWAY;
 use crate::routes::CompiledProxyRoute;
 use crate::spool::{Spool, SpoolSpace};
-use crate::waf::{BODY_BYTES_MAX, Exceptions, Excerpt, RuleSetFinding, Rules};
+use crate::waf::{BODY_BYTES_MAX, BodyExcerpt, RuleSetFinding, WafExemptions, WafRuleSet};
 
 /// Longest form with its files on a route that blocks, in bytes. It waits on the disk for its verdict.
 const UPLOAD_BYTES_MAX: usize = 1 << 30;
@@ -57,7 +57,7 @@ const UNAVAILABLE: ProblemClass = ProblemClass { status: 503, code: "waf_unavail
 /// The firewall of a node.
 #[derive(Clone)]
 pub(crate) struct Firewall {
-    rules: Option<Arc<Rules>>,
+    rules: Option<Arc<WafRuleSet>>,
     /// One inspection for each processor.
     threads: Arc<Semaphore>,
     backlog: Arc<Semaphore>,
@@ -71,7 +71,7 @@ pub(crate) struct Firewall {
 
 /// The head of a request as the client sent it, with the rules that apply.
 struct PendingInspection {
-    rules: Arc<Rules>,
+    rules: Arc<WafRuleSet>,
     rule: WafRule,
     upstream: String,
     at: Time,
@@ -86,7 +86,7 @@ struct PendingInspection {
 /// A body that passes unchanged. Its excerpt is sent on when it is complete, and dropped when it is too long.
 struct InspectedBody {
     body: Body,
-    copy: Option<(Excerpt, oneshot::Sender<Excerpt>)>,
+    copy: Option<(BodyExcerpt, oneshot::Sender<BodyExcerpt>)>,
 }
 
 /// A request that counts as an attack.
@@ -103,13 +103,13 @@ pub(crate) struct WafFinding {
 }
 
 /// Loads the rules of the settings, if they name any.
-pub(crate) fn load_rules(folder: &Path) -> Result<Option<Arc<Rules>>, SettingError> {
-    let rules = (!folder.as_os_str().is_empty()).then(|| Rules::load(folder).map(Arc::new));
+pub(crate) fn load_rules(folder: &Path) -> Result<Option<Arc<WafRuleSet>>, SettingError> {
+    let rules = (!folder.as_os_str().is_empty()).then(|| WafRuleSet::load(folder).map(Arc::new));
     rules.transpose().map_err(|error| GATEWAY.refuse(format_args!("waf_rules: {error}")))
 }
 
 impl Firewall {
-    pub(crate) fn new(rules: Option<Arc<Rules>>, node: &Mount<'_>) -> Self {
+    pub(crate) fn new(rules: Option<Arc<WafRuleSet>>, node: &Mount<'_>) -> Self {
         let counter = |name: &str, help: &str, labels: &[&str]| {
             let counter = IntCounterVec::new(Opts::new(name, help), labels).expect("sound names");
             node.gateway.metrics.add(counter.clone());
@@ -210,7 +210,7 @@ impl Firewall {
     }
 
     /// Inspects a forwarded request once its body has passed. Without an excerpt it inspects the head alone.
-    async fn detect(self, inspection: PendingInspection, excerpt: oneshot::Receiver<Excerpt>) {
+    async fn detect(self, inspection: PendingInspection, excerpt: oneshot::Receiver<BodyExcerpt>) {
         let excerpt = excerpt.await.ok();
         let places = 1 + excerpt.as_ref().map_or(0, |it| it.bytes().len()) / PLACE_BYTES;
         let places = u32::try_from(places).expect("an excerpt has a limit");
@@ -227,7 +227,7 @@ impl Firewall {
         &self,
         client: IpAddr,
         body: Body,
-        excerpt: &mut Excerpt,
+        excerpt: &mut BodyExcerpt,
         pause_max: Duration,
     ) -> Result<Body, Problem> {
         let broken = || BODY_INCOMPLETE.because("The body has stalled or broken off.");
@@ -259,7 +259,7 @@ impl Firewall {
     async fn is_attack(
         &self,
         it: PendingInspection,
-        excerpt: Option<Excerpt>,
+        excerpt: Option<BodyExcerpt>,
         thread: OwnedSemaphorePermit,
     ) -> bool {
         let inspecting = spawn_blocking(move || {
@@ -291,17 +291,17 @@ impl Firewall {
 }
 
 impl PendingInspection {
-    fn run(&self, excerpt: Option<&Excerpt>) -> RuleSetFinding {
-        let request = crate::waf::Request {
+    fn run(&self, excerpt: Option<&BodyExcerpt>) -> RuleSetFinding {
+        let request = crate::waf::WafRequest {
             client: self.client,
             method: self.method.as_str(),
             target: self.uri.path_and_query().map_or("/", |it| it.as_str()),
             version: &format!("{:?}", self.version),
             headers: &self.headers,
-            body: excerpt.map(Excerpt::bytes),
+            body: excerpt.map(BodyExcerpt::bytes),
         };
         let WafRule { free_text, rules_off, .. } = &self.rule;
-        self.rules.inspect(&request, &Exceptions { free_text, rules_off })
+        self.rules.inspect(&request, &WafExemptions { free_text, rules_off })
     }
 }
 
@@ -338,7 +338,7 @@ impl HttpBody for InspectedBody {
 }
 
 /// Begins the excerpt of a body, if its type is inspected. One that should be and cannot be is an error.
-fn excerpt_for(headers: &HeaderMap) -> Result<Option<Excerpt>, Problem> {
+fn excerpt_for(headers: &HeaderMap) -> Result<Option<BodyExcerpt>, Problem> {
     let mut types = headers.get_all(CONTENT_TYPE).iter();
     let first = types.next().and_then(|it| it.to_str().ok());
     if !crate::waf::inspects_body(first) && types.next().is_none() {
@@ -347,5 +347,5 @@ fn excerpt_for(headers: &HeaderMap) -> Result<Option<Excerpt>, Problem> {
     if headers.contains_key(CONTENT_ENCODING) {
         return Err(UNSUPPORTED_MEDIA_TYPE.because("This route takes no compressed body."));
     }
-    Ok(Some(Excerpt::new(first.unwrap_or_default())))
+    Ok(Some(BodyExcerpt::new(first.unwrap_or_default())))
 }

@@ -25,21 +25,21 @@ use gateway::problem::{
 };
 use hyper::body::Body as _;
 use hyper::upgrade::OnUpgrade;
-use jwt::Issuers;
+use jwt::IssuerKeyCache;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Error, from_slice, from_str};
 use tasks::Shared;
 use tokio::time::{Instant, timeout};
 
-use crate::access::{Revocation, admit};
+use crate::access::{RevocationSignal, admit};
 use crate::backend::{
     ForwardFailure, ProxyRequestBody, UpstreamBackend, UpstreamContext, read_whole, seconds,
 };
 use crate::balancer::NoServer;
-use crate::compression::Negotiation;
+use crate::compression::CompressionPreferences;
 use crate::edge_cache::{EdgeCache, site, streaming};
 use crate::firewall::Firewall;
-use crate::http_cache::{Body, Origin, OriginError};
+use crate::http_cache::{CacheBody, CacheOrigin, OriginError};
 use crate::mirror::mirror;
 use crate::routes::{CompiledProxyRoute, NoRoute, ProxyRoutingTable, ReleaseChoice, host_name};
 use crate::tunnel::{self, upgraded};
@@ -69,7 +69,7 @@ const LOOP: ProblemClass = ProblemClass { status: 508, code: "upstream_loop" };
 pub(crate) struct ReverseProxy {
     pub(crate) node: Arc<UpstreamContext>,
     cache: Arc<EdgeCache>,
-    issuers: Issuers,
+    issuers: IssuerKeyCache,
     pub(crate) firewall: Firewall,
     /// The upstreams from the settings.
     fixed: Vec<Arc<UpstreamBackend>>,
@@ -82,7 +82,7 @@ impl ReverseProxy {
     pub(crate) fn new(
         node: Arc<UpstreamContext>,
         cache: Arc<EdgeCache>,
-        issuers: Issuers,
+        issuers: IssuerKeyCache,
         firewall: Firewall,
         fixed: Vec<SetUpstream>,
     ) -> Self {
@@ -146,12 +146,12 @@ impl ReverseProxy {
         &self,
         route: &Arc<CompiledProxyRoute>,
         request: &mut AdapterRequest,
-        body: Body,
+        body: CacheBody,
         choice: ReleaseChoice,
-    ) -> Result<Response<Body>, ForwardFailure> {
+    ) -> Result<Response<CacheBody>, ForwardFailure> {
         let failure = Arc::new(Shared::new(None));
         let (noted, route) = (Arc::clone(&failure), Arc::clone(route));
-        let origin: Origin = Arc::new(move |request| {
+        let origin: CacheOrigin = Arc::new(move |request| {
             let noted = Arc::clone(&noted);
             let note = move |it: ForwardFailure| {
                 let is_late = matches!(it, ForwardFailure::Server { is_timeout: true, .. });
@@ -237,7 +237,8 @@ async fn serve(
     if let Some(response) = redirects::own_response(&route.rule, &mut request.head) {
         return Ok(response);
     }
-    let negotiation = route.rule.is_compressed.then(|| Negotiation::begin(&mut request.head));
+    let negotiation =
+        route.rule.is_compressed.then(|| CompressionPreferences::begin(&mut request.head));
     if !route.rule.request_fields.is_empty() || !route.rule.response_fields.is_empty() {
         let pause_max = seconds(route.backend.upstream.timeout_seconds);
         body = Box::pin(rewrite_request(&route.rule, request, body, pause_max)).await?;
@@ -277,9 +278,9 @@ async fn fetch(
     proxy: &ReverseProxy,
     route: &Arc<CompiledProxyRoute>,
     request: &mut AdapterRequest,
-    mut body: Body,
-    revocation: &mut Revocation,
-) -> Result<Response<Body>, Problem> {
+    mut body: CacheBody,
+    revocation: &mut RevocationSignal,
+) -> Result<Response<CacheBody>, Problem> {
     let (head, trace) = (&request.head, request.arrival.trace);
     let (choice, is_safe) = (route.backend.choose(&head.headers), head.method.is_safe());
     if choice.is_mirrored && !tunnel::is_websocket(&head.headers) {
@@ -314,10 +315,10 @@ async fn fetch(
 /// Joins the client with the server that has switched protocols.
 fn open_tunnel(
     proxy: &ReverseProxy,
-    mut response: Response<Body>,
+    mut response: Response<CacheBody>,
     (client, connection): (OnUpgrade, Arc<Connection>),
     idle_max: Duration,
-    mut revocation: Revocation,
+    mut revocation: RevocationSignal,
 ) -> Response<AxumBody> {
     let server = hyper::upgrade::on(&mut response);
     let (mut head, counted) = response.into_parts();
@@ -359,9 +360,9 @@ fn check(request: &AdapterRequest) -> Result<(), Problem> {
 async fn send(
     route: &CompiledProxyRoute,
     head: &mut Parts,
-    body: Body,
+    body: CacheBody,
     choice: ReleaseChoice,
-) -> Result<Response<Body>, ForwardFailure> {
+) -> Result<Response<CacheBody>, ForwardFailure> {
     route.rewrite(&mut head.uri);
     let (backend, upload) = (&route.backend, ProxyRequestBody::new(body));
     let release = &backend.upstream.release;
@@ -475,8 +476,8 @@ async fn read_steadily(body: AxumBody, pause_max: Duration) -> Result<Vec<u8>, P
 /// Applies the rules for responses to one that is JSON.
 async fn rewrite_response(
     route: &ProxyRoute,
-    response: Response<Body>,
-) -> Result<Response<Body>, String> {
+    response: Response<CacheBody>,
+) -> Result<Response<CacheBody>, String> {
     if !is_json(response.headers()) {
         return Ok(response);
     }

@@ -12,7 +12,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Version};
 use cluster::request::Trace;
 use edge::upstreams::api::{HeaderRule, IDENTITY_HEADERS};
 use gateway::middleware::{REQUEST_ID, propagate};
-use gateway::peer::Peer;
+use gateway::peer::ForwardedClient;
 
 use crate::access::{ProxyClientIdentity, SECRET_PREFIX};
 use crate::http_cache::rules::headers::{combined, members, remove_of_connection};
@@ -83,7 +83,7 @@ pub(crate) fn strip(headers: &mut HeaderMap) {
 pub(crate) fn prepare(
     head: &mut Parts,
     route: &CompiledProxyRoute,
-    peer: &Peer,
+    peer: &ForwardedClient,
     trace: Trace,
     identity: ProxyClientIdentity,
 ) {
@@ -155,7 +155,7 @@ pub(crate) fn is_encoded(headers: &HeaderMap) -> bool {
 }
 
 /// The address of the client and the id of the request. They share one buffer.
-fn address_and_id(peer: &Peer, trace: Trace) -> [HeaderValue; 2] {
+fn address_and_id(peer: &ForwardedClient, trace: Trace) -> [HeaderValue; 2] {
     let mut text = String::with_capacity(ADDRESS_AND_ID_BYTES_MAX);
     write!(text, "{}", peer.address).expect("a string grows");
     let address_bytes = text.len();

@@ -11,7 +11,7 @@ use hyper::body::{Body as HttpBody, Bytes, Frame, SizeHint};
 
 use crate::backend::{ProxyRequestBody, UpstreamBackend};
 use crate::balancer::BalancingStrategy;
-use crate::http_cache::{Body, BodyError};
+use crate::http_cache::{BodyError, CacheBody};
 use crate::routes::CompiledProxyRoute;
 
 /// Longest body that is mirrored, in bytes: it is held in memory.
@@ -19,7 +19,7 @@ const BYTES_MAX: u64 = 64 * 1024;
 
 /// A body that fills the copy of its request.
 struct MirrorTee {
-    body: Body,
+    body: CacheBody,
     length: u64,
     copy: Option<MirroredBody>,
 }
@@ -35,9 +35,9 @@ struct MirroredBody {
 pub(crate) fn mirror(
     route: &CompiledProxyRoute,
     original: &Parts,
-    body: Body,
+    body: CacheBody,
     selection: BalancingStrategy,
-) -> Body {
+) -> CacheBody {
     let Some(length) = body.size_hint().exact().filter(|it| *it <= BYTES_MAX) else { return body };
     // Without the extensions: nothing that the mirror says may reach the client.
     let mut head = Request::new(()).into_parts().0;

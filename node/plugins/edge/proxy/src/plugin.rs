@@ -13,7 +13,7 @@ use entity::Refusal;
 use gateway::Plugin;
 use gateway::certificates::HttpsHosts;
 use gateway::part::{Mount, OpenError, Part};
-use jwt::Issuers;
+use jwt::IssuerKeyCache;
 use outbound::Egress;
 use rustls::ClientConfig;
 use rustls::pki_types::CertificateDer;
@@ -36,7 +36,7 @@ pub fn plugin() -> Plugin {
         .command(
             "upstreams",
             "Shows upstreams, and puts applications behind the reverse proxy.",
-            crate::cli::Upstreams::run,
+            crate::cli::UpstreamsArgs::run,
         )
 }
 
@@ -49,7 +49,7 @@ pub struct Proxy {
     upstreams: Vec<SetUpstream>,
     settings: GatewaySection,
     tls: ClientConfig,
-    rules: Option<Arc<crate::waf::Rules>>,
+    rules: Option<Arc<crate::waf::WafRuleSet>>,
     server: Option<SharedCacheServer>,
 }
 
@@ -70,7 +70,7 @@ impl Part for Proxy {
         let egress = Egress { context: client.router().peers().context().clone(), tls: self.tls };
         let common = UpstreamContext::new(client.clone(), &node.gateway.metrics, &egress);
         let (issuers, firewall) =
-            (Issuers::new(egress.client(None)), Firewall::new(self.rules, node));
+            (IssuerKeyCache::new(egress.client(None)), Firewall::new(self.rules, node));
         node.provide(common.functions.clone());
         node.provide(egress);
         let proxy =

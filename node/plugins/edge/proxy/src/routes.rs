@@ -6,16 +6,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{HeaderMap, Method, Uri};
-use cluster::request::Answer;
+use cluster::request::ShardResponse;
 use cluster::stream::StreamId;
 use edge::upstreams::api::{
-    AbortCanary, AbortReason, Balancing, Catalog, CatalogId, ClientKey, HeaderMatch,
-    IDENTITY_HEADERS, ListUpstreams, ProxyRoute, UpstreamChanges, UpstreamList,
+    AbortCanary, AbortReason, Balancing, ClientKey, HeaderMatch, IDENTITY_HEADERS, ListUpstreams,
+    ProxyRoute, UpstreamCatalog, UpstreamCatalogId, UpstreamChanges, UpstreamList,
 };
-use entity::operation::Request;
-use entity::registry::Outcome;
-use entity::{Address, Caller, Command, Data, Query, Release, Stream};
-use gateway::changes::{Loaded, on_change};
+use entity::operation::StepRequest;
+use entity::registry::EncodedOutcome;
+use entity::{Caller, Command, Data, EntityAddress, Query, Release, Stream};
+use gateway::changes::{StateLoadOutcome, on_change};
 use percent_encoding::percent_decode_str;
 use runtime::client::{Client, address};
 
@@ -221,12 +221,17 @@ impl UpstreamBackend {
             };
         let abort =
             AbortCanary { name: self.upstream.name.clone(), revision: self.revision, reason };
-        let request =
-            Request { to: catalog(), tag: AbortCanary::TAG, body: abort.encoded(Release::NEWEST) };
+        let request = StepRequest {
+            to: catalog(),
+            tag: AbortCanary::TAG,
+            body: abort.encoded(Release::NEWEST),
+        };
         let client = self.node.client.clone();
         self.node.client.supervisor().spawn("proxy.canaries", async move {
-            let is_done =
-                matches!(client.command(Caller::Anyone, None, request).await, Answer::Outcome(_));
+            let is_done = matches!(
+                client.command(Caller::Anyone, None, request).await,
+                ShardResponse::Outcome(_)
+            );
             tracing::warn!(upstream = abort.name, ?reason, is_done, "rolling back a canary");
         });
     }
@@ -239,25 +244,29 @@ pub(crate) async fn follow(proxy: Arc<ReverseProxy>) {
     let client = &proxy.node.client;
     let stream = StreamId { entity: catalog(), stream: UpstreamChanges::TAG };
     let load = || async {
-        let Some(UpstreamList { upstreams }) = read(client).await else { return Loaded::Failed };
+        let Some(UpstreamList { upstreams }) = read(client).await else {
+            return StateLoadOutcome::Failed;
+        };
         let is_locked =
             upstreams.iter().flat_map(|it| &it.upstream.routes).any(ProxyRoute::is_locked);
         proxy.configure(upstreams);
-        if is_locked { Loaded::Locked } else { Loaded::Whole }
+        if is_locked { StateLoadOutcome::Locked } else { StateLoadOutcome::Whole }
     };
     on_change(client, stream, load).await;
 }
 
-pub(crate) fn catalog() -> Address {
-    address::<Catalog>(&CatalogId::ONLY)
+pub(crate) fn catalog() -> EntityAddress {
+    address::<UpstreamCatalog>(&UpstreamCatalogId::ONLY)
 }
 
 async fn read(client: &Client) -> Option<UpstreamList> {
     let body = ListUpstreams {}.encoded(Release::NEWEST);
-    let request = Request { to: catalog(), tag: ListUpstreams::TAG, body };
+    let request = StepRequest { to: catalog(), tag: ListUpstreams::TAG, body };
     let answer = client.ask(Caller::Anyone, vec![request]).await.pop();
     let list = match &answer {
-        Some(Answer::Outcome(Outcome::Reply(bytes))) => UpstreamList::decode(bytes).ok(),
+        Some(ShardResponse::Outcome(EncodedOutcome::Reply(bytes))) => {
+            UpstreamList::decode(bytes).ok()
+        }
         _ => None,
     };
     if list.is_none() {

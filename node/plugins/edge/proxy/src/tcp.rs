@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use edge::upstreams::api::UpstreamProtocol;
-use gateway::own_port::{Accepted, Port};
+use gateway::own_port::{AcceptedConnection, PortSpec};
 use gateway::part::{Mount, OpenError};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
@@ -23,7 +23,7 @@ pub(crate) fn listen(
     address: SocketAddr,
 ) -> Result<(), OpenError> {
     let (proxy, name) = (Arc::clone(proxy), Arc::<str>::from(name));
-    let port = Port { name: "proxy.tcp", address, plain_refusal: None };
+    let port = PortSpec { name: "proxy.tcp", address, plain_refusal: None };
     node.listen(port, move |accepted| serve(Arc::clone(&proxy), Arc::clone(&name), accepted))?;
     Ok(())
 }
@@ -34,7 +34,7 @@ pub(crate) async fn connect(url: &str) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-async fn serve(proxy: Arc<ReverseProxy>, name: Arc<str>, accepted: Accepted) {
+async fn serve(proxy: Arc<ReverseProxy>, name: Arc<str>, accepted: AcceptedConnection) {
     let (began, client) = (Instant::now(), accepted.from.ip());
     let backend = proxy.backend(&name).filter(|it| it.upstream.protocol == UpstreamProtocol::Tcp);
     let Some(backend) = backend else {

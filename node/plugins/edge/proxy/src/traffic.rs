@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use edge::upstreams::api::UpstreamError;
 use entity::{Method, Offset, Permission, Problem, Refusal};
-use gateway::action::{Action, Nothing};
+use gateway::action::{ActionSpec, EmptyBody};
 use gateway::metrics::{Metrics, add};
 use gateway::part::Mount;
 use prometheus::core::Collector;
@@ -143,7 +143,7 @@ impl TrafficMetrics {
 
 /// Adds the state of servers as a route, as figures and as metrics.
 pub(crate) fn show_servers(node: &mut Mount<'_>, proxy: &Arc<ReverseProxy>) {
-    let action = Action {
+    let action = ActionSpec {
         name: "ReadUpstreamHealth",
         method: Method::Get,
         path: "/v2/operator/upstreams/{name}/health",
@@ -151,7 +151,7 @@ pub(crate) fn show_servers(node: &mut Mount<'_>, proxy: &Arc<ReverseProxy>) {
         problems: &[UpstreamError::Unknown.problem().class],
     };
     node.permit(Permission::of("upstreams").read_only(), &[action.name]);
-    node.action(&action, proxy, |proxy, name, Nothing {}| ready(health(&proxy, &name)));
+    node.action(&action, proxy, |proxy, name, EmptyBody {}| ready(health(&proxy, &name)));
     let (shown, proxy) = (Arc::clone(proxy), Arc::clone(proxy));
     node.figures("gateway", "The upstreams of the node that says so.", move || figures(&shown));
     node.gateway.metrics.add_source(move || metrics(&proxy));

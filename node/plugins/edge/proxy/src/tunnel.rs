@@ -9,7 +9,7 @@ use axum::http::header::{CONNECTION, UPGRADE};
 use axum::http::{HeaderMap, HeaderValue};
 use futures::future::try_join;
 use gateway::connections::Connection;
-use gateway::own_port::Stream;
+use gateway::own_port::ConnectionIo;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
@@ -30,14 +30,14 @@ pub(crate) fn announce(headers: &mut HeaderMap) {
 }
 
 /// The connection behind an upgrade.
-pub(crate) async fn upgraded(side: OnUpgrade) -> hyper::Result<impl Stream> {
+pub(crate) async fn upgraded(side: OnUpgrade) -> hyper::Result<impl ConnectionIo> {
     side.await.map(TokioIo::new)
 }
 
 /// Joins both sides until both end, one breaks, the node stops, or a whole period is silent.
 pub(crate) async fn join(
-    client: impl Stream,
-    server: impl Stream,
+    client: impl ConnectionIo,
+    server: impl ConnectionIo,
     idle_max: Duration,
     connection: &Connection,
 ) {

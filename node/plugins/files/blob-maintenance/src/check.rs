@@ -8,13 +8,13 @@ use std::pin::pin;
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use base::jobs::api::{Enqueue, JobId, NewJob, Priority, QueueId, Unique};
+use base::jobs::api::{DeduplicationKey, Enqueue, JobId, NewJob, Priority, QueueId};
 use blobs::client::ObjectClient;
 use blobs::reader;
 use blobs::store::{BlobName, FoundBlob};
 use files::objects::api::{
-    AreKnown, BlobId, BlobKind, BlobStoreId, CheckReport, DAMAGED_MAX, DamagedBlob, KnownBlob,
-    NoteCheck, NoteSpace, ReadKinds, StorageId, StoreSpace, StoredBlob,
+    AreKnown, BlobId, BlobKind, BlobReferenceState, BlobStoreId, CheckReport, DAMAGED_MAX,
+    DamagedBlob, NoteCheck, NoteSpace, ReadKinds, StorageId, StoreSpace, StoredBlob,
 };
 use futures::TryStreamExt;
 use gateway::job_runner::{Failure, Worker, run_bulk};
@@ -59,7 +59,7 @@ pub(crate) async fn ask_for_checks(objects: ObjectClient) {
 
 async fn ask_for(queue: &'static str, objects: &ObjectClient) {
     let job = NewJob::of_text(JobId(objects.id()), String::new());
-    let unique = Unique { key: queue.to_owned(), seconds: CHECKED_EVERY_SECONDS };
+    let unique = DeduplicationKey { key: queue.to_owned(), seconds: CHECKED_EVERY_SECONDS };
     let job = NewJob { unique: Some(unique), priority: Priority::Low, ..job };
     let partition = job.partition(&QueueId::system(queue));
     let enqueue = Enqueue { jobs: vec![job] };
@@ -130,8 +130,8 @@ impl BlobCheck<'_> {
                 BlobKind::File => &mut space.file_bytes,
             } += found.bytes;
             match known {
-                KnownBlob::Unknown if found.age > YOUNG => removed.push(found.name),
-                KnownBlob::Referenced(stored) if is_due(found.name, *round, one_of) => {
+                BlobReferenceState::Unknown if found.age > YOUNG => removed.push(found.name),
+                BlobReferenceState::Referenced(stored) if is_due(found.name, *round, one_of) => {
                     report.compared += 1;
                     if !is_whole(objects, found.name, stored).await {
                         report.damaged += 1;
@@ -141,7 +141,9 @@ impl BlobCheck<'_> {
                         }
                     }
                 }
-                KnownBlob::Unknown | KnownBlob::Unreferenced | KnownBlob::Referenced(_) => {}
+                BlobReferenceState::Unknown
+                | BlobReferenceState::Unreferenced
+                | BlobReferenceState::Referenced(_) => {}
             }
         }
         report.removed += removed.len() as u64;

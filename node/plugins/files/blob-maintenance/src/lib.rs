@@ -6,4 +6,4 @@ mod plugin;
 mod stores;
 mod tiering;
 
-pub use plugin::{Storage, plugin};
+pub use plugin::{BlobStorePart, plugin};

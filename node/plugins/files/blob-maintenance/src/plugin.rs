@@ -9,33 +9,33 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::jobs::api::QueueId;
-use blob_store::replication::{BlobReplicasConfig, Replicas};
+use blob_store::replication::{BlobReplicasConfig, ReplicatedBlobStore};
 use blobs::client::{STORE_FAILED, note_reads};
 use blobs::settings::SECTION;
 use blobs::store::BlobName;
 use blobs::switch::{StoreSide, StoreSwitch};
-use blobs::{BlobReadiness, BlobSource, BlobStore, ObjectClient, Settings};
+use blobs::{BlobReadiness, BlobSettings, BlobSource, BlobStore, ObjectClient};
 use boot::world;
-use client::operate::blobs::Blobs;
+use client::operate::blobs::BlobsArgs;
 use cluster::meta::api::{BlobStores, MoveError, SetBlobStores};
 use config::{Config, Section, SettingError};
 use entity::{Data, Method, Permission, Problem, ProblemClass, Refusal, Release, Time, data};
 use files::objects::api::{
-    AreKnown, BlobId, COLLECT_QUEUE, CollectJob, GRACE, KnownBlob, ListGarbage, RemovedBlobs,
-    StorageId,
+    AreKnown, BlobId, BlobReferenceState, COLLECT_QUEUE, CollectJob, GRACE, ListGarbage,
+    RemovedBlobs, StorageId,
 };
 use futures::TryStreamExt;
 use gateway::Plugin;
-use gateway::action::{Action, Nothing, change_meta};
+use gateway::action::{ActionSpec, EmptyBody, change_meta};
 use gateway::job_runner::{Failure, Job, Worker};
 use gateway::metrics::{add as register, as_float};
 use gateway::part::{Mount, OpenError, Part};
-use gateway::plugin::DevCluster;
+use gateway::plugin::DevClusterSetup;
 use gateway::problem::NOT_READY;
 use prometheus::{Gauge, Registry};
 use runtime::disk::BLOB_COPIES_FOLDER;
 use runtime::report::{BlobCopies, BlobReport};
-use tasks::{Offload, Priority};
+use tasks::{BlockingPool, ThreadPriority};
 use tokio::time::{Instant, sleep};
 
 use crate::check::{self, ask_for_checks};
@@ -48,13 +48,13 @@ pub fn plugin() -> Plugin {
     Plugin::new("blob-maintenance")
         .services(files::services())
         .dev(keep_shared_folder)
-        .part::<Storage>()
-        .command("blobs", about, Blobs::run)
+        .part::<BlobStorePart>()
+        .command("blobs", about, BlobsArgs::run)
 }
 
 /// Older development clusters have their blobs in a shared folder.
-fn keep_shared_folder(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
-    if cluster.data.join("blobs").exists() && !Settings::read(cluster.config)?.place.is_set() {
+fn keep_shared_folder(cluster: &mut DevClusterSetup<'_>) -> Result<(), SettingError> {
+    if cluster.data.join("blobs").exists() && !BlobSettings::read(cluster.config)?.place.is_set() {
         let place = toml::Value::String(cluster.data.join("blobs").display().to_string());
         for variables in &mut cluster.variables {
             variables.push(["ROOST_BLOBS".to_owned(), format!("{{place = {place}}}")]);
@@ -68,13 +68,13 @@ const DISK_THREADS_MAX: usize = 16;
 
 /// The blob store. It provides the [`ObjectClient`], the [`BlobSource`] for backups, and the [`BlobReadiness`].
 #[derive(Debug)]
-pub struct Storage(Settings);
+pub struct BlobStorePart(BlobSettings);
 
-impl Part for Storage {
+impl Part for BlobStorePart {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        Settings::read(config).map(Self)
+        BlobSettings::read(config).map(Self)
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
@@ -82,11 +82,11 @@ impl Part for Storage {
         let (place, cold) = self.0.open(&folder)?;
         let peers = client.router().peers();
         let failed = |error| OpenError::Io(folder.display().to_string(), error);
-        let replicas = Replicas::open(BlobReplicasConfig {
+        let replicas = ReplicatedBlobStore::open(BlobReplicasConfig {
             folder: folder.join(format!("{BLOB_COPIES_FOLDER}{}", peers.me().0)),
             cluster: Box::new(client.clone()),
             context: peers.context().clone(),
-            offload: Offload::pool("blobs", DISK_THREADS_MAX, Priority::Interactive),
+            offload: BlockingPool::pool("blobs", DISK_THREADS_MAX, ThreadPriority::Interactive),
             repair_bytes_per_second: self.0.repair_bytes_per_second,
         });
         let replicas = replicas.map_err(failed)?;
@@ -116,7 +116,7 @@ fn source(objects: ObjectClient) -> BlobSource {
             let (objects, asked) = (objects.clone(), AreKnown { blobs: vec![BlobId(name.blob)] });
             Box::pin(async move {
                 let known = objects.ask(StorageId(UserId(name.owner)), &asked).await?;
-                Ok(matches!(known.blobs[..], [KnownBlob::Referenced(_)]))
+                Ok(matches!(known.blobs[..], [BlobReferenceState::Referenced(_)]))
             })
         }),
     }
@@ -153,9 +153,9 @@ const PATH: &str = "/v2/operator/blob-store/location";
 const MOVE_REFUSED: ProblemClass = ProblemClass { status: 409, code: "blob_move_refused" };
 
 /// A metric: its name, its help, and its value.
-type Metric = (&'static str, &'static str, fn(&BlobCopies) -> u64);
+type BlobMetric = (&'static str, &'static str, fn(&BlobCopies) -> u64);
 
-const METRICS: [Metric; 4] = [
+const METRICS: [BlobMetric; 4] = [
     ("roost_blob_copies", "Copies of blobs on this node.", |it| it.count),
     ("roost_blob_bytes", "Size of the copies of blobs on this node.", |it| it.bytes),
     (
@@ -209,18 +209,18 @@ struct NodeBlobs {
 
 fn add(node: &mut Mount<'_>, stores: &Arc<NodeBlobStores>) {
     let summary = "Shows where blobs are kept, the copies on each node, and what has too few.";
-    let show = Action {
+    let show = ActionSpec {
         name: "ReadBlobLocation",
         method: Method::Get,
         path: PATH,
         summary,
         problems: &[],
     };
-    node.action(&show, stores, |stores, _, Nothing {}| async move { stores.view().await });
+    node.action(&show, stores, |stores, _, EmptyBody {}| async move { stores.view().await });
 
     let summary = "Begins to move all blobs between the disks of the nodes and `place`, while the cluster serves.";
     let problems = &[&[MOVE_REFUSED, STORE_FAILED], MoveError::PROBLEMS].concat();
-    let set = Action { name: "MoveBlobs", method: Method::Put, path: PATH, summary, problems };
+    let set = ActionSpec { name: "MoveBlobs", method: Method::Put, path: PATH, summary, problems };
     node.permit(Permission::of("cluster").read_only(), &[show.name]);
     node.permit(Permission::ALL.essential().naming(&["location"]), &[set.name]);
     node.action(&set, stores, |stores, _, MoveBlobs { location }| async move {
@@ -472,7 +472,7 @@ async fn remove_forgotten(
     objects.call(storage, &RemovedBlobs { blobs: blobs.clone() }).await?;
     let known = objects.ask(storage, &AreKnown { blobs: blobs.clone() }).await?;
     let mut known = known.blobs.into_iter();
-    blobs.retain(|_| known.next() == Some(KnownBlob::Unknown));
+    blobs.retain(|_| known.next() == Some(BlobReferenceState::Unknown));
     objects.store().remove(names(storage, &blobs)).await?;
     forget_reads(objects, storage, blobs).await?;
     *forgotten = None;

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
-use blob_store::replication::Replicas;
+use blob_store::replication::ReplicatedBlobStore;
 use blobs::cold::ColdAgreement;
 use blobs::switch::{StoreRoute, StoreSide, StoreSwitch};
-use blobs::{BlobName, BlobStore, ObjectClient, Settings};
+use blobs::{BlobName, BlobSettings, BlobStore, ObjectClient};
 use boot::assembly::die;
 use cluster::meta::api::{BlobStores, SetBlobStores};
 use entity::Id;
@@ -35,9 +35,9 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 pub(crate) struct NodeBlobStores {
     pub(crate) objects: ObjectClient,
-    pub(crate) replicas: Replicas,
+    pub(crate) replicas: ReplicatedBlobStore,
     pub(crate) switch: StoreSwitch,
-    pub(crate) settings: Settings,
+    pub(crate) settings: BlobSettings,
     pub(crate) known: Shared<KnownStoreChoice>,
 }
 
@@ -53,9 +53,9 @@ pub(crate) struct KnownStoreChoice {
 impl NodeBlobStores {
     pub(crate) fn new(
         objects: ObjectClient,
-        replicas: Replicas,
+        replicas: ReplicatedBlobStore,
         switch: StoreSwitch,
-        settings: Settings,
+        settings: BlobSettings,
     ) -> Self {
         Self { objects, replicas, switch, settings, known: Shared::default() }
     }

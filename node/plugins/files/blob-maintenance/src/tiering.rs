@@ -8,7 +8,9 @@ use base::jobs::api::QueueId;
 use blobs::client::ObjectClient;
 use blobs::cold::ColdAgreement;
 use blobs::store::FoundBlob;
-use files::objects::api::{AreKnown, BlobId, FindReads, ForgetReads, KnownBlob, StorageId};
+use files::objects::api::{
+    AreKnown, BlobId, BlobReferenceState, FindReads, ForgetReads, StorageId,
+};
 use futures::TryStreamExt;
 use gateway::job_runner::{Failure, Worker};
 
@@ -62,7 +64,7 @@ async fn tier_page(
     let mut moved = Vec::new();
     for ((blob, known), read_at) in page.iter().zip(known).zip(found.read_at) {
         // Unreferenced blobs are about to be removed.
-        let is_referenced = matches!(known, KnownBlob::Referenced(_));
+        let is_referenced = matches!(known, BlobReferenceState::Referenced(_));
         if is_referenced && read_at.is_none_or(|it| now.since(it) >= after) {
             objects.store().cool(blob.name).await?;
             moved.push(BlobId(blob.name.blob));

@@ -22,10 +22,11 @@ const PARTS_AHEAD: usize = 2;
 pub struct BlobSource {
     pub store: BlobStore,
     /// Checks whether a row still refers to a blob.
-    pub is_referenced: Arc<IsReferenced>,
+    pub is_referenced: Arc<BlobReferenceCheck>,
 }
 
-type IsReferenced = dyn Fn(BlobName) -> BoxFuture<'static, Result<bool, Problem>> + Send + Sync;
+type BlobReferenceCheck =
+    dyn Fn(BlobName) -> BoxFuture<'static, Result<bool, Problem>> + Send + Sync;
 
 impl BlobStore {
     /// How many bytes a blob takes, here or in cold storage.

@@ -13,6 +13,6 @@ pub mod store;
 
 pub use copy::BlobSource;
 #[cfg(feature = "s3")]
-pub use s3::{Signer, s3_client};
-pub use settings::{S3Options, Settings};
+pub use s3::{SigV4Signer, s3_client};
+pub use settings::{BlobSettings, S3Options};
 pub use store::{BlobName, BlobReadiness, BlobStore, ByteStream};

@@ -69,9 +69,9 @@ impl ResumableRead {
     }
 }
 
-type Rest = Option<(File, Range<u64>)>;
+type RemainingFileRange = Option<(File, Range<u64>)>;
 
-async fn piece(rest: Rest) -> io::Result<Option<(Bytes, Rest)>> {
+async fn piece(rest: RemainingFileRange) -> io::Result<Option<(Bytes, RemainingFileRange)>> {
     let Some((mut file, range)) = rest.filter(|(_, range)| !range.is_empty()) else {
         return Ok(None);
     };

@@ -18,7 +18,7 @@ use object_store::{Certificate, ClientOptions};
 use rustls::crypto::ring::default_provider;
 use webpki_root_certs::TLS_SERVER_ROOT_CERTS;
 
-use crate::settings::{BlobStoreLocation, Checksum, Encryption, S3Options};
+use crate::settings::{BlobStoreLocation, S3ChecksumMode, S3EncryptionMode, S3Options};
 use crate::store::BlobStore;
 
 impl BlobStoreLocation {
@@ -36,11 +36,14 @@ impl BlobStoreLocation {
     }
 
     /// A signer with the region and the credentials of this place.
-    pub fn signer(&self) -> Result<Signer, String> {
+    pub fn signer(&self) -> Result<SigV4Signer, String> {
         // The library finds and renews credentials only for the client of a bucket.
         let builder = self.with_credentials(&AmazonS3Builder::from_env())?;
         let client = builder.with_bucket_name("unused").build().map_err(|it| with_cause(&it))?;
-        Ok(Signer { credentials: Arc::clone(client.credentials()), region: self.region.clone() })
+        Ok(SigV4Signer {
+            credentials: Arc::clone(client.credentials()),
+            region: self.region.clone(),
+        })
     }
 
     fn with_credentials(&self, environment: &AmazonS3Builder) -> Result<AmazonS3Builder, String> {
@@ -64,12 +67,12 @@ impl BlobStoreLocation {
 }
 
 /// Signs requests to other services of Amazon with Signature Version 4.
-pub struct Signer {
+pub struct SigV4Signer {
     credentials: AwsCredentialProvider,
     region: String,
 }
 
-impl Signer {
+impl SigV4Signer {
     /// Adds the headers of the signature to a request whose body is in memory.
     pub async fn sign(&self, service: &str, request: &mut reqwest::Request) -> Result<(), String> {
         let credential = self.credentials.get_credential().await.map_err(|it| with_cause(&it))?;
@@ -97,17 +100,17 @@ impl S3Options {
         let keys = keys.map(|it| it.parse::<Key>().expect("the library has this option"));
         let [checksum, encryption, kms_key] = keys.map(|it| environment.get_config_value(&it));
         let checksum = match self.checksum {
-            Some(Checksum::Crc64Nvme) => Some("crc64nvme"),
-            Some(Checksum::None) => None,
-            Some(Checksum::Sha256) => Some("sha256"),
+            Some(S3ChecksumMode::Crc64Nvme) => Some("crc64nvme"),
+            Some(S3ChecksumMode::None) => None,
+            Some(S3ChecksumMode::Sha256) => Some("sha256"),
             // Object Lock demands one. Other services than Amazon's may refuse the header.
             None => checksum.as_deref().or(endpoint.is_empty().then_some("sha256")),
         };
         let encryption = match self.encryption {
-            Some(Encryption::Aes256) => Some("AES256"),
-            Some(Encryption::Kms) => Some("aws:kms"),
-            Some(Encryption::KmsTwice) => Some("aws:kms:dsse"),
-            Some(Encryption::None) => None,
+            Some(S3EncryptionMode::Aes256) => Some("AES256"),
+            Some(S3EncryptionMode::Kms) => Some("aws:kms"),
+            Some(S3EncryptionMode::KmsTwice) => Some("aws:kms:dsse"),
+            Some(S3EncryptionMode::None) => None,
             None => encryption.as_deref(),
         };
         let is_kms = encryption.is_some_and(|it| it.starts_with("aws:kms"));
@@ -294,8 +297,12 @@ mod tests {
             ["checksum-sha256: ", "encryption: aws:kms", "key-id: inherited", "encryption: aes256"];
         let cases = [
             (None, None, [false, true, true, false]),
-            (Some(Checksum::Sha256), Some(Encryption::Aes256), [true, false, false, true]),
-            (Some(Checksum::None), Some(Encryption::None), [false; 4]),
+            (
+                Some(S3ChecksumMode::Sha256),
+                Some(S3EncryptionMode::Aes256),
+                [true, false, false, true],
+            ),
+            (Some(S3ChecksumMode::None), Some(S3EncryptionMode::None), [false; 4]),
         ];
         for (checksum, encryption, expected) in cases {
             let options = S3Options { checksum, encryption, ..S3Options::default() };

@@ -28,7 +28,7 @@ const DAY: Duration = Duration::from_hours(24);
 
 /// The resolved section `[blobs]`.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Settings {
+pub struct BlobSettings {
     /// Where blobs are.
     pub place: BlobStoreLocation,
     /// Cold storage. Its settings begin with `cold_`.
@@ -59,22 +59,22 @@ pub struct BlobStoreLocation {
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq)]
 #[serde(default, deny_unknown_fields)]
 pub struct S3Options {
-    pub(crate) checksum: Option<Checksum>,
-    pub(crate) encryption: Option<Encryption>,
+    pub(crate) checksum: Option<S3ChecksumMode>,
+    pub(crate) encryption: Option<S3EncryptionMode>,
     pub(crate) kms_key_id: String,
     pub(crate) virtual_host: bool,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Checksum {
+pub(crate) enum S3ChecksumMode {
     Crc64Nvme,
     None,
     Sha256,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq)]
-pub(crate) enum Encryption {
+pub(crate) enum S3EncryptionMode {
     #[serde(rename = "AES256")]
     Aes256,
     #[serde(rename = "aws:kms")]
@@ -105,7 +105,7 @@ struct BlobsSection {
     repair_mib_per_second: Option<NonZero<u32>>,
 }
 
-impl Settings {
+impl BlobSettings {
     /// Reads the section.
     pub fn read(config: &Config) -> Result<Self, SettingError> {
         let it: BlobsSection = SECTION.read(config)?;
@@ -200,8 +200,9 @@ mod tests {
 
     #[test]
     fn settings_are_checked() {
-        let read =
-            |name: &str, value: &str| Settings::read(&Config::default().with("blobs", name, value));
+        let read = |name: &str, value: &str| {
+            BlobSettings::read(&Config::default().with("blobs", name, value))
+        };
         let place =
             |it: &str| BlobStoreLocation { place: it.to_owned(), ..BlobStoreLocation::default() };
         assert_eq!(read("place", "x").unwrap().place, place("x"));

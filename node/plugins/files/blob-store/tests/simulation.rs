@@ -9,9 +9,9 @@ use std::time::Duration;
 use std::{fs, io};
 
 use blob_store::replication::cluster::{BlobCluster, MembershipView};
-use blob_store::replication::{BlobReplicasConfig, Replicas};
+use blob_store::replication::{BlobReplicasConfig, ReplicatedBlobStore};
 use bytes::Bytes;
-use cluster::meta::api::Drain;
+use cluster::meta::api::NodeDrain;
 use cluster::meta::{ClusterMetadata, NodeRecord};
 use cluster::transport::NodeId;
 use entity::Time;
@@ -20,7 +20,7 @@ use futures::{StreamExt, TryStreamExt};
 use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt};
 use probe::{Mutant, ProbeConfig, assert_kills};
-use tasks::{ClockDrift, NodeContext, Offload, Shared};
+use tasks::{BlockingPool, ClockDrift, NodeContext, Shared};
 use testkit::by_day_or_night;
 use tokio::time::{sleep, timeout};
 
@@ -40,7 +40,7 @@ struct World {
 
 #[derive(Default)]
 struct State {
-    running: BTreeMap<u32, (Replicas, NodeContext)>,
+    running: BTreeMap<u32, (ReplicatedBlobStore, NodeContext)>,
     /// Each node's view of the cluster metadata.
     rosters: BTreeMap<u32, Arc<ClusterMetadata>>,
     full: BTreeSet<u32>,
@@ -132,10 +132,10 @@ impl World {
             folder: self.folder.join(node.to_string()),
             cluster: Box::new(Port(Arc::clone(self), node)),
             context: context.clone(),
-            offload: Offload::inline(),
+            offload: BlockingPool::inline(),
             repair_bytes_per_second: 1 << 20,
         };
-        let replicas = Replicas::open(setup).unwrap();
+        let replicas = ReplicatedBlobStore::open(setup).unwrap();
         context.spawn(replicas.clone().repair());
         self.state.with(|it| it.running.insert(node, (replicas, context)));
     }
@@ -162,7 +162,7 @@ impl World {
         timeout(300 * SECOND, ready).await.unwrap();
     }
 
-    fn store(&self, node: u32) -> Replicas {
+    fn store(&self, node: u32) -> ReplicatedBlobStore {
         self.state.with(|it| it.running[&node].0.clone())
     }
 
@@ -432,7 +432,7 @@ async fn a_node_that_is_down_is_not_waited_for_once_its_drain_is_complete() {
     for is_complete in [false, true] {
         world.state.with(|state| {
             let roster = Arc::make_mut(state.rosters.get_mut(&1).unwrap());
-            roster.drains.insert(NodeId(2), Drain { is_complete });
+            roster.drains.insert(NodeId(2), NodeDrain { is_complete });
         });
         let listed = world.store(1).list(None).map_ok(|it| it.location).try_collect().await;
         assert_eq!(listed.ok(), is_complete.then(|| vec![path(1)]));

@@ -11,16 +11,16 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
-use cluster::request::{Failure, Trace};
+use cluster::request::{ShardFailure, Trace};
 use entity::{Caller, Command, Id, Problem, ProblemClass, Query, RequestContext, Time};
 use files::objects::api::{
-    BlobId, Discard, INLINE_BYTES_MAX, LISTED_MAX, NewBody, NoteReads, ObjectPut, PutObject,
-    Storage, StorageId, StoredBlob,
+    AccountStorage, BlobId, Discard, INLINE_BYTES_MAX, LISTED_MAX, NewBody, NoteReads, ObjectPut,
+    PutObject, StorageId, StoredBlob,
 };
 use futures::stream::{self, BoxStream};
 use futures::{Stream, StreamExt, TryStreamExt};
 use runtime::client::Client;
-use runtime::disk::Disk;
+use runtime::disk::DiskMonitor;
 use tasks::Shared;
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncSeekExt, AsyncWriteExt};
@@ -133,7 +133,7 @@ impl ObjectClient {
     }
 
     /// Sends a command to the storage of an account.
-    pub async fn call<C: Command<Kind = Storage>>(
+    pub async fn call<C: Command<Kind = AccountStorage>>(
         &self,
         owner: StorageId,
         command: &C,
@@ -142,7 +142,7 @@ impl ObjectClient {
     }
 
     /// Queries the storage of an account.
-    pub async fn ask<Q: Query<Kind = Storage>>(
+    pub async fn ask<Q: Query<Kind = AccountStorage>>(
         &self,
         owner: StorageId,
         query: &Q,
@@ -151,7 +151,7 @@ impl ObjectClient {
     }
 
     /// Queries the storage of an account as the operator. The answer is at most a second old.
-    pub async fn ask_recent<Q: Query<Kind = Storage>>(
+    pub async fn ask_recent<Q: Query<Kind = AccountStorage>>(
         &self,
         owner: StorageId,
         query: Q,
@@ -241,7 +241,7 @@ impl ObjectClient {
     }
 
     /// Sends a command that takes a blob over. If it does not, the blob is removed.
-    pub async fn commit<C: Command<Kind = Storage>>(
+    pub async fn commit<C: Command<Kind = AccountStorage>>(
         &self,
         owner: StorageId,
         command: &C,
@@ -253,7 +253,7 @@ impl ObjectClient {
             Err(problem) => problem,
         };
         let Some(stored) = blob else { return Err(problem) };
-        if [Failure::Unknown.class(), Failure::Expired.class()].contains(&problem.class) {
+        if [ShardFailure::Unknown.class(), ShardFailure::Expired.class()].contains(&problem.class) {
             // The command may still take it over, so the storage decides.
             let blob = stored.blob.id;
             if let Err(error) = cx.try_call(&owner, &Discard { blob }).await {
@@ -280,7 +280,7 @@ fn inspected<'a>(
     begun: Vec<Bytes>,
     body: &'a mut (impl Stream<Item = io::Result<Bytes>> + Unpin + Send),
     inspect: &'a mut (dyn FnMut(&Bytes) + Send),
-) -> Pieces<'a> {
+) -> UploadStream<'a> {
     let rest = body.map(move |piece| -> Result<Bytes, Problem> {
         let piece = piece.map_err(|it| incomplete(&it))?;
         inspect(&piece);
@@ -293,7 +293,7 @@ pub(crate) fn failed(error: &io::Error) -> Problem {
     let mut causes = successors(Some(error as &dyn Error), |it| (*it).source());
     let is_full = |it: &io::Error| it.kind() == io::ErrorKind::StorageFull;
     if causes.any(|it| it.downcast_ref().is_some_and(is_full)) {
-        return Failure::StorageFull.problem();
+        return ShardFailure::StorageFull.problem();
     }
     STORE_FAILED.because(format!("The blob store does not work: {error}. Try again."))
 }
@@ -376,7 +376,7 @@ pub async fn note_reads(objects: ObjectClient) {
 }
 
 /// The content of an upload.
-type Pieces<'a> = BoxStream<'a, Result<Bytes, Problem>>;
+type UploadStream<'a> = BoxStream<'a, Result<Bytes, Problem>>;
 
 /// Memory limit for the buffers of all uploads of a node. A permit covers the buffers of one writer. An upload that
 /// finds none free is spooled to disk and stored from there, so none waits for another client.
@@ -399,9 +399,9 @@ impl UploadMemory {
     async fn admit<'a>(
         &self,
         id: Id,
-        mut body: Pieces<'a>,
-        disk: &Disk,
-    ) -> Result<(Pieces<'a>, Option<SemaphorePermit<'_>>), Problem> {
+        mut body: UploadStream<'a>,
+        disk: &DiskMonitor,
+    ) -> Result<(UploadStream<'a>, Option<SemaphorePermit<'_>>), Problem> {
         let (mut head, mut bytes) = (Vec::new(), 0);
         while bytes < SMALL_BYTES {
             let Some(piece) = body.try_next().await? else {
@@ -438,7 +438,7 @@ async fn create_unlinked(path: PathBuf) -> io::Result<File> {
     Ok(file)
 }
 
-async fn append(spool: &mut File, piece: &[u8], disk: &Disk) -> io::Result<()> {
+async fn append(spool: &mut File, piece: &[u8], disk: &DiskMonitor) -> io::Result<()> {
     if disk.is_full() {
         return Err(io::ErrorKind::StorageFull.into());
     }
@@ -489,7 +489,7 @@ mod tests {
 
     #[tokio::test]
     async fn stalled_uploads_delay_no_other() {
-        let (memory, disk) = (UploadMemory::new(73, std::env::temp_dir()), Disk::default());
+        let (memory, disk) = (UploadMemory::new(73, std::env::temp_dir()), DiskMonitor::default());
         let id = |number: u128| Id((u128::from(std::process::id()) << 8) + number);
         let content = Bytes::from(b"abc".repeat(SMALL_BYTES / 2));
         let body = || stream::iter([Ok::<_, Problem>(content.clone())]);

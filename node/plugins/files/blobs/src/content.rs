@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use files::objects::api::{
-    Blob, Content, FoundObject, LISTED_MAX, ListParts, PartList, StorageId, UploadId,
+    BlobRef, FoundObject, LISTED_MAX, ListParts, ObjectContent, PartList, StorageId, UploadId,
 };
 use futures::stream::{self, StreamExt, TryStreamExt};
 
@@ -17,20 +17,20 @@ impl ObjectClient {
     /// Reads a range of an object. It begins with the first poll.
     pub fn read(&self, owner: StorageId, found: &FoundObject, range: Range<u64>) -> ByteStream {
         match found.object.content {
-            Content::Inline(_) => {
+            ObjectContent::Inline(_) => {
                 let bytes = found.bytes.clone().map(Bytes::from);
                 let place = |it: u64| usize::try_from(it).expect("short content");
                 let read = bytes.ok_or_else(|| io::Error::from(io::ErrorKind::NotFound));
                 let wanted = read.map(|it| it.slice(place(range.start)..place(range.end)));
                 stream::once(std::future::ready(wanted)).boxed()
             }
-            Content::Blob(blob) => self.read_blob(owner, blob, range),
-            Content::Parts(upload) => self.read_parts(owner, upload, range),
+            ObjectContent::Blob(blob) => self.read_blob(owner, blob, range),
+            ObjectContent::Parts(upload) => self.read_parts(owner, upload, range),
         }
     }
 
     /// Reads a range of a blob. It begins with the first poll.
-    pub fn read_blob(&self, owner: StorageId, blob: Blob, range: Range<u64>) -> ByteStream {
+    pub fn read_blob(&self, owner: StorageId, blob: BlobRef, range: Range<u64>) -> ByteStream {
         self.note_read(owner, blob.id);
         reader::read(self.store.clone(), owner.0.0, blob, range)
     }
@@ -48,7 +48,7 @@ impl ObjectClient {
     }
 
     /// The blobs of an upload, in their order.
-    async fn parts(&self, owner: StorageId, upload: UploadId) -> io::Result<Vec<Blob>> {
+    async fn parts(&self, owner: StorageId, upload: UploadId) -> io::Result<Vec<BlobRef>> {
         let (mut blobs, mut after) = (Vec::new(), 0);
         loop {
             let list = ListParts { upload, after, limit: LISTED_MAX };
@@ -66,11 +66,11 @@ impl ObjectClient {
 /// The part of a blob that a range needs.
 #[derive(Debug, Eq, PartialEq)]
 struct BlobSlice {
-    blob: Blob,
+    blob: BlobRef,
     range: Range<u64>,
 }
 
-fn slices(blobs: Vec<Blob>, range: &Range<u64>) -> Vec<BlobSlice> {
+fn slices(blobs: Vec<BlobRef>, range: &Range<u64>) -> Vec<BlobSlice> {
     let (mut slices, mut at) = (Vec::new(), 0);
     for blob in blobs {
         let (from, to) = (range.start.max(at), range.end.min(at + blob.size));
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn ranges_are_found_in_blobs() {
-        let blob = |id, size| Blob { id: BlobId(Id(id)), size, form: BlobForm::Plain };
+        let blob = |id, size| BlobRef { id: BlobId(Id(id)), size, form: BlobForm::Plain };
         let blobs = || vec![blob(1, 10), blob(2, 5), blob(3, 10)];
         let whole = |id, size| BlobSlice { blob: blob(id, size), range: 0..size };
         assert_eq!(slices(blobs(), &(0..25)), [whole(1, 10), whole(2, 5), whole(3, 10)]);

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use entity::{Id, Problem, Refusal};
 use files::media::api::{BUCKET, FileId, FileObject};
 use files::objects::api::{
-    Condition, DELETED_MAX, DeleteObjects, DeletedKey, FindObject, FoundObject, ListObjects,
-    ObjectHeaders, ObjectPlace, PutObject, ReadUsage, StorageId, StoreError,
+    DELETED_MAX, DeleteObjects, DeletedKey, FindObject, FoundObject, ListObjects, ObjectHeaders,
+    ObjectPlace, ObjectPrecondition, PutObject, ReadUsage, StorageId, StoreError,
 };
 use futures::Stream;
 
@@ -122,7 +122,7 @@ impl FileStorage {
             metadata: Vec::new(),
             tags: Vec::new(),
             checksum: None,
-            condition: Condition::Any,
+            condition: ObjectPrecondition::Any,
         };
         self.objects.put(owner, &put).await?;
         Ok(size)

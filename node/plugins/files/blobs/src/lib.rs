@@ -13,7 +13,7 @@ mod tests;
 pub mod writer;
 
 pub use blob_store::{
-    BlobName, BlobReadiness, BlobSource, BlobStore, ByteStream, S3Options, Settings, cold,
+    BlobName, BlobReadiness, BlobSettings, BlobSource, BlobStore, ByteStream, S3Options, cold,
     s3_client, settings, store,
 };
 pub use client::{ObjectClient, StoredContent};

@@ -6,7 +6,7 @@ use std::ops::Range;
 use blob_store::reader::stored;
 use bytes::{Bytes, BytesMut};
 use entity::Id;
-use files::objects::api::{Blob, BlobForm};
+use files::objects::api::{BlobForm, BlobRef};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use object_store::GetRange;
 
@@ -14,7 +14,7 @@ use crate::frames::{CompressedFrame, frames, index_bytes, restore};
 use crate::store::{BlobName, BlobStore, ByteStream};
 
 /// Reads a range of the content of a blob. It begins with the first poll.
-pub fn read(store: BlobStore, owner: Id, blob: Blob, range: Range<u64>) -> ByteStream {
+pub fn read(store: BlobStore, owner: Id, blob: BlobRef, range: Range<u64>) -> ByteStream {
     let name = BlobName { owner, blob: blob.id.0 };
     if range.is_empty() {
         return stream::empty().boxed();

@@ -4,7 +4,7 @@ use std::io;
 use std::mem::take;
 
 use bytes::Bytes;
-use files::objects::api::{Blob, BlobForm, BlobId, ContentHash, StoredBlob};
+use files::objects::api::{BlobForm, BlobId, BlobRef, ContentHash, StoredBlob};
 use object_store::{ObjectStoreExt, PutPayload, WriteMultipart};
 
 use crate::frames::{FRAME_BYTES, compress, compress_always, write_index};
@@ -134,7 +134,7 @@ impl BlobWriter {
                 BlobForm::Compressed
             }
         };
-        let blob = Blob { id: BlobId(name.blob), size, form };
+        let blob = BlobRef { id: BlobId(name.blob), size, form };
         Ok(StoredBlob { blob, hash: ContentHash(*hash.finalize().as_bytes()) })
     }
 

@@ -11,18 +11,18 @@ use crate::ImageError;
 pub(crate) struct Canvas {
     pub(crate) width: u32,
     pub(crate) height: u32,
-    pub(crate) channels: Channels,
+    pub(crate) channels: ColourChannels,
     /// Row by row, without gaps.
     pub(crate) pixels: Vec<u8>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Channels {
+pub(crate) enum ColourChannels {
     Rgb,
     Rgba,
 }
 
-impl Channels {
+impl ColourChannels {
     pub(crate) fn count(self) -> usize {
         match self {
             Self::Rgb => 3,
@@ -37,10 +37,10 @@ impl Canvas {
         let (width, height) = (decoded.width(), decoded.height());
         if !decoded.color().has_alpha() {
             let pixels = decoded.into_rgb8().into_raw();
-            return Self { width, height, channels: Channels::Rgb, pixels };
+            return Self { width, height, channels: ColourChannels::Rgb, pixels };
         }
         let pixels = decoded.into_rgba8().into_raw();
-        let canvas = Self { width, height, channels: Channels::Rgba, pixels };
+        let canvas = Self { width, height, channels: ColourChannels::Rgba, pixels };
         let is_opaque = canvas.pixels.as_chunks::<4>().0.iter().all(|pixel| pixel[3] == u8::MAX);
         if is_opaque { canvas.flattened() } else { canvas }
     }
@@ -60,8 +60,8 @@ impl Canvas {
             return Ok(self.clone());
         }
         match self.channels {
-            Channels::Rgb => self.scaled_as::<U8x3>(width, height, options),
-            Channels::Rgba => self.scaled_as::<U8x4>(width, height, options),
+            ColourChannels::Rgb => self.scaled_as::<U8x3>(width, height, options),
+            ColourChannels::Rgba => self.scaled_as::<U8x4>(width, height, options),
         }
     }
 
@@ -89,8 +89,12 @@ impl Canvas {
         let Self { width, height, channels, pixels } = self;
         let complete = "a canvas has all its pixels";
         let mut image: DynamicImage = match channels {
-            Channels::Rgb => RgbImage::from_raw(width, height, pixels).expect(complete).into(),
-            Channels::Rgba => RgbaImage::from_raw(width, height, pixels).expect(complete).into(),
+            ColourChannels::Rgb => {
+                RgbImage::from_raw(width, height, pixels).expect(complete).into()
+            }
+            ColourChannels::Rgba => {
+                RgbaImage::from_raw(width, height, pixels).expect(complete).into()
+            }
         };
         image.apply_orientation(turn);
         let (width, height) = (image.width(), image.height());
@@ -99,7 +103,7 @@ impl Canvas {
 
     /// Puts it on white, in the same memory.
     pub(crate) fn flattened(mut self) -> Self {
-        if self.channels == Channels::Rgba {
+        if self.channels == ColourChannels::Rgba {
             let area = self.pixels.len() / 4;
             for at in 0..area {
                 let pixel = &self.pixels[4 * at..][..4];
@@ -107,13 +111,13 @@ impl Canvas {
                 self.pixels[3 * at..][..3].copy_from_slice(&mixed);
             }
             self.pixels.truncate(3 * area);
-            self.channels = Channels::Rgb;
+            self.channels = ColourChannels::Rgb;
         }
         self
     }
 
     /// The part from `left` and `top` on.
-    pub(crate) fn part(&self, area: Area) -> Self {
+    pub(crate) fn part(&self, area: CanvasArea) -> Self {
         let count = self.channels.count();
         let mut pixels = Vec::with_capacity(area.width as usize * area.height as usize * count);
         for row in area.top..area.top + area.height {
@@ -126,7 +130,7 @@ impl Canvas {
 
 /// A part of a canvas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Area {
+pub(crate) struct CanvasArea {
     pub(crate) left: u32,
     pub(crate) top: u32,
     pub(crate) width: u32,
@@ -146,7 +150,7 @@ mod tests {
     #[test]
     fn flattening_keeps_the_order_of_pixels() {
         let pixels = vec![1, 2, 3, 255, 4, 5, 6, 255, 7, 8, 9, 0];
-        let canvas = Canvas { width: 3, height: 1, channels: Channels::Rgba, pixels };
+        let canvas = Canvas { width: 3, height: 1, channels: ColourChannels::Rgba, pixels };
         assert_eq!(canvas.flattened().pixels, [1, 2, 3, 4, 5, 6, 255, 255, 255]);
     }
 
@@ -161,8 +165,8 @@ mod tests {
     #[test]
     fn a_part_has_the_pixels_of_its_area() {
         let pixels: Vec<u8> = (0..4 * 3).flat_map(|at| [at, at, at]).collect();
-        let canvas = Canvas { width: 4, height: 3, channels: Channels::Rgb, pixels };
-        let part = canvas.part(Area { left: 1, top: 1, width: 2, height: 2 });
+        let canvas = Canvas { width: 4, height: 3, channels: ColourChannels::Rgb, pixels };
+        let part = canvas.part(CanvasArea { left: 1, top: 1, width: 2, height: 2 });
         assert_eq!(part.pixels, [5, 5, 5, 6, 6, 6, 9, 9, 9, 10, 10, 10]);
     }
 }

@@ -5,7 +5,7 @@ use moxcms::{
     TransformOptions,
 };
 
-use crate::canvas::{Canvas, Channels};
+use crate::canvas::{Canvas, ColourChannels};
 use crate::tiff::is_adobe_rgb;
 
 /// Conversion of the colours of a profile to sRGB.
@@ -47,10 +47,10 @@ impl ToSrgb {
         }
     }
 
-    fn conversion(&self, channels: Channels) -> Option<Arc<Transform8BitExecutor>> {
+    fn conversion(&self, channels: ColourChannels) -> Option<Arc<Transform8BitExecutor>> {
         let layout = match channels {
-            Channels::Rgb => Layout::Rgb,
-            Channels::Rgba => Layout::Rgba,
+            ColourChannels::Rgb => Layout::Rgb,
+            ColourChannels::Rgba => Layout::Rgba,
         };
         let srgb = ColorProfile::new_srgb();
         let options = TransformOptions::default();

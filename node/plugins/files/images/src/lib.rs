@@ -18,4 +18,4 @@ mod webp;
 pub use error::ImageError;
 pub use format::{InputFormat, PictureOutputFormat};
 pub use memory::decoding_bytes;
-pub use picture::{DecodedImage, Picture, PictureInfo, Pixels, ResizeSpec, second_try};
+pub use picture::{DecodedImage, DecodedPicture, PictureInfo, Pixels, ResizeSpec, second_try};

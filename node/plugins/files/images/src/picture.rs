@@ -10,7 +10,7 @@ use zune_jpeg::zune_core::bytestream::ZCursor;
 use zune_jpeg::zune_core::colorspace::ColorSpace;
 use zune_jpeg::zune_core::options::DecoderOptions;
 
-use crate::canvas::{Canvas, Channels};
+use crate::canvas::{Canvas, ColourChannels};
 use crate::colours::ToSrgb;
 use crate::error::{
     DECODED_BYTES_MAX, FILE_BYTES_MAX, PIXELS_MAX, SHOWN_PIXELS_MAX, SIDE_MAX, decoder_limits,
@@ -27,7 +27,7 @@ const JPEG_QUALITY: u8 = 82;
 const BLURHASH_SIDE: u32 = 32;
 
 /// A picture that was read: upright, in sRGB, without metadata.
-pub struct Picture<'a> {
+pub struct DecodedPicture<'a> {
     facts: PictureInfo,
     /// The picture, or the first frame of an animation.
     still: Canvas,
@@ -82,7 +82,7 @@ pub enum ResizeSpec {
     Whole,
 }
 
-impl<'a> Picture<'a> {
+impl<'a> DecodedPicture<'a> {
     /// Reads a picture. An oversized one is refused before its pixels are decoded.
     pub fn read(bytes: &'a [u8]) -> Result<Self, ImageError> {
         let format = InputFormat::of(bytes).ok_or(ImageError::Format)?;
@@ -147,7 +147,7 @@ impl<'a> Picture<'a> {
             width: still.width,
             height: still.height,
             is_animated: false,
-            is_opaque: still.channels == Channels::Rgb,
+            is_opaque: still.channels == ColourChannels::Rgb,
             blurhash: blurhash(&still)?,
         };
         Ok(Self { facts, still, animation: None })
@@ -220,7 +220,7 @@ impl<'a> Picture<'a> {
     }
 }
 
-impl fmt::Debug for Picture<'_> {
+impl fmt::Debug for DecodedPicture<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Picture").field("facts", &self.facts).finish_non_exhaustive()
     }
@@ -330,7 +330,7 @@ pub(crate) fn decode(file: &[u8], profile: &[u8]) -> Option<Canvas> {
     }
     pixels.truncate(height * width * 3);
     let (width, height) = (info.width.into(), info.height.into());
-    Some(Canvas { width, height, channels: Channels::Rgb, pixels })
+    Some(Canvas { width, height, channels: ColourChannels::Rgb, pixels })
 }
 
 /// The inks of a pixel as it is stored. Source: Adobe's technical note 5116; its programs store 255 for no ink.
@@ -361,7 +361,7 @@ pub struct DecodedImage {
     pub primaries: u8,
 }
 
-/// Whether another decoder may read a file that [`Picture::read`] has refused with `error`. It reads no animations.
+/// Whether another decoder may read a file that [`DecodedPicture::read`] has refused with `error`. It reads no animations.
 pub fn second_try(file: &[u8], error: &ImageError) -> bool {
     let is_still = match InputFormat::of(file) {
         Some(InputFormat::Bmp | InputFormat::Heif | InputFormat::Jpeg | InputFormat::Tiff) => true,
@@ -375,7 +375,7 @@ pub fn second_try(file: &[u8], error: &ImageError) -> bool {
         )
 }
 
-impl Picture<'_> {
+impl DecodedPicture<'_> {
     /// Takes what another process has decoded of `file`.
     ///
     /// # Errors

@@ -6,7 +6,7 @@ use std::time::Duration;
 use webp::{Encoder, PixelLayout, WebPConfig};
 
 use crate::ImageError;
-use crate::canvas::{Area, Canvas, Channels};
+use crate::canvas::{Canvas, CanvasArea, ColourChannels};
 use crate::container::{self, WebpChunk};
 
 /// Quality of lossy WebP, of 100. Looks like JPEG at 80, and takes two thirds of its bytes.
@@ -27,8 +27,8 @@ pub(crate) fn still(canvas: &Canvas) -> Result<Vec<u8>, ImageError> {
 
 fn encode(canvas: &Canvas, effort: i32) -> Result<Vec<u8>, ImageError> {
     let layout = match canvas.channels {
-        Channels::Rgb => PixelLayout::Rgb,
-        Channels::Rgba => PixelLayout::Rgba,
+        ColourChannels::Rgb => PixelLayout::Rgb,
+        ColourChannels::Rgba => PixelLayout::Rgba,
     };
     let mut config = WebPConfig::new().map_err(|()| ImageError::damaged("no WebP encoder"))?;
     config.quality = QUALITY;
@@ -43,7 +43,7 @@ pub(crate) struct WebpAnimation {
     /// The last frame.
     last: Canvas,
     /// The area of the last frame that is not written yet, and its duration.
-    open: (Area, Duration),
+    open: (CanvasArea, Duration),
     has_alpha: bool,
     /// The encoded earlier frames.
     chunks: Vec<u8>,
@@ -52,8 +52,8 @@ pub(crate) struct WebpAnimation {
 impl WebpAnimation {
     /// Begins with the first frame.
     pub(crate) fn new(first: Canvas, duration: Duration) -> Self {
-        let whole = Area { left: 0, top: 0, width: first.width, height: first.height };
-        let has_alpha = first.channels == Channels::Rgba;
+        let whole = CanvasArea { left: 0, top: 0, width: first.width, height: first.height };
+        let has_alpha = first.channels == ColourChannels::Rgba;
         Self { last: first, open: (whole, duration), has_alpha, chunks: Vec::new() }
     }
 
@@ -64,7 +64,7 @@ impl WebpAnimation {
             return Ok(());
         };
         self.write()?;
-        self.has_alpha |= next.channels == Channels::Rgba;
+        self.has_alpha |= next.channels == ColourChannels::Rgba;
         self.last = next;
         self.open = (changed, duration);
         Ok(())
@@ -115,8 +115,8 @@ fn three_bytes(value: u32) -> [u8; 3] {
 }
 
 /// The smallest area that has all changes, from an even column and row on: that is what a frame can begin with.
-fn changed(last: &Canvas, next: &Canvas) -> Option<Area> {
-    let whole = Area { left: 0, top: 0, width: next.width, height: next.height };
+fn changed(last: &Canvas, next: &Canvas) -> Option<CanvasArea> {
+    let whole = CanvasArea { left: 0, top: 0, width: next.width, height: next.height };
     if last.channels != next.channels {
         return Some(whole);
     }
@@ -137,7 +137,7 @@ fn changed(last: &Canvas, next: &Canvas) -> Option<Area> {
         right = right.max(next.width - u32::try_from(same_behind).expect("within the width"));
     }
     let (left, top) = (left & !1, top? & !1);
-    Some(Area { left, top, width: right - left, height: bottom - top })
+    Some(CanvasArea { left, top, width: right - left, height: bottom - top })
 }
 
 #[cfg(test)]
@@ -146,8 +146,12 @@ mod tests {
 
     #[test]
     fn changes_are_within_the_smallest_area_at_even_places() {
-        let plain =
-            Canvas { width: 9, height: 7, channels: Channels::Rgb, pixels: vec![0; 9 * 7 * 3] };
+        let plain = Canvas {
+            width: 9,
+            height: 7,
+            channels: ColourChannels::Rgb,
+            pixels: vec![0; 9 * 7 * 3],
+        };
         let with = |places: &[(usize, usize)]| {
             let mut canvas = plain.clone();
             for (x, y) in places {
@@ -155,7 +159,7 @@ mod tests {
             }
             canvas
         };
-        let area = |left, top, width, height| Some(Area { left, top, width, height });
+        let area = |left, top, width, height| Some(CanvasArea { left, top, width, height });
         let cases = [
             (with(&[]), None),
             (with(&[(0, 0)]), area(0, 0, 1, 1)),

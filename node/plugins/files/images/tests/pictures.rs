@@ -15,7 +15,8 @@ use image::{
 };
 use images::error::{ANIMATION_PIXELS_MAX, FILE_BYTES_MAX, FRAMES_MAX};
 use images::{
-    DecodedImage, ImageError, InputFormat, Picture, PictureOutputFormat, ResizeSpec, second_try,
+    DecodedImage, DecodedPicture, ImageError, InputFormat, PictureOutputFormat, ResizeSpec,
+    second_try,
 };
 use moxcms::{
     ColorProfile, DataColorSpace, LutDataType, LutStore, LutType, LutWarehouse, Matrix3d,
@@ -95,7 +96,7 @@ fn decode(file: &[u8]) -> DynamicImage {
 fn refused_at_once(file: &[u8]) -> ImageError {
     const HELD_BYTES_MAX: usize = 8 << 20;
     let mut refused = None;
-    let held = most_held(|| refused = Picture::read(file).err());
+    let held = most_held(|| refused = DecodedPicture::read(file).err());
     assert!(held < HELD_BYTES_MAX, "it was decoded: {held} bytes");
     refused.expect("it is too large")
 }
@@ -123,7 +124,7 @@ fn every_turn_of_a_camera_becomes_upright_without_metadata() {
     for (turn, seen) in seen {
         let file = jpeg(&seen.to_rgb8(), Some(exif(turn)), None);
         assert!(file.windows(6).any(|it| it == b"SECRET"));
-        let picture = Picture::read(&file).unwrap();
+        let picture = DecodedPicture::read(&file).unwrap();
         assert_eq!((picture.facts().width, picture.facts().height), (60, 40), "turn {turn}");
         for output in [PictureOutputFormat::Jpeg, PictureOutputFormat::Webp] {
             let shown = picture.render(ResizeSpec::Whole, output).unwrap();
@@ -141,13 +142,15 @@ fn colours_of_a_wide_profile_become_srgb() {
     let wide = RgbImage::from_pixel(32, 32, Rgb([200, 100, 50]));
     let profile = ColorProfile::new_display_p3().encode().unwrap();
     let file = jpeg(&wide, None, Some(profile));
-    let shown =
-        Picture::read(&file).unwrap().render(ResizeSpec::Whole, PictureOutputFormat::Jpeg).unwrap();
+    let shown = DecodedPicture::read(&file)
+        .unwrap()
+        .render(ResizeSpec::Whole, PictureOutputFormat::Jpeg)
+        .unwrap();
     // Computed by hand from the primaries of Display P3 and sRGB.
     assert_near(*decode(&shown).to_rgb8().get_pixel(16, 16), Rgb([215, 95, 33]), 6);
 
     let damaged = jpeg(&wide, None, Some(b"no profile at all".to_vec()));
-    let shown = Picture::read(&damaged)
+    let shown = DecodedPicture::read(&damaged)
         .unwrap()
         .render(ResizeSpec::Whole, PictureOutputFormat::Jpeg)
         .unwrap();
@@ -158,15 +161,17 @@ fn colours_of_a_wide_profile_become_srgb() {
 fn colours_of_print_become_srgb() {
     // 16 × 16 pixels of the red above in CMYK, which no encoder here writes.
     let file = include_bytes!("cmyk.jpg");
-    let shown =
-        Picture::read(file).unwrap().render(ResizeSpec::Whole, PictureOutputFormat::Jpeg).unwrap();
+    let shown = DecodedPicture::read(file)
+        .unwrap()
+        .render(ResizeSpec::Whole, PictureOutputFormat::Jpeg)
+        .unwrap();
     assert_near(*decode(&shown).to_rgb8().get_pixel(8, 8), RED, 8);
 }
 
 #[test]
 fn sizes_keep_proportions_and_never_enlarge() {
     let file = encoded(&flag().into(), ImageFormat::Png);
-    let picture = Picture::read(&file).unwrap();
+    let picture = DecodedPicture::read(&file).unwrap();
     let cases = [
         (ResizeSpec::Whole, (60, 40)),
         (ResizeSpec::Within { width: 30 }, (30, 20)),
@@ -195,7 +200,7 @@ fn transparency_is_kept_in_webp_and_white_in_jpeg() {
     let image =
         RgbaImage::from_fn(40, 40, |x, _| Rgba([10, 20, 200, if x < 20 { 0 } else { 255 }]));
     let file = encoded(&image.into(), ImageFormat::Png);
-    let picture = Picture::read(&file).unwrap();
+    let picture = DecodedPicture::read(&file).unwrap();
     assert!(!picture.facts().is_opaque);
     let webp =
         decode(&picture.render(ResizeSpec::Whole, PictureOutputFormat::Webp).unwrap()).to_rgba8();
@@ -206,7 +211,7 @@ fn transparency_is_kept_in_webp_and_white_in_jpeg() {
 
     let opaque =
         encoded(&RgbaImage::from_pixel(8, 8, Rgba([9, 9, 9, 255])).into(), ImageFormat::Png);
-    assert!(Picture::read(&opaque).unwrap().facts().is_opaque);
+    assert!(DecodedPicture::read(&opaque).unwrap().facts().is_opaque);
 }
 
 #[test]
@@ -215,7 +220,7 @@ fn animations_become_animated_webp() {
     // A repeated frame extends the duration of the one before.
     frames.insert(3, frames[2].clone());
     let file = gif(&frames, Duration::from_millis(80));
-    let picture = Picture::read(&file).unwrap();
+    let picture = DecodedPicture::read(&file).unwrap();
     assert!(picture.facts().is_animated);
 
     let webp = picture.render(ResizeSpec::Within { width: 40 }, PictureOutputFormat::Webp).unwrap();
@@ -234,7 +239,7 @@ fn animations_become_animated_webp() {
     }
 
     // An animated WebP stays animated.
-    let again = Picture::read(&webp).unwrap();
+    let again = DecodedPicture::read(&webp).unwrap();
     assert_eq!((again.facts().format, again.facts().is_animated), (InputFormat::Webp, true));
     let again = again.render(ResizeSpec::Whole, PictureOutputFormat::Webp).unwrap();
     assert!(WebPDecoder::new(Cursor::new(&again)).unwrap().has_animation());
@@ -249,7 +254,7 @@ fn animations_become_animated_webp() {
 fn an_animation_that_is_cut_off_ends_earlier() {
     let file = gif(&moving(6), Duration::from_millis(80));
     let cut = &file[..file.len() * 3 / 4];
-    let picture = Picture::read(cut).unwrap();
+    let picture = DecodedPicture::read(cut).unwrap();
     let webp = picture.render(ResizeSpec::Whole, PictureOutputFormat::Webp).unwrap();
     let frames = WebPDecoder::new(Cursor::new(&webp)).unwrap().into_frames().collect_frames();
     assert!((2..6).contains(&frames.unwrap().len()));
@@ -259,7 +264,7 @@ fn an_animation_that_is_cut_off_ends_earlier() {
 fn a_jpeg_that_is_cut_off_is_refused() {
     let file = jpeg(&flag(), None, None);
     for length in [100, file.len() - 200, file.len() - 3] {
-        let read = Picture::read(&file[..length]);
+        let read = DecodedPicture::read(&file[..length]);
         assert!(matches!(read, Err(ImageError::Damaged { .. })), "{length}: {read:?}");
     }
 }
@@ -276,7 +281,7 @@ fn what_is_no_picture_is_refused() {
         (&png[..png.len() / 2], false),
     ];
     for (bytes, is_other) in cases {
-        match Picture::read(bytes) {
+        match DecodedPicture::read(bytes) {
             Err(ImageError::Format) => assert!(is_other, "{bytes:?}"),
             Err(ImageError::Damaged { .. }) => assert!(!is_other, "{bytes:?}"),
             other => panic!("{bytes:?}: {other:?}"),
@@ -301,10 +306,10 @@ fn huge_pictures_are_refused_before_they_are_decoded() {
     let frame = jpeg.windows(2).position(|it| it == [0xff, 0xc0]).unwrap();
     jpeg[frame + 5..frame + 9].copy_from_slice(&[0xfd, 0xe8, 0xfd, 0xe8]);
     let (width, height) = (65_000, 65_000);
-    assert_eq!(Picture::read(&jpeg).unwrap_err(), ImageError::Pixels { width, height });
+    assert_eq!(DecodedPicture::read(&jpeg).unwrap_err(), ImageError::Pixels { width, height });
 
     let long = [&png_start()[..], &vec![0; FILE_BYTES_MAX]].concat();
-    assert!(matches!(Picture::read(&long), Err(ImageError::FileSize { .. })));
+    assert!(matches!(DecodedPicture::read(&long), Err(ImageError::FileSize { .. })));
 }
 
 fn png_start() -> Vec<u8> {
@@ -331,14 +336,14 @@ fn endless_animations_are_refused_before_they_are_decoded() {
 #[test]
 fn a_large_photo_is_reduced() {
     let file = jpeg(&RgbImage::from_pixel(6_000, 4_000, BLUE), None, None);
-    let picture = Picture::read(&file).unwrap();
+    let picture = DecodedPicture::read(&file).unwrap();
     assert_eq!((picture.facts().width, picture.facts().height), (4_899, 3_266));
 }
 
 #[test]
 fn a_picture_has_a_blurred_preview() {
     let file = jpeg(&flag(), None, None);
-    let hash = Picture::read(&file).unwrap().facts().blurhash.clone();
+    let hash = DecodedPicture::read(&file).unwrap().facts().blurhash.clone();
     assert_eq!(hash.len(), 28);
     let blurred = blurhash::decode(&hash, 6, 4, 1.0).unwrap();
     let pixel = |x: usize, y: usize| &blurred[(y * 6 + x) * 4..][..3];
@@ -349,7 +354,7 @@ fn a_picture_has_a_blurred_preview() {
 #[test]
 fn a_deadline_ends_the_work_between_frames_and_sizes() {
     let file = gif(&moving(6), Duration::from_millis(80));
-    let picture = Picture::read(&file).unwrap();
+    let picture = DecodedPicture::read(&file).unwrap();
     let looks = Cell::new(0);
     let is_late = || looks.replace(looks.get() + 1) >= 3;
     assert_eq!(
@@ -363,7 +368,7 @@ fn a_deadline_ends_the_work_between_frames_and_sizes() {
     );
 }
 
-fn colour(picture: &Picture<'_>) -> Rgb<u8> {
+fn colour(picture: &DecodedPicture<'_>) -> Rgb<u8> {
     Rgb(*picture
         .pixels(ResizeSpec::Whole)
         .expect("it has pixels")
@@ -383,7 +388,7 @@ fn adobe_rgb_of_a_camera_becomes_srgb() {
         entry(b"\0\x01\0\x02", b"R03\0"),
     ];
     let file = jpeg(&RgbImage::from_pixel(8, 8, Rgb([200, 100, 50])), Some(exif.concat()), None);
-    assert_near(colour(&Picture::read(&file).unwrap()), Rgb([227, 100, 42]), 5);
+    assert_near(colour(&DecodedPicture::read(&file).unwrap()), Rgb([227, 100, 42]), 5);
 }
 
 /// The profile of a press on which only cyan ink shows, and that as grey.
@@ -416,7 +421,7 @@ fn inks_become_colours_by_the_profile_of_the_press() {
         let adobe = jpeg_segment(0xee, &[&b"Adobe\0\x64\0\0\0\0"[..], &[transform]].concat());
         let segments = [adobe, profile.clone()].concat();
         let file = flat_jpeg((32, 16), &values.map(|it| (1, it)), JpegScanLayout::One, &segments);
-        assert_near(colour(&Picture::read(&file).unwrap()), Rgb([119; 3]), 8);
+        assert_near(colour(&DecodedPicture::read(&file).unwrap()), Rgb([119; 3]), 8);
     }
 }
 
@@ -424,7 +429,7 @@ fn inks_become_colours_by_the_profile_of_the_press() {
 fn other_formats_and_unusual_files_get_a_second_try() {
     let flat = |size, scans| flat_jpeg(size, &[(2, 120), (1, 94), (1, 185)], scans, &[]);
     let whole = flat((32, 32), JpegScanLayout::One);
-    assert_near(colour(&Picture::read(&whole).unwrap()), Rgb([200, 90, 60]), 3);
+    assert_near(colour(&DecodedPicture::read(&whole).unwrap()), Rgb([200, 90, 60]), 3);
     let cases: [(&[u8], bool); 7] = [
         (&flat_jpeg((32, 32), &[(1, 120), (2, 94), (2, 185)], JpegScanLayout::One, &[]), true),
         (&flat((32, 32), JpegScanLayout::PerComponent), true),
@@ -435,7 +440,7 @@ fn other_formats_and_unusual_files_get_a_second_try() {
         (b"GIF89a", false),
     ];
     for (file, expected) in cases {
-        let error = Picture::read(file).unwrap_err();
+        let error = DecodedPicture::read(file).unwrap_err();
         assert_eq!(second_try(file, &error), expected, "{error}");
     }
 }
@@ -456,11 +461,12 @@ fn what_another_process_has_decoded_becomes_upright_and_srgb() {
         (heic, decoded(Vec::new(), 12), 2, [215, 95, 33]),
     ];
     for (file, decoded, width, expected) in cases {
-        let picture = Picture::of_decoded(file, decoded).unwrap();
+        let picture = DecodedPicture::of_decoded(file, decoded).unwrap();
         assert_eq!((picture.facts().width, picture.facts().is_opaque), (width, true));
         assert_near(colour(&picture), Rgb(expected), 4);
     }
     assert!(
-        Picture::of_decoded(heic, DecodedImage { height: 2, ..decoded(Vec::new(), 2) }).is_err()
+        DecodedPicture::of_decoded(heic, DecodedImage { height: 2, ..decoded(Vec::new(), 2) })
+            .is_err()
     );
 }

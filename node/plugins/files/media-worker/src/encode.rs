@@ -9,7 +9,9 @@ use std::ops::Range;
 use ffmpeg_next::error::EAGAIN;
 use ffmpeg_next::format::Pixel;
 use ffmpeg_next::{Dictionary, Error, Packet, Rescale, codec, encoder, frame, picture};
-use transcode::{EncodeOrder, MadeTrack, OutputFrameMessage, Rate, TranscodeReport, write_frame};
+use transcode::{
+    EncodeOrder, FrameRate, OutputFrameMessage, TranscodeReport, WrittenTrack, write_frame,
+};
 
 use crate::failure::{MediaRefusal, OrderFailure};
 use crate::filters::{FilterChain, FrameFormat, FrameRotation};
@@ -39,7 +41,7 @@ pub(crate) fn encode(
     mut source: MediaInput,
     orders: &[EncodeOrder],
     out: &mut dyn Write,
-) -> Result<MadeTrack, OrderFailure> {
+) -> Result<WrittenTrack, OrderFailure> {
     let order = orders.first().ok_or(MediaRefusal::NoPicture)?;
     let track = source.picture()?;
     let from = order.from_frame;
@@ -150,7 +152,7 @@ const TIMESCALE_MIN: u32 = 10_000;
 pub(crate) struct H264Encoder {
     encoder: encoder::video::Encoder,
     mp4: Mp4Muxer,
-    rate: Rate,
+    rate: FrameRate,
     segment_frames: u64,
     frames: Range<u64>,
     /// The frame that comes next.
@@ -163,7 +165,7 @@ impl H264Encoder {
     /// Begins with the first of `frames`.
     pub(crate) fn begin(order: &EncodeOrder, frames: Range<u64>) -> Result<Self, OrderFailure> {
         let encoder = open(order)?;
-        let Rate { frames: per, .. } = order.rate;
+        let FrameRate { frames: per, .. } = order.rate;
         let timescale = if per < TIMESCALE_MIN { per.saturating_mul(1_000) } else { per };
         Ok(Self {
             mp4: Mp4Muxer::begin(&encoder, timescale)?,
@@ -209,7 +211,7 @@ impl H264Encoder {
         mut self,
         damaged: u64,
         out: &mut dyn Write,
-    ) -> Result<MadeTrack, OrderFailure> {
+    ) -> Result<WrittenTrack, OrderFailure> {
         self.encoder.send_eof().map_err(failed)?;
         self.write(out)?;
         self.end_segment(out)?;

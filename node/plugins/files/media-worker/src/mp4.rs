@@ -8,7 +8,7 @@ use std::sync::mpsc::{self, Receiver, Sender};
 
 use ffmpeg_next::format::context::{Output, StreamIo};
 use ffmpeg_next::{Dictionary, Error, Packet, Rational, codec, format};
-use transcode::{MadeTrack, OutputFrameMessage, Segment, write_frame};
+use transcode::{OutputFrameMessage, WrittenSegment, WrittenTrack, write_frame};
 
 use crate::failure::OrderFailure;
 use crate::foreign;
@@ -85,7 +85,7 @@ impl Mp4Muxer {
         codec: impl FnOnce(&FragmentSplitter) -> Option<String>,
         frames_damaged: u64,
         out: &mut dyn Write,
-    ) -> Result<MadeTrack, OrderFailure> {
+    ) -> Result<WrittenTrack, OrderFailure> {
         self.output.write_trailer().map_err(|it| OrderFailure::Library("writing MP4", it))?;
         self.forward(out)?;
         let Self { fragments, lengths, .. } = &self;
@@ -93,12 +93,12 @@ impl Mp4Muxer {
             return Err(OrderFailure::Library("the muxer has other segments", Error::Bug));
         }
         let segments = fragments.segments.iter().zip(lengths);
-        Ok(MadeTrack {
+        Ok(WrittenTrack {
             codec: codec(fragments).ok_or(OrderFailure::Library("no configuration", Error::Bug))?,
             timescale: self.timescale,
             header_bytes: u32::try_from(fragments.header.len()).map_err(io::Error::other)?,
             starts_at: self.starts_at.unwrap_or_default(),
-            segments: segments.map(|(&bytes, &ticks)| Segment { bytes, ticks }).collect(),
+            segments: segments.map(|(&bytes, &ticks)| WrittenSegment { bytes, ticks }).collect(),
             frames_damaged,
         })
     }

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use ffmpeg_next::{Rescale, frame};
-use transcode::{MadePictures, OutputFrameMessage, PicturesOrder, write_frame};
+use transcode::{OutputFrameMessage, PicturesOrder, WrittenPictures, write_frame};
 
 use crate::failure::{MediaRefusal, OrderFailure};
 use crate::filters::{FilterChain, FrameFormat, FrameRotation};
@@ -38,7 +38,7 @@ pub(crate) fn pictures(
     mut source: MediaInput,
     order: &PicturesOrder,
     out: &mut dyn Write,
-) -> Result<MadePictures, OrderFailure> {
+) -> Result<WrittenPictures, OrderFailure> {
     let track = source.picture()?;
     source.read_only(track.index);
     let stream = source.input.stream(track.index).ok_or(MediaRefusal::NoPicture)?;
@@ -70,7 +70,7 @@ pub(crate) fn pictures(
     let (poster_bytes, previews_bytes) = (length(&poster)?, length(&previews)?);
     write_frame(out, &OutputFrameMessage::Data(poster))?;
     write_frame(out, &OutputFrameMessage::Data(previews))?;
-    Ok(MadePictures { poster_bytes, previews_bytes, count: order.count })
+    Ok(WrittenPictures { poster_bytes, previews_bytes, count: order.count })
 }
 
 impl PreviewFrames {

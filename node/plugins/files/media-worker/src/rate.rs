@@ -4,7 +4,7 @@ use ffmpeg_next::ffi::AV_NOPTS_VALUE;
 use ffmpeg_next::format::stream::Stream;
 use ffmpeg_next::rescale::TIME_BASE;
 use ffmpeg_next::{Packet, Rational, Rescale, media};
-use transcode::Rate;
+use transcode::FrameRate;
 
 use crate::failure::{DURATION_SECONDS_MAX, MediaRefusal, OrderFailure};
 use crate::foreign;
@@ -12,7 +12,7 @@ use crate::source::{InputTrack, MediaInput};
 
 /// Rates that players and encoders meet every day, the slowest first. None is higher: few people see a difference, and
 /// every frame costs.
-const USUAL: [Rate; 12] = [
+const USUAL: [FrameRate; 12] = [
     rate(10, 1),
     rate(12, 1),
     rate(15, 1),
@@ -30,24 +30,24 @@ const USUAL: [Rate; 12] = [
 /// How far a rate may be from a usual one that is meant: a hundredth.
 const DEVIATION_MAX: f64 = 0.01;
 
-const fn rate(frames: u32, seconds: u32) -> Rate {
-    Rate { frames, seconds }
+const fn rate(frames: u32, seconds: u32) -> FrameRate {
+    FrameRate { frames, seconds }
 }
 
 /// The rate that fits a track.
-pub(crate) fn of_stream(stream: &Stream<'_>) -> Rate {
+pub(crate) fn of_stream(stream: &Stream<'_>) -> FrameRate {
     fitting(per_second(stream.avg_frame_rate()), per_second(stream.rate()))
 }
 
 /// The length of a frame, in seconds.
-pub(crate) fn frame_length(rate: Rate) -> Rational {
+pub(crate) fn frame_length(rate: FrameRate) -> Rational {
     let number = |it| i32::try_from(it).unwrap_or(i32::MAX);
     Rational(number(rate.seconds), number(rate.frames))
 }
 
 /// The usual rate for a track that has `average` frames per second, and would have `densest` if all followed each other
 /// like the nearest two do. An unknown rate is 0.
-fn fitting(average: f64, densest: f64) -> Rate {
+fn fitting(average: f64, densest: f64) -> FrameRate {
     let [average, densest] = [average, densest].map(halved);
     let is_known = average > 0.0;
     let meant = near(average).or_else(|| near(densest));
@@ -64,8 +64,9 @@ fn halved(mut frames: f64) -> f64 {
     frames
 }
 
-fn near(frames: f64) -> Option<Rate> {
-    let distance = |it: &Rate| (frames_per_second(*it) - frames).abs() / frames_per_second(*it);
+fn near(frames: f64) -> Option<FrameRate> {
+    let distance =
+        |it: &FrameRate| (frames_per_second(*it) - frames).abs() / frames_per_second(*it);
     let nearest = USUAL.into_iter().min_by(|a, b| distance(a).total_cmp(&distance(b)))?;
     (distance(&nearest) <= DEVIATION_MAX).then_some(nearest)
 }
@@ -74,7 +75,7 @@ fn per_second(rate: Rational) -> f64 {
     if rate.denominator() == 0 { 0.0 } else { f64::from(rate) }
 }
 
-fn frames_per_second(rate: Rate) -> f64 {
+fn frames_per_second(rate: FrameRate) -> f64 {
     f64::from(rate.frames) / f64::from(rate.seconds)
 }
 
@@ -104,7 +105,7 @@ struct TrackEnds {
 pub(crate) fn count_frames(
     source: &mut MediaInput,
     track: &InputTrack,
-    rate: Rate,
+    rate: FrameRate,
 ) -> Result<u64, OrderFailure> {
     let length = source.input.duration();
     let is_declared = length != AV_NOPTS_VALUE && !foreign::is_length_guessed(&source.input);

@@ -10,7 +10,7 @@ use ffmpeg_next::{
     ChannelLayout, Dictionary, Error, Packet, Rational, Rescale, codec, encoder, filter, frame,
     media,
 };
-use transcode::{MadeTrack, OutputFrameMessage, SoundOrder, write_frame};
+use transcode::{OutputFrameMessage, SoundOrder, WrittenTrack, write_frame};
 
 use crate::failure::{DURATION_SECONDS_MAX, MediaRefusal, OrderFailure};
 use crate::mp4::Mp4Muxer;
@@ -42,7 +42,7 @@ pub(crate) fn sound(
     mut source: MediaInput,
     order: SoundOrder,
     out: &mut dyn Write,
-) -> Result<MadeTrack, OrderFailure> {
+) -> Result<WrittenTrack, OrderFailure> {
     let picture = source.picture()?;
     let track = source.track_of(order.stream, media::Type::Audio)?;
     source.read_only(track.index);
@@ -120,7 +120,7 @@ impl AudioPipeline {
         }
     }
 
-    fn finish(mut self, damaged: u64, out: &mut dyn Write) -> Result<MadeTrack, OrderFailure> {
+    fn finish(mut self, damaged: u64, out: &mut dyn Write) -> Result<WrittenTrack, OrderFailure> {
         let mut source = self.filter("in").ok_or(MediaRefusal::SoundDamaged)?;
         source.source().flush().map_err(refused)?;
         self.encode(out)?;
@@ -236,7 +236,7 @@ impl AacEncoder {
         mut self,
         damaged: u64,
         out: &mut dyn Write,
-    ) -> Result<MadeTrack, OrderFailure> {
+    ) -> Result<WrittenTrack, OrderFailure> {
         self.encoder.send_eof().map_err(failed)?;
         self.write(out)?;
         self.end_segment(out)?;

@@ -7,7 +7,7 @@ use ffmpeg_next::frame::{self, side_data};
 use ffmpeg_next::{Dictionary, Error, Packet, codec, color, decoder};
 use heifer_isobmff::boxes::{ColorInfo, Property};
 use heifer_isobmff::{HeifFile, ItemId};
-use transcode::{MadeStill, OutputFrameMessage, StillFormat, StillOrder, write_frame};
+use transcode::{DecodedStill, OutputFrameMessage, StillFormat, StillOrder, write_frame};
 
 use crate::failure::{MediaRefusal, OrderFailure, STILL_PIXELS_MAX};
 use crate::filters::{build, pass, tone_mapped};
@@ -45,7 +45,7 @@ pub(crate) fn still(
     mut file: &File,
     order: StillOrder,
     out: &mut dyn Write,
-) -> Result<MadeStill, OrderFailure> {
+) -> Result<DecodedStill, OrderFailure> {
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
     let StoredPicture { picture, alpha, area, turns, profile } = match order.format {
@@ -92,7 +92,7 @@ pub(crate) fn still(
         write_frame(out, &OutputFrameMessage::Data(profile))?;
         primaries = u8::try_from(colours.primaries).unwrap_or(0);
     }
-    Ok(MadeStill { width: made.width(), height: made.height(), primaries })
+    Ok(DecodedStill { width: made.width(), height: made.height(), primaries })
 }
 
 /// A file that is one packet of a decoder.

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use files::media::api::{
-    AVATAR_SIDE, AnySize, CustomSize, FileObject, Picture as PictureView, PictureShape, Size,
+    AVATAR_SIDE, AnySize, CustomSize, FileObject, Picture as PictureView, PictureShape, PictureSize,
 };
 use futures::future::BoxFuture;
-use images::{DecodedImage, Picture, ResizeSpec};
+use images::{DecodedImage, DecodedPicture, ResizeSpec};
 pub use images::{ImageError, PictureOutputFormat, Pixels, decoding_bytes};
 use tokio::time::Instant;
 
@@ -23,7 +23,7 @@ pub struct RenderedSizes {
 /// Makes all sizes of a picture. Takes a second of CPU for a photo, so call it on a thread that may block.
 /// The deadline is checked between sizes and frames.
 pub fn make(file: &[u8], deadline: Instant) -> Result<RenderedSizes, ImageError> {
-    all_sizes(&Picture::read(file)?, deadline)
+    all_sizes(&DecodedPicture::read(file)?, deadline)
 }
 
 /// As [`make`], of what another process has decoded of the file.
@@ -32,10 +32,10 @@ pub fn make_decoded(
     decoded: DecodedImage,
     deadline: Instant,
 ) -> Result<RenderedSizes, ImageError> {
-    all_sizes(&Picture::of_decoded(file, decoded)?, deadline)
+    all_sizes(&DecodedPicture::of_decoded(file, decoded)?, deadline)
 }
 
-fn all_sizes(read: &Picture<'_>, deadline: Instant) -> Result<RenderedSizes, ImageError> {
+fn all_sizes(read: &DecodedPicture<'_>, deadline: Instant) -> Result<RenderedSizes, ImageError> {
     let facts = read.facts();
     let picture = PictureView {
         width: facts.width,
@@ -68,12 +68,12 @@ pub fn resize(
     size: CustomSize,
     output: PictureOutputFormat,
 ) -> Result<Vec<u8>, ImageError> {
-    Picture::read(stored)?.into_still().render(custom_shape(size), output)
+    DecodedPicture::read(stored)?.into_still().render(custom_shape(size), output)
 }
 
 /// The pixels of a picture in a size, of a stored one that is at least as large.
 pub fn pixels(stored: &[u8], size: AnySize) -> Result<Pixels, ImageError> {
-    Picture::read(stored)?.pixels(match size {
+    DecodedPicture::read(stored)?.pixels(match size {
         AnySize::Named(size) => shape(size),
         AnySize::Custom(size) => custom_shape(size),
     })
@@ -86,34 +86,37 @@ fn custom_shape(size: CustomSize) -> ResizeSpec {
     }
 }
 
-fn shape(size: Size) -> ResizeSpec {
+fn shape(size: PictureSize) -> ResizeSpec {
     match size {
-        Size::Avatar => ResizeSpec::Square { side: AVATAR_SIDE },
-        Size::Small | Size::Medium | Size::Large => ResizeSpec::Within { width: size.width_max() },
-        Size::Original => ResizeSpec::Whole,
+        PictureSize::Avatar => ResizeSpec::Square { side: AVATAR_SIDE },
+        PictureSize::Small | PictureSize::Medium | PictureSize::Large => {
+            ResizeSpec::Within { width: size.width_max() }
+        }
+        PictureSize::Original => ResizeSpec::Whole,
     }
 }
 
 /// The formats that a node offers to clients that accept them.
 #[derive(Clone)]
-pub struct Formats {
+pub struct OfferedFormats {
     /// None: it serves no AVIF.
     pub avif: Option<AvifEncoder>,
 }
 
 /// Encodes a picture as AVIF, within a time. The encoder is in `media-worker`.
 #[derive(Clone)]
-pub struct AvifEncoder(pub Arc<Encode>);
+pub struct AvifEncoder(pub Arc<EncodeAvifFn>);
 
 /// The function of an [`AvifEncoder`].
-pub type Encode = dyn Fn(Pixels, Duration) -> BoxFuture<'static, io::Result<Vec<u8>>> + Send + Sync;
+pub type EncodeAvifFn =
+    dyn Fn(Pixels, Duration) -> BoxFuture<'static, io::Result<Vec<u8>>> + Send + Sync;
 
 /// Decodes a still picture that [`second_try`](images::second_try) names, within a time. The decoder is in `media-worker`.
 #[derive(Clone)]
-pub struct PictureDecoder(pub Arc<Decode>);
+pub struct PictureDecoder(pub Arc<DecodePictureFn>);
 
 /// The function of a [`PictureDecoder`]. The inner error is the message for a file that cannot be read; after the outer one
 /// another attempt may succeed.
-pub type Decode = dyn Fn(Bytes, Duration) -> BoxFuture<'static, io::Result<Result<DecodedImage, String>>>
+pub type DecodePictureFn = dyn Fn(Bytes, Duration) -> BoxFuture<'static, io::Result<Result<DecodedImage, String>>>
     + Send
     + Sync;

@@ -11,7 +11,7 @@ use files::objects::api::{
     AccessKey, AccessKeyId, BucketOption, FindKey, ReadOptions, StorageId, UnknownKeyError,
 };
 use gateway::Gateway;
-use gateway::admission::{Credentials, Entry, Pass};
+use gateway::admission::{AdmissionRequest, Credentials, Pass};
 use gateway::keys::ScopeForm;
 use http::request::Parts;
 use http::{HeaderMap, Uri};
@@ -33,7 +33,7 @@ use crate::text::read_query;
 
 /// Serves operations with the object storage of the account that has signed them.
 #[derive(Clone, Debug)]
-pub(crate) struct Backend {
+pub(crate) struct S3Backend {
     pub(crate) objects: ObjectClient,
 }
 
@@ -53,13 +53,13 @@ pub(crate) struct S3Authorizer {
 
 /// Marks a presigned URL or a form, which shows the id of its key to all who get it.
 #[derive(Clone, Copy)]
-pub(crate) struct Presigned;
+pub(crate) struct PresignedMarker;
 
 /// An authorized request. Only [`S3Authorizer`] makes it.
 pub(crate) struct AuthorizedS3Request {
     owner: StorageId,
     /// Acts as the account.
-    pub(crate) backend: Backend,
+    pub(crate) backend: S3Backend,
     gate: S3Authorizer,
     access_key: String,
     pass: Pass,
@@ -120,7 +120,7 @@ impl S3Authorizer {
         cx: &mut S3AccessContext<'_>,
     ) -> S3Result<()> {
         let (method, uri) = (cx.method().clone(), cx.uri().clone());
-        let entry = Entry::of(&method, &uri, cx.extensions_mut(), Access::Anyone);
+        let entry = AdmissionRequest::of(&method, &uri, cx.extensions_mut(), Access::Anyone);
         let pass = self
             .gateway
             .enter(entry, Credentials::Public(&HeaderMap::new()))
@@ -144,7 +144,7 @@ impl S3Authorizer {
         let objects = self.objects.on_behalf(pass.caller(), pass.trace());
         cx.extensions_mut().insert(Arc::new(AuthorizedS3Request {
             owner,
-            backend: Backend { objects },
+            backend: S3Backend { objects },
             gate: self.clone(),
             // It only reads, so it is never verified again.
             access_key: String::new(),
@@ -192,7 +192,7 @@ impl S3Access for S3Authorizer {
                 self.gateway.keys().note_use(id);
             }
             Credentials::Key(&access_key, Caller::Account(owner.0))
-        } else if cx.extensions_mut().get::<Presigned>().is_some() {
+        } else if cx.extensions_mut().get::<PresignedMarker>().is_some() {
             return Err(s3_error!(
                 AccessDenied,
                 "A presigned URL or form would give this session token away. Sign it with an access key."
@@ -202,14 +202,14 @@ impl S3Access for S3Authorizer {
         };
         let (method, uri) = (cx.method().clone(), cx.uri().clone());
         let extensions = cx.extensions_mut();
-        let entry = Entry::of(&method, &uri, extensions, Access::Account);
+        let entry = AdmissionRequest::of(&method, &uri, extensions, Access::Account);
         let pass = self.gateway.enter(entry, credentials).await.map_err(failed)?;
         let Caller::Account(owner) = *pass.caller() else {
             return Err(s3_error!(InvalidAccessKeyId));
         };
         let objects = self.objects.on_behalf(pass.caller(), pass.trace());
         let owner = StorageId(UserId(owner));
-        let (backend, gate) = (Backend { objects }, self.clone());
+        let (backend, gate) = (S3Backend { objects }, self.clone());
         extensions.insert(Arc::new(AuthorizedS3Request { owner, backend, gate, access_key, pass }));
         Ok(())
     }
@@ -410,7 +410,7 @@ fn list<'a>(object: &'a Map<String, Value>, name: &str) -> S3Result<&'a [Value]>
         .ok_or_else(|| s3_error!(MalformedPolicy, "{name} is missing."))
 }
 
-impl Backend {
+impl S3Backend {
     pub(crate) async fn put_bucket_policy(
         &self,
         request: S3Request<PutBucketPolicyInput>,

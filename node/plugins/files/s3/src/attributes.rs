@@ -1,18 +1,18 @@
 //! Objects: `GetObjectAttributes`.
 
-use files::objects::api::{Content, FindObject, Object, ObjectPlace, StorageId};
+use files::objects::api::{FindObject, Object, ObjectContent, ObjectPlace, StorageId};
 use s3s::dto::{
     Checksum, GetObjectAttributesInput, GetObjectAttributesOutput, GetObjectAttributesParts,
     ObjectAttributes, ObjectPart, StorageClass,
 };
 use s3s::{S3Request, S3Result, s3_error};
 
-use crate::access::{Backend, owner};
+use crate::access::{S3Backend, owner};
 use crate::checksums::{has_one_part, set_checksum, type_of, write};
 use crate::lists::limit;
 use crate::text::{etag, read_version, timestamp, write_version};
 
-impl Backend {
+impl S3Backend {
     pub(crate) async fn get_object_attributes(
         &self,
         request: S3Request<GetObjectAttributesInput>,
@@ -68,14 +68,14 @@ impl Backend {
             part
         };
         let mut parts: Vec<_> = match object.content {
-            Content::Parts(upload) => {
+            ObjectContent::Parts(upload) => {
                 let parts = self.parts(owner, upload).await?.into_iter();
                 parts.map(|it| part(it.number, it.blob.size, it.checksum)).collect()
             }
-            Content::Blob(_) if has_one_part(object) => {
+            ObjectContent::Blob(_) if has_one_part(object) => {
                 vec![part(1, object.size, object.checksum.clone().filter(|it| it.is_of_whole))]
             }
-            Content::Blob(_) | Content::Inline(_) => return Ok(None),
+            ObjectContent::Blob(_) | ObjectContent::Inline(_) => return Ok(None),
         };
         let (total, limit) = (parts.len(), limit(input.max_parts)?);
         parts.retain(|it| it.part_number > input.part_number_marker);

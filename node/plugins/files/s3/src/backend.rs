@@ -22,17 +22,17 @@ pub(crate) struct S3Dispatcher;
 
 /// The result of an operation: its output, or a response with headers that the output has no fields
 /// for.
-trait Respond<T> {
+trait S3OperationResult<T> {
     fn respond(self) -> S3Response<T>;
 }
 
-impl<T> Respond<T> for T {
+impl<T> S3OperationResult<T> for T {
     fn respond(self) -> S3Response<T> {
         S3Response::new(self)
     }
 }
 
-impl<T> Respond<T> for S3Response<T> {
+impl<T> S3OperationResult<T> for S3Response<T> {
     fn respond(self) -> Self {
         self
     }
@@ -51,7 +51,7 @@ macro_rules! operations {
                 let owner = owner(&request)?;
                 $(judge(stringify!($judged), $judged.as_ref(), owner)?;)*
                 let output = Arc::clone(admitted(&request)?).backend.$name(request).await;
-                output.map(Respond::respond)$(.and_then($write))?
+                output.map(S3OperationResult::respond)$(.and_then($write))?
             })+
         }
     };

@@ -24,7 +24,7 @@ use s3s::dto::{
 };
 use s3s::{S3Request, S3Result, s3_error};
 
-use crate::access::{Backend, owner};
+use crate::access::{S3Backend, owner};
 use crate::errors::{failed, is_unsupported};
 use crate::fields::judge;
 use crate::lists::{limit, write_owner};
@@ -37,7 +37,7 @@ const RULES_MAX: usize = 100;
 /// Longest name of a rule, in characters. Source: S3.
 const RULE_NAME_CHARS_MAX: usize = 255;
 
-impl Backend {
+impl S3Backend {
     pub(crate) async fn create_bucket(
         &self,
         request: S3Request<CreateBucketInput>,
@@ -264,7 +264,7 @@ fn read_cors(rule: CORSRule) -> S3Result<NamedCorsRule> {
 /// Microseconds of a day.
 const DAY_MICROS: u64 = 24 * 60 * 60 * 1_000_000;
 
-impl Backend {
+impl S3Backend {
     pub(crate) async fn get_bucket_lifecycle_configuration(
         &self,
         request: S3Request<GetBucketLifecycleConfigurationInput>,

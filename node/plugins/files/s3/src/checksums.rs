@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use entity::digest::hex;
-use files::objects::api::{Checksum, ChecksumKind, Object};
+use files::objects::api::{ChecksumKind, ContentChecksum, Object};
 use http::HeaderMap;
 use md5::{Digest, Md5};
 use s3s::checksum::ChecksumHasher;
@@ -25,7 +25,7 @@ const HEADERS: [(&str, ChecksumKind); 5] = [
 const TRAILER: &str = "x-amz-trailer";
 
 /// Digests of content that is in flight.
-pub(crate) struct Digests {
+pub(crate) struct RunningDigests {
     md5: Md5,
     sums: ChecksumHasher,
     /// The checksum that the client sends, in a header or a trailer.
@@ -37,7 +37,7 @@ pub(crate) struct Digests {
 #[derive(Default)]
 pub(crate) struct ClaimedChecksums {
     pub(crate) md5: Option<String>,
-    pub(crate) checksum: Option<Checksum>,
+    pub(crate) checksum: Option<ContentChecksum>,
     /// The kind that is to be stored, also if the client sends none.
     pub(crate) kind: Option<ChecksumKind>,
 }
@@ -78,10 +78,10 @@ pub(crate) use claimed;
 #[derive(Clone, Debug)]
 pub(crate) struct VerifiedDigests {
     pub(crate) md5: [u8; 16],
-    pub(crate) checksum: Option<Checksum>,
+    pub(crate) checksum: Option<ContentChecksum>,
 }
 
-impl Digests {
+impl RunningDigests {
     /// The digests that a request needs. `begun` is the kind of checksum that its upload in parts has.
     pub(crate) fn of(
         headers: &HeaderMap,
@@ -147,7 +147,7 @@ pub(crate) fn hasher(kind: ChecksumKind) -> ChecksumHasher {
     sums
 }
 
-pub(crate) fn type_of(checksum: &Checksum) -> dto::ChecksumType {
+pub(crate) fn type_of(checksum: &ContentChecksum) -> dto::ChecksumType {
     dto::ChecksumType::from_static(if checksum.is_of_whole {
         dto::ChecksumType::FULL_OBJECT
     } else {
@@ -192,7 +192,7 @@ pub(crate) fn algorithm_of(kind: ChecksumKind) -> dto::ChecksumAlgorithm {
 }
 
 /// The checksum among the fields of the protocol.
-pub(crate) fn read(sums: &dto::Checksum) -> Option<Checksum> {
+pub(crate) fn read(sums: &dto::Checksum) -> Option<ContentChecksum> {
     let fields = [
         (&sums.checksum_crc32, ChecksumKind::Crc32),
         (&sums.checksum_crc32c, ChecksumKind::Crc32c),
@@ -201,11 +201,11 @@ pub(crate) fn read(sums: &dto::Checksum) -> Option<Checksum> {
         (&sums.checksum_sha256, ChecksumKind::Sha256),
     ];
     let found = fields.into_iter().find_map(|(text, kind)| Some((text.clone()?, kind)));
-    found.map(|(text, kind)| Checksum { kind, text, is_of_whole: true })
+    found.map(|(text, kind)| ContentChecksum { kind, text, is_of_whole: true })
 }
 
 /// Reads the checksum of a request, which may have no more than one, of a kind that can be stored.
-pub(crate) fn read_one(sums: &dto::Checksum) -> S3Result<Option<Checksum>> {
+pub(crate) fn read_one(sums: &dto::Checksum) -> S3Result<Option<ContentChecksum>> {
     let others = [
         &sums.checksum_md5,
         &sums.checksum_sha512,
@@ -227,7 +227,7 @@ pub(crate) fn read_one(sums: &dto::Checksum) -> S3Result<Option<Checksum>> {
 }
 
 /// A checksum as the fields of the protocol.
-pub(crate) fn write(checksum: Option<&Checksum>) -> dto::Checksum {
+pub(crate) fn write(checksum: Option<&ContentChecksum>) -> dto::Checksum {
     let text = |kind| checksum.filter(|it| it.kind == kind).map(|it| it.text.clone());
     dto::Checksum {
         checksum_crc32: text(ChecksumKind::Crc32),

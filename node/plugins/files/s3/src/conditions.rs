@@ -1,12 +1,12 @@
 //! Conditions of requests: on what is read or copied, and on what is replaced.
 
 use entity::{Problem, Time};
-use files::objects::api::{Condition, FindObject, Object, ObjectPlace, StorageId};
+use files::objects::api::{FindObject, Object, ObjectPlace, ObjectPrecondition, StorageId};
 use http::{HeaderMap, header};
 use s3s::dto::{ETag, ETagCondition, Timestamp};
 use s3s::{S3Error, S3Result, s3_error};
 
-use crate::access::Backend;
+use crate::access::S3Backend;
 use crate::errors::failed;
 use crate::text::{http_date, read_time, timestamp};
 
@@ -14,7 +14,7 @@ use crate::text::{http_date, read_time, timestamp};
 const SECOND_MICROS: u64 = 1_000_000;
 
 /// The preconditions of a request.
-pub(crate) struct Conditions {
+pub(crate) struct S3Preconditions {
     pub(crate) matches: Option<ETagCondition>,
     pub(crate) differs: Option<ETagCondition>,
     pub(crate) modified_since: Option<Timestamp>,
@@ -24,7 +24,7 @@ pub(crate) struct Conditions {
 /// The conditions on the source of a copy.
 macro_rules! source_conditions {
     ($input:expr) => {
-        $crate::conditions::Conditions {
+        $crate::conditions::S3Preconditions {
             matches: $input.copy_source_if_match.clone(),
             differs: $input.copy_source_if_none_match.clone(),
             modified_since: $input.copy_source_if_modified_since.clone(),
@@ -34,7 +34,7 @@ macro_rules! source_conditions {
 }
 pub(crate) use source_conditions;
 
-impl Conditions {
+impl S3Preconditions {
     /// Whether the client has the object already. They are checked in the order of RFC 9110, section 13.2.2.
     pub(crate) fn is_known(&self, object: &Object) -> S3Result<bool> {
         let modified = timestamp(Time(object.modified_at.0 / SECOND_MICROS * SECOND_MICROS));
@@ -75,28 +75,29 @@ pub(crate) fn is_range_current(headers: &HeaderMap, object: &Object) -> bool {
 pub(crate) fn condition(
     matches: Option<ETagCondition>,
     differs: Option<ETagCondition>,
-) -> S3Result<Condition> {
+) -> S3Result<ObjectPrecondition> {
     let value = |it: ETagCondition| it.into_etag().map(ETag::into_value);
     match (matches.map(value), differs.map(value)) {
-        (None, None) => Ok(Condition::Any),
-        (Some(None), None) => Ok(Condition::Present),
-        (None, Some(None)) => Ok(Condition::Absent),
-        (Some(Some(etag)), None) if !etag.contains('"') => Ok(Condition::Matches(etag)),
-        (None, Some(Some(etag))) if !etag.contains('"') => Ok(Condition::Differs(etag)),
+        (None, None) => Ok(ObjectPrecondition::Any),
+        (Some(None), None) => Ok(ObjectPrecondition::Present),
+        (None, Some(None)) => Ok(ObjectPrecondition::Absent),
+        (Some(Some(etag)), None) if !etag.contains('"') => Ok(ObjectPrecondition::Matches(etag)),
+        (None, Some(Some(etag))) if !etag.contains('"') => Ok(ObjectPrecondition::Differs(etag)),
         _ => Err(s3_error!(NotImplemented, "Use If-Match or If-None-Match, with one ETag.")),
     }
 }
 
-impl Backend {
+impl S3Backend {
     /// The error for an object that was not stored. `If-Match` for an object that is not there is `NoSuchKey`.
     pub(crate) async fn not_stored(
         &self,
         owner: StorageId,
         place: ObjectPlace,
-        condition: &Condition,
+        condition: &ObjectPrecondition,
         problem: Problem,
     ) -> S3Error {
-        let needs_one = matches!(condition, Condition::Present | Condition::Matches(_));
+        let needs_one =
+            matches!(condition, ObjectPrecondition::Present | ObjectPrecondition::Matches(_));
         if needs_one
             && problem.class.code == "object_condition"
             && let Err(missing) =

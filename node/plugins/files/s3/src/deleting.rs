@@ -10,7 +10,7 @@ use s3s::dto::{
 };
 use s3s::{S3Request, S3Result, s3_error};
 
-use crate::access::{Backend, owner};
+use crate::access::{S3Backend, owner};
 use crate::conditions::{is_among, is_same_second};
 use crate::errors::failed;
 use crate::text::{read_version, write_version};
@@ -49,7 +49,7 @@ fn read_object(object: ObjectIdentifier) -> S3Result<(DeletedKey, DeletePrecondi
     Ok((DeletedKey { key, version }, DeletePrecondition { etag, modified_at, size }))
 }
 
-impl Backend {
+impl S3Backend {
     /// Deletes objects. Returns the delete marker that was added or removed, for each.
     async fn delete(
         &self,

@@ -13,7 +13,7 @@ use s3s::dto::{
 };
 use s3s::{S3Request, S3Result, s3_error};
 
-use crate::access::{Backend, owner};
+use crate::access::{S3Backend, owner};
 use crate::checksums::algorithm_of;
 use crate::errors::failed;
 use crate::text::{ListKeyEncoding, encode, etag, read_version, timestamp, write_version};
@@ -82,7 +82,7 @@ fn folders(folders: Vec<String>, encoding: ListKeyEncoding) -> CommonPrefixList 
     folders.into_iter().map(prefix).collect()
 }
 
-impl Backend {
+impl S3Backend {
     /// Reads a page. The storage may cut it earlier than the client wants.
     async fn page(&self, owner: StorageId, mut list: ListObjects) -> S3Result<Page> {
         let mut page = Page { objects: Vec::new(), folders: Vec::new(), next: None };

@@ -6,8 +6,9 @@ use blobs::StoredContent;
 use bytes::Bytes;
 use entity::digest::hex;
 use files::objects::api::{
-    Condition, CopyIf, CopyObject, FindObject, INLINE_BYTES_MAX, NewBody, Object, ObjectHeaders,
-    ObjectNotes, ObjectPlace, ObjectPut, PutObject, ReadUsage, StorageId, TextPair, VersionName,
+    CopyIf, CopyObject, FindObject, INLINE_BYTES_MAX, NewBody, Object, ObjectHeaders, ObjectNotes,
+    ObjectPlace, ObjectPrecondition, ObjectPut, PutObject, ReadUsage, StorageId, TextPair,
+    VersionName,
 };
 use futures::TryStreamExt;
 use http::{HeaderName, HeaderValue};
@@ -17,8 +18,8 @@ use s3s::dto::{
 };
 use s3s::{S3Request, S3Result, s3_error};
 
-use crate::access::{Backend, admitted, owner};
-use crate::checksums::{Digests, VerifiedDigests, claimed, kind_of, set_checksum, type_of};
+use crate::access::{S3Backend, admitted, owner};
+use crate::checksums::{RunningDigests, VerifiedDigests, claimed, kind_of, set_checksum, type_of};
 use crate::conditions::{condition, source_conditions};
 use crate::errors::{custom, failed};
 use crate::fields::judge;
@@ -110,7 +111,7 @@ fn is_replaced(directive: Option<&str>) -> S3Result<bool> {
     }
 }
 
-impl Backend {
+impl S3Backend {
     /// Refuses content for which there is no room before it is sent.
     pub(crate) async fn check_room(&self, owner: StorageId, length: Option<i64>) -> S3Result<()> {
         let length = length.and_then(|it| u64::try_from(it).ok()).unwrap_or(0);
@@ -131,7 +132,7 @@ impl Backend {
         owner: StorageId,
         request: &mut S3Request<PutObjectInput>,
     ) -> S3Result<(StoredContent, VerifiedDigests)> {
-        let mut digests = Digests::of(&request.headers, claimed!(request.input), None)?;
+        let mut digests = RunningDigests::of(&request.headers, claimed!(request.input), None)?;
         let mut inspect = |piece: &Bytes| digests.update(piece);
         let received = match request.input.body.take() {
             Some(body) => {
@@ -255,7 +256,7 @@ impl Backend {
             }
             copy.copy.etag = Some(object.etag.clone());
             attempts += 1;
-            let done = if copy.condition == Condition::Any {
+            let done = if copy.condition == ObjectPrecondition::Any {
                 self.objects.call(owner, &copy.copy).await
             } else {
                 self.objects.call(owner, &copy).await

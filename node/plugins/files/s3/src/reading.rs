@@ -3,8 +3,8 @@
 use std::ops;
 
 use files::objects::api::{
-    Checksum, Content, FindObject, FoundObject, ListVersions, Object, ObjectHeaders, ObjectPlace,
-    PageVersions, StorageId, TextPair,
+    ContentChecksum, FindObject, FoundObject, ListVersions, Object, ObjectContent, ObjectHeaders,
+    ObjectPlace, PageVersions, StorageId, TextPair,
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use http::header::{
@@ -20,9 +20,9 @@ use s3s::header::{X_AMZ_DELETE_MARKER, X_AMZ_VERSION_ID};
 use s3s::{S3Error, S3Request, S3Response, S3Result, s3_error};
 use sync_wrapper::SyncStream;
 
-use crate::access::{Backend, ResponseOverrides, owner};
+use crate::access::{ResponseOverrides, S3Backend, owner};
 use crate::checksums::{has_one_part, set_checksum, type_of};
-use crate::conditions::{Conditions, is_range_current};
+use crate::conditions::{S3Preconditions, is_range_current};
 use crate::errors::{failed, no_part, unread, with_headers};
 use crate::text::{etag, header_bytes, http_date, read_version, timestamp, write_version};
 
@@ -46,7 +46,7 @@ struct ObjectRange {
     range: ops::Range<u64>,
     header: Option<String>,
     /// The checksum of these bytes, if there is one.
-    checksum: Option<Checksum>,
+    checksum: Option<ContentChecksum>,
     /// How many parts the object has, if one of them is read.
     parts_count: Option<i32>,
 }
@@ -75,7 +75,7 @@ fn write_metadata(metadata: Vec<TextPair>) -> Metadata {
 /// Reads the conditions of a request, and finds its object, with the headers that the request wants.
 macro_rules! found {
     ($backend:expr, $owner:expr, $input:expr) => {{
-        let conditions = Conditions {
+        let conditions = S3Preconditions {
             matches: $input.if_match.take(),
             differs: $input.if_none_match.take(),
             modified_since: $input.if_modified_since.take(),
@@ -141,7 +141,7 @@ macro_rules! describe {
     }};
 }
 
-impl Backend {
+impl S3Backend {
     /// Finds an object. The error for a delete marker names it.
     pub(crate) async fn find(&self, owner: StorageId, find: &FindObject) -> S3Result<FoundObject> {
         let problem = match self.objects.ask(owner, find).await {
@@ -193,7 +193,7 @@ impl Backend {
         let before = usize::try_from(number).ok().and_then(|it| it.checked_sub(1));
         let before =
             before.ok_or_else(|| s3_error!(InvalidArgument, "Parts are counted from 1."))?;
-        let Content::Parts(upload) = object.content else {
+        let ObjectContent::Parts(upload) = object.content else {
             let checksum = object.checksum.clone().filter(|it| it.is_of_whole);
             let parts_count = has_one_part(object).then_some(1);
             let only = ObjectRange {

@@ -14,7 +14,7 @@ use s3s::config::{S3Config, StaticConfigProvider};
 use s3s::service::{S3Service, S3ServiceBuilder};
 use s3s::{Body, HttpError, S3Error, S3Result, s3_error};
 
-use crate::access::{AnonymousRequest, Presigned, S3Authorizer};
+use crate::access::{AnonymousRequest, PresignedMarker, S3Authorizer};
 use crate::amend::amend;
 use crate::backend::S3Dispatcher;
 use crate::cors::CrossOrigin;
@@ -142,7 +142,7 @@ impl S3HttpService {
         let is_link =
             ["Signature", "X-Amz-Signature"].iter().any(|it| parameter(query, it).is_some());
         if is_link || is_form(head) {
-            head.extensions.insert(Presigned);
+            head.extensions.insert(PresignedMarker);
         }
         if is_form(head) {
             let (form, body) = PostForm::read(head, body).await?;

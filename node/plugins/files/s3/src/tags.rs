@@ -10,7 +10,7 @@ use s3s::dto::{
 use s3s::xml::{Deserialize, Deserializer};
 use s3s::{S3Request, S3Result, s3_error};
 
-use crate::access::{Backend, owner};
+use crate::access::{S3Backend, owner};
 use crate::errors::failed;
 use crate::text::{read_query, read_version};
 
@@ -63,7 +63,7 @@ pub(crate) fn write_tags(tags: Vec<TextPair>) -> Vec<Tag> {
     tags.into_iter().map(|it| Tag { key: Some(it.name), value: Some(it.text) }).collect()
 }
 
-impl Backend {
+impl S3Backend {
     pub(crate) async fn get_object_tagging(
         &self,
         request: S3Request<GetObjectTaggingInput>,

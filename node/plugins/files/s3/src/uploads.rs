@@ -9,9 +9,10 @@ use crc_fast::{CrcAlgorithm, checksum_combine};
 use entity::Id;
 use entity::digest::hex;
 use files::objects::api::{
-    AbortUpload, BeginUpload, Checksum, ChecksumKind, CompleteUpload, Content, FindObject,
-    FindUpload, LISTED_MAX, ListParts, ObjectNotes, ObjectPlace, PARTS_MAX, Part as NewPart,
-    PartNumbers, PartView, PutPart, StorageId, TextPair, UPLOAD_NOTE, UploadId, UploadView,
+    AbortUpload, BeginUpload, ChecksumKind, CompleteUpload, ContentChecksum, FindObject,
+    FindUpload, LISTED_MAX, ListParts, ObjectContent, ObjectNotes, ObjectPlace, PARTS_MAX,
+    PartNumbers, PartView, PutPart, StorageId, TextPair, UPLOAD_NOTE, UploadId, UploadPartContent,
+    UploadView,
 };
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use s3s::dto::{
@@ -22,10 +23,10 @@ use s3s::dto::{
 };
 use s3s::{S3ErrorCode, S3Request, S3Result, s3_error};
 
-use crate::access::{Backend, owner};
+use crate::access::{S3Backend, owner};
 use crate::checksums::{
-    ClaimedChecksums, Digests, VerifiedDigests, algorithm_of, checksum_of, claimed, etag_of_parts,
-    hasher, kind_of, read, set_checksum, type_of,
+    ClaimedChecksums, RunningDigests, VerifiedDigests, algorithm_of, checksum_of, claimed,
+    etag_of_parts, hasher, kind_of, read, set_checksum, type_of,
 };
 use crate::conditions::{condition, is_same_second, source_conditions};
 use crate::errors::{failed, unread};
@@ -45,10 +46,10 @@ fn part_number(number: i32) -> S3Result<u16> {
 struct CompletedUpload {
     etag: String,
     version: Option<Id>,
-    checksum: Option<Checksum>,
+    checksum: Option<ContentChecksum>,
 }
 
-impl Backend {
+impl S3Backend {
     /// Finds an upload. Its id counts only with the bucket and key that it was created for.
     async fn upload(
         &self,
@@ -100,14 +101,16 @@ impl Backend {
     async fn store_part<T: Sync>(
         &self,
         owner: StorageId,
-        mut digests: Digests,
+        mut digests: RunningDigests,
         request: &S3Request<T>,
         body: &mut (impl Stream<Item = io::Result<Bytes>> + Unpin + Send),
-    ) -> S3Result<NewPart> {
+    ) -> S3Result<UploadPartContent> {
         let mut inspect = |piece: &Bytes| digests.update(piece);
         let stored = self.objects.receive_blob(owner, body, &mut inspect).await.map_err(failed)?;
         match digests.verify(request) {
-            Ok(VerifiedDigests { md5, checksum }) => Ok(NewPart { stored, md5, checksum }),
+            Ok(VerifiedDigests { md5, checksum }) => {
+                Ok(UploadPartContent { stored, md5, checksum })
+            }
             Err(error) => {
                 self.objects.discard(owner, stored).await;
                 Err(error)
@@ -127,7 +130,7 @@ impl Backend {
         let input = &request.input;
         let UploadView { upload, checksum, .. } =
             self.upload(owner, &input.upload_id, &input.bucket, &input.key).await?;
-        let digests = Digests::of(&request.headers, claimed!(input), checksum)?;
+        let digests = RunningDigests::of(&request.headers, claimed!(input), checksum)?;
         let number = part_number(request.input.part_number)?;
         self.check_room(owner, request.input.content_length).await?;
         let part = match request.input.body.take() {
@@ -171,7 +174,7 @@ impl Backend {
         let mut body = self.objects.read(owner, &found, range);
         let first = body.try_next().await.map_err(|it| unread(&it))?;
         let mut body = stream::iter(first.map(Ok)).chain(body);
-        let digests = Digests::of(&request.headers, ClaimedChecksums::default(), checksum)?;
+        let digests = RunningDigests::of(&request.headers, ClaimedChecksums::default(), checksum)?;
         let part = self.store_part(owner, digests, &request, &mut body).await?;
         let put = PutPart { upload, number, part };
         self.put_part(owner, &put).await?;
@@ -282,10 +285,10 @@ impl Backend {
             Err(problem) => return Err(failed(problem)),
         };
         let is_its = match object.content {
-            Content::Parts(parts) => parts == upload,
+            ObjectContent::Parts(parts) => parts == upload,
             // An object of one part does not name its upload.
-            Content::Blob(_) => object.version > upload.0,
-            Content::Inline(_) => false,
+            ObjectContent::Blob(_) => object.version > upload.0,
+            ObjectContent::Inline(_) => false,
         };
         let md5 = |it: &CompletedPart| {
             Some(u128::from_str_radix(it.e_tag.as_ref()?.value(), 16).ok()?.to_be_bytes())
@@ -420,7 +423,7 @@ fn combined(
     upload: &UploadView,
     parts: &[&PartView],
     input: &CompleteMultipartUploadInput,
-) -> S3Result<Option<Checksum>> {
+) -> S3Result<Option<ContentChecksum>> {
     let stated = checksum_of!(input);
     let noted = upload.metadata.iter().find(|it| it.name == UPLOAD_NOTE).map(|it| it.text.as_str());
     let named = input.checksum_type.as_ref().map(ChecksumType::as_str).or(noted);
@@ -439,11 +442,12 @@ fn combined(
                 kind == ChecksumKind::Crc64Nvme || named == Some(ChecksumType::FULL_OBJECT);
             Ok(if is_full { full(kind, &sums) } else { Some(composite(kind, &sums)) })
         }
-        (Some(sums), Some(Checksum { text, .. })) => {
+        (Some(sums), Some(ContentChecksum { text, .. })) => {
             // Clients may leave out the number of parts.
             let counted = format!("{text}-{}", sums.len());
             let mut both = full(kind, &sums).into_iter().chain([composite(kind, &sums)]);
-            let is_named = |it: &Checksum| named.is_none_or(|named| type_of(it).as_str() == named);
+            let is_named =
+                |it: &ContentChecksum| named.is_none_or(|named| type_of(it).as_str() == named);
             let found = both.find(|it| is_named(it) && (it.text == text || it.text == counted));
             found
                 .map(Some)
@@ -459,17 +463,17 @@ fn part_sum(kind: ChecksumKind, part: &PartView) -> Option<PartSum> {
 }
 
 /// The checksum of the checksums, with their number.
-fn composite(kind: ChecksumKind, parts: &[PartSum]) -> Checksum {
+fn composite(kind: ChecksumKind, parts: &[PartSum]) -> ContentChecksum {
     let mut hasher = hasher(kind);
     for part in parts {
         hasher.update(&part.sum);
     }
     let sum = read(&hasher.finalize()).expect("it computes one kind");
-    Checksum { kind, text: format!("{}-{}", sum.text, parts.len()), is_of_whole: false }
+    ContentChecksum { kind, text: format!("{}-{}", sum.text, parts.len()), is_of_whole: false }
 }
 
 /// The checksum of all bytes. Only CRCs can be combined so.
-fn full(kind: ChecksumKind, parts: &[PartSum]) -> Option<Checksum> {
+fn full(kind: ChecksumKind, parts: &[PartSum]) -> Option<ContentChecksum> {
     let (algorithm, length) = match kind {
         ChecksumKind::Crc32 => (CrcAlgorithm::Crc32IsoHdlc, size_of::<u32>()),
         ChecksumKind::Crc32c => (CrcAlgorithm::Crc32Iscsi, size_of::<u32>()),
@@ -479,5 +483,5 @@ fn full(kind: ChecksumKind, parts: &[PartSum]) -> Option<Checksum> {
     let number = |it: &PartSum| it.sum.iter().fold(0, |high, low| high << 8 | u64::from(*low));
     let crc = parts.iter().fold(0, |crc, it| checksum_combine(algorithm, crc, number(it), it.size));
     let text = BASE64_STANDARD.encode(&crc.to_be_bytes()[size_of::<u64>() - length..]);
-    Some(Checksum { kind, text, is_of_whole: true })
+    Some(ContentChecksum { kind, text, is_of_whole: true })
 }

@@ -16,10 +16,10 @@ pub mod report;
 
 pub use frame::{OutputFrameMessage, read_frame, write_frame};
 pub use order::{
-    CHECK, EncodeOrder, PROGRAM, PicturesOrder, Rate, SoundOrder, StillFormat, StillOrder,
+    CHECK, EncodeOrder, FrameRate, PROGRAM, PicturesOrder, SoundOrder, StillFormat, StillOrder,
     TranscodeOrder,
 };
 pub use report::{
-    FileRefusal, MadePictures, MadeStill, MadeTrack, ProbedFile, ProbedTrack, Segment, SelfCheck,
-    TranscodeReport,
+    DecodedStill, FileRefusal, ProbedFile, ProbedTrack, SelfCheck, TranscodeReport,
+    WrittenPictures, WrittenSegment, WrittenTrack,
 };

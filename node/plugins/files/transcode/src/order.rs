@@ -27,7 +27,7 @@ pub enum TranscodeOrder {
 
 /// Frames per second, as a fraction.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Rate {
+pub struct FrameRate {
     pub frames: u32,
     pub seconds: u32,
 }
@@ -40,7 +40,7 @@ pub struct EncodeOrder {
     /// Height in pixels, even.
     pub height: u32,
     /// Frames per second. Frames of the file are repeated or left out to fit.
-    pub rate: Rate,
+    pub rate: FrameRate,
     /// Whether colours are to be brought down to those of ordinary screens.
     pub is_hdr: bool,
     /// Most bits per second, over some seconds.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::order::Rate;
+use crate::order::FrameRate;
 
 /// The result of an order.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -11,13 +11,13 @@ pub enum TranscodeReport {
     /// The contents of the file.
     Probed(ProbedFile),
     /// Fragmented MP4 was written.
-    Track(MadeTrack),
+    Track(WrittenTrack),
     /// Pictures were written: the poster, and behind it all others in one.
-    Pictures(MadePictures),
+    Pictures(WrittenPictures),
     /// Captions were written.
     Captions,
     /// The pixels of a still picture were written, row by row as RGBA, and behind them its ICC profile if it has one.
-    Still(MadeStill),
+    Still(DecodedStill),
     /// A picture was written as AVIF.
     Avif,
     /// The file cannot be used, and another attempt would not help.
@@ -41,7 +41,7 @@ pub struct ProbedFile {
     /// Height in pixels, as it is shown.
     pub height: u32,
     /// Frames per second that fit it: a usual rate, at most 60.
-    pub rate: Rate,
+    pub rate: FrameRate,
     /// Whether its colours are brighter than those of ordinary screens (PQ, HLG).
     pub is_hdr: bool,
     /// Sound tracks: the default one first, and those that cannot be decoded last. Their tasks say that they are left out.
@@ -62,7 +62,7 @@ pub struct ProbedTrack {
 /// A track written as fragmented MP4: a header, then segments. All time stamps are one second late
 /// on purpose: decoding may begin before the first picture is shown.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct MadeTrack {
+pub struct WrittenTrack {
     /// How players call the encoding, such as `avc1.64001f`.
     pub codec: String,
     /// Ticks per second.
@@ -71,13 +71,13 @@ pub struct MadeTrack {
     pub header_bytes: u32,
     /// When the first segment begins, in ticks: the first time at which something of it is shown or heard.
     pub starts_at: u64,
-    pub segments: Vec<Segment>,
+    pub segments: Vec<WrittenSegment>,
     /// Frames of the file that could not be decoded.
     pub frames_damaged: u64,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Segment {
+pub struct WrittenSegment {
     /// Its length in bytes.
     pub bytes: u32,
     /// Its length in time, in ticks.
@@ -86,7 +86,7 @@ pub struct Segment {
 
 /// Pictures that were written, as JPEG.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct MadePictures {
+pub struct WrittenPictures {
     /// Length of the poster, in bytes.
     pub poster_bytes: u32,
     /// Length of the picture with all others, in bytes.
@@ -97,7 +97,7 @@ pub struct MadePictures {
 
 /// A still picture that was decoded.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct MadeStill {
+pub struct DecodedStill {
     pub width: u32,
     pub height: u32,
     /// Its colour primaries, as ITU-T H.273 numbers them.

@@ -8,7 +8,7 @@ use base::accounts::api::{AccountClosed, CLOSED_SETTLES_AFTER, UserId};
 use base::jobs::api::{Enqueue, JobId, NewJob, QueueId, Start};
 use config::{Config, SettingError};
 use entity::digest::sha256;
-use entity::event::Commands;
+use entity::event::AddressedCommands;
 use entity::{Id, Service};
 use gateway::Plugin;
 use gateway::job_runner::{Failure, Job, Worker};
@@ -44,7 +44,7 @@ pub fn plugin() -> Plugin {
 
 /// The first job starts at once. The second finds what the last requests of the account have written, and the third the
 /// dead letters of jobs that were still being retried.
-fn jobs(closed: &AccountClosed) -> Commands<Enqueue> {
+fn jobs(closed: &AccountClosed) -> AddressedCommands<Enqueue> {
     let enqueue = |delay: Duration| {
         let seconds = u32::try_from(delay.as_secs()).expect("it is about a day at most");
         let digest = sha256(format!("{} {seconds}", closed.user).as_bytes());

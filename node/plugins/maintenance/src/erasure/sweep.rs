@@ -4,21 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use base::erasure::{Erasure, TextSource, sources_of, user_of};
-use base::jobs::api::{CancelJob, ListJobs, ListedJobs, PartitionId, ReadJob};
+use base::erasure::{EventErasure, TextSource, sources_of, user_of};
+use base::jobs::api::{CancelJob, ListJobs, ListedJobs, QueuePartitionId, ReadJob};
 use base::page::PageLimit;
 use bytes::Bytes;
 use cluster::events::{EraseEvents, ReadEvents};
 use cluster::operator::{DeadLetterView, Discard, ListDeadLetters};
 use cluster::slots::ShardId;
 use edge::functions::api::{FORGET_CALLS, calls_queue};
-use edge::upstreams::api::CatalogId;
+use edge::upstreams::api::UpstreamCatalogId;
 use edge::webhooks::api::{ErasePayloads, ListPayloadSources, ListWebhooks, RemovePayloads};
 use entity::kind::APPLICATION_TAGS;
 use entity::{Id, Problem, ProblemClass, RequestContext, Time};
 use runtime::client::Client;
 use serde_json::Value;
-use social::notifications::api::{Channel, Delivery, Line};
+use social::notifications::api::{Channel, Delivery, NotificationSummary};
 
 /// Name suffixes of the events that are not erased: consumers need them to remove their own copies.
 const REMOVALS: [&str; 7] =
@@ -41,7 +41,7 @@ pub(crate) type DeletedTexts = BTreeMap<TextSource, Time>;
 pub(crate) struct ErasureSweep<'a> {
     client: &'a Client,
     cx: RequestContext,
-    accounts: Erasure,
+    accounts: EventErasure,
     texts: DeletedTexts,
     /// The authors and excerpts in the erased events. A notification has no other reference to the text that it quotes.
     excerpts: BTreeSet<(UserId, String)>,
@@ -50,7 +50,7 @@ pub(crate) struct ErasureSweep<'a> {
 impl<'a> ErasureSweep<'a> {
     pub(crate) fn of_accounts(client: &'a Client, users: Vec<UserId>) -> Self {
         let erased = own_events(client).filter(|it| !REMOVALS.iter().any(|end| it.ends_with(end)));
-        let accounts = Erasure { users, events: erased.map(str::to_owned).collect() };
+        let accounts = EventErasure { users, events: erased.map(str::to_owned).collect() };
         Self {
             client,
             cx: client.context(),
@@ -73,7 +73,7 @@ impl<'a> ErasureSweep<'a> {
         for shard in 0..shard_count {
             self.discard_dead_letters(ShardId(shard)).await?;
         }
-        for webhook in self.cx.ask(&CatalogId::ONLY, &ListWebhooks {}).await?.items {
+        for webhook in self.cx.ask(&UpstreamCatalogId::ONLY, &ListWebhooks {}).await?.items {
             self.erase_deliveries(webhook.id).await?;
         }
         for partition in partitions() {
@@ -164,7 +164,7 @@ impl<'a> ErasureSweep<'a> {
         Ok(())
     }
 
-    async fn cancel_dead_jobs(&self, partition: &PartitionId) -> Result<(), Problem> {
+    async fn cancel_dead_jobs(&self, partition: &QueuePartitionId) -> Result<(), Problem> {
         let mut list = ListJobs { of: ListedJobs::Dead, cursor: None, limit: PageLimit::MAX };
         loop {
             let page = self.cx.ask(partition, &list).await?;
@@ -194,7 +194,7 @@ impl<'a> ErasureSweep<'a> {
         let sealer = &self.client.node().registry().settings.sealer;
         sealer.open_field(Delivery::PURPOSE.as_bytes(), &mut payload);
         serde_json::from_str::<Delivery>(&payload).is_ok_and(|delivery| {
-            let is_quote = |line: &Line| {
+            let is_quote = |line: &NotificationSummary| {
                 line.actors.iter().any(|it| self.excerpts.contains(&(*it, line.excerpt.clone())))
             };
             let actors = delivery.lines.iter().flat_map(|it| &it.actors);
@@ -259,7 +259,7 @@ fn is_for_application(client: &Client, letter: &DeadLetterView) -> bool {
 }
 
 /// The partitions whose jobs copy events or notifications.
-fn partitions() -> Vec<PartitionId> {
+fn partitions() -> Vec<QueuePartitionId> {
     let mut all: Vec<_> = calls_queue().partitions().collect();
     for channel in [Channel::WebPush, Channel::Apns, Channel::Fcm, Channel::Mail, Channel::Sms] {
         all.extend(channel.queue().partitions());

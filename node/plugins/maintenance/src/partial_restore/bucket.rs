@@ -5,16 +5,17 @@ use std::mem::take;
 use backup::{BLOBS_AT_ONCE, ProgressReporter, SOURCE_UNKNOWN, copy_blob, unless_damaged};
 use base::accounts::api::{FindOwner, HandleName};
 use blobs::{BlobName, ObjectClient};
-use entity::{Address, Data, Id, Key, Problem, Release, RequestContext};
+use entity::{Data, EntityAddress, Id, Key, Problem, Release, RequestContext};
 use files::objects::api::{
-    AreKnown, BlobId, Blobs, Bucket, BucketImportStep, Buckets, Content, ImportBucket,
-    ImportedItem, ImportedVersion, Inline, KnownBlob, NewBody, Objects, Options, PartKey, Parts,
-    Storage, StorageId, StoredBlob, UploadId, Version, Versioning, Versions,
+    AccountStorage, AreKnown, BlobId, BlobReferenceState, Blobs, BucketImportStep, BucketRow,
+    Buckets, ImportBucket, ImportedItem, ImportedVersion, Inline, NewBody, ObjectContent, Objects,
+    Options, PartKey, Parts, StorageId, StoredBlob, StoredObjectVersion, UploadId, Versioning,
+    Versions,
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use runtime::client::address;
 
-use crate::partial_restore::extract::{Extract, count, damaged};
+use crate::partial_restore::extract::{BackupExtract, count, damaged};
 use crate::partial_restore::lease::{BATCH_BYTES, LEASE_SECONDS, answered, leased, send};
 
 /// Most bytes of the blobs of one command, unless it has only one: no row names them until it is sent.
@@ -27,7 +28,7 @@ struct BucketRestoreRun<'a> {
     objects: &'a ObjectClient,
     cx: RequestContext,
     owner: StorageId,
-    storage: Address,
+    storage: EntityAddress,
     id: Id,
     name: &'a str,
     skip_lost_blobs: bool,
@@ -36,7 +37,7 @@ struct BucketRestoreRun<'a> {
 /// Restores the bucket `old` of an account as `name`. Returns what it has left out.
 pub(crate) async fn restore(
     objects: &ObjectClient,
-    extract: &mut Extract<'_>,
+    extract: &mut BackupExtract<'_>,
     account: &HandleName,
     old: &String,
     name: &str,
@@ -50,7 +51,7 @@ pub(crate) async fn restore(
         objects,
         cx,
         owner,
-        storage: address::<Storage>(&owner),
+        storage: address::<AccountStorage>(&owner),
         id: objects.id(),
         name,
         skip_lost_blobs,
@@ -84,12 +85,17 @@ impl BucketRestoreRun<'_> {
 
     /// Adds the objects and versions of a bucket, one command after the other: parts have to follow their object.
     /// Returns those that are lost.
-    async fn copy(&self, extract: &Extract<'_>, bucket: &Bucket) -> Result<Vec<String>, Problem> {
+    async fn copy(
+        &self,
+        extract: &BackupExtract<'_>,
+        bucket: &BucketRow,
+    ) -> Result<Vec<String>, Problem> {
         let (number, mut lost) = (bucket.number, Vec::new());
         let versions = || {
             let present = extract.table::<Objects>(&self.storage, &number.to_bytes());
             let earlier = extract.table::<Versions>(&self.storage, &number.to_bytes());
-            let present = present.map(|it| it.map(|(key, it)| (None, key, Version::Object(it))));
+            let present =
+                present.map(|it| it.map(|(key, it)| (None, key, StoredObjectVersion::Object(it))));
             present
                 .chain(earlier.map(|it| it.map(|(key, it)| (Some(key.version()), key.object, it))))
         };
@@ -99,7 +105,7 @@ impl BucketRestoreRun<'_> {
         for version in versions() {
             let (earlier, key, version) = version?;
             let mut items = self.items(extract, key.key.clone(), earlier, version.clone())?;
-            if let (true, Version::Object(object)) = (self.skip_lost_blobs, version)
+            if let (true, StoredObjectVersion::Object(object)) = (self.skip_lost_blobs, version)
                 && self.is_lost(extract, &mut items).await?
             {
                 let what = format!("the object {:?} of {}", key.key, object.modified_at);
@@ -108,7 +114,7 @@ impl BucketRestoreRun<'_> {
                 items.clear();
                 // An earlier version must not pass for the present one.
                 if earlier.is_none() && bucket.rules.versioning != Versioning::Off {
-                    let marker = Version::Marker(object.modified_at);
+                    let marker = StoredObjectVersion::Marker(object.modified_at);
                     items = self.items(extract, key.key, Some(object.version), marker)?;
                 }
             }
@@ -133,7 +139,7 @@ impl BucketRestoreRun<'_> {
 
     async fn is_lost(
         &self,
-        extract: &Extract<'_>,
+        extract: &BackupExtract<'_>,
         items: &mut [ImportedItem],
     ) -> Result<bool, Problem> {
         for stored in items.iter_mut().filter_map(blob_of) {
@@ -148,26 +154,26 @@ impl BucketRestoreRun<'_> {
     /// A version with its content, and then its parts.
     fn items(
         &self,
-        extract: &Extract<'_>,
+        extract: &BackupExtract<'_>,
         key: String,
         earlier: Option<Id>,
-        mut version: Version,
+        mut version: StoredObjectVersion,
     ) -> Result<Vec<ImportedItem>, Problem> {
         let stored = |id: BlobId| {
             let row = extract.get::<Blobs>(&self.storage, &id)?;
             row.map(|it| it.stored(id)).ok_or_else(damaged::<Blobs>)
         };
         let (mut body, mut items) = (None, Vec::new());
-        if let Version::Object(object) = &mut version {
+        if let StoredObjectVersion::Object(object) = &mut version {
             match object.content {
-                Content::Inline(id) => {
+                ObjectContent::Inline(id) => {
                     let row = extract.get::<Inline>(&self.storage, &id)?;
                     body = Some(NewBody::Inline(row.ok_or_else(damaged::<Inline>)?.0));
                 }
-                Content::Blob(blob) => body = Some(NewBody::Stored(stored(blob.id)?)),
-                Content::Parts(old) => {
+                ObjectContent::Blob(blob) => body = Some(NewBody::Stored(stored(blob.id)?)),
+                ObjectContent::Parts(old) => {
                     let upload = UploadId(self.objects.id());
-                    object.content = Content::Parts(upload);
+                    object.content = ObjectContent::Parts(upload);
                     for part in extract.table::<Parts>(&self.storage, &old.to_bytes()) {
                         let (key, row) = part?;
                         let blob = stored(row.blob)?;
@@ -186,7 +192,7 @@ impl BucketRestoreRun<'_> {
     /// Copies the blobs of some items, but for those that the account still has, and adds the items.
     async fn add(
         &self,
-        extract: &Extract<'_>,
+        extract: &BackupExtract<'_>,
         mut items: Vec<ImportedItem>,
     ) -> Result<(), Problem> {
         let blobs: Vec<_> = items.iter_mut().filter_map(blob_of).collect();
@@ -196,7 +202,7 @@ impl BucketRestoreRun<'_> {
         let copies = blobs.into_iter().zip(known.blobs).map(|(stored, known)| {
             let from = name(stored.blob.id);
             // The collector may be about to remove a blob of the old id.
-            if !matches!(known, KnownBlob::Referenced(_)) {
+            if !matches!(known, BlobReferenceState::Referenced(_)) {
                 stored.blob.id = BlobId(self.objects.id());
             }
             copy_blob(&extract.moment.archive, from, self.objects.store(), name(stored.blob.id))

@@ -9,13 +9,13 @@ use std::path::Path;
 use backup::{DAMAGED, FOLDER_FAILED, NOT_FOUND, ProgressReporter, RestorePoint};
 use bytes::Bytes;
 use cluster::journal::{JournalHeader, JournalState, unpack};
-use cluster::record::Write;
-use cluster::slots::{Directory, SLOTS, ShardId, Slot};
+use cluster::record::RowWrite;
+use cluster::slots::{HashSlot, SLOTS, ShardId, SlotDirectory};
 use cluster::storage;
-use engine::port::{Applied, Change, Engine, Row};
-use engine_fjall::{FjallEngine, Options};
-use entity::transaction::{Order, Part, Range};
-use entity::{Address, Data, DataError, Key, Problem, Table};
+use engine::port::{ApplyBatch, Engine, EngineRow, RowChange};
+use engine_fjall::{FjallEngine, FjallOptions};
+use entity::transaction::{EntityRowType, Range, ScanOrder};
+use entity::{Data, DataError, EntityAddress, Key, Problem, Table};
 use futures::TryStreamExt;
 
 /// Memory of the scratch engine, in addition to the node's own.
@@ -25,41 +25,46 @@ const FILES_MAX: usize = 32;
 /// Rows that are read at once. Each may have 64 kB.
 const PAGE_ROWS: usize = 256;
 
-pub(crate) struct Extract<'a> {
+pub(crate) struct BackupExtract<'a> {
     pub(crate) moment: &'a RestorePoint,
     pub(crate) report: &'a dyn Fn(&str),
     /// Has one group for each shard.
     engine: FjallEngine,
     applied: u64,
     /// The shard of each entity that is loaded.
-    shards: BTreeMap<Address, ShardId>,
+    shards: BTreeMap<EntityAddress, ShardId>,
 }
 
-impl<'a> Extract<'a> {
+impl<'a> BackupExtract<'a> {
     pub(crate) fn open(
         moment: &'a RestorePoint,
         folder: &Path,
         free_bytes_min: u64,
         report: &'a dyn Fn(&str),
     ) -> Result<Self, Problem> {
-        let options =
-            Options { memory_bytes: MEMORY_BYTES, free_bytes_min, files_max: FILES_MAX, turn: 0 };
+        let options = FjallOptions {
+            memory_bytes: MEMORY_BYTES,
+            free_bytes_min,
+            files_max: FILES_MAX,
+            turn: 0,
+        };
         let engine = FjallEngine::open(folder, options).map_err(scratch_failed)?;
         Ok(Self { moment, report, engine, applied: 0, shards: BTreeMap::new() })
     }
 
     /// Reads the shards that have some entities.
-    pub(crate) async fn load(&mut self, entities: &[Address]) -> Result<(), Problem> {
+    pub(crate) async fn load(&mut self, entities: &[EntityAddress]) -> Result<(), Problem> {
         let (moment, splits) = (self.moment, self.moment.splits());
         // The last split may be under way. The rows of both halves say which one has a slot.
         let directories = [splits.len(), splits.len().saturating_sub(1)]
-            .map(|count| Directory::after(moment.founded(), &splits[..count]));
-        let candidates = |slot: Slot| directories.iter().flatten().map(move |it| it.shard(slot));
+            .map(|count| SlotDirectory::after(moment.founded(), &splits[..count]));
+        let candidates =
+            |slot: HashSlot| directories.iter().flatten().map(move |it| it.shard(slot));
         let shards: BTreeSet<_> =
-            entities.iter().flat_map(|it| candidates(Slot::of(&it.key))).collect();
+            entities.iter().flat_map(|it| candidates(HashSlot::of(&it.key))).collect();
         let chunks = moment.chunk_count(shards.iter().copied());
         let progress = ProgressReporter::new(self.report, "reading the backup", chunks);
-        let prefixes_of = |it: &Address| {
+        let prefixes_of = |it: &EntityAddress| {
             [storage::entity_prefix(it).into(), storage::journal(it), storage::journal_prefix(it)]
         };
         let prefixes: Vec<Bytes> = entities.iter().flat_map(prefixes_of).collect();
@@ -69,13 +74,13 @@ impl<'a> Extract<'a> {
             let mut records = moment.records(shard, &progress);
             while let Some(record) = records.try_next().await? {
                 let (mut changes, is_early) = (Vec::new(), record.time <= moment.at);
-                for Write { key, value } in record.writes.into_iter().filter(|_| is_early) {
+                for RowWrite { key, value } in record.writes.into_iter().filter(|_| is_early) {
                     if key == slots_key {
                         slots.insert(shard, value.and_then(|it| <(u16, u16)>::from_bytes(&it)));
                     } else if prefixes.iter().any(|it| key.starts_with(it)) {
                         // Copies, so that a small row does not keep its chunk in memory.
                         let value = value.as_deref().map(Bytes::copy_from_slice);
-                        changes.push(Change { key: Bytes::copy_from_slice(&key), value });
+                        changes.push(RowChange { key: Bytes::copy_from_slice(&key), value });
                     }
                 }
                 if !changes.is_empty() {
@@ -84,7 +89,7 @@ impl<'a> Extract<'a> {
             }
         }
         for entity in entities {
-            let slot = Slot::of(&entity.key);
+            let slot = HashSlot::of(&entity.key);
             let has = |it: &ShardId| slots[it].is_some_and(|it| (it.0..it.1).contains(&slot.0));
             let shard = candidates(slot).find(has).ok_or_else(|| {
                 NOT_FOUND.because(format!(
@@ -98,14 +103,14 @@ impl<'a> Extract<'a> {
         Ok(())
     }
 
-    fn apply(&mut self, shard: ShardId, changes: Vec<Change>) -> Result<(), Problem> {
+    fn apply(&mut self, shard: ShardId, changes: Vec<RowChange>) -> Result<(), Problem> {
         self.applied += 1;
-        let batch = Applied { changes, applied: self.applied, detail: Bytes::new() };
+        let batch = ApplyBatch { changes, applied: self.applied, detail: Bytes::new() };
         self.engine.apply(vec![(shard.0, batch)]).map_err(scratch_failed)
     }
 
     /// Completes a large command that had committed at the moment, and was applied only in part.
-    fn apply_journal(&mut self, shard: ShardId, of: &Address) -> Result<(), Problem> {
+    fn apply_journal(&mut self, shard: ShardId, of: &EntityAddress) -> Result<(), Problem> {
         let unreadable = |error: DataError| {
             DAMAGED.because(format!("The journal of a large command is unreadable: {error}."))
         };
@@ -120,19 +125,22 @@ impl<'a> Extract<'a> {
         {
             range.from = [&key[..], &[0]].concat();
             let writes = unpack(&prefix, &part).map_err(unreadable)?;
-            self.apply(shard, writes.map(|Write { key, value }| Change { key, value }).collect())?;
+            self.apply(
+                shard,
+                writes.map(|RowWrite { key, value }| RowChange { key, value }).collect(),
+            )?;
         }
         Ok(())
     }
 
     /// The stored head of an entity.
-    pub(crate) fn head(&self, of: &Address) -> Result<Option<Bytes>, Problem> {
+    pub(crate) fn head(&self, of: &EntityAddress) -> Result<Option<Bytes>, Problem> {
         self.engine.get(self.shards[of].0, &storage::head(of)).map_err(scratch_failed)
     }
 
     pub(crate) fn get<T: Table>(
         &self,
-        of: &Address,
+        of: &EntityAddress,
         key: &T::Key,
     ) -> Result<Option<T::Row>, Problem> {
         let key = [rows_prefix(of), vec![T::TAG], key.to_bytes()].concat();
@@ -143,7 +151,7 @@ impl<'a> Extract<'a> {
     /// The rows of a table whose encoded keys have a prefix.
     pub(crate) fn table<T: Table>(
         &self,
-        of: &Address,
+        of: &EntityAddress,
         prefix: &[u8],
     ) -> impl Iterator<Item = Result<(T::Key, T::Row), Problem>> + use<'_, 'a, T> {
         self.rows(of, &[&[T::TAG], prefix].concat()).map(|row| {
@@ -155,15 +163,15 @@ impl<'a> Extract<'a> {
     /// The stored rows whose keys have a prefix. A key begins with the tag of its table.
     pub(crate) fn rows(
         &self,
-        of: &Address,
+        of: &EntityAddress,
         prefix: &[u8],
-    ) -> impl Iterator<Item = Result<Row, Problem>> + use<'_, 'a> {
+    ) -> impl Iterator<Item = Result<EngineRow, Problem>> + use<'_, 'a> {
         let (group, start) = (self.shards[of].0, rows_prefix(of).len());
         let from = [&rows_prefix(of)[..], prefix].concat();
         let mut to = from.clone();
         while to.pop_if(|it| *it == u8::MAX).is_some() {}
         *to.last_mut().expect("no slot begins with the highest byte") += 1;
-        let mut range = Range { from, to, order: Order::Up, limit: PAGE_ROWS };
+        let mut range = Range { from, to, order: ScanOrder::Up, limit: PAGE_ROWS };
         let pages = from_fn(move || match self.engine.scan(group, &range) {
             Ok(page) => {
                 range.from = [&page.last()?.0[..], &[0]].concat();
@@ -188,6 +196,6 @@ pub(crate) fn scratch_failed(error: impl Display) -> Problem {
     FOLDER_FAILED.because(format!("The node's data folder does not take the rows: {error}."))
 }
 
-fn rows_prefix(of: &Address) -> Vec<u8> {
-    [storage::entity_prefix(of), vec![Part::Row as u8]].concat()
+fn rows_prefix(of: &EntityAddress) -> Vec<u8> {
+    [storage::entity_prefix(of), vec![EntityRowType::Row as u8]].concat()
 }

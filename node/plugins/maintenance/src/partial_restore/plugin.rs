@@ -5,22 +5,22 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::{fs, io};
 
-use backup::{Archive, RestorePoint, Settings, check_target, run_apart};
+use backup::{Archive, BackupSettings, RestorePoint, check_target, run_apart};
 use base::accounts::api::HandleName;
 use blobs::ObjectClient;
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use client::operate::backup::RestoreVerb;
 use config::{Config, SettingError};
 use entity::{Method, Permission, Problem, ProblemClass, Time, data};
 use files::objects::api::is_service_bucket;
 use gateway::Plugin;
-use gateway::action::{Action, Nothing};
+use gateway::action::{ActionSpec, EmptyBody};
 use gateway::part::{Mount, OpenError, Part};
 use gateway::problem::INVALID_INPUT;
 use stores::stores::api::StoreName;
 use tasks::Shared;
 
-use crate::partial_restore::extract::{Extract, scratch_failed};
+use crate::partial_restore::extract::{BackupExtract, scratch_failed};
 use crate::partial_restore::{bucket, store};
 
 /// Adds the restore of one store or bucket, and the command `backups restore`.
@@ -43,12 +43,12 @@ const RUNNING: ProblemClass = ProblemClass { status: 409, code: "restore_running
 
 /// Restores of single stores and buckets.
 #[derive(Debug)]
-pub struct PartialRestore(Settings);
+pub struct PartialRestore(BackupSettings);
 
-struct Restores {
+struct PartialRestoreService {
     objects: ObjectClient,
-    settings: Settings,
-    secret: Secret,
+    settings: BackupSettings,
+    secret: ClusterSecret,
     folder: PathBuf,
     free_bytes_min: u64,
     /// The order that runs, and how it or the last one is doing.
@@ -110,11 +110,11 @@ struct RestoreFailure {
 
 impl Part for PartialRestore {
     fn read(config: &Config) -> Result<Self, SettingError> {
-        Settings::read(config).map(Self)
+        BackupSettings::read(config).map(Self)
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
-        let restores = Arc::new(Restores {
+        let restores = Arc::new(PartialRestoreService {
             objects: node.need(),
             settings: self.0,
             secret: node.secret.clone(),
@@ -126,14 +126,15 @@ impl Part for PartialRestore {
         restores.clear().map_err(|it| OpenError::Io(restores.folder.display().to_string(), it))?;
 
         let problems = &[RUNNING];
-        let action = |name, method, summary| Action { name, method, path: PATH, summary, problems };
+        let action =
+            |name, method, summary| ActionSpec { name, method, path: PATH, summary, problems };
         let permission = Permission::ALL.naming(&["target", "store", "bucket", "account", "name"]);
         node.permit(permission, &["ReadRestore", "StartRestore"]);
         let summary = "Shows the restore of a store or bucket that was started on this node last.";
         node.action(
             &action("ReadRestore", Method::Get, summary),
             &restores,
-            |it, _, Nothing {}| ready(Ok(it.state.with(|it| it.1.clone()))),
+            |it, _, EmptyBody {}| ready(Ok(it.state.with(|it| it.1.clone()))),
         );
         let summary = "Starts to restore a store or a bucket from a backup, under a new name.";
         node.action(&action("StartRestore", Method::Post, summary), &restores, |it, _, order| {
@@ -160,7 +161,7 @@ impl StartRestore {
     }
 }
 
-impl Restores {
+impl PartialRestoreService {
     fn start(self: &Arc<Self>, order: StartRestore) -> Result<RestoreView, Problem> {
         let source = order.source().map_err(|why| INVALID_INPUT.because(why))?;
         let (is_new, view) = self.state.with(|(running, view)| match running {
@@ -215,7 +216,8 @@ impl Restores {
         let moment = RestorePoint::open(&archive, at).await?;
         let report = |text: &str| self.state.with(|(_, it)| it.progress = Some(text.to_owned()));
         self.clear().map_err(scratch_failed)?;
-        let extract = &mut Extract::open(&moment, &self.folder, self.free_bytes_min, &report)?;
+        let extract =
+            &mut BackupExtract::open(&moment, &self.folder, self.free_bytes_min, &report)?;
         let left_out = match source {
             RestoreSource::Store { old, new } => {
                 store::restore(&self.objects, extract, old, new).await?

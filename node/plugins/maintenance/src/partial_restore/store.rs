@@ -8,12 +8,12 @@ use entity::{Id, Key, Problem, RequestContext};
 use futures::{TryStreamExt, stream};
 use runtime::client::address;
 use stores::stores::api::{
-    Binary, CATALOG, Catalog, Coordinator, Finish, ImportPartition, ImportStore, Partition,
-    PartitionId, StoreImportStep, StoreName,
+    Binary, CATALOG, Finish, ImportPartition, ImportStore, StoreCatalog, StoreImportStep,
+    StoreName, StorePartition, StorePartitionId, TransactionCoordinator,
 };
 use stores::stores::{Prepared, Stores, Transactions, coordinator_of};
 
-use crate::partial_restore::extract::{Extract, count, damaged};
+use crate::partial_restore::extract::{BackupExtract, count, damaged};
 use crate::partial_restore::lease::{BATCH_BYTES, LEASE_SECONDS, leased, send};
 
 /// Overhead of a row in a command besides its key and value, in bytes, rounded up.
@@ -25,12 +25,12 @@ const BATCHES_AT_ONCE: usize = 4;
 /// Restores the store `old` as `name`. Returns what it has left out.
 pub(crate) async fn restore(
     objects: &ObjectClient,
-    extract: &mut Extract<'_>,
+    extract: &mut BackupExtract<'_>,
     old: &StoreName,
     name: &StoreName,
 ) -> Result<Vec<String>, Problem> {
     let (cx, catalog, at) =
-        (&objects.client().context(), address::<Catalog>(&CATALOG), extract.moment.at);
+        (&objects.client().context(), address::<StoreCatalog>(&CATALOG), extract.moment.at);
     extract.load(std::slice::from_ref(&catalog)).await?;
     let store = extract.get::<Stores>(&catalog, old)?.ok_or_else(|| {
         SOURCE_UNKNOWN.because(format!("There was no store {old} at {at}. Try another --until."))
@@ -38,7 +38,7 @@ pub(crate) async fn restore(
     if store.budget.is_some() {
         return Err(SOURCE_UNKNOWN.because(format!("{old} is volatile: no backup has its keys.")));
     }
-    let first = PartitionId { store: objects.id(), ..store.first() };
+    let first = StorePartitionId { store: objects.id(), ..store.first() };
     let step =
         async |step| send(cx, &CATALOG, ImportStore { store: name.clone(), first, step }).await;
     step(StoreImportStep::Begin(LEASE_SECONDS)).await?;
@@ -53,11 +53,11 @@ pub(crate) async fn restore(
 /// Fills all partitions of a new store.
 async fn copy(
     cx: &RequestContext,
-    extract: &mut Extract<'_>,
-    old: PartitionId,
-    new: PartitionId,
+    extract: &mut BackupExtract<'_>,
+    old: StorePartitionId,
+    new: StorePartitionId,
 ) -> Result<(), Problem> {
-    let sources: Vec<_> = old.siblings().map(|it| address::<Partition>(&it)).collect();
+    let sources: Vec<_> = old.siblings().map(|it| address::<StorePartition>(&it)).collect();
     extract.load(&sources).await?;
     let total = count(sources.iter().flat_map(|it| extract.rows(it, &[])))?;
     let progress = &ProgressReporter::new(extract.report, "restoring rows", total);
@@ -90,7 +90,7 @@ async fn copy(
         }
     }
     // The cut is consistent: a transaction that any partition had applied was decided by then.
-    let coordinator = |id| address::<Coordinator>(&coordinator_of(id));
+    let coordinator = |id| address::<TransactionCoordinator>(&coordinator_of(id));
     let mut coordinators: Vec<_> = prepared.iter().map(|it| coordinator(it.1)).collect();
     coordinators.sort();
     coordinators.dedup();

@@ -3,25 +3,25 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use base::accounts::api::Digest;
+use base::accounts::api::TokenDigest;
 use base::api_keys::api::{
-    AdoptKeys, Adopted, ApiKey, CAPTURE_SCOPE, ClientKey, FindApiKey, IsRevoked, Keyring,
+    AdoptKeys, AdoptedKeys, ApiKey, CAPTURE_SCOPE, ClientKeyRecord, FindApiKey, IsRevoked, Keyring,
     KeyringId, ReadAdopted, STORE_SECRET_PREFIX,
 };
 use cluster::meta::backups::RestoreStage;
-use cluster::request::Failure;
+use cluster::request::ShardFailure;
 use cluster::slots::ShardId;
 use entity::digest::{hex, sha256};
 use entity::permission::narrowed;
 use entity::{Id, Kind, Never, Problem, Query, RequestContext};
 use futures::future::{BoxFuture, try_join_all};
 use gateway::Plugin;
-use gateway::keys::OldKeys;
-use gateway::part::Configured;
+use gateway::keys::LegacyKeySource;
+use gateway::part::ConfiguredPart;
 use runtime::client::Client;
 use stores::stores::api::{
-    CATALOG, Catalog, DeleteStoreKey, FindStore, PAGE_STORES_MAX, PageStores, STORES_SCOPE, Store,
-    StoreKey, StoreName,
+    CATALOG, DeleteStoreKey, FindStore, PAGE_STORES_MAX, PageStores, STORES_SCOPE, Store,
+    StoreCatalog, StoreKey, StoreName,
 };
 use warehouse::warehouse::api::{
     ForgetCaptureKeys, ReadWarehouse, Warehouse, WarehouseId, WarehouseSettings,
@@ -36,7 +36,7 @@ const PERIOD: Duration = Duration::from_mins(1);
 /// Has the node accept, list, revoke and move these keys. Every plugin with stores or the warehouse brings it along.
 pub fn plugin() -> Plugin {
     let part = || {
-        Configured::new(|node| {
+        ConfiguredPart::new(|node| {
             let client = node.gateway.client.clone();
             node.gateway.keys().accept(ServiceKeys(client.clone()));
             node.gateway.client.supervisor().keep("key_migration", move || run(client.clone()));
@@ -88,13 +88,13 @@ pub async fn move_keys(client: &Client) -> Result<(), Problem> {
 #[derive(Debug)]
 struct ServiceKeys(Client);
 
-impl OldKeys for ServiceKeys {
+impl LegacyKeySource for ServiceKeys {
     fn find<'a>(&'a self, secret: &'a str) -> BoxFuture<'a, Result<Option<ApiKey>, Problem>> {
         Box::pin(async move {
             let (client, cx) = (&self.0, &self.0.context());
             let name = secret.strip_prefix(STORE_SECRET_PREFIX).and_then(|it| it.split_once('_'));
             if let Some(name) = name.and_then(|it| it.0.parse().ok())
-                && has::<Catalog>(client)
+                && has::<StoreCatalog>(client)
                 && let Some(key) = find_of_store(cx, name, secret).await?
             {
                 return Ok(Some(key));
@@ -110,8 +110,8 @@ impl OldKeys for ServiceKeys {
             if is_moved(cx).await? {
                 return Ok(Vec::new());
             }
-            let mut add = |held: Vec<ClientKey>| {
-                for ClientKey { key, .. } in held.into_iter().filter(|it| it.key.id >= from) {
+            let mut add = |held: Vec<ClientKeyRecord>| {
+                for ClientKeyRecord { key, .. } in held.into_iter().filter(|it| it.key.id >= from) {
                     first.insert(key.id, key);
                     if first.len() > count {
                         first.pop_last();
@@ -153,7 +153,7 @@ async fn find_of_store(
     let read = FindStore(name.clone());
     let store = cx.ask_recent_as_caller(CATALOG, read.clone()).await?.ok();
     let owner = store.as_ref().map(|it| it.id);
-    let adopted: Adopted = ask_keyring(cx, ReadAdopted(owner.unwrap_or(WAREHOUSE))).await?;
+    let adopted: AdoptedKeys = ask_keyring(cx, ReadAdopted(owner.unwrap_or(WAREHOUSE))).await?;
     if adopted.is_complete {
         return Ok(owner.and_then(|it| find(it, adopted.keys, secret)));
     }
@@ -170,7 +170,7 @@ async fn find_of_store(
 }
 
 async fn find_of_warehouse(cx: &RequestContext, secret: &str) -> Result<Option<ApiKey>, Problem> {
-    let adopted: Adopted = ask_keyring(cx, ReadAdopted(WAREHOUSE)).await?;
+    let adopted: AdoptedKeys = ask_keyring(cx, ReadAdopted(WAREHOUSE)).await?;
     if adopted.is_complete {
         return Ok(find(WAREHOUSE, adopted.keys, secret));
     }
@@ -184,7 +184,7 @@ async fn find_of_warehouse(cx: &RequestContext, secret: &str) -> Result<Option<A
     unless_revoked(cx, key).await
 }
 
-fn find(owner: Id, keys: Vec<ClientKey>, secret: &str) -> Option<ApiKey> {
+fn find(owner: Id, keys: Vec<ClientKeyRecord>, secret: &str) -> Option<ApiKey> {
     let digest = owned_digest(owner, &sha256(secret.as_bytes()));
     keys.into_iter().find(|it| it.digest.is(&digest)).map(|it| it.key)
 }
@@ -221,18 +221,18 @@ where
 fn or_default<T: Default>(answer: Result<Result<T, Never>, Problem>) -> Result<T, Problem> {
     match answer {
         Ok(Ok(reply)) => Ok(reply),
-        Err(problem) if problem.class == Failure::Malformed.class() => Ok(T::default()),
+        Err(problem) if problem.class == ShardFailure::Malformed.class() => Ok(T::default()),
         Err(problem) => Err(problem),
     }
 }
 
-async fn adopt(cx: &RequestContext, owner: Id, keys: Vec<ClientKey>) -> Result<(), Problem> {
+async fn adopt(cx: &RequestContext, owner: Id, keys: Vec<ClientKeyRecord>) -> Result<(), Problem> {
     cx.try_call(&KeyringId::ONLY, &AdoptKeys { owner, keys, is_last: false }).await.map(drop)
 }
 
 /// The stores that may have keys: adding one is a change.
 async fn changed_stores(client: &Client) -> Result<Vec<StoreName>, Problem> {
-    let (mut names, mut from) = (Vec::new(), has::<Catalog>(client).then_some(None));
+    let (mut names, mut from) = (Vec::new(), has::<StoreCatalog>(client).then_some(None));
     while let Some(first) = from {
         let page =
             client.context().ask(&CATALOG, &PageStores { from: first, limit: u32::MAX }).await?;
@@ -243,7 +243,10 @@ async fn changed_stores(client: &Client) -> Result<Vec<StoreName>, Problem> {
     Ok(names)
 }
 
-async fn read_store_keys(cx: &RequestContext, name: &StoreName) -> Result<Vec<ClientKey>, Problem> {
+async fn read_store_keys(
+    cx: &RequestContext,
+    name: &StoreName,
+) -> Result<Vec<ClientKeyRecord>, Problem> {
     let store = cx.try_ask(&CATALOG, &FindStore(name.clone())).await?;
     Ok(store.map_or_default(|it| store_keys(name, it)))
 }
@@ -260,7 +263,10 @@ async fn read_warehouse(client: &Client) -> Result<Option<WarehouseSettings>, Pr
     Ok(view.settings)
 }
 
-fn store_keys(name: &StoreName, Store { id: owner, access_keys, .. }: Store) -> Vec<ClientKey> {
+fn store_keys(
+    name: &StoreName,
+    Store { id: owner, access_keys, .. }: Store,
+) -> Vec<ClientKeyRecord> {
     let key = |StoreKey { view, digest }| {
         let scope =
             format!("{STORES_SCOPE}:{name}{}", if view.is_read_only { ":read" } else { "" });
@@ -269,12 +275,12 @@ fn store_keys(name: &StoreName, Store { id: owner, access_keys, .. }: Store) -> 
     access_keys.into_iter().map(key).collect()
 }
 
-fn capture_keys(settings: Option<WarehouseSettings>) -> Vec<ClientKey> {
+fn capture_keys(settings: Option<WarehouseSettings>) -> Vec<ClientKeyRecord> {
     settings.into_iter().flat_map(|it| it.capture_keys).map(|it| capture_key(&it)).collect()
 }
 
 /// The key keeps the name and the id under which release 4 lists it.
-fn capture_key(secret: &str) -> ClientKey {
+fn capture_key(secret: &str) -> ClientKeyRecord {
     let digest = sha256(secret.as_bytes());
     let name = format!("sha256-{}", hex(&digest[..4]));
     let bits = *sha256(name.as_bytes()).first_chunk().expect("a digest has 32 bytes");
@@ -282,13 +288,13 @@ fn capture_key(secret: &str) -> ClientKey {
     client_key(id, name, CAPTURE_SCOPE.to_owned(), owned_digest(WAREHOUSE, &digest))
 }
 
-fn client_key(id: Id, name: String, scope: String, digest: Digest) -> ClientKey {
+fn client_key(id: Id, name: String, scope: String, digest: TokenDigest) -> ClientKeyRecord {
     let key = ApiKey { id, name, scopes: vec![scope], expires_at: None };
-    ClientKey { key, digest, creator: None, is_adopted: true }
+    ClientKeyRecord { key, digest, creator: None, is_adopted: true }
 }
 
-fn owned_digest(owner: Id, digest: &[u8]) -> Digest {
-    Digest(sha256(&[&owner.0.to_be_bytes(), digest].concat()))
+fn owned_digest(owner: Id, digest: &[u8]) -> TokenDigest {
+    TokenDigest(sha256(&[&owner.0.to_be_bytes(), digest].concat()))
 }
 
 /// Whether the program has the service of an entity.

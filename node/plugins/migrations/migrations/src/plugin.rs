@@ -3,22 +3,22 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use base::accounts::api::{Account, AnnounceLock, NameRow, Names, UserId};
+use base::accounts::api::{Account, AnnounceLock, Names, ProfileRow, UserId};
 use base::page::PageLimit;
 use chat::chat::api::{Conversation, ConversationId, MessageFiles, PageMessageFiles};
 use cluster::slots::SLOTS;
 use edge::certificates::api::{AcmeAccount, KeepAcmeAccount};
-use edge::upstreams::api::CatalogId;
+use edge::upstreams::api::UpstreamCatalogId;
 use entity::{Data, Kind, Problem, Release, RequestContext, Table};
 use files::media::api::{BackfillUse, FileUse, LibraryId};
 use futures::FutureExt;
 use futures::future::{join, join_all, try_join_all};
 use gateway::Plugin;
-use gateway::part::Configured;
+use gateway::part::ConfiguredPart;
 use key_migration::move_keys;
 use moderation::moderation::api::{ADDED_ACCOUNTS_MAX, AccountListId, AddAccounts, MigrationId};
 use runtime::client::Client;
-use runtime::led::Row;
+use runtime::led::ScannedRow;
 use social::notifications::api::{JoinAllTopic, SubscriberId};
 use social::polls::api::{BackfillOrigin, POSTS_MAX, PagePolls, PollId, PollOwnerId};
 use social::posts::api::{
@@ -77,7 +77,7 @@ static STEPS: [DataMigration; 6] = [
 
 pub fn plugin() -> Plugin {
     let part = || {
-        Configured::new(|node| {
+        ConfiguredPart::new(|node| {
             start(&node.gateway.client);
             Ok(())
         })
@@ -127,15 +127,17 @@ async fn join_all_topic(ScanBatch { cx, rows, .. }: ScanBatch<'_>) -> Result<(),
 
 /// Announces the locks in rows of names, so that the posts of these accounts are kept to their followers.
 async fn announce_locks(ScanBatch { cx, rows, .. }: ScanBatch<'_>) -> Result<(), Problem> {
-    let locked = rows.iter().filter(|it| NameRow::decode(&it.value).is_ok_and(|it| it.is_locked));
-    let users: Vec<_> = locked.filter_map(Row::entity::<Account>).collect();
+    let locked =
+        rows.iter().filter(|it| ProfileRow::decode(&it.value).is_ok_and(|it| it.is_locked));
+    let users: Vec<_> = locked.filter_map(ScannedRow::entity::<Account>).collect();
     try_join_all(users.iter().map(|it| cx.try_call(it, &AnnounceLock {}))).await.map(drop)
 }
 
 /// The accounts among some heads that have an owner.
-fn active(heads: &[Row]) -> Vec<UserId> {
-    let is_active = |it: &&Row| matches!(Account::decode(&it.value), Ok(Account::Active { .. }));
-    heads.iter().filter(is_active).filter_map(Row::entity::<Account>).collect()
+fn active(heads: &[ScannedRow]) -> Vec<UserId> {
+    let is_active =
+        |it: &&ScannedRow| matches!(Account::decode(&it.value), Ok(Account::Active { .. }));
+    heads.iter().filter(is_active).filter_map(ScannedRow::entity::<Account>).collect()
 }
 
 // Records in files and polls of earlier releases which posts and messages show them, and in threads which of their
@@ -241,7 +243,7 @@ async fn index_posts(ScanBatch { cx, shard, rows }: ScanBatch<'_>) -> Result<(),
     if indexed >= u32::from(SLOTS) {
         return Ok(());
     }
-    let users: Vec<UserId> = rows.iter().filter_map(Row::entity::<Account>).collect();
+    let users: Vec<UserId> = rows.iter().filter_map(ScannedRow::entity::<Account>).collect();
     try_join_all(users.into_iter().map(|it| index_author(cx, AuthorId(it)))).await.map(drop)
 }
 
@@ -261,5 +263,5 @@ async fn index_author(cx: &RequestContext, author: AuthorId) -> Result<(), Probl
 /// Release 3 kept the ACME account in a head. Reading it moves it to a row.
 async fn move_acme_account(client: &Client) -> Result<(), Problem> {
     let none = AcmeAccount { directory: String::new(), credentials: String::new() };
-    client.context().try_call(&CatalogId::ONLY, &KeepAcmeAccount(none)).await.map(drop)
+    client.context().try_call(&UpstreamCatalogId::ONLY, &KeepAcmeAccount(none)).await.map(drop)
 }

@@ -10,7 +10,7 @@ use moderation::moderation::api::{
     IsMigrated, MigrationId, NoteScanProgress, ReadScanProgress, ScanProgress,
 };
 use runtime::client::Client;
-use runtime::led::{Row, Scan, ScanError};
+use runtime::led::{LeaderShardScan, ScanError, ScannedRow};
 
 /// Interval between the rounds of a step in the background, and after a failure.
 pub(crate) const PERIOD: Duration = Duration::from_secs(5);
@@ -37,7 +37,7 @@ pub(crate) enum MigrationWork {
 pub(crate) struct ScanBatch<'a> {
     pub(crate) cx: &'a RequestContext,
     pub(crate) shard: ShardId,
-    pub(crate) rows: &'a [Row],
+    pub(crate) rows: &'a [ScannedRow],
 }
 
 impl DataMigration {
@@ -89,7 +89,7 @@ impl DataMigration {
         match self.work {
             MigrationWork::Once(migrate) => migrate(client).await?,
             MigrationWork::Scan(kinds, table, migrate) => {
-                let mut scan = Scan::open(client, shard, kinds, table, noted).await?;
+                let mut scan = LeaderShardScan::open(client, shard, kinds, table, noted).await?;
                 while let Some(rows) = scan.read().await? {
                     if rows.is_empty() {
                         continue;

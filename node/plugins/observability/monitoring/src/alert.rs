@@ -24,14 +24,16 @@ use regex::{Regex, RegexBuilder};
 use runtime::client::Client;
 use schemars::JsonSchema;
 use senders::message::short_name;
-use senders::{Address, Message, NotSent, Senders, Urgency};
+use senders::{Address, SendFailure, Senders, Urgency, UserMessage};
 use serde::{Deserialize, Serialize};
 use serde_json::{Deserializer, Value, json};
 use tasks::Shared;
 use tokio::time::timeout;
 use url::{Position, Url};
 
-use crate::samples::{BUCKETS, Labels, Samples, WINDOW_SECONDS_MAX, bucket_quantile, is_counter};
+use crate::samples::{
+    BUCKETS, Labels, SampleStore, WINDOW_SECONDS_MAX, bucket_quantile, is_counter,
+};
 
 /// Time for which a resolved alert is listed, and its notification is retried.
 const RESOLVED_KEPT: Duration = Duration::from_hours(24);
@@ -87,7 +89,7 @@ pub(crate) enum AlertState {
 
 /// The result of an evaluation for one group. A group whose node does not answer has none, and its alert stays.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Observation<'a> {
+pub(crate) enum AlertEvaluation<'a> {
     /// The value is beyond the threshold of the rule.
     Breached(&'a AlertRule, f64),
     /// The condition does not hold, or the series or the rule is gone. Carries the rule's `keep_firing_seconds`.
@@ -137,12 +139,12 @@ impl Alert {
     }
 
     /// The alert after an observation; none if it is forgotten.
-    pub(crate) fn step(mut self, seen: Observation<'_>, now: Time) -> Option<Self> {
+    pub(crate) fn step(mut self, seen: AlertEvaluation<'_>, now: Time) -> Option<Self> {
         let has_lasted = |since, seconds: u32| now.since(since).as_secs() >= seconds.into();
         let before = self.state;
         let is_unsent = self.notified.is_empty() && self.former_severities.is_empty();
         match (seen, before) {
-            (Observation::Breached(rule, value), state) => {
+            (AlertEvaluation::Breached(rule, value), state) => {
                 if state == AlertState::Resolved {
                     (self.state, self.active_at) = (AlertState::Pending, now);
                 }
@@ -163,19 +165,22 @@ impl Alert {
                 self.summary.clone_from(&rule.summary);
                 (self.value, self.cleared_at) = (value, None);
             }
-            (Observation::Clear(_), AlertState::Pending)
+            (AlertEvaluation::Clear(_), AlertState::Pending)
                 if is_unsent && self.undelivered.is_empty() =>
             {
                 return None;
             }
-            (Observation::Clear(keep_firing_seconds), AlertState::Pending | AlertState::Firing) => {
+            (
+                AlertEvaluation::Clear(keep_firing_seconds),
+                AlertState::Pending | AlertState::Firing,
+            ) => {
                 let cleared_at = *self.cleared_at.get_or_insert(now);
                 if self.state == AlertState::Pending || has_lasted(cleared_at, keep_firing_seconds)
                 {
                     self.state = AlertState::Resolved;
                 }
             }
-            (Observation::Clear(_), AlertState::Resolved) => {
+            (AlertEvaluation::Clear(_), AlertState::Resolved) => {
                 self.cleared_at.filter(|it| now.since(*it) < RESOLVED_KEPT)?;
             }
         }
@@ -206,7 +211,7 @@ impl Alert {
 }
 
 /// Groups of series, each with a value.
-pub(crate) type Rows = Vec<(Labels, f64)>;
+pub(crate) type GroupedValues = Vec<(Labels, f64)>;
 
 /// The label that has the name of a node.
 pub(crate) const INSTANCE: &str = "instance";
@@ -326,14 +331,14 @@ pub(crate) struct LogCount {
     pub(crate) service: Option<String>,
     /// The lowest level that counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) level: Option<telemetry::Level>,
+    pub(crate) level: Option<telemetry::LogLevel>,
     /// How far back lines count: 1 to 3,600.
     pub(crate) within_seconds: u32,
 }
 
 /// Compiled matchers. `!` after the name of a label negates one. A missing label is an empty one.
 #[derive(Debug)]
-pub(crate) struct Matchers(Vec<(String, Regex)>);
+pub(crate) struct LabelMatchers(Vec<(String, Regex)>);
 
 impl AlertRule {
     /// Validates the rule. The error is a sentence for the operator.
@@ -444,7 +449,7 @@ impl MetricQuery {
         if by.len() > LABELS_MAX || !by.iter().all(|it| is_name(it)) {
             return Err(format!("`by` takes at most {LABELS_MAX} names of labels."));
         }
-        Matchers::new(&self.matchers).map(drop)
+        LabelMatchers::new(&self.matchers).map(drop)
     }
 
     /// Whether other programs send its metric.
@@ -453,11 +458,12 @@ impl MetricQuery {
     }
 
     /// The groups of a received metric.
-    pub(crate) fn select_received(&self, samples: &Samples) -> Rows {
+    pub(crate) fn select_received(&self, samples: &SampleStore) -> GroupedValues {
         let Some(share) = self.quantile else {
             return self.select("", samples.read(&self.name, self.window()));
         };
-        let matchers = Matchers::new(&self.matchers).expect("they were checked when they were set");
+        let matchers =
+            LabelMatchers::new(&self.matchers).expect("they were checked when they were set");
         let (name, mut groups) =
             (format!("{}{BUCKETS}", self.name), BTreeMap::<Labels, Vec<_>>::new());
         for bucket in samples.read(&name, self.window()).filter(|it| matchers.matches(it.0)) {
@@ -491,7 +497,7 @@ impl MetricQuery {
         let mut patterns = self.matchers.clone();
         patterns.retain(|name, _| label_of(name) == INSTANCE);
         let labels = Labels::from([(INSTANCE.to_owned(), node.to_owned())]);
-        Matchers::new(&patterns).is_ok_and(|it| it.matches(&labels))
+        LabelMatchers::new(&patterns).is_ok_and(|it| it.matches(&labels))
     }
 
     /// Whether a node should have groups of its own.
@@ -504,8 +510,9 @@ impl MetricQuery {
         &self,
         node: &str,
         series: impl Iterator<Item = (&'a Labels, f64)>,
-    ) -> Rows {
-        let matchers = Matchers::new(&self.matchers).expect("they were checked when they were set");
+    ) -> GroupedValues {
+        let matchers =
+            LabelMatchers::new(&self.matchers).expect("they were checked when they were set");
         let rows = series.filter_map(|(labels, value)| {
             let mut labels = labels.clone();
             labels.insert(INSTANCE.to_owned(), node.to_owned());
@@ -534,7 +541,7 @@ impl MetricQuery {
     }
 }
 
-impl Matchers {
+impl LabelMatchers {
     /// Compiles patterns by label, or returns a validation error.
     pub(crate) fn new(patterns: &Labels) -> Result<Self, String> {
         if patterns.len() > LABELS_MAX || !patterns.keys().all(|it| is_name(label_of(it))) {
@@ -663,7 +670,7 @@ impl AlertingState {
     pub(crate) fn silencer(&self, now: Time) -> impl Fn(&Alert) -> Vec<String> + use<> {
         let active = self.silences.iter();
         let active = active.filter(|(_, it)| it.starts_at <= Some(now) && now < it.ends_at);
-        let compile = |it| Matchers::new(it).expect("they were checked when they were set");
+        let compile = |it| LabelMatchers::new(it).expect("they were checked when they were set");
         let active: Vec<_> =
             active.map(|(name, it)| (name.clone(), compile(&it.matchers))).collect();
         move |alert| {
@@ -729,7 +736,7 @@ impl AlertSilence {
             return Err("`ends_at` has to be in the future, and after `starts_at`.".to_owned());
         }
         // A missing label is an empty one: with a mistyped name, `.*` would silence everything.
-        if Matchers::new(&self.matchers)?.matches(&Labels::new()) {
+        if LabelMatchers::new(&self.matchers)?.matches(&Labels::new()) {
             return Err(
                 "Give at least one of `matchers` that does not match the empty text.".into()
             );
@@ -816,7 +823,7 @@ const REDIRECTS_MAX: usize = 10;
 /// Timeout of a push service or mail relay. The next evaluation waits for it.
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(crate) struct Notifier {
+pub(crate) struct AlertNotifier {
     web: WebClient,
     pub(crate) senders: Senders,
     cluster: String,
@@ -824,7 +831,7 @@ pub(crate) struct Notifier {
     heartbeats: Shared<BTreeMap<String, Time>>,
 }
 
-impl Notifier {
+impl AlertNotifier {
     pub(crate) fn open(node: &Mount<'_>) -> Self {
         // Without a guard: operators choose the URLs, and their tools are in private networks.
         let (web, cluster) = (node.need::<Egress>().client(None), node.config.cluster.clone());
@@ -875,7 +882,9 @@ impl Notifier {
                 it,
                 !matches!(
                     why,
-                    NotSent::Later { .. } | NotSent::Held(_) | NotSent::Misconfigured(_)
+                    SendFailure::Later { .. }
+                        | SendFailure::Held(_)
+                        | SendFailure::Misconfigured(_)
                 ),
             )
         });
@@ -883,7 +892,11 @@ impl Notifier {
     }
 
     /// Sends one notification. Each attempt has the same id, on whichever node.
-    pub(crate) async fn send(&self, group: &AlertNotification, now: Time) -> Result<(), NotSent> {
+    pub(crate) async fn send(
+        &self,
+        group: &AlertNotification,
+        now: Time,
+    ) -> Result<(), SendFailure> {
         let AlertNotification { name, receiver, alerts, previous_at, .. } = group;
         if receiver.is_locked() {
             return Err(later("the receiver is sealed under another key; set it again"));
@@ -909,7 +922,7 @@ impl Notifier {
     }
 
     /// Posts JSON, and follows the redirects that keep a body. Only the first origin gets user and password.
-    async fn post(&self, first: &Url, id: &str, body: Bytes) -> Result<(), NotSent> {
+    async fn post(&self, first: &Url, id: &str, body: Bytes) -> Result<(), SendFailure> {
         let user = format!("{}:{}", first.username(), first.password().unwrap_or_default());
         let basic =
             format!("Basic {}", BASE64.encode(&percent_decode_str(&user).collect::<Vec<u8>>()));
@@ -939,8 +952,8 @@ impl Notifier {
     }
 }
 
-fn later(why: impl std::fmt::Display) -> NotSent {
-    NotSent::Later { why: why.to_string(), after: None }
+fn later(why: impl std::fmt::Display) -> SendFailure {
+    SendFailure::Later { why: why.to_string(), after: None }
 }
 
 // Routing of alerts to receivers, their groups, and when a group is due. It has no clock and no I/O.
@@ -1034,13 +1047,13 @@ fn due(state: &mut AlertingState, now: Time) -> Vec<AlertNotification> {
         state.forget_notified(name, |it| it.state == AlertState::Resolved, now);
     }
     regroup(state, now);
-    let compile = |it| Matchers::new(it).expect("they were checked when they were set");
+    let compile = |it| LabelMatchers::new(it).expect("they were checked when they were set");
     let routes = receivers.iter().filter(|it| it.1.heartbeat_seconds.is_none());
     let routes: Vec<_> = routes.map(|(name, it)| (name, it, compile(&it.matchers))).collect();
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (_, alert) in state.alerts.iter() {
         let (labels, is_silenced) = (alert.all_labels(), !silences(alert).is_empty());
-        let takes = |it: &AlertReceiver, matchers: &Matchers| {
+        let takes = |it: &AlertReceiver, matchers: &LabelMatchers| {
             alert.severity >= it.severity_min && matchers.matches(&labels)
         };
         let is_taken = routes.iter().any(|(_, it, matchers)| {
@@ -1223,7 +1236,7 @@ impl AlertReceiver {
             }
             _ => return Err("Give either `webhook` or `address`.".into()),
         }
-        Matchers::new(&self.matchers)?;
+        LabelMatchers::new(&self.matchers)?;
         let by = self.group_by.as_deref().unwrap_or_default();
         if by.len() > LABELS_MAX || !by.iter().all(|it| is_name(it) || it == ALL_LABELS) {
             return Err(format!("`group_by` takes at most {LABELS_MAX} names of labels."));
@@ -1360,13 +1373,13 @@ impl AlertPayload<'_> {
     }
 
     /// The message for a person or a device.
-    fn message(&self, address: &Address, now: Time) -> Message {
+    fn message(&self, address: &Address, now: Time) -> UserMessage {
         // Apps open paths; people need a URL.
         let site = address.of_person().map_or("", |_| self.site);
         let (body, link) = (self.text(), format!("{site}{PAGE}"));
         let [text, target] = [&body, &link].map(encode_double_quoted_attribute);
         let status = format!("{:?}", self.group.status()).to_uppercase();
-        Message {
+        UserMessage {
             title: format!("[{status}] {} ({})", values(&self.group.labels), self.cluster),
             html: format!(
                 "<p>{}</p><p><a href=\"{target}\">{target}</a></p>",
@@ -1442,9 +1455,9 @@ mod tests {
         let silence = "matchers.alertname = 'A'\nends_at = '3000-01-01T00:00:00Z'\ncomment = 'a'";
         let states = script.chars().zip(1..).map(|(event, minute)| {
             let seen = if "#sx".contains(event) {
-                Observation::Breached(&rule, 1.0)
+                AlertEvaluation::Breached(&rule, 1.0)
             } else {
-                Observation::Clear(keep_firing_seconds)
+                AlertEvaluation::Clear(keep_firing_seconds)
             };
             let (new, now) =
                 (Alert::new("A", Labels::new()), Time(0) + Duration::from_mins(minute));
@@ -1574,9 +1587,9 @@ mod tests {
                 let new = Alert::new("Full", [("disk".to_owned(), disk.to_owned())].into());
                 let alert = state.alerts.get(&new.key()).unwrap_or(&new).clone();
                 let seen = if word.contains(disk) {
-                    Observation::Breached(&rule, 1.0)
+                    AlertEvaluation::Breached(&rule, 1.0)
                 } else {
-                    Observation::Clear(0)
+                    AlertEvaluation::Clear(0)
                 };
                 state.alerts.set(&new.key(), alert.step(seen, now), now);
             }

@@ -14,8 +14,8 @@ use gateway::metrics::as_float;
 use telemetry::LogFilter;
 
 use crate::alert::{
-    Alert, AlertRule, AlertState, AlertingState, INSTANCE, LogCount, MetricQuery, Observation,
-    Rows, UP,
+    Alert, AlertEvaluation, AlertRule, AlertState, AlertingState, GroupedValues, INSTANCE,
+    LogCount, MetricQuery, UP,
 };
 use crate::monitor::{MonitorPeer, MonitorReport, NodeMonitor};
 use crate::samples::Labels;
@@ -139,14 +139,14 @@ fn advance(
         }
     }
     for (key, alert) in before.alerts.iter().filter(|(_, it)| !rules.contains_key(&it.rule)) {
-        state.alerts.set(key, alert.clone().step(Observation::Clear(0), now), now);
+        state.alerts.set(key, alert.clone().step(AlertEvaluation::Clear(0), now), now);
     }
     for (name, _) in before.silences.iter().filter(|(_, it)| it.ends_at <= now) {
         state.silences.set(name, None, now);
     }
 }
 
-fn readings(peer: &MonitorPeer<MonitorReport>) -> Option<&BTreeMap<String, Rows>> {
+fn readings(peer: &MonitorPeer<MonitorReport>) -> Option<&BTreeMap<String, GroupedValues>> {
     peer.answer.as_ref()?.readings.as_ref()
 }
 
@@ -225,16 +225,16 @@ fn observe(
             && !present.contains(&labels)
             && (alert.state == AlertState::Firing || (!is_resolved && rule.fires_when_absent()));
         let seen = match breached.get(&labels) {
-            Some(value) if !is_resolved || room > 0 => Observation::Breached(rule, *value),
+            Some(value) if !is_resolved || room > 0 => AlertEvaluation::Breached(rule, *value),
             None if is_unknown && !is_resolved => continue,
-            None if has_vanished => Observation::Breached(rule, alert.value),
-            Some(_) | None => Observation::Clear(rule.keep_firing_seconds),
+            None if has_vanished => AlertEvaluation::Breached(rule, alert.value),
+            Some(_) | None => AlertEvaluation::Clear(rule.keep_firing_seconds),
         };
         if !has_vanished {
             alert.rule_set_at =
                 set_at.filter(|_| present.contains(&labels) && breached.contains_key(&labels));
         }
-        room -= usize::from(is_resolved && matches!(seen, Observation::Breached(..)));
+        room -= usize::from(is_resolved && matches!(seen, AlertEvaluation::Breached(..)));
         state.alerts.set(&alert.key(), alert.step(seen, now), now);
     }
 }
@@ -242,12 +242,12 @@ fn observe(
 #[cfg(test)]
 mod tests {
     use cluster::transport::NodeId;
-    use runtime::disk::Disk;
+    use runtime::disk::DiskMonitor;
     use tokio::time::Instant;
 
     use super::*;
     use crate::alert::BUILT_IN;
-    use crate::samples::Samples;
+    use crate::samples::SampleStore;
 
     /// Nodes by letters: `.` is well, `x` down, `e` evacuated and down, `f` has a full disk, `s` a
     /// stalled one, `m` sees no majority, `l` knows of a shard that it does not lead, and `d` has dead letters in
@@ -278,8 +278,8 @@ mod tests {
     }
 
     /// The rows that the rule reads from the metrics of a node whose disk is stalled.
-    fn of_stalled_disk(node: &str) -> Rows {
-        let (disk, mut samples) = (Disk::default(), Samples::default());
+    fn of_stalled_disk(node: &str) -> GroupedValues {
+        let (disk, mut samples) = (DiskMonitor::default(), SampleStore::default());
         disk.set_stalled(true);
         samples.take(&operator::disk_metrics(&disk), Instant::now());
         let query = BUILT_IN["DiskStalled"].metric.as_ref().unwrap();

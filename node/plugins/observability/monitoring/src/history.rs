@@ -22,7 +22,7 @@ pub(crate) struct HistoryFile<const N: usize = COLUMNS>(pub(crate) PathBuf);
 
 /// Consecutive steps of one ring.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) struct Steps {
+pub(crate) struct HistorySteps {
     /// Length of a step.
     pub(crate) seconds: u64,
     /// Number of the first step.
@@ -32,9 +32,9 @@ pub(crate) struct Steps {
 }
 
 /// Sum and count for each column.
-type Slot<const N: usize> = [[f32; 2]; N];
+type HistorySlot<const N: usize> = [[f32; 2]; N];
 
-impl Steps {
+impl HistorySteps {
     /// The finest steps that are kept of a range, in seconds since 1970.
     pub(crate) fn covering(from: u64, to: u64, now: u64) -> Self {
         let oldest = |(seconds, slots): (u64, u64)| (now / seconds + 1).saturating_sub(slots);
@@ -65,7 +65,7 @@ impl<const N: usize> HistoryFile<N> {
     }
 
     /// The mean of each step, by column.
-    pub(crate) fn read(&self, steps: Steps) -> io::Result<Vec<Vec<Option<f32>>>> {
+    pub(crate) fn read(&self, steps: HistorySteps) -> io::Result<Vec<Vec<Option<f32>>>> {
         let file = self.open()?;
         let slots = (steps.first..=steps.last).map(|it| read_slot::<N>(&file, steps.seconds, it));
         let slots = slots.collect::<io::Result<Vec<_>>>()?;
@@ -88,7 +88,7 @@ fn offset(columns: usize, seconds: u64, step: u64) -> u64 {
     slots.sum::<u64>() * slot_bytes(columns) as u64
 }
 
-fn read_slot<const N: usize>(file: &File, seconds: u64, step: u64) -> io::Result<Slot<N>> {
+fn read_slot<const N: usize>(file: &File, seconds: u64, step: u64) -> io::Result<HistorySlot<N>> {
     let (mut bytes, mut slot) = (vec![0; slot_bytes(N)], [[0.0; 2]; N]);
     match file.read_exact_at(&mut bytes, offset(N, seconds, step)) {
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(slot),
@@ -122,7 +122,7 @@ mod tests {
     fn older_ranges_have_longer_steps() {
         let cases = [(HOUR, 30, 121), (6 * HOUR, 30, 721), (DAY, 300, 289), (30 * DAY, HOUR, 721)];
         for (age, seconds, count) in cases.into_iter().chain([(NOW, HOUR, 730)]) {
-            let steps = Steps::covering(NOW - age, u64::MAX, NOW);
+            let steps = HistorySteps::covering(NOW - age, u64::MAX, NOW);
             assert_eq!((steps.seconds, steps.last - steps.first + 1), (seconds, count), "{age}");
         }
     }
@@ -135,10 +135,10 @@ mod tests {
             history.add(at, &[Some(hour.into()), None]).unwrap();
             history.add(at + 600, &[Some(f32::from(hour) + 1.0), Some(7.0)]).unwrap();
         }
-        let month = history.read(Steps::covering(NOW - 30 * DAY, NOW, NOW)).unwrap();
+        let month = history.read(HistorySteps::covering(NOW - 30 * DAY, NOW, NOW)).unwrap();
         assert!(month[0].iter().copied().eq((240..=960_u16).map(|it| Some(f32::from(it) + 0.5))));
         assert_eq!((&month[1], &month[2]), (&vec![Some(7.0); 721], &vec![None; 721]));
-        let hour = history.read(Steps::covering(NOW - HOUR, NOW, NOW)).unwrap();
+        let hour = history.read(HistorySteps::covering(NOW - HOUR, NOW, NOW)).unwrap();
         let known = hour[0].iter().enumerate().filter_map(|(at, it)| Some((at, (*it)?)));
         assert_eq!(known.collect::<Vec<_>>(), [(0, 959.0), (20, 960.0), (120, 960.0)]);
         assert_eq!(fs::metadata(&history.0).unwrap().len(), 354_320);
@@ -147,7 +147,7 @@ mod tests {
 
     #[test]
     fn damage_is_a_gap() {
-        let (history, steps) = (history("damage"), Steps::covering(NOW, NOW, NOW));
+        let (history, steps) = (history("damage"), HistorySteps::covering(NOW, NOW, NOW));
         for byte in 0..slot_bytes(COLUMNS) as u64 {
             history.add(NOW, &[Some(1.0)]).unwrap();
             assert_eq!(history.read(steps).unwrap()[0], [Some(1.0)]);

@@ -20,7 +20,7 @@ use gateway::Gateway;
 use gateway::adapter::AdapterRequest;
 use gateway::metrics::as_float;
 use gateway::outline::Outline;
-use gateway::page::Page;
+use gateway::page::PageSpec;
 use gateway::part::Mount;
 use gateway::problem::{
     DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND, OVERLOADED,
@@ -39,10 +39,11 @@ use tokio::sync::{Mutex, Notify};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::alert::{AlertingState, Notifier, Rows, StateFile};
-use crate::history::{COLUMNS, HistoryFile, Steps};
+use crate::alert::{AlertNotifier, AlertingState, GroupedValues, StateFile};
+use crate::history::{COLUMNS, HistoryFile, HistorySteps};
 use crate::samples::{
-    BUCKETS, Cardinality, Labels, METRICS_MAX, ReceivedMetrics, Samples, bucket_quantile, quantile,
+    BUCKETS, Cardinality, Labels, METRICS_MAX, ReceivedMetrics, SampleStore, bucket_quantile,
+    quantile,
 };
 
 /// The [service](runtime::rpc) that answers with the columns of some steps.
@@ -72,14 +73,14 @@ pub(crate) struct NodeMonitor {
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) interval: Duration,
     opened_at: Instant,
-    samples: Shared<Samples>,
+    samples: Shared<SampleStore>,
     /// The metrics of other programs, and their samples.
-    pub(crate) received: Shared<(ReceivedMetrics, Samples)>,
-    pub(crate) charts: Arc<Mutex<Charts>>,
+    pub(crate) received: Shared<(ReceivedMetrics, SampleStore)>,
+    pub(crate) charts: Arc<Mutex<ChartFolder>>,
     history: Arc<Mutex<HistoryFile>>,
     file: Arc<Mutex<StateFile>>,
     pub(crate) state: Shared<AlertingState>,
-    pub(crate) notifier: Notifier,
+    pub(crate) notifier: AlertNotifier,
     pub(crate) telemetry: Telemetry,
     /// Notified after each sample.
     pub(crate) sampled: Notify,
@@ -110,7 +111,7 @@ pub(crate) struct MonitorReport {
     #[serde(default)]
     pub(crate) uptime: Duration,
     /// The node's groups by rule; none without recent samples.
-    pub(crate) readings: Option<BTreeMap<String, Rows>>,
+    pub(crate) readings: Option<BTreeMap<String, GroupedValues>>,
 }
 
 impl NodeMonitor {
@@ -124,13 +125,13 @@ impl NodeMonitor {
             samples: Shared::default(),
             received: Shared::new((
                 ReceivedMetrics::new(node.gateway.client.now()),
-                Samples::default(),
+                SampleStore::default(),
             )),
-            charts: Arc::new(Mutex::new(Charts(node.config.data.join("telemetry/metrics")))),
+            charts: Arc::new(Mutex::new(ChartFolder(node.config.data.join("telemetry/metrics")))),
             history: Arc::new(Mutex::new(HistoryFile(node.config.data.join("metrics.history")))),
             state: Shared::new(file.stored.clone()),
             file: Arc::new(Mutex::new(file)),
-            notifier: Notifier::open(node),
+            notifier: AlertNotifier::open(node),
             telemetry: node.need(),
             sampled: Notify::new(),
             is_evaluating: AtomicBool::new(false),
@@ -280,7 +281,7 @@ impl NodeMonitor {
     }
 }
 
-fn is_recent(samples: &Samples) -> bool {
+fn is_recent(samples: &SampleStore) -> bool {
     samples.taken_at.is_some_and(|it| it.elapsed() < STALE_AFTER)
 }
 
@@ -306,10 +307,10 @@ const PATH: &str = "/v2/operator/metric-history";
 const SECOND: u64 = 1_000_000;
 
 /// A name, how the values of nodes make that of the cluster, and how it follows from a scrape.
-type Figure = (&'static str, fn(f32, f32) -> f32, fn(&Scrape<'_>) -> Option<f64>);
+type ChartMetric = (&'static str, fn(f32, f32) -> f32, fn(&Scrape<'_>) -> Option<f64>);
 
 /// The position of a figure is its column in the history file: new ones go to the end.
-const FIGURES: [Figure; 14] = [
+const FIGURES: [ChartMetric; 14] = [
     ("requests_per_second", f32::add, |it| it.rate("roost_requests_total", |_| true)),
     ("errors_per_second", f32::add, |it| {
         it.rate("roost_requests_total", |of| of.get("status").is_some_and(|it| it.starts_with('5')))
@@ -347,14 +348,14 @@ pub(crate) struct FigureMeter {
 
 /// The latest scrape, compared with the one before it.
 struct Scrape<'a> {
-    samples: &'a Samples,
+    samples: &'a SampleStore,
     elapsed: Option<Duration>,
     /// Upper bounds of latency, each with the requests since then that were within it.
     latency: Vec<(f64, f64)>,
 }
 
 /// The mean of each step by figure; null where there was no sample.
-pub(crate) type Series = BTreeMap<&'static str, Vec<Option<f32>>>;
+pub(crate) type ChartSeries = BTreeMap<&'static str, Vec<Option<f32>>>;
 
 /// Figures of the cluster and its nodes over time.
 #[derive(JsonSchema, Serialize)]
@@ -364,15 +365,15 @@ struct MetricHistory {
     /// Length of a step.
     step_seconds: u64,
     /// Of the nodes that have answered: their sum, or the worst value where a sum means nothing.
-    cluster: Series,
+    cluster: ChartSeries,
     /// By name of the node; null if it has not answered.
-    nodes: BTreeMap<String, Option<Series>>,
+    nodes: BTreeMap<String, Option<ChartSeries>>,
 }
 
 impl FigureMeter {
     /// The value of each figure, from a scrape that the samples have just taken in.
     #[expect(clippy::cast_possible_truncation, reason = "a chart needs no more than 7 digits")]
-    fn measure(&mut self, samples: &Samples, all: &[MetricFamily]) -> Vec<Option<f32>> {
+    fn measure(&mut self, samples: &SampleStore, all: &[MetricFamily]) -> Vec<Option<f32>> {
         let mut latency: Vec<(f64, f64)> = Vec::new();
         let requests = all.iter().filter(|it| it.name() == "roost_request_seconds");
         for route in requests.flat_map(MetricFamily::get_metric).map(Metric::get_histogram) {
@@ -389,7 +390,8 @@ impl FigureMeter {
         let before = replace(&mut self.scraped_at, samples.taken_at);
         let elapsed = samples.taken_at.zip(before).map(|(now, before)| now - before);
         let scrape = Scrape { samples, elapsed, latency };
-        let value = |it: &Figure| it.2(&scrape).map(|it| it as f32).filter(|it| it.is_finite());
+        let value =
+            |it: &ChartMetric| it.2(&scrape).map(|it| it as f32).filter(|it| it.is_finite());
         FIGURES.iter().map(value).collect()
     }
 }
@@ -411,7 +413,8 @@ impl Scrape<'_> {
 pub(crate) fn add_figure_routes(node: &mut Mount<'_>, monitor: &Arc<NodeMonitor>) {
     let summary =
         "Yields the main figures of the cluster and of each node over time. Needs no quorum.";
-    let page = Page { access: Access::Operator, ..Page::json("MetricHistory", PATH, summary) };
+    let page =
+        PageSpec { access: Access::Operator, ..PageSpec::json("MetricHistory", PATH, summary) };
     let monitor = Arc::clone(monitor);
     node.permit(Permission::of("alerts").metrics(), &[page.name]);
     node.page(&page, move |request| show_figures(Arc::clone(&monitor), request));
@@ -432,7 +435,7 @@ async fn show_figures(
     let steps =
         wanted(parameters(request.head.uri.query().unwrap_or_default())?, monitor.client().now())?;
     let answers = monitor.ask_all::<Option<Vec<Vec<Option<f32>>>>>(HISTORY, &steps).await;
-    let (mut cluster, mut nodes) = (Series::new(), BTreeMap::new());
+    let (mut cluster, mut nodes) = (ChartSeries::new(), BTreeMap::new());
     for peer in answers {
         let columns = peer.answer.flatten();
         for ((name, combine, _), column) in FIGURES.iter().zip(columns.iter().flatten()) {
@@ -449,7 +452,7 @@ async fn show_figures(
 }
 
 /// The steps that a query string requests.
-fn wanted(mut given: BTreeMap<String, String>, now: Time) -> Result<Steps, Problem> {
+fn wanted(mut given: BTreeMap<String, String>, now: Time) -> Result<HistorySteps, Problem> {
     let mut time = |name: &str| {
         let time = given.remove(name).map(|it| it.parse::<Time>()).transpose();
         time.map_err(|error| INVALID_INPUT.because(format!("`{name}`: {error}.")))
@@ -462,7 +465,7 @@ fn wanted(mut given: BTreeMap<String, String>, now: Time) -> Result<Steps, Probl
     if from > to {
         return Err(INVALID_INPUT.because("`from` is later than `to`."));
     }
-    Ok(Steps::covering(from.0 / SECOND, to.0 / SECOND, now.0 / SECOND))
+    Ok(HistorySteps::covering(from.0 / SECOND, to.0 / SECOND, now.0 / SECOND))
 }
 
 // History of received metrics: a history file for each metric of each service, and the routes that read them.
@@ -478,11 +481,11 @@ const FILES_MAX: usize = 2 * METRICS_MAX;
 
 const CHART_COLUMNS: usize = 5;
 
-type Figures = Vec<Option<f32>>;
+type ChartValues = Vec<Option<f32>>;
 
 /// The folder of the files.
 #[derive(Debug)]
-pub(crate) struct Charts(pub(crate) PathBuf);
+pub(crate) struct ChartFolder(pub(crate) PathBuf);
 
 /// A metric that a program has sent by OTLP.
 #[derive(JsonSchema, Serialize)]
@@ -502,10 +505,10 @@ struct ReceivedMetricHistory {
     step_seconds: u64,
     /// Over all series. A counter has `per_second`; a gauge `sum`, `mean`, `min` and `max`; a histogram `per_second`,
     /// `mean`, `p50`, `p95` and `p99`.
-    figures: Series,
+    figures: ChartSeries,
 }
 
-impl Charts {
+impl ChartFolder {
     fn history(&self, MetricId { service, name, kind }: &MetricId) -> HistoryFile<CHART_COLUMNS> {
         let kind = format!("{kind:?}").to_lowercase();
         HistoryFile(
@@ -538,7 +541,7 @@ impl Charts {
         fs::metadata(self.history(id).0).and_then(|it| it.modified()).ok()
     }
 
-    fn add(&self, now: Time, figures: &[(MetricId, Figures)]) -> io::Result<()> {
+    fn add(&self, now: Time, figures: &[(MetricId, ChartValues)]) -> io::Result<()> {
         fs::create_dir_all(&self.0)?;
         figures.iter().try_for_each(|(id, it)| self.history(id).add(now.0 / SECOND, it))?;
         let mut all = self.list()?;
@@ -553,8 +556,8 @@ impl Charts {
         &self,
         service: &str,
         name: &str,
-        steps: Steps,
-    ) -> io::Result<Option<(MetricKind, Vec<Figures>)>> {
+        steps: HistorySteps,
+    ) -> io::Result<Option<(MetricKind, Vec<ChartValues>)>> {
         let named = self.list()?.into_iter().filter(|it| it.service == service && it.name == name);
         let Some(id) = named.max_by_key(|it| self.written_at(it)) else { return Ok(None) };
         Ok(Some((id.kind, self.history(&id).read(steps)?)))
@@ -571,7 +574,7 @@ fn names(kind: MetricKind) -> &'static [&'static str] {
 }
 
 #[expect(clippy::cast_possible_truncation, reason = "a chart needs no more than 7 digits")]
-fn measure(samples: &Samples, id: &MetricId) -> Figures {
+fn measure(samples: &SampleStore, id: &MetricId) -> ChartValues {
     let window = (id.kind != MetricKind::Gauge).then_some(WINDOW);
     let read = |suffix: &str| {
         let name = format!("{}{suffix}", id.name);
@@ -617,7 +620,7 @@ async fn record(monitor: Arc<NodeMonitor>) {
         if figures.is_empty() || monitor.client().node().disk().is_full() {
             continue;
         }
-        let added = on_disk(&monitor.charts, move |it| Charts::add(it, now, &figures)).await;
+        let added = on_disk(&monitor.charts, move |it| ChartFolder::add(it, now, &figures)).await;
         if let (Err(error), false) = (&added, was_failing) {
             tracing::warn!(%error, "writing the history of received metrics failed");
         }
@@ -633,7 +636,8 @@ async fn serve(monitor: Arc<NodeMonitor>) {
         encode(&this.received.with(|it| it.0.add(points, this.client().now())))
     };
     let chart = |body: Bytes| async move {
-        let Ok((service, name, steps)) = serde_json::from_slice::<(String, String, Steps)>(&body)
+        let Ok((service, name, steps)) =
+            serde_json::from_slice::<(String, String, HistorySteps)>(&body)
         else {
             return Vec::new();
         };
@@ -654,13 +658,13 @@ pub(crate) fn add_chart_routes(node: &mut Mount<'_>, monitor: &Arc<NodeMonitor>)
     let schema =
         json!({ "type": "object", "required": ["items"], "properties": { "items": items } });
     let summary = "Lists the metrics that programs have sent by OTLP.";
-    let page = Page::json("ListReceivedMetrics", "/v2/operator/received-metrics", summary);
-    let page = Page { access, schema, problems: &[NOT_FOUND], list: Some("items"), ..page };
+    let page = PageSpec::json("ListReceivedMetrics", "/v2/operator/received-metrics", summary);
+    let page = PageSpec { access, schema, problems: &[NOT_FOUND], list: Some("items"), ..page };
     node.page(&page, move |_| list(Arc::clone(&listed)));
 
     let (path, summary) =
         ("/v2/operator/received-metric-history", "Yields a metric of a program over time.");
-    let page = Page { access, ..Page::json("ReadReceivedMetricHistory", path, summary) };
+    let page = PageSpec { access, ..PageSpec::json("ReadReceivedMetricHistory", path, summary) };
     node.page(&page, move |request| show_chart(Arc::clone(&shown), request));
     // This outline replaces the page's default description, which has no parameters.
     Outline::new(page.name, "operator", summary)
@@ -696,12 +700,13 @@ async fn show_chart(
         return Err(INVALID_INPUT.because("Give `service` and `name`."));
     };
     let steps = wanted(given, monitor.client().now())?;
-    let peers =
-        monitor.ask_all::<Option<(MetricKind, Vec<Figures>)>>(CHART, &(service, name, steps)).await;
+    let peers = monitor
+        .ask_all::<Option<(MetricKind, Vec<ChartValues>)>>(CHART, &(service, name, steps))
+        .await;
     if peers.iter().all(|it| it.answer.is_none()) {
         return Err(OVERLOADED.because("No node has read the history. Try again later."));
     }
-    let mut figures = Series::new();
+    let mut figures = ChartSeries::new();
     for (kind, columns) in peers.into_iter().filter_map(|it| it.answer.flatten()) {
         for (name, column) in names(kind).iter().zip(columns) {
             // All nodes get the same points. One that was away has missed some, and has counted less.

@@ -7,8 +7,8 @@ use axum::response::Response;
 use config::load::nearest;
 use entity::route::Access;
 use entity::{Method, Permission, Problem, ProblemClass};
-use gateway::action::{Action, Nothing};
-use gateway::page::Page;
+use gateway::action::{ActionSpec, EmptyBody};
+use gateway::page::PageSpec;
 use gateway::part::Mount;
 use gateway::problem::{INVALID_INPUT, NOT_FOUND, OUTCOME_UNKNOWN};
 use schemars::JsonSchema;
@@ -95,7 +95,7 @@ struct AlertSent {}
 /// Adds all routes.
 pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<NodeMonitor>) {
     let summary = "Lists the firing alerts, the pending ones, and those resolved within a day.";
-    let page = Page::json("ListAlerts", "/v2/operator/alerts", summary);
+    let page = PageSpec::json("ListAlerts", "/v2/operator/alerts", summary);
     list(node, monitor, &page, |monitor, state| async move {
         let silences = state.silencer(monitor.client().now());
         let view =
@@ -105,7 +105,7 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<NodeMonitor>) {
         alerts
     });
     let summary = "Lists the alerting rules, the built-in ones included.";
-    let page = Page::json("ListAlertRules", "/v2/operator/alert-rules", summary);
+    let page = PageSpec::json("ListAlertRules", "/v2/operator/alert-rules", summary);
     list(node, monitor, &page, |_, state| async move {
         let view = |(name, rule): (&String, &AlertRule)| AlertRuleView {
             name: name.clone(),
@@ -116,13 +116,14 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<NodeMonitor>) {
         };
         state.all_rules().into_iter().map(view).collect()
     });
-    let page = Page::json("ListSilences", "/v2/operator/silences", "Lists the silences of alerts.");
+    let page =
+        PageSpec::json("ListSilences", "/v2/operator/silences", "Lists the silences of alerts.");
     list(node, monitor, &page, |_, state| async move {
         let all = state.silences.iter();
         all.map(|(name, it)| AlertSilenceView { name: name.clone(), silence: it.clone() }).collect()
     });
     let summary = "Lists the receivers of alerts.";
-    let page = Page::json("ListAlertReceivers", "/v2/operator/alert-receivers", summary);
+    let page = PageSpec::json("ListAlertReceivers", "/v2/operator/alert-receivers", summary);
     list(node, monitor, &page, |_, state| async move {
         let all = state.receivers.iter();
         all.map(|(name, it)| AlertReceiverView {
@@ -134,7 +135,7 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<NodeMonitor>) {
     });
     let summary =
         "Lists the metrics that alerting rules can name, with the rules that match no series.";
-    let page = Page::json("ListAlertMetrics", "/v2/operator/alert-metrics", summary);
+    let page = PageSpec::json("ListAlertMetrics", "/v2/operator/alert-metrics", summary);
     list(node, monitor, &page, |monitor, _| async move { list_metrics(&monitor).await });
     node.permit(
         ALERTS.metrics(),
@@ -179,27 +180,27 @@ fn add_changes(node: &mut Mount<'_>, monitor: &Arc<NodeMonitor>) {
             ("DeleteAlertReceiver", "Deletes a receiver of alerts."),
         ],
     );
-    let test = Action {
+    let test = ActionSpec {
         name: "TestAlertReceiver",
         method: Method::Post,
         path: "/v2/operator/alert-receivers/{name}/test",
         summary: "Sends a receiver a notification of an alert with the name `Test`.",
         problems: &[NOT_SENT],
     };
-    node.action(&test, monitor, |monitor, name, Nothing {}| send_test(monitor, name));
+    node.action(&test, monitor, |monitor, name, EmptyBody {}| send_test(monitor, name));
 }
 
 fn list<T: JsonSchema + Serialize + 'static, F: Future<Output = Vec<T>> + Send + 'static>(
     node: &mut Mount<'_>,
     monitor: &Arc<NodeMonitor>,
-    page: &Page,
+    page: &PageSpec,
     read: fn(Arc<NodeMonitor>, AlertingState) -> F,
 ) {
     let items = node.description.schema::<Vec<T>>();
     let schema =
         json!({ "type": "object", "required": ["items"], "properties": { "items": items } });
     let (access, problems, monitor) = (Access::Operator, &[NOT_FOUND], Arc::clone(monitor));
-    node.page(&Page { access, schema, problems, list: Some("items"), ..*page }, move |_| {
+    node.page(&PageSpec { access, schema, problems, list: Some("items"), ..*page }, move |_| {
         let reading = read(Arc::clone(&monitor), monitor.state.with(|it| it.clone()));
         async move {
             let items = reading.await;
@@ -216,12 +217,12 @@ fn changes<T: NamedAlertConfig>(
     [put, delete]: [(&'static str, &'static str); 2],
 ) {
     let problems = &[FULL, OUTCOME_UNKNOWN];
-    let action = |method, (name, summary)| Action { name, method, path, summary, problems };
+    let action = |method, (name, summary)| ActionSpec { name, method, path, summary, problems };
     node.permit(ALERTS, &[put.0, delete.0]);
     node.action(&action(Method::Put, put), monitor, |monitor, name, it: T| {
         change(monitor, name, Some(it))
     });
-    node.action(&action(Method::Delete, delete), monitor, |monitor, name, Nothing {}| {
+    node.action(&action(Method::Delete, delete), monitor, |monitor, name, EmptyBody {}| {
         change::<T>(monitor, name, None)
     });
 }

@@ -8,8 +8,8 @@ use gateway::metrics::as_float;
 use prometheus::proto::{MetricFamily, MetricType};
 use schemars::JsonSchema;
 use serde::Serialize;
-use telemetry::Overflow;
-use telemetry::otlp::{MetricId, MetricKind, Point};
+use telemetry::RejectedPoints;
+use telemetry::otlp::{MetricId, MetricKind, MetricPoint};
 use tokio::time::Instant;
 
 /// Longest window of a rule, in seconds. Bounds the memory for counters, and the search of logs.
@@ -20,7 +20,7 @@ pub(crate) type Labels = BTreeMap<String, String>;
 
 /// Series by metric and labels. Each has its changes, the latest last.
 #[derive(Debug, Default)]
-pub(crate) struct Samples {
+pub(crate) struct SampleStore {
     metrics: BTreeMap<String, BTreeMap<Labels, VecDeque<(Instant, f64)>>>,
     /// When the latest samples were taken.
     pub(crate) taken_at: Option<Instant>,
@@ -32,13 +32,13 @@ pub(crate) fn is_counter(name: &str) -> bool {
         || name == "roost_cpu_seconds"
 }
 
-impl Samples {
+impl SampleStore {
     /// Takes in a scrape. Series that it lacks are forgotten.
     pub(crate) fn take(&mut self, families: &[MetricFamily], now: Instant) {
         self.take_series(flatten(families), now);
     }
 
-    /// As [`Samples::take`], of series with their names, labels and values.
+    /// As [`SampleStore::take`], of series with their names, labels and values.
     pub(crate) fn take_series(
         &mut self,
         series: impl Iterator<Item = (String, Labels, f64)>,
@@ -181,17 +181,17 @@ impl ReceivedMetrics {
     }
 
     /// Adds points. Existing series are still updated when there is no room for new ones.
-    pub(crate) fn add(&mut self, points: Vec<Point>, now: Time) -> Overflow {
-        let mut overflow = Overflow::default();
+    pub(crate) fn add(&mut self, points: Vec<MetricPoint>, now: Time) -> RejectedPoints {
+        let mut overflow = RejectedPoints::default();
         for point in points {
             if !self.admit(&point, now) {
-                overflow = Overflow { count: overflow.count + 1, metric: point.metric.name };
+                overflow = RejectedPoints { count: overflow.count + 1, metric: point.metric.name };
             }
         }
         overflow
     }
 
-    fn admit(&mut self, point: &Point, now: Time) -> bool {
+    fn admit(&mut self, point: &MetricPoint, now: Time) -> bool {
         if self.metrics.len() >= METRICS_MAX && !self.metrics.contains_key(&point.metric) {
             return false;
         }
@@ -276,7 +276,7 @@ impl ReceivedMetrics {
 }
 
 impl MetricStream {
-    fn advance(&mut self, point: &Point, parts: BTreeMap<SeriesKey, f64>) {
+    fn advance(&mut self, point: &MetricPoint, parts: BTreeMap<SeriesKey, f64>) {
         let is_outdated = !point.is_delta && self.times.back().is_some_and(|it| *it > point.time);
         if is_outdated || self.times.contains(&point.time) {
             return;
@@ -307,7 +307,7 @@ impl MetricStream {
     }
 }
 
-fn parts(point: &Point) -> BTreeMap<SeriesKey, f64> {
+fn parts(point: &MetricPoint) -> BTreeMap<SeriesKey, f64> {
     if point.metric.kind != MetricKind::Histogram {
         return [(("", None), point.value)].into();
     }
@@ -359,7 +359,7 @@ mod tests {
 
     #[test]
     fn counters_have_their_increase_within_a_window() {
-        let (mut samples, begun) = (Samples::default(), Instant::now());
+        let (mut samples, begun) = (SampleStore::default(), Instant::now());
         // Seconds, counter, increase in a minute and in an hour, changes that are kept.
         let cases = [
             (0, 3.0, [3.0, 3.0], 1),
@@ -386,9 +386,15 @@ mod tests {
         Time(1 << 50) + Duration::from_secs(second)
     }
 
-    fn point(kind: MetricKind, (start, time, value): (u64, u64, u32)) -> Point {
+    fn point(kind: MetricKind, (start, time, value): (u64, u64, u32)) -> MetricPoint {
         let metric = MetricId { kind, ..MetricId::default() };
-        Point { metric, start: at(start), time: at(time), value: value.into(), ..Point::default() }
+        MetricPoint {
+            metric,
+            start: at(start),
+            time: at(time),
+            value: value.into(),
+            ..MetricPoint::default()
+        }
     }
 
     fn total(received: &ReceivedMetrics) -> String {
@@ -410,7 +416,8 @@ mod tests {
         ];
         for (name, kind, is_delta, points, expected) in cases {
             let mut received = ReceivedMetrics::new(at(10));
-            received.add(points.map(|it| Point { is_delta, ..point(kind, it) }).into(), at(40));
+            received
+                .add(points.map(|it| MetricPoint { is_delta, ..point(kind, it) }).into(), at(40));
             assert_eq!(total(&received), expected, "{name}");
         }
     }
@@ -418,7 +425,7 @@ mod tests {
     #[test]
     fn unbounded_labels_spare_known_series_and_other_metrics() {
         let mut received = ReceivedMetrics::new(at(0));
-        let gauge = |stream| Point { stream, ..point(MetricKind::Gauge, (0, 1, 1)) };
+        let gauge = |stream| MetricPoint { stream, ..point(MetricKind::Gauge, (0, 1, 1)) };
         assert_eq!(received.add((0..4_100).map(gauge).collect(), at(1)).count, 100);
         let others = [MetricKind::Gauge, MetricKind::Counter].map(|it| point(it, (0, 2, 5)));
         assert_eq!(received.add(others.into(), at(2)).count, 0);

@@ -16,7 +16,7 @@ use flate2::write::GzEncoder;
 use outbound::{WebClient, retry_after};
 use tokio::time::sleep;
 
-use crate::otlp::{Batch, Signal};
+use crate::otlp::{OtlpBatch, TelemetrySignal};
 use crate::recorder::TelemetryRecorder;
 
 /// Pause when all is exported, and after the first failure.
@@ -80,7 +80,7 @@ impl ExportTarget {
     async fn send(
         &self,
         web: &WebClient,
-        signal: Signal,
+        signal: TelemetrySignal,
         body: Bytes,
     ) -> Result<Response<Bytes>, String> {
         let url = format!("{}/v1/{}", self.url, signal.name());
@@ -92,16 +92,16 @@ impl ExportTarget {
 }
 
 /// The export of one signal.
-struct Exporter {
+struct OtlpExporter {
     recorder: Arc<TelemetryRecorder>,
-    signal: Signal,
+    signal: TelemetrySignal,
     receiver: ExportTarget,
     web: WebClient,
     /// Only the first failure in a row is logged: each line would be exported, and fail in turn.
     is_failing: bool,
 }
 
-impl Exporter {
+impl OtlpExporter {
     /// Exports some records from an ordinal on, and returns the ordinal after them.
     async fn export(&mut self, from: u64) -> io::Result<u64> {
         let signal = self.signal;
@@ -114,7 +114,7 @@ impl Exporter {
                 let status = response.status();
                 if status.as_u16() != 413 || count == 1 {
                     let refused = if status.is_success() {
-                        Signal::rejected(response.body()).min(count)
+                        TelemetrySignal::rejected(response.body()).min(count)
                     } else {
                         count
                     };
@@ -127,7 +127,7 @@ impl Exporter {
                 }
             }
             let halve = move |_: &TelemetryRecorder| {
-                let whole = Batch::decode_stored(signal, &part).map_err(io::Error::other)?;
+                let whole = OtlpBatch::decode_stored(signal, &part).map_err(io::Error::other)?;
                 let halves = [count / 2..count, 0..count / 2];
                 io::Result::Ok(
                     halves.map(|it| (Bytes::from(whole.slice(&it).encode()), it.end - it.start)),
@@ -187,7 +187,7 @@ fn is_retried(status: u16) -> bool {
 /// Exports one signal until the node ends.
 pub(crate) async fn run(
     recorder: Arc<TelemetryRecorder>,
-    signal: Signal,
+    signal: TelemetrySignal,
     receiver: ExportTarget,
     web: WebClient,
 ) {
@@ -204,7 +204,7 @@ pub(crate) async fn run(
     let (saved, end) = (fs::read_to_string(&path).ok(), recorder.store(signal).end());
     let mut cursor = saved.and_then(|it| it.parse().ok()).map_or(end, |it| end.min(it));
     let mut exporter =
-        Exporter { recorder: Arc::clone(&recorder), signal, receiver, web, is_failing: false };
+        OtlpExporter { recorder: Arc::clone(&recorder), signal, receiver, web, is_failing: false };
     save(cursor).await;
     loop {
         if cursor == recorder.store(signal).end() {

@@ -20,7 +20,7 @@ use flate2::read::MultiGzDecoder;
 use futures::future::join_all;
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::admission::Credentials;
-use gateway::middleware::Untraced;
+use gateway::middleware::UntracedMarker;
 use gateway::outline::Outline;
 use gateway::part::Mount;
 use gateway::problem::{
@@ -32,7 +32,9 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 use tokio::time::timeout_at;
 
-use crate::otlp::{AcceptedPoints, Batch, DecodeError, Encoding, SanitizedBatch, Signal};
+use crate::otlp::{
+    AcceptedPoints, DecodeError, OtlpBatch, OtlpEncoding, SanitizedBatch, TelemetrySignal,
+};
 use crate::recorder::TelemetryRecorder;
 
 /// Longest batch in bytes, before and after decompression. A collector takes 20 MiB over HTTP and 4 over gRPC.
@@ -53,11 +55,11 @@ const GRPC: &str = "application/grpc";
 const GRPC_PATHS: [(&str, IntakeContent); 3] = [
     (
         "/opentelemetry.proto.collector.trace.v1.TraceService/Export",
-        IntakeContent::Records(Signal::Traces),
+        IntakeContent::Records(TelemetrySignal::Traces),
     ),
     (
         "/opentelemetry.proto.collector.logs.v1.LogsService/Export",
-        IntakeContent::Records(Signal::Logs),
+        IntakeContent::Records(TelemetrySignal::Logs),
     ),
     ("/opentelemetry.proto.collector.metrics.v1.MetricsService/Export", IntakeContent::Metrics),
 ];
@@ -65,7 +67,7 @@ const GRPC_PATHS: [(&str, IntakeContent); 3] = [
 /// The content of a batch.
 #[derive(Clone, Copy)]
 enum IntakeContent {
-    Records(Signal),
+    Records(TelemetrySignal),
     Metrics,
 }
 
@@ -78,7 +80,7 @@ struct OtlpIntake {
 /// A batch as it has come.
 struct OtlpPayload {
     signal: IntakeContent,
-    encoding: Encoding,
+    encoding: OtlpEncoding,
     is_gzip: bool,
     bytes: Bytes,
 }
@@ -122,14 +124,14 @@ async fn http(
 ) -> Result<Response, Problem> {
     let headers = &request.head.headers;
     let signal = match request.head.uri.path().split('/').nth(2) {
-        Some("logs") => IntakeContent::Records(Signal::Logs),
+        Some("logs") => IntakeContent::Records(TelemetrySignal::Logs),
         Some("metrics") => IntakeContent::Metrics,
-        _ => IntakeContent::Records(Signal::Traces),
+        _ => IntakeContent::Records(TelemetrySignal::Traces),
     };
     let media_type = text(headers, CONTENT_TYPE.as_str()).split(';').next().unwrap_or_default();
     let is_json = media_type.trim().eq_ignore_ascii_case(JSON);
     let (encoding, content_type) =
-        if is_json { (Encoding::Json, JSON) } else { (Encoding::Protobuf, PROTOBUF) };
+        if is_json { (OtlpEncoding::Json, JSON) } else { (OtlpEncoding::Protobuf, PROTOBUF) };
     let unpack = |bytes| {
         if !media_type.trim().eq_ignore_ascii_case(content_type) {
             return Err(UNSUPPORTED_MEDIA_TYPE.because(format!("Send {PROTOBUF} or {JSON}.")));
@@ -145,7 +147,7 @@ async fn http(
         Ok(response) => ([(CONTENT_TYPE, content_type)], response).into_response(),
         Err(problem) => respond(&problem, request.arrival.trace),
     };
-    Ok((Extension(Untraced), response).into_response())
+    Ok((Extension(UntracedMarker), response).into_response())
 }
 
 fn grpc_signal(head: &Parts) -> Option<IntakeContent> {
@@ -168,11 +170,18 @@ async fn grpc(
         let (head, _) =
             message.ok_or_else(|| MALFORMED_PROTOBUF.because("Send one gRPC message."))?;
         let is_gzip = head[0] == 1 && is_gzip(&request.head.headers, "grpc-encoding")?;
-        Ok(OtlpPayload { signal, encoding: Encoding::Protobuf, is_gzip, bytes: body.slice(5..) })
+        Ok(OtlpPayload {
+            signal,
+            encoding: OtlpEncoding::Protobuf,
+            is_gzip,
+            bytes: body.slice(5..),
+        })
     };
     let mut status = HeaderMap::new();
-    let head =
-        (Extension(Untraced), [(CONTENT_TYPE.as_str(), GRPC), ("grpc-accept-encoding", "gzip")]);
+    let head = (
+        Extension(UntracedMarker),
+        [(CONTENT_TYPE.as_str(), GRPC), ("grpc-accept-encoding", "gzip")],
+    );
     match intake.take(&request, body, unpack).await {
         Ok(response) => {
             let length = u32::try_from(response.len()).expect("a sentence").to_be_bytes();
@@ -248,7 +257,7 @@ impl OtlpIntake {
         let store = move |recorder: &TelemetryRecorder| {
             // Held here, since the work continues after its client has disconnected.
             let _turn = turn;
-            let batch = payload.decode(|bytes| Batch::decode(signal, encoding, bytes))?;
+            let batch = payload.decode(|bytes| OtlpBatch::decode(signal, encoding, bytes))?;
             let accepted = recorder.write(signal, batch).map_err(|error| {
                 OVERLOADED.because(format!("The batch was not stored: {error}. Try again later."))
             })?;
@@ -287,7 +296,7 @@ impl OtlpPayload {
 // Replication of received metrics. Every node gets every data point: a load balancer may send the points of one series
 // to different nodes, and rules have to outlast the loss of any node.
 
-/// The [service](runtime::rpc) that takes a list of [`crate::otlp::Point`] and answers with an [`Overflow`], both in JSON.
+/// The [service](runtime::rpc) that takes a list of [`crate::otlp::MetricPoint`] and answers with an [`RejectedPoints`], both in JSON.
 pub const METRICS: &str = "telemetry.metrics";
 
 /// Most points of one call. The largest ones then fit into a message between nodes.
@@ -298,7 +307,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The points for whose series a node has no room.
 #[derive(Debug, Default, Deserialize, Serialize)]
-pub struct Overflow {
+pub struct RejectedPoints {
     pub count: u64,
     pub metric: String,
 }
@@ -307,7 +316,7 @@ pub struct Overflow {
 async fn replicate(
     recorder: &TelemetryRecorder,
     batch: AcceptedPoints,
-    encoding: Encoding,
+    encoding: OtlpEncoding,
 ) -> Result<Vec<u8>, Problem> {
     let (rpc, mut calls) = (recorder.client.node().rpc(), Vec::new());
     for points in batch.points.chunks(CALL_POINTS_MAX) {
@@ -316,12 +325,14 @@ async fn replicate(
     }
     let (mut dropped, mut why) = (0, AcceptedPoints::WHY_REJECTED.to_owned());
     for answers in join_all(calls).await {
-        let answers =
-            answers.into_values().filter_map(|it| serde_json::from_slice::<Overflow>(&it?).ok());
+        let answers = answers
+            .into_values()
+            .filter_map(|it| serde_json::from_slice::<RejectedPoints>(&it?).ok());
         let untaken = || {
             OVERLOADED.because("The plugin `monitoring` has answered on no node. Try again later.")
         };
-        let Overflow { count, metric } = answers.max_by_key(|it| it.count).ok_or_else(untaken)?;
+        let RejectedPoints { count, metric } =
+            answers.max_by_key(|it| it.count).ok_or_else(untaken)?;
         if count > 0 {
             dropped += count;
             why = format!(

@@ -14,10 +14,10 @@ use gateway::part::Mount;
 use gateway::problem::{DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND};
 use serde_json::{Value, json};
 
-use crate::otlp::{Attributes, Level, Record, Signal};
-use crate::query::{Filter, RecordSelection};
+use crate::otlp::{LogLevel, TelemetryAttributes, TelemetryRecord, TelemetrySignal};
+use crate::query::{RecordSelection, TelemetryFilter};
 use crate::routes::{TelemetryQueryParams, json, trace_id};
-use crate::search::{Gaps, Telemetry};
+use crate::search::{ResultGaps, Telemetry};
 use crate::{jaeger_v3, service_map};
 
 const PATH: &str = "/v2/operator/jaeger/api/{*path}";
@@ -34,7 +34,7 @@ const PAGES_MAX: usize = 30;
 const EXACT_INTEGER_MAX: u64 = (1 << 53) - 1;
 
 /// The spans of each trace, the oldest first, and what may be missing.
-type Traces = (Vec<Vec<Record>>, Gaps);
+type SpansByTrace = (Vec<Vec<TelemetryRecord>>, ResultGaps);
 
 pub(crate) fn add(node: &mut Mount<'_>, telemetry: &Telemetry) {
     let at = Adapter { name: "QueryAsJaeger", method: MethodFilter::GET, path: PATH };
@@ -123,9 +123,12 @@ async fn names(
     telemetry: &Telemetry,
     service: Option<String>,
     show: fn(String) -> Value,
-) -> (Vec<Value>, Gaps) {
-    let (found, gaps) =
-        telemetry.gather(Signal::Traces, &Filter::default(), |_| RecordSelection::Operations).await;
+) -> (Vec<Value>, ResultGaps) {
+    let (found, gaps) = telemetry
+        .gather(TelemetrySignal::Traces, &TelemetryFilter::default(), |_| {
+            RecordSelection::Operations
+        })
+        .await;
     let names =
         found.into_values().flat_map(|it| it.operations).filter_map(|(of, name)| match &service {
             Some(service) => (of == *service).then_some(name),
@@ -138,7 +141,7 @@ async fn search(
     telemetry: &Telemetry,
     parameters: &TelemetryQueryParams,
     [since, until]: [Option<Time>; 2],
-) -> Result<Traces, Problem> {
+) -> Result<SpansByTrace, Problem> {
     let named = parameters.read_all("traceID", "a trace id", trace_id)?;
     if !named.is_empty() {
         return Ok(traces(telemetry, named).await);
@@ -152,23 +155,23 @@ async fn search(
     tags.retain(|name, it| {
         !matches!((&**name, &**it), ("error", "true") | ("otel.status_code", "ERROR"))
     });
-    let filter = Filter {
+    let filter = TelemetryFilter {
         service: parameters.text("service"),
         name: parameters.text("operation"),
-        level: (tags.len() < count).then_some(Level::Error),
+        level: (tags.len() < count).then_some(LogLevel::Error),
         fields: tags.into_iter().collect(),
         duration_us_min: duration("minDuration")?,
         duration_us_max: duration("maxDuration")?,
         since,
         until,
-        ..Filter::default()
+        ..TelemetryFilter::default()
     };
     let within = |it: &str| it.parse().ok().filter(|it| *it <= TRACES_MAX);
     let limit =
         parameters.read("limit", "at most 1,500", within)?.filter(|it| *it > 0).unwrap_or(TRACES);
     let (mut ids, mut cursor, mut is_partial) = (Vec::new(), None, false);
     for page in 1..=PAGES_MAX {
-        let found = telemetry.newest(Signal::Traces, &filter, cursor, PAGE_SPANS).await;
+        let found = telemetry.newest(TelemetrySignal::Traces, &filter, cursor, PAGE_SPANS).await;
         for id in found.records.into_iter().filter_map(|it| it.trace) {
             if ids.len() < limit && !ids.contains(&id) {
                 ids.push(id);
@@ -181,7 +184,7 @@ async fn search(
         }
     }
     let (data, gaps) = traces(telemetry, ids).await;
-    Ok((data, Gaps { is_partial: is_partial || gaps.is_partial, ..gaps }))
+    Ok((data, ResultGaps { is_partial: is_partial || gaps.is_partial, ..gaps }))
 }
 
 /// A duration as Go writes it, with one unit.
@@ -195,15 +198,17 @@ fn micros(text: &str) -> Option<u64> {
 async fn dependencies(
     telemetry: &Telemetry,
     parameters: &TelemetryQueryParams,
-) -> Result<(Vec<Value>, Gaps), Problem> {
+) -> Result<(Vec<Value>, ResultGaps), Problem> {
     let micros = |name| {
         parameters.read(name, "milliseconds", |it| it.parse::<u64>().ok()?.checked_mul(1_000))
     };
     let until = micros("endTs")?.map_or_else(|| telemetry.0.client.now(), Time);
     let since = micros("lookback")?.map(|it| Time(until.0.saturating_sub(it)));
-    let map =
-        service_map::read(telemetry, &Filter { since, until: Some(until), ..Filter::default() })
-            .await;
+    let map = service_map::read(
+        telemetry,
+        &TelemetryFilter { since, until: Some(until), ..TelemetryFilter::default() },
+    )
+    .await;
     let edges = map
         .edges
         .iter()
@@ -211,11 +216,11 @@ async fn dependencies(
     Ok((edges.collect(), map.gaps))
 }
 
-async fn traces(telemetry: &Telemetry, ids: Vec<String>) -> Traces {
+async fn traces(telemetry: &Telemetry, ids: Vec<String>) -> SpansByTrace {
     if ids.is_empty() {
         return Default::default();
     }
-    let (spans, gaps) = telemetry.whole(Signal::Traces, ids.clone()).await;
+    let (spans, gaps) = telemetry.whole(TelemetrySignal::Traces, ids.clone()).await;
     let mut by_trace: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for span in spans {
         by_trace.entry(span.trace.clone().unwrap_or_default()).or_default().push(span);
@@ -223,14 +228,14 @@ async fn traces(telemetry: &Telemetry, ids: Vec<String>) -> Traces {
     (ids.iter().filter_map(|id| by_trace.remove(id)).collect(), gaps)
 }
 
-fn shown((traces, gaps): Traces) -> (Vec<Value>, Gaps) {
+fn shown((traces, gaps): SpansByTrace) -> (Vec<Value>, ResultGaps) {
     (traces.into_iter().map(trace).collect(), gaps)
 }
 
-fn trace(spans: Vec<Record>) -> Value {
+fn trace(spans: Vec<TelemetryRecord>) -> Value {
     let id = spans[0].trace.clone();
     let mut processes: Vec<Value> = Vec::new();
-    let span = |mut it: Record| {
+    let span = |mut it: TelemetryRecord| {
         it.resource.insert("service.instance.id".to_owned(), it.node.into());
         let process = json!({ "serviceName": it.service, "tags": tags(it.resource) });
         let number = processes.iter().position(|it| *it == process).unwrap_or_else(|| {
@@ -262,7 +267,7 @@ fn trace(spans: Vec<Record>) -> Value {
     json!({ "traceID": id, "spans": spans, "processes": processes, "warnings": null })
 }
 
-fn tags(attributes: Attributes) -> Vec<Value> {
+fn tags(attributes: TelemetryAttributes) -> Vec<Value> {
     let tag = |(key, value): (String, Value)| {
         let kind = match &value {
             Value::Bool(_) => "bool",
@@ -289,7 +294,7 @@ mod tests {
             (json!(EXACT_INTEGER_MAX + 1), json!("9007199254740992")),
             (json!(i64::MIN), json!("-9223372036854775808")),
         ] {
-            let found = tags(Attributes::from_iter([("id".to_owned(), value)]));
+            let found = tags(TelemetryAttributes::from_iter([("id".to_owned(), value)]));
             assert_eq!(found, [json!({ "key": "id", "type": "int64", "value": shown })]);
         }
     }

@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
 
-use crate::otlp::{Attributes, Record, text_of};
+use crate::otlp::{TelemetryAttributes, TelemetryRecord, text_of};
 use crate::routes::json;
 
 /// The version 1 name of a search parameter. Clients write them in camel case or with underscores.
@@ -27,12 +27,12 @@ pub(crate) fn parameter(name: &str) -> Option<&'static str> {
 }
 
 /// Answers with what the UI lists of each trace.
-pub(crate) fn summaries(traces: &[Vec<Record>]) -> Response {
+pub(crate) fn summaries(traces: &[Vec<TelemetryRecord>]) -> Response {
     json(&json!({ "summaries": traces.iter().map(Vec::as_slice).map(summary).collect::<Value>() }))
 }
 
 /// Answers with whole traces. As in Jaeger, a search without a result is 404.
-pub(crate) fn traces(traces: Vec<Vec<Record>>) -> Response {
+pub(crate) fn traces(traces: Vec<Vec<TelemetryRecord>>) -> Response {
     if traces.is_empty() {
         let body = json!({ "error": { "httpCode": 404, "message": "No traces found" } });
         return (StatusCode::NOT_FOUND, json(&body)).into_response();
@@ -54,7 +54,7 @@ pub(crate) fn traces(traces: Vec<Vec<Record>>) -> Response {
 }
 
 /// There is at least one span, and the oldest is first.
-fn summary(spans: &[Record]) -> Value {
+fn summary(spans: &[TelemetryRecord]) -> Value {
     let ids: BTreeSet<_> = spans.iter().map(|it| &it.span).collect();
     let orphans =
         spans.iter().filter(|it| it.parent.is_some() && !ids.contains(&it.parent)).count();
@@ -76,7 +76,7 @@ fn summary(spans: &[Record]) -> Value {
     })
 }
 
-fn end_us(span: &Record) -> u64 {
+fn end_us(span: &TelemetryRecord) -> u64 {
     span.time.0 + span.duration_us.unwrap_or(0)
 }
 
@@ -84,7 +84,7 @@ fn nanos(micros: u64) -> String {
     micros.saturating_mul(1_000).to_string()
 }
 
-fn span(it: &Record) -> Value {
+fn span(it: &TelemetryRecord) -> Value {
     let events = it.events.iter().map(|it| {
         json!({ "timeUnixNano": nanos(it.time.0), "name": it.name, "attributes": attributes(&it.attributes) })
     });
@@ -99,7 +99,7 @@ fn span(it: &Record) -> Value {
     })
 }
 
-fn attributes(all: &Attributes) -> Value {
+fn attributes(all: &TelemetryAttributes) -> Value {
     let typed = |value: &Value| match value {
         Value::Bool(_) => json!({ "boolValue": value }),
         Value::Number(it) if it.is_f64() => json!({ "doubleValue": it }),

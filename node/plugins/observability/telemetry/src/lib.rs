@@ -16,8 +16,8 @@ mod search;
 mod service_map;
 mod store;
 
-pub use crate::otlp::Level;
-pub use intake::{METRICS, Overflow};
+pub use crate::otlp::LogLevel;
+pub use intake::{METRICS, RejectedPoints};
 pub use plugin::{TelemetryPart, plugin};
-pub use recorder::LogLayer;
+pub use recorder::TelemetryLogLayer;
 pub use search::{LogFilter, Telemetry};

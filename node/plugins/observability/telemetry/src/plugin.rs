@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::operate::logs::Logs;
+use client::operate::logs::LogsArgs;
 use config::{Config, Section, SettingError};
 use gateway::Plugin;
 use gateway::part::{Mount, OpenError, Part};
 use outbound::Egress;
-use runtime::tracer::Sampling;
+use runtime::tracer::TraceSampling;
 use serde::Deserialize;
 
 use crate::export::{self, ExportTarget};
-use crate::otlp::Signal;
+use crate::otlp::TelemetrySignal;
 use crate::recorder::{FOLDER, TelemetryRecorder};
 use crate::search::Telemetry;
 use crate::store::TelemetryRetention;
@@ -24,9 +24,9 @@ pub fn plugin() -> Plugin {
     let about = "Searches and follows the logs of all nodes.";
     Plugin::new("telemetry")
         .after("proxy")
-        .log_layer(crate::LogLayer)
+        .log_layer(crate::TelemetryLogLayer)
         .part::<TelemetryPart>()
-        .command("logs", about, Logs::run)
+        .command("logs", about, LogsArgs::run)
 }
 
 const SECTION: Section = Section::table("telemetry");
@@ -34,14 +34,14 @@ const SECTION: Section = Section::table("telemetry");
 /// Records, receives, searches and exports traces and logs.
 #[derive(Debug)]
 pub struct TelemetryPart {
-    settings: Settings,
+    settings: TelemetrySection,
     receiver: Option<ExportTarget>,
 }
 
 /// The section; `config/roost.toml` explains it.
 #[derive(Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct Settings {
+struct TelemetrySection {
     traces_per_second: u32,
     continued_traces_per_second: u32,
     slow_ms: u32,
@@ -53,7 +53,7 @@ struct Settings {
     export_headers: BTreeMap<String, String>,
 }
 
-impl Default for Settings {
+impl Default for TelemetrySection {
     fn default() -> Self {
         Self {
             traces_per_second: 5,
@@ -72,7 +72,7 @@ impl Part for TelemetryPart {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        let it: Settings = SECTION.read(config)?;
+        let it: TelemetrySection = SECTION.read(config)?;
         let numbers = [
             ("traces_per_second", it.traces_per_second, 0, 100_000),
             ("continued_traces_per_second", it.continued_traces_per_second, 0, 100_000),
@@ -103,7 +103,7 @@ impl Part for TelemetryPart {
         let recorder =
             recorder.map_err(|error| OpenError::Io(folder.display().to_string(), error))?;
         let telemetry = Telemetry(Arc::new(recorder));
-        client.tracer().start(Sampling {
+        client.tracer().start(TraceSampling {
             new_per_second: it.traces_per_second,
             continued_per_second: it.continued_traces_per_second,
             slow: Duration::from_millis(it.slow_ms.into()),
@@ -113,7 +113,7 @@ impl Part for TelemetryPart {
         let (recorder, searched) = (Arc::clone(&telemetry.0), telemetry.clone());
         client.supervisor().keep("telemetry.record", move || Arc::clone(&recorder).run());
         client.supervisor().keep("telemetry.search", move || searched.clone().serve());
-        for signal in [Signal::Traces, Signal::Logs] {
+        for signal in [TelemetrySignal::Traces, TelemetrySignal::Logs] {
             let Some(receiver) = self.receiver.clone() else { break };
             let (recorder, web) = (Arc::clone(&telemetry.0), node.need::<Egress>().client(None));
             let run =

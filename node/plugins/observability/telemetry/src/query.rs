@@ -4,7 +4,7 @@ use entity::Time;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::otlp::{Attributes, Level, Record, text_of};
+use crate::otlp::{LogLevel, TelemetryAttributes, TelemetryRecord, text_of};
 
 /// Fields whose values are not among the words of a record.
 const UNINDEXED: [&str; 3] = ["error", "otel.status_code", "span.kind"];
@@ -12,7 +12,7 @@ const UNINDEXED: [&str; 3] = ["error", "otel.status_code", "span.kind"];
 /// Conditions that a record has to meet, all of them.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
-pub(crate) struct Filter {
+pub(crate) struct TelemetryFilter {
     /// Words in lower case.
     pub(crate) words: Vec<String>,
     /// Parts of words, with `*` where more may stand.
@@ -26,7 +26,7 @@ pub(crate) struct Filter {
     /// The whole name of a span.
     pub(crate) name: Option<String>,
     /// Minimum severity.
-    pub(crate) level: Option<Level>,
+    pub(crate) level: Option<LogLevel>,
     /// Attributes with their values.
     pub(crate) fields: Vec<(String, String)>,
     /// Attribute values that a record must not have.
@@ -53,7 +53,7 @@ pub(crate) enum RecordSelection {
     Operations,
 }
 
-impl Filter {
+impl TelemetryFilter {
     /// Reads the text of a search: `word`, `part*`, `*part`, `*part*`, and `-` before what must not occur.
     pub(crate) fn of_text(text: &str) -> Self {
         let mut filter = Self::default();
@@ -90,7 +90,7 @@ impl Filter {
         self.since.is_none_or(|it| latest >= it) && self.until.is_none_or(|it| earliest <= it)
     }
 
-    pub(crate) fn matches(&self, record: &Record, resource: &Attributes) -> bool {
+    pub(crate) fn matches(&self, record: &TelemetryRecord, resource: &TelemetryAttributes) -> bool {
         let is =
             |wanted: &Option<String>, it: &str| wanted.as_ref().is_none_or(|wanted| wanted == it);
         let has_field = |(name, value): &(String, String)| {
@@ -135,7 +135,7 @@ impl Filter {
 }
 
 /// Whether a record has a tag that Jaeger shows and that is no attribute.
-fn has_tag(record: &Record, name: &str, value: &str) -> bool {
+fn has_tag(record: &TelemetryRecord, name: &str, value: &str) -> bool {
     match name {
         "error" => record.kind.is_some() && value.parse() == Ok(record.error.is_some()),
         "event" => record.events.iter().any(|it| it.name == value),
@@ -168,7 +168,7 @@ pub(crate) fn words(text: &str) -> Vec<String> {
 }
 
 /// Visits the words of a record.
-pub(crate) fn record_words(record: &Record, visit: &mut impl FnMut(&str)) {
+pub(crate) fn record_words(record: &TelemetryRecord, visit: &mut impl FnMut(&str)) {
     let optional = record.trace.iter().chain(&record.error);
     for text in [&record.text, &record.service, &record.node].into_iter().chain(optional) {
         text_words(text, visit);
@@ -178,23 +178,23 @@ pub(crate) fn record_words(record: &Record, visit: &mut impl FnMut(&str)) {
         text_words(&event.name, visit);
         attribute_words(&event.attributes, visit);
     }
-    let reached = [Level::Warn, Level::Error].into_iter().filter(|it| record.level >= *it);
+    let reached = [LogLevel::Warn, LogLevel::Error].into_iter().filter(|it| record.level >= *it);
     reached.filter_map(level_word).for_each(visit);
 }
 
 /// Visits the words of the values.
-pub(crate) fn attribute_words(attributes: &Attributes, visit: &mut impl FnMut(&str)) {
+pub(crate) fn attribute_words(attributes: &TelemetryAttributes, visit: &mut impl FnMut(&str)) {
     for value in attributes.values() {
         text_words(&text_of(value), visit);
     }
 }
 
 /// A word that no text has, for the levels that are rare enough to index.
-fn level_word(level: Level) -> Option<&'static str> {
+fn level_word(level: LogLevel) -> Option<&'static str> {
     match level {
-        Level::Trace | Level::Debug | Level::Info => None,
-        Level::Warn => Some(":warn"),
-        Level::Error => Some(":error"),
+        LogLevel::Trace | LogLevel::Debug | LogLevel::Info => None,
+        LogLevel::Warn => Some(":warn"),
+        LogLevel::Error => Some(":error"),
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use cluster::trace::Attribute;
+use cluster::trace::SpanAttribute;
 use cluster::transport::NodeId;
 use config::Config;
 use gateway::Gateway;
@@ -19,7 +19,7 @@ use tracing::field::{Field, Visit};
 use tracing::{Event, Subscriber};
 use tracing_subscriber::layer::{Context, Layer};
 
-use crate::otlp::{Batch, Level, LogLine, SanitizedBatch, Signal};
+use crate::otlp::{LogLevel, LogLine, OtlpBatch, SanitizedBatch, TelemetrySignal};
 use crate::store::{TelemetryRetention, TelemetryStore};
 
 /// The service of roost's own records.
@@ -57,8 +57,9 @@ impl TelemetryRecorder {
         retention: TelemetryRetention,
     ) -> io::Result<Self> {
         let folder = config.data.join(FOLDER);
-        let open =
-            |signal: Signal| TelemetryStore::open(folder.join(signal.name()), signal, retention);
+        let open = |signal: TelemetrySignal| {
+            TelemetryStore::open(folder.join(signal.name()), signal, retention)
+        };
         let stored = Opts::new("roost_telemetry_records_total", "Stored spans and log lines.");
         let dropped =
             Opts::new("roost_telemetry_dropped_total", "Dropped spans, log lines and data points.");
@@ -66,8 +67,8 @@ impl TelemetryRecorder {
         let it = Self {
             client: gateway.client.clone(),
             configured_name: config.name.clone(),
-            traces: open(Signal::Traces)?,
-            logs: open(Signal::Logs)?,
+            traces: open(TelemetrySignal::Traces)?,
+            logs: open(TelemetrySignal::Logs)?,
             flushing: Shared::new(()),
             stored: IntCounterVec::new(stored, &["signal"]).expect("sound names"),
             dropped: IntCounterVec::new(dropped, &["signal", "reason"]).expect("sound names"),
@@ -87,10 +88,10 @@ impl TelemetryRecorder {
         names
     }
 
-    pub(crate) fn store(&self, signal: Signal) -> &TelemetryStore {
+    pub(crate) fn store(&self, signal: TelemetrySignal) -> &TelemetryStore {
         match signal {
-            Signal::Traces => &self.traces,
-            Signal::Logs => &self.logs,
+            TelemetrySignal::Traces => &self.traces,
+            TelemetrySignal::Logs => &self.logs,
         }
     }
 
@@ -101,15 +102,19 @@ impl TelemetryRecorder {
     }
 
     /// Sanitises and stores a batch. Blocks.
-    pub(crate) fn write(&self, signal: Signal, batch: Batch) -> io::Result<SanitizedBatch> {
+    pub(crate) fn write(
+        &self,
+        signal: TelemetrySignal,
+        batch: OtlpBatch,
+    ) -> io::Result<SanitizedBatch> {
         self.write_unless(self.client.node().disk().is_full(), signal, batch)
     }
 
     fn write_unless(
         &self,
         is_full: bool,
-        signal: Signal,
-        mut batch: Batch,
+        signal: TelemetrySignal,
+        mut batch: OtlpBatch,
     ) -> io::Result<SanitizedBatch> {
         let (store, now) = (self.store(signal), self.client.now());
         let accepted = batch.sanitize(now, now - store.retention.age);
@@ -131,20 +136,25 @@ impl TelemetryRecorder {
     pub(crate) fn flush(&self) {
         self.flushing.with(|()| {
             let (is_full, (mut lines, dropped)) = (self.client.node().disk().is_full(), take());
-            self.write_own(is_full, Signal::Traces, self.client.tracer().take(), Batch::of_spans);
+            self.write_own(
+                is_full,
+                TelemetrySignal::Traces,
+                self.client.tracer().take(),
+                OtlpBatch::of_spans,
+            );
             // Warnings may use the reserve of a nearly full disk: they say what is wrong.
-            let lesser = lines.extract_if(.., |it| is_full && it.level < Level::Warn).count();
-            self.count_dropped(Signal::Logs.name(), "disk", lesser as u64);
-            self.write_own(false, Signal::Logs, (lines, dropped), Batch::of_lines);
+            let lesser = lines.extract_if(.., |it| is_full && it.level < LogLevel::Warn).count();
+            self.count_dropped(TelemetrySignal::Logs.name(), "disk", lesser as u64);
+            self.write_own(false, TelemetrySignal::Logs, (lines, dropped), OtlpBatch::of_lines);
         });
     }
 
     fn write_own<T>(
         &self,
         is_full: bool,
-        signal: Signal,
+        signal: TelemetrySignal,
         (mut records, dropped): (Vec<T>, u64),
-        batch: fn(&str, &str, Vec<T>) -> Batch,
+        batch: fn(&str, &str, Vec<T>) -> OtlpBatch,
     ) {
         self.count_dropped(signal.name(), "overload", dropped);
         while !records.is_empty() {
@@ -217,29 +227,30 @@ static BUFFER: Shared<(Vec<LogLine>, u64)> = Shared::new((Vec::new(), 0));
 
 /// A `tracing` layer that buffers the log lines of the process until its node stores them.
 #[derive(Debug)]
-pub struct LogLayer;
+pub struct TelemetryLogLayer;
 
 /// Takes out the buffered lines, and how many were dropped since the last call.
 pub(crate) fn take() -> (Vec<LogLine>, u64) {
     BUFFER.with(std::mem::take)
 }
 
-impl<S: Subscriber> Layer<S> for LogLayer {
+impl<S: Subscriber> Layer<S> for TelemetryLogLayer {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let level = match *event.metadata().level() {
-            tracing::Level::ERROR => Level::Error,
-            tracing::Level::WARN => Level::Warn,
-            tracing::Level::INFO => Level::Info,
-            tracing::Level::DEBUG => Level::Debug,
-            _ => Level::Trace,
+            tracing::Level::ERROR => LogLevel::Error,
+            tracing::Level::WARN => LogLevel::Warn,
+            tracing::Level::INFO => LogLevel::Info,
+            tracing::Level::DEBUG => LogLevel::Debug,
+            _ => LogLevel::Trace,
         };
         let target = event.metadata().target();
         // The export of these lines would cause more of them.
-        if level < Level::Info && ["hyper", "h2", "rustls"].iter().any(|it| target.starts_with(it))
+        if level < LogLevel::Info
+            && ["hyper", "h2", "rustls"].iter().any(|it| target.starts_with(it))
         {
             return;
         }
-        let fields = vec![("target", Attribute::Text(target.to_owned()))];
+        let fields = vec![("target", SpanAttribute::Text(target.to_owned()))];
         let mut line = LogFieldVisitor(LogLine {
             time: boot::world::now(),
             level,
@@ -265,7 +276,7 @@ struct LogFieldVisitor(LogLine);
 
 impl Visit for LogFieldVisitor {
     fn record_u64(&mut self, field: &Field, value: u64) {
-        self.0.fields.push((field.name(), Attribute::Number(value)));
+        self.0.fields.push((field.name(), SpanAttribute::Number(value)));
     }
 
     fn record_str(&mut self, field: &Field, value: &str) {
@@ -277,7 +288,7 @@ impl Visit for LogFieldVisitor {
         match (field.name(), u128::from_str_radix(&text, 16)) {
             ("message", _) => self.0.message = text,
             ("trace", Ok(trace)) => self.0.trace = trace,
-            (name, _) => self.0.fields.push((name, Attribute::Text(text))),
+            (name, _) => self.0.fields.push((name, SpanAttribute::Text(text))),
         }
     }
 }

@@ -12,7 +12,7 @@ use entity::route::Access;
 use entity::{Method, Permission, Problem, Time};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::admission::Credentials;
-use gateway::middleware::Untraced;
+use gateway::middleware::UntracedMarker;
 use gateway::outline::Outline;
 use gateway::part::Mount;
 use gateway::problem::{
@@ -21,9 +21,9 @@ use gateway::problem::{
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::otlp::{Record, Signal};
-use crate::query::Filter;
-use crate::search::{Gaps, NodeEndOrdinals, Position, Telemetry, drop_repeats};
+use crate::otlp::{TelemetryRecord, TelemetrySignal};
+use crate::query::TelemetryFilter;
+use crate::search::{NodeEndOrdinals, ResultGaps, Telemetry, TelemetryPosition, drop_repeats};
 use crate::service_map::{self, ServiceMap};
 
 /// Records of a page, unless `limit` says otherwise, and at most.
@@ -61,24 +61,24 @@ const SPAN_SEARCH: [(&str, &str); 3] = [
 #[derive(JsonSchema, Serialize)]
 struct RecordPage {
     /// The newest first.
-    items: Vec<Record>,
+    items: Vec<TelemetryRecord>,
     /// The `cursor` of the next page, if there is one.
     next: Option<String>,
     /// The `after` that yields later arrivals.
     end: String,
     #[serde(flatten)]
-    gaps: Gaps,
+    gaps: ResultGaps,
 }
 
 /// All that is known of a trace.
 #[derive(JsonSchema, Serialize)]
 struct WholeTrace {
     /// The earliest first, at most 10,000.
-    spans: Vec<Record>,
+    spans: Vec<TelemetryRecord>,
     /// The earliest first, at most 10,000.
-    logs: Vec<Record>,
+    logs: Vec<TelemetryRecord>,
     #[serde(flatten)]
-    gaps: Gaps,
+    gaps: ResultGaps,
 }
 
 pub(crate) fn add(node: &mut Mount<'_>, telemetry: &Telemetry) {
@@ -143,10 +143,10 @@ async fn serve(
     Ok(match path.split_once('/') {
         Some((_, trace)) => json(&whole(telemetry, trace).await?),
         None if path == "logs" => {
-            json(&search(telemetry, Signal::Logs, &filter, &parameters).await?)
+            json(&search(telemetry, TelemetrySignal::Logs, &filter, &parameters).await?)
         }
         None if path == "traces" => {
-            json(&search(telemetry, Signal::Traces, &filter, &parameters).await?)
+            json(&search(telemetry, TelemetrySignal::Traces, &filter, &parameters).await?)
         }
         None => json(&service_map::read(telemetry, &filter).await),
     })
@@ -155,13 +155,13 @@ async fn serve(
 /// A response whose request leaves no span: a console that polls would fill the store.
 pub(crate) fn json(body: &impl Serialize) -> Response {
     let body = serde_json::to_vec(body).expect("plain data");
-    (Extension(Untraced), [(CONTENT_TYPE, "application/json")], body).into_response()
+    (Extension(UntracedMarker), [(CONTENT_TYPE, "application/json")], body).into_response()
 }
 
 async fn search(
     telemetry: &Telemetry,
-    signal: Signal,
-    filter: &Filter,
+    signal: TelemetrySignal,
+    filter: &TelemetryFilter,
     parameters: &TelemetryQueryParams,
 ) -> Result<RecordPage, Problem> {
     let within = |it: &str| it.parse().ok().filter(|it| (1..=LIMIT_MAX).contains(it));
@@ -174,7 +174,7 @@ async fn search(
             return Err(INVALID_INPUT.because("Send `cursor` or `after`, not both."));
         }
     };
-    if signal == Signal::Traces {
+    if signal == TelemetrySignal::Traces {
         drop_repeats(&mut found.records);
     }
     let next = found.next.map(|(time, node, ordinal)| format!("{}.{node}.{ordinal}", time.0));
@@ -189,7 +189,8 @@ async fn whole(telemetry: &Telemetry, trace: &str) -> Result<WholeTrace, Problem
     };
     let trace = trace_id(trace).ok_or_else(unknown)?;
     let read = |signal| telemetry.whole(signal, vec![trace.clone()]);
-    let ((spans, mut gaps), (logs, more)) = tokio::join!(read(Signal::Traces), read(Signal::Logs));
+    let ((spans, mut gaps), (logs, more)) =
+        tokio::join!(read(TelemetrySignal::Traces), read(TelemetrySignal::Logs));
     gaps.is_partial |= more.is_partial;
     if spans.is_empty() && logs.is_empty() && !gaps.is_partial {
         return Err(unknown());
@@ -203,7 +204,7 @@ pub(crate) fn trace_id(text: &str) -> Option<String> {
     is_id.then(|| format!("{:0>32}", text.to_ascii_lowercase()))
 }
 
-fn position(text: &str) -> Option<Position> {
+fn position(text: &str) -> Option<TelemetryPosition> {
     let (time, rest) = text.split_once('.')?;
     let (node, ordinal) = rest.split_once('.')?;
     Some((Time(time.parse().ok()?), node.parse().ok()?, ordinal.parse().ok()?))
@@ -271,10 +272,11 @@ impl TelemetryQueryParams {
         given.map(|it| parse(it).ok_or_else(refused)).collect()
     }
 
-    fn filter(&self) -> Result<Filter, Problem> {
+    fn filter(&self) -> Result<TelemetryFilter, Problem> {
         let time = |name| self.read(name, "a time by RFC 3339", |it| it.parse().ok());
         let words = |it: &str| {
-            Some(Filter::of_text(it)).filter(|it| (1..=TERMS_MAX).contains(&it.word_count()))
+            Some(TelemetryFilter::of_text(it))
+                .filter(|it| (1..=TERMS_MAX).contains(&it.word_count()))
         };
         let field =
             |it: &str| it.split_once('=').map(|(name, it)| (name.to_owned(), it.to_owned()));
@@ -288,7 +290,7 @@ impl TelemetryQueryParams {
         let without_fields = fields.extract_if(.., |it| it.0.ends_with('!'));
         let without_fields =
             without_fields.map(|it| (it.0.trim_end_matches('!').to_owned(), it.1)).collect();
-        Ok(Filter {
+        Ok(TelemetryFilter {
             traces: Vec::from_iter(self.read("trace", "32 hexadecimal digits", trace_id)?),
             service: self.text("service"),
             node: self.text("node"),

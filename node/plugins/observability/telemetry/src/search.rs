@@ -12,8 +12,8 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use tokio::sync::Semaphore;
 
-use crate::otlp::{Level, Record, Signal};
-use crate::query::{Filter, RecordSelection};
+use crate::otlp::{LogLevel, TelemetryRecord, TelemetrySignal};
+use crate::query::{RecordSelection, TelemetryFilter};
 use crate::recorder::TelemetryRecorder;
 use crate::store::NodeSearchResult;
 
@@ -42,18 +42,18 @@ pub struct LogFilter {
     /// The program that has written the log lines.
     pub service: Option<String>,
     /// Minimum severity.
-    pub level: Option<Level>,
+    pub level: Option<LogLevel>,
 }
 
 /// Orders the records of all nodes: time, node and ordinal.
-pub(crate) type Position = (Time, u32, u64);
+pub(crate) type TelemetryPosition = (Time, u32, u64);
 
 /// By node, the ordinal from which later arrivals are found.
 pub(crate) type NodeEndOrdinals = BTreeMap<u32, u64>;
 
 /// What a result may lack.
 #[derive(Debug, Default, JsonSchema, Serialize)]
-pub(crate) struct Gaps {
+pub(crate) struct ResultGaps {
     /// The nodes that have not answered. What they have recorded is missing.
     pub(crate) missing_nodes: Vec<String>,
     /// Whether something may be missing: a node has not answered, or has not read all. Narrow the search.
@@ -63,11 +63,11 @@ pub(crate) struct Gaps {
 /// The merged result of a search.
 #[derive(Debug, Default)]
 pub(crate) struct MergedResults {
-    pub(crate) records: Vec<Record>,
+    pub(crate) records: Vec<TelemetryRecord>,
     /// The position of the last record, if more may follow.
-    pub(crate) next: Option<Position>,
+    pub(crate) next: Option<TelemetryPosition>,
     pub(crate) ends: NodeEndOrdinals,
-    pub(crate) gaps: Gaps,
+    pub(crate) gaps: ResultGaps,
 }
 
 impl Telemetry {
@@ -76,18 +76,19 @@ impl Telemetry {
     pub async fn count_logs(&self, filter: &LogFilter, since: Time) -> u64 {
         let LogFilter { text, service, level } = filter.clone();
         let (since, until) = (Some(since), Some(self.0.client.now()));
-        let text = Filter::of_text(&text.unwrap_or_default());
-        let filter = Filter { service, level, is_for_rule: true, since, until, ..text };
-        let (found, _) = self.gather(Signal::Logs, &filter, |_| RecordSelection::Count).await;
+        let text = TelemetryFilter::of_text(&text.unwrap_or_default());
+        let filter = TelemetryFilter { service, level, is_for_rule: true, since, until, ..text };
+        let (found, _) =
+            self.gather(TelemetrySignal::Logs, &filter, |_| RecordSelection::Count).await;
         found.values().map(|it| it.count).sum()
     }
 
     /// The newest records, or the next older ones.
     pub(crate) async fn newest(
         &self,
-        signal: Signal,
-        filter: &Filter,
-        before: Option<Position>,
+        signal: TelemetrySignal,
+        filter: &TelemetryFilter,
+        before: Option<TelemetryPosition>,
         limit: usize,
     ) -> MergedResults {
         let wanted = |node: u32| {
@@ -117,8 +118,8 @@ impl Telemetry {
     /// The records that have arrived since an earlier search, at most `limit` of each node, the oldest first.
     pub(crate) async fn arrived(
         &self,
-        signal: Signal,
-        filter: &Filter,
+        signal: TelemetrySignal,
+        filter: &TelemetryFilter,
         mut ends: NodeEndOrdinals,
         limit: usize,
     ) -> MergedResults {
@@ -138,10 +139,14 @@ impl Telemetry {
     }
 
     /// All records of some traces, the oldest first. A span that was sent twice is there once.
-    pub(crate) async fn whole(&self, signal: Signal, traces: Vec<String>) -> (Vec<Record>, Gaps) {
-        let filter = Filter { traces, ..Filter::default() };
+    pub(crate) async fn whole(
+        &self,
+        signal: TelemetrySignal,
+        traces: Vec<String>,
+    ) -> (Vec<TelemetryRecord>, ResultGaps) {
+        let filter = TelemetryFilter { traces, ..TelemetryFilter::default() };
         let records_max = TRACE_RECORDS_MAX * filter.traces.len();
-        let (mut records, mut gaps, mut cursor) = (Vec::new(), Gaps::default(), None);
+        let (mut records, mut gaps, mut cursor) = (Vec::new(), ResultGaps::default(), None);
         for _ in 0..PAGES_MAX {
             let limit = TRACE_RECORDS_MAX.min(records_max - records.len());
             let page = self.newest(signal, &filter, cursor, limit).await;
@@ -152,7 +157,7 @@ impl Telemetry {
             }
         }
         gaps.is_partial |= cursor.is_some();
-        if signal == Signal::Traces {
+        if signal == TelemetrySignal::Traces {
             drop_repeats(&mut records);
         }
         records.reverse();
@@ -162,15 +167,15 @@ impl Telemetry {
     /// Queries every node.
     pub(crate) async fn gather(
         &self,
-        signal: Signal,
-        filter: &Filter,
+        signal: TelemetrySignal,
+        filter: &TelemetryFilter,
         wanted: impl Fn(u32) -> RecordSelection,
-    ) -> (BTreeMap<u32, NodeSearchResult>, Gaps) {
+    ) -> (BTreeMap<u32, NodeSearchResult>, ResultGaps) {
         let query = |NodeId(node)| {
             Bytes::from(serde_json::to_vec(&(signal, filter, wanted(node))).expect("plain data"))
         };
         let mut answers = self.0.client.node().rpc().ask_all(SERVICE, query, CALL_TIMEOUT).await;
-        let (mut all, mut gaps) = (BTreeMap::new(), Gaps::default());
+        let (mut all, mut gaps) = (BTreeMap::new(), ResultGaps::default());
         for (node, name) in self.0.nodes() {
             let found = answers
                 .remove(&node)
@@ -188,7 +193,8 @@ impl Telemetry {
     pub(crate) async fn serve(self) {
         let (recorder, searches) = (&self.0, &Semaphore::new(SEARCHES_MAX));
         let answer = |query: Bytes| async move {
-            let Ok((signal, filter, wanted)) = serde_json::from_slice::<(_, Filter, _)>(&query)
+            let Ok((signal, filter, wanted)) =
+                serde_json::from_slice::<(_, TelemetryFilter, _)>(&query)
             else {
                 return Vec::new();
             };
@@ -204,12 +210,14 @@ impl Telemetry {
 }
 
 /// Keeps the first of the spans with the same ids.
-pub(crate) fn drop_repeats(spans: &mut Vec<Record>) {
+pub(crate) fn drop_repeats(spans: &mut Vec<TelemetryRecord>) {
     let mut seen = std::collections::BTreeSet::new();
     spans.retain(|it| seen.insert((it.trace.clone(), it.span.clone())));
 }
 
-fn merge(found: BTreeMap<u32, NodeSearchResult>) -> (Vec<(Position, Record)>, NodeEndOrdinals) {
+fn merge(
+    found: BTreeMap<u32, NodeSearchResult>,
+) -> (Vec<(TelemetryPosition, TelemetryRecord)>, NodeEndOrdinals) {
     let ends = found.iter().map(|(node, it)| (*node, it.end)).collect();
     let placed = found.into_iter().flat_map(|(node, it)| {
         it.records.into_iter().map(move |(ordinal, it)| ((it.time, node, ordinal), it))

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::otlp::{Kind, Level, Record, Signal};
-use crate::query::Filter;
+use crate::otlp::{LogLevel, OtlpSpanKind, TelemetryRecord, TelemetrySignal};
+use crate::query::TelemetryFilter;
 use crate::recorder::SERVICE;
-use crate::search::{Gaps, TRACE_RECORDS_MAX, Telemetry, drop_repeats};
+use crate::search::{ResultGaps, TRACE_RECORDS_MAX, Telemetry, drop_repeats};
 
 /// The calls among the newest 10,000 spans.
 #[derive(JsonSchema, Serialize)]
@@ -16,7 +16,7 @@ pub(crate) struct ServiceMap {
     /// In the order of their names.
     pub(crate) edges: Vec<ServiceEdge>,
     #[serde(flatten)]
-    pub(crate) gaps: Gaps,
+    pub(crate) gaps: ResultGaps,
 }
 
 /// The calls of one service to another. roost is shown by its components: `roost/gateway`, `roost/jobs`,
@@ -32,8 +32,9 @@ pub(crate) struct ServiceEdge {
     duration_us: u64,
 }
 
-pub(crate) async fn read(telemetry: &Telemetry, filter: &Filter) -> ServiceMap {
-    let mut found = telemetry.newest(Signal::Traces, filter, None, TRACE_RECORDS_MAX).await;
+pub(crate) async fn read(telemetry: &Telemetry, filter: &TelemetryFilter) -> ServiceMap {
+    let mut found =
+        telemetry.newest(TelemetrySignal::Traces, filter, None, TRACE_RECORDS_MAX).await;
     drop_repeats(&mut found.records);
     let by_id: BTreeMap<_, _> =
         found.records.iter().map(|it| ((&it.trace, &it.span), it)).collect();
@@ -43,7 +44,7 @@ pub(crate) async fn read(telemetry: &Telemetry, filter: &Filter) -> ServiceMap {
         if let Some(names) = from.zip(component(span)).filter(|(from, to)| from != to) {
             let edge = edges.entry(names).or_default();
             edge.calls += 1;
-            edge.errors += u64::from(span.level == Level::Error);
+            edge.errors += u64::from(span.level == LogLevel::Error);
             edge.duration_us = edge.duration_us.saturating_add(span.duration_us.unwrap_or(0));
         }
     }
@@ -52,20 +53,20 @@ pub(crate) async fn read(telemetry: &Telemetry, filter: &Filter) -> ServiceMap {
 }
 
 /// None for steps within a component of roost.
-fn component(span: &Record) -> Option<String> {
+fn component(span: &TelemetryRecord) -> Option<String> {
     if span.service != SERVICE {
         return Some(span.service.clone());
     }
     let component = match span.kind? {
-        Kind::Internal | Kind::Client => return None,
-        Kind::Producer => "sockets",
+        OtlpSpanKind::Internal | OtlpSpanKind::Client => return None,
+        OtlpSpanKind::Producer => "sockets",
         _ if span.attributes.contains_key("roost.shard") => match span.text.rsplit_once('.')?.0 {
             // Requests to a shard itself have the kind 0, which has no name.
             "0" => "shards",
             kind => kind,
         },
-        Kind::Server => "gateway",
-        Kind::Consumer => "jobs",
+        OtlpSpanKind::Server => "gateway",
+        OtlpSpanKind::Consumer => "jobs",
     };
     Some(format!("{SERVICE}/{component}"))
 }

@@ -11,11 +11,12 @@ use entity::{Backoff, Time};
 use reqwest::Method;
 use runtime::client::Client;
 use search::search::index::{
-    BASE_SCORE, Entry, FACET_VALUES_MAX, FACETS, FRESHNESS_BOOST, FRESHNESS_HALF_LIFE, Hits,
-    IndexQuery, Matcher, Place, SearchSort, hit_id,
+    BASE_SCORE, EntryMatcher, FACET_VALUES_MAX, FACETS, FRESHNESS_BOOST, FRESHNESS_HALF_LIFE,
+    HitPosition, IndexEntry, IndexHits, IndexQuery, SearchSort, hit_id,
 };
 use search_view::port::{
-    Checkpoints, IndexBatch, IndexChange, IndexEdit, SearchEngineIndex, ShardFilter, hit, slot_of,
+    IndexBatch, IndexChange, IndexCheckpoints, IndexEdit, SearchEngineIndex, ShardFilter, hit,
+    slot_of,
 };
 use serde_json::{Map, Value, json};
 use tasks::{NodeContext, Shared};
@@ -144,7 +145,7 @@ impl SearchEngineIndex for ExternalIndex {
         true
     }
 
-    async fn open(&self) -> io::Result<Checkpoints> {
+    async fn open(&self) -> io::Result<IndexCheckpoints> {
         let uuid = match self.read_uuid().await {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 if self.uuid.with(|it| it.is_some()) {
@@ -201,7 +202,11 @@ impl SearchEngineIndex for ExternalIndex {
         self.writer.write(&self.engine, actions, RefreshPolicy::Later).await
     }
 
-    async fn search(&self, mut query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<Hits> {
+    async fn search(
+        &self,
+        mut query: IndexQuery,
+        shards: Vec<ShardFilter>,
+    ) -> io::Result<IndexHits> {
         if !self.is_own.with(|it| *it) {
             self.read_uuid().await?;
         }
@@ -231,7 +236,7 @@ fn bulk_actions(changes: Vec<IndexChange>) -> (BulkActions, Vec<Value>) {
         let id = |key: &[u8]| format!("{}.{}", shard.0, hex(&sha256(key)[..16]));
         match edit {
             IndexEdit::Put(key, document) => {
-                let entry = Entry::of(&document);
+                let entry = IndexEntry::of(&document);
                 let (tokens, keywords) = fields(entry.is_private);
                 let source = json!({
                     "key": BASE64.encode(&key), "id": hit_id(&key), "at": entry.at.0,
@@ -459,7 +464,7 @@ pub(crate) fn search(query: &IndexQuery, shards: &[ShardFilter]) -> Value {
         "size": query.limit, "track_total_hits": true, "_source": ["key"],
         "sort": [{ field: order }, { "id": "desc" }], "query": scored(query, filter(query, shards)),
     });
-    if let Some(Place { rank, id }) = query.after {
+    if let Some(HitPosition { rank, id }) = query.after {
         // A client may have made up its cursor.
         let score = Some(f32::from_bits(u32::try_from(rank >> 32).expect("it is a half")))
             .filter(|it| it.is_finite());
@@ -480,7 +485,7 @@ pub(crate) fn search(query: &IndexQuery, shards: &[ShardFilter]) -> Value {
 }
 
 fn filter(query: &IndexQuery, shards: &[ShardFilter]) -> Value {
-    let all = |matchers: &[Matcher]| {
+    let all = |matchers: &[EntryMatcher]| {
         matchers.iter().map(|it| matcher(it, query.is_private)).collect::<Vec<_>>()
     };
     let dates = json!({ "gte": query.since.map(|it| it.0), "lt": query.until.map(|it| it.0) });
@@ -520,29 +525,29 @@ fn scored(query: &IndexQuery, filter: Value) -> Value {
     } })
 }
 
-fn matcher(condition: &Matcher, is_private: bool) -> Value {
+fn matcher(condition: &EntryMatcher, is_private: bool) -> Value {
     let (tokens, keywords) = fields(is_private);
     match condition {
-        Matcher::Phrase(terms) => {
+        EntryMatcher::Phrase(terms) => {
             let needed: Vec<_> = terms.iter().filter(|it| !it.is_implied).collect();
             if let [one] = needed[..] {
                 return json!({ "term": { tokens: one.text } });
             }
             json!({ "match_phrase": { tokens: terms.iter().map(|it| &*it.text).collect::<Vec<_>>().join(" ") } })
         }
-        Matcher::Phrases(all) => {
-            let all = all.iter().map(|it| matcher(&Matcher::Phrase(it.clone()), is_private));
+        EntryMatcher::Phrases(all) => {
+            let all = all.iter().map(|it| matcher(&EntryMatcher::Phrase(it.clone()), is_private));
             json!({ "bool": { "filter": all.collect::<Vec<_>>() } })
         }
-        Matcher::Near(pair, slop) => {
+        EntryMatcher::Near(pair, slop) => {
             json!({ "match_phrase": { tokens: { "query": pair.join(" "), "slop": slop } } })
         }
-        Matcher::Keywords(any) => json!({ "terms": { keywords: any } }),
-        Matcher::Prefix(prefix) => json!({ "prefix": { keywords: prefix } }),
-        Matcher::Fuzzy(word, edits) => {
+        EntryMatcher::Keywords(any) => json!({ "terms": { keywords: any } }),
+        EntryMatcher::Prefix(prefix) => json!({ "prefix": { keywords: prefix } }),
+        EntryMatcher::Fuzzy(word, edits) => {
             json!({ "fuzzy": { keywords: { "value": word, "fuzziness": edits, "rewrite": "constant_score" } } })
         }
-        Matcher::FuzzyPrefix(word) => {
+        EntryMatcher::FuzzyPrefix(word) => {
             json!({ "bool": { "should": fuzzy_prefixes(word, keywords) } })
         }
     }
@@ -566,7 +571,7 @@ fn fuzzy_prefixes(word: &str, field: &str) -> Vec<Value> {
 const FUZZY_LETTERS_MAX: usize = 24;
 
 /// Reads the answer to a search.
-pub(crate) fn hits(query: &IndexQuery, answer: &Value) -> io::Result<Hits> {
+pub(crate) fn hits(query: &IndexQuery, answer: &Value) -> io::Result<IndexHits> {
     let malformed = || io::Error::other("the engine's answer is malformed");
     let read = |it: &Value| {
         let rank = match query.sort {
@@ -579,17 +584,17 @@ pub(crate) fn hits(query: &IndexQuery, answer: &Value) -> io::Result<Hits> {
             }
         };
         let key = BASE64.decode(it["_source"]["key"].as_str()?.as_bytes()).ok()?;
-        hit(&key, Place { rank, id: it["sort"][1].as_u64()? }).ok()
+        hit(&key, HitPosition { rank, id: it["sort"][1].as_u64()? }).ok()
     };
     let hits = answer["hits"]["hits"].as_array().and_then(|all| all.iter().map(read).collect());
     let facets = answer["aggregations"].as_object().into_iter().flat_map(Map::values);
     let buckets = facets.filter_map(|it| it["buckets"].as_array()).flatten();
     let facets =
         buckets.map(|it| Some((it["key"].as_str()?.to_owned(), it["doc_count"].as_u64()?)));
-    Ok(Hits {
+    Ok(IndexHits {
         hits: hits.ok_or_else(malformed)?,
         total: answer["hits"]["total"]["value"].as_u64().ok_or_else(malformed)?,
         facets: facets.collect::<Option<_>>().ok_or_else(malformed)?,
-        ..Hits::default()
+        ..IndexHits::default()
     })
 }

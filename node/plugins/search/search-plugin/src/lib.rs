@@ -9,5 +9,5 @@ mod part;
 mod plugin;
 mod settings;
 
-pub use part::Search;
+pub use part::SearchPart;
 pub use plugin::plugin;

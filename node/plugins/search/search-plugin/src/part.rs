@@ -8,7 +8,7 @@ use std::{fs, io};
 use cluster::transport::NodeId;
 use config::{Config, Section, SettingError};
 use entity::{Method, Permission, Problem, ProblemClass, data};
-use gateway::action::{Action, Nothing};
+use gateway::action::{ActionSpec, EmptyBody};
 use gateway::metrics::{add as register, as_float};
 use gateway::part::{Mount, OpenError, Part};
 use prometheus::proto::MetricFamily;
@@ -28,7 +28,7 @@ const FOLDER: &str = "search";
 const SEARCH_OFF: ProblemClass = ProblemClass { status: 409, code: "search_off" };
 
 /// The search plugin.
-pub struct Search(SearchEngineKind);
+pub struct SearchPart(SearchEngineKind);
 
 struct SearchService {
     client: Client,
@@ -66,7 +66,7 @@ struct SearchNode {
     index: Option<IndexStatus>,
 }
 
-impl Part for Search {
+impl Part for SearchPart {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
@@ -99,23 +99,28 @@ impl Part for Search {
 
         let (path, summary) =
             ("/v2/operator/search", "Shows how far the search index of each node is.");
-        let show =
-            Action { name: "ReadSearchStatus", method: Method::Get, path, summary, problems: &[] };
+        let show = ActionSpec {
+            name: "ReadSearchStatus",
+            method: Method::Get,
+            path,
+            summary,
+            problems: &[],
+        };
         node.permit(Permission::of("search").metrics(), &["ReadSearchStatus", "RebuildSearch"]);
-        node.action(&show, &running, |it, _, Nothing {}| async move {
+        node.action(&show, &running, |it, _, EmptyBody {}| async move {
             let Some(view) = &it.view else { return Ok(it.status(BTreeMap::new())) };
             Ok(it.status(view.statuses().await))
         });
         let path = "/v2/operator/search/rebuild";
         let summary = "Has all nodes that are up index their rows again. Search answers meanwhile.";
-        let rebuild = Action {
+        let rebuild = ActionSpec {
             name: "RebuildSearch",
             method: Method::Post,
             path,
             summary,
             problems: &[SEARCH_OFF],
         };
-        node.action(&rebuild, &running, |it, _, Nothing {}| async move {
+        node.action(&rebuild, &running, |it, _, EmptyBody {}| async move {
             let view = it.view.as_ref().ok_or_else(off)?;
             Ok(it.status(view.rebuild().await))
         });

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use blob_store::Signer;
+use blob_store::SigV4Signer;
 use blob_store::settings::BlobStoreLocation;
 use config::{Config, Section, SettingError};
 use reqwest::Url;
@@ -23,13 +23,13 @@ pub(crate) struct ExternalEngineSettings {
     /// The alias of the index.
     pub index: String,
     pub api_key: Option<String>,
-    pub signer: Option<Signer>,
+    pub signer: Option<SigV4Signer>,
     pub ca_file: Option<PathBuf>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct Settings {
+struct SearchSection {
     engine: Option<EngineAddresses>,
     index: String,
     api_key: String,
@@ -48,7 +48,7 @@ enum EngineAddresses {
 
 impl SearchEngineKind {
     pub(crate) fn read(config: &Config) -> Result<Self, SettingError> {
-        let Settings {
+        let SearchSection {
             engine,
             index,
             api_key,

@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 
 use cluster::slots::ShardId;
 use cluster::storage::head;
-use entity::search::{Document, Readers};
-use entity::{Address, Id, Key, Time};
-use search::search::index::{Hits, IndexQuery, SearchSort};
+use entity::search::{Document, DocumentReaders};
+use entity::{EntityAddress, Id, Key, Time};
+use search::search::index::{IndexHits, IndexQuery, SearchSort};
 use search::search::{Matching, ParsedQuery};
 use search_plugin::embedded::EmbeddedIndex;
 use search_view::port::{
-    Checkpoint, IndexBatch, IndexChange, IndexEdit, SearchEngineIndex, ShardFilter,
+    IndexBatch, IndexChange, IndexCheckpoint, IndexEdit, SearchEngineIndex, ShardFilter,
 };
 use search_view::scan::ScanIndex;
 use workload::chance::Rng;
@@ -49,7 +49,7 @@ fn batch(first: u64, texts: &[String], is_private: bool) -> IndexBatch {
             kind: "post",
             at: Time(1_800_000_000_000_000 + number * 1_000_000),
             author: Some(Id(u128::from(number % 7))),
-            audience: is_private.then(|| vec![Readers::Account(Id(1))]),
+            audience: is_private.then(|| vec![DocumentReaders::Account(Id(1))]),
             text: text.clone(),
             names: text.split(' ').take(1).map(str::to_owned).collect(),
             ..Document::default()
@@ -58,12 +58,12 @@ fn batch(first: u64, texts: &[String], is_private: bool) -> IndexBatch {
     });
     IndexBatch {
         changes: changes.collect(),
-        checkpoints: [(ShardId(0), Some(Checkpoint::default()))].into(),
+        checkpoints: [(ShardId(0), Some(IndexCheckpoint::default()))].into(),
     }
 }
 
 fn change(number: u64, edit: impl FnOnce(bytes::Bytes) -> IndexEdit) -> IndexChange {
-    let key = head(&Address { kind: 1, key: number.to_bytes() });
+    let key = head(&EntityAddress { kind: 1, key: number.to_bytes() });
     IndexChange { shard: ShardId(u32::from(number % 2 == 1)), stamp: Time(number), edit: edit(key) }
 }
 
@@ -73,7 +73,7 @@ fn query(text: &str, matching: Matching) -> IndexQuery {
 }
 
 /// The second shard has handed over half of all slots.
-async fn search(index: &dyn SearchEngineIndex, query: &IndexQuery) -> Hits {
+async fn search(index: &dyn SearchEngineIndex, query: &IndexQuery) -> IndexHits {
     let shards = [(0, None), (1, Some(8_192))];
     let shards = shards.map(|(shard, slots_end)| ShardFilter { shard: ShardId(shard), slots_end });
     index.search(query.clone(), shards.into()).await.unwrap()

@@ -7,25 +7,25 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::backup::Position;
-use cluster::record::{Record, Write};
+use cluster::backup::LogPosition;
+use cluster::record::{Record, RowWrite};
 use cluster::slots::SLOTS;
 use cluster::storage::{entity_of, join};
-use entity::search::{Related, Searchable, Source};
-use entity::transaction::{Order, Part, Range};
+use entity::search::{DocumentSource, RelatedRows, Searchable};
+use entity::transaction::{EntityRowType, Range, ScanOrder};
 use entity::{Data, Key, Time};
 use runtime::changes::ChangeFeed;
 use search::search::index::ANALYSIS;
 use tasks::Moment;
 
-use crate::port::{Checkpoint, IndexBatch, IndexChange, IndexEdit, slot_of};
+use crate::port::{IndexBatch, IndexChange, IndexCheckpoint, IndexEdit, slot_of};
 
 /// The indexing of one shard.
 pub(crate) struct ShardIndexer {
     /// The checkpoint stored in the index; none before the first write.
-    pub stored: Option<Checkpoint>,
+    pub stored: Option<IndexCheckpoint>,
     /// The checkpoint after the next write.
-    pub checkpoint: Option<Checkpoint>,
+    pub checkpoint: Option<IndexCheckpoint>,
     /// The time of a record that the leader had when this follower began, or rebuilt. Below it the replica is catching up.
     pub target: Option<Time>,
     /// When it last reached the end of the log.
@@ -63,7 +63,7 @@ pub(crate) struct IndexingProgress {
 pub(crate) const LAG_MAX: Duration = Duration::from_secs(3);
 
 impl ShardIndexer {
-    pub(crate) fn new(stored: Option<Checkpoint>, now: Moment) -> Self {
+    pub(crate) fn new(stored: Option<IndexCheckpoint>, now: Moment) -> Self {
         Self {
             checkpoint: stored.clone(),
             stored,
@@ -75,13 +75,13 @@ impl ShardIndexer {
     }
 
     /// Drops its progress, and continues from a checkpoint of the index.
-    pub(crate) fn reset(&mut self, stored: Option<Checkpoint>) {
+    pub(crate) fn reset(&mut self, stored: Option<IndexCheckpoint>) {
         (self.checkpoint, self.stored) = (stored.clone(), stored);
         self.empty_tables.clear();
     }
 
     /// Begins a rebuild if one is due. Returns the position up to which this round reads the log.
-    pub(crate) async fn begin_round(&mut self, feed: &ChangeFeed) -> io::Result<Position> {
+    pub(crate) async fn begin_round(&mut self, feed: &ChangeFeed) -> io::Result<LogPosition> {
         let has_gap = self.checkpoint.as_ref().is_none_or(|it| it.analysis < Some(ANALYSIS));
         if has_gap || self.is_rebuild_ordered {
             self.rebuild(feed, has_gap).await?;
@@ -93,7 +93,7 @@ impl ShardIndexer {
     pub(crate) async fn read_log(
         &mut self,
         (feed, searchables): (&ChangeFeed, &[Searchable]),
-        end: Position,
+        end: LogPosition,
         budget: &mut IndexingBudget,
         batch: &mut IndexBatch,
     ) -> io::Result<LogRead> {
@@ -154,7 +154,7 @@ impl ShardIndexer {
             None => (feed.hold(0).await?, true),
         };
         let scans = vec![(0_u16.to_bytes(), SLOTS.to_bytes())];
-        self.checkpoint = Some(Checkpoint {
+        self.checkpoint = Some(IndexCheckpoint {
             position,
             scans,
             rebuild: Some(position.time),
@@ -233,11 +233,11 @@ impl DocumentBuilder<'_> {
         // By the entity's prefix and the number of a searchable.
         let mut rows = BTreeMap::<(Bytes, usize), BTreeMap<Bytes, Option<Bytes>>>::new();
         let mut entities = BTreeSet::new();
-        for Write { key, value } in records.iter().flat_map(|it| &it.writes) {
+        for RowWrite { key, value } in records.iter().flat_map(|it| &it.writes) {
             // Keeps a round short on a shard that is busy with other things.
             self.budget.0 += key.len();
             let Some((_, kind, _, rest)) = entity_of(key) else { continue };
-            let table = rest.get(1).copied().filter(|_| rest[0] == Part::Row as u8);
+            let table = rest.get(1).copied().filter(|_| rest[0] == EntityRowType::Row as u8);
             let prefix_bytes = key.len() - rest.len();
             for (number, it) in self.searchables.iter().enumerate().filter(|it| it.1.kind == kind) {
                 let of = || (key.slice(..prefix_bytes), number);
@@ -246,7 +246,7 @@ impl DocumentBuilder<'_> {
                         self.empty_tables.remove(&key[..prefix_bytes + 2]);
                     }
                     entities.insert(of());
-                } else if it.table.is_none() && rest == [Part::Head as u8] {
+                } else if it.table.is_none() && rest == [EntityRowType::Head as u8] {
                     entities.insert(of());
                 } else if table.is_some() && table == it.table {
                     rows.entry(of()).or_default().insert(key.clone(), value.clone());
@@ -270,7 +270,7 @@ impl DocumentBuilder<'_> {
     /// Makes the edits for the first rows of a range. Returns the key to resume from, unless the range is done. It
     /// seeks past rows that are not searchable.
     pub(crate) async fn scan(&mut self, (from, to): &KeyRange) -> io::Result<Option<Vec<u8>>> {
-        let Some((first, _)) = self.read((from.clone(), to.clone()), Order::Up, 1).await?.pop()
+        let Some((first, _)) = self.read((from.clone(), to.clone()), ScanOrder::Up, 1).await?.pop()
         else {
             return Ok(None);
         };
@@ -294,7 +294,7 @@ impl DocumentBuilder<'_> {
             let (start, end) = table_range(&prefix, table);
             let range = (start.max(from.clone()), end.min(to.clone()));
             let limit = searchable.continuation.map_or(PAGE_ROWS, |_| CONTINUED_PAGE_ROWS);
-            let rows = self.read(range, Order::Up, limit).await?;
+            let rows = self.read(range, ScanOrder::Up, limit).await?;
             if let Some(next) = rows.last().map(|it| join(&it.0, &[0]).to_vec()) {
                 let rows = rows.into_iter().map(|(key, row)| (key, Some(row)));
                 self.map(searchable, &prefix, rows.collect()).await?;
@@ -305,9 +305,9 @@ impl DocumentBuilder<'_> {
     }
 
     async fn map_entity(&mut self, searchable: &Searchable, prefix: &Bytes) -> io::Result<()> {
-        let key = join(prefix, &[Part::Head as u8]);
+        let key = join(prefix, &[EntityRowType::Head as u8]);
         let range = (key.to_vec(), join(&key, &[0]).to_vec());
-        let head = self.read(range, Order::Up, 1).await?.pop().map(|it| it.1);
+        let head = self.read(range, ScanOrder::Up, 1).await?.pop().map(|it| it.1);
         self.map(searchable, prefix, [(key, head)].into()).await
     }
 
@@ -319,7 +319,7 @@ impl DocumentBuilder<'_> {
         rows: BTreeMap<Bytes, Option<Bytes>>,
     ) -> io::Result<()> {
         let own_key = |key: &Bytes| key.slice(key.len().min(prefix.len() + 2)..);
-        let mut related = Related::default();
+        let mut related = RelatedRows::default();
         for table in &searchable.related {
             let last = self.last_row(prefix, *table).await?;
             related.0.extend(last.map(|(key, row)| (*table, own_key(&key), row)));
@@ -327,8 +327,12 @@ impl DocumentBuilder<'_> {
         let (_, _, entity, _) = entity_of(prefix).expect("it was cut from the key of an entity");
         for (key, value) in rows {
             self.budget.0 += STEP_BYTES + value.as_ref().map_or(0, Bytes::len);
-            let source =
-                Source { entity, key: &own_key(&key), value: value.as_deref(), related: &related };
+            let source = DocumentSource {
+                entity,
+                key: &own_key(&key),
+                value: value.as_deref(),
+                related: &related,
+            };
             // A slice would keep its whole record in memory.
             let key = Bytes::copy_from_slice(&key);
             match searchable.document(source) {
@@ -354,7 +358,7 @@ impl DocumentBuilder<'_> {
             probe::sometimes!(EmptyTableCached);
             return Ok(None);
         }
-        let last = self.read(table_range(prefix, table), Order::Down, 1).await?.pop();
+        let last = self.read(table_range(prefix, table), ScanOrder::Down, 1).await?.pop();
         if last.is_none() {
             self.empty_tables.insert(start);
         }
@@ -366,7 +370,7 @@ impl DocumentBuilder<'_> {
         let last = start.iter().rposition(|it| *it < u8::MAX).expect("it has the tag of rows");
         let (mut from, to) = (start.to_vec(), join(&start[..last], &[start[last] + 1]).to_vec());
         loop {
-            let rows = self.read((from, to.clone()), Order::Up, PAGE_ROWS).await?;
+            let rows = self.read((from, to.clone()), ScanOrder::Up, PAGE_ROWS).await?;
             let Some((key, _)) = rows.last() else { return Ok(()) };
             from = join(key, &[0]).to_vec();
             for (_, row) in rows {
@@ -379,7 +383,7 @@ impl DocumentBuilder<'_> {
     async fn read(
         &mut self,
         (from, to): KeyRange,
-        order: Order,
+        order: ScanOrder,
         limit: usize,
     ) -> io::Result<Vec<(Bytes, Bytes)>> {
         if from >= to {
@@ -393,13 +397,13 @@ impl DocumentBuilder<'_> {
 }
 
 fn table_start(prefix: &[u8], table: u8) -> Vec<u8> {
-    [prefix, &[Part::Row as u8, table]].concat()
+    [prefix, &[EntityRowType::Row as u8, table]].concat()
 }
 
 fn table_range(prefix: &[u8], table: u8) -> KeyRange {
     let end = match table.checked_add(1) {
         Some(next) => table_start(prefix, next),
-        None => [prefix, &[Part::Row as u8 + 1, 0]].concat(),
+        None => [prefix, &[EntityRowType::Row as u8 + 1, 0]].concat(),
     };
     (table_start(prefix, table), end)
 }

@@ -5,12 +5,12 @@ use std::io;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cluster::backup::Position;
+use cluster::backup::LogPosition;
 use cluster::slots::ShardId;
 use cluster::storage::entity_of;
 use entity::search::Document;
 use entity::{Time, data};
-use search::search::index::{Hit, Hits, IndexQuery, Place};
+use search::search::index::{HitPosition, IndexHit, IndexHits, IndexQuery};
 
 /// A search engine. After any error it is opened again.
 #[async_trait]
@@ -19,7 +19,7 @@ pub trait SearchEngineIndex: Send + Sync {
     fn is_shared(&self) -> bool;
 
     /// Opens the index, unless it is open, and returns its checkpoints. One that is damaged or gone begins empty.
-    async fn open(&self) -> io::Result<Checkpoints>;
+    async fn open(&self) -> io::Result<IndexCheckpoints>;
 
     /// Fails if the index is no longer what was opened. It is called every few seconds.
     async fn check(&self) -> io::Result<()>;
@@ -28,7 +28,7 @@ pub trait SearchEngineIndex: Send + Sync {
     async fn write(&self, batch: IndexBatch) -> io::Result<()>;
 
     /// Runs a query on the documents of some shards.
-    async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<Hits>;
+    async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<IndexHits>;
 
     /// Number of documents that this node has skipped since it started, because they are too large for the engine.
     fn refused_count(&self) -> u64 {
@@ -37,14 +37,14 @@ pub trait SearchEngineIndex: Send + Sync {
 }
 
 /// Indexing progress by shard.
-pub type Checkpoints = BTreeMap<ShardId, Checkpoint>;
+pub type IndexCheckpoints = BTreeMap<ShardId, IndexCheckpoint>;
 
 /// How far a shard is indexed: its log up to a position, and all its rows but those that wait for a scan.
 #[data(json)]
 #[derive(Default)]
-pub struct Checkpoint {
+pub struct IndexCheckpoint {
     /// The last entry of the log that was read.
-    pub position: Position,
+    pub position: LogPosition,
     /// First key and end of the ranges of rows that are still to be read. The last one is next.
     pub scans: Vec<(Vec<u8>, Vec<u8>)>,
     /// The stamp with which a rebuild has begun, until it ends.
@@ -62,7 +62,7 @@ pub struct IndexBatch {
     /// In order.
     pub changes: Vec<IndexChange>,
     /// Changed checkpoints; none for a shard that the index is to forget.
-    pub checkpoints: BTreeMap<ShardId, Option<Checkpoint>>,
+    pub checkpoints: BTreeMap<ShardId, Option<IndexCheckpoint>>,
 }
 
 /// A change of the documents of a shard.
@@ -107,11 +107,11 @@ pub fn slot_of(key: &[u8]) -> u16 {
 }
 
 /// The hit for a storage key. Fails if it is not an entity's key, which means that the index is damaged.
-pub fn hit(key: &[u8], place: Place) -> io::Result<Hit> {
+pub fn hit(key: &[u8], place: HitPosition) -> io::Result<IndexHit> {
     let (_, kind, entity, rest) =
         entity_of(key).ok_or_else(|| io::Error::other("malformed key"))?;
     // A row's key follows its part and its table.
-    Ok(Hit {
+    Ok(IndexHit {
         place,
         kind,
         entity: entity.to_vec(),
@@ -120,7 +120,7 @@ pub fn hit(key: &[u8], place: Place) -> io::Result<Hit> {
 }
 
 /// Applies the checkpoints of a [`IndexBatch`].
-pub fn update(all: &mut Checkpoints, changed: BTreeMap<ShardId, Option<Checkpoint>>) {
+pub fn update(all: &mut IndexCheckpoints, changed: BTreeMap<ShardId, Option<IndexCheckpoint>>) {
     for (shard, checkpoint) in changed {
         all.remove(&shard);
         all.extend(checkpoint.map(|it| (shard, it)));

@@ -7,12 +7,12 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use cluster::slots::ShardId;
 use entity::Time;
-use search::search::index::{BASE_SCORE, Entry, Hits, IndexQuery, Place, hit_id};
+use search::search::index::{BASE_SCORE, HitPosition, IndexEntry, IndexHits, IndexQuery, hit_id};
 use tasks::Shared;
 
 use crate::port::{
-    Checkpoints, IndexBatch, IndexChange, IndexEdit, SearchEngineIndex, ShardFilter, hit, slot_of,
-    update,
+    IndexBatch, IndexChange, IndexCheckpoints, IndexEdit, SearchEngineIndex, ShardFilter, hit,
+    slot_of, update,
 };
 
 /// The engine.
@@ -22,8 +22,8 @@ pub struct ScanIndex(Shared<ScanIndexData>);
 #[derive(Default)]
 struct ScanIndexData {
     /// The entries by shard and key, each with its stamp.
-    entries: BTreeMap<(ShardId, Bytes), (Entry, Time)>,
-    checkpoints: Checkpoints,
+    entries: BTreeMap<(ShardId, Bytes), (IndexEntry, Time)>,
+    checkpoints: IndexCheckpoints,
 }
 
 #[async_trait]
@@ -32,7 +32,7 @@ impl SearchEngineIndex for ScanIndex {
         false
     }
 
-    async fn open(&self) -> io::Result<Checkpoints> {
+    async fn open(&self) -> io::Result<IndexCheckpoints> {
         Ok(self.0.with(|it| it.checkpoints.clone()))
     }
 
@@ -45,7 +45,7 @@ impl SearchEngineIndex for ScanIndex {
             for IndexChange { shard, stamp, edit } in batch.changes {
                 match edit {
                     IndexEdit::Put(key, it) => {
-                        drop(entries.insert((shard, key), (Entry::of(&it), stamp)));
+                        drop(entries.insert((shard, key), (IndexEntry::of(&it), stamp)));
                     }
                     IndexEdit::Remove(key) => drop(entries.remove(&(shard, key))),
                     IndexEdit::Sweep => entries.retain(|key, it| key.0 != shard || it.1 >= stamp),
@@ -56,11 +56,12 @@ impl SearchEngineIndex for ScanIndex {
         Ok(())
     }
 
-    async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<Hits> {
-        let mut all = Hits::default();
+    async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<IndexHits> {
+        let mut all = IndexHits::default();
         self.0.with(|stored| {
             for ((shard, key), (entry, _)) in &stored.entries {
-                let place = || Place { rank: query.rank(BASE_SCORE, entry.at), id: hit_id(key) };
+                let place =
+                    || HitPosition { rank: query.rank(BASE_SCORE, entry.at), id: hit_id(key) };
                 if shards.iter().any(|it| it.admits(*shard, slot_of(key)))
                     && query.matches(entry)
                     && query.admits(entry.at, place().id)
@@ -76,7 +77,7 @@ impl SearchEngineIndex for ScanIndex {
             }
             io::Result::Ok(())
         })?;
-        all.merge(Hits::default(), query.limit);
+        all.merge(IndexHits::default(), query.limit);
         Ok(all)
     }
 }

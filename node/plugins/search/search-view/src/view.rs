@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::meta::ClusterMetadata;
-use cluster::slots::{Directory, META, ShardId};
+use cluster::slots::{META, ShardId, SlotDirectory};
 use cluster::transport::NodeId;
 use entity::{Data, Release, Time, data};
 use futures::future::join_all;
@@ -17,7 +17,9 @@ use runtime::changes::{ChangeFeed, next_change};
 use runtime::client::Client;
 use runtime::node::Node;
 use search::search::api::{ReadThesaurus, SynonymTokens, ThesaurusId};
-use search::search::index::{Hits, HitsOrSynonyms, IndexQueries, IndexQuery, THESAURUS_VIEW, VIEW};
+use search::search::index::{
+    HitsOrSynonyms, IndexHits, IndexQueries, IndexQuery, THESAURUS_VIEW, VIEW,
+};
 use tasks::{Moment, NodeContext, Shared};
 use tokio::sync::Notify;
 
@@ -617,7 +619,7 @@ struct PartRequest {
 #[data]
 #[derive(Default)]
 struct PartResponse {
-    hits: Hits,
+    hits: IndexHits,
     /// The shards that the hits are of.
     answered: Vec<ShardId>,
 }
@@ -628,9 +630,9 @@ async fn answer_search(view: Arc<SearchView>, question: Bytes) -> Vec<u8> {
 }
 
 /// Runs encoded [`IndexQueries`]. None if no shard has answered.
-pub(crate) async fn search(view: &SearchView, question: &Bytes) -> Option<Hits> {
+pub(crate) async fn search(view: &SearchView, question: &Bytes) -> Option<IndexHits> {
     let IndexQueries(queries) = IndexQueries::decode(question).expect("encoded by this program");
-    let mut all = Hits::default();
+    let mut all = IndexHits::default();
     for mut query in queries {
         query.now = query.now.or(all.now);
         query.statistics = query.statistics.or(all.statistics.clone());
@@ -658,7 +660,7 @@ async fn answer_part(view: Arc<SearchView>, request: Bytes) -> Vec<u8> {
 }
 
 /// A node takes requests before it has an index. While no shard answers in that time, the query is repeated.
-async fn cover_after_start(view: &SearchView, query: IndexQuery) -> Option<Hits> {
+async fn cover_after_start(view: &SearchView, query: IndexQuery) -> Option<IndexHits> {
     while view.awaits_first_index() {
         if let Some(hits) = cover(view, query.clone()).await {
             return Some(hits);
@@ -669,12 +671,13 @@ async fn cover_after_start(view: &SearchView, query: IndexQuery) -> Option<Hits>
 }
 
 /// Runs a query on every shard once: on a current index if any node has one, and otherwise on the best there is.
-async fn cover(view: &SearchView, mut query: IndexQuery) -> Option<Hits> {
+async fn cover(view: &SearchView, mut query: IndexQuery) -> Option<IndexHits> {
     let roster = view.node().router().roster();
     let directory = roster.directory()?;
     let mut open: BTreeSet<_> = (0..directory.count()).map(ShardId).collect();
     query.now = query.now.or(Some(view.client.now()));
-    let (mut all, mut failed) = (Hits { now: query.now, ..Hits::default() }, BTreeSet::new());
+    let (mut all, mut failed) =
+        (IndexHits { now: query.now, ..IndexHits::default() }, BTreeSet::new());
     for state_min in [IndexState::Current, IndexState::Behind, IndexState::Building] {
         let mut tried = BTreeSet::new();
         while !open.is_empty() {
@@ -736,7 +739,7 @@ fn plan(
     plan
 }
 
-fn filter(directory: &Directory, shard: ShardId) -> ShardFilter {
+fn filter(directory: &SlotDirectory, shard: ShardId) -> ShardFilter {
     let is_split =
         directory.parents().iter().rev().take(SPLITS_WITH_LEFTOVERS).any(|it| *it == shard);
     ShardFilter { shard, slots_end: is_split.then(|| directory.range(shard).end) }
@@ -775,9 +778,9 @@ const KEY_BYTES_MAX: usize = 2_048;
 
 /// Hits by their queries, each with its expiry, and how many the last sweep has left.
 #[derive(Default)]
-pub(crate) struct QueryCache(Shared<(Entries, usize)>);
+pub(crate) struct QueryCache(Shared<(CachedHits, usize)>);
 
-type Entries = BTreeMap<Bytes, (Moment, Hits)>;
+type CachedHits = BTreeMap<Bytes, (Moment, IndexHits)>;
 
 impl QueryCache {
     /// The key of a query, if it may be cached.
@@ -787,11 +790,11 @@ impl QueryCache {
             .filter(|it| it.len() <= KEY_BYTES_MAX)
     }
 
-    pub(crate) fn get(&self, key: &Bytes, now: Moment) -> Option<Hits> {
+    pub(crate) fn get(&self, key: &Bytes, now: Moment) -> Option<IndexHits> {
         self.0.with(|(all, _)| all.get(key).filter(|it| now < it.0).map(|it| it.1.clone()))
     }
 
-    fn put(&self, key: Bytes, hits: &Hits, valid: Range<Moment>) {
+    fn put(&self, key: Bytes, hits: &IndexHits, valid: Range<Moment>) {
         self.0.with(|(all, left)| {
             // A sweep at each doubling costs constant time for each entry.
             if all.len() >= 2 * *left {
@@ -820,7 +823,7 @@ mod tests {
         let at = |second: u64| start + Duration::from_secs(second);
         let key = |second: u64| Bytes::from(second.to_string());
         for second in 0..100 {
-            cache.put(key(second), &Hits::default(), at(second)..at(second + 5));
+            cache.put(key(second), &IndexHits::default(), at(second)..at(second + 5));
             assert!(cache.get(&key(second.saturating_sub(4)), at(second)).is_some());
             assert!(cache.0.with(|(all, _)| all.len()) <= 8);
         }

@@ -21,8 +21,8 @@ use tasks::Shared;
 use crate::backoff::ProviderBackoffs;
 use crate::dependencies::SenderDependencies;
 use crate::http::{ProviderClient, ProviderResponse};
-use crate::message::{Message, NotSent, Sent, fit};
-use crate::settings::{Settings, needed, read_key, refuse};
+use crate::message::{SendFailure, SendReceipt, UserMessage, fit};
+use crate::settings::{SenderSettings, needed, read_key, refuse};
 use config::SettingError;
 
 const NAME: &str = "apns";
@@ -53,7 +53,7 @@ pub(crate) struct Apns {
 
 /// The classification of a response.
 enum ApnsVerdict {
-    Done(Result<Sent, NotSent>),
+    Done(Result<SendReceipt, SendFailure>),
     /// Retry the same request.
     Again,
 }
@@ -61,7 +61,7 @@ enum ApnsVerdict {
 impl Apns {
     /// Opens the channel if there is a key for it.
     pub(crate) fn open(
-        settings: &Settings,
+        settings: &SenderSettings,
         ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Option<Self>, SettingError> {
@@ -90,28 +90,33 @@ impl Apns {
         &self,
         device: &str,
         topic: &str,
-        message: &Message,
+        message: &UserMessage,
         key: &str,
-    ) -> Result<Sent, NotSent> {
+    ) -> Result<SendReceipt, SendFailure> {
         if device.is_empty() || !device.bytes().all(|it| it.is_ascii_hexdigit()) {
-            return Err(NotSent::Gone("the device token is none".to_owned()));
+            return Err(SendFailure::Gone("the device token is none".to_owned()));
         }
         self.holds.check(NAME)?;
         let body = fit(&message.body, PAYLOAD_BYTES_MAX, |body| payload(message, body));
         for _ in 0..2 {
             let request = self.request(device, message, key).header("apns-topic", topic);
             let request = request.body(Full::new(Bytes::from(body.clone())));
-            let request = request.map_err(|error| NotSent::Refused(error.to_string()))?;
+            let request = request.map_err(|error| SendFailure::Refused(error.to_string()))?;
             let answer = self.http.send(request).await?;
             match self.judge(topic, &answer) {
                 ApnsVerdict::Done(outcome) => return outcome,
                 ApnsVerdict::Again => {}
             }
         }
-        Err(NotSent::later("refused twice"))
+        Err(SendFailure::later("refused twice"))
     }
 
-    fn request(&self, device: &str, message: &Message, key: &str) -> hyper::http::request::Builder {
+    fn request(
+        &self,
+        device: &str,
+        message: &UserMessage,
+        key: &str,
+    ) -> hyper::http::request::Builder {
         let priority = match message.urgency {
             Urgency::Normal => "5",
             Urgency::Urgent => "10",
@@ -148,14 +153,14 @@ impl Apns {
         let outcome = match (answer.status.as_u16(), reason) {
             (200, _) => {
                 self.accepted_topics.with(|it| it.insert(topic.to_owned()));
-                Ok(Sent)
+                Ok(SendReceipt)
             }
-            (410, _) => Err(NotSent::Gone(answer.to_string())),
+            (410, _) => Err(SendFailure::Gone(answer.to_string())),
             // If no token was ever accepted, the settings may name the wrong environment, so
             // targets are kept.
             (_, "BadDeviceToken" | "DeviceTokenNotForTopic") => {
                 let why = answer.to_string();
-                Err(if has_worked { NotSent::Gone(why) } else { NotSent::Refused(why) })
+                Err(if has_worked { SendFailure::Gone(why) } else { SendFailure::Refused(why) })
             }
             (_, "ExpiredProviderToken") => {
                 self.token.with(Option::take);
@@ -166,7 +171,7 @@ impl Apns {
                 return ApnsVerdict::Again;
             }
             // Users name the topic: that of another team must not pause the channel.
-            (403, _) if has_worked && !is_known => Err(NotSent::Refused(answer.to_string())),
+            (403, _) if has_worked && !is_known => Err(SendFailure::Refused(answer.to_string())),
             (403, _) => Err(self.holds.pause(NAME, answer.to_string())),
             (429, "TooManyProviderTokenUpdates") => {
                 answer.abandon_connection();
@@ -177,14 +182,14 @@ impl Apns {
                 answer.abandon_connection();
                 Err(answer.later(None))
             }
-            _ => Err(NotSent::Refused(answer.to_string())),
+            _ => Err(SendFailure::Refused(answer.to_string())),
         };
         ApnsVerdict::Done(outcome)
     }
 }
 
-fn payload(message: &Message, body: &str) -> String {
-    let Message { title, link, notification, .. } = message;
+fn payload(message: &UserMessage, body: &str) -> String {
+    let UserMessage { title, link, notification, .. } = message;
     let aps = json!({ "alert": { "title": title, "body": body }, "sound": "default" });
     json!({ "aps": aps, "link": link, "notification": notification }).to_string()
 }

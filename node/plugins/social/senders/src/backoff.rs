@@ -6,7 +6,7 @@ use std::time::Duration;
 use tasks::Shared;
 use tokio::time::Instant;
 
-use crate::message::NotSent;
+use crate::message::SendFailure;
 
 /// Most services that are remembered: users choose those of Web Push.
 const SERVICES_MAX: usize = 1_000;
@@ -20,11 +20,11 @@ pub(crate) struct ProviderBackoffs(Shared<BTreeMap<String, Instant>>);
 
 impl ProviderBackoffs {
     /// Whether the service may get something now.
-    pub(crate) fn check(&self, service: &str) -> Result<(), NotSent> {
+    pub(crate) fn check(&self, service: &str) -> Result<(), SendFailure> {
         let until = self.0.with(|holds| holds.get(service).copied());
         match until.and_then(|it| it.checked_duration_since(Instant::now())) {
             None | Some(Duration::ZERO) => Ok(()),
-            Some(left) => Err(NotSent::Held(left)),
+            Some(left) => Err(SendFailure::Held(left)),
         }
     }
 
@@ -41,7 +41,7 @@ impl ProviderBackoffs {
     }
 
     /// The service refuses our settings: warns operators, and pauses it.
-    pub(crate) fn pause(&self, service: &str, why: String) -> NotSent {
+    pub(crate) fn pause(&self, service: &str, why: String) -> SendFailure {
         if self.hold(service, PAUSE) {
             tracing::error!(
                 service,
@@ -49,7 +49,7 @@ impl ProviderBackoffs {
                 "notification channel misconfigured; paused for 5 minutes"
             );
         }
-        NotSent::Misconfigured(why)
+        SendFailure::Misconfigured(why)
     }
 }
 
@@ -63,7 +63,7 @@ mod tests {
         assert!(holds.hold("a", Duration::from_secs(7)));
         assert!(!holds.hold("a", Duration::from_secs(7)));
         assert_eq!(holds.check("b"), Ok(()));
-        assert_eq!(holds.check("a"), Err(NotSent::Held(Duration::from_secs(7))));
+        assert_eq!(holds.check("a"), Err(SendFailure::Held(Duration::from_secs(7))));
         tokio::time::advance(Duration::from_secs(7)).await;
         assert_eq!(holds.check("a"), Ok(()));
         for number in 0..2 * SERVICES_MAX {

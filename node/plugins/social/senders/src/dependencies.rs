@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use entity::Time;
-use outbound::{Lookup, system_lookup};
+use outbound::{DnsLookup, system_lookup};
 use tasks::NodeContext;
 
 /// Timeout for a provider's response.
@@ -19,7 +19,7 @@ pub struct SenderDependencies {
     /// Source of the current time.
     pub clock: Arc<dyn Fn() -> Time + Send + Sync>,
     /// Finds the addresses of hosts.
-    pub lookup: Lookup,
+    pub lookup: DnsLookup,
     /// Timeout for a provider's response.
     pub deadline: Duration,
 }

@@ -19,8 +19,8 @@ use social::notifications::api::Urgency;
 use crate::backoff::ProviderBackoffs;
 use crate::dependencies::SenderDependencies;
 use crate::http::{AccessToken, ProviderClient, ProviderResponse, form};
-use crate::message::{Message, NotSent, Sent, fit};
-use crate::settings::{Settings, needed, read_file, refuse};
+use crate::message::{SendFailure, SendReceipt, UserMessage, fit};
+use crate::settings::{SenderSettings, needed, read_file, refuse};
 use config::SettingError;
 
 const NAME: &str = "fcm";
@@ -49,7 +49,7 @@ const BUSY: Duration = Duration::from_mins(1);
 pub(crate) struct Fcm {
     http: ProviderClient,
     url: String,
-    account: Account,
+    account: FcmServiceAccount,
     key: SigningKey,
     token: AccessToken,
     /// Whether any token of a device was accepted so far: then the settings name the right project.
@@ -60,7 +60,7 @@ pub(crate) struct Fcm {
 
 /// A service account, as Google's console writes it into a file.
 #[derive(Deserialize)]
-struct Account {
+struct FcmServiceAccount {
     project_id: String,
     private_key_id: String,
     private_key: String,
@@ -71,7 +71,7 @@ struct Account {
 impl Fcm {
     /// Opens the channel if there is a key for it.
     pub(crate) fn open(
-        settings: &Settings,
+        settings: &SenderSettings,
         ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Option<Self>, SettingError> {
@@ -83,7 +83,7 @@ impl Fcm {
         let account = serde_json::from_slice(&file);
         // The error of serde could quote the key, so it is dropped.
         let expected = |_| refuse(FILE, "expected the key of a service account, as JSON");
-        let account: Account = account.map_err(expected)?;
+        let account: FcmServiceAccount = account.map_err(expected)?;
         let der = PrivatePkcs8KeyDer::from_pem_slice(account.private_key.as_bytes());
         let der = der.map_err(|_malformed| refuse(FILE, "private_key is no PKCS#8 key as PEM"))?;
         let key = RsaKeyPair::from_pkcs8(der.secret_pkcs8_der());
@@ -101,7 +101,11 @@ impl Fcm {
         }))
     }
 
-    pub(crate) async fn send(&self, to: &str, message: &Message) -> Result<Sent, NotSent> {
+    pub(crate) async fn send(
+        &self,
+        to: &str,
+        message: &UserMessage,
+    ) -> Result<SendReceipt, SendFailure> {
         self.holds.check(NAME)?;
         let left = message.expires_at.since((self.ports.clock)()).min(KEPT_MAX);
         let (ttl, tag) = (format!("{}s", left.as_secs()), &message.collapse);
@@ -109,7 +113,7 @@ impl Fcm {
             Urgency::Normal => "normal",
             Urgency::Urgent => "high",
         };
-        let Message { title, link, notification, .. } = message;
+        let UserMessage { title, link, notification, .. } = message;
         // All data are strings.
         let id = notification.as_deref().unwrap_or_default();
         let android = json!({
@@ -129,7 +133,7 @@ impl Fcm {
                 .header(AUTHORIZATION, format!("Bearer {token}"))
                 .header(CONTENT_TYPE, "application/json");
             let request = request.body(Full::new(Bytes::from(body.clone())));
-            let request = request.map_err(|error| NotSent::Refused(error.to_string()))?;
+            let request = request.map_err(|error| SendFailure::Refused(error.to_string()))?;
             let answer = self.http.send(request).await?;
             match self.judge(&answer) {
                 // The access token has ended early.
@@ -141,8 +145,8 @@ impl Fcm {
     }
 
     /// The access token, fetched if the cached one is missing or about to expire.
-    async fn token(&self) -> Result<String, NotSent> {
-        let Account { client_email, private_key_id, token_uri, .. } = &self.account;
+    async fn token(&self) -> Result<String, SendFailure> {
+        let FcmServiceAccount { client_email, private_key_id, token_uri, .. } = &self.account;
         let now = (self.ports.clock)();
         let grant = || {
             self.holds.check(NAME)?;
@@ -155,33 +159,33 @@ impl Fcm {
             Ok(form(&[("grant_type", GRANT_TYPE), ("assertion", &assertion)]))
         };
         match self.token.get(&self.http, token_uri, now, grant).await {
-            Err(NotSent::Misconfigured(why)) => Err(self.holds.pause(NAME, why)),
+            Err(SendFailure::Misconfigured(why)) => Err(self.holds.pause(NAME, why)),
             token => token,
         }
     }
 
     /// None if the access token is refused.
-    fn judge(&self, answer: &ProviderResponse) -> Option<Result<Sent, NotSent>> {
+    fn judge(&self, answer: &ProviderResponse) -> Option<Result<SendReceipt, SendFailure>> {
         let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
         let details = body["error"]["details"].as_array().map_or_default(Vec::as_slice);
         let code = details.iter().find_map(|it| it["errorCode"].as_str()).unwrap_or_default();
         Some(match (answer.status.as_u16(), code) {
             (200, _) => {
                 self.has_worked.store(true, Ordering::Relaxed);
-                Ok(Sent)
+                Ok(SendReceipt)
             }
             (400, "INVALID_ARGUMENT") if is_about_token(&body["error"], details) => {
-                Err(NotSent::Gone(answer.to_string()))
+                Err(SendFailure::Gone(answer.to_string()))
             }
             // The token is of another project. Where none was ever accepted, the settings may name the wrong one.
             (403, "SENDER_ID_MISMATCH") if self.has_worked.load(Ordering::Relaxed) => {
-                Err(NotSent::Gone(answer.to_string()))
+                Err(SendFailure::Gone(answer.to_string()))
             }
             // The second error means that the project has no key for this token's platform. Other tokens are not affected.
             (403, "SENDER_ID_MISMATCH") | (401, "THIRD_PARTY_AUTH_ERROR") => {
-                Err(NotSent::Refused(answer.to_string()))
+                Err(SendFailure::Refused(answer.to_string()))
             }
-            (404, "UNREGISTERED") => Err(NotSent::Gone(answer.to_string())),
+            (404, "UNREGISTERED") => Err(SendFailure::Gone(answer.to_string())),
             (401, _) => return None,
             (403 | 404, _) => Err(self.holds.pause(NAME, answer.to_string())),
             (429, _) => {
@@ -189,7 +193,7 @@ impl Fcm {
                 Err(answer.later(Some(BUSY)))
             }
             (500..=599, _) => Err(answer.later(None)),
-            _ => Err(NotSent::Refused(answer.to_string())),
+            _ => Err(SendFailure::Refused(answer.to_string())),
         })
     }
 }

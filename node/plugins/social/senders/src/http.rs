@@ -19,7 +19,7 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use crate::dependencies::SenderDependencies;
-use crate::message::NotSent;
+use crate::message::SendFailure;
 use crate::settings::trusting;
 
 /// Longest answer that is read, in bytes. Services say in a few words what is wrong.
@@ -69,7 +69,7 @@ impl ProviderClient {
     pub(crate) async fn send(
         &self,
         mut request: Request<Full<Bytes>>,
-    ) -> Result<ProviderResponse, NotSent> {
+    ) -> Result<ProviderResponse, SendFailure> {
         let connection = capture_connection(&mut request);
         let exchange = async {
             let (head, body) = self.client.request(request).await?.into_parts();
@@ -88,7 +88,7 @@ impl ProviderClient {
             Ok(Err(error)) => Err(failure(&error)),
             Err(_elapsed) => {
                 abandon(&connection);
-                Err(NotSent::later("no answer in time"))
+                Err(SendFailure::later("no answer in time"))
             }
         }
     }
@@ -101,8 +101,8 @@ impl ProviderResponse {
     }
 
     /// A retryable failure: retry at the time that the service has named, or else after this delay.
-    pub(crate) fn later(&self, otherwise: Option<Duration>) -> NotSent {
-        NotSent::Later { why: self.to_string(), after: self.retry_after.or(otherwise) }
+    pub(crate) fn later(&self, otherwise: Option<Duration>) -> SendFailure {
+        SendFailure::Later { why: self.to_string(), after: self.retry_after.or(otherwise) }
     }
 }
 
@@ -122,12 +122,12 @@ fn abandon(connection: &CaptureConnection) {
     }
 }
 
-fn failure(error: &(dyn Error + 'static)) -> NotSent {
+fn failure(error: &(dyn Error + 'static)) -> SendFailure {
     if error.is::<ForbiddenAddress>() {
-        return NotSent::Refused(error.to_string());
+        return SendFailure::Refused(error.to_string());
     }
     // The root cause is the most informative one.
-    error.source().map_or_else(|| NotSent::later(error), failure)
+    error.source().map_or_else(|| SendFailure::later(error), failure)
 }
 
 /// Parses `Retry-After`: seconds, or a date.
@@ -153,7 +153,7 @@ pub(crate) struct AccessToken(Mutex<Option<(String, Time)>>);
 
 /// A token endpoint's response.
 #[derive(Deserialize)]
-struct Granted {
+struct TokenResponse {
     access_token: String,
     expires_in: u32,
 }
@@ -165,8 +165,8 @@ impl AccessToken {
         http: &ProviderClient,
         url: &str,
         now: Time,
-        grant: impl FnOnce() -> Result<String, NotSent>,
-    ) -> Result<String, NotSent> {
+        grant: impl FnOnce() -> Result<String, SendFailure>,
+    ) -> Result<String, SendFailure> {
         let mut token = self.0.lock().await;
         if let Some((text, until)) = &*token
             && now + MARGIN < *until
@@ -176,15 +176,15 @@ impl AccessToken {
         let request = Request::post(url)
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(Full::new(Bytes::from(grant()?)));
-        let request = request.map_err(|error| NotSent::Misconfigured(error.to_string()))?;
+        let request = request.map_err(|error| SendFailure::Misconfigured(error.to_string()))?;
         let answer = http.send(request).await?;
-        let Ok(granted) = serde_json::from_slice::<Granted>(&answer.body) else {
+        let Ok(granted) = serde_json::from_slice::<TokenResponse>(&answer.body) else {
             return Err(match answer.status.as_u16() {
                 429 | 500.. => answer.later(None),
                 // Errors do not quote the grant.
-                400.. => NotSent::Misconfigured(format!("no access token: {answer}")),
+                400.. => SendFailure::Misconfigured(format!("no access token: {answer}")),
                 // The body may have a token, which must not be logged.
-                status => NotSent::later(format!("no access token: status {status}")),
+                status => SendFailure::later(format!("no access token: status {status}")),
             });
         };
         let until = now + Duration::from_secs(granted.expires_in.into());

@@ -20,8 +20,8 @@ mod smtp;
 mod web_push;
 
 pub use dependencies::SenderDependencies;
-pub use message::{Message, NotSent, Sent};
+pub use message::{SendFailure, SendReceipt, UserMessage};
 pub use plugin::{Notifications, plugin};
 pub use senders::Senders;
-pub use settings::Settings;
+pub use settings::SenderSettings;
 pub use social::notifications::api::{Address, Urgency};

@@ -6,8 +6,8 @@ use rustls::pki_types::CertificateDer;
 
 use crate::dependencies::SenderDependencies;
 use crate::http::{AccessToken, ProviderClient, form};
-use crate::message::NotSent;
-use crate::settings::{Settings, needed, read_line, refuse};
+use crate::message::SendFailure;
+use crate::settings::{SenderSettings, needed, read_line, refuse};
 
 /// A user of a relay.
 pub(crate) struct SmtpLogin {
@@ -32,7 +32,7 @@ struct OAuthClient {
 impl SmtpLogin {
     /// The login that the settings name, if there is one.
     pub(crate) fn read(
-        settings: &Settings,
+        settings: &SenderSettings,
         ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Option<Self>, SettingError> {
@@ -62,7 +62,7 @@ impl SmtpLogin {
     }
 
     /// The password, or a current access token.
-    pub(crate) async fn secret(&self) -> Result<String, NotSent> {
+    pub(crate) async fn secret(&self) -> Result<String, SendFailure> {
         match &self.proof {
             SmtpCredentials::Password(password) => Ok(password.clone()),
             SmtpCredentials::OAuth(client) => {
@@ -86,7 +86,7 @@ impl SmtpLogin {
 
 impl OAuthClient {
     fn read(
-        settings: &Settings,
+        settings: &SenderSettings,
         ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Self, SettingError> {

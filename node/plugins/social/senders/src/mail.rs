@@ -13,9 +13,9 @@ use rustls::pki_types::CertificateDer;
 
 use crate::backoff::ProviderBackoffs;
 use crate::dependencies::SenderDependencies;
-use crate::message::{Message, NotSent, Sent, short_name};
+use crate::message::{SendFailure, SendReceipt, UserMessage, short_name};
 use crate::relay::SmtpRelay;
-use crate::settings::{Settings, needed, refuse};
+use crate::settings::{SenderSettings, needed, refuse};
 use config::SettingError;
 
 const NAME: &str = "mail";
@@ -42,7 +42,7 @@ struct SenderMailbox {
 impl MailSender {
     /// Opens the channel if there is a relay.
     pub(crate) fn open(
-        settings: &Settings,
+        settings: &SenderSettings,
         ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Option<Self>, SettingError> {
@@ -61,18 +61,19 @@ impl MailSender {
     pub(crate) async fn send(
         &self,
         to: &str,
-        message: &Message,
+        message: &UserMessage,
         key: &str,
-    ) -> Result<Sent, NotSent> {
-        let to = address(to).ok_or_else(|| NotSent::Gone("it is no mail address".to_owned()))?;
+    ) -> Result<SendReceipt, SendFailure> {
+        let to =
+            address(to).ok_or_else(|| SendFailure::Gone("it is no mail address".to_owned()))?;
         self.holds.check(NAME)?;
         let content = self.from.write(&to, message, key, (self.ports.clock)());
         let relay = Arc::clone(&self.relay);
         // A separate task survives the caller's cancellation: a half-sent mail might be delivered twice.
         let sending = self.ports.context.spawn(async move { relay.deliver(&to, &content).await });
-        let ended = |_| NotSent::Unknown("the node ended meanwhile".to_owned());
+        let ended = |_| SendFailure::Unknown("the node ended meanwhile".to_owned());
         match sending.await.map_err(ended)? {
-            Err(NotSent::Misconfigured(why)) => Err(self.holds.pause(NAME, why)),
+            Err(SendFailure::Misconfigured(why)) => Err(self.holds.pause(NAME, why)),
             outcome => outcome,
         }
     }
@@ -93,7 +94,7 @@ impl SenderMailbox {
     }
 
     /// Writes a mail from here (RFC 5322), with text and HTML (RFC 2046).
-    fn write(&self, to: &str, message: &Message, key: &str, now: Time) -> Vec<u8> {
+    fn write(&self, to: &str, message: &UserMessage, key: &str, now: Time) -> Vec<u8> {
         let name = short_name(key);
         let mut mail = MessageBuilder::new()
             .from((self.name.as_str(), self.address.as_str()))

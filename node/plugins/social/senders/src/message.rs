@@ -15,7 +15,7 @@ const WAKING: [&str; 3] = ["chat_mention", "chat_message", "mention"];
 
 /// A message to a user. Each channel takes what it can show.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Message {
+pub struct UserMessage {
     /// A short line.
     pub title: String,
     /// Plain text.
@@ -36,7 +36,7 @@ pub struct Message {
     pub unsubscribe: Option<String>,
 }
 
-impl Message {
+impl UserMessage {
     /// The message of a delivery, with the texts that were made for it.
     pub fn of(delivery: &Delivery, texts: Texts) -> Self {
         let Texts { title, body, html, link, unsubscribe } = texts;
@@ -77,11 +77,11 @@ pub(crate) fn fit(text: &str, bytes_max: usize, make: impl Fn(&str) -> String) -
 
 /// A service has taken the message.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Sent;
+pub struct SendReceipt;
 
 /// Why a message was not sent, classified by how to react. Each variant has the reason, for the log.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum NotSent {
+pub enum SendFailure {
     /// The target does not exist any more: delete it.
     #[error("the target is gone: {0}")]
     Gone(String),
@@ -111,7 +111,7 @@ pub enum NotSent {
     Unknown(String),
 }
 
-impl NotSent {
+impl SendFailure {
     /// The name in metrics and logs.
     pub fn name(&self) -> &'static str {
         match self {
@@ -132,14 +132,14 @@ impl NotSent {
 
 #[cfg(test)]
 mod tests {
-    use social::notifications::api::{Category, Language, Line, NotificationId};
+    use social::notifications::api::{Category, Language, NotificationId, NotificationSummary};
 
     use super::*;
 
     #[test]
     fn chat_and_mentions_wake_a_device() {
         for (category, expected) in [("chat_message", Urgency::Urgent), ("like", Urgency::Normal)] {
-            let told = Line {
+            let told = NotificationSummary {
                 notification: NotificationId::MIN,
                 category: Category::new(category),
                 actors: Vec::new(),
@@ -151,7 +151,7 @@ mod tests {
             };
             let (title, body, html, link, unsubscribe) = Default::default();
             let texts = Texts { title, body, html, link, unsubscribe };
-            let message = Message::of(&Delivery::example(told, Language::default()), texts);
+            let message = UserMessage::of(&Delivery::example(told, Language::default()), texts);
             assert_eq!(message.urgency, expected, "{category}");
         }
     }

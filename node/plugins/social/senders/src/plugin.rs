@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use axum::response::Response;
-use base::jobs::api::{Backoff, QueueSettings};
-use boot::secret::Secret;
+use base::jobs::api::{JobBackoff, QueueSettings};
+use boot::secret::ClusterSecret;
 use boot::world;
 use cluster::request::Trace;
 use config::{Config, Section, SettingError};
@@ -12,23 +12,23 @@ use entity::sealing::is_sealed;
 use entity::{Caller, Service, setting};
 use futures::future::ok;
 use gateway::Plugin;
-use gateway::driver::{Driver, RequestScope};
+use gateway::driver::{OperationDriver, RequestScope};
 use gateway::job_runner::{Failure, Job, JobHandle, Worker};
-use gateway::page::Page;
+use gateway::page::PageSpec;
 use gateway::part::{Mount, OpenError, Part};
 use runtime::client::Client;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use social::notifications::api::{
-    Address, Channel, Delivery, DispatcherId, MessageContext, NoteDelivery, Outcome, People,
-    ResetByMail, Sendable, TemplateBookId, compose, sendable,
+    Address, Channel, Delivery, DeliveryOutcome, DispatcherId, MessageContext, NoteDelivery,
+    ResetByMail, SendDecision, TemplateBookId, VisibleUsers, compose, sendable,
 };
 use tokio::time::Instant;
 
-use crate::message::{Message, NotSent, Sent};
+use crate::message::{SendFailure, SendReceipt, UserMessage};
 use crate::senders::CHANNELS;
 use crate::settings::{SECTION, refuse};
-use crate::{SenderDependencies, Senders, Settings};
+use crate::{SenderDependencies, SenderSettings, Senders};
 
 /// Adds notifications by push, mail and SMS.
 pub fn plugin() -> Plugin {
@@ -38,17 +38,17 @@ pub fn plugin() -> Plugin {
 /// The notification channels of a node. It provides the [`Senders`].
 #[derive(Debug)]
 pub struct Notifications {
-    settings: Settings,
-    web_push_secret: Option<Secret>,
+    settings: SenderSettings,
+    web_push_secret: Option<ClusterSecret>,
 }
 
 /// Turns the reset by mail off if no mail can be sent.
 fn configure(
     config: &Config,
     _: &mut [Service],
-    settings: &mut setting::Settings,
+    settings: &mut setting::SettingValues,
 ) -> Result<(), SettingError> {
-    if SECTION.read::<Settings>(config)?.mail_relay.is_empty() {
+    if SECTION.read::<SenderSettings>(config)?.mail_relay.is_empty() {
         settings.set::<ResetByMail>(0).expect("0 is allowed");
     }
     Ok(())
@@ -76,9 +76,9 @@ impl Part for Notifications {
         let summary = "Yields the public key of this site for Web Push: the `applicationServerKey` of a subscription.";
         let properties = json!({ "key": { "type": "string" } });
         let schema = json!({ "type": "object", "required": ["key"], "properties": properties });
-        let page = Page::json("WebPushKey", "/v2/notifications/web-push-key", summary);
+        let page = PageSpec::json("WebPushKey", "/v2/notifications/web-push-key", summary);
         let body = json!({ "key": senders.web_push_key() }).to_string();
-        node.page(&Page { schema, ..page }, move |_| ok(Response::new(body.clone().into())));
+        node.page(&PageSpec { schema, ..page }, move |_| ok(Response::new(body.clone().into())));
         add_mail_page(&self.settings, node);
         node.provide(senders);
         Ok(())
@@ -86,7 +86,7 @@ impl Part for Notifications {
 }
 
 /// Adds the page from which apps learn whether to offer their forms for mail.
-fn add_mail_page(settings: &Settings, node: &mut Mount<'_>) {
+fn add_mail_page(settings: &SenderSettings, node: &mut Mount<'_>) {
     let summary = "Reads whether this site sends notifications and reset links by mail.";
     let schema = json!({
         "type": "object",
@@ -96,21 +96,24 @@ fn add_mail_page(settings: &Settings, node: &mut Mount<'_>) {
             "sends_reset_links": { "type": "boolean" },
         },
     });
-    let page = Page::json("ReadMailSupport", "/v2/notifications/mail", summary);
+    let page = PageSpec::json("ReadMailSupport", "/v2/notifications/mail", summary);
     let has_relay = !settings.mail_relay.is_empty();
     let has_reset = node.gateway.client.node().registry().settings.get::<ResetByMail>() == 1;
     let body =
         json!({ "sends_notifications": has_relay, "sends_reset_links": has_reset }).to_string();
-    node.page(&Page { schema, ..page }, move |_| ok(Response::new(body.clone().into())));
+    node.page(&PageSpec { schema, ..page }, move |_| ok(Response::new(body.clone().into())));
 }
 
 /// The secret that the key of Web Push is derived from instead of the cluster secret. Subscriptions end with their key,
 /// so it does not change with the cluster secret unless the operator configures that.
-fn web_push_secret(settings: &Settings, config: &Config) -> Result<Option<Secret>, SettingError> {
+fn web_push_secret(
+    settings: &SenderSettings,
+    config: &Config,
+) -> Result<Option<ClusterSecret>, SettingError> {
     const FILE: &str = "web_push_secret_file";
     let file = &settings.web_push_secret_file;
     if !file.is_empty() {
-        return Secret::read(file.as_ref()).map(Some).map_err(|error| refuse(FILE, error));
+        return ClusterSecret::read(file.as_ref()).map(Some).map_err(|error| refuse(FILE, error));
     }
     if !config.second_secret_file.as_os_str().is_empty() && settings.web_push_key_file.is_empty() {
         let why = "needed with second_secret_file: name the old secret to keep the subscriptions \
@@ -140,11 +143,11 @@ enum DeliveryProgress {
     /// The delivery is to be retried.
     Waiting,
     /// The delivery has ended, and its outcome is to be reported.
-    Ended(Outcome),
+    Ended(DeliveryOutcome),
 }
 
 /// The workers of all channels. A channel that is off has one as well, which reports that.
-pub fn workers(senders: &Senders, driver: &Driver) -> Vec<Worker> {
+pub fn workers(senders: &Senders, driver: &OperationDriver) -> Vec<Worker> {
     let worker = |channel: Channel| {
         let at_once = if channel == Channel::Mail { senders.mail_connections() } else { AT_ONCE };
         let (senders, driver) = (senders.clone(), driver.clone());
@@ -153,7 +156,7 @@ pub fn workers(senders: &Senders, driver: &Driver) -> Vec<Worker> {
             async move { run(&senders, &driver, &job, &handle).await }
         };
         // A notification ends by its own time, not after some attempts.
-        let backoff = Backoff { first_seconds: 5, max_seconds: 600 };
+        let backoff = JobBackoff { first_seconds: 5, max_seconds: 600 };
         let settings = QueueSettings { attempts_max: None, backoff, ..QueueSettings::default() };
         let mut worker = Worker::new(channel.queue(), run);
         (worker.settings, worker.at_once, worker.timeout) = (settings, at_once, TIMEOUT);
@@ -164,7 +167,7 @@ pub fn workers(senders: &Senders, driver: &Driver) -> Vec<Worker> {
 
 async fn run(
     senders: &Senders,
-    driver: &Driver,
+    driver: &OperationDriver,
     job: &Job,
     handle: &JobHandle,
 ) -> Result<(), Failure> {
@@ -219,7 +222,11 @@ fn open(job: &Job, client: &Client) -> Result<Delivery, Failure> {
 }
 
 /// Reports what became of a delivery: a target that is gone is removed, and after a failure another channel follows.
-async fn report(delivery: &Delivery, outcome: Outcome, client: &Client) -> Result<(), Failure> {
+async fn report(
+    delivery: &Delivery,
+    outcome: DeliveryOutcome,
+    client: &Client,
+) -> Result<(), Failure> {
     let note = NoteDelivery { delivery: delivery.delivery, outcome };
     Ok(client.context().call(&DispatcherId(delivery.user), &note).await?)
 }
@@ -228,28 +235,28 @@ async fn note(handle: &JobHandle, step: &DeliveryProgress) -> Result<(), Failure
     handle.checkpoint(serde_json::to_string(step)?).await
 }
 
-fn failed(reason: impl Into<String>) -> Outcome {
-    Outcome::Failed { reason: reason.into() }
+fn failed(reason: impl Into<String>) -> DeliveryOutcome {
+    DeliveryOutcome::Failed { reason: reason.into() }
 }
 
 /// The result to report for an attempt, or the reason to retry.
 fn consequence(
-    sent: Result<Sent, NotSent>,
+    sent: Result<SendReceipt, SendFailure>,
     delivery: &Delivery,
     client: &Client,
-) -> Result<Outcome, Failure> {
+) -> Result<DeliveryOutcome, Failure> {
     let error = match sent {
-        Ok(Sent) => return Ok(Outcome::Sent),
+        Ok(SendReceipt) => return Ok(DeliveryOutcome::Sent),
         Err(error) => error,
     };
     let after = match &error {
-        NotSent::Gone(_) => return Ok(Outcome::TargetGone),
-        NotSent::Refused(_) | NotSent::Unknown(_) => {
+        SendFailure::Gone(_) => return Ok(DeliveryOutcome::TargetGone),
+        SendFailure::Refused(_) | SendFailure::Unknown(_) => {
             return Ok(failed(error.to_string()));
         }
-        NotSent::Later { after, .. } => *after,
-        NotSent::Held(left) => Some(*left),
-        NotSent::Misconfigured(_) => Some(crate::backoff::PAUSE),
+        SendFailure::Later { after, .. } => *after,
+        SendFailure::Held(left) => Some(*left),
+        SendFailure::Misconfigured(_) => Some(crate::backoff::PAUSE),
     };
     // Another channel may be quicker than the next attempt.
     if delivery.is_expired(client.now() + after.unwrap_or_default()) {
@@ -262,11 +269,11 @@ async fn send(
     senders: &Senders,
     delivery: &Delivery,
     key: &str,
-    driver: &Driver,
-) -> Result<Sent, NotSent> {
+    driver: &OperationDriver,
+) -> Result<SendReceipt, SendFailure> {
     let client = &driver.client;
     if delivery.is_expired(client.now()) {
-        return Err(NotSent::Refused("it is too late".to_owned()));
+        return Err(SendFailure::Refused("it is too late".to_owned()));
     }
     let is_person = delivery.address.of_person().is_some();
     // Apps open paths; people need a URL.
@@ -275,28 +282,31 @@ async fn send(
     let templates =
         client.context().ask_recent_as_caller(TemplateBookId::ONLY, delivery.templates()).await;
     let templates =
-        templates.map_err(NotSent::later)?.into_iter().flat_map(|it| it.items).collect();
+        templates.map_err(SendFailure::later)?.into_iter().flat_map(|it| it.items).collect();
     let known = MessageContext { people, templates, origin: origin.to_owned() };
-    let message = Message::of(&delivery, compose(&delivery, &known));
+    let message = UserMessage::of(&delivery, compose(&delivery, &known));
     let sent = senders.send(&delivery.address, &message, key).await;
     if delivery.address.channel() == Channel::Mail { sent.map_err(for_users) } else { sent }
 }
 
 /// Leaves out the words of a relay, which name hosts and accounts of the operator: users see why a delivery has failed.
-fn for_users(mut error: NotSent) -> NotSent {
+fn for_users(mut error: SendFailure) -> SendFailure {
     match &mut error {
-        NotSent::Gone(why)
-        | NotSent::Later { why, .. }
-        | NotSent::Refused(why)
-        | NotSent::Misconfigured(why)
-        | NotSent::Unknown(why) => "the mail relay has not confirmed it".clone_into(why),
-        NotSent::Held(_) => {}
+        SendFailure::Gone(why)
+        | SendFailure::Later { why, .. }
+        | SendFailure::Refused(why)
+        | SendFailure::Misconfigured(why)
+        | SendFailure::Unknown(why) => "the mail relay has not confirmed it".clone_into(why),
+        SendFailure::Held(_) => {}
     }
     error
 }
 
 /// Reads the notifications of a delivery as its user may read them now: the job may have waited for hours.
-async fn current(delivery: &Delivery, driver: &Driver) -> Result<(Delivery, People), NotSent> {
+async fn current(
+    delivery: &Delivery,
+    driver: &OperationDriver,
+) -> Result<(Delivery, VisibleUsers), SendFailure> {
     let scope = RequestScope {
         caller: Caller::Account(delivery.user.0),
         key: None,
@@ -305,8 +315,8 @@ async fn current(delivery: &Delivery, driver: &Driver) -> Result<(Delivery, Peop
         is_counted: false,
     };
     let read = driver.run(&scope, async |cx| sendable(delivery, &cx).await).await;
-    match read.map_err(|problem| NotSent::later(problem.detail))? {
-        Sendable::Current(delivery, people) => Ok((*delivery, people)),
-        Sendable::Obsolete => Err(NotSent::Refused("it was read or withdrawn".to_owned())),
+    match read.map_err(|problem| SendFailure::later(problem.detail))? {
+        SendDecision::Current(delivery, people) => Ok((*delivery, people)),
+        SendDecision::Obsolete => Err(SendFailure::Refused("it was read or withdrawn".to_owned())),
     }
 }

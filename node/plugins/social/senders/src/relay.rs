@@ -19,9 +19,9 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::dependencies::SenderDependencies;
 use crate::login::SmtpLogin;
-use crate::message::{NotSent, Sent};
-use crate::settings::{Settings, refuse};
-use crate::smtp::{Security, SmtpEndpoint, SmtpError, trusting};
+use crate::message::{SendFailure, SendReceipt};
+use crate::settings::{SenderSettings, refuse};
+use crate::smtp::{SmtpEndpoint, SmtpError, SmtpTlsMode, trusting};
 
 /// The range of `mail_connections_max`. Relays refuse clients that open many.
 const CONNECTIONS: RangeInclusive<u32> = 1..=100;
@@ -47,7 +47,7 @@ pub(crate) struct SmtpRelay {
 impl SmtpRelay {
     /// The relay that the settings name, for mails from the address `sender`.
     pub(crate) fn open(
-        settings: &Settings,
+        settings: &SenderSettings,
         sender: &str,
         ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
@@ -58,14 +58,14 @@ impl SmtpRelay {
         };
         let url: Uri = settings.mail_relay.parse().map_err(|_malformed| expected())?;
         let (security, port) = match url.scheme_str() {
-            Some("smtps") => (Security::Implicit, 465),
-            Some("smtp") => (Security::Opportunistic, 587),
-            Some("smtp+insecure") => (Security::Off, 25),
+            Some("smtps") => (SmtpTlsMode::Implicit, 465),
+            Some("smtp") => (SmtpTlsMode::Opportunistic, 587),
+            Some("smtp+insecure") => (SmtpTlsMode::Off, 25),
             _ => return Err(expected()),
         };
         let authority = url.authority().filter(|it| !it.as_str().contains('@'));
         let authority = authority.ok_or_else(expected)?;
-        if security == Security::Off && !settings.mail_user.is_empty() {
+        if security == SmtpTlsMode::Off && !settings.mail_user.is_empty() {
             return Err(refuse("mail_user", "a login needs TLS, which smtp+insecure turns off"));
         }
         if !CONNECTIONS.contains(&settings.mail_connections_max) {
@@ -95,13 +95,17 @@ impl SmtpRelay {
     }
 
     /// Submits a mail to the relay. Not cancel-safe: a mail that is dropped half-way may have been sent.
-    pub(crate) async fn deliver(&self, to: &str, content: &[u8]) -> Result<Sent, NotSent> {
+    pub(crate) async fn deliver(
+        &self,
+        to: &str,
+        content: &[u8],
+    ) -> Result<SendReceipt, SendFailure> {
         let _permit = self.permits.acquire().await.expect("it is never closed");
         let mut connection = self.connection().await?;
         if !to.is_ascii() && !connection.server_info().supports_feature(Extension::SmtpUtfEight) {
             self.keep(connection);
             let why = "the relay does not take addresses with such letters";
-            return Err(NotSent::Refused(why.to_owned()));
+            return Err(SendFailure::Refused(why.to_owned()));
         }
         let option = if to.is_ascii() { "" } else { " SMTPUTF8" };
         let steps = [
@@ -114,12 +118,12 @@ impl SmtpRelay {
                 return Err(self.fail(connection, &error, stage).await);
             }
         }
-        let unknown = |why: &dyn fmt::Display| NotSent::Unknown(format!("no reply: {why}"));
+        let unknown = |why: &dyn fmt::Display| SendFailure::Unknown(format!("no reply: {why}"));
         let taken = timeout(CONTENT_STEPS * self.deadline, connection.message(content)).await;
         match taken.map_err(|elapsed| unknown(&elapsed))?.map_err(SmtpError::from) {
             Ok(_) => {
                 self.keep(connection);
-                Ok(Sent)
+                Ok(SendReceipt)
             }
             Err(error @ SmtpError::Refused { .. }) => {
                 Err(self.fail(connection, &error, SmtpStage::Content).await)
@@ -129,7 +133,7 @@ impl SmtpRelay {
     }
 
     /// A connection that is ready for a mail.
-    async fn connection(&self) -> Result<Connection, NotSent> {
+    async fn connection(&self) -> Result<Connection, SendFailure> {
         while let Some((mut connection, _)) = self.idle.with(Vec::pop) {
             // The relay may have ended it meanwhile.
             if self.step(connection.command(Noop)).await.is_ok() {
@@ -149,16 +153,20 @@ impl SmtpRelay {
         }
     }
 
-    async fn log_in(&self, login: &SmtpLogin, connection: &mut Connection) -> Result<(), NotSent> {
+    async fn log_in(
+        &self,
+        login: &SmtpLogin,
+        connection: &mut Connection,
+    ) -> Result<(), SendFailure> {
         if !connection.is_encrypted() {
             let why = "the relay has no TLS; passwords and tokens are not sent without";
-            return Err(NotSent::Misconfigured(why.to_owned()));
+            return Err(SendFailure::Misconfigured(why.to_owned()));
         }
         let secret = login.secret().await?;
         let credentials = login.credentials(&secret);
         let done = self.step(connection.auth(login.mechanisms(), &credentials)).await.map(drop);
         let done = done.map_err(|error| consequence(&error, SmtpStage::Connection, &self.sender));
-        if matches!(done, Err(NotSent::Misconfigured(_))) {
+        if matches!(done, Err(SendFailure::Misconfigured(_))) {
             login.forget(&secret).await;
         }
         done
@@ -176,12 +184,12 @@ impl SmtpRelay {
         mut connection: Connection,
         error: &SmtpError,
         stage: SmtpStage,
-    ) -> NotSent {
+    ) -> SendFailure {
         let outcome = consequence(error, stage, &self.sender);
         if !matches!(error, SmtpError::Refused { .. }) {
             return outcome;
         }
-        let is_paused = matches!(outcome, NotSent::Misconfigured(_));
+        let is_paused = matches!(outcome, SendFailure::Misconfigured(_));
         if !is_paused && self.step(connection.command(Rset)).await.is_ok() {
             self.keep(connection);
         } else {
@@ -254,11 +262,11 @@ pub(crate) enum SmtpStage {
 }
 
 /// Classifies an error for a mail from `sender`.
-pub(crate) fn consequence(error: &SmtpError, stage: SmtpStage, sender: &str) -> NotSent {
+pub(crate) fn consequence(error: &SmtpError, stage: SmtpStage, sender: &str) -> SendFailure {
     let why = error.to_string();
     let (code, text) = match error {
-        SmtpError::Broken(_) => return NotSent::later(why),
-        SmtpError::Unable(_) => return NotSent::Misconfigured(why),
+        SmtpError::Broken(_) => return SendFailure::later(why),
+        SmtpError::Unable(_) => return SendFailure::Misconfigured(why),
         SmtpError::Refused { code, text } => (*code, text.to_lowercase()),
     };
     // It is the first word (RFC 2034, 4). Further on the same digits may be part of an IP address.
@@ -269,12 +277,14 @@ pub(crate) fn consequence(error: &SmtpError, stage: SmtpStage, sender: &str) -> 
         || (text.contains("is not verified") && text.contains(&sender.to_lowercase()));
     match (code, stage) {
         // 503: the relay has lost track of the command sequence.
-        (..=499 | 503, _) => NotSent::later(why),
+        (..=499 | 503, _) => SendFailure::later(why),
         // 530: it wants a login or TLS.
-        (530, _) | (_, SmtpStage::Connection | SmtpStage::Sender) => NotSent::Misconfigured(why),
-        _ if concerns_all => NotSent::Misconfigured(why),
-        (_, SmtpStage::Recipient) if NO_MAILBOX.contains(&enhanced) => NotSent::Gone(why),
-        (_, SmtpStage::Recipient | SmtpStage::Content) => NotSent::Refused(why),
+        (530, _) | (_, SmtpStage::Connection | SmtpStage::Sender) => {
+            SendFailure::Misconfigured(why)
+        }
+        _ if concerns_all => SendFailure::Misconfigured(why),
+        (_, SmtpStage::Recipient) if NO_MAILBOX.contains(&enhanced) => SendFailure::Gone(why),
+        (_, SmtpStage::Recipient | SmtpStage::Content) => SendFailure::Refused(why),
     }
 }
 

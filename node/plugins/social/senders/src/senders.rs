@@ -9,8 +9,8 @@ use crate::apns::Apns;
 use crate::dependencies::SenderDependencies;
 use crate::fcm::Fcm;
 use crate::mail::MailSender;
-use crate::message::{Message, NotSent, Sent};
-use crate::settings::{Settings, read_public_url, read_roots};
+use crate::message::{SendFailure, SendReceipt, UserMessage};
+use crate::settings::{SenderSettings, read_public_url, read_roots};
 use crate::sms::Sms;
 use crate::web_push::WebPush;
 use config::SettingError;
@@ -38,7 +38,7 @@ impl Senders {
     /// Opens the channels. The key of Web Push is derived from a secret that all nodes of the cluster share. A channel
     /// without settings is off; one with unusable settings is an error.
     pub fn open(
-        settings: &Settings,
+        settings: &SenderSettings,
         secret: &[u8],
         ports: &SenderDependencies,
     ) -> Result<Self, SettingError> {
@@ -94,14 +94,19 @@ impl Senders {
     }
 
     /// Sends a message. `key` is the same in all attempts, so that providers can drop duplicates.
-    pub async fn send(&self, to: &Address, message: &Message, key: &str) -> Result<Sent, NotSent> {
+    pub async fn send(
+        &self,
+        to: &Address,
+        message: &UserMessage,
+        key: &str,
+    ) -> Result<SendReceipt, SendFailure> {
         let sent = self.attempt(to, message, key).await;
         let channel = name(to.channel());
-        let result = sent.as_ref().map_or_else(NotSent::name, |Sent| "sent");
+        let result = sent.as_ref().map_or_else(SendFailure::name, |SendReceipt| "sent");
         self.0.attempts.with_label_values(&[channel, result]).inc();
         match &sent {
-            Ok(Sent) | Err(NotSent::Held(_)) => {}
-            Err(why @ NotSent::Gone(_)) => {
+            Ok(SendReceipt) | Err(SendFailure::Held(_)) => {}
+            Err(why @ SendFailure::Gone(_)) => {
                 tracing::info!(channel, result, job = key, %why, "notification not sent");
             }
             Err(why) => tracing::warn!(channel, result, job = key, %why, "notification not sent"),
@@ -109,7 +114,12 @@ impl Senders {
         sent
     }
 
-    async fn attempt(&self, to: &Address, message: &Message, key: &str) -> Result<Sent, NotSent> {
+    async fn attempt(
+        &self,
+        to: &Address,
+        message: &UserMessage,
+        key: &str,
+    ) -> Result<SendReceipt, SendFailure> {
         let ConfiguredChannels { web_push, apns, fcm, mail, sms, .. } = &*self.0;
         match to {
             Address::WebPush { endpoint, p256dh, auth } => {
@@ -150,7 +160,7 @@ fn name(channel: Channel) -> &'static str {
     }
 }
 
-fn on<'a, T>(channel: Option<&'a T>, name: &str) -> Result<&'a T, NotSent> {
-    let off = || NotSent::Refused(format!("the channel {name} has no settings"));
+fn on<'a, T>(channel: Option<&'a T>, name: &str) -> Result<&'a T, SendFailure> {
+    let off = || SendFailure::Refused(format!("the channel {name} has no settings"));
     channel.ok_or_else(off)
 }

@@ -19,7 +19,7 @@ const FILE_BYTES_MAX: usize = 1 << 20;
 /// The settings of the channels. Secrets are in files, never here. An empty value is unset.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Settings {
+pub struct SenderSettings {
     /// Public URL of the site, for links: `https://example.com`.
     pub public_url: String,
     /// Networks with private or otherwise special addresses that Web Push endpoints may be in, with commas between.
@@ -64,7 +64,7 @@ pub struct Settings {
     pub sms_secret_file: String,
 }
 
-impl Default for Settings {
+impl Default for SenderSettings {
     fn default() -> Self {
         let none = String::new;
         Self {

@@ -28,7 +28,7 @@ use outbound::NodeTaskExecutor;
 
 /// A service that listens. It ends with its node.
 #[derive(Clone, Debug)]
-pub struct Sink {
+pub struct MockProvider {
     pub address: SocketAddr,
     /// The certificate as PEM. Clients have to trust it.
     pub certificate: String,
@@ -36,7 +36,7 @@ pub struct Sink {
 
 /// A request that has arrived.
 #[derive(Clone, Debug)]
-pub struct Received {
+pub struct MockProviderRequest {
     pub version: Version,
     pub path: String,
     pub headers: HeaderMap,
@@ -44,40 +44,40 @@ pub struct Received {
 }
 
 #[derive(Clone, Debug)]
-pub struct Reply {
+pub struct MockProviderReply {
     pub status: u16,
     pub headers: Vec<(&'static str, &'static str)>,
     pub body: String,
 }
 
-type Answer = dyn Fn(Received) -> Option<Reply> + Send + Sync;
+type MockProviderHandler = dyn Fn(MockProviderRequest) -> Option<MockProviderReply> + Send + Sync;
 
-impl Reply {
+impl MockProviderReply {
     /// A status alone.
     pub fn status(status: u16) -> Self {
         Self { status, headers: Vec::new(), body: String::new() }
     }
 }
 
-impl Received {
+impl MockProviderRequest {
     /// A header; empty if there is none.
     pub fn header(&self, name: &str) -> &str {
         self.headers.get(name).and_then(|it| it.to_str().ok()).unwrap_or_default()
     }
 }
 
-impl Sink {
+impl MockProvider {
     /// Listens, and answers requests. One without a reply is never answered.
     pub async fn start(
         context: &NodeContext,
-        answer: impl Fn(Received) -> Option<Reply> + Send + Sync + 'static,
+        answer: impl Fn(MockProviderRequest) -> Option<MockProviderReply> + Send + Sync + 'static,
     ) -> io::Result<Self> {
         let names = vec![Ipv4Addr::LOCALHOST.to_string()];
         let made = generate_simple_self_signed(names).map_err(io::Error::other)?;
         let acceptor = acceptor(&made)?;
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let address = listener.local_addr()?;
-        let (tasks, answer): (_, Arc<Answer>) = (context.clone(), Arc::new(answer));
+        let (tasks, answer): (_, Arc<MockProviderHandler>) = (context.clone(), Arc::new(answer));
         context.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let serving = serve(tasks.clone(), acceptor.clone(), stream, Arc::clone(&answer));
@@ -112,7 +112,7 @@ async fn serve(
     context: NodeContext,
     acceptor: TlsAcceptor,
     stream: TcpStream,
-    answer: Arc<Answer>,
+    answer: Arc<MockProviderHandler>,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     stream.set_nodelay(true)?;
     let stream = acceptor.accept(stream).await?;
@@ -131,13 +131,13 @@ async fn serve(
 
 async fn respond(
     request: Request<Incoming>,
-    answer: Arc<Answer>,
+    answer: Arc<MockProviderHandler>,
 ) -> Result<Response<Full<Bytes>>, hyper::Error> {
     let (head, body) = request.into_parts();
     let path = head.uri.path().to_owned();
     let body = body.collect().await?.to_bytes();
     let (version, headers) = (head.version, head.headers);
-    let Some(reply) = answer(Received { version, path, headers, body }) else {
+    let Some(reply) = answer(MockProviderRequest { version, path, headers, body }) else {
         return std::future::pending().await;
     };
     let mut response = Response::new(Full::new(Bytes::from(reply.body)));

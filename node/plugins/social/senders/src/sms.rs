@@ -16,8 +16,8 @@ use serde_json::json;
 use crate::backoff::ProviderBackoffs;
 use crate::dependencies::SenderDependencies;
 use crate::http::{ProviderClient, ProviderResponse};
-use crate::message::{Message, NotSent, Sent, short_name};
-use crate::settings::{Settings, needed, read_line, refuse};
+use crate::message::{SendFailure, SendReceipt, UserMessage, short_name};
+use crate::settings::{SenderSettings, needed, read_line, refuse};
 use config::SettingError;
 
 const NAME: &str = "sms";
@@ -43,7 +43,7 @@ pub(crate) struct Sms {
 impl Sms {
     /// Opens the channel if there is a webhook.
     pub(crate) fn open(
-        settings: &Settings,
+        settings: &SenderSettings,
         ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Option<Self>, SettingError> {
@@ -69,9 +69,9 @@ impl Sms {
     pub(crate) async fn send(
         &self,
         number: &str,
-        message: &Message,
+        message: &UserMessage,
         key: &str,
-    ) -> Result<Sent, NotSent> {
+    ) -> Result<SendReceipt, SendFailure> {
         self.holds.check(NAME)?;
         let now = (self.ports.clock)();
         let text = text(message);
@@ -90,11 +90,11 @@ impl Sms {
         self.judge(&answer)
     }
 
-    fn judge(&self, answer: &ProviderResponse) -> Result<Sent, NotSent> {
+    fn judge(&self, answer: &ProviderResponse) -> Result<SendReceipt, SendFailure> {
         match answer.status.as_u16() {
-            200..=299 => Ok(Sent),
-            400 | 413 => Err(NotSent::Refused(answer.to_string())),
-            422 => Err(NotSent::Gone(answer.to_string())),
+            200..=299 => Ok(SendReceipt),
+            400 | 413 => Err(SendFailure::Refused(answer.to_string())),
+            422 => Err(SendFailure::Gone(answer.to_string())),
             429 | 502 | 504 => {
                 self.holds.hold(NAME, answer.retry_after.unwrap_or(BUSY));
                 Err(answer.later(Some(BUSY)))
@@ -105,8 +105,8 @@ impl Sms {
     }
 }
 
-fn text(message: &Message) -> String {
-    let Message { title, body, link, .. } = message;
+fn text(message: &UserMessage) -> String {
+    let UserMessage { title, body, link, .. } = message;
     let text = if body.is_empty() { title.clone() } else { format!("{title}: {body}") };
     let is_long = text.chars().nth(TEXT_CHARS_MAX).is_some();
     let kept: String = text.chars().take(TEXT_CHARS_MAX - usize::from(is_long)).collect();

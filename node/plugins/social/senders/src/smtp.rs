@@ -17,7 +17,7 @@ use rustls::pki_types::CertificateDer;
 pub(crate) struct SmtpEndpoint {
     pub(crate) host: String,
     pub(crate) port: u16,
-    pub(crate) security: Security,
+    pub(crate) security: SmtpTlsMode,
     pub(crate) tls: TlsParameters,
     /// The name that this client greets with.
     pub(crate) hello: ClientId,
@@ -25,7 +25,7 @@ pub(crate) struct SmtpEndpoint {
 
 /// When TLS begins.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Security {
+pub(crate) enum SmtpTlsMode {
     /// Immediately after connecting.
     Implicit,
     /// With `STARTTLS`, if the relay offers it.
@@ -66,10 +66,10 @@ impl SmtpEndpoint {
     /// Connects, greets, and begins TLS.
     pub(crate) async fn connect(&self) -> Result<AsyncSmtpConnection, Error> {
         let (place, hello) = ((self.host.as_str(), self.port), &self.hello);
-        let tls = (self.security == Security::Implicit).then(|| self.tls.clone());
+        let tls = (self.security == SmtpTlsMode::Implicit).then(|| self.tls.clone());
         let mut connection =
             AsyncSmtpConnection::connect_tokio1(place, None, hello, tls, None).await?;
-        if self.security == Security::Opportunistic && connection.can_starttls() {
+        if self.security == SmtpTlsMode::Opportunistic && connection.can_starttls() {
             connection.starttls(self.tls.clone(), hello).await?;
         }
         Ok(connection)

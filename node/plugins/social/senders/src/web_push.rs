@@ -35,8 +35,8 @@ use tasks::Shared;
 use crate::backoff::ProviderBackoffs;
 use crate::dependencies::SenderDependencies;
 use crate::http::{ProviderClient, ProviderResponse};
-use crate::message::{Message, NotSent, Sent, fit};
-use crate::settings::{Settings, read_key, refuse};
+use crate::message::{SendFailure, SendReceipt, UserMessage, fit};
+use crate::settings::{SenderSettings, read_key, refuse};
 
 /// Longest time that push services keep a message: four weeks. Source: the documentation of FCM, which serves Chrome.
 const KEPT_MAX: Duration = Duration::from_hours(4 * 7 * 24);
@@ -61,7 +61,7 @@ pub(crate) struct WebPush {
 
 impl WebPush {
     pub(crate) fn open(
-        settings: &Settings,
+        settings: &SenderSettings,
         secret: &[u8],
         ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
@@ -83,16 +83,16 @@ impl WebPush {
         endpoint: &str,
         p256dh: &str,
         auth: &str,
-        message: &Message,
-    ) -> Result<Sent, NotSent> {
+        message: &UserMessage,
+    ) -> Result<SendReceipt, SendFailure> {
         let url = read_endpoint(&self.guard, endpoint)?;
         let origin = origin(&url);
         self.holds.check(&origin)?;
-        let broken = || NotSent::Gone("the keys of the subscription are broken".to_owned());
+        let broken = || SendFailure::Gone("the keys of the subscription are broken".to_owned());
         let keys = BrowserKeys::read(p256dh, auth).ok_or_else(broken)?;
         let text = fit(&message.body, TEXT_BYTES, |body| payload(message, body));
         if text.len() > TEXT_BYTES_MAX {
-            return Err(NotSent::Refused(format!("it has {} bytes", text.len())));
+            return Err(SendFailure::Refused(format!("it has {} bytes", text.len())));
         }
         let body = keys.encrypt(text.as_bytes()).map_err(|_malformed| broken())?;
         let request = self.request(url, message).header(AUTHORIZATION, {
@@ -104,7 +104,7 @@ impl WebPush {
         self.judge(&origin, &answer)
     }
 
-    fn request(&self, url: Uri, message: &Message) -> hyper::http::request::Builder {
+    fn request(&self, url: Uri, message: &UserMessage) -> hyper::http::request::Builder {
         let left = message.expires_at.since((self.ports.clock)()).min(KEPT_MAX);
         let urgency = match message.urgency {
             Urgency::Normal => "normal",
@@ -119,24 +119,24 @@ impl WebPush {
     }
 
     /// Users choose push services: what one answers must not stop the others.
-    fn judge(&self, origin: &str, answer: &ProviderResponse) -> Result<Sent, NotSent> {
+    fn judge(&self, origin: &str, answer: &ProviderResponse) -> Result<SendReceipt, SendFailure> {
         match answer.status.as_u16() {
-            200..=299 => Ok(Sent),
-            404 | 410 => Err(NotSent::Gone(answer.to_string())),
+            200..=299 => Ok(SendReceipt),
+            404 | 410 => Err(SendFailure::Gone(answer.to_string())),
             // Microsoft's says 406 when there were too many.
             406 | 429 => {
                 self.holds.hold(origin, answer.retry_after.unwrap_or(BUSY));
                 Err(answer.later(Some(BUSY)))
             }
             500..=599 => Err(answer.later(None)),
-            _ => Err(NotSent::Refused(answer.to_string())),
+            _ => Err(SendFailure::Refused(answer.to_string())),
         }
     }
 }
 
 /// The payload for the service worker of the web app.
-fn payload(message: &Message, body: &str) -> String {
-    let Message { title, link, notification, collapse, .. } = message;
+fn payload(message: &UserMessage, body: &str) -> String {
+    let UserMessage { title, link, notification, collapse, .. } = message;
     let (id, tag) = (notification, collapse);
     json!({ "title": title, "body": body, "link": link, "notification": id, "tag": tag })
         .to_string()
@@ -234,8 +234,8 @@ impl KeyType for NonceLength {
 // Endpoints of Web Push: URLs that users choose.
 
 /// Reads an endpoint. A name in it is checked when it is resolved, before each connection.
-fn read_endpoint(guard: &Guard, text: &str) -> Result<Uri, NotSent> {
-    let refused = |why: &str| NotSent::Refused(format!("the endpoint {why}"));
+fn read_endpoint(guard: &Guard, text: &str) -> Result<Uri, SendFailure> {
+    let refused = |why: &str| SendFailure::Refused(format!("the endpoint {why}"));
     let url: Uri = text.parse().map_err(|_malformed| refused("is no URL"))?;
     if url.scheme() != Some(&Scheme::HTTPS) {
         return Err(refused("does not begin with https://"));
@@ -274,7 +274,7 @@ pub(crate) struct Vapid {
 
 impl Vapid {
     /// Takes the key that the settings name, or else the one that follows from a secret of the cluster.
-    pub(crate) fn new(settings: &Settings, secret: &[u8]) -> Result<Self, SettingError> {
+    pub(crate) fn new(settings: &SenderSettings, secret: &[u8]) -> Result<Self, SettingError> {
         const FILE: &str = "web_push_key_file";
         let key = if settings.web_push_key_file.is_empty() {
             derived(secret)
@@ -389,7 +389,10 @@ mod tests {
     }
 
     fn vapid(secret: &[u8]) -> Vapid {
-        let settings = Settings { public_url: "https://example.com".into(), ..Settings::default() };
+        let settings = SenderSettings {
+            public_url: "https://example.com".into(),
+            ..SenderSettings::default()
+        };
         Vapid::new(&settings, secret).unwrap()
     }
 

@@ -2,7 +2,7 @@
 
 /// A file of the app.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct File {
+pub(crate) struct BundledFile {
     /// Without a leading slash.
     pub(crate) path: &'static str,
     /// The uncompressed content.
@@ -13,23 +13,27 @@ pub(crate) struct File {
     pub(crate) brotli: Option<&'static [u8]>,
 }
 
-static FILES: &[File] = include!(concat!(env!("OUT_DIR"), "/files.rs"));
+static FILES: &[BundledFile] = include!(concat!(env!("OUT_DIR"), "/files.rs"));
 
 /// The page that a program without the app shows.
-const MISSING: File =
-    File { path: "index.html", bytes: include_bytes!("missing.html"), gzip: None, brotli: None };
+const MISSING: BundledFile = BundledFile {
+    path: "index.html",
+    bytes: include_bytes!("missing.html"),
+    gzip: None,
+    brotli: None,
+};
 
 /// The file at a path, if the app has one there.
-pub(crate) fn file(path: &str) -> Option<&'static File> {
+pub(crate) fn file(path: &str) -> Option<&'static BundledFile> {
     FILES.iter().find(|it| it.path == path)
 }
 
 /// The page of the app: it shows what belongs to the address that the browser has.
-pub(crate) fn index() -> &'static File {
+pub(crate) fn index() -> &'static BundledFile {
     file("index.html").unwrap_or(&MISSING)
 }
 
-impl File {
+impl BundledFile {
     /// The type of its bytes, by the end of its name.
     pub(crate) fn media_type(&self) -> &'static str {
         match self.path.rsplit('.').next() {

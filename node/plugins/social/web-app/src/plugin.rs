@@ -20,14 +20,14 @@ use gateway::Plugin;
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::admission::Credentials;
 use gateway::outline::Outline;
-use gateway::page::Page;
+use gateway::page::PageSpec;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::site::Site;
 use serde_json::{Value, json};
 use social::posts::api::{Attachment, PostId, PostRef, PostView, read_post};
 use tokio::time::timeout;
 
-use crate::bundle::File;
+use crate::bundle::BundledFile;
 
 /// Adds the web app of the social platform, with the console.
 pub fn plugin() -> Plugin {
@@ -65,7 +65,10 @@ impl Part for WebApp {
         ];
         for (name, path, summary) in of_app {
             let (content_type, schema) = ("text/plain; charset=utf-8", json!({ "type": "string" }));
-            node.page(&Page { content_type, schema, ..Page::json(name, path, summary) }, index);
+            node.page(
+                &PageSpec { content_type, schema, ..PageSpec::json(name, path, summary) },
+                index,
+            );
         }
         add(node);
         node.fallback = find;
@@ -134,13 +137,13 @@ fn page_with(site: &Site, tags: &str) -> Response {
 }
 
 /// The web app manifest, with the name under which the site is installed.
-fn manifest(file: &'static File, site: &Site) -> Response {
+fn manifest(file: &'static BundledFile, site: &Site) -> Response {
     let mut manifest: Value = serde_json::from_slice(file.bytes).expect("the manifest is JSON");
     manifest["name"] = site.name.as_str().into();
     respond(file, &HeaderMap::new()).map(|_| Body::from(manifest.to_string()))
 }
 
-fn respond(file: &'static File, headers: &HeaderMap) -> Response {
+fn respond(file: &'static BundledFile, headers: &HeaderMap) -> Response {
     let accepts = headers.get(header::ACCEPT_ENCODING).and_then(|it| it.to_str().ok());
     let takes = |name: &str| accepts.is_some_and(|it| it.split(',').any(|it| it.trim() == name));
     let packed = [("br", file.brotli), ("gzip", file.gzip)];

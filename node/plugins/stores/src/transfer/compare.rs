@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use rdb::Value;
-use rdb::file::{Item, Key};
+use rdb::RdbValue;
+use rdb::file::{RdbItem, RdbKey};
 use redis::cmd;
 use serde_json::json;
 
-use crate::transfer::Error;
+use crate::transfer::TransferError;
 use crate::transfer::report::{PassReport, TransferOutput, library_name};
 use crate::transfer::server::{RemoteServer, ServerKind, milliseconds};
 use crate::transfer::source::{KeyBatch, KeySource, admit, check};
@@ -18,14 +18,18 @@ const OLD_TOLERANCE_MS: u64 = 1_000;
 
 /// Reports each key and function library of a source that is missing or different in a store, and fails if there is
 /// one. It writes nothing.
-pub fn compare(source: &str, store: &str, to: &mut dyn TransferOutput) -> Result<(), Error> {
+pub fn compare(
+    source: &str,
+    store: &str,
+    to: &mut dyn TransferOutput,
+) -> Result<(), TransferError> {
     let (mut source, mut store) = (KeySource::open(source)?, RemoteServer::store(store)?);
     check(&mut source, &store.databases()?, to)?;
-    Comparison::run(&mut source, store, to)?.verdict(false)
+    KeyComparison::run(&mut source, store, to)?.verdict(false)
 }
 
 #[derive(Default)]
-pub(crate) struct Comparison {
+pub(crate) struct KeyComparison {
     tolerance_ms: u64,
     equal_keys: u64,
     equal_libraries: u64,
@@ -36,12 +40,12 @@ pub(crate) struct Comparison {
     found: u64,
 }
 
-impl Comparison {
+impl KeyComparison {
     pub(crate) fn run(
         source: &mut KeySource,
         mut store: RemoteServer,
         to: &mut dyn TransferOutput,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self, TransferError> {
         let (mut report, mut batch) = (PassReport::new(to, "comparing"), KeyBatch::default());
         let (databases, libraries) = (store.databases()?, store.libraries()?);
         let is_old = matches!(source, KeySource::Server(it) if it.kind == ServerKind::OldRedis);
@@ -49,14 +53,14 @@ impl Comparison {
             Self { tolerance_ms: if is_old { OLD_TOLERANCE_MS } else { 0 }, ..Self::default() };
         source.visit(&mut report, |report, item| {
             match admit(item, &databases) {
-                Item::Key(key, value) => it.keys(batch.push(key, value), &mut store, report)?,
-                Item::Library(source) if libraries.contains(&source) => it.equal_libraries += 1,
-                Item::Library(source) => {
+                RdbItem::Key(key, value) => it.keys(batch.push(key, value), &mut store, report)?,
+                RdbItem::Library(source) if libraries.contains(&source) => it.equal_libraries += 1,
+                RdbItem::Library(source) => {
                     it.differences += 1;
                     report.finding("missing", &library_name(&source))?;
                 }
-                Item::Unsupported(..) => it.unsupported += 1,
-                Item::ModuleData(_) => {}
+                RdbItem::Unsupported(..) => it.unsupported += 1,
+                RdbItem::ModuleData(_) => {}
             }
             Ok(())
         })?;
@@ -79,24 +83,24 @@ impl Comparison {
         Ok(it)
     }
 
-    pub(crate) fn verdict(&self, skips_unsupported: bool) -> Result<(), Error> {
+    pub(crate) fn verdict(&self, skips_unsupported: bool) -> Result<(), TransferError> {
         match self.differences + if skips_unsupported { 0 } else { self.unsupported } {
             0 => Ok(()),
-            count => Err(Error::Differences(count)),
+            count => Err(TransferError::Differences(count)),
         }
     }
 
     fn keys(
         &mut self,
-        keys: Vec<(Key, Value)>,
+        keys: Vec<(RdbKey, RdbValue)>,
         store: &mut RemoteServer,
         report: &mut PassReport<'_>,
-    ) -> Result<(), Error> {
+    ) -> Result<(), TransferError> {
         let Some(database) = keys.first().map(|it| it.0.database) else { return Ok(()) };
         let names: Vec<_> = keys.iter().map(|it| it.0.name.clone()).collect();
         let mut stored = BTreeMap::new();
         store.read(database, &names, &mut |item| {
-            if let Item::Key(key, _) | Item::Unsupported(key, _) = &item {
+            if let RdbItem::Key(key, _) | RdbItem::Unsupported(key, _) = &item {
                 stored.insert(key.name.clone(), item);
             }
             Ok(())
@@ -124,12 +128,12 @@ impl Comparison {
 
     fn difference(
         &self,
-        wanted: (&Key, &Value),
-        stored: Option<&mut Item>,
+        wanted: (&RdbKey, &RdbValue),
+        stored: Option<&mut RdbItem>,
         now: u64,
     ) -> Option<&'static str> {
         let Some(stored) = stored else { return Some("missing") };
-        let Item::Key(key, value) = stored else { return Some("changing") };
+        let RdbItem::Key(key, value) = stored else { return Some("changing") };
         normalize(value, now);
         if value != wanted.1 {
             return Some("different value");
@@ -144,14 +148,14 @@ fn report_leftovers(
     store: &mut RemoteServer,
     database: u64,
     report: &mut PassReport<'_>,
-) -> Result<(), Error> {
+) -> Result<(), TransferError> {
     store.scan_keys(database, STAGING_PREFIX, |_, names| {
-        let mut keys = names.into_iter().map(|name| Key { database, name, expires_at: None });
+        let mut keys = names.into_iter().map(|name| RdbKey { database, name, expires_at: None });
         keys.try_for_each(|it| report.key("unfinished", &it, None))
     })
 }
 
-fn normalize(value: &mut Value, now: u64) {
+fn normalize(value: &mut RdbValue, now: u64) {
     value.expire_fields(now);
     value.sort();
 }

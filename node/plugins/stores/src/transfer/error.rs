@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 /// Why a transfer has failed.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub enum TransferError {
     /// A URL cannot be parsed.
     #[error("expected a URL like redis://NAME:SECRET@HOST:6379 or rediss://…: {0}")]
     Url(redis::RedisError),
@@ -26,7 +26,7 @@ pub enum Error {
     File(PathBuf, io::Error),
     /// A file cannot be decoded at an offset.
     #[error("{}, at byte {}: {}", .0.display(), .1, .2)]
-    Format(PathBuf, u64, rdb::Error),
+    Format(PathBuf, u64, rdb::RdbError),
     /// The store cannot hold this many keys of the source.
     #[error("the store cannot hold {0} of the keys; --skip-unsupported imports the others")]
     Unsupported(u64),

@@ -4,19 +4,19 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-use rdb::file::{Item, Writer};
-use rdb::{PADDED_LENGTHS, Value};
+use rdb::file::{RdbItem, RdbWriter};
+use rdb::{PADDED_LENGTHS, RdbValue};
 use serde_json::json;
 
-use crate::transfer::Error;
+use crate::transfer::TransferError;
 use crate::transfer::report::{PassReport, TransferOutput, key_name};
 use crate::transfer::server::RemoteServer;
 
 /// Writes all keys and function libraries of the store at a URL into a new file.
 ///
 /// On failure no file is left.
-pub fn export(store: &str, path: &Path, to: &mut dyn TransferOutput) -> Result<(), Error> {
-    let failed = |it| Error::File(path.to_owned(), it);
+pub fn export(store: &str, path: &Path, to: &mut dyn TransferOutput) -> Result<(), TransferError> {
+    let failed = |it| TransferError::File(path.to_owned(), it);
     if path.try_exists().map_err(failed)? {
         return Err(failed(io::Error::other("it exists already; remove it or name another file")));
     }
@@ -44,13 +44,13 @@ fn write(
     store: &mut RemoteServer,
     file: &File,
     report: &mut PassReport<'_>,
-    failed: impl Fn(io::Error) -> Error + Copy,
-) -> Result<(String, serde_json::Value), Error> {
-    let mut writer = file.set_len(0).and_then(|()| Writer::new(file)).map_err(failed)?;
+    failed: impl Fn(io::Error) -> TransferError + Copy,
+) -> Result<(String, serde_json::Value), TransferError> {
+    let mut writer = file.set_len(0).and_then(|()| RdbWriter::new(file)).map_err(failed)?;
     let (mut keys, mut libraries) = (0_u64, 0_u64);
     store.visit(&report.bar.clone(), &mut |item| match item {
-        Item::Key(key, value) => {
-            if matches!(value, Value::Stream(_))
+        RdbItem::Key(key, value) => {
+            if matches!(value, RdbValue::Stream(_))
                 && let Some(length) =
                     value.strings().map(Vec::len).find(|it| PADDED_LENGTHS.contains(it))
             {
@@ -60,9 +60,11 @@ fn write(
             }
             writer.key(&key, &value).map(|()| keys += 1).map_err(failed)
         }
-        Item::Library(source) => writer.library(&source).map(|()| libraries += 1).map_err(failed),
-        Item::Unsupported(key, reason) => Err(Error::Unreadable(key_name(&key), reason)),
-        Item::ModuleData(_) => unreachable!("only files have it"),
+        RdbItem::Library(source) => {
+            writer.library(&source).map(|()| libraries += 1).map_err(failed)
+        }
+        RdbItem::Unsupported(key, reason) => Err(TransferError::Unreadable(key_name(&key), reason)),
+        RdbItem::ModuleData(_) => unreachable!("only files have it"),
     })?;
     let readers = match writer.finish().map_err(failed)? {
         ..10 => "Redis 5 or later, and Valkey",

@@ -1,10 +1,10 @@
 //! Import in three passes over the source: check, copy, compare.
 
-use rdb::Value;
-use rdb::file::{Item, Key};
+use rdb::RdbValue;
+use rdb::file::{RdbItem, RdbKey};
 
-use crate::transfer::Error;
-use crate::transfer::compare::Comparison;
+use crate::transfer::TransferError;
+use crate::transfer::compare::KeyComparison;
 use crate::transfer::report::{PassReport, TransferOutput, library_name};
 use crate::transfer::server::RemoteServer;
 use crate::transfer::source::{KeyBatch, KeySource, admit, check};
@@ -27,18 +27,18 @@ pub fn import(
     store: &str,
     options: ImportOptions,
     to: &mut dyn TransferOutput,
-) -> Result<(), Error> {
+) -> Result<(), TransferError> {
     let checked = KeySource::open(source).and_then(|mut source| {
         let mut store = RemoteServer::store(store)?;
         match check(&mut source, &store.databases()?, to)? {
-            count @ 1.. if !options.skips_unsupported => Err(Error::Unsupported(count)),
+            count @ 1.. if !options.skips_unsupported => Err(TransferError::Unsupported(count)),
             _ => Ok((source, store)),
         }
     });
-    let (mut source, mut store) = checked.map_err(|it| Error::NotStarted(it.into()))?;
+    let (mut source, mut store) = checked.map_err(|it| TransferError::NotStarted(it.into()))?;
     copy(&mut source, KeyWriter { store: &mut store, replaces: options.replaces }, to)
-        .and_then(|()| Comparison::run(&mut source, store, to))
-        .map_err(|it| Error::Interrupted(it.into()))?
+        .and_then(|()| KeyComparison::run(&mut source, store, to))
+        .map_err(|it| TransferError::Interrupted(it.into()))?
         .verdict(options.skips_unsupported)
 }
 
@@ -46,24 +46,24 @@ fn copy(
     source: &mut KeySource,
     mut writer: KeyWriter<'_>,
     to: &mut dyn TransferOutput,
-) -> Result<(), Error> {
+) -> Result<(), TransferError> {
     let (mut report, mut batch) = (PassReport::new(to, "copying"), KeyBatch::default());
     let databases = writer.store.databases()?;
     source.visit(&mut report, |report, item| match admit(item, &databases) {
-        Item::Key(key, value) => copy_keys(batch.push(key, value), &mut writer, report),
-        Item::Library(source) => writer.library(&source)?.map_or(Ok(()), |error| {
+        RdbItem::Key(key, value) => copy_keys(batch.push(key, value), &mut writer, report),
+        RdbItem::Library(source) => writer.library(&source)?.map_or(Ok(()), |error| {
             report.finding("refused", &format!("{}: {error}", library_name(&source)))
         }),
-        Item::Unsupported(..) | Item::ModuleData(_) => Ok(()),
+        RdbItem::Unsupported(..) | RdbItem::ModuleData(_) => Ok(()),
     })?;
     copy_keys(batch.keys, &mut writer, &mut report)
 }
 
 fn copy_keys(
-    keys: Vec<(Key, Value)>,
+    keys: Vec<(RdbKey, RdbValue)>,
     writer: &mut KeyWriter<'_>,
     report: &mut PassReport<'_>,
-) -> Result<(), Error> {
+) -> Result<(), TransferError> {
     let refused = writer.keys(keys)?;
     refused.iter().try_for_each(|(key, error)| report.key("refused", key, Some(error)))
 }

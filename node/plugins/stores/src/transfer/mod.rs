@@ -12,7 +12,7 @@ mod source;
 mod write;
 
 pub use compare::compare;
-pub use error::Error;
+pub use error::TransferError;
 pub use export::export;
 pub use import::{ImportOptions, import};
 pub use report::{JsonLines, TransferOutput};

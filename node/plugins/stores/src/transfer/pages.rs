@@ -2,11 +2,11 @@
 
 use std::fmt;
 
-use rdb::{Delivery, Field, Group, Stream, Value};
+use rdb::{RdbConsumerGroup, RdbHashField, RdbPendingEntry, RdbStream, RdbValue};
 use redis::{FromRedisValue, ParsingError, Value as Reply, cmd};
 
-use crate::transfer::Error;
-use crate::transfer::server::{Fields, RemoteServer, milliseconds};
+use crate::transfer::TransferError;
+use crate::transfer::server::{RemoteServer, ReplyFields, milliseconds};
 
 /// Elements of a page, unless the store refuses a reply of that length.
 const PAGE_COUNT_MAX: usize = 1_024;
@@ -16,25 +16,29 @@ const PAGE_COUNT_MAX: usize = 1_024;
 pub(crate) struct StreamEntryId(pub(crate) u128);
 
 impl RemoteServer {
-    pub(crate) fn read_pages(&mut self, key: &[u8]) -> Result<Option<Value>, Error> {
+    pub(crate) fn read_pages(&mut self, key: &[u8]) -> Result<Option<RdbValue>, TransferError> {
         Ok(Some(match &*self.call::<String>(cmd("TYPE").arg(key))? {
             "none" => return Ok(None),
-            "list" => Value::List(self.list(key)?),
-            "set" => Value::Set(self.scan("SSCAN", key)?),
-            "zset" => Value::SortedSet(self.scan("ZSCAN", key)?),
-            "hash" => Value::Hash(self.hash(key)?),
-            "stream" => Value::Stream(self.stream(key)?),
-            _ => Value::String(self.call(cmd("GET").arg(key))?),
+            "list" => RdbValue::List(self.list(key)?),
+            "set" => RdbValue::Set(self.scan("SSCAN", key)?),
+            "zset" => RdbValue::SortedSet(self.scan("ZSCAN", key)?),
+            "hash" => RdbValue::Hash(self.hash(key)?),
+            "stream" => RdbValue::Stream(self.stream(key)?),
+            _ => RdbValue::String(self.call(cmd("GET").arg(key))?),
         }))
     }
 
-    fn list(&mut self, key: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
+    fn list(&mut self, key: &[u8]) -> Result<Vec<Vec<u8>>, TransferError> {
         ranges(|done, count| {
             self.call(cmd("LRANGE").arg((key, done.len(), done.len() + count - 1)))
         })
     }
 
-    fn scan<T: FromRedisValue>(&mut self, command: &str, key: &[u8]) -> Result<Vec<T>, Error> {
+    fn scan<T: FromRedisValue>(
+        &mut self,
+        command: &str,
+        key: &[u8],
+    ) -> Result<Vec<T>, TransferError> {
         let mut cursor = 0_u64;
         pages(|_, count| {
             let page;
@@ -43,8 +47,8 @@ impl RemoteServer {
         })
     }
 
-    fn hash(&mut self, key: &[u8]) -> Result<Vec<Field>, Error> {
-        let field = |(name, value)| Field { name, value, expires_at: None };
+    fn hash(&mut self, key: &[u8]) -> Result<Vec<RdbHashField>, TransferError> {
+        let field = |(name, value)| RdbHashField { name, value, expires_at: None };
         let mut fields: Vec<_> = self.scan("HSCAN", key)?.into_iter().map(field).collect();
         for page in fields.chunks_mut(PAGE_COUNT_MAX) {
             let names: Vec<_> = page.iter().map(|it| &it.name).collect();
@@ -57,15 +61,16 @@ impl RemoteServer {
         Ok(fields)
     }
 
-    fn stream(&mut self, key: &[u8]) -> Result<Stream, Error> {
+    fn stream(&mut self, key: &[u8]) -> Result<RdbStream, TransferError> {
         let entries = ranges(|done, count| {
             let page: Vec<(StreamEntryId, Vec<Vec<u8>>)> =
                 self.call(cmd("XRANGE").arg((key, after(done), "+", "COUNT", count)))?;
             Ok(page.into_iter().map(|(id, words)| (id.0, words)).collect())
         })?;
-        let about: Fields = self.call(cmd("XINFO").arg(("STREAM", key, "FULL", "COUNT", 1)))?;
-        let groups: Vec<Fields> = self.field(&about, "groups")?;
-        Ok(Stream {
+        let about: ReplyFields =
+            self.call(cmd("XINFO").arg(("STREAM", key, "FULL", "COUNT", 1)))?;
+        let groups: Vec<ReplyFields> = self.field(&about, "groups")?;
+        Ok(RdbStream {
             entries,
             last_id: self.field::<StreamEntryId>(&about, "last-generated-id")?.0,
             deleted_id: self.field::<StreamEntryId>(&about, "max-deleted-entry-id")?.0,
@@ -74,19 +79,30 @@ impl RemoteServer {
         })
     }
 
-    fn group(&mut self, key: &[u8], about: &Fields) -> Result<(Vec<u8>, Group), Error> {
+    fn group(
+        &mut self,
+        key: &[u8],
+        about: &ReplyFields,
+    ) -> Result<(Vec<u8>, RdbConsumerGroup), TransferError> {
         let (name, StreamEntryId(last_id)) =
             (self.field::<Vec<u8>>(about, "name")?, self.field(about, "last-delivered-id")?);
         let entries_read = self.field(about, "entries-read")?;
-        let mut group = Group { last_id, entries_read, ..Group::default() };
-        for it in self.field::<Vec<Fields>>(about, "consumers")? {
+        let mut group = RdbConsumerGroup { last_id, entries_read, ..RdbConsumerGroup::default() };
+        for it in self.field::<Vec<ReplyFields>>(about, "consumers")? {
             group.consumers.insert(self.field(&it, "name")?, self.field(&it, "seen-time")?);
         }
         let pending = ranges(|done, count| {
             let call = cmd("XPENDING").arg((key, &name, after(done), "+", count)).take();
             let (time, page): (_, Vec<_>) = self.transaction(&[&cmd("TIME"), &call])?;
             let delivery = |(StreamEntryId(id), consumer, idle, count)| {
-                (id, Delivery { consumer, at: milliseconds(time).saturating_sub(idle), count })
+                (
+                    id,
+                    RdbPendingEntry {
+                        consumer,
+                        at: milliseconds(time).saturating_sub(idle),
+                        count,
+                    },
+                )
             };
             Ok(page.into_iter().map(delivery).collect())
         })?;
@@ -101,12 +117,12 @@ impl RemoteServer {
 
 /// Collects pages. `read` gets the elements so far and a count, and also returns whether its page is the last.
 fn pages<T>(
-    mut read: impl FnMut(&[T], usize) -> Result<(Vec<T>, bool), Error>,
-) -> Result<Vec<T>, Error> {
+    mut read: impl FnMut(&[T], usize) -> Result<(Vec<T>, bool), TransferError>,
+) -> Result<Vec<T>, TransferError> {
     let (mut all, mut count) = (Vec::new(), PAGE_COUNT_MAX);
     loop {
         match read(&all, count) {
-            Err(Error::Refused(..)) if count > 1 => count /= 4,
+            Err(TransferError::Refused(..)) if count > 1 => count /= 4,
             page => {
                 let (page, is_last) = page?;
                 all.extend(page);
@@ -119,7 +135,9 @@ fn pages<T>(
 }
 
 /// Collects pages until one is not full.
-fn ranges<T>(mut read: impl FnMut(&[T], usize) -> Result<Vec<T>, Error>) -> Result<Vec<T>, Error> {
+fn ranges<T>(
+    mut read: impl FnMut(&[T], usize) -> Result<Vec<T>, TransferError>,
+) -> Result<Vec<T>, TransferError> {
     pages(|done, count| {
         let page = read(done, count)?;
         let is_last = page.len() < count;

@@ -3,10 +3,10 @@
 use std::io::{self, Write};
 
 use indicatif::{ProgressBar, ProgressStyle};
-use rdb::file::Key;
+use rdb::file::RdbKey;
 use serde_json::{Value, json};
 
-use crate::transfer::Error;
+use crate::transfer::TransferError;
 
 /// Receives the findings and the summary of a transfer. Any writer takes them as text.
 pub trait TransferOutput {
@@ -44,17 +44,22 @@ impl<'a> PassReport<'a> {
         Self { to, bar: bar.with_prefix(activity) }
     }
 
-    pub(crate) fn entry(&mut self, text: &str, json: &Value) -> Result<(), Error> {
-        self.bar.suspend(|| self.to.write_entry(text, json)).map_err(Error::Report)
+    pub(crate) fn entry(&mut self, text: &str, json: &Value) -> Result<(), TransferError> {
+        self.bar.suspend(|| self.to.write_entry(text, json)).map_err(TransferError::Report)
     }
 
     /// Reports a finding that concerns no key.
-    pub(crate) fn finding(&mut self, kind: &str, detail: &str) -> Result<(), Error> {
+    pub(crate) fn finding(&mut self, kind: &str, detail: &str) -> Result<(), TransferError> {
         self.entry(&format!("{kind}: {detail}"), &json!({ "type": kind, "detail": detail }))
     }
 
     /// Reports a finding about a key.
-    pub(crate) fn key(&mut self, kind: &str, key: &Key, detail: Option<&str>) -> Result<(), Error> {
+    pub(crate) fn key(
+        &mut self,
+        kind: &str,
+        key: &RdbKey,
+        detail: Option<&str>,
+    ) -> Result<(), TransferError> {
         let json = json!({
             "type": kind.replace(' ', "_"),
             "database": key.database,
@@ -67,7 +72,7 @@ impl<'a> PassReport<'a> {
 }
 
 /// Names a key, in quotes as `redis-cli` reads them.
-pub(crate) fn key_name(key: &Key) -> String {
+pub(crate) fn key_name(key: &RdbKey) -> String {
     format!("database {}, key \"{}\"", key.database, key.name.escape_ascii())
 }
 

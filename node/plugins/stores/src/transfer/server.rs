@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use redis::{Client, Cmd, Connection, FromRedisValue, RedisError, Value as Reply, cmd};
 
-use crate::transfer::Error;
+use crate::transfer::TransferError;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -27,7 +27,7 @@ const STORE_DATABASES: u64 = 16;
 const NOT_IDEMPOTENT: [&[u8]; 4] = [b"RENAME", b"RENAMENX", b"RPUSH", b"XADD"];
 
 /// A reply of names and values.
-pub(crate) type Fields = BTreeMap<String, Reply>;
+pub(crate) type ReplyFields = BTreeMap<String, Reply>;
 
 pub(crate) struct RemoteServer {
     connection: Connection,
@@ -45,39 +45,39 @@ pub(crate) enum ServerKind {
 }
 
 impl RemoteServer {
-    pub(crate) fn store(url: &str) -> Result<Self, Error> {
+    pub(crate) fn store(url: &str) -> Result<Self, TransferError> {
         // It fails only if there is a provider already.
         rustls::crypto::ring::default_provider().install_default().ok();
-        let client = Client::open(url).map_err(Error::Url)?;
+        let client = Client::open(url).map_err(TransferError::Url)?;
         let target = client.get_connection_info();
         let (address, database) = (target.addr().to_string(), target.redis_settings().db());
         if database != 0 {
-            return Err(Error::Database(database));
+            return Err(TransferError::Database(database));
         }
         let connection = client.get_connection_with_timeout(CONNECT_TIMEOUT).and_then(|it| {
             it.set_read_timeout(Some(REPLY_TIMEOUT))?;
             it.set_write_timeout(Some(REPLY_TIMEOUT)).map(|()| it)
         });
-        let connection = connection.map_err(|it| Error::Connection(address.clone(), it))?;
+        let connection = connection.map_err(|it| TransferError::Connection(address.clone(), it))?;
         let mut server = Self { connection, address, database: 0, kind: ServerKind::Store };
         server.call(&cmd("PING")).map(|()| server)
     }
 
-    pub(crate) fn redis(url: &str) -> Result<Self, Error> {
+    pub(crate) fn redis(url: &str) -> Result<Self, TransferError> {
         let mut server = Self::store(url)?;
         let is_old = server.info("server", "redis_version:")?.iter().any(|major| *major < 7);
         Ok(Self { kind: if is_old { ServerKind::OldRedis } else { ServerKind::Redis }, ..server })
     }
 
     /// The numbers that follow a prefix in the lines of a section of `INFO`.
-    pub(crate) fn info(&mut self, section: &str, prefix: &str) -> Result<Vec<u64>, Error> {
+    pub(crate) fn info(&mut self, section: &str, prefix: &str) -> Result<Vec<u64>, TransferError> {
         let text: String = self.call(cmd("INFO").arg(section))?;
         let number = |it: &str| it.strip_prefix(prefix)?.split(['.', ':']).next()?.parse().ok();
         Ok(text.lines().filter_map(number).collect())
     }
 
     /// The count of keys in each database; of a store also in the empty ones.
-    pub(crate) fn databases(&mut self) -> Result<BTreeMap<u64, u64>, Error> {
+    pub(crate) fn databases(&mut self) -> Result<BTreeMap<u64, u64>, TransferError> {
         let numbers = match self.kind {
             ServerKind::Redis | ServerKind::OldRedis => self.info("keyspace", "db")?,
             ServerKind::Store => {
@@ -88,11 +88,11 @@ impl RemoteServer {
         numbers.into_iter().map(count).collect()
     }
 
-    pub(crate) fn is_cluster(&mut self) -> Result<bool, Error> {
+    pub(crate) fn is_cluster(&mut self) -> Result<bool, TransferError> {
         Ok(self.info("cluster", "cluster_enabled:")? == [1])
     }
 
-    pub(crate) fn select(&mut self, database: u64) -> Result<(), Error> {
+    pub(crate) fn select(&mut self, database: u64) -> Result<(), TransferError> {
         if self.database != database {
             self.call::<()>(cmd("SELECT").arg(database))?;
             self.database = database;
@@ -100,13 +100,13 @@ impl RemoteServer {
         Ok(())
     }
 
-    pub(crate) fn call<T: FromRedisValue>(&mut self, call: &Cmd) -> Result<T, Error> {
+    pub(crate) fn call<T: FromRedisValue>(&mut self, call: &Cmd) -> Result<T, TransferError> {
         let reply = self.pipeline(std::slice::from_ref(call))?.remove(0);
         self.parse(reply)
     }
 
     /// Returns the reply to each call, which may be an error.
-    pub(crate) fn pipeline(&mut self, calls: &[Cmd]) -> Result<Vec<Reply>, Error> {
+    pub(crate) fn pipeline(&mut self, calls: &[Cmd]) -> Result<Vec<Reply>, TransferError> {
         let mut replies = vec![Reply::Nil; calls.len()];
         let (mut open, mut attempts): (Vec<_>, _) = ((0..calls.len()).collect(), 0);
         loop {
@@ -120,20 +120,26 @@ impl RemoteServer {
             };
             attempts = if open.len() < sent { 0 } else { attempts + 1 };
             if attempts == ATTEMPTS_MAX {
-                return Err(Error::Unavailable(self.address.clone(), text));
+                return Err(TransferError::Unavailable(self.address.clone(), text));
             }
             std::thread::sleep(RETRY_PAUSE);
         }
     }
 
     /// Runs calls in a transaction, once.
-    pub(crate) fn transaction<T: FromRedisValue>(&mut self, calls: &[&Cmd]) -> Result<T, Error> {
+    pub(crate) fn transaction<T: FromRedisValue>(
+        &mut self,
+        calls: &[&Cmd],
+    ) -> Result<T, TransferError> {
         let (begin, end) = (cmd("MULTI"), cmd("EXEC"));
         let mut replies = self.exchange([&[&begin], calls, &[&end]].concat().into_iter())?;
         self.parse(replies.remove(calls.len() + 1))
     }
 
-    fn exchange<'a>(&mut self, calls: impl Iterator<Item = &'a Cmd>) -> Result<Vec<Reply>, Error> {
+    fn exchange<'a>(
+        &mut self,
+        calls: impl Iterator<Item = &'a Cmd>,
+    ) -> Result<Vec<Reply>, TransferError> {
         let packed: Vec<_> = calls.map(Cmd::get_packed_command).collect();
         if packed.is_empty() {
             return Ok(Vec::new());
@@ -143,19 +149,23 @@ impl RemoteServer {
             .map_err(|it| self.failure(it))
     }
 
-    pub(crate) fn parse<T: FromRedisValue>(&self, reply: Reply) -> Result<T, Error> {
+    pub(crate) fn parse<T: FromRedisValue>(&self, reply: Reply) -> Result<T, TransferError> {
         match refusal(&reply) {
-            Some(text) => Err(Error::Refused(self.address.clone(), text)),
+            Some(text) => Err(TransferError::Refused(self.address.clone(), text)),
             None => T::from_redis_value(reply).map_err(|it| self.failure(it)),
         }
     }
 
-    pub(crate) fn field<T: FromRedisValue>(&self, of: &Fields, name: &str) -> Result<T, Error> {
+    pub(crate) fn field<T: FromRedisValue>(
+        &self,
+        of: &ReplyFields,
+        name: &str,
+    ) -> Result<T, TransferError> {
         self.parse(of.get(name).cloned().unwrap_or(Reply::Nil))
     }
 
-    fn failure(&self, error: impl Into<RedisError>) -> Error {
-        Error::Connection(self.address.clone(), error.into())
+    fn failure(&self, error: impl Into<RedisError>) -> TransferError {
+        TransferError::Connection(self.address.clone(), error.into())
     }
 }
 

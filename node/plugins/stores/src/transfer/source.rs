@@ -6,13 +6,13 @@ use std::io::{self, BufReader, Seek};
 use std::path::PathBuf;
 
 use indicatif::ProgressBar;
-use rdb::Value;
-use rdb::file::{Item, Key, Reader};
+use rdb::RdbValue;
+use rdb::file::{RdbItem, RdbKey, RdbReader};
 use redis::{Cmd, Value as Reply, cmd};
 
-use crate::transfer::Error;
+use crate::transfer::TransferError;
 use crate::transfer::report::{PassReport, TransferOutput};
-use crate::transfer::server::{Fields, RemoteServer, ServerKind, milliseconds, refusal};
+use crate::transfer::server::{RemoteServer, ReplyFields, ServerKind, milliseconds, refusal};
 
 /// Size of the calls that are sent together. A partition does this much in a small part of the time that it has for a reply.
 pub(crate) const BATCH_BYTES: usize = 1 << 20;
@@ -28,13 +28,13 @@ pub(crate) enum KeySource {
 /// Keys of one database that are sent together.
 #[derive(Default)]
 pub(crate) struct KeyBatch {
-    pub(crate) keys: Vec<(Key, Value)>,
+    pub(crate) keys: Vec<(RdbKey, RdbValue)>,
     bytes: usize,
 }
 
 impl KeySource {
     /// Opens a URL or a path.
-    pub(crate) fn open(name: &str) -> Result<Self, Error> {
+    pub(crate) fn open(name: &str) -> Result<Self, TransferError> {
         if name.contains("://") {
             return Ok(Self::Server(Box::new(RemoteServer::redis(name)?)));
         }
@@ -42,7 +42,7 @@ impl KeySource {
             let refusal = "expected a regular file, because it is read more than once";
             it.metadata()?.is_file().then_some(it).ok_or_else(|| io::Error::other(refusal))
         });
-        let file = file.map_err(|it| Error::File(name.into(), it))?;
+        let file = file.map_err(|it| TransferError::File(name.into(), it))?;
         Ok(Self::File(name.into(), BufReader::new(file)))
     }
 
@@ -50,17 +50,17 @@ impl KeySource {
     pub(crate) fn visit(
         &mut self,
         report: &mut PassReport<'_>,
-        mut visit: impl FnMut(&mut PassReport<'_>, Item) -> Result<(), Error>,
-    ) -> Result<(), Error> {
+        mut visit: impl FnMut(&mut PassReport<'_>, RdbItem) -> Result<(), TransferError>,
+    ) -> Result<(), TransferError> {
         let bar = report.bar.clone();
         let (path, file) = match self {
             Self::Server(server) => return server.visit(&bar, &mut |it| visit(report, it)),
             Self::File(path, file) => (path, file),
         };
         let metadata = file.rewind().and_then(|()| file.get_ref().metadata());
-        bar.set_length(metadata.map_err(|it| Error::File(path.clone(), it))?.len());
-        let damaged = |it| Error::Format(path.clone(), bar.position(), it);
-        let mut reader = Reader::new(bar.wrap_read(file), usize::MAX).map_err(damaged)?;
+        bar.set_length(metadata.map_err(|it| TransferError::File(path.clone(), it))?.len());
+        let damaged = |it| TransferError::Format(path.clone(), bar.position(), it);
+        let mut reader = RdbReader::new(bar.wrap_read(file), usize::MAX).map_err(damaged)?;
         while let Some(item) = reader.item().map_err(damaged)? {
             visit(report, item)?;
         }
@@ -70,7 +70,7 @@ impl KeySource {
 
 impl KeyBatch {
     /// Adds a key. If that has to begin a new batch, returns the keys of the old one.
-    pub(crate) fn push(&mut self, key: Key, value: Value) -> Vec<(Key, Value)> {
+    pub(crate) fn push(&mut self, key: RdbKey, value: RdbValue) -> Vec<(RdbKey, RdbValue)> {
         let is_other = self.keys.last().is_some_and(|it| it.0.database != key.database);
         let is_over = is_other || self.bytes >= BATCH_BYTES;
         let full = if is_over { std::mem::take(self).keys } else { Vec::new() };
@@ -101,12 +101,16 @@ pub(crate) fn runs<T>(items: &[T], weight: impl Fn(&T) -> usize) -> impl Iterato
 /// Keys of one `SCAN`.
 const SCAN_COUNT: usize = 1_000;
 
-pub(crate) type ItemVisitor<'a> = &'a mut dyn FnMut(Item) -> Result<(), Error>;
+pub(crate) type ItemVisitor<'a> = &'a mut dyn FnMut(RdbItem) -> Result<(), TransferError>;
 
 impl RemoteServer {
     /// Visits all items. Redis may return a key twice while it shrinks; a store never does.
-    pub(crate) fn visit(&mut self, bar: &ProgressBar, visit: ItemVisitor<'_>) -> Result<(), Error> {
-        self.libraries()?.into_iter().try_for_each(|it| visit(Item::Library(it)))?;
+    pub(crate) fn visit(
+        &mut self,
+        bar: &ProgressBar,
+        visit: ItemVisitor<'_>,
+    ) -> Result<(), TransferError> {
+        self.libraries()?.into_iter().try_for_each(|it| visit(RdbItem::Library(it)))?;
         let databases = self.databases()?;
         bar.set_length(databases.values().sum());
         databases.into_keys().try_for_each(|database| {
@@ -121,8 +125,8 @@ impl RemoteServer {
         &mut self,
         database: u64,
         prefix: &[u8],
-        mut visit: impl FnMut(&mut Self, Vec<Vec<u8>>) -> Result<(), Error>,
-    ) -> Result<(), Error> {
+        mut visit: impl FnMut(&mut Self, Vec<Vec<u8>>) -> Result<(), TransferError>,
+    ) -> Result<(), TransferError> {
         self.select(database)?;
         let (pattern, mut cursor) = ([prefix, b"*"].concat(), Some(0_u64));
         while let Some(at) = cursor {
@@ -134,11 +138,11 @@ impl RemoteServer {
         Ok(())
     }
 
-    pub(crate) fn libraries(&mut self) -> Result<Vec<Vec<u8>>, Error> {
+    pub(crate) fn libraries(&mut self) -> Result<Vec<Vec<u8>>, TransferError> {
         if self.kind == ServerKind::OldRedis {
             return Ok(Vec::new());
         }
-        let libraries: Vec<Fields> = self.call(cmd("FUNCTION").arg(("LIST", "WITHCODE")))?;
+        let libraries: Vec<ReplyFields> = self.call(cmd("FUNCTION").arg(("LIST", "WITHCODE")))?;
         libraries.iter().map(|it| self.field(it, "library_code")).collect()
     }
 
@@ -148,7 +152,7 @@ impl RemoteServer {
         database: u64,
         names: &[Vec<u8>],
         visit: ItemVisitor<'_>,
-    ) -> Result<(), Error> {
+    ) -> Result<(), TransferError> {
         self.select(database)?;
         let calls: Vec<_> =
             names.iter().map(|it| cmd("MEMORY").arg("USAGE").arg(it).take()).collect();
@@ -156,7 +160,8 @@ impl RemoteServer {
         let sizes = self.pipeline(&calls)?.into_iter().map(|it| self.parse(it).unwrap_or(0));
         let measured: Vec<(_, usize)> = names.iter().zip(sizes).collect();
         for run in runs(&measured, |it| it.1) {
-            let keys = run.iter().map(|it| Key { database, name: it.0.clone(), expires_at: None });
+            let keys =
+                run.iter().map(|it| RdbKey { database, name: it.0.clone(), expires_at: None });
             let is_large = self.kind == ServerKind::Store && run[0].1 > BATCH_BYTES;
             let items: Vec<_> = if is_large {
                 keys.map(|it| self.read_large(it)).collect::<Result<_, _>>()?
@@ -168,7 +173,7 @@ impl RemoteServer {
         Ok(())
     }
 
-    fn dump(&mut self, keys: Vec<Key>) -> Result<Vec<Option<Item>>, Error> {
+    fn dump(&mut self, keys: Vec<RdbKey>) -> Result<Vec<Option<RdbItem>>, TransferError> {
         let calls: Vec<_> = keys.iter().flat_map(|it| self.dump_calls(it)).collect();
         let (mut replies, count) = (self.pipeline(&calls)?.into_iter(), calls.len() / keys.len());
         let item = |key| {
@@ -180,7 +185,7 @@ impl RemoteServer {
         keys.into_iter().map(item).collect()
     }
 
-    fn dump_calls(&self, key: &Key) -> Vec<Cmd> {
+    fn dump_calls(&self, key: &RdbKey) -> Vec<Cmd> {
         let call = |name| cmd(name).arg(&key.name).take();
         match self.kind {
             ServerKind::Store | ServerKind::Redis => vec![call("DUMP"), call("PEXPIRETIME")],
@@ -189,33 +194,38 @@ impl RemoteServer {
     }
 
     /// Decodes the replies to [`Self::dump_calls`].
-    fn dumped(&self, key: Key, mut replies: Vec<Reply>) -> Result<Option<Item>, Error> {
+    fn dumped(
+        &self,
+        key: RdbKey,
+        mut replies: Vec<Reply>,
+    ) -> Result<Option<RdbItem>, TransferError> {
         let payload: Option<Vec<u8>> = self.parse(replies.remove(0))?;
         let expiry = self.parse(replies.remove(0))?;
         let origin = replies.pop().map_or(Ok(0), |it| self.parse(it).map(milliseconds))?;
         Ok(expiring(key, origin, expiry).zip(payload).map(
             |(key, payload)| match rdb::payload::value(&payload, usize::MAX) {
-                Ok(value) => Item::Key(key, value),
-                Err(error) => Item::Unsupported(key, error.to_string()),
+                Ok(value) => RdbItem::Key(key, value),
+                Err(error) => RdbItem::Unsupported(key, error.to_string()),
             },
         ))
     }
 
     /// Reads a key in pages, so that other commands run in between. If it changes meanwhile, only `DUMP` can give one state of it.
-    fn read_large(&mut self, key: Key) -> Result<Option<Item>, Error> {
+    fn read_large(&mut self, key: RdbKey) -> Result<Option<RdbItem>, TransferError> {
         let calls = self.dump_calls(&key);
         self.call::<()>(cmd("WATCH").arg(&key.name))?;
         let value = self.read_pages(&key.name);
-        if let Err(error @ (Error::Connection(..) | Error::Unavailable(..))) = value {
+        if let Err(error @ (TransferError::Connection(..) | TransferError::Unavailable(..))) = value
+        {
             return Err(error);
         }
         if let Some((expiry,)) = self.transaction(&[&calls[1]])? {
-            return Ok(expiring(key, 0, expiry).zip(value?).map(|it| Item::Key(it.0, it.1)));
+            return Ok(expiring(key, 0, expiry).zip(value?).map(|it| RdbItem::Key(it.0, it.1)));
         }
         match self.transaction(&[&calls[0], &calls[1]]) {
-            Err(Error::Refused(_, text)) => {
+            Err(TransferError::Refused(_, text)) => {
                 let reason = format!("it changes while it is read in pages, and DUMP gets: {text}");
-                Ok(Some(Item::Unsupported(key, reason)))
+                Ok(Some(RdbItem::Unsupported(key, reason)))
             }
             replies => self.dumped(key, replies?),
         }
@@ -223,18 +233,18 @@ impl RemoteServer {
 }
 
 /// Sets a key's expiry from a reply, in which -1 means none and -2 that the key is gone.
-fn expiring(key: Key, origin: u64, reply: i64) -> Option<Key> {
+fn expiring(key: RdbKey, origin: u64, reply: i64) -> Option<RdbKey> {
     (reply != -2)
-        .then(|| Key { expires_at: u64::try_from(reply).ok().map(|it| origin + it), ..key })
+        .then(|| RdbKey { expires_at: u64::try_from(reply).ok().map(|it| origin + it), ..key })
 }
 
 /// Marks a key as unsupported if its database is not among those of the store.
-pub(crate) fn admit(item: Item, databases: &BTreeMap<u64, u64>) -> Item {
-    if let Item::Key(key, _) = &item
+pub(crate) fn admit(item: RdbItem, databases: &BTreeMap<u64, u64>) -> RdbItem {
+    if let RdbItem::Key(key, _) = &item
         && !databases.contains_key(&key.database)
     {
         let reason = format!("the last database of the store is {}", databases.len() - 1);
-        return Item::Unsupported(key.clone(), reason);
+        return RdbItem::Unsupported(key.clone(), reason);
     }
     item
 }
@@ -244,7 +254,7 @@ pub(crate) fn check(
     source: &mut KeySource,
     databases: &BTreeMap<u64, u64>,
     to: &mut dyn TransferOutput,
-) -> Result<u64, Error> {
+) -> Result<u64, TransferError> {
     let (mut report, mut count) = (PassReport::new(to, "checking"), 0);
     if let KeySource::Server(server) = source
         && server.is_cluster()?
@@ -255,12 +265,12 @@ pub(crate) fn check(
         )?;
     }
     source.visit(&mut report, |report, item| match admit(item, databases) {
-        Item::Key(..) | Item::Library(_) => Ok(()),
-        Item::Unsupported(key, reason) => {
+        RdbItem::Key(..) | RdbItem::Library(_) => Ok(()),
+        RdbItem::Unsupported(key, reason) => {
             count += 1;
             report.key("unsupported", &key, Some(&reason))
         }
-        Item::ModuleData(name) => report
+        RdbItem::ModuleData(name) => report
             .finding("note", &format!("the module data {name} belongs to no key, and is left out")),
     })?;
     Ok(count)

@@ -1,10 +1,10 @@
 //! Writes keys into a store, each whole or not at all. A large one is built under another name, and then renamed.
 
-use rdb::file::Key;
-use rdb::{Field, Stream, Value, payload};
+use rdb::file::RdbKey;
+use rdb::{RdbHashField, RdbStream, RdbValue, payload};
 use redis::{Cmd, cmd};
 
-use crate::transfer::Error;
+use crate::transfer::TransferError;
 use crate::transfer::pages::StreamEntryId;
 use crate::transfer::server::{RemoteServer, refusal};
 use crate::transfer::source::{BATCH_BYTES, runs, weight};
@@ -20,13 +20,16 @@ pub(crate) struct KeyWriter<'a> {
 
 impl KeyWriter<'_> {
     /// Writes keys of one database, and returns those that the store refuses, with its errors.
-    pub(crate) fn keys(&mut self, keys: Vec<(Key, Value)>) -> Result<Vec<(Key, String)>, Error> {
+    pub(crate) fn keys(
+        &mut self,
+        keys: Vec<(RdbKey, RdbValue)>,
+    ) -> Result<Vec<(RdbKey, String)>, TransferError> {
         let (mut calls, mut small, mut refused) = (Vec::new(), Vec::new(), Vec::new());
         for (key, value) in keys {
             self.store.select(key.database)?;
             if weight(value.strings()) > BATCH_BYTES {
                 match self.large(&key, &value) {
-                    Err(Error::Refused(_, text)) => refused.push((key, text)),
+                    Err(TransferError::Refused(_, text)) => refused.push((key, text)),
                     written => written?,
                 }
             } else {
@@ -45,7 +48,7 @@ impl KeyWriter<'_> {
     }
 
     /// Loads a function library, and returns the error if the store refuses it.
-    pub(crate) fn library(&mut self, source: &[u8]) -> Result<Option<String>, Error> {
+    pub(crate) fn library(&mut self, source: &[u8]) -> Result<Option<String>, TransferError> {
         // An earlier run may have reached only some partitions.
         let is_there = self.store.libraries()?.iter().any(|it| it == source);
         let option = self.option().or(is_there.then_some("REPLACE"));
@@ -58,7 +61,7 @@ impl KeyWriter<'_> {
         self.replaces.then_some("REPLACE")
     }
 
-    fn large(&mut self, key: &Key, value: &Value) -> Result<(), Error> {
+    fn large(&mut self, key: &RdbKey, value: &RdbValue) -> Result<(), TransferError> {
         let staging = [STAGING_PREFIX, &key.name].concat();
         let discard = cmd("DEL").arg(&staging).take();
         self.store.call::<()>(&discard)?;
@@ -66,43 +69,45 @@ impl KeyWriter<'_> {
             return Ok(());
         }
         match self.build(&staging, value).and_then(|()| self.publish(&staging, key)) {
-            answered @ (Ok(()) | Err(Error::Refused(..))) => {
+            answered @ (Ok(()) | Err(TransferError::Refused(..))) => {
                 self.store.call::<()>(&discard).and(answered)
             }
             lost => lost,
         }
     }
 
-    fn publish(&mut self, staging: &[u8], key: &Key) -> Result<(), Error> {
+    fn publish(&mut self, staging: &[u8], key: &RdbKey) -> Result<(), TransferError> {
         if let Some(at) = key.expires_at {
             self.store.call::<()>(cmd("PEXPIREAT").arg((staging, at)))?;
         }
         let rename = if self.replaces { "RENAME" } else { "RENAMENX" };
         match self.store.call(cmd(rename).arg((staging, &key.name))) {
             // The key has expired or was evicted; the comparison distinguishes the two.
-            Err(Error::Refused(_, text)) if text == "ERR no such key" => Ok(()),
+            Err(TransferError::Refused(_, text)) if text == "ERR no such key" => Ok(()),
             renamed => renamed,
         }
     }
 
-    fn build(&mut self, key: &[u8], value: &Value) -> Result<(), Error> {
+    fn build(&mut self, key: &[u8], value: &RdbValue) -> Result<(), TransferError> {
         match value {
-            Value::String(bytes) => self.store.call(cmd("SET").arg((key, bytes))),
-            Value::List(items) => runs(items, |it| weight([it]))
+            RdbValue::String(bytes) => self.store.call(cmd("SET").arg((key, bytes))),
+            RdbValue::List(items) => runs(items, |it| weight([it]))
                 .try_for_each(|run| self.store.call(cmd("RPUSH").arg((key, run)))),
-            Value::Set(members) => runs(members, |it| weight([it]))
+            RdbValue::Set(members) => runs(members, |it| weight([it]))
                 .try_for_each(|run| self.store.call(cmd("SADD").arg((key, run)))),
-            Value::SortedSet(members) => runs(members, |it| weight([&it.0])).try_for_each(|run| {
-                let scored: Vec<_> = run.iter().map(|(name, score)| (score, name)).collect();
-                self.store.call(cmd("ZADD").arg((key, scored)))
-            }),
-            Value::Hash(fields) => runs(fields, |it| weight([&it.name, &it.value]))
+            RdbValue::SortedSet(members) => {
+                runs(members, |it| weight([&it.0])).try_for_each(|run| {
+                    let scored: Vec<_> = run.iter().map(|(name, score)| (score, name)).collect();
+                    self.store.call(cmd("ZADD").arg((key, scored)))
+                })
+            }
+            RdbValue::Hash(fields) => runs(fields, |it| weight([&it.name, &it.value]))
                 .try_for_each(|run| self.fields(key, run)),
-            Value::Stream(stream) => self.stream(key, stream),
+            RdbValue::Stream(stream) => self.stream(key, stream),
         }
     }
 
-    fn fields(&mut self, key: &[u8], fields: &[Field]) -> Result<(), Error> {
+    fn fields(&mut self, key: &[u8], fields: &[RdbHashField]) -> Result<(), TransferError> {
         let pairs: Vec<_> = fields.iter().map(|it| (&it.name, &it.value)).collect();
         self.store.call::<()>(cmd("HSET").arg((key, pairs)))?;
         self.all(fields.iter().filter_map(|it| {
@@ -111,8 +116,9 @@ impl KeyWriter<'_> {
     }
 
     /// Restores the groups first: no other command makes a deleted entry pending.
-    fn stream(&mut self, key: &[u8], stream: &Stream) -> Result<(), Error> {
-        let groups = Value::Stream(Stream { groups: stream.groups.clone(), ..Stream::default() });
+    fn stream(&mut self, key: &[u8], stream: &RdbStream) -> Result<(), TransferError> {
+        let groups =
+            RdbValue::Stream(RdbStream { groups: stream.groups.clone(), ..RdbStream::default() });
         self.store.call::<()>(cmd("RESTORE").arg((key, 0, payload::of(&groups), "REPLACE")))?;
         for run in runs(&stream.entries, |it| weight(&it.1)) {
             self.all(
@@ -127,7 +133,7 @@ impl KeyWriter<'_> {
         self.store.call(cmd("XSETID").arg(words))
     }
 
-    fn all(&mut self, calls: impl Iterator<Item = Cmd>) -> Result<(), Error> {
+    fn all(&mut self, calls: impl Iterator<Item = Cmd>) -> Result<(), TransferError> {
         let replies = self.store.pipeline(&calls.collect::<Vec<_>>())?;
         replies.into_iter().try_for_each(|it| self.store.parse(it))
     }

@@ -12,12 +12,12 @@ use parquet::file::reader::{FileReader, SerializedFileReader};
 use parquet::file::writer::{SerializedColumnWriter, SerializedFileWriter};
 use parquet::schema::types::Type;
 
-use crate::parquet_io::table::{Cell, ColumnType, Row, Table};
+use crate::parquet_io::table::{ColumnType, ParquetCell, ParquetRow, ParquetTable};
 
 /// Rows of a row group, the unit that engines give to a thread.
 const GROUP_ROWS: usize = 100_000;
 
-impl Table {
+impl ParquetTable {
     pub fn to_parquet(&self) -> Result<Vec<u8>> {
         let fields = self.columns.iter().map(|(name, of)| {
             let (physical, converted) = match of {
@@ -38,10 +38,13 @@ impl Table {
                 let column = group.next_column()?.expect("the schema has it");
                 let cells = rows.iter().map(|it| &it[at]);
                 match of {
-                    ColumnType::Integer => write::<Int64Type>(column, cells.map(Cell::integer)),
+                    ColumnType::Integer => {
+                        write::<Int64Type>(column, cells.map(ParquetCell::integer))
+                    }
                     ColumnType::Real => {
-                        let real =
-                            |it: &Cell| if let Cell::Real(it) = it { Some(*it) } else { None };
+                        let real = |it: &ParquetCell| {
+                            if let ParquetCell::Real(it) = it { Some(*it) } else { None }
+                        };
                         write::<DoubleType>(column, cells.map(real))
                     }
                     ColumnType::Text => {
@@ -54,7 +57,7 @@ impl Table {
         file.into_inner()
     }
 
-    /// Reads a file that [`Table::to_parquet`] has written: the first `columns_max` of its columns.
+    /// Reads a file that [`ParquetTable::to_parquet`] has written: the first `columns_max` of its columns.
     pub fn from_parquet(file: Bytes, columns_max: usize) -> Result<Self> {
         let (file, mut table) = (SerializedFileReader::new(file)?, Self::default());
         for column in
@@ -71,16 +74,16 @@ impl Table {
         }
         for group in 0..file.num_row_groups() {
             let (group, width) = (file.get_row_group(group)?, table.columns.len());
-            let mut rows: Vec<Row> =
+            let mut rows: Vec<ParquetRow> =
                 (0..group.metadata().num_rows()).map(|_| Vec::with_capacity(width)).collect();
             for at in 0..width {
                 let column = group.get_column_reader(at)?;
                 if let ColumnReader::Int64ColumnReader(column) = column {
-                    read(column, &mut rows, |it| Ok(Cell::Integer(it)))?;
+                    read(column, &mut rows, |it| Ok(ParquetCell::Integer(it)))?;
                 } else if let ColumnReader::DoubleColumnReader(column) = column {
-                    read(column, &mut rows, |it| Ok(Cell::Real(it)))?;
+                    read(column, &mut rows, |it| Ok(ParquetCell::Real(it)))?;
                 } else if let ColumnReader::ByteArrayColumnReader(column) = column {
-                    read(column, &mut rows, |it: ByteArray| it.as_utf8().map(Cell::from))?;
+                    read(column, &mut rows, |it: ByteArray| it.as_utf8().map(ParquetCell::from))?;
                 }
             }
             table.rows.append(&mut rows);
@@ -105,8 +108,8 @@ fn write<T: DataType>(
 /// Adds a cell to each row.
 fn read<T: DataType>(
     mut column: ColumnReaderImpl<T>,
-    rows: &mut [Row],
-    cell: impl Fn(T::T) -> Result<Cell>,
+    rows: &mut [ParquetRow],
+    cell: impl Fn(T::T) -> Result<ParquetCell>,
 ) -> Result<()> {
     let (mut levels, mut values) = (Vec::new(), Vec::new());
     if column.read_records(rows.len(), Some(&mut levels), None, &mut values)?.0 != rows.len() {
@@ -115,7 +118,7 @@ fn read<T: DataType>(
     let mut values = values.into_iter();
     for (row, level) in rows.iter_mut().zip(levels) {
         let value = if level == 0 { None } else { values.next() };
-        row.push(value.map_or(Ok(Cell::Null), &cell)?);
+        row.push(value.map_or(Ok(ParquetCell::Null), &cell)?);
     }
     Ok(())
 }
@@ -128,14 +131,21 @@ mod tests {
     fn tables_are_read_as_they_were_written() {
         let columns =
             [("a b", ColumnType::Text), ("n", ColumnType::Integer), ("r", ColumnType::Real)];
-        let full = vec!["글".into(), Cell::Integer(i64::MIN), Cell::Real(0.5)];
-        let two = [full, vec![Cell::Null; 3]];
+        let full = vec!["글".into(), ParquetCell::Integer(i64::MIN), ParquetCell::Real(0.5)];
+        let two = [full, vec![ParquetCell::Null; 3]];
         for count in [0, 1, GROUP_ROWS + 2] {
-            let table = Table::new(&columns, two.iter().cycle().take(count).cloned().collect());
+            let table =
+                ParquetTable::new(&columns, two.iter().cycle().take(count).cloned().collect());
             let file = Bytes::from(table.to_parquet().unwrap());
-            assert!(Table::from_parquet(file.clone(), usize::MAX).unwrap() == table, "{count}");
-            assert_eq!(Table::from_parquet(file.clone(), 1).unwrap().columns, table.columns[..1]);
-            assert!(Table::from_parquet(file.slice(..file.len() - 1), 1).is_err());
+            assert!(
+                ParquetTable::from_parquet(file.clone(), usize::MAX).unwrap() == table,
+                "{count}"
+            );
+            assert_eq!(
+                ParquetTable::from_parquet(file.clone(), 1).unwrap().columns,
+                table.columns[..1]
+            );
+            assert!(ParquetTable::from_parquet(file.slice(..file.len() - 1), 1).is_err());
         }
     }
 }

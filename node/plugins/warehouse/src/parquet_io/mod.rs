@@ -4,4 +4,4 @@ mod file;
 mod table;
 
 pub use parquet::errors::ParquetError;
-pub use table::{Cell, ColumnType, Row, Table};
+pub use table::{ColumnType, ParquetCell, ParquetRow, ParquetTable};

@@ -2,14 +2,14 @@
 
 /// Named columns, and rows with a cell for each.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Table {
+pub struct ParquetTable {
     pub columns: Vec<(String, ColumnType)>,
     /// Each cell is null, or of the type of its column.
-    pub rows: Vec<Row>,
+    pub rows: Vec<ParquetRow>,
 }
 
 /// A cell for each column.
-pub type Row = Vec<Cell>;
+pub type ParquetRow = Vec<ParquetCell>;
 
 /// The type of a column.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -23,14 +23,14 @@ pub enum ColumnType {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Cell {
+pub enum ParquetCell {
     Null,
     Integer(i64),
     Real(f64),
     Text(String),
 }
 
-impl Cell {
+impl ParquetCell {
     pub fn text(&self) -> Option<&str> {
         if let Self::Text(text) = self { Some(text) } else { None }
     }
@@ -45,21 +45,21 @@ impl Cell {
     }
 }
 
-impl From<&str> for Cell {
+impl From<&str> for ParquetCell {
     fn from(text: &str) -> Self {
         Self::Text(text.to_owned())
     }
 }
 
-impl From<Option<String>> for Cell {
+impl From<Option<String>> for ParquetCell {
     fn from(text: Option<String>) -> Self {
         text.map_or(Self::Null, Self::Text)
     }
 }
 
-impl Table {
+impl ParquetTable {
     /// A table with these columns.
-    pub fn new(columns: &[(&str, ColumnType)], rows: Vec<Row>) -> Self {
+    pub fn new(columns: &[(&str, ColumnType)], rows: Vec<ParquetRow>) -> Self {
         Self { columns: columns.iter().map(|(name, of)| ((*name).to_owned(), *of)).collect(), rows }
     }
 
@@ -71,10 +71,10 @@ impl Table {
         writer.write_record(self.columns.iter().map(|it| harmless(&it.0))).expect(FITS);
         for row in &self.rows {
             let fields = row.iter().map(|cell| match cell {
-                Cell::Null => String::new(),
-                Cell::Integer(number) => number.to_string(),
-                Cell::Real(number) => number.to_string(),
-                Cell::Text(text) => harmless(text),
+                ParquetCell::Null => String::new(),
+                ParquetCell::Integer(number) => number.to_string(),
+                ParquetCell::Real(number) => number.to_string(),
+                ParquetCell::Text(text) => harmless(text),
             });
             writer.write_record(fields).expect(FITS);
         }
@@ -95,15 +95,15 @@ mod tests {
     #[test]
     fn csv_has_no_formula() {
         let cases = [
-            (Cell::from("=1+1"), "'=1+1"),
+            (ParquetCell::from("=1+1"), "'=1+1"),
             (" @SUM(A1)".into(), "' @SUM(A1)"),
             ("\tx".into(), "'\tx"),
             ("-2+3".into(), "'-2+3"),
             ("a,\"=b".into(), "\"a,\"\"=b\""),
-            (Cell::Integer(-2), "-2"),
+            (ParquetCell::Integer(-2), "-2"),
         ];
         for (cell, expected) in cases {
-            let csv = Table::new(&[("+a", ColumnType::Text)], vec![vec![cell]]).to_csv();
+            let csv = ParquetTable::new(&[("+a", ColumnType::Text)], vec![vec![cell]]).to_csv();
             assert_eq!(String::from_utf8(csv).unwrap(), format!("'+a\r\n{expected}\r\n"));
         }
     }

@@ -13,7 +13,7 @@ use axum::response::{IntoResponse, Response};
 use rig::{Rig, ask, quick};
 use serde_json::{Value, json};
 use tasks::Shared;
-use testkit::{Site, until};
+use testkit::{MockSite, until};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -78,7 +78,7 @@ async fn finds_teas(person: &Person<'_>, count: u64) {
 
 /// Crawls a page whose entry has more than 512 KiB.
 async fn leaves_out_a_large_page(rig: &Rig) {
-    let site = Site::start(70, |mut visit| visit.html(&"tea 1234567890 ".repeat(20_000)));
+    let site = MockSite::start(70, |mut visit| visit.html(&"tea 1234567890 ".repeat(20_000)));
     let crawl = json!({ "seeds": [site.url], "pause_ms": 0, "is_searchable": true });
     let start = ask("POST /v2/operator/crawls").token(&rig.operator).json(crawl.to_string());
     assert_eq!(rig.send(start).await.status, 201);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raft::machine::AppliedChange;
-use wal::folder::{File, Folder};
+use wal::folder::{Folder, WalFile};
 
 /// Counters of all nodes together.
 #[derive(Debug, Default)]
@@ -76,7 +76,7 @@ pub(super) struct FsyncCountingFolder<F> {
 }
 
 struct CountedFile {
-    file: Box<dyn File>,
+    file: Box<dyn WalFile>,
     tally: Arc<BenchCounters>,
 }
 
@@ -85,7 +85,7 @@ impl<F: Folder> Folder for FsyncCountingFolder<F> {
         self.folder.names()
     }
 
-    fn open(&self, name: &str) -> io::Result<Box<dyn File>> {
+    fn open(&self, name: &str) -> io::Result<Box<dyn WalFile>> {
         let file = self.folder.open(name)?;
         Ok(Box::new(CountedFile { file, tally: Arc::clone(&self.tally) }))
     }
@@ -103,7 +103,7 @@ impl<F: Folder> Folder for FsyncCountingFolder<F> {
     }
 }
 
-impl File for CountedFile {
+impl WalFile for CountedFile {
     fn length(&self) -> io::Result<u64> {
         self.file.length()
     }

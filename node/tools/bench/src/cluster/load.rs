@@ -8,23 +8,23 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use boot::assembly::{
-    AssembledNode, AssemblyConfig, ConnectTransport, DiskLimits, StartError, die,
+    AssembledNode, AssemblyConfig, ConnectTransport, DiskLimits, NodeStartError, die,
 };
 use boot::world::TimeUsage;
 use cluster::executor::ExecutorLimits;
 use cluster::meta::api::Found;
 use cluster::meta::groups::GroupCount;
-use cluster::meta::{Member, Meta, MetaKey, NodeRecord};
+use cluster::meta::{MetaEntity, MetaKey, NodeRecord, RaftMember};
 use cluster::placement::{PlacementCandidate, place};
-use cluster::request::{Answer, Failure, RequestId};
+use cluster::request::{RequestId, ShardFailure, ShardResponse};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::digest::sha256;
 use entity::kind::Kind;
-use entity::operation::Request;
+use entity::operation::StepRequest;
 use entity::registry::Registry;
-use entity::{Address, Caller, Command, Data, Id, Key, Query, Release};
-use raft::timing::Timing;
+use entity::{Caller, Command, Data, EntityAddress, Id, Key, Query, Release};
+use raft::timing::RaftTiming;
 use runtime::client::Client;
 use tasks::NodeContext;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
@@ -32,8 +32,8 @@ use wal::disk::DiskFolder;
 
 use super::counters::{BenchCounters, CounterSnapshot, FsyncCountingFolder};
 use super::network::{connect, connect_by_quic, deliver};
-use crate::executor::{Add, Counter, Look};
-use crate::figure::{Figure, as_float};
+use crate::executor::{Add, BenchCounterEntity, Look};
+use crate::figure::{BenchFigure, as_float};
 use crate::scratch::BenchFolder;
 
 #[derive(Clone, Debug)]
@@ -52,7 +52,7 @@ pub struct ClusterBenchConfig {
     pub entities: u64,
     /// Duration of the measurement.
     pub duration: Duration,
-    pub timing: Timing,
+    pub timing: RaftTiming,
     /// Whether messages go over QUIC and not through queues.
     pub is_quic: bool,
     /// The data folder; without one, a temporary folder.
@@ -70,7 +70,7 @@ impl Default for ClusterBenchConfig {
             in_flight: 512,
             entities: 10_000,
             duration: Duration::from_secs(10),
-            timing: Timing::default(),
+            timing: RaftTiming::default(),
             is_quic: false,
             folder: None,
         }
@@ -80,7 +80,7 @@ impl Default for ClusterBenchConfig {
 #[derive(Debug, thiserror::Error)]
 pub enum ClusterBenchError {
     #[error(transparent)]
-    Start(#[from] StartError),
+    Start(#[from] NodeStartError),
     #[error(transparent)]
     Io(#[from] io::Error),
     /// A shard does not answer through a node.
@@ -89,7 +89,7 @@ pub enum ClusterBenchError {
         shard: u32,
         node: usize,
         /// The last failure.
-        last: Option<Failure>,
+        last: Option<ShardFailure>,
     },
 }
 
@@ -100,14 +100,14 @@ const WARM_UP: Duration = Duration::from_secs(3);
 const CALM_DOWN: Duration = Duration::from_secs(5);
 
 /// Runs a load on a cluster of its own. Call it outside of every runtime.
-pub fn run(load: &ClusterBenchConfig) -> Result<Vec<Figure>, ClusterBenchError> {
+pub fn run(load: &ClusterBenchConfig) -> Result<Vec<BenchFigure>, ClusterBenchError> {
     match &load.folder {
         Some(folder) => run_in(load, folder),
         None => run_in(load, BenchFolder::new()?.path()),
     }
 }
 
-fn run_in(load: &ClusterBenchConfig, folder: &Path) -> Result<Vec<Figure>, ClusterBenchError> {
+fn run_in(load: &ClusterBenchConfig, folder: &Path) -> Result<Vec<BenchFigure>, ClusterBenchError> {
     let tally = Arc::new(BenchCounters::default());
     let nodes = InProcessNodes::start(load, folder, &tally)?;
     nodes.found(load)?;
@@ -144,7 +144,7 @@ impl ResourceUsage {
     }
 }
 
-fn idle(nodes: &InProcessNodes, spent: &ResourceUsage) -> Vec<Figure> {
+fn idle(nodes: &InProcessNodes, spent: &ResourceUsage) -> Vec<BenchFigure> {
     let groups = nodes.clients[0].router().roster().assignments.len();
     vec![
         figure("groups", as_float(groups as u64), "1"),
@@ -158,7 +158,7 @@ fn drive(
     load: &ClusterBenchConfig,
     nodes: &InProcessNodes,
     tally: &Arc<BenchCounters>,
-) -> Vec<Figure> {
+) -> Vec<BenchFigure> {
     let crew = Arc::new(ClusterClientState {
         entities: load.entities,
         clients: load.in_flight,
@@ -190,7 +190,11 @@ fn drive(
 }
 
 /// `lasted` has the latencies of commands, sorted.
-fn figures(load: &ClusterBenchConfig, spent: &ResourceUsage, lasted: &[Duration]) -> Vec<Figure> {
+fn figures(
+    load: &ClusterBenchConfig,
+    spent: &ResourceUsage,
+    lasted: &[Duration],
+) -> Vec<BenchFigure> {
     let CounterSnapshot { commands, errors, messages, records, applies, syncs } = spent.counts;
     let cpu_us = spent.used.cpu.as_secs_f64() * 1e6;
     let millis = |it: Duration| it.as_secs_f64() * 1e3;
@@ -213,8 +217,8 @@ fn figures(load: &ClusterBenchConfig, spent: &ResourceUsage, lasted: &[Duration]
     ]
 }
 
-fn figure(metric: &'static str, value: f64, unit: &'static str) -> Figure {
-    Figure::new("cluster", metric, value, unit)
+fn figure(metric: &'static str, value: f64, unit: &'static str) -> BenchFigure {
+    BenchFigure::new("cluster", metric, value, unit)
 }
 
 /// Attempts to found the cluster and to reach each shard; each is tried for ten seconds.
@@ -249,10 +253,11 @@ impl InProcessNodes {
         let candidates: Vec<_> =
             nodes.iter().map(|it| PlacementCandidate::new(*it, "", 100)).collect();
         let founders = place(META, &candidates, usize::from(load.copies));
-        let founders: Vec<_> = founders.iter().map(|it| Member { node: it.0, life: 1 }).collect();
+        let founders: Vec<_> =
+            founders.iter().map(|it| RaftMember { node: it.0, life: 1 }).collect();
         let mut registry = Registry::default();
-        registry.add::<Meta>();
-        registry.add::<Counter>();
+        registry.add::<MetaEntity>();
+        registry.add::<BenchCounterEntity>();
         registry.settings.set::<GroupCount>(load.groups).expect("the flag has the same range");
         let registry = Arc::new(registry);
         let mut running = Vec::new();
@@ -273,7 +278,7 @@ impl InProcessNodes {
                     let folder = DiskFolder::open(path, 0)?;
                     Ok(Arc::new(FsyncCountingFolder { folder, tally: counting }))
                 }),
-                engine: engine_fjall::Options::default(),
+                engine: engine_fjall::FjallOptions::default(),
                 fdb: None,
                 threads: load.threads,
                 connect: by_quic.pop().unwrap_or(through_queues),
@@ -305,7 +310,7 @@ impl InProcessNodes {
                 self.ask(node, shard, |client| {
                     Box::pin(async move {
                         let Some(at) = counter_of(&client, shard) else {
-                            return Answer::Failure(Failure::NoSuchShard);
+                            return ShardResponse::Failure(ShardFailure::NoSuchShard);
                         };
                         let mut answers = client.ask(Caller::Anyone, vec![look(at)]).await;
                         answers.pop().expect("one answer to one question")
@@ -333,14 +338,14 @@ impl InProcessNodes {
         &self,
         node: usize,
         shard: ShardId,
-        ask: impl Fn(Client) -> futures::future::BoxFuture<'static, Answer>,
+        ask: impl Fn(Client) -> futures::future::BoxFuture<'static, ShardResponse>,
     ) -> Result<(), ClusterBenchError> {
         let (running, mut last) = (&self.running[node], None);
         for _ in 0..ATTEMPTS_MAX {
             let asked = ask(self.clients[node].clone());
             match running.handle().block_on(running.context().scope(asked)) {
-                Answer::Outcome(_) => return Ok(()),
-                Answer::Failure(failure) => last = Some(failure),
+                ShardResponse::Outcome(_) => return Ok(()),
+                ShardResponse::Failure(failure) => last = Some(failure),
             }
             sleep(SETTLE_PAUSE);
         }
@@ -373,7 +378,7 @@ impl InProcessNodes {
     }
 }
 
-fn found(load: &ClusterBenchConfig) -> (RequestId, Request) {
+fn found(load: &ClusterBenchConfig) -> (RequestId, StepRequest) {
     let node = |number: u32| NodeRecord {
         name: format!("n{number}"),
         disk: u128::from(number),
@@ -389,14 +394,14 @@ fn found(load: &ClusterBenchConfig) -> (RequestId, Request) {
         nodes: (1..=load.nodes).map(node).collect(),
     };
     let body = found.encoded(Release::NEWEST);
-    let to = Address { kind: Meta::TAG, key: MetaKey.to_bytes() };
+    let to = EntityAddress { kind: MetaEntity::TAG, key: MetaKey.to_bytes() };
     let (account, fingerprint) = (Id(0), sha256(&body));
     let key = RequestId::outside(account, "found".to_owned(), fingerprint);
-    (key, Request { to, tag: Found::TAG, body })
+    (key, StepRequest { to, tag: Found::TAG, body })
 }
 
 /// A counter that lives in a shard, once the client knows of shards.
-fn counter_of(client: &Client, shard: ShardId) -> Option<Address> {
+fn counter_of(client: &Client, shard: ShardId) -> Option<EntityAddress> {
     let directory = client.router().roster().directory()?;
     (0..COUNTERS_TRIED).map(counter).find(|it| directory.shard_for(it) == Some(shard))
 }
@@ -428,7 +433,7 @@ impl ClusterClientState {
             if self.is_measured.load(Ordering::Relaxed) {
                 lasted.push(context.now() - began);
             }
-            let is_done = matches!(answer, Answer::Outcome(_));
+            let is_done = matches!(answer, ShardResponse::Outcome(_));
             let counter = if is_done { &self.tally.commands } else { &self.tally.errors };
             counter.fetch_add(1, Ordering::Relaxed);
             entity = (entity + self.clients) % self.entities;
@@ -439,16 +444,16 @@ impl ClusterClientState {
 }
 
 /// The counter of a number.
-pub(super) fn counter(number: u64) -> Address {
-    Address { kind: Counter::TAG, key: number.to_bytes() }
+pub(super) fn counter(number: u64) -> EntityAddress {
+    EntityAddress { kind: BenchCounterEntity::TAG, key: number.to_bytes() }
 }
 
-fn add(entity: u64) -> Request {
+fn add(entity: u64) -> StepRequest {
     let body = Add { n: 1 }.encoded(Release::NEWEST);
-    Request { to: counter(entity), tag: Add::TAG, body }
+    StepRequest { to: counter(entity), tag: Add::TAG, body }
 }
 
-pub(super) fn look(at: Address) -> Request {
+pub(super) fn look(at: EntityAddress) -> StepRequest {
     let body = Look {}.encoded(Release::NEWEST);
-    Request { to: at, tag: Look::TAG, body }
+    StepRequest { to: at, tag: Look::TAG, body }
 }

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use boot::assembly::{
-    AssembledNode, ConnectTransport, StartError, TransportConfig, over_quic, say_nothing,
+    AssembledNode, ConnectTransport, NodeStartError, TransportConfig, over_quic, say_nothing,
 };
 use boot::world;
 use bytes::Bytes;
-use cluster::transport::{Lane, NodeId, Transport};
-use quic::identity::Authority;
+use cluster::transport::{NodeId, Transport, TransportLane};
+use quic::identity::ClusterAuthority;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 use super::counters::BenchCounters;
@@ -32,7 +32,7 @@ pub(super) struct InProcessTransport {
 pub(super) type IncomingChannels = Vec<(NodeId, Receiver<Bytes>)>;
 
 impl Transport for InProcessTransport {
-    fn send(&self, to: NodeId, _: Lane, message: Bytes) {
+    fn send(&self, to: NodeId, _: TransportLane, message: Bytes) {
         self.tally.messages.fetch_add(1, Ordering::Relaxed);
         if let Some(wire) = self.to.get(&to)
             && wire.try_send(message).is_err()
@@ -43,9 +43,9 @@ impl Transport for InProcessTransport {
 }
 
 /// Connects all nodes with each other over QUIC, on sockets of this machine.
-pub(super) fn connect_by_quic(nodes: &[NodeId]) -> Result<Vec<ConnectTransport>, StartError> {
+pub(super) fn connect_by_quic(nodes: &[NodeId]) -> Result<Vec<ConnectTransport>, NodeStartError> {
     let secret = [world::chance().to_le_bytes(), world::chance().to_le_bytes()].concat();
-    let authority = Arc::new(Authority::of("bench", &secret)?);
+    let authority = Arc::new(ClusterAuthority::of("bench", &secret)?);
     let (mut places, mut sockets) = (BTreeMap::new(), Vec::new());
     for node in nodes {
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;

@@ -16,7 +16,7 @@ use super::{ImportError, input};
 /// Arguments of an import.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
-pub struct Import {
+pub struct ImportArgs {
     /// A list of edges: two numbers per line.
     #[arg(long, value_name = "EDGES")]
     pub follows: PathBuf,
@@ -64,7 +64,7 @@ Examples:
   roost-bench import --follows follows.txt --posts posts.csv --verify \\
     --to http://10.0.0.1:8080,http://10.0.0.2:8080,http://10.0.0.3:8080";
 
-impl Import {
+impl ImportArgs {
     /// Imports, and prints what was done.
     pub async fn run(self) -> Result<(), ImportError> {
         let mut phases = self.open()?;

@@ -13,7 +13,7 @@ mod progress;
 pub mod state;
 pub mod verify;
 
-pub use args::Import;
+pub use args::ImportArgs;
 pub use error::ImportError;
 pub use graph::Graph;
 pub use phases::{ImportSummary, Importer};

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::Method;
-use client::api::{Api, ApiError, Call};
-use client::transport::Transport;
+use client::api::{ApiCall, ApiClient, ApiError};
+use client::transport::ApiTransport;
 use entity::digest::{hex, sha256};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
@@ -27,7 +27,7 @@ const WRITE_EVERY: usize = 1_000;
 #[derive(Debug)]
 pub struct Importer {
     plan: Arc<ImportPlan>,
-    api: Api,
+    api: ApiClient,
     state: ImportState,
     concurrency: usize,
     operator_token: Option<String>,
@@ -63,7 +63,7 @@ impl fmt::Display for ImportSummary {
 }
 
 impl Importer {
-    /// Prepares or resumes an import. `authorities` are as for [`Transport::new`].
+    /// Prepares or resumes an import. `authorities` are as for [`ApiTransport::new`].
     pub fn open(
         plan: ImportPlan,
         to: &[String],
@@ -71,7 +71,7 @@ impl Importer {
         state: &Path,
         concurrency: usize,
     ) -> Result<Self, ImportError> {
-        let api = Api::from(Transport::new(to, authorities)?).bulk();
+        let api = ApiClient::from(ApiTransport::new(to, authorities)?).bulk();
         let state = ImportState::open(state, &plan, &to.join(","))?;
         Ok(Self { plan: Arc::new(plan), api, state, concurrency, operator_token: None })
     }
@@ -163,7 +163,7 @@ impl ImportRequests {
         Self { plan: Arc::clone(plan), accounts, secret, operator_token: operator_token.clone() }
     }
 
-    fn call(&self, phase: ImportPhase, item: usize) -> Call {
+    fn call(&self, phase: ImportPhase, item: usize) -> ApiCall {
         let (method, path, body) = match phase {
             ImportPhase::Accounts => {
                 let handle = handle(self.plan.graph.people[item]);
@@ -187,7 +187,7 @@ impl ImportRequests {
                 Some(self.accounts[&self.plan.person(phase, item)].token.clone())
             }
         };
-        Call { method, path, token, key: self.plan.key(phase, item), body }
+        ApiCall { method, path, token, key: self.plan.key(phase, item), body }
     }
 
     /// A password that can only be derived from the state file.
@@ -235,7 +235,7 @@ pub(crate) async fn settle(site: &ImportedSite) -> Result<(), ImportError> {
 
 async fn wait(site: &ImportedSite, author: usize, expected: u64) -> Result<(), ImportError> {
     let account = &site.accounts[&author];
-    let call = Call {
+    let call = ApiCall {
         method: Method::GET,
         path: format!("/v2/users/{}/counts", account.user),
         token: Some(account.token.clone()),

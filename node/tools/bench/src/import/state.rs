@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use boot::world;
-use client::api::Api;
+use client::api::ApiClient;
 use serde::{Deserialize, Serialize};
 
 use super::ImportError;
@@ -25,7 +25,7 @@ pub(crate) struct ImportedSite {
     pub(crate) plan: Arc<ImportPlan>,
     /// By the index of their person.
     pub(crate) accounts: Arc<BTreeMap<usize, ImportedAccount>>,
-    pub(crate) api: Api,
+    pub(crate) api: ApiClient,
     /// Concurrent requests.
     pub(crate) width: usize,
 }

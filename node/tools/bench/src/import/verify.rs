@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::Method;
-use client::api::{ApiError, Call};
+use client::api::{ApiCall, ApiError};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
@@ -143,7 +143,7 @@ async fn examine(
 async fn read(site: &ImportedSite, person: usize) -> Result<Vec<FeedItemBody>, ImportError> {
     let (mut items, mut cursor) = (Vec::new(), String::new());
     loop {
-        let call = Call {
+        let call = ApiCall {
             method: Method::GET,
             path: format!("/v2/me/feed?limit=100{cursor}"),
             token: Some(site.accounts[&person].token.clone()),

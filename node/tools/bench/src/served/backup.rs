@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use client::api::Api;
+use client::api::ApiClient;
 use tokio::sync::watch;
 
 use super::failover::NodeEndpoints;
@@ -14,7 +14,7 @@ use super::restart::fill;
 use super::spawned::stop;
 use super::target::{TargetOptions, register};
 use super::tus;
-use crate::figure::Figure;
+use crate::figure::BenchFigure;
 use crate::progress::BenchProgress;
 use crate::scratch::BenchFolder;
 
@@ -47,7 +47,10 @@ pub(crate) struct BackupBench {
 }
 
 impl BackupBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         // As many groups as four nodes have. Else shards would migrate after each join and removal, far into the next round.
         let target = self.target.with_variable("ROOST_SETTINGS", "shards.groups=4");
         let (cluster, mut spawned) = target.spawn("nodes are added to it", progress).await?;
@@ -55,7 +58,7 @@ impl BackupBench {
         let nodes = NodeEndpoints { token: token.clone(), urls: watch::channel(spawned.urls()).1 };
         fill(&nodes, self.rows << 20, progress).await?;
         progress.begin("uploading a file");
-        let owner = register(&Api::new(url)?, &cluster).await?;
+        let owner = register(&ApiClient::new(url)?, &cluster).await?;
         let uploaded = tus::upload(url, &owner, self.blobs << 20, parts(self.blobs)).await;
         uploaded.map_err(|error| ServedError::Other(error.to_string()))?;
 

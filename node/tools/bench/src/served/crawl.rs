@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep};
 use super::operator::{BenchOperatorClient, ServedError};
 use super::program::locate;
 use super::target::TargetOptions;
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 
 /// Size of a page, in bytes.
@@ -81,7 +81,10 @@ struct CrawlVisits {
 }
 
 impl CrawlBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let target =
             self.target.with_variable("ROOST_CRAWLER", "{allowed_networks = '127.0.61.0/24'}");
         let (cluster, spawned) =
@@ -112,7 +115,7 @@ impl CrawlBench {
                 seen.requests
             )));
         }
-        let figure = |metric, value, unit| Figure::new("crawl", metric, value, unit);
+        let figure = |metric, value, unit| BenchFigure::new("crawl", metric, value, unit);
         let end = spawned.resident_kib()?;
         let [early, end] = [early.unwrap_or(end), end].map(|it| it.map(|kib| as_float(kib >> 10)));
         let mut figures = vec![

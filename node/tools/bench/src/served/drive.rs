@@ -12,7 +12,7 @@ use axum::http::Method;
 use boot::world;
 use clap::Args;
 use client::access::ClusterAccess;
-use client::api::{Api, Call};
+use client::api::{ApiCall, ApiClient};
 use drive_sync::{SyncOptions, SyncedFolder};
 use futures::{StreamExt, TryStreamExt, stream};
 use indicatif::ProgressBar;
@@ -27,7 +27,7 @@ use super::program::locate;
 use super::spawned::SpawnedCluster;
 use super::target::{TargetCluster, TargetOptions, register};
 use super::watching::DevicePair;
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 use crate::scratch::BenchFolder;
 
@@ -79,12 +79,15 @@ pub(crate) struct DriveBench {
 /// An account on a cluster.
 struct DriveAccount {
     urls: Vec<String>,
-    api: Api,
+    api: ApiClient,
     token: String,
 }
 
 impl DriveBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let (cluster, mut figures) = (self.target.open(progress).await?, Vec::new());
         for round in 1..=self.rounds {
             progress.begin(format!("round {round}: small files"));
@@ -109,7 +112,7 @@ impl DriveBench {
         &self,
         account: &DriveAccount,
         round: u32,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let (files, other) = (BenchFolder::new()?, BenchFolder::new()?);
         self.write_small(files.path(), round)?;
         let mut figures = Vec::new();
@@ -136,7 +139,7 @@ impl DriveBench {
         &self,
         account: &DriveAccount,
         round: u32,
-    ) -> io::Result<Vec<Figure>> {
+    ) -> io::Result<Vec<BenchFigure>> {
         let mut peers = vec![None];
         peers.extend(self.syncthing.as_deref().map(Some));
         if round.is_multiple_of(2) {
@@ -172,7 +175,7 @@ impl DriveBench {
         Ok(paths)
     }
 
-    async fn measure_large(&self, account: &DriveAccount) -> Result<Vec<Figure>, ServedError> {
+    async fn measure_large(&self, account: &DriveAccount) -> Result<Vec<BenchFigure>, ServedError> {
         let (files, other, size) = (BenchFolder::new()?, BenchFolder::new()?, self.large << 20);
         let write = |inserted: &[u8]| {
             let (mut file, mut noise) = (File::create(files.path().join("large.bin"))?, noise(0));
@@ -206,7 +209,7 @@ impl DriveBench {
         ])
     }
 
-    async fn measure_pages(&self, account: &DriveAccount) -> Result<Vec<Figure>, ServedError> {
+    async fn measure_pages(&self, account: &DriveAccount) -> Result<Vec<BenchFigure>, ServedError> {
         let empty = blake3::hash(&[]).to_string();
         let commit = |group: u64| {
             let numbers = group * GROUP..self.listed.min((group + 1) * GROUP);
@@ -239,7 +242,7 @@ impl DriveBench {
 impl DriveAccount {
     async fn new(cluster: &TargetCluster) -> Result<Self, ServedError> {
         let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
-        let api = Api::any(&urls)?;
+        let api = ApiClient::any(&urls)?;
         Ok(Self { token: register(&api, cluster).await?, urls, api })
     }
 
@@ -266,7 +269,7 @@ impl DriveAccount {
     ) -> Result<Value, ServedError> {
         let (path, token, key) =
             (format!("/v2/drive/{route}"), Some(self.token.clone()), world::id().to_string());
-        Ok(self.api.send(&Call { method, path, token, key, body }).await?)
+        Ok(self.api.send(&ApiCall { method, path, token, key, body }).await?)
     }
 }
 
@@ -317,6 +320,6 @@ fn mebibytes(bytes: u64) -> f64 {
     as_float(bytes) / f64::from(1 << 20)
 }
 
-fn figure(case: &str, metric: &'static str, value: f64, unit: &'static str) -> Figure {
-    Figure { case: case.to_owned(), ..Figure::new("drive", metric, value, unit) }
+fn figure(case: &str, metric: &'static str, value: f64, unit: &'static str) -> BenchFigure {
+    BenchFigure { case: case.to_owned(), ..BenchFigure::new("drive", metric, value, unit) }
 }

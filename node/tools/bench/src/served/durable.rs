@@ -20,7 +20,7 @@ use super::operator::{ReportedShardMap, ServedError};
 use super::perf::PerfControl;
 use super::spawned::SpawnedCluster;
 use super::target::{TargetCluster, TargetOptions};
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 
 /// Unmeasured time at the start.
@@ -138,7 +138,10 @@ impl DurableBench {
     }
 
     /// Measures each wire, with each program and routing.
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         if self.reads && self.wire.contains(&WireProtocol::Restate) {
             return Err(ServedError::Other("--reads does not work with Restate".to_owned()));
         }
@@ -165,7 +168,7 @@ impl DurableBench {
         target: &TargetOptions,
         wire: WireProtocol,
         progress: &BenchProgress,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let cluster = target.open(progress).await?;
         let used = || cluster.spawned.as_ref().map(SpawnedCluster::used);
         let mut figures = Vec::new();
@@ -178,7 +181,7 @@ impl DurableBench {
         Ok(figures)
     }
 
-    async fn of_etcd(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    async fn of_etcd(&self, progress: &BenchProgress) -> Result<Vec<BenchFigure>, ServedError> {
         let (members, urls) = self.target.open_etcd(progress).await?;
         let used = || members.as_ref().map(BaselineProcesses::used);
         // One connection to each member, as etcd's own client has.
@@ -191,7 +194,7 @@ impl DurableBench {
         self.measure(subject).await
     }
 
-    async fn of_restate(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    async fn of_restate(&self, progress: &BenchProgress) -> Result<Vec<BenchFigure>, ServedError> {
         let members = self.target.open_restate(&self.restate, progress).await?;
         let urls = members.urls.iter().cycle().take(self.clients());
         let ways =
@@ -205,7 +208,7 @@ impl DurableBench {
         usize::try_from(self.in_flight).unwrap_or(usize::MAX)
     }
 
-    async fn measure(&self, subject: WriteTarget<'_>) -> Result<Vec<Figure>, ServedError> {
+    async fn measure(&self, subject: WriteTarget<'_>) -> Result<Vec<BenchFigure>, ServedError> {
         let WriteTarget { wire, routing, map, mut ways, used, progress } = subject;
         let (case, duration) = (self.case(wire, routing), Duration::from_secs(self.seconds));
         let value: Arc<str> = "v".repeat(self.value_bytes.into()).into();
@@ -286,11 +289,11 @@ impl DurableBench {
         seen: DurableClientStats,
         cpu: Option<Duration>,
         stolen: f64,
-    ) -> Vec<Figure> {
+    ) -> Vec<BenchFigure> {
         let took = seen.took.sorted();
-        let figure = |metric, value, unit| Figure {
+        let figure = |metric, value, unit| BenchFigure {
             case: case.to_owned(),
-            ..Figure::new("durable", metric, value, unit)
+            ..BenchFigure::new("durable", metric, value, unit)
         };
         let mut figures = vec![
             figure("rate", as_float(seen.done) / as_float(self.seconds), "1/s"),

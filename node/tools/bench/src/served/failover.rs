@@ -18,7 +18,7 @@ use super::load::Latencies;
 use super::operator::{ReportedShardMap, ServedError, SettleCondition};
 use super::spawned::SpawnedCluster;
 use super::target::{TargetCluster, TargetOptions};
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 
 /// Clients of each shard.
@@ -73,7 +73,10 @@ pub struct KilledNode {
 }
 
 impl FailoverBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let (cluster, mut spawned) =
             self.target.spawn("their processes are killed", progress).await?;
         let (urls, heard) = watch::channel(spawned.urls());
@@ -226,7 +229,7 @@ impl FailoverObservations {
 pub fn figures(
     kills: &[KilledNode],
     seen: &[FailoverObservations],
-) -> Result<Vec<Figure>, ServedError> {
+) -> Result<Vec<BenchFigure>, ServedError> {
     let mut away = Latencies::default();
     for KilledNode { at, led } in kills {
         for shard in led {
@@ -244,8 +247,8 @@ pub fn figures(
     let sum = |of: fn(&FailoverObservations) -> u64| as_float(seen.iter().map(of).sum());
     let (shards, writes) = (away.len(), took.len());
     let (away, took) = (away.sorted(), took.sorted());
-    let figure = |metric, value, unit| Figure::new("failover", metric, value, unit);
-    let of = |case: &str, it: Figure| Figure { case: case.to_owned(), ..it };
+    let figure = |metric, value, unit| BenchFigure::new("failover", metric, value, unit);
+    let of = |case: &str, it: BenchFigure| BenchFigure { case: case.to_owned(), ..it };
     let mut figures = vec![
         figure("kills", as_float(kills.len() as u64), "1"),
         figure("shards_led", as_float(shards), "1"),

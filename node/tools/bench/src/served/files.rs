@@ -10,7 +10,7 @@ use blobs::s3_client;
 use boot::world;
 use bytes::Bytes;
 use clap::Args;
-use client::api::{Api, Call};
+use client::api::{ApiCall, ApiClient};
 use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use object_store::aws::AmazonS3;
 use object_store::path::Path;
@@ -22,7 +22,7 @@ use super::operator::{BenchOperatorClient, ServedError};
 use super::spawned::SpawnedCluster;
 use super::target::{TargetCluster, TargetOptions, register};
 use super::tus;
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 use crate::scratch::BenchFolder;
 
@@ -114,7 +114,10 @@ pub(super) fn service(
 
 impl FilesBench {
     /// Measures each case in turns.
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let cluster = self.target.open(progress).await?;
         let url = cluster.map.urls.values().next().expect("a cluster has nodes");
         let token = open(url, &cluster).await?;
@@ -180,7 +183,7 @@ impl FilesBench {
         service: &ObjectService,
         nodes: Option<&SpawnedCluster>,
         round: u32,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let ObjectService { name, store } = service;
         let (path, parts) = (Path::from(format!("large-{round}")), parts(self.large));
         let upload = async {
@@ -205,7 +208,7 @@ impl FilesBench {
         &self,
         service: &ObjectService,
         count: u64,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let ObjectService { name, store } = service;
         let puts = stream::iter(0..count).map(|number| async move {
             store.put(&Path::from(format!("listed/{number:08}")), PutPayload::new()).await.map(drop)
@@ -239,7 +242,7 @@ impl FilesBench {
         &self,
         service: &ObjectService,
         round: u32,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let ObjectService { name, store } = service;
         let small_puts = self.small(round, |path, content| async move {
             store.put(&path, PutPayload::from(content)).await.map(drop).map_err(failed)
@@ -284,7 +287,7 @@ async fn measure_upload(
     mebibytes: u64,
     nodes: Option<&SpawnedCluster>,
     upload: impl Future<Output = Result<(), ServedError>>,
-) -> Result<Vec<Figure>, ServedError> {
+) -> Result<Vec<BenchFigure>, ServedError> {
     let (mut upload, mut peak, began) = (pin!(upload), None, Instant::now());
     loop {
         peak = peak.max(nodes.map(SpawnedCluster::resident_bytes));
@@ -303,7 +306,7 @@ async fn measure_emptying(
     ObjectService { name, store }: &ObjectService,
     nodes: Option<&SpawnedCluster>,
     count: u64,
-) -> Result<Option<Figure>, ServedError> {
+) -> Result<Option<BenchFigure>, ServedError> {
     let (idle, page) =
         (nodes.map(SpawnedCluster::used), usize::try_from(PAGE_OBJECTS).map_err(failed)?);
     loop {
@@ -318,8 +321,8 @@ async fn measure_emptying(
 }
 
 /// The rate of each upload as a share of that of the disk, and its memory above that of idle nodes.
-fn compare(uploads: &[Figure], disk: f64, idle_bytes: Option<u64>) -> Vec<Figure> {
-    let compared = |it: &Figure| match it.metric {
+fn compare(uploads: &[BenchFigure], disk: f64, idle_bytes: Option<u64>) -> Vec<BenchFigure> {
+    let compared = |it: &BenchFigure| match it.metric {
         "put" => Some(figure(&it.case, "share", 100.0 * it.value / disk, "%")),
         "peak_memory" => {
             Some(figure(&it.case, "upload_memory", it.value - as_float(idle_bytes? >> 20), "MiB"))
@@ -331,11 +334,11 @@ fn compare(uploads: &[Figure], disk: f64, idle_bytes: Option<u64>) -> Vec<Figure
 
 /// Registers an account with a bucket. Returns its token, which is its access key.
 async fn open(url: &str, cluster: &TargetCluster) -> Result<String, ServedError> {
-    let api = Api::new(url)?;
+    let api = ApiClient::new(url)?;
     let token = register(&api, cluster).await?;
     let (path, key) = (format!("/v2/me/buckets/{BUCKET}"), world::id().to_string());
     let (bucket, by) = (Some(json!({})), Some(token.clone()));
-    api.send(&Call { method: Method::PUT, path, token: by, key, body: bucket }).await?;
+    api.send(&ApiCall { method: Method::PUT, path, token: by, key, body: bucket }).await?;
     Ok(token)
 }
 
@@ -354,10 +357,10 @@ fn rate(took: Duration, mebibytes: u64) -> f64 {
     as_float(mebibytes) / took.as_secs_f64()
 }
 
-fn memory(case: &str, metric: &'static str, bytes: u64) -> Figure {
+fn memory(case: &str, metric: &'static str, bytes: u64) -> BenchFigure {
     figure(case, metric, as_float(bytes >> 20), "MiB")
 }
 
-fn figure(case: &str, metric: &'static str, value: f64, unit: &'static str) -> Figure {
-    Figure { case: case.to_owned(), ..Figure::new("files", metric, value, unit) }
+fn figure(case: &str, metric: &'static str, value: f64, unit: &'static str) -> BenchFigure {
+    BenchFigure { case: case.to_owned(), ..BenchFigure::new("files", metric, value, unit) }
 }

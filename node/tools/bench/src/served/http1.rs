@@ -79,7 +79,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Http1Client<S> {
     }
 
     /// Reads until `parser` finds a complete value, and consumes the bytes of that.
-    async fn parse<T>(&mut self, parser: fn(&[u8]) -> Parsed<T>) -> io::Result<T> {
+    async fn parse<T>(&mut self, parser: fn(&[u8]) -> ParseProgress<T>) -> io::Result<T> {
         loop {
             if let Some((length, value)) = parser(&self.received)? {
                 self.received.advance(length);
@@ -106,9 +106,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Http1Client<S> {
 }
 
 /// A value and the number of its bytes, or `None` if it is incomplete.
-type Parsed<T> = io::Result<Option<(usize, T)>>;
+type ParseProgress<T> = io::Result<Option<(usize, T)>>;
 
-fn response_head(bytes: &[u8]) -> Parsed<ResponseHead> {
+fn response_head(bytes: &[u8]) -> ParseProgress<ResponseHead> {
     let mut headers = [EMPTY_HEADER; HEADERS_MAX];
     let mut response = httparse::Response::new(&mut headers);
     let Status::Complete(length) = response.parse(bytes).map_err(io::Error::other)? else {
@@ -127,7 +127,7 @@ fn response_head(bytes: &[u8]) -> Parsed<ResponseHead> {
     Ok(Some((length, head)))
 }
 
-fn chunk_length(bytes: &[u8]) -> Parsed<usize> {
+fn chunk_length(bytes: &[u8]) -> ParseProgress<usize> {
     match httparse::parse_chunk_size(bytes) {
         Ok(Status::Complete((length, size))) => {
             Ok(Some((length, size.try_into().map_err(io::Error::other)?)))

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::http::Method;
 use boot::world;
 use clap::Args;
-use client::api::{Api, Call};
+use client::api::{ApiCall, ApiClient};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -14,7 +14,7 @@ use super::load::Latencies;
 use super::operator::ServedError;
 use super::spawned::SpawnedCluster;
 use super::target::{TargetCluster, TargetOptions};
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 
 /// The queue of probe jobs.
@@ -59,12 +59,15 @@ pub(crate) struct JobsBench {
 
 /// A client of the job queue.
 struct BenchQueueClient {
-    api: Api,
+    api: ApiClient,
     token: String,
 }
 
 impl JobsBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let cluster = self.target.open(progress).await?;
         let queue = BenchQueueClient::of(&cluster)?;
         if let Some(waiting) = self.waiting {
@@ -86,8 +89,8 @@ impl JobsBench {
         };
         let mut figures = measure(&cluster, PRODUCERS * (each + 1), run).await?;
         let started = started.sorted();
-        figures.insert(1, Figure::new("jobs", "start_p50_ms", started.ms(500), "ms"));
-        figures.insert(2, Figure::new("jobs", "start_p99_ms", started.ms(990), "ms"));
+        figures.insert(1, BenchFigure::new("jobs", "start_p50_ms", started.ms(500), "ms"));
+        figures.insert(2, BenchFigure::new("jobs", "start_p99_ms", started.ms(990), "ms"));
         Ok(figures)
     }
 
@@ -98,7 +101,7 @@ impl JobsBench {
         cluster: &TargetCluster,
         queue: &BenchQueueClient,
         progress: &BenchProgress,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let (mut figures, mut filled, each) = (Vec::new(), 0, self.count / PRODUCERS);
         for size in [waiting / FEWER, waiting] {
             progress.begin(format!("enqueueing {size} jobs that wait"));
@@ -108,7 +111,7 @@ impl JobsBench {
             let run = queue.work(json!({ "passes": each }));
             let case = format!("{size} jobs wait");
             let measured = measure(cluster, PRODUCERS * each, run).await?;
-            figures.extend(measured.into_iter().map(|it| Figure { case: case.clone(), ..it }));
+            figures.extend(measured.into_iter().map(|it| BenchFigure { case: case.clone(), ..it }));
         }
         if cluster.spawned.is_none() {
             let purge = Some(json!({ "sweep": "purge" }));
@@ -123,22 +126,22 @@ async fn measure(
     cluster: &TargetCluster,
     jobs: u64,
     run: impl Future<Output = Result<(), ServedError>>,
-) -> Result<Vec<Figure>, ServedError> {
+) -> Result<Vec<BenchFigure>, ServedError> {
     let used = || cluster.spawned.as_ref().map(SpawnedCluster::used);
     let (begun, idle) = (Instant::now(), used());
     run.await?;
     let (took, jobs) = (begun.elapsed(), as_float(jobs));
     let spent = idle.zip(used()).map(|(before, after)| after.since(before).cpu);
     let cpu = spent.map(|it| it.as_secs_f64() * 1e6 / jobs);
-    let mut figures = vec![Figure::new("jobs", "rate", jobs / took.as_secs_f64(), "1/s")];
-    figures.extend(cpu.map(|it| Figure::new("jobs", "cpu_us_per_op", it, "us")));
+    let mut figures = vec![BenchFigure::new("jobs", "rate", jobs / took.as_secs_f64(), "1/s")];
+    figures.extend(cpu.map(|it| BenchFigure::new("jobs", "cpu_us_per_op", it, "us")));
     Ok(figures)
 }
 
 impl BenchQueueClient {
     fn of(cluster: &TargetCluster) -> Result<Self, ServedError> {
         let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
-        Ok(Self { api: Api::any(&urls)?, token: cluster.token.clone() })
+        Ok(Self { api: ApiClient::any(&urls)?, token: cluster.token.clone() })
     }
 
     async fn send(
@@ -149,7 +152,7 @@ impl BenchQueueClient {
     ) -> Result<Value, ServedError> {
         let (token, key) = (Some(self.token.clone()), world::id().to_string());
         let path = format!("/v2/operator/{path}");
-        Ok(self.api.send(&Call { method, path, token, key, body }).await?)
+        Ok(self.api.send(&ApiCall { method, path, token, key, body }).await?)
     }
 
     /// Enqueues a probe job, and returns its id.

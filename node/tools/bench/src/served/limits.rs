@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::http::Method;
 use boot::world;
 use clap::{Args, ValueEnum};
-use client::api::{Api, Call};
+use client::api::{ApiCall, ApiClient};
 use serde_json::json;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -15,7 +15,7 @@ use super::connection::{MultiplexedSocket, ProbeOutcome};
 use super::load::SendSchedule;
 use super::operator::ServedError;
 use super::target::{TargetCluster, TargetOptions};
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 
 /// Name of the rule that is set for this, and deleted afterwards.
@@ -45,7 +45,7 @@ pub(crate) struct LimitsBench {
     /// Spread of the commands over the nodes.
     #[arg(long, value_enum, value_delimiter = ',', value_name = "NAME,...",
           default_values = ["even", "skewed"])]
-    spread: Vec<Spread>,
+    spread: Vec<KeyDistribution>,
     /// Commands per second.
     #[arg(long, value_name = "NUMBER", default_value_t = 10_000,
           value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
@@ -75,7 +75,7 @@ enum LimitAlgorithm {
 
 /// Where commands go.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
-pub enum Spread {
+pub enum KeyDistribution {
     /// Equally many to each node.
     Even,
     /// Half of them to the first node, half of the rest to the next one, and so on.
@@ -91,11 +91,14 @@ struct RateLimitStats {
 }
 
 impl LimitsBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         world::raise_files();
         let cluster = self.target.open(progress).await?;
         let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
-        let api = Api::any(&urls)?;
+        let api = ApiClient::any(&urls)?;
         let mut figures = Vec::new();
         for algorithm in &self.algorithm {
             let name = name(algorithm);
@@ -123,7 +126,7 @@ impl LimitsBench {
     async fn measure(
         &self,
         cluster: &TargetCluster,
-        spread: Spread,
+        spread: KeyDistribution,
         case: &str,
         progress: &BenchProgress,
     ) -> Result<RateLimitStats, ServedError> {
@@ -150,11 +153,11 @@ impl LimitsBench {
         Ok(all.into_iter().fold(RateLimitStats::default(), RateLimitStats::and))
     }
 
-    fn figures(&self, case: &str, seen: RateLimitStats) -> Vec<Figure> {
+    fn figures(&self, case: &str, seen: RateLimitStats) -> Vec<BenchFigure> {
         let RateLimitStats { passed, refused, errors } = seen;
-        let figure = |metric, value, unit| Figure {
+        let figure = |metric, value, unit| BenchFigure {
             case: case.to_owned(),
-            ..Figure::new("limits", metric, value, unit)
+            ..BenchFigure::new("limits", metric, value, unit)
         };
         let (seconds, limit) = (as_float(self.windows * self.window), as_float(self.limit));
         let passed = as_float(passed) / seconds;
@@ -170,7 +173,7 @@ impl LimitsBench {
     }
 }
 
-impl Spread {
+impl KeyDistribution {
     /// The node, among `nodes`, to which a client connects.
     pub fn node(self, client: usize, nodes: usize) -> usize {
         match self {
@@ -216,9 +219,9 @@ async fn work(pace: Arc<SendSchedule>, socket: MultiplexedSocket) -> RateLimitSt
     seen
 }
 
-fn call(cluster: &TargetCluster, method: Method, body: Option<serde_json::Value>) -> Call {
+fn call(cluster: &TargetCluster, method: Method, body: Option<serde_json::Value>) -> ApiCall {
     let (path, token) = (RULE.to_owned(), Some(cluster.token.clone()));
-    Call { method, path, token, key: world::chance().to_string(), body }
+    ApiCall { method, path, token, key: world::chance().to_string(), body }
 }
 
 /// Its name on the command line.

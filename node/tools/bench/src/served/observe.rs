@@ -5,7 +5,7 @@ use std::time::Duration;
 use axum::http::Method;
 use boot::world;
 use clap::Args;
-use client::api::{Api, Call};
+use client::api::{ApiCall, ApiClient};
 use cluster::trace::span_id;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
@@ -15,7 +15,7 @@ use super::durable::DurableBench;
 use super::load::Latencies;
 use super::operator::{BenchOperatorClient, ServedError};
 use super::target::TargetOptions;
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 
 /// Records of a batch, as an SDK sends them.
@@ -47,11 +47,14 @@ pub(crate) struct ObserveBench {
 }
 
 impl ObserveBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let target = self.target.with_variable("ROOST_TELEMETRY", "{disk_mib = 65536}");
         let (cluster, spawned) = target.spawn("it fills the stores", progress).await?;
         let (api, operator) = (
-            Api::any(&spawned.urls())?,
+            ApiClient::any(&spawned.urls())?,
             BenchOperatorClient::new(&spawned.urls()[0], &cluster.token)?,
         );
         let (batches, mut figures) = (self.records / BATCH_RECORDS, Vec::new());
@@ -61,8 +64,14 @@ impl ObserveBench {
             let send = async |number| {
                 let (path, token) = (format!("/v1/{signal}"), Some(cluster.token.clone()));
                 let body = Some(batch(signal, number));
-                api.send(&Call { method: Method::POST, path, token, key: "batch".to_owned(), body })
-                    .await
+                api.send(&ApiCall {
+                    method: Method::POST,
+                    path,
+                    token,
+                    key: "batch".to_owned(),
+                    body,
+                })
+                .await
             };
             let began = Instant::now();
             stream::iter(0..batches)
@@ -71,7 +80,7 @@ impl ObserveBench {
                 .map_ok(drop)
                 .try_collect::<()>()
                 .await?;
-            figures.push(Figure::new(
+            figures.push(BenchFigure::new(
                 "observe",
                 metric,
                 as_float(count) / began.elapsed().as_secs_f64(),
@@ -102,9 +111,9 @@ impl ObserveBench {
                 }
             }
             let took = took.sorted();
-            let figure = |(metric, at)| Figure {
+            let figure = |(metric, at)| BenchFigure {
                 case: case.to_owned(),
-                ..Figure::new("observe", metric, took.ms(at), "ms")
+                ..BenchFigure::new("observe", metric, took.ms(at), "ms")
             };
             figures.extend([("p50_ms", 500), ("p99_ms", 990)].map(figure));
         }
@@ -113,7 +122,7 @@ impl ObserveBench {
         Ok(figures)
     }
 
-    async fn sampling(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    async fn sampling(&self, progress: &BenchProgress) -> Result<Vec<BenchFigure>, ServedError> {
         let mut figures = Vec::new();
         for _ in 0..self.rounds {
             for (case, settings) in [("unsampled", "{traces_per_second = 0}"), ("sampled", "{}")] {
@@ -122,7 +131,7 @@ impl ObserveBench {
                 );
                 let measured = durable.run(progress).await?.into_iter();
                 let kept = measured.filter(|it| ["rate", "cpu_us_per_op"].contains(&it.metric));
-                figures.extend(kept.map(|it| Figure { case: case.to_owned(), ..it }));
+                figures.extend(kept.map(|it| BenchFigure { case: case.to_owned(), ..it }));
             }
         }
         Ok(figures)

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use axum::http::Method;
 use boot::world;
-use client::api::{Api, ApiError, Call};
-use client::operate::options::ProofError;
+use client::api::{ApiCall, ApiClient, ApiError};
+use client::operate::options::OperatorTokenError;
 use client::status::{NodePlacement, NodeStatus, ShardStatus};
-use cluster::slots::{Directory, META, ShardId};
+use cluster::slots::{META, ShardId, SlotDirectory};
 use entity::Key;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -23,7 +23,7 @@ use crate::import::ImportError;
 pub enum ServedError {
     /// The operator's credentials are missing or unusable.
     #[error(transparent)]
-    Proof(#[from] ProofError),
+    Proof(#[from] OperatorTokenError),
     #[error(transparent)]
     Io(#[from] io::Error),
     /// The request for the cluster's layout failed.
@@ -48,13 +48,13 @@ const TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Client for the routes under `/v2/operator`.
 pub(super) struct BenchOperatorClient {
-    api: Api,
+    api: ApiClient,
     token: String,
 }
 
 impl BenchOperatorClient {
     pub(super) fn new(url: &str, token: &str) -> Result<Self, ServedError> {
-        Ok(Self { api: Api::new(url)?, token: token.to_owned() })
+        Ok(Self { api: ApiClient::new(url)?, token: token.to_owned() })
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, ServedError> {
@@ -149,7 +149,7 @@ impl BenchOperatorClient {
     ) -> Result<Value, ServedError> {
         let (path, token) = (format!("/v2/operator/{path}"), Some(self.token.clone()));
         let key = world::id().to_string();
-        Ok(self.api.send(&Call { method, path, token, key, body }).await?)
+        Ok(self.api.send(&ApiCall { method, path, token, key, body }).await?)
     }
 }
 
@@ -166,7 +166,7 @@ pub(super) struct ReportedShardMap {
     pub(super) names: BTreeMap<u32, String>,
     /// The leader of each shard, without the meta group.
     pub(super) leaders: BTreeMap<ShardId, u32>,
-    directory: Directory,
+    directory: SlotDirectory,
 }
 
 #[derive(Deserialize)]
@@ -239,7 +239,7 @@ impl ReportedShardMap {
         let leader = |it: ShardStatus| Some((ShardId(it.shard), it.leader?));
         let leaders: BTreeMap<_, _> = shards.filter_map(leader).collect();
         let founded = u32::try_from(leaders.len().saturating_sub(parents.len())).unwrap_or(0);
-        let directory = Directory::after(founded.max(1), &parents);
+        let directory = SlotDirectory::after(founded.max(1), &parents);
         let map = directory.map(|directory| Self { urls: by_number, names, leaders, directory });
         Ok(map.ok_or_else(|| "its splits do not fit its shards".to_owned()))
     }

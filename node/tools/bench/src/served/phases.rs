@@ -15,7 +15,7 @@ use super::connection::{HttpLoadConnection, ProbeOutcome, ProbeWrite};
 use super::load::{Latencies, SendSchedule};
 use super::operator::{BenchOperatorClient, ReportedShardMap, ServedError};
 use super::target::{TargetCluster, TargetOptions};
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 
 /// The case that all others are compared with: only the writes run.
@@ -85,7 +85,7 @@ impl PhasedWriters {
     }
 
     /// Stops the clients. `errors` without a case counts all failed writes, also those between phases.
-    pub(super) async fn figures(self, bench: &'static str) -> Vec<Figure> {
+    pub(super) async fn figures(self, bench: &'static str) -> Vec<BenchFigure> {
         self.pace.stop();
         self.progress.within("");
         self.progress.begin("waiting for the last answers");
@@ -99,9 +99,9 @@ impl PhasedWriters {
                 *errors.entry(case).or_default() += 1;
             }
         }
-        let figure = |case: &str, (metric, value, unit)| Figure {
+        let figure = |case: &str, (metric, value, unit)| BenchFigure {
             case: case.to_owned(),
-            ..Figure::new(bench, metric, value, unit)
+            ..BenchFigure::new(bench, metric, value, unit)
         };
         let shards: Vec<_> = self.map.leaders.keys().copied().collect();
         let calm = self.cases.get(CALM).map_or(0.0, |it| rate(&samples, it));
@@ -210,7 +210,10 @@ pub(crate) struct DrainBench {
 }
 
 impl DrainBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let (cluster, _spawned) = self.target.spawn("its nodes are drained", progress).await?;
         let mut phases =
             PhasedWriters::start(&cluster, Some(self.rate), DRAIN_IN_FLIGHT, progress).await;
@@ -245,7 +248,10 @@ pub(crate) struct SplitBench {
 }
 
 impl SplitBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let (cluster, _spawned) = self.target.spawn("its shards are split", progress).await?;
         let mut phases =
             PhasedWriters::start(&cluster, Some(self.rate), SPLIT_IN_FLIGHT, progress).await;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use axum::http::Method;
 use boot::world;
 use clap::{Args, ValueEnum};
-use client::api::{Api, ApiError, Call};
+use client::api::{ApiCall, ApiClient, ApiError};
 use futures::future::join_all;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
@@ -24,7 +24,7 @@ use super::subscriber::{
     ChannelSubscriber, DeliveryCounter, NodeUrls, PublishDestination, PublishHandle, ReceivedPosts,
 };
 use super::target::{TargetCluster, TargetOptions};
-use crate::figure::{Figure, as_count, as_float};
+use crate::figure::{BenchFigure, as_count, as_float};
 use crate::import::{Graph, ImportPlan, ImportedAccount, Importer};
 use crate::progress::BenchProgress;
 use crate::scratch::BenchFolder;
@@ -150,8 +150,8 @@ impl DeliveryArgs {
         &self,
         target: &TargetOptions,
         progress: &BenchProgress,
-        measure: impl AsyncFn(&TargetCluster) -> Result<Vec<Figure>, ServedError>,
-    ) -> Result<Vec<Figure>, ServedError> {
+        measure: impl AsyncFn(&TargetCluster) -> Result<Vec<BenchFigure>, ServedError>,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         world::raise_files();
         let mut figures = Vec::new();
         for round in 1..=self.rounds {
@@ -173,7 +173,7 @@ impl PublishingOptions<'_> {
         authors: Vec<BenchPublisher>,
         audience: SubscriberPool,
         progress: &BenchProgress,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let [warm_up, duration] = [self.args.warm_up, self.args.seconds].map(Duration::from_secs);
         if let Some(window) = self.args.window {
             audience.received.open_window(window);
@@ -212,7 +212,7 @@ impl PublishingOptions<'_> {
         posts: &[AckedPost],
         all: &[ReceivedPosts],
         measured: &DeliveryMeasurement,
-    ) -> Vec<Figure> {
+    ) -> Vec<BenchFigure> {
         let DeliveryMeasurement { during, count, cpu, missed } = measured;
         let is_measured = |it: &&AckedPost| during.contains(&it.due);
         let known: BTreeMap<u64, &AckedPost> =
@@ -231,9 +231,9 @@ impl PublishingOptions<'_> {
         let expected: u64 = posts.iter().map(|it| it.reach).sum();
         let lost = expected.saturating_sub(sum(|it| it.posts.len() as u64));
         let case = self.case.to_owned();
-        let figure = |metric, value, unit| Figure {
+        let figure = |metric, value, unit| BenchFigure {
             case: case.clone(),
-            ..Figure::new(self.bench, metric, value, unit)
+            ..BenchFigure::new(self.bench, metric, value, unit)
         };
         let mut figures = vec![
             figure("readers", as_float(all.len() as u64), "1"),
@@ -430,7 +430,10 @@ impl BroadcastAudience {
 }
 
 impl BroadcastBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let target = if self.namespace {
             self.target.with_variable("ROOST_NAMESPACES", NAMESPACES)
         } else {
@@ -444,7 +447,7 @@ impl BroadcastBench {
         &self,
         cluster: &TargetCluster,
         progress: &BenchProgress,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let (author, people) = self.by.people(self.subscribers, cluster, progress).await?;
         let shared = self.namespace.then(|| format!("bench:{}", author.user));
         let feed = |of: &ImportedAccount| BroadcastAudience::Followers.channel(&author, of);
@@ -493,7 +496,10 @@ pub(super) struct BenchConversation {
 }
 
 impl ChatBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let measure = async |it: &TargetCluster| self.measure(it, progress).await;
         self.delivery.each_round(&self.target, progress, measure).await
     }
@@ -502,7 +508,7 @@ impl ChatBench {
         &self,
         cluster: &TargetCluster,
         progress: &BenchProgress,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let reach = u64::from(self.members);
         let numbers = (0..reach * u64::from(self.conversations)).collect();
         let people =
@@ -537,10 +543,10 @@ pub(super) async fn gather(
     urls: &[String],
     members: &[ImportedAccount],
 ) -> Result<BenchConversation, Box<dyn std::error::Error>> {
-    let api = Api::any(urls)?;
+    let api = ApiClient::any(urls)?;
     let send = async |by: &ImportedAccount, method, path: &str, body| -> Result<Value, ApiError> {
         let (token, key) = (Some(by.token.clone()), format!("bench-{}", world::chance()));
-        api.send(&Call { method, path: path.to_owned(), token, key, body }).await
+        api.send(&ApiCall { method, path: path.to_owned(), token, key, body }).await
     };
     let (owner, new) = (&members[0], json!({ "kind": "channel", "name": "Benchmark" }));
     let created = send(owner, Method::POST, "/v2/conversations", Some(new)).await?;
@@ -583,7 +589,10 @@ pub(crate) struct FeedBench {
 }
 
 impl FeedBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let graph = Graph::read(&self.follows, self.people_max)?;
         let measure = async |it: &TargetCluster| self.measure(&graph, it, progress).await;
         self.delivery.each_round(&self.target, progress, measure).await
@@ -594,7 +603,7 @@ impl FeedBench {
         graph: &Graph,
         cluster: &TargetCluster,
         progress: &BenchProgress,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let people = people(graph, cluster, progress).await?;
         let mut followers: BTreeMap<usize, u64> = BTreeMap::new();
         for (_, author) in &graph.follows {
@@ -624,7 +633,7 @@ async fn publish(
     cluster: &TargetCluster,
     people: &[(u64, ImportedAccount)],
     progress: &BenchProgress,
-) -> Result<Vec<Figure>, ServedError> {
+) -> Result<Vec<BenchFigure>, ServedError> {
     let accounts: Vec<_> = people.iter().map(|(_, account)| account.clone()).collect();
     let channel = |it: &ImportedAccount| format!("feed:{}", it.user);
     let audience = SubscriberPool::open(cluster, &accounts, channel, progress).await?;

@@ -17,7 +17,7 @@ use super::load::{PreparedRequest, all, during};
 use super::operator::ServedError;
 use super::spawned::SpawnedCluster;
 use super::target::TargetOptions;
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::import::input;
 use crate::progress::BenchProgress;
 
@@ -71,7 +71,10 @@ struct RecommendCluster {
 struct RegisteredAccounts(BTreeMap<u64, Value>);
 
 impl RecommendBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let follows = self.follows.as_deref().map(input::edges).transpose()?;
         let ratings = self.ratings.as_deref().map(input::ratings).transpose()?;
         let mut figures = Vec::new();
@@ -88,7 +91,7 @@ impl RecommendBench {
         &self,
         pairs: &[[u64; 2]],
         progress: &BenchProgress,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let site = RecommendCluster::start(&self.target, progress).await?;
         let people = site.register("person", pairs.iter().flatten().copied()).await?;
         let (mut follows, mut held_out) = (Vec::new(), ItemsByUser::new());
@@ -113,7 +116,7 @@ impl RecommendBench {
         &self,
         ratings: &[[u64; 3]],
         progress: &BenchProgress,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let cut = self.cut.since(Time::default()).as_secs();
         let (known, later): (Vec<[u64; 3]>, Vec<_>) = ratings.iter().partition(|it| it[2] < cut);
         let site = RecommendCluster::start(&self.target, progress).await?;
@@ -166,7 +169,7 @@ impl RecommendBench {
         people: &RegisteredAccounts,
         (kind, case): (&str, &str),
         held_out: &ItemsByUser,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         if held_out.is_empty() {
             return Ok(Vec::new());
         }
@@ -190,9 +193,9 @@ impl RecommendBench {
             ("p50_ms", latencies.ms(500), "ms"),
             ("p99_ms", latencies.ms(990), "ms"),
         ];
-        let figure = |(metric, value, unit)| Figure {
+        let figure = |(metric, value, unit)| BenchFigure {
             case: case.to_owned(),
-            ..Figure::new("recommend", metric, value, unit)
+            ..BenchFigure::new("recommend", metric, value, unit)
         };
         Ok(figures.map(figure).into())
     }

@@ -20,7 +20,7 @@ use super::load::{Latencies, SendSchedule};
 use super::operator::{ReplicaPositions, ReportedShardMap, ServedError, SettleCondition};
 use super::spawned::SpawnedCluster;
 use super::target::TargetOptions;
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 
 /// Clients, each of which waits for one command.
@@ -88,7 +88,10 @@ impl RestartTimes {
 }
 
 impl RestartBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let (cluster, mut spawned) =
             self.target.spawn("a process of it is killed", progress).await?;
         let (urls, heard) = watch::channel(spawned.urls());
@@ -217,8 +220,8 @@ async fn restart(
     Err(ServedError::Other(format!("node {name} does not catch up within {TIMEOUT:?}")))
 }
 
-fn figures(kills: &[RestartTimes], done: &[CompletedWrite], used: u64) -> Vec<Figure> {
-    let figure = |metric, value, unit| Figure::new("restart", metric, value, unit);
+fn figures(kills: &[RestartTimes], done: &[CompletedWrite], used: u64) -> Vec<BenchFigure> {
+    let figure = |metric, value, unit| BenchFigure::new("restart", metric, value, unit);
     let longest = |until: fn(&RestartTimes) -> Instant| {
         let took = kills.iter().map(|it| until(it) - it.killed).max();
         took.unwrap_or_default().as_secs_f64()
@@ -244,7 +247,7 @@ fn figures(kills: &[RestartTimes], done: &[CompletedWrite], used: u64) -> Vec<Fi
         let took = took.sorted();
         let of = |metric, of_thousand| {
             let figure = figure(metric, took.ms(of_thousand), "ms");
-            Figure { case: case.to_owned(), ..figure }
+            BenchFigure { case: case.to_owned(), ..figure }
         };
         figures.extend([of("p50_ms", 500), of("p99_ms", 990), of("max_ms", 1_000)]);
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::http::Method;
 use boot::world;
 use clap::Args;
-use client::api::{Api, Call};
+use client::api::{ApiCall, ApiClient};
 use rustix::process::Signal;
 use serde_json::json;
 use tokio::sync::watch;
@@ -18,7 +18,7 @@ use super::realtime::{BroadcastAudience, SubscriberPool};
 use super::spawned::SpawnedCluster;
 use super::subscriber::ReceivedPosts;
 use super::target::TargetOptions;
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 
 /// How long posts are published before each restart, and after the last one.
@@ -51,7 +51,10 @@ pub(crate) struct RollingBench {
 }
 
 impl RollingBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         world::raise_files();
         let (cluster, mut spawned) = self.target.spawn("its nodes are restarted", progress).await?;
         let (author, people) = self.by.people(self.sockets, &cluster, progress).await?;
@@ -104,16 +107,16 @@ async fn publish(
 ) -> Result<u64, ServedError> {
     let mut number = 0;
     while pace.due().await.is_some() {
-        let api = Api::any(&urls.borrow())?;
+        let api = ApiClient::any(&urls.borrow())?;
         let (path, token) = ("/v2/posts".to_owned(), Some(token.to_owned()));
         let (key, body) = (number.to_string(), Some(json!({ "body": number.to_string() })));
-        api.send(&Call { method: Method::POST, path, token, key, body }).await?;
+        api.send(&ApiCall { method: Method::POST, path, token, key, body }).await?;
         number += 1;
     }
     Ok(number)
 }
 
-fn figures(signals: &[Instant], posts: u64, all: &[ReceivedPosts]) -> Vec<Figure> {
+fn figures(signals: &[Instant], posts: u64, all: &[ReceivedPosts]) -> Vec<BenchFigure> {
     let (mut lost, mut duplicates, mut took) = (0, 0, Latencies::default());
     for received in all {
         let distinct = received.posts.iter().map(|it| it.0).collect::<BTreeSet<_>>().len() as u64;
@@ -125,14 +128,14 @@ fn figures(signals: &[Instant], posts: u64, all: &[ReceivedPosts]) -> Vec<Figure
         }
     }
     let (resumed, took) = (took.len(), took.sorted());
-    let count = |metric, value| Figure::new("rolling", metric, as_float(value), "1");
+    let count = |metric, value| BenchFigure::new("rolling", metric, as_float(value), "1");
     vec![
         count("deliveries", all.iter().map(|it| it.posts.len() as u64).sum()),
         count("lost", lost),
         count("duplicates", duplicates),
         count("errors", all.iter().filter(|it| it.is_broken).count() as u64),
         count("resumed", resumed),
-        Figure::new("rolling", "resumed_p50_ms", took.ms(500), "ms"),
-        Figure::new("rolling", "resumed_max_ms", took.ms(1_000), "ms"),
+        BenchFigure::new("rolling", "resumed_p50_ms", took.ms(500), "ms"),
+        BenchFigure::new("rolling", "resumed_max_ms", took.ms(1_000), "ms"),
     ]
 }

@@ -14,7 +14,7 @@ use super::operator::ServedError;
 use super::spawned::SpawnedCluster;
 use super::target::{TargetCluster, TargetOptions};
 use super::wire::trust;
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 
 /// Sockets that are opened concurrently.
@@ -51,7 +51,10 @@ struct OpenedSockets {
 
 impl SocketsBench {
     /// Opens the sockets, waits, and sends a write on each.
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         world::raise_files();
         let cluster = self.target.open(progress).await?;
         progress.sleep("letting nodes rest", REST).await;
@@ -73,9 +76,9 @@ impl SocketsBench {
         let count = sockets.len() as u64;
         let lost = lost(sockets, progress).await;
         let took = took.sorted();
-        let figure = |metric, value, unit| Figure {
+        let figure = |metric, value, unit| BenchFigure {
             case: format!("{count}{}", if self.tls { " tls" } else { "" }),
-            ..Figure::new("sockets", metric, value, unit)
+            ..BenchFigure::new("sockets", metric, value, unit)
         };
         let mut figures = vec![
             figure("rate", as_float(count) / lasted.as_secs_f64(), "1/s"),

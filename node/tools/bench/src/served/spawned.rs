@@ -5,7 +5,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use boot::world::{self, TimeUsage};
-use testkit::local_cluster::{DevCluster, OwnedProcess, Signal, memory_bytes};
+use testkit::local_cluster::{DevClusterProcess, OwnedProcess, Signal, memory_bytes};
 use tokio::time::sleep;
 
 use crate::scratch::BenchFolder;
@@ -19,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// `roost dev` with several nodes, in a folder of its own.
 pub(super) struct SpawnedCluster {
     // Dropped before its folder.
-    dev: Box<DevCluster>,
+    dev: Box<DevClusterProcess>,
     folder: BenchFolder,
 }
 
@@ -32,7 +32,7 @@ impl SpawnedCluster {
         variables: &[(&str, &str)],
     ) -> io::Result<Self> {
         let folder = BenchFolder::new()?;
-        let dev = DevCluster::start(program, folder.path(), nodes.into(), |command| {
+        let dev = DevClusterProcess::start(program, folder.path(), nodes.into(), |command| {
             // These accounts need no protection, so password hashing is made cheap.
             command.envs([("ROOST_ARGON2_MEMORY_KIB", "8"), ("ROOST_ARGON2_ITERATIONS", "1")]);
             command.args(["--shards", &shards.to_string()]).envs(variables.iter().copied());

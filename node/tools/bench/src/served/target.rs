@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use axum::http::Method;
 use boot::world;
 use clap::Args;
-use client::api::{Api, Call};
+use client::api::{ApiCall, ApiClient};
 use client::operate::options::OperatorCredentials;
 use serde_json::json;
 
@@ -14,7 +14,7 @@ use super::operator::{ReportedShardMap, ServedError, SettleCondition};
 use super::program::roost;
 use super::restate::start_restate;
 use super::spawned::SpawnedCluster;
-use crate::figure::Figure;
+use crate::figure::BenchFigure;
 use crate::progress::BenchProgress;
 
 /// Which cluster is measured.
@@ -69,8 +69,8 @@ impl TargetOptions {
     /// Measures each program in turn. If there are several, the name of each case ends with its program.
     pub(super) async fn each_program(
         &self,
-        measure: impl AsyncFn(&Self) -> Result<Vec<Figure>, ServedError>,
-    ) -> Result<Vec<Figure>, ServedError> {
+        measure: impl AsyncFn(&Self) -> Result<Vec<BenchFigure>, ServedError>,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         if self.program.len() <= 1 {
             return measure(self).await;
         }
@@ -79,7 +79,7 @@ impl TargetOptions {
             let target = Self { program: vec![program.clone()], ..self.clone() };
             for figure in measure(&target).await? {
                 let case = format!("{} {}", figure.case, program.display());
-                figures.push(Figure { case: case.trim_start().to_owned(), ..figure });
+                figures.push(BenchFigure { case: case.trim_start().to_owned(), ..figure });
             }
         }
         Ok(figures)
@@ -156,12 +156,15 @@ impl TargetOptions {
 }
 
 /// Registers an account as the operator, and returns its token.
-pub(super) async fn register(api: &Api, cluster: &TargetCluster) -> Result<String, ServedError> {
+pub(super) async fn register(
+    api: &ApiClient,
+    cluster: &TargetCluster,
+) -> Result<String, ServedError> {
     let name = world::id().to_string();
     let body = Some(json!({ "handle": format!("b{}", &name[10..]), "password": name }));
     let (method, path, key) = (Method::POST, "/v2/operator/accounts".to_owned(), name);
     let token = Some(cluster.token.clone());
-    let account = api.send(&Call { method, path, token, key, body }).await?;
+    let account = api.send(&ApiCall { method, path, token, key, body }).await?;
     let token = account["token"].as_str().map(str::to_owned);
     token.ok_or_else(|| ServedError::Other("the new account has no token".to_owned()))
 }

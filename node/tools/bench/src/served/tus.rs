@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::error::Error;
 
 use bytes::Bytes;
-use client::transport::{self, Transport};
+use client::transport::{self, ApiTransport};
 use futures::stream;
 use reqwest::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use reqwest::{Body, Method};
@@ -16,7 +16,7 @@ pub(super) async fn upload(
     bytes: u64,
     parts: impl Iterator<Item = Bytes> + Send + 'static,
 ) -> Result<(), Box<dyn Error>> {
-    let request = Transport::new(&[url.to_owned()], "")?
+    let request = ApiTransport::new(&[url.to_owned()], "")?
         .request(0, Method::POST, "/files/tus")?
         .bearer_auth(token)
         .header(CONTENT_LENGTH, bytes)

@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::http::Method;
 use boot::world::{self, TimeUsage};
 use clap::Args;
-use client::api::{Api, ApiError, Call};
+use client::api::{ApiCall, ApiClient, ApiError};
 use media::video::NICENESS;
 use rustix::process::getpriority_process;
 use serde::Deserialize;
@@ -19,7 +19,7 @@ use super::operator::ServedError;
 use super::program::roost;
 use super::spawned::SpawnedCluster;
 use super::target::{TargetCluster, TargetOptions, register};
-use crate::figure::Figure;
+use crate::figure::BenchFigure;
 use crate::progress::BenchProgress;
 use crate::scratch::BenchFolder;
 
@@ -68,7 +68,7 @@ struct RenditionBody {
 
 /// An account that uploads clips.
 struct ClipUploader {
-    api: Api,
+    api: ApiClient,
     url: String,
     /// The file with its token.
     token: PathBuf,
@@ -76,7 +76,10 @@ struct ClipUploader {
 
 impl VideoBench {
     /// Measures both in turns.
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let scratch = BenchFolder::new()?;
         progress.begin("generating a clip");
         let clip = scratch.path().join("clip.mp4");
@@ -108,7 +111,7 @@ impl VideoBench {
 impl ClipUploader {
     async fn new(cluster: &TargetCluster, folder: &Path) -> Result<Self, ServedError> {
         let url = cluster.map.urls.values().next().expect("a cluster has nodes").clone();
-        let api = Api::new(&url)?;
+        let api = ApiClient::new(&url)?;
         let token = folder.join("token");
         std::fs::write(&token, register(&api, cluster).await?)?;
         Ok(Self { api, url, token })
@@ -147,7 +150,7 @@ impl ClipUploader {
     async fn look(&self, video: &str) -> Result<Option<VideoStatusBody>, ServedError> {
         let (path, key) = (format!("/v2/videos/{video}"), world::id().to_string());
         let token = std::fs::read_to_string(&self.token)?;
-        let call = Call { method: Method::GET, path, token: Some(token), key, body: None };
+        let call = ApiCall { method: Method::GET, path, token: Some(token), key, body: None };
         match self.api.send(&call).await {
             Ok(watched) => Ok(Some(serde_json::from_value::<VideoStatusBody>(watched)?)),
             Err(ApiError::Refused { status: 404, .. }) => Ok(None),
@@ -209,6 +212,9 @@ fn ladder_arguments(clip: &Path, renditions: &[RenditionBody]) -> Vec<String> {
     arguments
 }
 
-fn figure(case: &str, metric: &'static str, took: Duration) -> Figure {
-    Figure { case: case.to_owned(), ..Figure::new("video", metric, took.as_secs_f64(), "s") }
+fn figure(case: &str, metric: &'static str, took: Duration) -> BenchFigure {
+    BenchFigure {
+        case: case.to_owned(),
+        ..BenchFigure::new("video", metric, took.as_secs_f64(), "s")
+    }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::http::Method;
 use boot::world;
 use clap::Args;
-use client::api::{Api, Call};
+use client::api::{ApiCall, ApiClient};
 use entity::Time;
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::{ObjectStore, ObjectStoreExt};
@@ -20,7 +20,7 @@ use super::files::{BUCKET, failed, service};
 use super::operator::{BenchOperatorClient, ServedError};
 use super::program::locate;
 use super::target::{TargetOptions, register};
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 
 /// Events of a request: what the clients of `PostHog` send by default.
@@ -58,14 +58,17 @@ pub(crate) struct WarehouseBench {
 }
 
 impl WarehouseBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let duckdb = locate(&self.duckdb)?;
         let section = format!("{{duckdb = {}}}", json!(duckdb)).leak();
         let target = self.target.with_variable("ROOST_WAREHOUSE", section);
         let (cluster, spawned) = target.spawn("it fills the warehouse", progress).await?;
         let (urls, events) = (spawned.urls(), self.events / BATCH_EVENTS * BATCH_EVENTS);
         let (api, operator) =
-            (Api::any(&urls)?, BenchOperatorClient::new(&urls[0], &cluster.token)?);
+            (ApiClient::any(&urls)?, BenchOperatorClient::new(&urls[0], &cluster.token)?);
         let token = register(&api, &cluster).await?;
         let me = api.send(&call(Method::GET, "/v2/me", &token)).await?;
         let settings = json!({ "owner": me["user"], "bucket": BUCKET, "load_seconds": 10 });
@@ -102,8 +105,10 @@ impl WarehouseBench {
         let folder = spawned.data().join("downloaded");
         let bytes = download(&urls[0], &token, &folder).await?;
         let [first_query, query, alone] = compare(&operator, &duckdb, &folder, events).await?;
-        let (figure, events) =
-            (|metric, value, unit| Figure::new("warehouse", metric, value, unit), as_float(events));
+        let (figure, events) = (
+            |metric, value, unit| BenchFigure::new("warehouse", metric, value, unit),
+            as_float(events),
+        );
         Ok(vec![
             figure("acknowledged_per_second", events / sent.as_secs_f64(), "events/s"),
             figure("loaded_per_second", events / loaded.as_secs_f64(), "events/s"),
@@ -117,8 +122,8 @@ impl WarehouseBench {
     }
 }
 
-fn call(method: Method, path: &str, token: &str) -> Call {
-    Call {
+fn call(method: Method, path: &str, token: &str) -> ApiCall {
+    ApiCall {
         method,
         path: path.to_owned(),
         token: Some(token.to_owned()),

@@ -11,7 +11,7 @@ use axum::routing::post;
 use boot::world;
 use bytes::Bytes;
 use clap::Args;
-use client::api::{Api, Call};
+use client::api::{ApiCall, ApiClient};
 use futures::future::try_join_all;
 use serde_json::{Value, json};
 use tasks::Shared;
@@ -21,7 +21,7 @@ use tokio::time::{Instant, sleep};
 
 use super::operator::{BenchOperatorClient, ServedError};
 use super::target::{TargetOptions, register};
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 
 /// Accounts that publish at once.
@@ -48,12 +48,15 @@ pub(crate) struct WebhooksBench {
 type ReceivedDeliveries = Arc<Shared<(BTreeSet<Vec<u8>>, u64)>>;
 
 impl WebhooksBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let (cluster, spawned) =
             self.target.spawn("the receiver listens on loopback", progress).await?;
         let urls = spawned.urls();
         let (api, operator) =
-            (Api::any(&urls)?, BenchOperatorClient::new(&urls[0], &cluster.token)?);
+            (ApiClient::any(&urls)?, BenchOperatorClient::new(&urls[0], &cluster.token)?);
         let (listener, received) =
             (TcpListener::bind("127.0.0.1:0").await?, ReceivedDeliveries::default());
         for name in ["live", "dead"] {
@@ -91,20 +94,20 @@ impl WebhooksBench {
                 ("duplicates", as_float(repeats), "1"),
             ];
             for (metric, value, unit) in measured {
-                figures.push(Figure {
+                figures.push(BenchFigure {
                     case: case.to_owned(),
-                    ..Figure::new("webhooks", metric, value, unit)
+                    ..BenchFigure::new("webhooks", metric, value, unit)
                 });
             }
         }
         Ok(figures)
     }
 
-    async fn publish(&self, api: &Api, token: &str, first: u64) -> Result<(), ServedError> {
+    async fn publish(&self, api: &ApiClient, token: &str, first: u64) -> Result<(), ServedError> {
         for number in (first..self.count).step_by(AUTHORS) {
             let (token, key) = (Some(token.to_owned()), world::id().to_string());
             let body = Some(json!({ "body": format!("Post {number} of the benchmark.") }));
-            api.send(&Call {
+            api.send(&ApiCall {
                 method: Method::POST,
                 path: "/v2/posts".to_owned(),
                 token,

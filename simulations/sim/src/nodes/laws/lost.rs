@@ -6,18 +6,18 @@
 
 use std::collections::BTreeMap;
 
-use raft::group::Status;
-use raft::type_config::Member;
+use raft::group::RaftGroupStatus;
+use raft::type_config::RaftMember;
 use wal::GroupLog;
 
-use super::{AppliedEntry, Leadership, bytes_of, leadership_of, owner};
+use super::{AppliedEntry, TermAndLeader, bytes_of, leadership_of, owner};
 
 /// The lost entries that a leader may still count, by group and member.
 #[derive(Default)]
 pub(super) struct LostEntries {
-    entries: BTreeMap<(u32, Member), Vec<AppliedEntry>>,
+    entries: BTreeMap<(u32, RaftMember), Vec<AppliedEntry>>,
     /// The match index that each leader was last seen to have for each member.
-    matched: BTreeMap<(u32, Leadership, Member), u64>,
+    matched: BTreeMap<(u32, TermAndLeader, RaftMember), u64>,
 }
 
 impl LostEntries {
@@ -40,7 +40,7 @@ impl LostEntries {
 
     /// Drops the acknowledgements that a leader has withdrawn by lowering a match index. Entries that it has committed
     /// by then stay committed, and may be applied later.
-    pub(super) fn see_leader(&mut self, leadership: Leadership, status: &Status) {
+    pub(super) fn see_leader(&mut self, leadership: TermAndLeader, status: &RaftGroupStatus) {
         for &(member, index) in &status.matched {
             let before = self.matched.insert((status.group, leadership, member), index);
             if before > Some(index)
@@ -53,7 +53,7 @@ impl LostEntries {
         }
     }
 
-    pub(super) fn contains(&self, group: u32, member: Member, entry: AppliedEntry) -> bool {
+    pub(super) fn contains(&self, group: u32, member: RaftMember, entry: AppliedEntry) -> bool {
         self.entries.get(&(group, member)).is_some_and(|it| it.contains(&entry))
     }
 }

@@ -5,28 +5,28 @@ use std::sync::Arc;
 use tasks::{ClockDrift, NodeContext};
 use wal::folder::Folder;
 use wal::memory::MemoryFolder;
-use wal::{Options, Write};
+use wal::{WalOptions, WalWrite};
 
 use super::*;
 
 const NODE: NodeId = NodeId(1);
-const MEMBER: Member = Member { node: 1, life: 1 };
+const MEMBER: RaftMember = RaftMember { node: 1, life: 1 };
 
 /// A log of group 0 that holds a vote for member 1 in a term, if any.
 fn log(term: Option<u64>) -> Appender {
     let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::default());
-    let (log, _, _) = wal::open(&folder, &Options::new(0), || {}).unwrap();
+    let (log, _, _) = wal::open(&folder, &WalOptions::new(0), || {}).unwrap();
     if let Some(term) = term {
         let vote = [&term.to_le_bytes()[..], &MEMBER.id().to_le_bytes(), &[1]].concat();
-        log.submit(vec![(0, Write::Vote(vote.into()))], Box::new(drop)).unwrap();
+        log.submit(vec![(0, WalWrite::Vote(vote.into()))], Box::new(drop)).unwrap();
     }
     log
 }
 
 /// A member's status; empty in term 0.
-fn status(term: u64) -> Status {
+fn status(term: u64) -> RaftGroupStatus {
     let voters = BTreeSet::from_iter((term > 0).then_some(MEMBER));
-    Status {
+    RaftGroupStatus {
         group: 0,
         member: MEMBER,
         leads: false,
@@ -73,7 +73,7 @@ async fn a_member_that_begins_again_has_the_vote_that_it_gave() {
 
 #[test]
 fn voters_change_without_a_joint_entry_only_if_all_majorities_meet() {
-    let voters = |nodes: &[u32]| nodes.iter().map(|it| Member { node: *it, life: 1 }).collect();
+    let voters = |nodes: &[u32]| nodes.iter().map(|it| RaftMember { node: *it, life: 1 }).collect();
     let cases: [(&[u32], bool); 6] = [
         (&[1, 2, 3], true),
         (&[1, 2], true),
@@ -89,27 +89,27 @@ fn voters_change_without_a_joint_entry_only_if_all_majorities_meet() {
     }
 }
 
-const FOLLOWER: Member = Member { node: 2, life: 1 };
-const THIRD: Member = Member { node: 3, life: 1 };
+const FOLLOWER: RaftMember = RaftMember { node: 2, life: 1 };
+const THIRD: RaftMember = RaftMember { node: 3, life: 1 };
 
 /// The proposer of the entry whose quorum is checked.
-fn leadership() -> Leadership {
+fn leadership() -> TermAndLeader {
     (2, MEMBER.id())
 }
 
 /// Starts a member whose log has an entry of this leadership at index 1, or none.
-fn start(laws: &mut RaftInvariants, member: Member, entry: Option<Leadership>) {
+fn start(laws: &mut RaftInvariants, member: RaftMember, entry: Option<TermAndLeader>) {
     let append = entry.map(|(term, leader)| {
         let entry = [term.to_le_bytes(), leader.to_le_bytes()].concat();
-        (0, Write::Append { first: 1, entries: vec![entry.into()] })
+        (0, WalWrite::Append { first: 1, entries: vec![entry.into()] })
     });
-    let (log, label) = (log(None), (0, Write::Label(member.id().to_bytes().into())));
+    let (log, label) = (log(None), (0, WalWrite::Label(member.id().to_bytes().into())));
     log.submit([label].into_iter().chain(append).collect(), Box::new(drop)).unwrap();
     laws.began(NodeId(member.node), log, |_| 0).unwrap();
 }
 
 /// Three voters: the leader has its entry, the third member lacks it, and the follower has this one.
-fn three_voters(of_follower: Option<Leadership>) -> RaftInvariants {
+fn three_voters(of_follower: Option<TermAndLeader>) -> RaftInvariants {
     let mut laws = RaftInvariants::default();
     laws.changed(0, 0, &[]).unwrap();
     laws.change(0, 0, &[BTreeSet::from([MEMBER, FOLLOWER, THIRD])]).unwrap();
@@ -120,7 +120,7 @@ fn three_voters(of_follower: Option<Leadership>) -> RaftInvariants {
 }
 
 /// The follower loses the end of its log, and has this entry afterwards.
-fn lose_tail(laws: &mut RaftInvariants, then: Option<Leadership>) {
+fn lose_tail(laws: &mut RaftInvariants, then: Option<TermAndLeader>) {
     laws.forgets(NodeId(FOLLOWER.node));
     start(laws, FOLLOWER, then);
 }
@@ -132,7 +132,7 @@ fn has_quorum(mut laws: RaftInvariants) -> bool {
 
 #[test]
 fn the_voters_of_the_next_change_commit_only_if_all_majorities_meet() {
-    let cases: [(&[Member], &[Member], bool); 4] = [
+    let cases: [(&[RaftMember], &[RaftMember], bool); 4] = [
         (&[MEMBER, FOLLOWER], &[MEMBER], true),
         (&[MEMBER, FOLLOWER], &[MEMBER, FOLLOWER], false),
         (&[MEMBER, FOLLOWER], &[FOLLOWER], false),
@@ -147,7 +147,7 @@ fn the_voters_of_the_next_change_commit_only_if_all_majorities_meet() {
             count.into_iter().chain(new.iter().flat_map(|it| it.id().to_le_bytes())).collect();
         let leadership = [leadership().0, leadership().1].map(u64::to_le_bytes).concat();
         let entries = vec![[&leadership[..], &[3, 1, 0, 0, 0], &ids, &ids].concat().into()];
-        let append = vec![(0, Write::Append { first: 2, entries })];
+        let append = vec![(0, WalWrite::Append { first: 2, entries })];
         laws.logs[&NODE].0.submit(append, Box::new(drop)).unwrap();
         assert_eq!(has_quorum(laws), is_right, "{old:?} {new:?}");
     }
@@ -184,7 +184,7 @@ fn a_loss_excuses_no_other_commit_without_a_quorum() {
 fn an_entry_that_was_truncated_before_the_loss_does_not_count() {
     let mut laws = three_voters(Some(leadership()));
     let (log, _) = &laws.logs[&NodeId(FOLLOWER.node)];
-    log.submit(vec![(0, Write::Truncate { after: None })], Box::new(drop)).unwrap();
+    log.submit(vec![(0, WalWrite::Truncate { after: None })], Box::new(drop)).unwrap();
     lose_tail(&mut laws, None);
     assert!(!has_quorum(laws));
 }
@@ -199,8 +199,14 @@ async fn a_withdrawn_acknowledgement_counts_only_for_what_had_committed() {
         lose_tail(&mut laws, None);
         for index in indexes {
             let matched = vec![(FOLLOWER, index)];
-            let leader =
-                Status { leads: true, last: 1, committed, applied: 0, matched, ..status(2) };
+            let leader = RaftGroupStatus {
+                leads: true,
+                last: 1,
+                committed,
+                applied: 0,
+                matched,
+                ..status(2)
+            };
             laws.see(NODE, now, &leader).unwrap();
         }
         assert_eq!(has_quorum(laws), is_right, "{indexes:?} {committed}");

@@ -1,8 +1,8 @@
 //! The writer's changes of posts: publishing with polls and files, shares, edits, deletions and take-downs.
 
 use actors::media::api::{
-    AddFile, FileId, FileUse, FileUses, FileView, LibraryId, NoteProcessed, Outcome, Picture,
-    ReadUses,
+    AddFile, FileId, FileProcessingOutcome, FileUse, FileUses, FileView, LibraryId, NoteProcessed,
+    Picture, ReadUses,
 };
 use actors::polls::api::{PollOrigin, ReadOrigin};
 use actors::posts::api::{
@@ -227,7 +227,7 @@ impl PrivacyWriter<'_> {
         let blurhash = "000000".to_owned();
         let picture =
             Picture { width: 64, height: 64, blurhash, is_animated: false, is_opaque: true };
-        let ready = NoteProcessed { file, outcome: Outcome::Ready(Some(picture)) };
+        let ready = NoteProcessed { file, outcome: FileProcessingOutcome::Ready(Some(picture)) };
         self.until(&Call::command(&library, &ready), |(): ()| true).await?;
         Ok(self.facts.files.len() - 1)
     }

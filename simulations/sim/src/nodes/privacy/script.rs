@@ -10,7 +10,7 @@ use super::model::UserIndex;
 use super::posting::PostChoices;
 use super::site::{PrivacyReader, PrivacySite, USERS, blame};
 use super::writer::PrivacyWriter;
-use crate::chance::Odds;
+use crate::chance::Probability;
 use crate::finding::Oracle;
 use crate::nodes::cluster::NodeWorld;
 
@@ -68,7 +68,7 @@ impl PrivacyWriter<'_> {
         let visitor = |user| PrivacyReader::new(site, world, user, "script");
         // Each reader has one connection that subscribes, and one that requests histories.
         let connections = READERS.into_iter().flat_map(|user| {
-            [Odds::NEVER, Odds(1_000_000)]
+            [Probability::NEVER, Probability(1_000_000)]
                 .map(|history| async move { visitor(user).listen(history).await })
         });
         let publish_live = async {

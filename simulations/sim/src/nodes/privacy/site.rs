@@ -18,7 +18,7 @@ use tokio_tungstenite::client_async;
 use tokio_tungstenite::tungstenite::Message;
 
 use super::model::{PrivacyModel, ProtectedItem, UserIndex};
-use crate::chance::{Odds, Rng};
+use crate::chance::{Probability, Rng};
 use crate::finding::Oracle;
 use crate::nodes::cluster::NodeWorld;
 use crate::nodes::plan::PRIVACY;
@@ -159,10 +159,10 @@ const REQUEST_PAUSE: Duration = Duration::from_millis(300);
 const CONNECTED_MICROS_MAX: u64 = 20_000_000;
 
 /// Probability that a reader requests the history of a channel instead of subscribing to it.
-const HISTORY: Odds = Odds(250_000);
+const HISTORY: Probability = Probability(250_000);
 
 /// A path or a channel, and the item that an answer from it discloses besides its texts.
-type WayOut = (String, Option<ProtectedItem>);
+type DisclosurePath = (String, Option<ProtectedItem>);
 
 pub(super) struct PrivacyReader {
     site: Rc<PrivacySite>,
@@ -198,7 +198,7 @@ impl PrivacyReader {
         }
     }
 
-    async fn ask_route(&mut self, (path, implied): WayOut) {
+    async fn ask_route(&mut self, (path, implied): DisclosurePath) {
         let (since, request) = (Instant::now(), ("GET", path, None));
         let (received, implied) =
             match self.site.ask(&self.world, self.user, &request, &mut self.chance).await {
@@ -219,7 +219,7 @@ impl PrivacyReader {
     }
 
     /// Recovers all channels from their beginning, reads their history, and follows them.
-    pub(super) async fn listen(&mut self, history: Odds) -> Option<()> {
+    pub(super) async fn listen(&mut self, history: Probability) -> Option<()> {
         let (since, channels) = (Instant::now(), self.channels());
         let pipe = self.site.connect(&self.world, &mut self.chance)?;
         let (mut socket, _) = client_async("ws://roost/connection/websocket", pipe).await.ok()?;
@@ -256,7 +256,7 @@ impl PrivacyReader {
         }
     }
 
-    fn routes(&self) -> Vec<WayOut> {
+    fn routes(&self) -> Vec<DisclosurePath> {
         let own = ["feed", "feed?order=ranked", "notifications", "conversations", "export"];
         let mut routes = Vec::from(own.map(|it| (format!("/v2/me/{it}"), None)));
         routes.push(("/v2/public/posts".to_owned(), None));
@@ -283,7 +283,7 @@ impl PrivacyReader {
         routes
     }
 
-    fn channels(&self) -> Vec<WayOut> {
+    fn channels(&self) -> Vec<DisclosurePath> {
         let (accounts, states) = (self.site.accounts.borrow(), self.site.states.borrow());
         let own = ["feed", "notifications", "chat"]
             .map(|it| (format!("{it}:{}", accounts[self.user].0), None));

@@ -8,7 +8,7 @@ use actors::feeds::api::{Feed, FeedId, Pushed};
 use actors::follows::api::{Changes, Follower, FollowerId};
 use actors::posts::api::{Author, AuthorId, Posted};
 use cluster::stream::StreamId;
-use entity::{Address, Key, Kind, Stream, Time};
+use entity::{EntityAddress, Key, Kind, Stream, Time};
 use serde_json::{Value, json};
 
 /// A device's request. Writes have an idempotency key, and are retried until they are answered.
@@ -274,6 +274,6 @@ impl FollowedChannel {
             Self::Follows => (Follower::TAG, FollowerId(owner).to_bytes(), Changes::TAG),
             Self::Posts => (Author::TAG, AuthorId(owner).to_bytes(), Posted::TAG),
         };
-        StreamId { entity: Address { kind, key }, stream }
+        StreamId { entity: EntityAddress { kind, key }, stream }
     }
 }

@@ -16,7 +16,7 @@ use super::http;
 use super::pipe::{PipeBehavior, SimulatedPipe};
 use super::talk::DeviceConnection;
 use super::workload_state::SocketWorkload;
-use crate::chance::{Odds, Rng};
+use crate::chance::{Probability, Rng};
 use crate::finding::Oracle;
 use crate::nodes::cluster::{NodeWorld, NodeWorldPhase};
 use crate::nodes::fault_injection::true_time;
@@ -26,7 +26,7 @@ use crate::nodes::plan::FaultClass;
 const ANSWER_MAX: Duration = Duration::from_secs(15);
 
 /// Probability that a device's next action is to log out.
-const LOG_OUTS: Odds = Odds(70_000);
+const LOG_OUTS: Probability = Probability(70_000);
 
 /// How long a node may serve a client whose session is over: it checks every second, and disconnects when it
 /// cannot verify the session for five.
@@ -37,7 +37,7 @@ pub(super) fn handle(user: usize) -> String {
     format!("user_{user}")
 }
 
-pub struct SimulatedDevice {
+pub struct SimulatedSocketDevice {
     pub(super) world: Rc<NodeWorld>,
     pub(super) sockets: Rc<SocketWorkload>,
     pub(super) number: usize,
@@ -71,7 +71,7 @@ pub(super) struct PendingAction {
     first: Option<Value>,
 }
 
-impl SimulatedDevice {
+impl SimulatedSocketDevice {
     /// A device that is not connected yet.
     pub(super) fn new(world: &Rc<NodeWorld>, sockets: &Rc<SocketWorkload>, number: usize) -> Self {
         let mut chance = Rng::of(world.parts.plan.seed, &format!("device {number}"));
@@ -81,7 +81,7 @@ impl SimulatedDevice {
             sockets: Rc::clone(sockets),
             number,
             user: sockets.plan.devices[number],
-            ping_period: (!chance.hits(Odds(200_000))).then_some(ping_period),
+            ping_period: (!chance.hits(Probability(200_000))).then_some(ping_period),
             chance,
             token: String::new(),
             out_at: None,
@@ -103,7 +103,7 @@ impl SimulatedDevice {
                 }
             }
             let is_hasty =
-                self.phase() != NodeWorldPhase::Faults || self.chance.hits(Odds(800_000));
+                self.phase() != NodeWorldPhase::Faults || self.chance.hits(Probability(800_000));
             let limit = if is_hasty { 200_000 } else { 3_000_000 };
             sleep(self.chance.duration(100..=limit)).await;
         }

@@ -16,7 +16,7 @@ use workload::holds;
 
 use super::actions::{ActionOutcome, ClientAction, FollowedChannel};
 use super::checker::{DevicePosition, DeviceSubscribeReply, SubscriptionContext};
-use super::device::SimulatedDevice;
+use super::device::SimulatedSocketDevice;
 use super::pipe::SimulatedPipe;
 use crate::nodes::cluster::NodeWorldPhase;
 
@@ -90,7 +90,7 @@ enum DisconnectCause {
 type DeviceSocket = WebSocketStream<SimulatedPipe>;
 
 impl DeviceConnection {
-    pub(super) fn new(device: &mut SimulatedDevice, node: NodeId) -> Self {
+    pub(super) fn new(device: &mut SimulatedSocketDevice, node: NodeId) -> Self {
         let now = Instant::now();
         let faults = device.sockets.plan.faults.clone();
         let is_faulty = device.phase() == NodeWorldPhase::Faults;
@@ -122,7 +122,7 @@ impl DeviceConnection {
     /// Runs the connection until it ends. The error describes the node's protocol violation.
     pub(super) async fn hold(
         mut self,
-        device: &mut SimulatedDevice,
+        device: &mut SimulatedSocketDevice,
         pipe: SimulatedPipe,
     ) -> Result<(), String> {
         let request = "ws://roost/connection/websocket";
@@ -143,7 +143,7 @@ impl DeviceConnection {
 
     async fn talk(
         &mut self,
-        device: &mut SimulatedDevice,
+        device: &mut SimulatedSocketDevice,
         wire: &mut DeviceSocket,
     ) -> Result<Infallible, DisconnectCause> {
         let connect = json!({ "connect": { "token": device.token } });
@@ -172,7 +172,7 @@ impl DeviceConnection {
     }
 
     /// Reads nothing for a while.
-    async fn stall(&mut self, device: &mut SimulatedDevice) {
+    async fn stall(&mut self, device: &mut SimulatedSocketDevice) {
         let is_due = self.stall_at.is_some_and(|at| at <= Instant::now());
         if is_due && !device.is_out() && device.phase() == NodeWorldPhase::Faults {
             self.stall_at = None;
@@ -182,7 +182,7 @@ impl DeviceConnection {
     }
 
     /// The commands to send now.
-    fn due(&mut self, device: &mut SimulatedDevice) -> Result<Vec<Value>, DisconnectCause> {
+    fn due(&mut self, device: &mut SimulatedSocketDevice) -> Result<Vec<Value>, DisconnectCause> {
         let now = Instant::now();
         if now >= self.silent_until(device) {
             device.sockets.count(|it| it.silent += 1);
@@ -215,7 +215,7 @@ impl DeviceConnection {
     }
 
     /// Whether everything is done, and everything is followed.
-    fn is_idle(&self, device: &SimulatedDevice) -> bool {
+    fn is_idle(&self, device: &SimulatedSocketDevice) -> bool {
         let is_free = device.hand.is_none() && device.look.is_none() && device.out_at.is_none();
         let is_following = device.token.is_empty() || self.live.len() == FollowedChannel::ALL.len();
         let sees = !device.with_seen(FollowedChannel::Feed, |it| it.needs_full_read);
@@ -224,7 +224,7 @@ impl DeviceConnection {
     }
 
     /// Unsubscribes from a channel if that is due, whether or not the subscription is confirmed yet.
-    fn hop(&mut self, device: &mut SimulatedDevice) -> Option<Value> {
+    fn hop(&mut self, device: &mut SimulatedSocketDevice) -> Option<Value> {
         self.hop_at
             .filter(|at| *at <= Instant::now() && device.phase() == NodeWorldPhase::Faults)?;
         self.hop_at = None;
@@ -239,7 +239,11 @@ impl DeviceConnection {
     }
 
     /// Subscribes to a channel, if that is due.
-    fn follow(&mut self, device: &mut SimulatedDevice, topic: FollowedChannel) -> Option<Value> {
+    fn follow(
+        &mut self,
+        device: &mut SimulatedSocketDevice,
+        topic: FollowedChannel,
+    ) -> Option<Value> {
         let is_asked = self.asked.values().any(|it| it.is_for(topic));
         let is_early = self.again.get(&topic).is_some_and(|at| *at > Instant::now());
         if self.live.contains(&topic) || is_asked || is_early {
@@ -271,7 +275,7 @@ impl DeviceConnection {
     }
 
     /// The command for the pending action, if that goes over this connection.
-    fn ask(&mut self, device: &SimulatedDevice) -> Option<Value> {
+    fn ask(&mut self, device: &SimulatedSocketDevice) -> Option<Value> {
         let hand = device.hand.as_ref().filter(|it| !it.is_http)?;
         let is_asked =
             self.asked.values().any(|it| matches!(it, PendingSocketCommand::Deed { .. }));
@@ -284,7 +288,7 @@ impl DeviceConnection {
     }
 
     /// Begins a full read, if one is needed.
-    fn look(&mut self, device: &mut SimulatedDevice) -> Option<Value> {
+    fn look(&mut self, device: &mut SimulatedSocketDevice) -> Option<Value> {
         let is_live = self.live.contains(&FollowedChannel::Feed);
         let needs_full_read = device.with_seen(FollowedChannel::Feed, |it| it.needs_full_read);
         if device.look.is_some() || !is_live || !needs_full_read || self.look_at > Instant::now() {
@@ -309,7 +313,7 @@ impl DeviceConnection {
 
     async fn say(
         &self,
-        device: &SimulatedDevice,
+        device: &SimulatedSocketDevice,
         wire: &mut DeviceSocket,
         lines: Vec<Value>,
     ) -> Result<(), DisconnectCause> {
@@ -324,7 +328,7 @@ impl DeviceConnection {
     }
 
     /// The deadline for the next frame.
-    fn silent_until(&self, device: &SimulatedDevice) -> Instant {
+    fn silent_until(&self, device: &SimulatedSocketDevice) -> Instant {
         let silence = device.ping_period.map_or(SILENCE_MAX, |it| it + ANSWER_MAX);
         let asked = self.asked.values().filter_map(|it| match it {
             PendingSocketCommand::Deed { at } | PendingSocketCommand::Look { at } => {
@@ -340,7 +344,7 @@ impl DeviceConnection {
     }
 
     /// The time of the device's next step, if no frame arrives.
-    fn next(&self, device: &SimulatedDevice) -> Instant {
+    fn next(&self, device: &SimulatedSocketDevice) -> Instant {
         let tick = Instant::now() + TICK;
         let times = [self.silent_until(device), self.ping_at];
         let wishes =
@@ -352,7 +356,7 @@ impl DeviceConnection {
     /// Handles a message, and returns the responses to it.
     fn heard(
         &mut self,
-        device: &mut SimulatedDevice,
+        device: &mut SimulatedSocketDevice,
         message: &Message,
     ) -> Result<Vec<Value>, DisconnectCause> {
         self.heard = Instant::now();
@@ -377,7 +381,11 @@ impl DeviceConnection {
         Ok(lines)
     }
 
-    fn closed(&self, device: &SimulatedDevice, close: Option<&CloseFrame>) -> DisconnectCause {
+    fn closed(
+        &self,
+        device: &SimulatedSocketDevice,
+        close: Option<&CloseFrame>,
+    ) -> DisconnectCause {
         let code = close.map_or(0, |it| u16::from(it.code));
         device.sockets.count(|it| match code {
             3_001 => it.stopped += 1,
@@ -398,7 +406,7 @@ impl DeviceConnection {
     /// Handles a line of a message, and returns the response to it.
     fn learn(
         &mut self,
-        device: &mut SimulatedDevice,
+        device: &mut SimulatedSocketDevice,
         said: &Value,
     ) -> Result<Option<Value>, String> {
         if said.as_object().is_some_and(serde_json::Map::is_empty) {
@@ -456,7 +464,7 @@ impl DeviceConnection {
     /// Handles the reply to a subscription.
     fn begin(
         &mut self,
-        device: &SimulatedDevice,
+        device: &SimulatedSocketDevice,
         topic: FollowedChannel,
         since: Option<DevicePosition>,
         asked: Time,
@@ -491,7 +499,7 @@ impl DeviceConnection {
         })
     }
 
-    fn pushed(&mut self, device: &SimulatedDevice, push: &Value) -> Result<(), String> {
+    fn pushed(&mut self, device: &SimulatedSocketDevice, push: &Value) -> Result<(), String> {
         let channel = push["channel"].as_str().ok_or("no channel")?;
         let name = |it: &FollowedChannel| Some(it.channel(device.sockets.owner(device.user, *it)?));
         let topic =

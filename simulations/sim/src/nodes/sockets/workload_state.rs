@@ -9,19 +9,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors::accounts::api::UserId;
-use boot::secret::{OperatorToken, Secret};
+use boot::secret::{ClusterSecret, OperatorToken};
 use centrifugo::{Centrifugo, SessionLimits};
 use cluster::storage;
 use cluster::transport::NodeId;
 use config::Config;
 use entity::Offset;
-use entity::transaction::Part;
-use gateway::part::Configured;
-use gateway::{ConnectionTracker, Gateway, Ports, Remote, Setup};
+use entity::transaction::EntityRowType;
+use gateway::part::ConfiguredPart;
+use gateway::{ConnectionTracker, Gateway, GatewaySetup, Ports, RemoteAddress};
 use raft::machine::AppliedChange;
 use runtime::client::Client;
-use runtime::clock::Clock;
-use tasks::{NodeContext, Offload, Shared};
+use runtime::clock::WallClock;
+use tasks::{BlockingPool, NodeContext, Shared};
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep};
@@ -29,9 +29,9 @@ use tokio::time::{Instant, sleep};
 use super::actions::{ActionLog, ClientAction, FollowedChannel};
 use super::checker::ChannelObservations;
 use super::checker::{self, FinalStreams};
-use super::device::{SimulatedDevice, handle};
+use super::device::{SimulatedSocketDevice, handle};
 use super::pipe::{PipeBehavior, PipeFailure, SimulatedPipe};
-use crate::chance::{Odds, Rng};
+use crate::chance::{Probability, Rng};
 use crate::finding::Oracle;
 use crate::nodes::cluster::{NodeWorld, NodeWorldPhase};
 use crate::nodes::plan::SOCKETS;
@@ -121,7 +121,7 @@ impl SocketWorkload {
         node: NodeId,
         context: &NodeContext,
         client: &Client,
-        clock: &Arc<dyn Clock>,
+        clock: &Arc<dyn WallClock>,
     ) {
         let door =
             SimulatedGateway::open(context, client, clock, Centrifugo::with_knobs(self.plan.knobs));
@@ -175,7 +175,7 @@ impl CommittedOffsets {
 fn is_item(key: &[u8]) -> bool {
     let is_of_entity = key.get(2..4).is_some_and(|kind| kind != [0, 0]);
     let part = key.get(4).and_then(|length| key.get(5 + usize::from(*length)));
-    is_of_entity && part == Some(&(Part::Item as u8))
+    is_of_entity && part == Some(&(EntityRowType::Item as u8))
 }
 
 /// The key prefix of a stream's items.
@@ -203,7 +203,7 @@ impl SocketWorkload {
     /// Every user gets an account and connects, and some follow others, before any fault.
     pub(in crate::nodes) async fn connect(self: &Rc<Self>, world: &Rc<NodeWorld>) {
         for number in 0..self.plan.devices.len() {
-            let device = SimulatedDevice::new(world, self, number);
+            let device = SimulatedSocketDevice::new(world, self, number);
             self.living.borrow_mut().push(spawn_local(device.live()));
         }
         let (firsts, others) = self.plan.devices.split_at(self.plan.users);
@@ -332,18 +332,18 @@ impl SimulatedGateway {
     pub fn open(
         context: &NodeContext,
         client: &Client,
-        clock: &Arc<dyn Clock>,
+        clock: &Arc<dyn WallClock>,
         realtime: Centrifugo,
     ) -> Self {
         let (ports, config) = (ports(context.seed(), Arc::clone(clock)), config());
-        let setup = Setup {
+        let setup = GatewaySetup {
             services: actors::services(),
-            parts: vec![Configured::of(realtime)],
+            parts: vec![ConfiguredPart::of(realtime)],
             limits: gateway::limits(&config).expect("the defaults are sound"),
             client: client.clone(),
             ports,
         };
-        let opened = Gateway::open(setup, &config, &Secret::of(SECRET));
+        let opened = Gateway::open(setup, &config, &ClusterSecret::of(SECRET));
         let router = opened.expect("it needs nothing of the machine").router;
         let (connections, (arrivals, mut arriving)) =
             (ConnectionTracker::new(&config), mpsc::unbounded_channel());
@@ -352,7 +352,7 @@ impl SimulatedGateway {
             loop {
                 let held = tracker.enter().await;
                 let Some(pipe) = arriving.recv().await else { return };
-                node.spawn(tracker.clone().serve(pipe, Remote::LOCAL, router.clone(), held));
+                node.spawn(tracker.clone().serve(pipe, RemoteAddress::LOCAL, router.clone(), held));
             }
         });
         Self { arrivals, connections }
@@ -360,7 +360,7 @@ impl SimulatedGateway {
 
     /// The token that opens the routes for operators.
     pub fn operator_token() -> OperatorToken {
-        OperatorToken::of(&Secret::of(SECRET))
+        OperatorToken::of(&ClusterSecret::of(SECRET))
     }
 
     /// Connects, and returns the client's end; `None` if nothing listens.
@@ -378,7 +378,7 @@ impl SimulatedGateway {
 }
 
 /// The ports of a simulated gateway.
-pub(in crate::nodes) fn ports(seed: u64, clock: Arc<dyn Clock>) -> Ports {
+pub(in crate::nodes) fn ports(seed: u64, clock: Arc<dyn WallClock>) -> Ports {
     let chance = Shared::new(Rng::of(seed, "entropy"));
     let fill = move |bytes: &mut [u8]| {
         chance.with(|it| bytes.fill_with(|| it.draw().to_le_bytes()[0]));
@@ -386,8 +386,8 @@ pub(in crate::nodes) fn ports(seed: u64, clock: Arc<dyn Clock>) -> Ports {
     Ports {
         clock,
         entropy: Arc::new(fill),
-        offload: Offload::inline(),
-        interactive: Offload::inline(),
+        offload: BlockingPool::inline(),
+        interactive: BlockingPool::inline(),
         hashes_max: 2,
     }
 }
@@ -398,7 +398,7 @@ pub(in crate::nodes) fn config() -> Config {
 }
 
 /// Probability that a seed has sockets.
-const HOW_OFTEN: Odds = Odds(200_000);
+const HOW_OFTEN: Probability = Probability(200_000);
 
 /// The classes of faults of connections, by the names that scenarios have for them.
 pub const CLASSES: [&str; 7] = [CUT, SILENCE, LEAVE, HOP, STALL, LIES, CLOSE];
@@ -420,7 +420,7 @@ pub struct SocketPlan {
     /// Most actions of one device during the fault phase.
     pub actions_max: u64,
     /// Probability that an action is an HTTP request on a connection of its own.
-    pub http: Odds,
+    pub http: Probability,
     /// Limits of the gateways.
     pub knobs: SessionLimits,
     pub faults: SocketFaultRates,
@@ -432,7 +432,7 @@ pub struct SocketFaultRates {
     /// Bytes until a connection breaks, on average, if it does.
     pub cut_bytes: Option<u64>,
     /// Probability that a side goes away without notice.
-    pub silent: Odds,
+    pub silent: Probability,
     /// Longest delay of some bytes, in microseconds.
     pub delay_micros: u64,
     /// Most bytes that are in flight or unread.
@@ -444,7 +444,7 @@ pub struct SocketFaultRates {
     /// Mean time until a device reads nothing for a while.
     pub stall: Option<Duration>,
     /// Probability that a device reconnects with an invented position.
-    pub lies: Odds,
+    pub lies: Probability,
     /// Mean time between two graceful restarts of gateways.
     pub close: Option<Duration>,
 }
@@ -477,7 +477,7 @@ impl SocketPlan {
             users,
             devices,
             actions_max: scenario.fixed.calls(chance.magnitude(5..=60)),
-            http: if chance.flips() { Odds(300_000) } else { Odds::NEVER },
+            http: if chance.flips() { Probability(300_000) } else { Probability::NEVER },
             knobs,
             faults: SocketFaultRates::new(&mut Rng::of(seed, "sockets: swarm"), scenario),
         })
@@ -493,7 +493,11 @@ impl SocketFaultRates {
     fn new(chance: &mut Rng, scenario: &Scenario) -> Self {
         let is_on = |chance: &mut Rng, class| scenario.has(class, chance.flips());
         let odds = |chance: &mut Rng, odds, class| {
-            if is_on(chance, class) { scenario.fixed.odds(class, Odds(odds)) } else { Odds::NEVER }
+            if is_on(chance, class) {
+                scenario.fixed.odds(class, Probability(odds))
+            } else {
+                Probability::NEVER
+            }
         };
         let mean = |chance: &mut Rng, class| {
             let mean = Duration::from_millis(chance.magnitude(300..=10_000));
@@ -519,11 +523,11 @@ impl SocketFaultRates {
         let Self { cut_bytes, silent, leave, hop, stall, lies, close, .. } = self;
         let is_on = [
             cut_bytes.is_some(),
-            *silent != Odds::NEVER,
+            *silent != Probability::NEVER,
             leave.is_some(),
             hop.is_some(),
             stall.is_some(),
-            *lies != Odds::NEVER,
+            *lies != Probability::NEVER,
             close.is_some(),
         ];
         CLASSES.into_iter().zip(is_on).filter_map(|(class, is_on)| is_on.then_some(class))

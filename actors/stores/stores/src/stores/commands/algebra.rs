@@ -2,20 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use resp::Reply;
+use resp::RespReply;
 use resp::number::parse_double;
 
-use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
+use crate::stores::commands::dispatch::{Args, RedisCommandError, RespResult, SYNTAX};
 use crate::stores::commands::hashes::show_members;
 use crate::stores::commands::sets;
 use crate::stores::commands::sorted_sets::{bits_of, score_of, show_score, store};
 use crate::stores::partition::keyspace::WRONG_TYPE;
-use crate::stores::partition::members::Member;
-use crate::stores::partition::rows::{Collection, Element, Type};
+use crate::stores::partition::members::CollectionMember;
+use crate::stores::partition::rows::{Collection, CollectionType, Element};
 use crate::stores::partition::tx::Tx;
 
 /// A collection, with the factor for its scores.
-type Input = (Collection, f64);
+type WeightedCollection = (Collection, f64);
 
 struct CombineOptions {
     weights: Vec<f64>,
@@ -26,17 +26,17 @@ struct CombineOptions {
 }
 
 /// Runs any of these commands. The name gives the type, the operation, and what is done with the result.
-pub(super) fn combine(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn combine(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (is_sorted, is_counted) = (args.name.starts_with('z'), args.name.ends_with("card"));
     let target = args.name.ends_with("store").then(|| args.take()).transpose()?;
     let keys = keys(args)?;
     let mut inputs = Vec::new();
     for key in keys {
         let entry = tx.entry(key);
-        let input = entry
-            .collection()
-            .filter(|it| it.kind == Type::Set || is_sorted && it.kind == Type::SortedSet);
-        let missing = entry.record.is_none().then(|| Collection::new(0, Type::Set));
+        let input = entry.collection().filter(|it| {
+            it.kind == CollectionType::Set || is_sorted && it.kind == CollectionType::SortedSet
+        });
+        let missing = entry.record.is_none().then(|| Collection::new(0, CollectionType::Set));
         inputs.push(input.or(missing).ok_or(WRONG_TYPE)?);
     }
     let options = options(args, keys.len())?;
@@ -50,7 +50,7 @@ pub(super) fn combine(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
             let element = |score| Element { number: bits_of(score), ..Element::default() };
             let mut members: Vec<_> = result
                 .into_iter()
-                .map(|(name, it)| Member { name, element: element(it) })
+                .map(|(name, it)| CollectionMember { name, element: element(it) })
                 .collect();
             members.sort_by_key(|it| it.element.number);
             show_members(tx, members, options.with_scores.then_some(show_score))
@@ -58,16 +58,16 @@ pub(super) fn combine(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         None => sets::show(result.into_keys()),
         Some(target) if is_sorted => store(tx, target, result),
         Some(target) => {
-            let mut set = tx.open_anew(target, Type::Set);
+            let mut set = tx.open_anew(target, CollectionType::Set);
             for name in result.keys() {
                 tx.put_member(&mut set.it, name, b"");
             }
-            Reply::from(tx.save(set))
+            RespReply::from(tx.save(set))
         }
     })
 }
 
-fn keys<'a>(args: &mut Args<'a>) -> Result<&'a [&'a [u8]], Error> {
+fn keys<'a>(args: &mut Args<'a>) -> Result<&'a [&'a [u8]], RedisCommandError> {
     if args.name == "sintercard" {
         let count = args.at_least(1, "ERR numkeys should be greater than 0")?;
         return args
@@ -85,7 +85,7 @@ fn keys<'a>(args: &mut Args<'a>) -> Result<&'a [&'a [u8]], Error> {
     )
 }
 
-fn options(args: &mut Args<'_>, keys: usize) -> Result<CombineOptions, Error> {
+fn options(args: &mut Args<'_>, keys: usize) -> Result<CombineOptions, RedisCommandError> {
     let sum = |one: f64, other: f64| one + other;
     let mut options =
         CombineOptions { weights: vec![1.0; keys], aggregate: sum, with_scores: false, limit: 0 };
@@ -121,13 +121,13 @@ fn options(args: &mut Args<'_>, keys: usize) -> Result<CombineOptions, Error> {
 fn compute(
     tx: &mut Tx<'_>,
     command: &str,
-    mut inputs: Vec<Input>,
+    mut inputs: Vec<WeightedCollection>,
     aggregate: fn(f64, f64) -> f64,
 ) -> BTreeMap<Vec<u8>, f64> {
     // Infinities that cancel each other count as 0.
     let number = |it: f64| if it.is_nan() { 0.0 } else { it };
-    let score = |(of, weight): &Input, element: &Element| {
-        number(weight * if of.kind == Type::Set { 1.0 } else { score_of(element.number) })
+    let score = |(of, weight): &WeightedCollection, element: &Element| {
+        number(weight * if of.kind == CollectionType::Set { 1.0 } else { score_of(element.number) })
     };
     let (is_union, is_intersection) = (command.contains("union"), command.contains("inter"));
     // Redis adds the scores in this order, which decides how a sum is rounded.

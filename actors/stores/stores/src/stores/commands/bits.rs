@@ -3,17 +3,17 @@
 use std::iter::zip;
 use std::ops::Range;
 
-use resp::Reply;
+use resp::RespReply;
 use resp::number::parse_integer;
 
-use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
+use crate::stores::commands::dispatch::{Args, RedisCommandError, RespResult, SYNTAX};
 use crate::stores::commands::strings::{OpenString, check_length, is_reversed, substring, write};
 use crate::stores::partition::pages::SEGMENT_BYTES;
-use crate::stores::partition::rows::Value;
+use crate::stores::partition::rows::KeyContents;
 use crate::stores::partition::tx::Tx;
 
 /// Takes `BIT` or `BYTE`, which may end a call, and returns the bits of that unit.
-fn unit_bits(args: &mut Args<'_>) -> Result<usize, Error> {
+fn unit_bits(args: &mut Args<'_>) -> Result<usize, RedisCommandError> {
     let bits = if args.flag("byte") || !args.flag("bit") { 8 } else { 1 };
     args.end().map(|()| bits)
 }
@@ -44,7 +44,7 @@ fn segments(
     })
 }
 
-pub(super) fn count(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn count(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let key = args.take()?;
     let (start, stop) = if args.left() > 0 { (args.integer()?, args.integer()?) } else { (0, -1) };
     let (unit, string) = (unit_bits(args)?, OpenString::open(tx, key)?);
@@ -54,7 +54,7 @@ pub(super) fn count(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(segments(tx, &string, bits, 0).map(|it| ones(&it.1)).sum::<u64>().into())
 }
 
-pub(super) fn position(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn position(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (key, bit) = (args.take()?, args.integer()?);
     let skipped = match bit {
         0 => u8::MAX,
@@ -65,7 +65,7 @@ pub(super) fn position(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let (start, stop) = (index()?, index()?);
     let (unit, string) = (unit_bits(args)?, OpenString::open(tx, key)?);
     if string.is_new() {
-        return Ok(Reply::Integer(-bit));
+        return Ok(RespReply::Integer(-bit));
     }
     let bits = bit_range(&string, (start.unwrap_or(0), stop.unwrap_or(-1)), unit);
     // A range without an end continues with zeros.
@@ -74,11 +74,11 @@ pub(super) fn position(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         let index = bytes.iter().position(|it| *it != skipped)?;
         Some(8 * (at + index) + (bytes[index] ^ skipped).leading_zeros() as usize)
     });
-    Ok(found.or(behind).map_or(Reply::Integer(-1), Reply::from))
+    Ok(found.or(behind).map_or(RespReply::Integer(-1), RespReply::from))
 }
 
 /// `BITOP`
-pub(super) fn combine(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn combine(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (operator, target, keys) = (args.option().ok_or(SYNTAX)?, args.take()?, args.rest());
     let apply: fn(&mut [u8], &[u8]) = match &*operator {
         "and" => |to, from| zip(to, from).for_each(|(to, from)| *to &= from),
@@ -136,11 +136,11 @@ enum OverflowPolicy {
 }
 
 /// It only reads, unless it has a change.
-type Operation = (BitField, Option<(BitFieldChange, OverflowPolicy)>);
+type BitFieldOperation = (BitField, Option<(BitFieldChange, OverflowPolicy)>);
 
 impl BitField {
     /// Takes a type and an offset, which counts in such fields behind `#`.
-    fn take(args: &mut Args<'_>) -> Result<Self, Error> {
+    fn take(args: &mut Args<'_>) -> Result<Self, RedisCommandError> {
         let (sign, digits) = args.take()?.split_first().ok_or(TYPE)?;
         let bits = parse_integer(digits).and_then(|it| usize::try_from(it).ok());
         let ((b'i', Some(bits @ 1..=64)) | (b'u', Some(bits @ 1..=63))) = (sign, bits) else {
@@ -172,7 +172,7 @@ impl BitField {
     fn apply(
         self,
         tx: &mut Tx<'_>,
-        string: &mut Value,
+        string: &mut KeyContents,
         change: Option<(BitFieldChange, OverflowPolicy)>,
     ) -> Option<(i128, bool)> {
         let bytes = tx.read_range(string, self.bytes());
@@ -195,14 +195,14 @@ impl BitField {
 }
 
 /// Reads an offset in units of this many bits. As in Redis, it is below 2³².
-fn offset(word: &[u8], unit_bits: usize) -> Result<usize, Error> {
+fn offset(word: &[u8], unit_bits: usize) -> Result<usize, RedisCommandError> {
     let bits = parse_integer(word).and_then(|it| usize::try_from(it).ok()?.checked_mul(unit_bits));
     let bits = bits.filter(|it| u32::try_from(*it).is_ok());
     Ok(bits.ok_or("ERR bit offset is not an integer or out of range")?)
 }
 
 /// `GETBIT` and `SETBIT`.
-pub(super) fn bit(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn bit(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let key = args.take()?;
     let field = BitField { offset: offset(args.take()?, 1)?, bits: 1, is_signed: false };
     let change = match (args.left() > 0).then(|| args.integer_or(BIT)).transpose()? {
@@ -213,7 +213,7 @@ pub(super) fn bit(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 /// `BITFIELD` and `BITFIELD_RO`.
-pub(super) fn fields(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn fields(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (key, mut overflow, mut operations) = (args.take()?, OverflowPolicy::Wrap, Vec::new());
     while let Some(option) = args.option() {
         match (&*option, args.left()) {
@@ -237,15 +237,15 @@ pub(super) fn fields(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     if args.name == "bitfield_ro" && operations.iter().any(|it| it.1.is_some()) {
         return Err("ERR BITFIELD_RO only supports the GET subcommand".into());
     }
-    apply_all(tx, key, &operations).map(Reply::array)
+    apply_all(tx, key, &operations).map(RespReply::array)
 }
 
 /// The string grows for every field that is written, also if an overflow fails.
 fn apply_all(
     tx: &mut Tx<'_>,
     key: &[u8],
-    operations: &[Operation],
-) -> Result<Vec<Option<i64>>, Error> {
+    operations: &[BitFieldOperation],
+) -> Result<Vec<Option<i64>>, RedisCommandError> {
     let mut string = OpenString::open(tx, key)?;
     let end = operations.iter().filter(|it| it.1.is_some()).map(|it| it.0.bytes().end).max();
     let end = end.filter(|it| *it > string.bytes());

@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use entity::transaction::Order;
-use resp::Reply;
+use entity::transaction::ScanOrder;
+use resp::RespReply;
 use resp::number::{parse_double, parse_integer};
 
 use crate::stores::partition::tx::Tx;
@@ -33,24 +33,24 @@ pub const OUT_OF_MEMORY: &str = "OOM command not allowed when used memory > 'max
 /// Most bytes of a client's word in an error.
 const SHOWN_BYTES_MAX: usize = 128;
 
-pub(super) type Handler = fn(&mut Tx<'_>, &mut Args<'_>) -> Answer;
+pub(super) type RedisCommandHandler = fn(&mut Tx<'_>, &mut Args<'_>) -> RespResult;
 
 #[derive(Debug)]
-pub struct Command {
+pub struct RedisCommandSpec {
     /// In small letters.
     pub name: &'static str,
     /// How many words its calls have; if negative, how many at least.
     pub arity: i8,
     pub(super) flags: u8,
     /// The positions of its keys.
-    pub keys: Keys,
+    pub keys: KeyPositions,
     /// None: the connection answers it.
-    pub(super) run: Option<Handler>,
+    pub(super) run: Option<RedisCommandHandler>,
 }
 
 /// Positions of the keys among the words of a call.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Keys {
+pub enum KeyPositions {
     /// First, last and step. A negative last one counts from the end; a first one of 0 means none.
     Range(u8, i8, u8),
     /// The word at this index is their count, and they follow it.
@@ -65,7 +65,7 @@ pub enum Keys {
     Radius,
 }
 
-impl Command {
+impl RedisCommandSpec {
     /// Whether it has a flag.
     pub fn has(&self, flag: u8) -> bool {
         self.flags & flag == flag
@@ -92,8 +92,8 @@ impl Command {
             at.map_or(&[][..], |at| &words[from + at + 1..])
         };
         match self.keys {
-            Keys::Range(0, ..) => Vec::new(),
-            Keys::Range(first, last, step) => {
+            KeyPositions::Range(0, ..) => Vec::new(),
+            KeyPositions::Range(first, last, step) => {
                 let end = usize::try_from(last)
                     .unwrap_or_else(|_| words.len() - usize::from(last.unsigned_abs()));
                 words
@@ -104,19 +104,19 @@ impl Command {
                     .copied()
                     .collect()
             }
-            Keys::Counted(at) => counted(at.into()).collect(),
-            Keys::StoredCounted => counted(2).chain([words[1]]).collect(),
-            Keys::Streams => {
+            KeyPositions::Counted(at) => counted(at.into()).collect(),
+            KeyPositions::StoredCounted => counted(2).chain([words[1]]).collect(),
+            KeyPositions::Streams => {
                 let streams = behind(b"streams", if self.has(WRITES) { 4 } else { 1 });
                 streams[..streams.len() / 2].to_vec()
             }
-            Keys::Radius => {
+            KeyPositions::Radius => {
                 let stores =
                     |word: &[u8]| matches!(&*word.to_ascii_lowercase(), b"store" | b"storedist");
                 let target = words.windows(2).skip(5).rfind(|it| stores(it[0]));
                 [words[1]].into_iter().chain(target.map(|it| it[1])).collect()
             }
-            Keys::Sort => sort_keys(words),
+            KeyPositions::Sort => sort_keys(words),
         }
     }
 }
@@ -145,7 +145,7 @@ pub fn shown(word: &[u8]) -> String {
 }
 
 impl Tx<'_> {
-    pub(super) fn check_writable(&self) -> Result<(), Error> {
+    pub(super) fn check_writable(&self) -> Result<(), RedisCommandError> {
         self.session.write_error.map_or(Ok(()), |it| Err(it.into()))
     }
 }
@@ -182,10 +182,10 @@ const SUBCOMMANDS: [(&str, &str); 12] = [
 
 /// The error of a command: its code and its message.
 #[derive(Debug)]
-pub(crate) struct Error(pub(crate) Cow<'static, str>);
+pub(crate) struct RedisCommandError(pub(crate) Cow<'static, str>);
 
 /// The result of a command.
-pub(crate) type Answer = Result<Reply, Error>;
+pub(crate) type RespResult = Result<RespReply, RedisCommandError>;
 
 /// The words of a call, which are taken one after the other.
 pub(crate) struct Args<'a> {
@@ -196,13 +196,13 @@ pub(crate) struct Args<'a> {
     pub(crate) at: usize,
 }
 
-impl From<&'static str> for Error {
+impl From<&'static str> for RedisCommandError {
     fn from(text: &'static str) -> Self {
         Self(text.into())
     }
 }
 
-impl From<String> for Error {
+impl From<String> for RedisCommandError {
     fn from(text: String) -> Self {
         Self(text.into())
     }
@@ -218,11 +218,11 @@ impl<'a> Args<'a> {
         self.words.len() - self.at
     }
 
-    pub(crate) fn take(&mut self) -> Result<&'a [u8], Error> {
+    pub(crate) fn take(&mut self) -> Result<&'a [u8], RedisCommandError> {
         Ok(self.take_many(1)?[0])
     }
 
-    pub(crate) fn take_many(&mut self, count: usize) -> Result<&'a [&'a [u8]], Error> {
+    pub(crate) fn take_many(&mut self, count: usize) -> Result<&'a [&'a [u8]], RedisCommandError> {
         let words = self.words[self.at..].get(..count).ok_or(SYNTAX)?;
         self.at += count;
         Ok(words)
@@ -238,7 +238,7 @@ impl<'a> Args<'a> {
     }
 
     /// All that are left, which have to be one pair or more.
-    pub(crate) fn pairs(&mut self) -> Result<&'a [[&'a [u8]; 2]], Error> {
+    pub(crate) fn pairs(&mut self) -> Result<&'a [[&'a [u8]; 2]], RedisCommandError> {
         match self.rest().as_chunks() {
             (pairs @ [_, ..], []) => Ok(pairs),
             _ => Err(self.arity_error()),
@@ -261,37 +261,41 @@ impl<'a> Args<'a> {
         is_next
     }
 
-    /// Takes one of two options: the first means [`Order::Up`].
-    pub(crate) fn end_of(&mut self, up: &str, down: &str) -> Result<Order, Error> {
+    /// Takes one of two options: the first means [`ScanOrder::Up`].
+    pub(crate) fn end_of(&mut self, up: &str, down: &str) -> Result<ScanOrder, RedisCommandError> {
         if self.flag(up) {
-            return Ok(Order::Up);
+            return Ok(ScanOrder::Up);
         }
-        Ok(self.flag(down).then_some(Order::Down).ok_or(SYNTAX)?)
+        Ok(self.flag(down).then_some(ScanOrder::Down).ok_or(SYNTAX)?)
     }
 
-    pub(crate) fn integer(&mut self) -> Result<i64, Error> {
+    pub(crate) fn integer(&mut self) -> Result<i64, RedisCommandError> {
         self.integer_or(NOT_INTEGER)
     }
 
-    pub(crate) fn integer_or(&mut self, error: &'static str) -> Result<i64, Error> {
+    pub(crate) fn integer_or(&mut self, error: &'static str) -> Result<i64, RedisCommandError> {
         Ok(parse_integer(self.take()?).ok_or(error)?)
     }
 
     /// An integer that is `least` or more.
-    pub(crate) fn at_least(&mut self, least: usize, error: &'static str) -> Result<usize, Error> {
+    pub(crate) fn at_least(
+        &mut self,
+        least: usize,
+        error: &'static str,
+    ) -> Result<usize, RedisCommandError> {
         let number = usize::try_from(self.integer_or(error)?).ok();
         Ok(number.filter(|it| *it >= least).ok_or(error)?)
     }
 
     /// The count of a pop, if there is one.
-    pub(crate) fn pop_count(&mut self) -> Result<Option<usize>, Error> {
+    pub(crate) fn pop_count(&mut self) -> Result<Option<usize>, RedisCommandError> {
         let count = (self.left() > 0)
             .then(|| self.at_least(0, "ERR value is out of range, must be positive"));
         count.transpose()
     }
 
     /// The count of a random choice, if there is one.
-    pub(crate) fn random_count(&mut self) -> Result<Option<i64>, Error> {
+    pub(crate) fn random_count(&mut self) -> Result<Option<i64>, RedisCommandError> {
         match (self.left() > 0).then(|| self.integer()).transpose()? {
             Some(count) if count < -i64::MAX / 2 => Err("ERR value is out of range".into()),
             count => Ok(count),
@@ -303,7 +307,7 @@ impl<'a> Args<'a> {
         &mut self,
         up: &str,
         down: &str,
-    ) -> Result<(&'a [&'a [u8]], Order, usize), Error> {
+    ) -> Result<(&'a [&'a [u8]], ScanOrder, usize), RedisCommandError> {
         let count = self.at_least(1, "ERR numkeys should be greater than 0")?;
         let (keys, end) = (self.take_many(count)?, self.end_of(up, down)?);
         let count = if self.flag("count") {
@@ -314,13 +318,13 @@ impl<'a> Args<'a> {
         self.end().map(|()| (keys, end, count))
     }
 
-    pub(crate) fn double(&mut self) -> Result<f64, Error> {
+    pub(crate) fn double(&mut self) -> Result<f64, RedisCommandError> {
         Ok(parse_double(self.take()?).ok_or(NOT_FLOAT)?)
     }
 
     /// A timeout in seconds, as milliseconds.
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it saturates")]
-    pub(crate) fn timeout_ms(&mut self) -> Result<u64, Error> {
+    pub(crate) fn timeout_ms(&mut self) -> Result<u64, RedisCommandError> {
         match parse_double(self.take()?).filter(|it| *it < 1e15) {
             Some(seconds) if seconds < 0.0 => Err("ERR timeout is negative".into()),
             Some(seconds) => Ok((seconds * 1_000.0).ceil() as u64),
@@ -329,21 +333,21 @@ impl<'a> Args<'a> {
     }
 
     /// The number of a database, in a store of this many partitions.
-    pub(crate) fn database(&mut self, partitions: u8) -> Result<u8, Error> {
+    pub(crate) fn database(&mut self, partitions: u8) -> Result<u8, RedisCommandError> {
         Ok(database(self.take()?, partitions)?)
     }
 
     /// Refuses further words.
-    pub(crate) fn end(&self) -> Result<(), Error> {
+    pub(crate) fn end(&self) -> Result<(), RedisCommandError> {
         if self.left() == 0 { Ok(()) } else { Err(SYNTAX.into()) }
     }
 
-    pub(crate) fn arity_error(&self) -> Error {
+    pub(crate) fn arity_error(&self) -> RedisCommandError {
         arity_error(self.name).into()
     }
 
     /// The error for a subcommand that is unknown or has the wrong number of arguments.
-    pub(crate) fn subcommand_error(&self) -> Error {
+    pub(crate) fn subcommand_error(&self) -> RedisCommandError {
         subcommand_error(self.words).into()
     }
 }

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use entity::transaction::Order;
-use resp::Reply;
-use resp::request::{Call, split_call};
+use entity::transaction::ScanOrder;
+use resp::RespReply;
+use resp::request::{RespCall, split_call};
 
-use crate::stores::blob::{Binary, Blob};
-use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX, size};
+use crate::stores::blob::{Binary, ChunkedBytes};
+use crate::stores::commands::dispatch::{Args, RedisCommandError, RespResult, SYNTAX, size};
 use crate::stores::commands::streams::{self, OpenGroup};
 use crate::stores::commands::{positions, sorted_sets};
-use crate::stores::partition::members::Member;
+use crate::stores::partition::members::CollectionMember;
 use crate::stores::partition::rows::{
-    Collection, Consumer, Consumers, Delivery, Element, Elements, Group, Groups, Pending, Position,
-    Raw, Type, Value,
+    Collection, CollectionType, ConsumerGroup, Consumers, Element, ElementPosition, Elements,
+    Groups, KeyContents, Pending, PendingStreamEntry, RawRowKey, StreamConsumer,
 };
 use crate::stores::partition::tx::{ROW_BYTES, Tx};
 
@@ -25,12 +25,12 @@ struct RestoreOptions {
     uses: Option<u8>,
 }
 
-pub(super) fn dump(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn dump(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let value = tx.entry(args.take()?).record.map(|it| read_value(tx, &it.value));
     Ok(value.filter(|it| !it.is_empty()).map(|it| rdb::payload::of(&it)).into())
 }
 
-pub(super) fn restore(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn restore(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (key, ttl, payload, options) = (args.take()?, args.integer(), args.take()?, options(args)?);
     let entry = tx.entry(key);
     if entry.record.is_some() && !options.replaces {
@@ -55,10 +55,10 @@ pub(super) fn restore(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         tx.set(entry, value, expires_at);
         tx.set_use(key, options.idle_seconds, options.uses);
     }
-    Ok(Reply::ok())
+    Ok(RespReply::ok())
 }
 
-fn options(args: &mut Args<'_>) -> Result<RestoreOptions, Error> {
+fn options(args: &mut Args<'_>) -> Result<RestoreOptions, RedisCommandError> {
     let mut options = RestoreOptions::default();
     while let Some(option) = args.option() {
         match &*option {
@@ -78,8 +78,8 @@ fn options(args: &mut Args<'_>) -> Result<RestoreOptions, Error> {
     Ok(options)
 }
 
-fn refusal(error: &rdb::Error) -> Error {
-    use rdb::Error::{
+fn refusal(error: &rdb::RdbError) -> RedisCommandError {
+    use rdb::RdbError::{
         Checksum, Header, Io, Malformed, Tag, TooLarge, Trailing, Truncated, Unsupported, Version,
     };
     match error {
@@ -90,63 +90,67 @@ fn refusal(error: &rdb::Error) -> Error {
     }
 }
 
-fn read_value(tx: &mut Tx<'_>, value: &Value) -> rdb::Value {
+fn read_value(tx: &mut Tx<'_>, value: &KeyContents) -> rdb::RdbValue {
     let of = match value {
-        Value::String(blob) => return rdb::Value::String(tx.load(blob)),
-        Value::Collection(collection) => collection,
+        KeyContents::String(blob) => return rdb::RdbValue::String(tx.load(blob)),
+        KeyContents::Collection(collection) => collection,
     };
     tx.reserve(size(of.count).saturating_mul(ROW_BYTES));
     match of.kind {
-        Type::String => rdb::Value::String(tx.string(value).expect("it has that type")),
-        Type::List => {
+        CollectionType::String => {
+            rdb::RdbValue::String(tx.string(value).expect("it has that type"))
+        }
+        CollectionType::List => {
             let items = positions::items(tx, of, 0, of.count);
-            rdb::Value::List(items.into_iter().map(|it| tx.load(&it.1.value)).collect())
+            rdb::RdbValue::List(items.into_iter().map(|it| tx.load(&it.1.value)).collect())
         }
-        Type::Set => rdb::Value::Set(tx.members(of).into_iter().map(|it| it.name).collect()),
-        Type::SortedSet => {
-            let scored = |it: Member| (it.name, sorted_sets::score_of(it.element.number));
-            rdb::Value::SortedSet(tx.members(of).into_iter().map(scored).collect())
+        CollectionType::Set => {
+            rdb::RdbValue::Set(tx.members(of).into_iter().map(|it| it.name).collect())
         }
-        Type::Hash => {
-            let fields = tx.members(of).into_iter().map(|Member { name, element }| {
+        CollectionType::SortedSet => {
+            let scored = |it: CollectionMember| (it.name, sorted_sets::score_of(it.element.number));
+            rdb::RdbValue::SortedSet(tx.members(of).into_iter().map(scored).collect())
+        }
+        CollectionType::Hash => {
+            let fields = tx.members(of).into_iter().map(|CollectionMember { name, element }| {
                 let (value, expires_at) = (tx.load(&element.value), tx.field_expiry(of, &name));
-                rdb::Field { name, value, expires_at }
+                rdb::RdbHashField { name, value, expires_at }
             });
-            rdb::Value::Hash(fields.collect())
+            rdb::RdbValue::Hash(fields.collect())
         }
-        Type::Stream => rdb::Value::Stream(read_stream(tx, of)),
+        CollectionType::Stream => rdb::RdbValue::Stream(read_stream(tx, of)),
     }
 }
 
 /// Writes the rows of a value. It refuses before the first of them.
-fn write_value(tx: &mut Tx<'_>, value: rdb::Value) -> Result<Value, Error> {
-    Ok(Value::Collection(Box::new(match value {
-        rdb::Value::String(bytes) => return Ok(Value::String(tx.store(&bytes))),
-        rdb::Value::List(items) => {
-            let mut list = tx.create(Type::List);
+fn write_value(tx: &mut Tx<'_>, value: rdb::RdbValue) -> Result<KeyContents, RedisCommandError> {
+    Ok(KeyContents::Collection(Box::new(match value {
+        rdb::RdbValue::String(bytes) => return Ok(KeyContents::String(tx.store(&bytes))),
+        rdb::RdbValue::List(items) => {
+            let mut list = tx.create(CollectionType::List);
             let items: Vec<_> = items.into_iter().map(|it| tx.store(&it)).collect();
-            positions::extend(tx, &mut list, Order::Down, items);
+            positions::extend(tx, &mut list, ScanOrder::Down, items);
             list
         }
-        rdb::Value::Set(members) => {
-            let mut set = tx.create(Type::Set);
+        rdb::RdbValue::Set(members) => {
+            let mut set = tx.create(CollectionType::Set);
             for name in members {
                 tx.put_member(&mut set, &name, &[]);
             }
             set
         }
-        rdb::Value::SortedSet(members) => {
-            let mut set = tx.create(Type::SortedSet);
+        rdb::RdbValue::SortedSet(members) => {
+            let mut set = tx.create(CollectionType::SortedSet);
             sorted_sets::extend(tx, &mut set, members);
             set
         }
-        rdb::Value::Hash(fields) => write_hash(tx, fields),
-        rdb::Value::Stream(stream) => write_stream(tx, stream)?,
+        rdb::RdbValue::Hash(fields) => write_hash(tx, fields),
+        rdb::RdbValue::Stream(stream) => write_stream(tx, stream)?,
     })))
 }
 
-fn write_hash(tx: &mut Tx<'_>, fields: Vec<rdb::Field>) -> Collection {
-    let mut hash = tx.create(Type::Hash);
+fn write_hash(tx: &mut Tx<'_>, fields: Vec<rdb::RdbHashField>) -> Collection {
+    let mut hash = tx.create(CollectionType::Hash);
     for field in fields {
         tx.put_member(&mut hash, &field.name, &field.value);
         tx.set_field_expiry(&mut hash, &field.name, field.expires_at);
@@ -154,15 +158,16 @@ fn write_hash(tx: &mut Tx<'_>, fields: Vec<rdb::Field>) -> Collection {
     hash
 }
 
-fn read_stream(tx: &mut Tx<'_>, stream: &Collection) -> rdb::Stream {
-    let entries = streams::entries(tx, stream, (stream.low, stream.high), Order::Up, usize::MAX);
+fn read_stream(tx: &mut Tx<'_>, stream: &Collection) -> rdb::RdbStream {
+    let entries =
+        streams::entries(tx, stream, (stream.low, stream.high), ScanOrder::Up, usize::MAX);
     let groups = streams::groups(tx, stream);
     let entries = entries.into_iter().map(|(id, element)| {
         let bytes = tx.load(&element.value);
         let words = split_call(&mut &bytes[..]).expect("stored as a call");
         (id.0, words.into_iter().map(<[u8]>::to_vec).collect())
     });
-    rdb::Stream {
+    rdb::RdbStream {
         entries: entries.collect(),
         last_id: stream.high.0,
         deleted_id: stream.deleted.0,
@@ -171,13 +176,14 @@ fn read_stream(tx: &mut Tx<'_>, stream: &Collection) -> rdb::Stream {
     }
 }
 
-fn read_group(tx: &mut Tx<'_>, group: &OpenGroup) -> rdb::Group {
-    let pending = group.select(tx, (Position(0), Position::MAX), usize::MAX, |_| true);
-    let pending = pending.into_iter().map(|(id, Delivery { consumer, at, count })| {
-        (id.0, rdb::Delivery { consumer: consumer.0, at, count })
+fn read_group(tx: &mut Tx<'_>, group: &OpenGroup) -> rdb::RdbConsumerGroup {
+    let pending =
+        group.select(tx, (ElementPosition(0), ElementPosition::MAX), usize::MAX, |_| true);
+    let pending = pending.into_iter().map(|(id, PendingStreamEntry { consumer, at, count })| {
+        (id.0, rdb::RdbPendingEntry { consumer: consumer.0, at, count })
     });
     let consumers = streams::consumers(tx, group);
-    rdb::Group {
+    rdb::RdbConsumerGroup {
         last_id: group.it.last_delivered.0,
         entries_read: group.it.entries_read,
         consumers: consumers.into_iter().map(|(name, it)| (name, it.seen_at)).collect(),
@@ -185,7 +191,7 @@ fn read_group(tx: &mut Tx<'_>, group: &OpenGroup) -> rdb::Group {
     }
 }
 
-fn write_stream(tx: &mut Tx<'_>, from: rdb::Stream) -> Result<Collection, Error> {
+fn write_stream(tx: &mut Tx<'_>, from: rdb::RdbStream) -> Result<Collection, RedisCommandError> {
     for name in from.groups.iter().flat_map(|(name, it)| it.consumers.keys().chain([name])) {
         streams::name(name)?;
     }
@@ -193,13 +199,18 @@ fn write_stream(tx: &mut Tx<'_>, from: rdb::Stream) -> Result<Collection, Error>
     let stream = Collection {
         count: from.entries.len() as u64,
         added: from.added,
-        high: Position(from.last_id),
-        deleted: Position(from.deleted_id),
-        ..tx.create(Type::Stream)
+        high: ElementPosition(from.last_id),
+        deleted: ElementPosition(from.deleted_id),
+        ..tx.create(CollectionType::Stream)
     };
     for (id, words) in from.entries {
-        let value = Blob::of_calls(&Call::of(&words).into_bytes(), &mut |it| Some(tx.chunk(it)));
-        tx.insert::<Elements>(&stream.item(Position(id)), &Element { value, ..Element::default() });
+        let value = ChunkedBytes::of_calls(&RespCall::of(&words).into_bytes(), &mut |it| {
+            Some(tx.chunk(it))
+        });
+        tx.insert::<Elements>(
+            &stream.item(ElementPosition(id)),
+            &Element { value, ..Element::default() },
+        );
     }
     for (name, group) in &from.groups {
         write_group(tx, stream, name, group);
@@ -207,27 +218,30 @@ fn write_stream(tx: &mut Tx<'_>, from: rdb::Stream) -> Result<Collection, Error>
     Ok(stream)
 }
 
-fn write_group(tx: &mut Tx<'_>, stream: Collection, name: &[u8], from: &rdb::Group) {
-    let key = Raw::of(stream.id).with(name);
-    let group = Group {
+fn write_group(tx: &mut Tx<'_>, stream: Collection, name: &[u8], from: &rdb::RdbConsumerGroup) {
+    let key = RawRowKey::of(stream.id).with(name);
+    let group = ConsumerGroup {
         id: tx.next_id(),
-        last_delivered: Position(from.last_id),
+        last_delivered: ElementPosition(from.last_id),
         entries_read: from.entries_read,
         consumers: from.consumers.len() as u64,
         pending: from.pending.len() as u64,
-        low: Position(0),
+        low: ElementPosition(0),
     };
     tx.insert::<Groups>(&key, &group);
     let (group, mut counts) = (OpenGroup::new(stream, (key, group)), BTreeMap::new());
     for (id, it) in &from.pending {
-        let delivery =
-            Delivery { consumer: Binary(it.consumer.clone()), at: it.at, count: it.count };
+        let delivery = PendingStreamEntry {
+            consumer: Binary(it.consumer.clone()),
+            at: it.at,
+            count: it.count,
+        };
         tx.insert::<Pending>(&group.prefix().with(id.to_be_bytes()), &delivery);
         *counts.entry(&it.consumer).or_insert(0) += 1;
     }
     for (name, &seen_at) in &from.consumers {
         let pending = counts.remove(name).unwrap_or(0);
-        let consumer = Consumer { seen_at, active_at: Some(seen_at), pending };
+        let consumer = StreamConsumer { seen_at, active_at: Some(seen_at), pending };
         tx.insert::<Consumers>(&group.prefix().with(name), &consumer);
     }
 }

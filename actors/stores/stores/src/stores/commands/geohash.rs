@@ -9,7 +9,7 @@
 )]
 
 /// Highest longitude and latitude, in degrees: the square of the Web Mercator projection.
-const EXTENT: Point = [180.0, 85.051_128_78];
+const EXTENT: GeoPoint = [180.0, 85.051_128_78];
 
 /// Bits of each coordinate in a score.
 const DEPTH_MAX: u32 = 26;
@@ -22,11 +22,11 @@ const AROUND: [[i32; 2]; 9] =
     [[0, 0], [0, 1], [0, -1], [1, 0], [-1, 0], [1, 1], [-1, 1], [1, -1], [-1, -1]];
 
 /// Longitude and latitude, in degrees.
-pub(super) type Point = [f64; 2];
+pub(super) type GeoPoint = [f64; 2];
 
 /// An area around a centre, in metres from it.
 #[derive(Clone, Copy)]
-pub(super) enum Shape {
+pub(super) enum GeoShape {
     Circle(f64),
     /// Half of the width and of the height.
     Box([f64; 2]),
@@ -34,17 +34,17 @@ pub(super) enum Shape {
 
 /// One of the equal parts into which an axis is halved `depth` times.
 #[derive(Clone, Copy)]
-struct Band {
+struct GeohashBand {
     extent: f64,
     depth: u32,
     index: u32,
 }
 
-pub(super) fn is_valid(point: Point) -> bool {
+pub(super) fn is_valid(point: GeoPoint) -> bool {
     point[0].abs() <= EXTENT[0] && point[1].abs() <= EXTENT[1]
 }
 
-pub(super) fn encode(point: Point) -> f64 {
+pub(super) fn encode(point: GeoPoint) -> f64 {
     interleave(cell(point, EXTENT, DEPTH_MAX)) as f64
 }
 
@@ -54,25 +54,25 @@ pub(super) fn hash_of(score: f64) -> i64 {
 }
 
 /// The middle of the cell of a score.
-pub(super) fn decode(score: f64) -> Point {
+pub(super) fn decode(score: f64) -> GeoPoint {
     [0, 1].map(|axis| {
         let bits = hash_of(score) >> (1 - axis);
         let index = (0..32).map(|at| u32::from(bits >> (2 * at) & 1 == 1) << at).sum();
         let extent = EXTENT[axis];
-        let (low, high) = Band { extent, depth: DEPTH_MAX, index }.edges();
+        let (low, high) = GeohashBand { extent, depth: DEPTH_MAX, index }.edges();
         low.midpoint(high).clamp(-extent, extent)
     })
 }
 
 /// The standard geohash, whose latitudes reach the poles. A score has too few bits for its eleventh character.
-pub(super) fn text(point: Point) -> Vec<u8> {
+pub(super) fn text(point: GeoPoint) -> Vec<u8> {
     let bits = interleave(cell(point, [180.0, 90.0], DEPTH_MAX));
     let digits = (1..=10).map(|at| (bits >> (2 * DEPTH_MAX - 5 * at)) as usize % 32);
     digits.chain([0]).map(|it| b"0123456789bcdefghjkmnpqrstuvwxyz"[it]).collect()
 }
 
 /// In metres, by the haversine formula.
-pub(super) fn distance(from: Point, to: Point) -> f64 {
+pub(super) fn distance(from: GeoPoint, to: GeoPoint) -> f64 {
     let [from, to] = [from, to].map(|it| it.map(f64::to_radians));
     let [east, north] = [0, 1].map(|axis| ((to[axis] - from[axis]) / 2.0).sin());
     EARTH_RADIUS_METERS
@@ -83,9 +83,9 @@ pub(super) fn distance(from: Point, to: Point) -> f64 {
         }
 }
 
-impl Shape {
+impl GeoShape {
     /// The distance of a point from the centre, if it is inside.
-    pub(super) fn measure(self, centre: Point, point: Point) -> Option<f64> {
+    pub(super) fn measure(self, centre: GeoPoint, point: GeoPoint) -> Option<f64> {
         let (meters, corner) = (distance(centre, point), [centre[0], point[1]]);
         let is_inside = match self {
             Self::Circle(radius) => meters <= radius,
@@ -97,7 +97,7 @@ impl Shape {
     }
 
     /// Ranges of scores that cover it, each from its lowest score to before the next one.
-    pub(super) fn cover(self, centre: Point) -> Vec<[f64; 2]> {
+    pub(super) fn cover(self, centre: GeoPoint) -> Vec<[f64; 2]> {
         let (radius, sides) = match self {
             Self::Circle(radius) => (radius, [radius; 2]),
             Self::Box(sides) => (sides[0].hypot(sides[1]), sides),
@@ -105,13 +105,13 @@ impl Shape {
         // Meridians are closest at the edge that faces the pole.
         let [east, north] = sides.map(|it| (it / EARTH_RADIUS_METERS).to_degrees());
         let reach = [east / (centre[1].abs() + north).to_radians().cos(), north];
-        let passes = |band: Band, axis: usize, side: i32| match side {
+        let passes = |band: GeohashBand, axis: usize, side: i32| match side {
             ..0 => centre[axis] - reach[axis] <= band.edges().0,
             0 => true,
             1.. => centre[axis] + reach[axis] >= band.edges().1,
         };
         let mut depth = depth_for(radius, centre[1]);
-        let is_too_fine = |(axis, band): (usize, Band)| {
+        let is_too_fine = |(axis, band): (usize, GeohashBand)| {
             [-1, 1].iter().any(|it| passes(band.moved(*it), axis, *it))
         };
         if depth > 1 && cell(centre, EXTENT, depth).into_iter().enumerate().any(is_too_fine) {
@@ -136,21 +136,21 @@ fn depth_for(radius: f64, latitude: f64) -> u32 {
     (halvings.saturating_sub(margin) as u32).clamp(1, DEPTH_MAX)
 }
 
-fn cell(point: Point, extents: Point, depth: u32) -> [Band; 2] {
+fn cell(point: GeoPoint, extents: GeoPoint, depth: u32) -> [GeohashBand; 2] {
     [0, 1].map(|axis| {
         let extent = extents[axis];
         let share = (point[axis] + extent) / (2.0 * extent);
-        Band { extent, depth, index: (share * f64::from(1 << depth)) as u32 }
+        GeohashBand { extent, depth, index: (share * f64::from(1 << depth)) as u32 }
     })
 }
 
-fn interleave(cell: [Band; 2]) -> u64 {
+fn interleave(cell: [GeohashBand; 2]) -> u64 {
     let [east, north] =
         cell.map(|it| (0..32).map(|at| u64::from(it.index >> at & 1) << (2 * at)).sum::<u64>());
     east << 1 | north
 }
 
-impl Band {
+impl GeohashBand {
     /// In degrees.
     fn edges(self) -> (f64, f64) {
         let edge = |index: u32| {

@@ -5,11 +5,11 @@
 use std::f64::consts::LN_2;
 use std::iter::{repeat_n, successors};
 
-use resp::Reply;
+use resp::RespReply;
 
-use crate::stores::commands::dispatch::{Answer, Args, Error};
+use crate::stores::commands::dispatch::{Args, RedisCommandError, RespResult};
 use crate::stores::commands::strings::OpenString;
-use crate::stores::partition::rows::Value;
+use crate::stores::partition::rows::KeyContents;
 use crate::stores::partition::tx::Tx;
 
 const MAGIC: &[u8] = b"HYLL";
@@ -25,13 +25,13 @@ const SPARSE: u8 = 1;
 const SPARSE_BYTES_MAX: usize = 3_000;
 
 /// A `HyperLogLog` that is being read or changed. A key that is not there is an empty one.
-struct Sketch<'k> {
+struct HyperLogLogSketch<'k> {
     string: OpenString<'k>,
     header: Vec<u8>,
 }
 
-impl<'k> Sketch<'k> {
-    fn open(tx: &mut Tx<'_>, key: &'k [u8]) -> Result<Self, Error> {
+impl<'k> HyperLogLogSketch<'k> {
+    fn open(tx: &mut Tx<'_>, key: &'k [u8]) -> Result<Self, RedisCommandError> {
         let string = OpenString::open(tx, key)?;
         if string.is_new() {
             return Ok(Self { string, header: [MAGIC, &[SPARSE], &[0; 11]].concat() });
@@ -53,7 +53,7 @@ impl<'k> Sketch<'k> {
         Some(i64::from_le_bytes(*self.header.last_chunk()?)).filter(|it| *it >= 0)
     }
 
-    fn registers(&self, tx: &mut Tx<'_>) -> Result<Vec<u8>, Error> {
+    fn registers(&self, tx: &mut Tx<'_>) -> Result<Vec<u8>, RedisCommandError> {
         tx.spend_bytes(REGISTERS);
         if self.string.is_new() {
             return Ok(vec![0; REGISTERS]);
@@ -64,7 +64,7 @@ impl<'k> Sketch<'k> {
         Ok(registers.ok_or("INVALIDOBJ Corrupted HLL object detected")?)
     }
 
-    fn merge_into(&self, tx: &mut Tx<'_>, union: &mut [u8]) -> Result<(), Error> {
+    fn merge_into(&self, tx: &mut Tx<'_>, union: &mut [u8]) -> Result<(), RedisCommandError> {
         for (register, value) in union.iter_mut().zip(self.registers(tx)?) {
             raise(register, value);
         }
@@ -90,7 +90,7 @@ impl<'k> Sketch<'k> {
                 .filter(|it| !self.is_dense() && HEADER_BYTES + it.len() <= SPARSE_BYTES_MAX);
             self.header[MAGIC.len()] = if sparse.is_some() { SPARSE } else { DENSE };
             let bytes = [self.header, sparse.unwrap_or_else(|| to_dense(registers))].concat();
-            self.string.it = Value::String(tx.store(&bytes));
+            self.string.it = KeyContents::String(tx.store(&bytes));
         } else {
             tx.write_range(&mut self.string.it, 0, &self.header);
         }
@@ -103,8 +103,8 @@ fn raise(register: &mut u8, value: u8) -> bool {
     std::mem::replace(register, value.max(*register)) < value
 }
 
-pub(super) fn add(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let mut sketch = Sketch::open(tx, args.take()?)?;
+pub(super) fn add(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
+    let mut sketch = HyperLogLogSketch::open(tx, args.take()?)?;
     let mut registers = (!sketch.is_dense()).then(|| sketch.registers(tx)).transpose()?;
     let mut has_changed = sketch.string.is_new();
     for element in args.rest() {
@@ -121,10 +121,10 @@ pub(super) fn add(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(has_changed.into())
 }
 
-pub(super) fn count(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn count(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (keys, mut union) = (args.rest(), vec![0; REGISTERS]);
     for key in keys {
-        let sketch = Sketch::open(tx, key)?;
+        let sketch = HyperLogLogSketch::open(tx, key)?;
         if let Some(count) = sketch.cached_count().filter(|_| keys.len() == 1) {
             return Ok(count.into());
         }
@@ -133,18 +133,18 @@ pub(super) fn count(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(estimate(&union).into())
 }
 
-pub(super) fn merge(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let mut target = Sketch::open(tx, args.take()?)?;
+pub(super) fn merge(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
+    let mut target = HyperLogLogSketch::open(tx, args.take()?)?;
     let mut union = target.registers(tx)?;
     for key in args.rest() {
-        let source = Sketch::open(tx, key)?;
+        let source = HyperLogLogSketch::open(tx, key)?;
         source.merge_into(tx, &mut union)?;
         if source.is_dense() {
             target.header[MAGIC.len()] = DENSE;
         }
     }
     target.save(tx, Some(&union));
-    Ok(Reply::ok())
+    Ok(RespReply::ok())
 }
 
 // The registers of a `HyperLogLog`, in the two encodings of Redis and with its hash, so that both count the same.

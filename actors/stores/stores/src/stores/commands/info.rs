@@ -2,12 +2,12 @@
 
 use std::fmt::{Display, Write};
 
-use resp::Reply;
+use resp::RespReply;
 
-use crate::stores::commands::dispatch::{Answer, Args};
+use crate::stores::commands::dispatch::{Args, RespResult};
 use crate::stores::partition::tx::Tx;
-use crate::stores::slot::PartitionId;
-use crate::stores::store::{Budget, Eviction, PartitionUsage, StoreUsage};
+use crate::stores::slot::StorePartitionId;
+use crate::stores::store::{Eviction, PartitionUsage, StoreMemoryBudget, StoreUsage};
 use crate::stores::types::DATABASES;
 
 /// The release of Redis whose commands a store has. Clients choose their commands by it.
@@ -29,11 +29,11 @@ const SECTIONS: [&str; 10] = [
 
 /// The reply of `INFO`: the requested sections, each with its lines so far.
 #[derive(Debug)]
-pub struct Info(Vec<(&'static str, String)>);
+pub struct InfoReply(Vec<(&'static str, String)>);
 
-impl Info {
+impl InfoReply {
     /// Begins a reply with the fields that never change for a store.
-    pub fn new(partition: PartitionId, wanted: &[&[u8]]) -> Self {
+    pub fn new(partition: StorePartitionId, wanted: &[&[u8]]) -> Self {
         let is_named =
             |name: &str| wanted.iter().any(|it| it.eq_ignore_ascii_case(name.as_bytes()));
         let is_all = is_named("all") || is_named("everything");
@@ -69,7 +69,7 @@ impl Info {
     }
 
     /// Adds the keys and the memory of some partitions, which share `budget`.
-    pub fn add_usage(&mut self, partitions: &[PartitionUsage], budget: Option<Budget>) {
+    pub fn add_usage(&mut self, partitions: &[PartitionUsage], budget: Option<StoreMemoryBudget>) {
         let usage = partitions.iter().fold(StoreUsage::default(), |sum, it| sum.plus(it.usage));
         let memory = [
             ("used_memory", usage.memory_bytes.to_string()),
@@ -92,20 +92,20 @@ impl Info {
     }
 }
 
-impl From<Info> for Reply {
-    fn from(Info(sections): Info) -> Self {
+impl From<InfoReply> for RespReply {
+    fn from(InfoReply(sections): InfoReply) -> Self {
         let texts: Vec<_> = sections.into_iter().map(|it| it.1).collect();
         Self::Verbatim(*b"txt", texts.join("\r\n").into_bytes())
     }
 }
 
 /// The layout of a store, as Redis names it.
-pub fn mode(partition: PartitionId) -> &'static str {
+pub fn mode(partition: StorePartitionId) -> &'static str {
     if partition.count > 1 { "cluster" } else { "standalone" }
 }
 
 /// The eviction of a store, as Redis names it.
-pub fn eviction_policy(budget: Option<Budget>) -> &'static str {
+pub fn eviction_policy(budget: Option<StoreMemoryBudget>) -> &'static str {
     budget.map_or("noeviction", |it| match it.eviction {
         Eviction::Lru => "allkeys-lru",
         Eviction::Lfu => "allkeys-lfu",
@@ -113,13 +113,13 @@ pub fn eviction_policy(budget: Option<Budget>) -> &'static str {
     })
 }
 
-pub(super) fn info(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let mut info = Info::new(tx.id, args.rest());
+pub(super) fn info(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
+    let mut info = InfoReply::new(tx.id, args.rest());
     info.add_usage(&[tx.head.read_usage()], tx.head.budget);
     Ok(info.into())
 }
 
 /// Every node takes writes, and clients see no replicas.
-pub(super) fn role(_: &mut Tx<'_>, _: &mut Args<'_>) -> Answer {
-    Ok(Reply::Array(vec!["master".into(), Reply::Integer(0), Reply::Array(Vec::new())]))
+pub(super) fn role(_: &mut Tx<'_>, _: &mut Args<'_>) -> RespResult {
+    Ok(RespReply::Array(vec!["master".into(), RespReply::Integer(0), RespReply::Array(Vec::new())]))
 }

@@ -1,14 +1,17 @@
 //! Commands for keys of any type, and for their expiry.
 
 use entity::Table;
-use entity::transaction::Order;
-use resp::Reply;
+use entity::transaction::ScanOrder;
+use resp::RespReply;
 
-use crate::stores::batch::Signal;
-use crate::stores::commands::dispatch::{Answer, Args, Error, NO_KEY, SYNTAX, shown};
+use crate::stores::batch::KeyReadySignal;
+use crate::stores::commands::dispatch::{
+    Args, NO_KEY, RedisCommandError, RespResult, SYNTAX, shown,
+};
 use crate::stores::partition::keyspace::KeyspaceEntry;
 use crate::stores::partition::rows::{
-    Collection, Consumers, Elements, Groups, ID_BYTES, Pending, Raw, Stored, Type, Value,
+    Collection, CollectionType, Consumers, Elements, Groups, ID_BYTES, KeyContents, MeteredRow,
+    Pending, RawRowKey,
 };
 use crate::stores::partition::tx::{Tx, row_bytes};
 use crate::stores::store::Eviction;
@@ -16,7 +19,7 @@ use crate::stores::types::DATABASES;
 
 const SAME_OBJECT: &str = "ERR source and destination objects are the same";
 
-pub(super) fn delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let deleted = args.rest().iter().filter(|key| {
         let entry = tx.entry(key);
         tx.delete(entry)
@@ -24,16 +27,16 @@ pub(super) fn delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(deleted.count().into())
 }
 
-pub(super) fn exists(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn exists(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     Ok(args.rest().iter().filter(|key| tx.live_value(key).is_some()).count().into())
 }
 
-pub(super) fn type_of(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn type_of(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let value = tx.live_value(args.take()?);
-    Ok(Reply::Status(value.map_or("none", |it| it.type_name()).to_owned()))
+    Ok(RespReply::Status(value.map_or("none", |it| it.type_name()).to_owned()))
 }
 
-pub(super) fn rename(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn rename(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (from, to, keeps) = (args.take()?, args.take()?, args.name == "renamenx");
     let source = tx.entry(from);
     source.record.as_ref().ok_or(NO_KEY)?;
@@ -42,10 +45,10 @@ pub(super) fn rename(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     if is_moved && let Some(record) = tx.take(source) {
         tx.set(target, record.value, record.expires_at);
     }
-    Ok(if keeps { is_moved.into() } else { Reply::ok() })
+    Ok(if keeps { is_moved.into() } else { RespReply::ok() })
 }
 
-pub(super) fn move_key(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn move_key(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (key, database) = (args.take()?, args.database(tx.id.count)?);
     if database == tx.session.database {
         return Err(SAME_OBJECT.into());
@@ -57,7 +60,7 @@ pub(super) fn move_key(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(set.is_some().into())
 }
 
-pub(super) fn copy(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn copy(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (from, to) = (args.take()?, args.take()?);
     let (mut database, mut replaces) = (tx.session.database, false);
     while let Some(option) = args.option() {
@@ -74,11 +77,11 @@ pub(super) fn copy(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let Some(mut record) = source.record.filter(|_| replaces || target.record.is_none()) else {
         return Ok(false.into());
     };
-    if let Value::Collection(collection) = &mut record.value {
+    if let KeyContents::Collection(collection) = &mut record.value {
         let copy = Collection { id: tx.next_id(), ..**collection };
         copy_rows::<Elements>(tx, collection.elements(), copy.id);
         for copy_rows in [copy_rows::<Groups>, copy_rows::<Consumers>, copy_rows::<Pending>] {
-            copy_rows(tx, Raw::of(collection.id).prefixed(), copy.id);
+            copy_rows(tx, RawRowKey::of(collection.id).prefixed(), copy.id);
         }
         tx.schedule_holes(&copy);
         **collection = copy;
@@ -87,9 +90,13 @@ pub(super) fn copy(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(true.into())
 }
 
-fn copy_rows<T: Table<Key = Raw, Row: Stored>>(tx: &mut Tx<'_>, from: (Raw, Raw), to: u64) {
-    for (key, row) in tx.scan::<T>(from, Order::Up, usize::MAX) {
-        tx.insert::<T>(&Raw::of(to).with(&key.0[ID_BYTES..]), &row);
+fn copy_rows<T: Table<Key = RawRowKey, Row: MeteredRow>>(
+    tx: &mut Tx<'_>,
+    from: (RawRowKey, RawRowKey),
+    to: u64,
+) {
+    for (key, row) in tx.scan::<T>(from, ScanOrder::Up, usize::MAX) {
+        tx.insert::<T>(&RawRowKey::of(to).with(&key.0[ID_BYTES..]), &row);
     }
 }
 
@@ -100,20 +107,20 @@ fn in_database<'a, T>(tx: &mut Tx<'a>, database: u8, work: impl FnOnce(&mut Tx<'
     result
 }
 
-pub(super) fn random_key(tx: &mut Tx<'_>, _: &mut Args<'_>) -> Answer {
+pub(super) fn random_key(tx: &mut Tx<'_>, _: &mut Args<'_>) -> RespResult {
     while tx.head.database(tx.session.database).keys > 0 {
         let sample = tx.sample_keys(tx.space(), 8);
         let (key, record) = &sample[tx.random_below(sample.len())];
         if tx.entry(record.name(key)).record.is_some() {
-            return Ok(Reply::bulk(record.name(key)));
+            return Ok(RespReply::bulk(record.name(key)));
         }
     }
-    Ok(Reply::Null)
+    Ok(RespReply::Null)
 }
 
 /// `MEMORY USAGE`: an estimate from the first rows of a collection.
-pub(super) fn memory(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    fn bytes(key: &Raw, row: &impl Stored) -> u64 {
+pub(super) fn memory(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
+    fn bytes(key: &RawRowKey, row: &impl MeteredRow) -> u64 {
         let chunks = row.content().1.into_iter().flatten().flat_map(|it| &it.chunks);
         row_bytes(key, row) as u64 + chunks.map(|it| u64::from(it.bytes)).sum::<u64>()
     }
@@ -126,27 +133,27 @@ pub(super) fn memory(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let entry = tx.entry(key);
     let elements = entry.collection().map_or(0, |it| {
         let limit = if samples == 0 { usize::MAX } else { samples };
-        let rows = tx.scan::<Elements>(it.elements(), Order::Up, limit);
+        let rows = tx.scan::<Elements>(it.elements(), ScanOrder::Up, limit);
         let mean =
             rows.iter().map(|(key, row)| bytes(key, row)).sum::<u64>() / rows.len().max(1) as u64;
-        mean * it.count * if it.kind == Type::SortedSet { 2 } else { 1 }
+        mean * it.count * if it.kind == CollectionType::SortedSet { 2 } else { 1 }
     });
-    Ok(entry.record.map(|it| bytes(&Raw(key.to_vec()), &it) + elements).into())
+    Ok(entry.record.map(|it| bytes(&RawRowKey(key.to_vec()), &it) + elements).into())
 }
 
 /// `OBJECT`
-pub(super) fn object(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn object(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let subcommand = args.option().unwrap_or_default();
     if !matches!((&*subcommand, args.left()), ("encoding" | "freq" | "idletime" | "refcount", 1)) {
         return Err(args.subcommand_error());
     }
     // This lookup does not count as a use of the key.
     tx.session.is_reading = false;
-    let Some(record) = tx.entry(args.take()?).record else { return Ok(Reply::Null) };
+    let Some(record) = tx.entry(args.take()?).record else { return Ok(RespReply::Null) };
     match &*subcommand {
-        "refcount" => Ok(Reply::Integer(1)),
+        "refcount" => Ok(RespReply::Integer(1)),
         "freq" if tx.head.budget.is_some_and(|it| it.eviction == Eviction::Lfu) => {
-            Ok(Reply::Integer(tx.uses(&record).into()))
+            Ok(RespReply::Integer(tx.uses(&record).into()))
         }
         "freq" => {
             Err("ERR An LFU maxmemory policy is not selected, access frequency not tracked.".into())
@@ -156,29 +163,29 @@ pub(super) fn object(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     }
 }
 
-pub(super) fn count(tx: &mut Tx<'_>, _: &mut Args<'_>) -> Answer {
+pub(super) fn count(tx: &mut Tx<'_>, _: &mut Args<'_>) -> RespResult {
     Ok(tx.head.database(tx.session.database).keys.into())
 }
 
-pub(super) fn flush(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn flush(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     flush_mode(args)?;
     tx.wait_for_locks();
     let selected = tx.session.database;
     (0..DATABASES)
         .filter(|it| args.name == "flushall" || *it == selected)
         .for_each(|it| tx.flush(it));
-    Ok(Reply::ok())
+    Ok(RespReply::ok())
 }
 
 /// Takes the option of a flush. Either is at once to clients, and frees the space later.
-pub(super) fn flush_mode(args: &mut Args<'_>) -> Result<(), Error> {
+pub(super) fn flush_mode(args: &mut Args<'_>) -> Result<(), RedisCommandError> {
     if !args.flag("async") {
         args.flag("sync");
     }
     args.end()
 }
 
-pub(super) fn swap_databases(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn swap_databases(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (one, other) = (args.database(tx.id.count)?, args.database(tx.id.count)?);
     if one.min(other) == 0 && one != other {
         return Err(
@@ -187,9 +194,9 @@ pub(super) fn swap_databases(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     }
     tx.change().database_mut(one.max(other));
     tx.head.databases.swap(one.into(), other.into());
-    tx.signal(Signal::ALL);
+    tx.signal(KeyReadySignal::ALL);
     tx.outgoing.invalidates_all = true;
-    Ok(Reply::ok())
+    Ok(RespReply::ok())
 }
 
 /// The unit and origin of a command's time argument.
@@ -209,7 +216,12 @@ impl ExpiryFormat {
     }
 
     /// Takes a time that is `least` or more, and returns it in milliseconds since 1970.
-    pub(super) fn take(self, args: &mut Args<'_>, now: u64, least: i64) -> Result<u64, Error> {
+    pub(super) fn take(
+        self,
+        args: &mut Args<'_>,
+        now: u64,
+        least: i64,
+    ) -> Result<u64, RedisCommandError> {
         let base = if self.is_relative { now.cast_signed() } else { 0 };
         let time = Some(args.integer()?).filter(|it| *it >= least);
         let at = time.and_then(|it| it.checked_mul(self.unit_ms)?.checked_add(base));
@@ -218,7 +230,7 @@ impl ExpiryFormat {
     }
 }
 
-pub(super) fn expire(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn expire(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let key = args.take()?;
     let at = ExpiryFormat::of(args.name).take(args, tx.now, i64::MIN)?;
     let [mut nx, mut xx, mut gt, mut lt] = [false; 4];
@@ -246,7 +258,7 @@ pub(super) fn expire(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok((!is_refused && set_expiry(tx, entry, Some(at))).into())
 }
 
-pub(super) fn persist(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn persist(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let entry = tx.entry(args.take()?);
     Ok((entry.expires_at().is_some() && set_expiry(tx, entry, None)).into())
 }
@@ -257,9 +269,9 @@ pub(super) fn set_expiry(tx: &mut Tx<'_>, entry: KeyspaceEntry<'_>, at: Option<u
     value.map(|value| tx.set(entry, value, at)).is_some()
 }
 
-pub(super) fn time_to_live(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let Some(record) = tx.entry(args.take()?).record else { return Ok(Reply::Integer(-2)) };
-    let Some(at) = record.expires_at else { return Ok(Reply::Integer(-1)) };
+pub(super) fn time_to_live(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
+    let Some(record) = tx.entry(args.take()?).record else { return Ok(RespReply::Integer(-2)) };
+    let Some(at) = record.expires_at else { return Ok(RespReply::Integer(-1)) };
     let clock = ExpiryFormat::of(args.name);
     let (time, unit) = (
         at.saturating_sub(if clock.is_relative { tx.now } else { 0 }),

@@ -3,15 +3,17 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use lua::{Function, Host, Program, Run, SourceKind, Stop};
-use resp::request::{ARGUMENT_BYTES_MAX, Call, split_call};
-use resp::{Protocol, Reply};
+use lua::{BudgetExceeded, LibraryFunction, LuaProgram, ScriptHost, ScriptInvocation, SourceKind};
+use resp::request::{ARGUMENT_BYTES_MAX, RespCall, split_call};
+use resp::{RespReply, RespVersion};
 
-use crate::stores::blob::Blob;
-use crate::stores::commands::dispatch::{Answer, Args, Error, OUT_OF_MEMORY, shown};
+use crate::stores::blob::ChunkedBytes;
+use crate::stores::commands::dispatch::{
+    Args, OUT_OF_MEMORY, RedisCommandError, RespResult, shown,
+};
 use crate::stores::commands::keys::flush_mode;
-use crate::stores::partition::rows::{Chunks, Collection, Raw, Type};
-use crate::stores::partition::tx::{CallSession, Interrupt, ROW_BYTES, Tx};
+use crate::stores::partition::rows::{Chunks, Collection, CollectionType, RawRowKey};
+use crate::stores::partition::tx::{CallSession, ROW_BYTES, TurnInterrupt, Tx};
 
 /// Most scripts of a partition. A random one makes room for a new one, and its users get `NOSCRIPT`.
 const SCRIPTS_MAX: u64 = 10_000;
@@ -25,8 +27,8 @@ const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scrip
 /// The reply to `SCRIPT KILL` and `FUNCTION KILL`, which run after the script has ended. It begins as that of Redis.
 pub(super) const NOT_BUSY: &str = "NOTBUSY No scripts in execution right now. Scripts cannot be killed: one that exceeds its limit of steps is stopped and undone.";
 
-impl Host for Tx<'_> {
-    fn call(&mut self, words: &[&[u8]], protocol: Protocol) -> Reply {
+impl ScriptHost for Tx<'_> {
+    fn call(&mut self, words: &[&[u8]], protocol: RespVersion) -> RespReply {
         self.session.protocol = protocol;
         self.spend_bytes(words.iter().map(|it| it.len()).sum());
         Tx::call(self, words)
@@ -46,7 +48,7 @@ impl Host for Tx<'_> {
 }
 
 fn scripts(tx: &Tx<'_>) -> Collection {
-    tx.head.scripts.as_deref().copied().unwrap_or(Collection::new(0, Type::Hash))
+    tx.head.scripts.as_deref().copied().unwrap_or(Collection::new(0, CollectionType::Hash))
 }
 
 /// The program of a stored source, whose chunks are read only if it has to be compiled. That bypasses the counts of the
@@ -55,21 +57,21 @@ pub(super) fn program(
     tx: &Tx<'_>,
     kind: SourceKind,
     sha1: &str,
-    source: &Blob,
-) -> Result<Rc<Program>, String> {
-    Program::cached(kind, sha1, || {
+    source: &ChunkedBytes,
+) -> Result<Rc<LuaProgram>, String> {
+    LuaProgram::cached(kind, sha1, || {
         let mut bytes = Vec::new();
-        let chunk = |id: u64| tx.view().get::<Chunks>(&Raw::of(id)).map(|it| it.0);
+        let chunk = |id: u64| tx.view().get::<Chunks>(&RawRowKey::of(id)).map(|it| it.0);
         source.assemble(&mut bytes, chunk).expect("a row holds its chunks");
         bytes
     })
 }
 
 /// Compiles a script, and stores it unless it is there or the client only reads.
-fn load(tx: &mut Tx<'_>, source: &[u8]) -> Result<Rc<Program>, Error> {
+fn load(tx: &mut Tx<'_>, source: &[u8]) -> Result<Rc<LuaProgram>, RedisCommandError> {
     tx.spend_bytes(source.len());
     let (sha1, mut scripts) = (lua::sha1_hex(source), scripts(tx));
-    let script = Program::cached(SourceKind::Script, &sha1, || source.to_vec())?;
+    let script = LuaProgram::cached(SourceKind::Script, &sha1, || source.to_vec())?;
     if tx.check_writable().is_err() || tx.member(&scripts, sha1.as_bytes()).is_some() {
         return Ok(script);
     }
@@ -77,7 +79,7 @@ fn load(tx: &mut Tx<'_>, source: &[u8]) -> Result<Rc<Program>, Error> {
     let bytes = (ROW_BYTES + source.len()) as u64;
     let room = bytes_max.checked_sub(bytes).ok_or(OUT_OF_MEMORY)?;
     if scripts.id == 0 {
-        (scripts, tx.head.script_bytes) = (tx.create(Type::Hash), 0);
+        (scripts, tx.head.script_bytes) = (tx.create(CollectionType::Hash), 0);
     }
     while scripts.count == SCRIPTS_MAX || tx.head.script_bytes > room {
         let evicted = tx.random_members(&scripts, 1).remove(0);
@@ -91,7 +93,10 @@ fn load(tx: &mut Tx<'_>, source: &[u8]) -> Result<Rc<Program>, Error> {
 }
 
 /// Takes this many keys, and the arguments of a script or function.
-pub(super) fn inputs<'a>(count: i64, args: &mut Args<'a>) -> Result<[&'a [&'a [u8]]; 2], Error> {
+pub(super) fn inputs<'a>(
+    count: i64,
+    args: &mut Args<'a>,
+) -> Result<[&'a [&'a [u8]]; 2], RedisCommandError> {
     let count = count.try_into().or(Err("ERR Number of keys can't be negative"))?;
     let keys =
         args.take_many(count).or(Err("ERR Number of keys can't be greater than number of args"))?;
@@ -99,7 +104,7 @@ pub(super) fn inputs<'a>(count: i64, args: &mut Args<'a>) -> Result<[&'a [&'a [u
 }
 
 /// `EVAL` and `EVALSHA`, also read-only.
-pub(super) fn eval(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn eval(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (word, inputs) = (args.take()?, inputs(args.integer()?, args)?);
     let script = if args.name.starts_with("evalsha") {
         let sha1 = String::from_utf8_lossy(word).to_ascii_lowercase();
@@ -116,10 +121,10 @@ pub(super) fn eval(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 fn run(
     tx: &mut Tx<'_>,
     command: &str,
-    (program, function): (&Program, Option<&str>),
+    (program, function): (&LuaProgram, Option<&str>),
     [keys, arguments]: [&[&[u8]]; 2],
     flags: Option<&[String]>,
-) -> Answer {
+) -> RespResult {
     let has = |flag: &str| flags.is_some_and(|all| all.iter().any(|it| it == flag));
     let (is_read_only, writes) = (command.ends_with("_ro"), flags.is_some() && !has("no-writes"));
     if writes && is_read_only {
@@ -135,7 +140,7 @@ fn run(
     let outer = tx.session;
     let write_error = outer.write_error.or((is_read_only || has("no-writes")).then_some(READ_ONLY));
     tx.session = CallSession { write_error, is_script: true, is_retry: false, ..outer };
-    let run = Run { program, function, keys, arguments, seed: tx.random() };
+    let run = ScriptInvocation { program, function, keys, arguments, seed: tx.random() };
     // The script's calls spend from the same steps meanwhile, so it may take twice the time before it is stopped.
     let (given, mut left) = (tx.steps, tx.steps);
     let result = lua::run(run, &mut left, tx);
@@ -143,24 +148,24 @@ fn run(
     (tx.session, tx.blocked) = (outer, None);
     match result {
         Ok(reply) => Ok(reply),
-        Err(Stop::Steps) => Interrupt::TooSlow.raise(),
-        Err(Stop::Memory) => Interrupt::ScriptMemory.raise(),
+        Err(BudgetExceeded::Steps) => TurnInterrupt::TooSlow.raise(),
+        Err(BudgetExceeded::Memory) => TurnInterrupt::ScriptMemory.raise(),
     }
 }
 
 /// `SCRIPT`
-pub(super) fn manage(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn manage(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     match (args.option().as_deref(), args.left()) {
         (Some("load"), 1) => {
             let sha1 = load(tx, args.take()?)?.name.clone();
             if tx.member(&scripts(tx), sha1.as_bytes()).is_none() {
                 tx.check_writable()?;
             }
-            Ok(Reply::bulk(sha1))
+            Ok(RespReply::bulk(sha1))
         }
         (Some("exists"), 1..) => {
             let scripts = scripts(tx);
-            Ok(Reply::array(
+            Ok(RespReply::array(
                 args.rest()
                     .iter()
                     .map(|it| tx.member(&scripts, &it.to_ascii_lowercase()).is_some()),
@@ -170,7 +175,7 @@ pub(super) fn manage(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
             flush_mode(args).or(Err("ERR SCRIPT FLUSH only support SYNC|ASYNC option"))?;
             tx.check_writable()?;
             tx.change().scripts.take().inspect(|it| tx.drop_collection(it));
-            Ok(Reply::ok())
+            Ok(RespReply::ok())
         }
         (Some("kill"), 0) => Err(NOT_BUSY.into()),
         _ => Err(args.subcommand_error()),
@@ -194,7 +199,7 @@ struct ParsedLibrary<'a> {
     name: String,
     source: &'a [u8],
     sha1: String,
-    functions: Vec<Function>,
+    functions: Vec<LibraryFunction>,
 }
 
 /// Treatment of the stored libraries when others are added.
@@ -209,7 +214,7 @@ enum LibraryRestorePolicy {
 }
 
 fn functions(tx: &Tx<'_>) -> Collection {
-    tx.head.functions.as_deref().copied().unwrap_or(Collection::new(0, Type::Hash))
+    tx.head.functions.as_deref().copied().unwrap_or(Collection::new(0, CollectionType::Hash))
 }
 
 /// Names of functions are the same in any case.
@@ -221,9 +226,9 @@ fn field(tx: &mut Tx<'_>, name: &[u8]) -> Option<Vec<u8>> {
     tx.member(&functions(tx), name).map(|it| tx.load(&it.value))
 }
 
-fn parse<'a>(tx: &mut Tx<'_>, source: &'a [u8]) -> Result<ParsedLibrary<'a>, Error> {
+fn parse<'a>(tx: &mut Tx<'_>, source: &'a [u8]) -> Result<ParsedLibrary<'a>, RedisCommandError> {
     let (sha1, mut steps) = (lua::sha1_hex(source), LOAD_STEPS_MAX);
-    let program = Program::cached(SourceKind::Library, &sha1, || source.to_vec())?;
+    let program = LuaProgram::cached(SourceKind::Library, &sha1, || source.to_vec())?;
     let functions = lua::load_library(&program, &mut steps, tx);
     tx.spend(LOAD_STEPS_MAX - steps);
     Ok(ParsedLibrary { name: program.name.clone(), source, sha1, functions: functions? })
@@ -241,7 +246,7 @@ fn sources(tx: &mut Tx<'_>, pattern: &[u8]) -> Vec<Vec<u8>> {
 }
 
 /// `FCALL`, also read-only.
-pub(super) fn call_function(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn call_function(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let function = field(tx, &function_field(args.take()?)).ok_or("ERR Function not found")?;
     let inputs = inputs(args.integer().or(Err("ERR Bad number of keys provided"))?, args)?;
     let words = split_call(&mut &function[..]).expect("stored as a call");
@@ -256,7 +261,7 @@ pub(super) fn call_function(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 /// `FUNCTION`
-pub(super) fn manage_functions(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn manage_functions(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let subcommand = args.option().unwrap_or_default();
     if matches!(&*subcommand, "delete" | "flush" | "load" | "restore") {
         tx.check_writable()?;
@@ -270,12 +275,12 @@ pub(super) fn manage_functions(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
             let name = args.take()?;
             field(tx, &[LIBRARY, name].concat()).ok_or("ERR Library not found")?;
             tx.head.functions = Some(Box::new(without(tx, name)));
-            Ok(Reply::ok())
+            Ok(RespReply::ok())
         }
         ("flush", 0 | 1) => {
             flush_mode(args).or(Err("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"))?;
             flush(tx);
-            Ok(Reply::ok())
+            Ok(RespReply::ok())
         }
         ("list", _) => list(tx, args),
         ("stats", 0) => Ok(statistics(tx)),
@@ -285,13 +290,13 @@ pub(super) fn manage_functions(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     }
 }
 
-fn load_library(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+fn load_library(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (source, options) = args.rest().split_last().expect("the caller has counted");
     if let Some(option) = options.iter().find(|it| !it.eq_ignore_ascii_case(b"replace")) {
         return Err(format!("ERR Unknown option given: {}", shown(option)).into());
     }
     let library = parse(tx, source)?;
-    let reply = Reply::bulk(&library.name);
+    let reply = RespReply::bulk(&library.name);
     add(
         tx,
         &[library],
@@ -304,7 +309,7 @@ fn load_library(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(reply)
 }
 
-fn restore(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+fn restore(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let payload = args.take()?;
     let policy = match args.option().as_deref() {
         None | Some("append") => LibraryRestorePolicy::Append,
@@ -315,15 +320,15 @@ fn restore(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         }
     };
     let sources = match rdb::payload::libraries(payload, ARGUMENT_BYTES_MAX) {
-        Err(rdb::Error::Checksum | rdb::Error::Version(_)) => {
+        Err(rdb::RdbError::Checksum | rdb::RdbError::Version(_)) => {
             Err("ERR DUMP payload version or checksum are wrong")?
         }
         sources => sources.map_err(|error| format!("ERR {error}"))?,
     };
     let libraries: Vec<_> = sources.iter().map(|it| parse(tx, it)).collect::<Result<_, _>>()?;
     // Here Redis puts no quotes around a name.
-    add(tx, &libraries, policy).map_err(|Error(text)| text.replace('\'', ""))?;
-    Ok(Reply::ok())
+    add(tx, &libraries, policy).map_err(|RedisCommandError(text)| text.replace('\'', ""))?;
+    Ok(RespReply::ok())
 }
 
 /// Stores all libraries, or none if a name is taken.
@@ -331,7 +336,7 @@ fn add(
     tx: &mut Tx<'_>,
     libraries: &[ParsedLibrary<'_>],
     policy: LibraryRestorePolicy,
-) -> Result<(), Error> {
+) -> Result<(), RedisCommandError> {
     let mut fields = BTreeSet::new();
     for ParsedLibrary { name, .. } in libraries {
         let key = [LIBRARY, name.as_bytes()].concat();
@@ -343,7 +348,7 @@ fn add(
     }
     let stays =
         |function: Vec<u8>| !libraries.iter().any(|it| is_of(&function, it.name.as_bytes()));
-    for Function { name, .. } in libraries.iter().flat_map(|it| &it.functions) {
+    for LibraryFunction { name, .. } in libraries.iter().flat_map(|it| &it.functions) {
         let key = function_field(name.as_bytes());
         if policy != LibraryRestorePolicy::Flush && field(tx, &key).is_some_and(stays)
             || !fields.insert(key)
@@ -362,7 +367,7 @@ fn add(
             let words: Vec<_> =
                 [name, &function.name].into_iter().chain(&function.flags).chain([&sha1]).collect();
             let key = function_field(function.name.as_bytes());
-            tx.put_member(&mut all, &key, &Call::of(&words).into_bytes());
+            tx.put_member(&mut all, &key, &RespCall::of(&words).into_bytes());
         }
         tx.head.functions = Some(Box::new(all));
     }
@@ -373,12 +378,17 @@ fn flush(tx: &mut Tx<'_>) {
     tx.change().functions.take().inspect(|it| tx.drop_collection(it));
 }
 
-fn statistics(tx: &mut Tx<'_>) -> Reply {
+fn statistics(tx: &mut Tx<'_>) -> RespReply {
     let members = tx.members(&functions(tx));
     let count = |prefix| members.iter().filter(|it| it.name.starts_with(prefix)).count().into();
-    let counts =
-        Reply::fields([("libraries_count", count(LIBRARY)), ("functions_count", count(FUNCTION))]);
-    Reply::fields([("running_script", Reply::Null), ("engines", Reply::fields([("LUA", counts)]))])
+    let counts = RespReply::fields([
+        ("libraries_count", count(LIBRARY)),
+        ("functions_count", count(FUNCTION)),
+    ]);
+    RespReply::fields([
+        ("running_script", RespReply::Null),
+        ("engines", RespReply::fields([("LUA", counts)])),
+    ])
 }
 
 fn is_of(mut function: &[u8], library: &[u8]) -> bool {
@@ -387,8 +397,9 @@ fn is_of(mut function: &[u8], library: &[u8]) -> bool {
 
 /// Removes a library with its functions, and returns the hash.
 fn without(tx: &mut Tx<'_>, library: &[u8]) -> Collection {
-    let mut all =
-        Some(functions(tx)).filter(|it| it.id != 0).unwrap_or_else(|| tx.create(Type::Hash));
+    let mut all = Some(functions(tx))
+        .filter(|it| it.id != 0)
+        .unwrap_or_else(|| tx.create(CollectionType::Hash));
     for member in tx.members(&all) {
         let is_its_function =
             member.name.starts_with(FUNCTION) && is_of(&tx.load(&member.element.value), library);
@@ -399,7 +410,7 @@ fn without(tx: &mut Tx<'_>, library: &[u8]) -> Collection {
     all
 }
 
-fn list(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+fn list(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (mut pattern, mut with_code) = (None, false);
     while args.left() > 0 {
         if pattern.is_none() && args.flag("libraryname") {
@@ -413,22 +424,22 @@ fn list(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let mut found = Vec::new();
     for source in sources(tx, pattern.unwrap_or(b"*")) {
         let ParsedLibrary { name, functions, .. } = parse(tx, &source)?;
-        let functions = Reply::array(functions.into_iter().map(|it| {
-            let flags = Reply::Set(it.flags.into_iter().map(Reply::Status).collect());
-            Reply::fields([
-                ("name", Reply::bulk(it.name)),
-                ("description", it.description.map(Reply::bulk).into()),
+        let functions = RespReply::array(functions.into_iter().map(|it| {
+            let flags = RespReply::Set(it.flags.into_iter().map(RespReply::Status).collect());
+            RespReply::fields([
+                ("name", RespReply::bulk(it.name)),
+                ("description", it.description.map(RespReply::bulk).into()),
                 ("flags", flags),
             ])
         }));
         let fields = [
-            ("library_name", Reply::bulk(name)),
+            ("library_name", RespReply::bulk(name)),
             ("engine", "LUA".into()),
             ("functions", functions),
         ];
-        found.push(Reply::fields(
+        found.push(RespReply::fields(
             fields.into_iter().chain(with_code.then(|| ("library_code", source.into()))),
         ));
     }
-    Ok(Reply::Array(found))
+    Ok(RespReply::Array(found))
 }

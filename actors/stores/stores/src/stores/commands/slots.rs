@@ -1,9 +1,9 @@
 //! The subcommands of `CLUSTER` that concern keys. Slots have no index, so the keys of one are found among those of its partition.
 
-use resp::Reply;
+use resp::RespReply;
 use resp::number::parse_integer;
 
-use crate::stores::commands::dispatch::{Answer, Args};
+use crate::stores::commands::dispatch::{Args, RespResult};
 use crate::stores::partition::tx::Tx;
 use crate::stores::slot::{SLOTS, slot_of};
 
@@ -20,19 +20,19 @@ pub fn parse_slot(word: &[u8]) -> Option<u16> {
     u16::try_from(parse_integer(word)?).ok().filter(|it| *it < SLOTS)
 }
 
-pub(super) fn cluster(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn cluster(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     const INVALID: &str = "ERR Invalid slot or number of keys";
     match (args.option().as_deref(), args.left()) {
         (Some("keyslot" | "countkeysinslot" | "getkeysinslot"), _) if tx.id.count == 1 => {
             Err(NO_CLUSTER.into())
         }
-        (Some("keyslot"), 1) => Ok(Reply::Integer(slot_of(args.take()?).into())),
+        (Some("keyslot"), 1) => Ok(RespReply::Integer(slot_of(args.take()?).into())),
         (Some("countkeysinslot"), 1) => {
             Ok(keys_in(tx, parse_slot(args.take()?).ok_or("ERR Invalid slot")?).count().into())
         }
         (Some("getkeysinslot"), 2) => {
             let slot = parse_slot(args.take()?).ok_or(INVALID)?;
-            Ok(Reply::array(keys_in(tx, slot).take(args.at_least(0, INVALID)?)))
+            Ok(RespReply::array(keys_in(tx, slot).take(args.at_least(0, INVALID)?)))
         }
         _ if tx.session.is_script => {
             Err("ERR This Redis command is not allowed from script".into())

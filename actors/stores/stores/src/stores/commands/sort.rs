@@ -1,14 +1,14 @@
 //! `SORT`: the elements of a list, set or sorted set, by themselves or by other keys.
 
-use entity::transaction::Order;
-use resp::Reply;
+use entity::transaction::ScanOrder;
+use resp::RespReply;
 use resp::number::parse_double;
 
-use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
+use crate::stores::commands::dispatch::{Args, RedisCommandError, RespResult, SYNTAX};
 use crate::stores::commands::positions;
 use crate::stores::commands::sorted_sets::bits_of;
 use crate::stores::partition::keyspace::WRONG_TYPE;
-use crate::stores::partition::rows::Type;
+use crate::stores::partition::rows::CollectionType;
 use crate::stores::partition::tx::Tx;
 use crate::stores::slot::slot_of;
 
@@ -25,7 +25,7 @@ struct SortOptions<'a> {
     target: Option<&'a [u8]>,
 }
 
-pub(super) fn sort(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn sort(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let key = args.take()?;
     let options = options(args)?;
     for (option, patterns) in [("BY", options.by.as_slice()), ("GET", &options.gets[..])] {
@@ -47,10 +47,10 @@ pub(super) fn sort(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     for element in elements.take(count.try_into().unwrap_or(usize::MAX)) {
         values.extend(gets.iter().map(|it| look_up(tx, it, &element)));
     }
-    let Some(target) = options.target else { return Ok(Reply::array(values)) };
-    let mut list = tx.open_anew(target, Type::List);
+    let Some(target) = options.target else { return Ok(RespReply::array(values)) };
+    let mut list = tx.open_anew(target, CollectionType::List);
     let values: Vec<_> = values.into_iter().map(|it| tx.store(&it.unwrap_or_default())).collect();
-    positions::extend(tx, &mut list.it, Order::Down, values);
+    positions::extend(tx, &mut list.it, ScanOrder::Down, values);
     Ok(tx.save(list).into())
 }
 
@@ -61,7 +61,7 @@ pub fn stays_in_slot(pattern: &[u8], key: &[u8]) -> bool {
     close.is_some_and(|it| it > 1) && slot_of(pattern) == slot_of(key)
 }
 
-fn options<'a>(args: &mut Args<'a>) -> Result<SortOptions<'a>, Error> {
+fn options<'a>(args: &mut Args<'a>) -> Result<SortOptions<'a>, RedisCommandError> {
     let mut options = SortOptions::default();
     while let Some(option) = args.option() {
         match &*option {
@@ -78,24 +78,26 @@ fn options<'a>(args: &mut Args<'a>) -> Result<SortOptions<'a>, Error> {
 }
 
 /// The elements of a key, in their own order.
-fn elements(tx: &mut Tx<'_>, key: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
+fn elements(tx: &mut Tx<'_>, key: &[u8]) -> Result<Vec<Vec<u8>>, RedisCommandError> {
     let entry = tx.entry(key);
     let Some(of) = entry.collection() else {
         return entry.record.map_or(Ok(Vec::new()), |_| Err(WRONG_TYPE.into()));
     };
     Ok(match of.kind {
-        Type::List => {
+        CollectionType::List => {
             positions::items(tx, &of, 0, of.count).iter().map(|it| tx.load(&it.1.value)).collect()
         }
-        Type::SortedSet => {
-            tx.ranked(&of, Order::Up, (0, of.count)).into_iter().map(|it| it.name).collect()
+        CollectionType::SortedSet => {
+            tx.ranked(&of, ScanOrder::Up, (0, of.count)).into_iter().map(|it| it.name).collect()
         }
-        Type::Set => {
+        CollectionType::Set => {
             let mut names: Vec<_> = tx.members(&of).into_iter().map(|it| it.name).collect();
             names.sort();
             names
         }
-        Type::Hash | Type::Stream | Type::String => return Err(WRONG_TYPE.into()),
+        CollectionType::Hash | CollectionType::Stream | CollectionType::String => {
+            return Err(WRONG_TYPE.into());
+        }
     })
 }
 
@@ -103,7 +105,7 @@ fn sorted(
     tx: &mut Tx<'_>,
     elements: Vec<Vec<u8>>,
     options: &SortOptions<'_>,
-) -> Result<Vec<Vec<u8>>, Error> {
+) -> Result<Vec<Vec<u8>>, RedisCommandError> {
     let mut weighed = Vec::new();
     for element in elements {
         tx.spend(SORT_STEPS);
@@ -134,8 +136,11 @@ fn look_up(tx: &mut Tx<'_>, pattern: &[u8], element: &[u8]) -> Option<Vec<u8>> {
     let entry = tx.entry(&key);
     let value = match arrow {
         Some(at) => {
-            tx.member(&entry.collection().filter(|it| it.kind == Type::Hash)?, &after[at + 2..])?
-                .value
+            tx.member(
+                &entry.collection().filter(|it| it.kind == CollectionType::Hash)?,
+                &after[at + 2..],
+            )?
+            .value
         }
         None => return tx.string(&entry.record?.value),
     };

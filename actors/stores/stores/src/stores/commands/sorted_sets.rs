@@ -2,20 +2,20 @@
 
 use std::ops::{Bound, RangeBounds};
 
-use entity::transaction::Order;
-use resp::Reply;
+use entity::transaction::ScanOrder;
+use resp::RespReply;
 use resp::number::{parse_double, parse_integer};
 
-use crate::stores::blob::Blob;
+use crate::stores::blob::ChunkedBytes;
 use crate::stores::commands::dispatch::{
-    Answer, Args, Error, NOT_FLOAT, NOT_INTEGER, SYNTAX, size, span,
+    Args, NOT_FLOAT, NOT_INTEGER, RedisCommandError, RespResult, SYNTAX, size, span,
 };
 use crate::stores::commands::hashes::{look_up, random, show_members};
 use crate::stores::commands::lists::first_of;
 use crate::stores::partition::keyspace::OpenCollection;
-use crate::stores::partition::members::Member;
-use crate::stores::partition::ordered::{NAME_AT, Ordered, Row, Window};
-use crate::stores::partition::rows::{Collection, Element, Raw, Type};
+use crate::stores::partition::members::CollectionMember;
+use crate::stores::partition::ordered::{ElementRow, NAME_AT, OrderedCollection, RowWindow};
+use crate::stores::partition::rows::{Collection, CollectionType, Element, RawRowKey};
 use crate::stores::partition::tx::Tx;
 
 const SIGN: u64 = 1 << 63;
@@ -31,14 +31,14 @@ pub(super) fn score_of(bits: u64) -> f64 {
     f64::from_bits(if bits & SIGN == 0 { !bits } else { bits ^ SIGN })
 }
 
-pub(super) fn show_score(_: &mut Tx<'_>, element: &Element) -> Reply {
+pub(super) fn show_score(_: &mut Tx<'_>, element: &Element) -> RespReply {
     score_of(element.number).into()
 }
 
 /// Adds, changes or removes a member, whose row was `old`.
 fn replace(
     tx: &mut Tx<'_>,
-    set: &mut Ordered,
+    set: &mut OrderedCollection,
     name: &[u8],
     old: Option<Element>,
     score: Option<f64>,
@@ -47,7 +47,7 @@ fn replace(
         set.remove(tx, &(set.it.score_key(old.number, name), old), None);
     }
     if let Some(bits) = score.map(bits_of) {
-        let new = tx.element(name, Blob::default(), bits);
+        let new = tx.element(name, ChunkedBytes::default(), bits);
         set.insert(tx, &set.it.score_key(bits, name), &new);
     }
 }
@@ -67,7 +67,7 @@ pub(super) fn extend(
 }
 
 /// Takes the options of `ZADD`: NX, XX, GT, LT, CH, INCR.
-fn add_options(args: &mut Args<'_>) -> Result<[bool; 6], Error> {
+fn add_options(args: &mut Args<'_>) -> Result<[bool; 6], RedisCommandError> {
     let mut given = [false, false, false, false, false, args.name == "zincrby"];
     while args.name == "zadd"
         && let Some(at) = ["nx", "xx", "gt", "lt", "ch", "incr"].iter().position(|it| args.flag(it))
@@ -89,7 +89,7 @@ fn add_options(args: &mut Args<'_>) -> Result<[bool; 6], Error> {
 }
 
 /// `ZADD` and `ZINCRBY`.
-pub(super) fn add(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn add(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let key = args.take()?;
     let options = add_options(args)?;
     let pairs = args.pairs()?.iter().map(|[score, name]| Some((parse_double(score)?, *name)));
@@ -102,8 +102,8 @@ pub(super) fn add_pairs(
     key: &[u8],
     [nx, xx, gt, lt, counts_changes, increments]: [bool; 6],
     pairs: Vec<(f64, &[u8])>,
-) -> Answer {
-    let mut set = tx.open_or_create(key, Type::SortedSet)?;
+) -> RespResult {
+    let mut set = tx.open_or_create(key, CollectionType::SortedSet)?;
     tx.prefetch_members(&set.it, pairs.iter().map(|it| it.1));
     let (count, mut changed, mut last) = (set.it.count, 0_u64, None);
     tx.edit(&mut set.it, |tx, set| {
@@ -135,9 +135,9 @@ pub(super) fn add_pairs(
     })
 }
 
-pub(super) fn remove(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let Some(mut set) = tx.open(args.take()?, Type::SortedSet)? else {
-        return Ok(Reply::Integer(0));
+pub(super) fn remove(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
+    let Some(mut set) = tx.open(args.take()?, CollectionType::SortedSet)? else {
+        return Ok(RespReply::Integer(0));
     };
     let count = set.it.count;
     tx.prefetch_members(&set.it, args.peek());
@@ -150,31 +150,38 @@ pub(super) fn remove(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(if set.it.count < count { count - tx.save(set) } else { 0 }.into())
 }
 
-pub(super) fn score(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    look_up(tx, args, Type::SortedSet, |_, member| member.map(|it| score_of(it.number)).into())
+pub(super) fn score(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
+    look_up(tx, args, CollectionType::SortedSet, |_, member| {
+        member.map(|it| score_of(it.number)).into()
+    })
 }
 
-pub(super) fn rank(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn rank(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     if args.left() > 3 {
         return Err(args.arity_error());
     }
     let (key, name, with_score) = (args.take()?, args.take()?, args.flag("withscore"));
     args.end()?;
-    let set = tx.collection(key, Type::SortedSet)?;
+    let set = tx.collection(key, CollectionType::SortedSet)?;
     let Some((set, member)) = set.and_then(|it| Some((it, tx.member(&it, name)?))) else {
-        return Ok(if with_score { Reply::NullArray } else { Reply::Null });
+        return Ok(if with_score { RespReply::NullArray } else { RespReply::Null });
     };
     let (slot, (first, end)) = (tx.slot(&set, member.number, name), set.bounds());
     let before = if args.name == "zrank" { (first, slot.0) } else { (slot.1, end) };
     let rank = tx.count_rows(&set, &before).into();
-    Ok(if with_score { Reply::array([rank, show_score(tx, &member)]) } else { rank })
+    Ok(if with_score { RespReply::array([rank, show_score(tx, &member)]) } else { rank })
 }
 
-pub(super) fn random_member(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    random(tx, args, Type::SortedSet, Some(("withscores", show_score)))
+pub(super) fn random_member(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
+    random(tx, args, CollectionType::SortedSet, Some(("withscores", show_score)))
 }
 
-fn pop_from(tx: &mut Tx<'_>, mut set: OpenCollection<'_>, end: Order, count: usize) -> Vec<Member> {
+fn pop_from(
+    tx: &mut Tx<'_>,
+    mut set: OpenCollection<'_>,
+    end: ScanOrder,
+    count: usize,
+) -> Vec<CollectionMember> {
     let popped = tx.pop_rows(&mut set.it, end, count as u64);
     if count > 0 {
         tx.save(set);
@@ -182,45 +189,45 @@ fn pop_from(tx: &mut Tx<'_>, mut set: OpenCollection<'_>, end: Order, count: usi
     popped.into_iter().map(|it| tx.named(it, NAME_AT)).collect()
 }
 
-fn end_of(args: &Args<'_>) -> Order {
-    if args.name.ends_with("min") { Order::Up } else { Order::Down }
+fn end_of(args: &Args<'_>) -> ScanOrder {
+    if args.name.ends_with("min") { ScanOrder::Up } else { ScanOrder::Down }
 }
 
-fn pair(member: Member) -> [Reply; 2] {
+fn pair(member: CollectionMember) -> [RespReply; 2] {
     [member.name.into(), score_of(member.element.number).into()]
 }
 
-pub(super) fn pop(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn pop(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (key, count) = (args.take()?, args.pop_count()?);
     args.end()?;
-    let set = tx.open(key, Type::SortedSet)?;
+    let set = tx.open(key, CollectionType::SortedSet)?;
     let popped = set.map_or_default(|it| pop_from(tx, it, end_of(args), count.unwrap_or(1)));
     Ok(match count {
         Some(_) => show_members(tx, popped, Some(show_score)),
-        None => Reply::array(popped.into_iter().flat_map(pair)),
+        None => RespReply::array(popped.into_iter().flat_map(pair)),
     })
 }
 
-pub(super) fn blocking_pop(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn blocking_pop(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (keys, timeout_ms) = (args.take_many(args.left() - 1)?, args.timeout_ms()?);
-    let Some((key, set)) = first_of(tx, keys, Type::SortedSet)? else {
-        tx.block(keys, Type::SortedSet, timeout_ms);
-        return Ok(Reply::NullArray);
+    let Some((key, set)) = first_of(tx, keys, CollectionType::SortedSet)? else {
+        tx.block(keys, CollectionType::SortedSet, timeout_ms);
+        return Ok(RespReply::NullArray);
     };
     let popped = pop_from(tx, set, end_of(args), 1).into_iter().flat_map(pair);
-    Ok(Reply::array([Reply::bulk(key)].into_iter().chain(popped)))
+    Ok(RespReply::array([RespReply::bulk(key)].into_iter().chain(popped)))
 }
 
 /// `ZMPOP` and `BZMPOP`.
-pub(super) fn multi_pop(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn multi_pop(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let timeout_ms = (args.name == "bzmpop").then(|| args.timeout_ms()).transpose()?;
     let (keys, end, count) = args.multi_pop("min", "max")?;
-    let Some((key, set)) = first_of(tx, keys, Type::SortedSet)? else {
-        timeout_ms.inspect(|it| tx.block(keys, Type::SortedSet, *it));
-        return Ok(Reply::NullArray);
+    let Some((key, set)) = first_of(tx, keys, CollectionType::SortedSet)? else {
+        timeout_ms.inspect(|it| tx.block(keys, CollectionType::SortedSet, *it));
+        return Ok(RespReply::NullArray);
     };
-    let popped = pop_from(tx, set, end, count).into_iter().map(|it| Reply::array(pair(it)));
-    Ok(Reply::array([Reply::bulk(key), Reply::array(popped)]))
+    let popped = pop_from(tx, set, end, count).into_iter().map(|it| RespReply::array(pair(it)));
+    Ok(RespReply::array([RespReply::bulk(key), RespReply::array(popped)]))
 }
 
 // Commands for ranges of sorted sets: by rank, by score, or by name among members of one score.
@@ -242,13 +249,13 @@ enum SortedSetRange<'a> {
 }
 
 /// The rows of a range in a sorted set.
-enum Selection {
-    Ranks(Window),
-    Keys((Raw, Raw)),
-    Rows(Vec<Row>),
+enum SortedSetSelection {
+    Ranks(RowWindow),
+    Keys((RawRowKey, RawRowKey)),
+    Rows(Vec<ElementRow>),
 }
 
-const ALL: Window = (0, u64::MAX);
+const ALL: RowWindow = (0, u64::MAX);
 
 impl RangeBy {
     fn of(command: &str) -> Self {
@@ -261,7 +268,11 @@ impl RangeBy {
         }
     }
 
-    fn parse<'a>(self, low: &'a [u8], high: &'a [u8]) -> Result<SortedSetRange<'a>, Error> {
+    fn parse<'a>(
+        self,
+        low: &'a [u8],
+        high: &'a [u8],
+    ) -> Result<SortedSetRange<'a>, RedisCommandError> {
         let rank = |word| parse_integer(word).ok_or(NOT_INTEGER);
         let score = |word: &[u8], inward: i64| {
             let open = word.strip_prefix(b"(");
@@ -291,23 +302,25 @@ fn parse_bound(text: &[u8]) -> Option<f64> {
 }
 
 impl SortedSetRange<'_> {
-    fn select(&self, tx: &mut Tx<'_>, set: &Collection, order: Order) -> Selection {
+    fn select(&self, tx: &mut Tx<'_>, set: &Collection, order: ScanOrder) -> SortedSetSelection {
         let (low, high) = match *self {
-            Self::Ranks(start, stop) => return Selection::Ranks(span(start, stop, set.count)),
-            Self::Scores(low, high) => return Selection::Keys(set.scores(low, high)),
+            Self::Ranks(start, stop) => {
+                return SortedSetSelection::Ranks(span(start, stop, set.count));
+            }
+            Self::Scores(low, high) => return SortedSetSelection::Keys(set.scores(low, high)),
             Self::Names(Some(low), Some(high)) => (low, high),
-            Self::Names(..) => return Selection::Rows(Vec::new()),
+            Self::Names(..) => return SortedSetSelection::Rows(Vec::new()),
         };
         let (first, end) = set.bounds();
         let [bits, last] =
-            [Order::Up, Order::Down].map(|it| tx.rows_at(set, it, (0, 1))[0].1.number);
+            [ScanOrder::Up, ScanOrder::Down].map(|it| tx.rows_at(set, it, (0, 1))[0].1.number);
         if bits != last && (low, high) != (Bound::Unbounded, Bound::Unbounded) {
             // Redis leaves this undefined. The members are not ordered by name, so all are scanned.
             let mut rows = tx.rows_in(set, (first, end), order, ALL);
             rows.retain(|it| {
                 RangeBounds::<[u8]>::contains(&(low, high), &tx.named(it.clone(), NAME_AT).name[..])
             });
-            return Selection::Rows(rows);
+            return SortedSetSelection::Rows(rows);
         }
         let mut slot = |name| tx.slot(set, bits, name);
         let from = match low {
@@ -320,14 +333,20 @@ impl SortedSetRange<'_> {
             Bound::Included(name) => slot(name).1,
             Bound::Excluded(name) => slot(name).0,
         };
-        Selection::Keys((from, to))
+        SortedSetSelection::Keys((from, to))
     }
 
-    fn read(&self, tx: &mut Tx<'_>, set: &Collection, order: Order, limit: Window) -> Vec<Member> {
+    fn read(
+        &self,
+        tx: &mut Tx<'_>,
+        set: &Collection,
+        order: ScanOrder,
+        limit: RowWindow,
+    ) -> Vec<CollectionMember> {
         let rows = match self.select(tx, set, order) {
-            Selection::Ranks(ranks) => tx.rows_at(set, order, ranks),
-            Selection::Keys(range) => tx.rows_in(set, range, order, limit),
-            Selection::Rows(rows) => {
+            SortedSetSelection::Ranks(ranks) => tx.rows_at(set, order, ranks),
+            SortedSetSelection::Keys(range) => tx.rows_in(set, range, order, limit),
+            SortedSetSelection::Rows(rows) => {
                 rows.into_iter().skip(size(limit.0)).take(size(limit.1)).collect()
             }
         };
@@ -336,7 +355,7 @@ impl SortedSetRange<'_> {
 }
 
 /// `ZRANGE`, `ZRANGESTORE`, and the older commands whose names say their options.
-pub(super) fn range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let target = (args.name == "zrangestore").then(|| args.take()).transpose()?;
     let (key, mut low, mut high) = (args.take()?, args.take()?, args.take()?);
     let is_general = matches!(args.name, "zrange" | "zrangestore");
@@ -364,12 +383,13 @@ pub(super) fn range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     if is_reversed && by != RangeBy::Rank {
         (low, high) = (high, low);
     }
-    let (range, order) = (by.parse(low, high)?, if is_reversed { Order::Down } else { Order::Up });
+    let (range, order) =
+        (by.parse(low, high)?, if is_reversed { ScanOrder::Down } else { ScanOrder::Up });
     let limit = limit.map_or(ALL, |(skip, count)| {
         skip.try_into().map_or((0, 0), |skip| (skip, count.try_into().unwrap_or(u64::MAX)))
     });
 
-    let set = tx.collection(key, Type::SortedSet)?;
+    let set = tx.collection(key, CollectionType::SortedSet)?;
     let members = set.map_or_default(|it| range.read(tx, &it, order, limit));
     let Some(target) = target else {
         return Ok(show_members(tx, members, with_scores.then_some(show_score)));
@@ -382,11 +402,11 @@ pub(super) fn store(
     tx: &mut Tx<'_>,
     key: &[u8],
     members: impl IntoIterator<Item = (Vec<u8>, f64)>,
-) -> Reply {
-    let mut set = tx.open_anew(key, Type::SortedSet);
+) -> RespReply {
+    let mut set = tx.open_anew(key, CollectionType::SortedSet);
     tx.edit(&mut set.it, |tx, set| {
         for (name, score) in members {
-            let row = tx.element(&name, Blob::default(), bits_of(score));
+            let row = tx.element(&name, ChunkedBytes::default(), bits_of(score));
             set.insert(tx, &set.it.score_key(row.number, &name), &row);
         }
     });
@@ -394,24 +414,28 @@ pub(super) fn store(
 }
 
 /// `ZCOUNT` and `ZLEXCOUNT`.
-pub(super) fn count_range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn count_range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (key, range) = (args.take()?, RangeBy::of(args.name).parse(args.take()?, args.take()?)?);
-    let Some(set) = tx.collection(key, Type::SortedSet)? else { return Ok(Reply::Integer(0)) };
-    Ok(match range.select(tx, &set, Order::Up) {
-        Selection::Ranks((_, count)) => count.into(),
-        Selection::Keys(range) => tx.count_rows(&set, &range).into(),
-        Selection::Rows(rows) => rows.len().into(),
+    let Some(set) = tx.collection(key, CollectionType::SortedSet)? else {
+        return Ok(RespReply::Integer(0));
+    };
+    Ok(match range.select(tx, &set, ScanOrder::Up) {
+        SortedSetSelection::Ranks((_, count)) => count.into(),
+        SortedSetSelection::Keys(range) => tx.count_rows(&set, &range).into(),
+        SortedSetSelection::Rows(rows) => rows.len().into(),
     })
 }
 
-pub(super) fn remove_range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn remove_range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (key, range) = (args.take()?, RangeBy::of(args.name).parse(args.take()?, args.take()?)?);
-    let Some(mut set) = tx.open(key, Type::SortedSet)? else { return Ok(Reply::Integer(0)) };
+    let Some(mut set) = tx.open(key, CollectionType::SortedSet)? else {
+        return Ok(RespReply::Integer(0));
+    };
     let count = set.it.count;
-    match range.select(tx, &set.it, Order::Up) {
-        Selection::Ranks(ranks) => tx.remove_ranks(&mut set.it, ranks),
-        Selection::Keys(range) => tx.remove_range(&mut set.it, &range),
-        Selection::Rows(rows) => tx.remove_each(&mut set.it, &rows, None),
+    match range.select(tx, &set.it, ScanOrder::Up) {
+        SortedSetSelection::Ranks(ranks) => tx.remove_ranks(&mut set.it, ranks),
+        SortedSetSelection::Keys(range) => tx.remove_range(&mut set.it, &range),
+        SortedSetSelection::Rows(rows) => tx.remove_each(&mut set.it, &rows, None),
     }
     Ok(if set.it.count < count { count - tx.save(set) } else { 0 }.into())
 }

@@ -1,15 +1,17 @@
 //! Commands for streams and their consumer groups. An entry is the row of its id, with its fields and values as the words
 //! of a call.
 
-use entity::transaction::Order;
-use resp::request::{Call, split_call};
-use resp::{Protocol, Reply};
+use entity::transaction::ScanOrder;
+use resp::request::{RespCall, split_call};
+use resp::{RespReply, RespVersion};
 
-use crate::stores::blob::{Binary, Blob};
-use crate::stores::commands::dispatch::{Answer, Args, Error, NO_KEY, SYNTAX, shown, size};
+use crate::stores::blob::{Binary, ChunkedBytes};
+use crate::stores::commands::dispatch::{
+    Args, NO_KEY, RedisCommandError, RespResult, SYNTAX, shown, size,
+};
 use crate::stores::partition::rows::{
-    Collection, Consumer, Consumers, Delivery, Element, Elements, Group, Groups, ID_BYTES, Pending,
-    Position, Raw, Type,
+    Collection, CollectionType, ConsumerGroup, Consumers, Element, ElementPosition, Elements,
+    Groups, ID_BYTES, Pending, PendingStreamEntry, RawRowKey, StreamConsumer,
 };
 use crate::stores::partition::tx::{RowCursor, Tx};
 use crate::stores::types::TOPIC_BYTES_MAX;
@@ -25,69 +27,73 @@ const TRIM_LIMIT: usize = 10_000;
 /// Most entries whose rows a trim removes itself.
 const TRIM_AT_ONCE_MAX: usize = 100;
 
-pub(super) type StreamEntry = (Position, Element);
+pub(super) type StreamEntry = (ElementPosition, Element);
 
 /// Trimming options of a stream.
-struct Trim {
+struct StreamTrimOptions {
     /// Most entries that stay.
     length_max: u64,
     /// The first id that stays.
-    id_min: Position,
+    id_min: ElementPosition,
     /// Most entries that go, if it is approximate.
     limit: Option<usize>,
 }
 
 /// Reads an id. `sequence` stands in where it has none.
-pub(super) fn parse_id(word: &[u8], sequence: u64) -> Result<Position, Error> {
+pub(super) fn parse_id(word: &[u8], sequence: u64) -> Result<ElementPosition, RedisCommandError> {
     let text = str::from_utf8(word).or(Err(INVALID_ID))?;
-    let whole = text.parse().ok().or_else(|| Some(Position::new(text.parse().ok()?, sequence)));
+    let whole =
+        text.parse().ok().or_else(|| Some(ElementPosition::new(text.parse().ok()?, sequence)));
     Ok(whole.ok_or(INVALID_ID)?)
 }
 
 /// Reads the first or the last id of an interval: also `-`, `+`, and an id behind `(`, which is not part of it.
-pub(super) fn parse_bound(word: &[u8], side: Order) -> Result<Position, Error> {
+pub(super) fn parse_bound(
+    word: &[u8],
+    side: ScanOrder,
+) -> Result<ElementPosition, RedisCommandError> {
     let (sequence, inward, error) = match side {
-        Order::Up => (0, 1, "ERR invalid start ID for the interval"),
-        Order::Down => (u64::MAX, -1, "ERR invalid end ID for the interval"),
+        ScanOrder::Up => (0, 1, "ERR invalid start ID for the interval"),
+        ScanOrder::Down => (u64::MAX, -1, "ERR invalid end ID for the interval"),
     };
     match word {
-        b"-" => Ok(Position(0)),
-        b"+" => Ok(Position::MAX),
+        b"-" => Ok(ElementPosition(0)),
+        b"+" => Ok(ElementPosition::MAX),
         [b'(', id @ ..] => {
-            Ok(Position(parse_id(id, sequence)?.0.checked_add_signed(inward).ok_or(error)?))
+            Ok(ElementPosition(parse_id(id, sequence)?.0.checked_add_signed(inward).ok_or(error)?))
         }
         _ => parse_id(word, sequence),
     }
 }
 
-pub(super) fn show_id(id: Position) -> Reply {
-    Reply::bulk(id.to_string())
+pub(super) fn show_id(id: ElementPosition) -> RespReply {
+    RespReply::bulk(id.to_string())
 }
 
-pub(super) fn show(tx: &mut Tx<'_>, (id, element): &StreamEntry) -> Reply {
+pub(super) fn show(tx: &mut Tx<'_>, (id, element): &StreamEntry) -> RespReply {
     let bytes = tx.load(&element.value);
     let words = split_call(&mut &bytes[..]).expect("stored as a call");
     tx.spend(10 * words.len() as u64);
-    Reply::array([show_id(*id), Reply::array(words.into_iter().map(Reply::bulk))])
+    RespReply::array([show_id(*id), RespReply::array(words.into_iter().map(RespReply::bulk))])
 }
 
-pub(super) fn show_all(tx: &mut Tx<'_>, entries: &[StreamEntry]) -> Reply {
-    Reply::array(entries.iter().map(|it| show(tx, it)))
+pub(super) fn show_all(tx: &mut Tx<'_>, entries: &[StreamEntry]) -> RespReply {
+    RespReply::array(entries.iter().map(|it| show(tx, it)))
 }
 
 /// At most this many entries from one id to another.
 pub(super) fn entries(
     tx: &mut Tx<'_>,
     stream: &Collection,
-    ids: (Position, Position),
-    order: Order,
+    ids: (ElementPosition, ElementPosition),
+    order: ScanOrder,
     count: usize,
 ) -> Vec<StreamEntry> {
     let rows = tx.scan::<Elements>(stream.items(ids.0.max(stream.low), ids.1), order, count);
     rows.into_iter().map(|(key, element)| (key.position(), element)).collect()
 }
 
-pub(super) fn find(tx: &mut Tx<'_>, stream: &Collection, id: Position) -> Option<Element> {
+pub(super) fn find(tx: &mut Tx<'_>, stream: &Collection, id: ElementPosition) -> Option<Element> {
     tx.get::<Elements>(&stream.item(id)).filter(|_| id >= stream.low)
 }
 
@@ -95,30 +101,30 @@ pub(super) fn find(tx: &mut Tx<'_>, stream: &Collection, id: Position) -> Option
 pub(super) fn entries_after(
     tx: &mut Tx<'_>,
     stream: &Collection,
-    id: Position,
+    id: ElementPosition,
     count: usize,
 ) -> Vec<StreamEntry> {
-    let ids = (id < stream.high).then(|| (Position(id.0 + 1), stream.high));
-    ids.map_or_default(|it| entries(tx, stream, it, Order::Up, count))
+    let ids = (id < stream.high).then(|| (ElementPosition(id.0 + 1), stream.high));
+    ids.map_or_default(|it| entries(tx, stream, it, ScanOrder::Up, count))
 }
 
 /// The first or the last entry.
-pub(super) fn edge(tx: &mut Tx<'_>, stream: &Collection, end: Order) -> Option<StreamEntry> {
+pub(super) fn edge(tx: &mut Tx<'_>, stream: &Collection, end: ScanOrder) -> Option<StreamEntry> {
     entries(tx, stream, (stream.low, stream.high), end, 1).pop()
 }
 
 /// Takes `MAXLEN` or `MINID` with what belongs to it, if that is next.
-fn trim_options(args: &mut Args<'_>) -> Result<Option<Trim>, Error> {
+fn trim_options(args: &mut Args<'_>) -> Result<Option<StreamTrimOptions>, RedisCommandError> {
     let Ok(by) = args.end_of("maxlen", "minid") else { return Ok(None) };
     let is_approximate = !args.flag("=") && args.flag("~");
     let limit = is_approximate.then_some(TRIM_LIMIT);
-    let mut trim = Trim { length_max: u64::MAX, id_min: Position(0), limit };
+    let mut trim = StreamTrimOptions { length_max: u64::MAX, id_min: ElementPosition(0), limit };
     match by {
-        Order::Up => {
+        ScanOrder::Up => {
             trim.length_max =
                 args.integer()?.try_into().or(Err("ERR The MAXLEN argument must be >= 0."))?;
         }
-        Order::Down => trim.id_min = parse_id(args.take()?, 0)?,
+        ScanOrder::Down => trim.id_min = parse_id(args.take()?, 0)?,
     }
     if args.flag("limit") {
         let limit = args.at_least(0, "ERR The LIMIT argument must be >= 0.")?;
@@ -132,12 +138,12 @@ fn trim_options(args: &mut Args<'_>) -> Result<Option<Trim>, Error> {
 }
 
 /// Returns how many entries have gone. Many of them are only cut off by `low`, and left to the sweep.
-fn trim_by(tx: &mut Tx<'_>, stream: &mut Collection, trim: &Trim) -> usize {
+fn trim_by(tx: &mut Tx<'_>, stream: &mut Collection, trim: &StreamTrimOptions) -> usize {
     let (all, limit) = (size(stream.count), trim.limit.unwrap_or(usize::MAX));
     let mut count = all.saturating_sub(size(trim.length_max)).min(limit);
     if trim.id_min > stream.low {
         let range = (stream.item(stream.low), stream.item(trim.id_min));
-        let mut older = RowCursor::<Elements>::new(range, Order::Up, 8);
+        let mut older = RowCursor::<Elements>::new(range, ScanOrder::Up, 8);
         count = std::iter::from_fn(|| older.next(tx)).take(limit).count();
     }
     if trim.limit.is_some() && count < all {
@@ -148,10 +154,13 @@ fn trim_by(tx: &mut Tx<'_>, stream: &mut Collection, trim: &Trim) -> usize {
     }
     let ids = (stream.low, stream.high);
     let gone = if count <= TRIM_AT_ONCE_MAX {
-        entries(tx, stream, ids, Order::Up, count)
+        entries(tx, stream, ids, ScanOrder::Up, count)
     } else {
-        let (order, skipped) =
-            if count <= all / 2 { (Order::Up, count - 1) } else { (Order::Down, all - count) };
+        let (order, skipped) = if count <= all / 2 {
+            (ScanOrder::Up, count - 1)
+        } else {
+            (ScanOrder::Down, all - count)
+        };
         let mut rows = RowCursor::<Elements>::new(stream.items(ids.0, ids.1), order, skipped + 1);
         let (last, element) = std::iter::from_fn(|| rows.next(tx)).nth(skipped).expect("counted");
         tx.discard_range::<Elements>((stream.item(stream.low), last.clone()));
@@ -165,17 +174,18 @@ fn trim_by(tx: &mut Tx<'_>, stream: &mut Collection, trim: &Trim) -> usize {
     count
 }
 
-pub(super) fn add(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn add(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (key, must_exist, trim) = (args.take()?, args.flag("nomkstream"), trim_options(args)?);
     let (must_exist, id) = (args.flag("nomkstream") || must_exist, args.take()?);
     let fields = args.pairs()?.as_flattened();
-    if must_exist && tx.collection(key, Type::Stream)?.is_none() {
-        return Ok(Reply::Null);
+    if must_exist && tx.collection(key, CollectionType::Stream)?.is_none() {
+        return Ok(RespReply::Null);
     }
-    let mut stream = tx.open_or_create(key, Type::Stream)?;
+    let mut stream = tx.open_or_create(key, CollectionType::Stream)?;
     let id = next_id(id, stream.it.high, tx.now)?;
 
-    let value = Blob::of_calls(&Call::of(fields).into_bytes(), &mut |it| Some(tx.chunk(it)));
+    let value =
+        ChunkedBytes::of_calls(&RespCall::of(fields).into_bytes(), &mut |it| Some(tx.chunk(it)));
     tx.insert::<Elements>(&stream.it.item(id), &Element { value, ..Element::default() });
     let it = &mut stream.it;
     (it.low, it.high, it.count, it.added) = (it.low.min(id), id, it.count + 1, it.added + 1);
@@ -188,11 +198,15 @@ pub(super) fn add(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 /// The id that an argument requests: `*`, `MILLISECONDS-*`, or a whole one.
-fn next_id(word: &[u8], last: Position, now: u64) -> Result<Position, Error> {
+fn next_id(
+    word: &[u8],
+    last: ElementPosition,
+    now: u64,
+) -> Result<ElementPosition, RedisCommandError> {
     let exhausted = "ERR The stream has exhausted the last possible ID, unable to add more items";
-    let next = Position(last.0.checked_add(1).ok_or(exhausted)?);
+    let next = ElementPosition(last.0.checked_add(1).ok_or(exhausted)?);
     let id = match word.strip_suffix(b"-*") {
-        _ if word == b"*" => next.max(Position::new(now, 0)),
+        _ if word == b"*" => next.max(ElementPosition::new(now, 0)),
         Some(time) if !time.contains(&b'-') => {
             let first = parse_id(time, 0)?;
             if first.halves().0 == next.halves().0 { next } else { first }
@@ -200,7 +214,7 @@ fn next_id(word: &[u8], last: Position, now: u64) -> Result<Position, Error> {
         Some(_) | None => parse_id(word, 0)?,
     };
     match id {
-        Position(0) => Err("ERR The ID specified in XADD must be greater than 0-0".into()),
+        ElementPosition(0) => Err("ERR The ID specified in XADD must be greater than 0-0".into()),
         _ if id <= last => {
             Err("ERR The ID specified in XADD is equal or smaller than the target stream top item"
                 .into())
@@ -209,10 +223,12 @@ fn next_id(word: &[u8], last: Position, now: u64) -> Result<Position, Error> {
     }
 }
 
-pub(super) fn trim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn trim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (key, trim) = (args.take()?, trim_options(args)?.ok_or(SYNTAX)?);
     args.end()?;
-    let Some(mut stream) = tx.open(key, Type::Stream)? else { return Ok(Reply::Integer(0)) };
+    let Some(mut stream) = tx.open(key, CollectionType::Stream)? else {
+        return Ok(RespReply::Integer(0));
+    };
     let removed = trim_by(tx, &mut stream.it, &trim);
     if removed > 0 {
         tx.save(stream);
@@ -220,13 +236,13 @@ pub(super) fn trim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(removed.into())
 }
 
-pub(super) fn parse_ids(args: &mut Args<'_>) -> Result<Vec<Position>, Error> {
+pub(super) fn parse_ids(args: &mut Args<'_>) -> Result<Vec<ElementPosition>, RedisCommandError> {
     args.rest().iter().map(|it| parse_id(it, 0)).collect()
 }
 
-pub(super) fn delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let Some(mut stream) = tx.open(args.take()?, Type::Stream)? else {
-        return Ok(Reply::Integer(0));
+pub(super) fn delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
+    let Some(mut stream) = tx.open(args.take()?, CollectionType::Stream)? else {
+        return Ok(RespReply::Integer(0));
     };
     let count = stream.it.count;
     for id in parse_ids(args)? {
@@ -236,31 +252,34 @@ pub(super) fn delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         }
     }
     if stream.it.count == count {
-        return Ok(Reply::Integer(0));
+        return Ok(RespReply::Integer(0));
     }
-    stream.it.low = edge(tx, &stream.it, Order::Up).map_or(stream.it.high, |it| it.0);
+    stream.it.low = edge(tx, &stream.it, ScanOrder::Up).map_or(stream.it.high, |it| it.0);
     Ok((count - tx.save(stream)).into())
 }
 
 /// `XRANGE` and `XREVRANGE`.
-pub(super) fn range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (key, one, other) = (args.take()?, args.take()?, args.take()?);
-    let (order, first, last) =
-        if args.name == "xrange" { (Order::Up, one, other) } else { (Order::Down, other, one) };
-    let ids = (parse_bound(first, Order::Up)?, parse_bound(last, Order::Down)?);
+    let (order, first, last) = if args.name == "xrange" {
+        (ScanOrder::Up, one, other)
+    } else {
+        (ScanOrder::Down, other, one)
+    };
+    let ids = (parse_bound(first, ScanOrder::Up)?, parse_bound(last, ScanOrder::Down)?);
     let count =
         if args.flag("count") { args.integer()?.try_into().unwrap_or(0) } else { usize::MAX };
     args.end()?;
-    let Some(stream) = tx.collection(key, Type::Stream)? else {
-        return Ok(Reply::Array(Vec::new()));
+    let Some(stream) = tx.collection(key, CollectionType::Stream)? else {
+        return Ok(RespReply::Array(Vec::new()));
     };
     let found = entries(tx, &stream, ids, order, count);
-    Ok(if count == 0 { Reply::NullArray } else { show_all(tx, &found) })
+    Ok(if count == 0 { RespReply::NullArray } else { show_all(tx, &found) })
 }
 
-pub(super) fn set_id(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn set_id(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (key, id) = (args.take()?, parse_id(args.take()?, 0)?);
-    let (mut added, mut deleted) = (None, Position(0));
+    let (mut added, mut deleted) = (None, ElementPosition(0));
     while let Some(option) = args.option() {
         match &*option {
             "entriesadded" => {
@@ -276,13 +295,13 @@ pub(super) fn set_id(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
                 .into(),
         );
     }
-    let mut stream = tx.open(key, Type::Stream)?.ok_or(NO_KEY)?;
+    let mut stream = tx.open(key, CollectionType::Stream)?.ok_or(NO_KEY)?;
     if id < stream.it.deleted {
         return Err(
             "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id".into()
         );
     }
-    if edge(tx, &stream.it, Order::Down).is_some_and(|it| id < it.0) {
+    if edge(tx, &stream.it, ScanOrder::Down).is_some_and(|it| id < it.0) {
         return Err(
             "ERR The ID specified in XSETID is smaller than the target stream top item".into()
         );
@@ -293,14 +312,14 @@ pub(super) fn set_id(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
                 .into(),
         );
     }
-    let trimmed = (stream.it.item(Position(0)), stream.it.item(stream.it.low));
-    if id < stream.it.low && !tx.scan::<Elements>(trimmed, Order::Up, 1).is_empty() {
+    let trimmed = (stream.it.item(ElementPosition(0)), stream.it.item(stream.it.low));
+    if id < stream.it.low && !tx.scan::<Elements>(trimmed, ScanOrder::Up, 1).is_empty() {
         return Err("TRYAGAIN trimmed entries of the stream are still being removed".into());
     }
     (stream.it.high, stream.it.added) = (id, added.unwrap_or(stream.it.added));
-    stream.it.deleted = if deleted == Position(0) { stream.it.deleted } else { deleted };
+    stream.it.deleted = if deleted == ElementPosition(0) { stream.it.deleted } else { deleted };
     tx.save(stream);
-    Ok(Reply::ok())
+    Ok(RespReply::ok())
 }
 
 /// The options of `XREAD` and `XREADGROUP`.
@@ -313,7 +332,7 @@ pub(super) struct StreamReadOptions<'a> {
     pub(super) is_unacknowledged: bool,
 }
 
-fn read_options<'a>(args: &mut Args<'a>) -> Result<StreamReadOptions<'a>, Error> {
+fn read_options<'a>(args: &mut Args<'a>) -> Result<StreamReadOptions<'a>, RedisCommandError> {
     let (mut reading, is_group) = (
         StreamReadOptions { count: usize::MAX, ..StreamReadOptions::default() },
         args.name == "xreadgroup",
@@ -347,7 +366,7 @@ fn read_options<'a>(args: &mut Args<'a>) -> Result<StreamReadOptions<'a>, Error>
 }
 
 /// `XREAD` and `XREADGROUP`.
-pub(super) fn read(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn read(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let reading = read_options(args)?;
     let keys = args.take_many(args.left() / 2)?;
     let (first_index, ids) = (args.at, args.rest());
@@ -359,9 +378,9 @@ pub(super) fn read(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         (first_index..).zip(keys.iter().zip(ids)).filter(|_| reading.reader.is_none())
     {
         let stream = tx
-            .collection(key, Type::Stream)
+            .collection(key, CollectionType::Stream)
             .or_else(|it| if tx.session.is_retry { Ok(None) } else { Err(it) })?;
-        let stream = stream.unwrap_or(Collection::new(0, Type::Stream));
+        let stream = stream.unwrap_or(Collection::new(0, CollectionType::Stream));
         if *id == b"$" {
             pinned.push((
                 index.try_into().expect("within the limit"),
@@ -370,23 +389,23 @@ pub(super) fn read(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
             continue;
         }
         let new = match *id {
-            b"+" => Vec::from_iter(edge(tx, &stream, Order::Down)),
+            b"+" => Vec::from_iter(edge(tx, &stream, ScanOrder::Down)),
             id => entries_after(tx, &stream, parse_id(id, 0)?, reading.count),
         };
-        found.extend((!new.is_empty()).then(|| (Reply::bulk(key), show_all(tx, &new))));
+        found.extend((!new.is_empty()).then(|| (RespReply::bulk(key), show_all(tx, &new))));
     }
 
     if found.is_empty() {
         let timeout_ms = reading.timeout_ms.filter(|_| !tx.session.is_script);
-        timeout_ms.inspect(|it| tx.block(keys, Type::Stream, *it));
+        timeout_ms.inspect(|it| tx.block(keys, CollectionType::Stream, *it));
         tx.blocked.iter_mut().for_each(|it| it.pinned.append(&mut pinned));
-        return Ok(Reply::NullArray);
+        return Ok(RespReply::NullArray);
     }
     Ok(match tx.session.protocol {
-        Protocol::Resp2 => {
-            Reply::array(found.into_iter().map(|(key, entries)| Reply::array([key, entries])))
-        }
-        Protocol::Resp3 => Reply::Map(found),
+        RespVersion::Resp2 => RespReply::array(
+            found.into_iter().map(|(key, entries)| RespReply::array([key, entries])),
+        ),
+        RespVersion::Resp3 => RespReply::Map(found),
     })
 }
 
@@ -397,12 +416,12 @@ const NO_STREAM: &str = "ERR The XGROUP subcommand requires the key to exist. No
 /// A group that is being read or changed. Changes end with [`OpenGroup::save`].
 pub(super) struct OpenGroup {
     pub(super) stream: Collection,
-    key: Raw,
-    pub(super) it: Group,
+    key: RawRowKey,
+    pub(super) it: ConsumerGroup,
 }
 
 /// Checks the name of a group, a consumer or a channel.
-pub(super) fn name(word: &[u8]) -> Result<&[u8], Error> {
+pub(super) fn name(word: &[u8]) -> Result<&[u8], RedisCommandError> {
     let fits = word.len() <= TOPIC_BYTES_MAX;
     fits.then_some(word)
         .ok_or_else(|| format!("ERR a name has at most {TOPIC_BYTES_MAX} bytes").into())
@@ -413,22 +432,34 @@ fn missing(key: &[u8], group: &[u8]) -> String {
 }
 
 impl OpenGroup {
-    pub(super) fn new(stream: Collection, (key, it): (Raw, Group)) -> Self {
+    pub(super) fn new(stream: Collection, (key, it): (RawRowKey, ConsumerGroup)) -> Self {
         Self { stream, key, it }
     }
 
-    pub(super) fn find(tx: &mut Tx<'_>, key: &[u8], group: &[u8]) -> Result<Option<Self>, Error> {
-        let Some(stream) = tx.collection(key, Type::Stream)? else { return Ok(None) };
-        let key = Raw::of(stream.id).with(name(group)?);
+    pub(super) fn find(
+        tx: &mut Tx<'_>,
+        key: &[u8],
+        group: &[u8],
+    ) -> Result<Option<Self>, RedisCommandError> {
+        let Some(stream) = tx.collection(key, CollectionType::Stream)? else { return Ok(None) };
+        let key = RawRowKey::of(stream.id).with(name(group)?);
         Ok(tx.get::<Groups>(&key).map(|it| Self { stream, key, it }))
     }
 
-    pub(super) fn open(tx: &mut Tx<'_>, key: &[u8], group: &[u8]) -> Result<Self, Error> {
+    pub(super) fn open(
+        tx: &mut Tx<'_>,
+        key: &[u8],
+        group: &[u8],
+    ) -> Result<Self, RedisCommandError> {
         Self::find(tx, key, group)?.ok_or_else(|| missing(key, group).into())
     }
 
     /// As [`OpenGroup::open`], with the error for a stream that is known to be there.
-    pub(super) fn of_stream(tx: &mut Tx<'_>, key: &[u8], group: &[u8]) -> Result<Self, Error> {
+    pub(super) fn of_stream(
+        tx: &mut Tx<'_>,
+        key: &[u8],
+        group: &[u8],
+    ) -> Result<Self, RedisCommandError> {
         Self::find(tx, key, group)?.ok_or_else(|| {
             let (group, key) = (shown(group), shown(key));
             format!("NOGROUP No such consumer group '{group}' for key name '{key}'").into()
@@ -438,7 +469,7 @@ impl OpenGroup {
     pub(super) fn save(mut self, tx: &mut Tx<'_>) {
         if self.it.pending > 0 {
             self.it.low = self
-                .deliveries(Position(0), Position::MAX, 1)
+                .deliveries(ElementPosition(0), ElementPosition::MAX, 1)
                 .next(tx)
                 .map_or(self.it.low, |it| it.0.position());
         }
@@ -446,42 +477,50 @@ impl OpenGroup {
     }
 
     /// Key prefix of its consumers and its pending entries.
-    pub(super) fn prefix(&self) -> Raw {
-        Raw::of(self.stream.id).with(self.it.id.to_be_bytes())
+    pub(super) fn prefix(&self) -> RawRowKey {
+        RawRowKey::of(self.stream.id).with(self.it.id.to_be_bytes())
     }
 
-    fn pending_key(&self, id: Position) -> Raw {
+    fn pending_key(&self, id: ElementPosition) -> RawRowKey {
         self.prefix().with(id.0.to_be_bytes())
     }
 
     /// The range of the pending entries from one id to another.
-    pub(super) fn pending_range(&self, first: Position, last: Position) -> (Raw, Raw) {
+    pub(super) fn pending_range(
+        &self,
+        first: ElementPosition,
+        last: ElementPosition,
+    ) -> (RawRowKey, RawRowKey) {
         (self.pending_key(first.max(self.it.low)), self.pending_key(last).with([0]))
     }
 
     pub(super) fn deliveries(
         &self,
-        first: Position,
-        last: Position,
+        first: ElementPosition,
+        last: ElementPosition,
         rows: usize,
     ) -> RowCursor<Pending> {
-        RowCursor::new(self.pending_range(first, last), Order::Up, rows)
+        RowCursor::new(self.pending_range(first, last), ScanOrder::Up, rows)
     }
 
     /// At most this many pending entries from an id on that are wanted.
     pub(super) fn select(
         &self,
         tx: &mut Tx<'_>,
-        (first, last): (Position, Position),
+        (first, last): (ElementPosition, ElementPosition),
         count: usize,
-        is_wanted: impl Fn(&Delivery) -> bool,
-    ) -> Vec<(Position, Delivery)> {
+        is_wanted: impl Fn(&PendingStreamEntry) -> bool,
+    ) -> Vec<(ElementPosition, PendingStreamEntry)> {
         let mut cursor = self.deliveries(first, last, count);
         let wanted = std::iter::from_fn(|| cursor.next(tx)).filter(|it| is_wanted(&it.1));
         wanted.take(count).map(|(key, delivery)| (key.position(), delivery)).collect()
     }
 
-    pub(super) fn delivery(&self, tx: &mut Tx<'_>, id: Position) -> Option<Delivery> {
+    pub(super) fn delivery(
+        &self,
+        tx: &mut Tx<'_>,
+        id: ElementPosition,
+    ) -> Option<PendingStreamEntry> {
         tx.get::<Pending>(&self.pending_key(id))
     }
 
@@ -489,9 +528,9 @@ impl OpenGroup {
     pub(super) fn replace(
         &mut self,
         tx: &mut Tx<'_>,
-        id: Position,
-        old: Option<&Delivery>,
-        new: Option<&Delivery>,
+        id: ElementPosition,
+        old: Option<&PendingStreamEntry>,
+        new: Option<&PendingStreamEntry>,
     ) {
         tx.replace::<Pending>(&self.pending_key(id), old, new);
         self.it.low = if self.it.pending == 0 { id } else { self.it.low.min(id) };
@@ -509,7 +548,7 @@ impl OpenGroup {
     pub(super) fn see(&mut self, tx: &mut Tx<'_>, stream: &[u8], consumer: &[u8]) -> bool {
         let key = self.prefix().with(consumer);
         let old = tx.get::<Consumers>(&key);
-        let new = Consumer { seen_at: tx.now, ..old.unwrap_or_default() };
+        let new = StreamConsumer { seen_at: tx.now, ..old.unwrap_or_default() };
         tx.replace::<Consumers>(&key, old.as_ref(), Some(&new));
         if old.is_none() {
             self.it.consumers += 1;
@@ -522,7 +561,7 @@ impl OpenGroup {
     pub(super) fn note_active(&self, tx: &mut Tx<'_>, consumer: &[u8]) {
         let key = self.prefix().with(consumer);
         let old = tx.get::<Consumers>(&key).expect("it was seen before");
-        let new = Consumer { active_at: Some(tx.now), ..old };
+        let new = StreamConsumer { active_at: Some(tx.now), ..old };
         tx.cx().put::<Consumers>(&key, &new);
     }
 
@@ -532,12 +571,12 @@ impl OpenGroup {
         tx: &mut Tx<'_>,
         reading: &StreamReadOptions<'_>,
         consumer: &[u8],
-    ) -> Option<Reply> {
+    ) -> Option<RespReply> {
         let new = entries_after(tx, &self.stream, self.it.last_delivered, reading.count);
         if new.is_empty() {
             return None;
         }
-        let first = edge(tx, &self.stream, Order::Up).map(|it| it.0);
+        let first = edge(tx, &self.stream, ScanOrder::Up).map(|it| it.0);
         for (id, _) in &new {
             let counted =
                 exact_entries_read(self, first).filter(|_| Some(self.it.last_delivered) >= first);
@@ -547,7 +586,11 @@ impl OpenGroup {
             if !reading.is_unacknowledged {
                 let (old, new) = (
                     self.delivery(tx, *id),
-                    Delivery { consumer: Binary(consumer.to_vec()), at: tx.now, count: 1 },
+                    PendingStreamEntry {
+                        consumer: Binary(consumer.to_vec()),
+                        at: tx.now,
+                        count: 1,
+                    },
                 );
                 self.replace(tx, *id, old.as_ref(), Some(&new));
             }
@@ -564,15 +607,19 @@ impl OpenGroup {
         tx: &mut Tx<'_>,
         count: usize,
         consumer: &[u8],
-        after: Position,
-    ) -> Reply {
-        let ids = (Position(after.0.saturating_add(1)), Position::MAX);
+        after: ElementPosition,
+    ) -> RespReply {
+        let ids = (ElementPosition(after.0.saturating_add(1)), ElementPosition::MAX);
         let pending = self.select(tx, ids, count, |it| it.consumer.0 == consumer);
-        Reply::array(pending.into_iter().map(|(id, old)| {
+        RespReply::array(pending.into_iter().map(|(id, old)| {
             let Some(element) = find(tx, &self.stream, id) else {
-                return Reply::array([show_id(id), Reply::NullArray]);
+                return RespReply::array([show_id(id), RespReply::NullArray]);
             };
-            let new = Delivery { at: tx.now, count: old.count.saturating_add(1), ..old.clone() };
+            let new = PendingStreamEntry {
+                at: tx.now,
+                count: old.count.saturating_add(1),
+                ..old.clone()
+            };
             self.replace(tx, id, Some(&old), Some(&new));
             show(tx, &(id, element))
         }))
@@ -585,7 +632,7 @@ fn read_as_group(
     reading: &StreamReadOptions<'_>,
     keys: &[&[u8]],
     ids: &[&[u8]],
-) -> Result<Vec<(Reply, Reply)>, Error> {
+) -> Result<Vec<(RespReply, RespReply)>, RedisCommandError> {
     let Some((name, consumer)) = reading.reader else { return Ok(Vec::new()) };
     let mut afters = Vec::new();
     for (key, id) in keys.iter().zip(ids) {
@@ -602,14 +649,14 @@ fn read_as_group(
             None => group.deliver(tx, reading, consumer),
         };
         group.save(tx);
-        found.extend(entries.map(|it| (Reply::bulk(key), it)));
+        found.extend(entries.map(|it| (RespReply::bulk(key), it)));
     }
     Ok(found)
 }
 
-pub(super) fn acknowledge(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn acknowledge(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let Some(mut group) = OpenGroup::find(tx, args.take()?, args.take()?)? else {
-        return Ok(Reply::Integer(0));
+        return Ok(RespReply::Integer(0));
     };
     let before = group.it.pending;
     for id in parse_ids(args)? {
@@ -623,7 +670,7 @@ pub(super) fn acknowledge(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 /// `XGROUP`
-pub(super) fn manage_groups(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn manage_groups(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let subcommand = args.option().unwrap_or_default();
     if !matches!(
         (&*subcommand, args.left()),
@@ -635,7 +682,7 @@ pub(super) fn manage_groups(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     if subcommand == "create" {
         return create(tx, args, key, group_name);
     }
-    tx.collection(key, Type::Stream)?.ok_or(NO_STREAM)?;
+    tx.collection(key, CollectionType::Stream)?.ok_or(NO_STREAM)?;
     if subcommand == "destroy" {
         return Ok(OpenGroup::find(tx, key, group_name)?
             .map(|it| destroy(tx, key, &it))
@@ -651,7 +698,7 @@ pub(super) fn manage_groups(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
             args.end()?;
             tx.signal_key(key, &group.stream);
             tx.notify("xgroup-setid", key);
-            Reply::ok()
+            RespReply::ok()
         }
         "createconsumer" => (tx.get::<Consumers>(&group.prefix().with(word)).is_none()
             && group.see(tx, key, word))
@@ -662,44 +709,44 @@ pub(super) fn manage_groups(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(reply)
 }
 
-fn start(word: &[u8], stream: &Collection) -> Result<Position, Error> {
-    if word == b"$" { Ok(stream.high) } else { parse_bound(word, Order::Up) }
+fn start(word: &[u8], stream: &Collection) -> Result<ElementPosition, RedisCommandError> {
+    if word == b"$" { Ok(stream.high) } else { parse_bound(word, ScanOrder::Up) }
 }
 
-fn entries_read(args: &mut Args<'_>) -> Result<Option<u64>, Error> {
+fn entries_read(args: &mut Args<'_>) -> Result<Option<u64>, RedisCommandError> {
     match if args.flag("entriesread") { args.integer()? } else { -1 } {
         ..-1 => Err("ERR value for ENTRIESREAD must be positive or -1".into()),
         count => Ok(count.try_into().ok()),
     }
 }
 
-fn create(tx: &mut Tx<'_>, args: &mut Args<'_>, key: &[u8], name: &[u8]) -> Answer {
+fn create(tx: &mut Tx<'_>, args: &mut Args<'_>, key: &[u8], name: &[u8]) -> RespResult {
     let (id, creates, entries_read) = (args.take()?, args.flag("mkstream"), entries_read(args)?);
     let creates = args.flag("mkstream") || creates;
     args.end()?;
-    let is_new = tx.collection(key, Type::Stream)?.is_none();
+    let is_new = tx.collection(key, CollectionType::Stream)?.is_none();
     if is_new && !creates {
         return Err(NO_STREAM.into());
     }
-    let stream = tx.open_or_create(key, Type::Stream)?;
-    let (row, last_delivered) = (Raw::of(stream.it.id).with(name), start(id, &stream.it)?);
+    let stream = tx.open_or_create(key, CollectionType::Stream)?;
+    let (row, last_delivered) = (RawRowKey::of(stream.it.id).with(name), start(id, &stream.it)?);
     if tx.get::<Groups>(&row).is_some() {
         return Err("BUSYGROUP Consumer Group name already exists".into());
     }
-    let group = Group {
+    let group = ConsumerGroup {
         id: tx.next_id(),
         last_delivered,
         entries_read,
         consumers: 0,
         pending: 0,
-        low: Position(0),
+        low: ElementPosition(0),
     };
     tx.insert::<Groups>(&row, &group);
     if is_new {
         tx.save(stream);
     }
     tx.notify("xgroup-create", key);
-    Ok(Reply::ok())
+    Ok(RespReply::ok())
 }
 
 fn destroy(tx: &mut Tx<'_>, key: &[u8], group: &OpenGroup) {
@@ -724,22 +771,22 @@ fn delete_consumer(tx: &mut Tx<'_>, stream: &[u8], group: &mut OpenGroup, name: 
     consumer.pending
 }
 
-const EVERY_ID: (Position, Position) = (Position(0), Position::MAX);
+const EVERY_ID: (ElementPosition, ElementPosition) = (ElementPosition(0), ElementPosition::MAX);
 
 /// The time of a consumer that has never been active.
-const NEVER: Reply = Reply::Integer(-1);
+const NEVER: RespReply = RespReply::Integer(-1);
 
 /// How many entries a group has read, unless some that it has yet to read may have been deleted. `first` is the first entry.
-pub(super) fn exact_entries_read(group: &OpenGroup, first: Option<Position>) -> Option<u64> {
-    let is_fragmented = group.stream.deleted >= group.it.last_delivered.max(Position(1));
+pub(super) fn exact_entries_read(group: &OpenGroup, first: Option<ElementPosition>) -> Option<u64> {
+    let is_fragmented = group.stream.deleted >= group.it.last_delivered.max(ElementPosition(1));
     group.it.entries_read.filter(|_| first.is_none() || !is_fragmented)
 }
 
 /// How many entries were added up to an id, if that can be known.
 pub(super) fn entries_up_to(
     stream: &Collection,
-    first: Option<Position>,
-    id: Position,
+    first: Option<ElementPosition>,
+    id: ElementPosition,
 ) -> Option<u64> {
     if stream.added == 0 || id == stream.high || first.is_none() && id < stream.high {
         return Some(stream.added);
@@ -748,13 +795,13 @@ pub(super) fn entries_up_to(
     Some(stream.added - stream.count + u64::from(id == first))
 }
 
-pub(super) fn consumers(tx: &mut Tx<'_>, group: &OpenGroup) -> Vec<(Vec<u8>, Consumer)> {
-    let rows = tx.scan::<Consumers>(group.prefix().prefixed(), Order::Up, usize::MAX);
+pub(super) fn consumers(tx: &mut Tx<'_>, group: &OpenGroup) -> Vec<(Vec<u8>, StreamConsumer)> {
+    let rows = tx.scan::<Consumers>(group.prefix().prefixed(), ScanOrder::Up, usize::MAX);
     rows.into_iter().map(|(key, it)| (key.0[2 * ID_BYTES..].to_vec(), it)).collect()
 }
 
 pub(super) fn groups(tx: &mut Tx<'_>, stream: &Collection) -> Vec<(Vec<u8>, OpenGroup)> {
-    let rows = tx.scan::<Groups>(Raw::of(stream.id).prefixed(), Order::Up, usize::MAX);
+    let rows = tx.scan::<Groups>(RawRowKey::of(stream.id).prefixed(), ScanOrder::Up, usize::MAX);
     rows.into_iter()
         .map(|row| (row.0.0[ID_BYTES..].to_vec(), OpenGroup::new(*stream, row)))
         .collect()
@@ -763,8 +810,8 @@ pub(super) fn groups(tx: &mut Tx<'_>, stream: &Collection) -> Vec<(Vec<u8>, Open
 fn progress(
     tx: &mut Tx<'_>,
     group @ OpenGroup { stream, it, .. }: &OpenGroup,
-) -> [(&'static str, Reply); 3] {
-    let (first, last) = (edge(tx, stream, Order::Up).map(|it| it.0), it.last_delivered);
+) -> [(&'static str, RespReply); 3] {
+    let (first, last) = (edge(tx, stream, ScanOrder::Up).map(|it| it.0), it.last_delivered);
     let lag = if first.is_none_or(|first| last.max(stream.deleted) < first) {
         Some(stream.count.cast_signed())
     } else {
@@ -778,18 +825,18 @@ fn progress(
     ]
 }
 
-pub(super) fn info(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn info(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let subcommand = args.option().unwrap_or_default();
     if !matches!((&*subcommand, args.left()), ("stream", 1..) | ("groups", 1) | ("consumers", 2)) {
         return Err(args.subcommand_error());
     }
     let key = args.take()?;
-    let stream = tx.collection(key, Type::Stream)?.ok_or(NO_KEY)?;
+    let stream = tx.collection(key, CollectionType::Stream)?.ok_or(NO_KEY)?;
     if subcommand == "consumers" {
         let (group, now) = (OpenGroup::of_stream(tx, key, args.take()?)?, tx.now);
-        return Ok(Reply::array(consumers(tx, &group).into_iter().map(|(name, it)| {
+        return Ok(RespReply::array(consumers(tx, &group).into_iter().map(|(name, it)| {
             let idle = now.saturating_sub(it.seen_at);
-            Reply::fields([
+            RespReply::fields([
                 ("name", name.into()),
                 ("pending", it.pending.into()),
                 ("idle", idle.into()),
@@ -798,13 +845,13 @@ pub(super) fn info(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         })));
     }
     if subcommand == "groups" {
-        return Ok(Reply::array(groups(tx, &stream).into_iter().map(|(name, group)| {
+        return Ok(RespReply::array(groups(tx, &stream).into_iter().map(|(name, group)| {
             let counts = [
                 ("name", name.into()),
                 ("consumers", group.it.consumers.into()),
                 ("pending", group.it.pending.into()),
             ];
-            Reply::fields(counts.into_iter().chain(progress(tx, &group)))
+            RespReply::fields(counts.into_iter().chain(progress(tx, &group)))
         })));
     }
     let is_full = args.flag("full");
@@ -815,8 +862,8 @@ pub(super) fn info(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 /// With `count`, it lists at most this many of everything.
-fn show_stream(tx: &mut Tx<'_>, stream: &Collection, count: Option<usize>) -> Reply {
-    let (first, groups) = (edge(tx, stream, Order::Up), groups(tx, stream));
+fn show_stream(tx: &mut Tx<'_>, stream: &Collection, count: Option<usize>) -> RespReply {
+    let (first, groups) = (edge(tx, stream, ScanOrder::Up), groups(tx, stream));
     // Each entry is a row, and so a key and a node of the tree that Redis reports.
     let mut fields = vec![
         ("length", stream.count.into()),
@@ -825,44 +872,48 @@ fn show_stream(tx: &mut Tx<'_>, stream: &Collection, count: Option<usize>) -> Re
         ("last-generated-id", show_id(stream.high)),
         ("max-deleted-entry-id", show_id(stream.deleted)),
         ("entries-added", stream.added.into()),
-        ("recorded-first-entry-id", show_id(first.as_ref().map_or(Position(0), |it| it.0))),
+        ("recorded-first-entry-id", show_id(first.as_ref().map_or(ElementPosition(0), |it| it.0))),
     ];
     if let Some(count) = count {
-        let entries = entries(tx, stream, EVERY_ID, Order::Up, count);
+        let entries = entries(tx, stream, EVERY_ID, ScanOrder::Up, count);
         fields.push(("entries", show_all(tx, &entries)));
         fields.push((
             "groups",
-            Reply::array(
+            RespReply::array(
                 groups.into_iter().map(|(name, it)| show_group(tx, name.into(), &it, count)),
             ),
         ));
     } else {
         let [first, last] =
-            [first, edge(tx, stream, Order::Down)].map(|it| it.map(|it| show(tx, &it)).into());
+            [first, edge(tx, stream, ScanOrder::Down)].map(|it| it.map(|it| show(tx, &it)).into());
         fields.extend([
             ("groups", groups.len().into()),
             ("first-entry", first),
             ("last-entry", last),
         ]);
     }
-    Reply::fields(fields)
+    RespReply::fields(fields)
 }
 
-fn show_group(tx: &mut Tx<'_>, name: Reply, group: &OpenGroup, count: usize) -> Reply {
+fn show_group(tx: &mut Tx<'_>, name: RespReply, group: &OpenGroup, count: usize) -> RespReply {
     let pending = |tx: &mut Tx<'_>, of: Option<&[u8]>| {
         let found =
             group.select(tx, EVERY_ID, count, |it| of.is_none_or(|name| name == it.consumer.0));
-        Reply::array(found.into_iter().map(|(id, Delivery { consumer, at, count })| {
-            let consumer = of.is_none().then(|| consumer.0.into());
-            Reply::array([show_id(id)].into_iter().chain(consumer).chain([at.into(), count.into()]))
-        }))
+        RespReply::array(found.into_iter().map(
+            |(id, PendingStreamEntry { consumer, at, count })| {
+                let consumer = of.is_none().then(|| consumer.0.into());
+                RespReply::array(
+                    [show_id(id)].into_iter().chain(consumer).chain([at.into(), count.into()]),
+                )
+            },
+        ))
     };
-    let consumers = Reply::array(consumers(tx, group).into_iter().map(|(name, it)| {
+    let consumers = RespReply::array(consumers(tx, group).into_iter().map(|(name, it)| {
         let pending = pending(tx, Some(&name));
-        Reply::fields([
+        RespReply::fields([
             ("name", name.into()),
             ("seen-time", it.seen_at.into()),
-            ("active-time", it.active_at.map_or(NEVER, Reply::from)),
+            ("active-time", it.active_at.map_or(NEVER, RespReply::from)),
             ("pel-count", it.pending.into()),
             ("pending", pending),
         ])
@@ -872,7 +923,7 @@ fn show_group(tx: &mut Tx<'_>, name: Reply, group: &OpenGroup, count: usize) -> 
         ("pending", pending(tx, None)),
         ("consumers", consumers),
     ];
-    Reply::fields([("name", name)].into_iter().chain(progress(tx, group)).chain(rest))
+    RespReply::fields([("name", name)].into_iter().chain(progress(tx, group)).chain(rest))
 }
 
 /// Pending entries that `XAUTOCLAIM` scans for each that it may claim. Source: Redis.
@@ -891,23 +942,23 @@ struct ClaimOptions<'a> {
 }
 
 enum ClaimOutcome {
-    Yes(Reply),
+    Yes(RespReply),
     No,
     /// The entry is gone, and no longer pending.
     Deleted,
 }
 
-fn milliseconds(args: &mut Args<'_>) -> Result<u64, Error> {
+fn milliseconds(args: &mut Args<'_>) -> Result<u64, RedisCommandError> {
     Ok(args.integer()?.try_into().unwrap_or(0))
 }
 
 impl<'a> ClaimOptions<'a> {
-    fn take(args: &mut Args<'a>, now: u64) -> Result<Self, Error> {
+    fn take(args: &mut Args<'a>, now: u64) -> Result<Self, RedisCommandError> {
         let (consumer, idle_min) = (name(args.take()?)?, milliseconds(args)?);
         Ok(Self { consumer, idle_min, at: now, count: None, is_forced: false, is_id_only: false })
     }
 
-    fn apply(&self, tx: &mut Tx<'_>, group: &mut OpenGroup, id: Position) -> ClaimOutcome {
+    fn apply(&self, tx: &mut Tx<'_>, group: &mut OpenGroup, id: ElementPosition) -> ClaimOutcome {
         let old = group.delivery(tx, id);
         let Some(element) = find(tx, &group.stream, id) else {
             old.inspect(|it| group.replace(tx, id, Some(it), None));
@@ -918,7 +969,7 @@ impl<'a> ClaimOptions<'a> {
         }
         let counted =
             old.as_ref().map_or(1, |it| it.count).saturating_add((!self.is_id_only).into());
-        let new = Delivery {
+        let new = PendingStreamEntry {
             consumer: Binary(self.consumer.to_vec()),
             at: self.at.min(tx.now),
             count: self.count.unwrap_or(counted),
@@ -929,7 +980,7 @@ impl<'a> ClaimOptions<'a> {
     }
 }
 
-pub(super) fn claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let key = args.take()?;
     let mut group = OpenGroup::open(tx, key, args.take()?)?;
     let (mut claim, mut ids) = (ClaimOptions::take(args, tx.now)?, Vec::new());
@@ -954,13 +1005,13 @@ pub(super) fn claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         }
     }
     group.save(tx);
-    Ok(Reply::Array(claimed))
+    Ok(RespReply::Array(claimed))
 }
 
-pub(super) fn auto_claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn auto_claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     const COUNT: &str = "ERR COUNT must be > 0";
     let (key, group, mut claim) = (args.take()?, args.take()?, ClaimOptions::take(args, tx.now)?);
-    let (first, mut count) = (parse_bound(args.take()?, Order::Up)?, 100);
+    let (first, mut count) = (parse_bound(args.take()?, ScanOrder::Up)?, 100);
     while let Some(option) = args.option() {
         match &*option {
             "count" => count = args.at_least(1, COUNT)?,
@@ -971,10 +1022,10 @@ pub(super) fn auto_claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let mut attempts = count.checked_mul(ATTEMPTS_PER_CLAIM).ok_or(COUNT)?;
     let mut group = OpenGroup::open(tx, key, group)?;
     group.see(tx, key, claim.consumer);
-    let mut cursor = group.deliveries(first, Position::MAX, count + 1);
+    let mut cursor = group.deliveries(first, ElementPosition::MAX, count + 1);
     let (mut claimed, mut deleted) = (Vec::new(), Vec::new());
     let next = loop {
-        let Some(id) = cursor.next(tx).map(|it| it.0.position()) else { break Position(0) };
+        let Some(id) = cursor.next(tx).map(|it| it.0.position()) else { break ElementPosition(0) };
         if attempts == 0 || claimed.len() + deleted.len() == count {
             break id;
         }
@@ -986,38 +1037,46 @@ pub(super) fn auto_claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         }
     };
     group.save(tx);
-    Ok(Reply::array([show_id(next), Reply::Array(claimed), Reply::Array(deleted)]))
+    Ok(RespReply::array([show_id(next), RespReply::Array(claimed), RespReply::Array(deleted)]))
 }
 
-pub(super) fn pending(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn pending(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (key, group) = (args.take()?, args.take()?);
     if args.left() == 0 {
         let group = OpenGroup::open(tx, key, group)?;
         return Ok(summary(tx, &group));
     }
     let idle_min = if args.flag("idle") { milliseconds(args)? } else { 0 };
-    let ids = (parse_bound(args.take()?, Order::Up)?, parse_bound(args.take()?, Order::Down)?);
+    let ids =
+        (parse_bound(args.take()?, ScanOrder::Up)?, parse_bound(args.take()?, ScanOrder::Down)?);
     let (count, consumer, now) =
         (args.integer()?.try_into().unwrap_or(0), args.take().ok(), tx.now);
     args.end()?;
-    let idle = |it: &Delivery| now.saturating_sub(it.at);
-    let is_wanted =
-        |it: &Delivery| idle(it) >= idle_min && consumer.is_none_or(|name| name == it.consumer.0);
-    let found = OpenGroup::open(tx, key, group)?.select(tx, ids, count, is_wanted);
-    let show = |(id, it): &(_, Delivery)| {
-        Reply::array([show_id(*id), Reply::bulk(&it.consumer.0), idle(it).into(), it.count.into()])
+    let idle = |it: &PendingStreamEntry| now.saturating_sub(it.at);
+    let is_wanted = |it: &PendingStreamEntry| {
+        idle(it) >= idle_min && consumer.is_none_or(|name| name == it.consumer.0)
     };
-    Ok(Reply::array(found.iter().map(show)))
+    let found = OpenGroup::open(tx, key, group)?.select(tx, ids, count, is_wanted);
+    let show = |(id, it): &(_, PendingStreamEntry)| {
+        RespReply::array([
+            show_id(*id),
+            RespReply::bulk(&it.consumer.0),
+            idle(it).into(),
+            it.count.into(),
+        ])
+    };
+    Ok(RespReply::array(found.iter().map(show)))
 }
 
-fn summary(tx: &mut Tx<'_>, group: &OpenGroup) -> Reply {
-    let [first, last] = [Order::Up, Order::Down].map(|end| {
-        let edge =
-            tx.scan::<Pending>(group.pending_range(Position(0), Position::MAX), end, 1).pop();
+fn summary(tx: &mut Tx<'_>, group: &OpenGroup) -> RespReply {
+    let [first, last] = [ScanOrder::Up, ScanOrder::Down].map(|end| {
+        let edge = tx
+            .scan::<Pending>(group.pending_range(ElementPosition(0), ElementPosition::MAX), end, 1)
+            .pop();
         edge.map(|it| show_id(it.0.position())).into()
     });
     let busy = consumers(tx, group).into_iter().filter(|it| it.1.pending > 0);
-    let busy = busy.map(|(name, it)| Reply::array([name, it.pending.to_string().into_bytes()]));
-    let busy = if group.it.pending == 0 { Reply::NullArray } else { Reply::array(busy) };
-    Reply::array([group.it.pending.into(), first, last, busy])
+    let busy = busy.map(|(name, it)| RespReply::array([name, it.pending.to_string().into_bytes()]));
+    let busy = if group.it.pending == 0 { RespReply::NullArray } else { RespReply::array(busy) };
+    RespReply::array([group.it.pending.into(), first, last, busy])
 }

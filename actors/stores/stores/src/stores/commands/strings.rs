@@ -2,17 +2,17 @@
 
 use std::ops::Range;
 
-use resp::Reply;
+use resp::RespReply;
 use resp::number::{parse_double, parse_integer, trim_zeros};
 use resp::request::ARGUMENT_BYTES_MAX;
 
-use crate::stores::blob::Blob;
+use crate::stores::blob::ChunkedBytes;
 use crate::stores::commands::dispatch::{
-    Answer, Args, Error, NOT_FLOAT, NOT_INTEGER, SYNTAX, size, span,
+    Args, NOT_FLOAT, NOT_INTEGER, RedisCommandError, RespResult, SYNTAX, size, span,
 };
 use crate::stores::commands::keys::{ExpiryFormat, set_expiry};
 use crate::stores::partition::keyspace::{KeyspaceEntry, WRONG_TYPE};
-use crate::stores::partition::rows::Value;
+use crate::stores::partition::rows::KeyContents;
 use crate::stores::partition::tx::Tx;
 
 /// Decimals of the sum of two floats.
@@ -31,14 +31,16 @@ struct SetStringOptions {
 /// A string whose parts are being read or changed; an empty one if its key is not there. Changes end with [`OpenString::save`].
 pub(super) struct OpenString<'k> {
     entry: KeyspaceEntry<'k>,
-    pub(super) it: Value,
+    pub(super) it: KeyContents,
 }
 
 impl<'k> OpenString<'k> {
-    pub(super) fn open(tx: &mut Tx<'_>, key: &'k [u8]) -> Result<Self, Error> {
+    pub(super) fn open(tx: &mut Tx<'_>, key: &'k [u8]) -> Result<Self, RedisCommandError> {
         let entry = tx.entry(key);
-        let it =
-            entry.record.as_ref().map_or(Value::String(Blob::default()), |it| it.value.clone());
+        let it = entry
+            .record
+            .as_ref()
+            .map_or(KeyContents::String(ChunkedBytes::default()), |it| it.value.clone());
         it.string_bytes().ok_or(WRONG_TYPE)?;
         Ok(Self { entry, it })
     }
@@ -57,15 +59,18 @@ impl<'k> OpenString<'k> {
     }
 }
 
-pub(super) fn read(tx: &mut Tx<'_>, entry: &KeyspaceEntry<'_>) -> Result<Option<Vec<u8>>, Error> {
+pub(super) fn read(
+    tx: &mut Tx<'_>,
+    entry: &KeyspaceEntry<'_>,
+) -> Result<Option<Vec<u8>>, RedisCommandError> {
     Ok(entry.record.as_ref().map(|it| tx.string(&it.value).ok_or(WRONG_TYPE)).transpose()?)
 }
 
 /// A string as the whole reply of a call.
-fn show(tx: &mut Tx<'_>, entry: &KeyspaceEntry<'_>) -> Answer {
+fn show(tx: &mut Tx<'_>, entry: &KeyspaceEntry<'_>) -> RespResult {
     match entry.record.as_ref().map(|it| &it.value) {
-        Some(Value::String(blob)) => Ok(tx.pass_on(blob)),
-        Some(Value::Collection(_)) | None => read(tx, entry).map(Reply::from),
+        Some(KeyContents::String(blob)) => Ok(tx.pass_on(blob)),
+        Some(KeyContents::Collection(_)) | None => read(tx, entry).map(RespReply::from),
     }
 }
 
@@ -75,7 +80,7 @@ pub(super) fn write(
     bytes: &[u8],
     expires_at: Option<u64>,
 ) {
-    let value = Value::String(tx.store(bytes));
+    let value = KeyContents::String(tx.store(bytes));
     tx.set(entry, value, expires_at);
 }
 
@@ -86,7 +91,7 @@ fn update(tx: &mut Tx<'_>, entry: KeyspaceEntry<'_>, bytes: &[u8]) {
 }
 
 /// Refuses a length that no string may grow to.
-pub(super) fn check_length(bytes: usize) -> Result<(), Error> {
+pub(super) fn check_length(bytes: usize) -> Result<(), RedisCommandError> {
     if bytes > ARGUMENT_BYTES_MAX {
         let error = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
         return Err(format!("{error} of {} MiB", ARGUMENT_BYTES_MAX >> 20).into());
@@ -94,7 +99,7 @@ pub(super) fn check_length(bytes: usize) -> Result<(), Error> {
     Ok(())
 }
 
-fn options(args: &mut Args<'_>, now: u64) -> Result<SetStringOptions, Error> {
+fn options(args: &mut Args<'_>, now: u64) -> Result<SetStringOptions, RedisCommandError> {
     let (mut options, is_set) = (SetStringOptions::default(), args.name == "set");
     while let Some(option) = args.option() {
         let is_new = options.expiry.as_ref().is_none_or(|it| it.0 == option);
@@ -116,19 +121,19 @@ fn options(args: &mut Args<'_>, now: u64) -> Result<SetStringOptions, Error> {
     Ok(options)
 }
 
-pub(super) fn get(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn get(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let entry = tx.entry(args.take()?);
     show(tx, &entry)
 }
 
-pub(super) fn get_many(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    Ok(Reply::array(args.rest().iter().map(|key| {
+pub(super) fn get_many(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
+    Ok(RespReply::array(args.rest().iter().map(|key| {
         let entry = tx.entry(key);
         read(tx, &entry).ok().flatten()
     })))
 }
 
-pub(super) fn get_and_expire(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn get_and_expire(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let key = args.take()?;
     let options = options(args, tx.now)?;
     let entry = tx.entry(key);
@@ -139,7 +144,7 @@ pub(super) fn get_and_expire(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(value)
 }
 
-pub(super) fn get_and_delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn get_and_delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let entry = tx.entry(args.take()?);
     let value = show(tx, &entry)?;
     tx.delete(entry);
@@ -147,7 +152,7 @@ pub(super) fn get_and_delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 /// `SET`, `SETNX` and `GETSET`.
-pub(super) fn set(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn set(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (key, value) = (args.take()?, args.take()?);
     let options = match args.name {
         "setnx" => SetStringOptions { must_exist: Some(false), ..SetStringOptions::default() },
@@ -163,20 +168,20 @@ pub(super) fn set(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     }
     Ok(match args.name {
         "setnx" => is_set.into(),
-        _ if is_set && !options.gets => Reply::ok(),
+        _ if is_set && !options.gets => RespReply::ok(),
         _ => old.into(),
     })
 }
 
-pub(super) fn set_expiring(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn set_expiring(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let key = args.take()?;
     let (at, value) = (ExpiryFormat::of(args.name).take(args, tx.now, 1)?, args.take()?);
     let entry = tx.entry(key);
     write(tx, entry, value, Some(at));
-    Ok(Reply::ok())
+    Ok(RespReply::ok())
 }
 
-pub(super) fn set_many(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn set_many(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (pairs, keeps) = (args.pairs()?, args.name == "msetnx");
     if keeps && pairs.iter().any(|[key, _]| tx.entry(key).record.is_some()) {
         return Ok(false.into());
@@ -185,14 +190,14 @@ pub(super) fn set_many(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         let entry = tx.entry(key);
         write(tx, entry, value, None);
     }
-    Ok(if keeps { true.into() } else { Reply::ok() })
+    Ok(if keeps { true.into() } else { RespReply::ok() })
 }
 
-pub(super) fn length(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn length(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     Ok(OpenString::open(tx, args.take()?)?.bytes().into())
 }
 
-pub(super) fn get_range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn get_range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let (key, start, stop) = (args.take()?, args.integer()?, args.integer()?);
     let string = OpenString::open(tx, key)?;
     let range =
@@ -214,7 +219,7 @@ pub(super) fn substring(count: usize, start: i64, stop: i64) -> Range<usize> {
 }
 
 /// `SETRANGE` and `APPEND`.
-pub(super) fn set_range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn set_range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let key = args.take()?;
     let offset = (args.name == "setrange").then(|| args.integer()).transpose()?;
     let offset = offset.map(usize::try_from).transpose().or(Err("ERR offset is out of range"))?;
@@ -231,7 +236,7 @@ pub(super) fn set_range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 /// `INCR`, `DECR`, `INCRBY` and `DECRBY`.
-pub(super) fn increment(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn increment(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let key = args.take()?;
     let by = if args.left() > 0 { args.integer()? } else { 1 };
     let by = if args.name.starts_with("decr") { by.checked_neg() } else { Some(by) };
@@ -241,18 +246,18 @@ pub(super) fn increment(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(sum.into())
 }
 
-pub(super) fn increment_float(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn increment_float(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let entry = tx.entry(args.take()?);
     let sum = add_float(read(tx, &entry)?, args.take()?, NOT_FLOAT)?;
     update(tx, entry, sum.as_bytes());
-    Ok(Reply::bulk(sum))
+    Ok(RespReply::bulk(sum))
 }
 
 pub(super) fn add_integer(
     old: Option<Vec<u8>>,
     by: i64,
     error: &'static str,
-) -> Result<i64, Error> {
+) -> Result<i64, RedisCommandError> {
     let old = old.map_or(Some(0), |it| parse_integer(&it)).ok_or(error)?;
     Ok(old.checked_add(by).ok_or("ERR increment or decrement would overflow")?)
 }
@@ -262,7 +267,7 @@ pub(super) fn add_float(
     old: Option<Vec<u8>>,
     by: &[u8],
     error: &'static str,
-) -> Result<String, Error> {
+) -> Result<String, RedisCommandError> {
     let old = old.unwrap_or_else(|| b"0".to_vec());
     let rounded = parse_double(&old).ok_or(error)? + parse_double(by).ok_or(NOT_FLOAT)?;
     if !rounded.is_finite() {
@@ -284,7 +289,7 @@ pub(super) fn add_float(
     Ok(trim_zeros(&text).to_owned())
 }
 
-pub(super) fn lcs(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+pub(super) fn lcs(tx: &mut Tx<'_>, args: &mut Args<'_>) -> RespResult {
     let keys = args.take_many(2)?;
     let ([mut is_length, mut is_indexes, mut with_lengths], mut least) = ([false; 3], 0);
     while let Some(option) = args.option() {
@@ -317,10 +322,10 @@ pub(super) fn lcs(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let runs = pairs.chunk_by(|later, earlier| *later == (earlier.0 + 1, earlier.1 + 1));
     let found = runs.filter(|it| it.len() >= least).map(|run| {
         let (start, end) = (run[run.len() - 1], run[0]);
-        let ranges = [Reply::array([start.0, end.0]), Reply::array([start.1, end.1])];
-        Reply::array(ranges.into_iter().chain(with_lengths.then(|| run.len().into())))
+        let ranges = [RespReply::array([start.0, end.0]), RespReply::array([start.1, end.1])];
+        RespReply::array(ranges.into_iter().chain(with_lengths.then(|| run.len().into())))
     });
-    Ok(Reply::fields([("matches", Reply::array(found)), ("len", pairs.len().into())]))
+    Ok(RespReply::fields([("matches", RespReply::array(found)), ("len", pairs.len().into())]))
 }
 
 /// The indexes of the common bytes in both strings, the last ones first.

@@ -2,40 +2,47 @@
 
 use std::sync::LazyLock;
 
-use resp::Reply;
+use resp::RespReply;
 
-use crate::stores::commands::dispatch::Keys::{
+use crate::stores::commands::dispatch::KeyPositions::{
     Counted, Radius, Range, Sort, StoredCounted, Streams,
 };
 use crate::stores::commands::dispatch::{
-    ALL_PARTITIONS, Args, BLOCKS, CHANNELS, Command, Error, GROWS, Handler, Keys, MAY_WRITE,
-    NO_PERMISSION, NO_SCRIPT, OUT_OF_MEMORY, WRITES, arity_error, shown,
+    ALL_PARTITIONS, Args, BLOCKS, CHANNELS, GROWS, KeyPositions, MAY_WRITE, NO_PERMISSION,
+    NO_SCRIPT, OUT_OF_MEMORY, RedisCommandError, RedisCommandHandler, RedisCommandSpec, WRITES,
+    arity_error, shown,
 };
 use crate::stores::commands::{
     algebra, bits, dump, geo, hashes, hyperloglog, info, keys, lists, scan, scripts, server, sets,
     slots, sort, sorted_sets, streams, strings,
 };
-use crate::stores::partition::rows::Type::{Hash, List, Set, SortedSet, Stream};
+use crate::stores::partition::rows::CollectionType::{Hash, List, Set, SortedSet, Stream};
 use crate::stores::partition::tx::Tx;
 
 const READS: u8 = 0;
 const SCRIPT: u8 = MAY_WRITE | NO_SCRIPT;
 
-const NONE: Keys = Range(0, 0, 0);
-const KEY: Keys = Range(1, 1, 1);
-const TWO: Keys = Range(1, 2, 1);
-const ALL: Keys = Range(1, -1, 1);
+const NONE: KeyPositions = Range(0, 0, 0);
+const KEY: KeyPositions = Range(1, 1, 1);
+const TWO: KeyPositions = Range(1, 2, 1);
+const ALL: KeyPositions = Range(1, -1, 1);
 
-const fn stored(name: &'static str, arity: i8, flags: u8, keys: Keys, run: Handler) -> Command {
-    Command { name, arity, flags, keys, run: Some(run) }
+const fn stored(
+    name: &'static str,
+    arity: i8,
+    flags: u8,
+    keys: KeyPositions,
+    run: RedisCommandHandler,
+) -> RedisCommandSpec {
+    RedisCommandSpec { name, arity, flags, keys, run: Some(run) }
 }
 
-const fn local(name: &'static str, arity: i8) -> Command {
-    Command { name, arity, flags: NO_SCRIPT, keys: NONE, run: None }
+const fn local(name: &'static str, arity: i8) -> RedisCommandSpec {
+    RedisCommandSpec { name, arity, flags: NO_SCRIPT, keys: NONE, run: None }
 }
 
 /// Finds a command by its name, in any case.
-pub fn find(name: &[u8]) -> Option<&'static Command> {
+pub fn find(name: &[u8]) -> Option<&'static RedisCommandSpec> {
     static PREFIXES: LazyLock<Vec<u64>> =
         LazyLock::new(|| COMMANDS.iter().map(|it| prefix_of(it.name.as_bytes())).collect());
     let prefix = prefix_of(name);
@@ -50,14 +57,14 @@ fn prefix_of(name: &[u8]) -> u64 {
 }
 
 /// The index of a command in [`COMMANDS`].
-pub fn index_of(command: &'static Command) -> usize {
-    (std::ptr::from_ref(command).addr() - COMMANDS.as_ptr().addr()) / size_of::<Command>()
+pub fn index_of(command: &'static RedisCommandSpec) -> usize {
+    (std::ptr::from_ref(command).addr() - COMMANDS.as_ptr().addr()) / size_of::<RedisCommandSpec>()
 }
 
 /// Steps of a call, and of each of its words.
 const CALL_STEPS: (u64, u64) = (200, 10);
 
-impl Command {
+impl RedisCommandSpec {
     /// Finds the command of a call, and checks the number of its words.
     pub fn of(words: &[&[u8]]) -> Result<&'static Self, String> {
         let Some(command) = find(words[0]) else {
@@ -74,7 +81,7 @@ impl Command {
 }
 
 impl Tx<'_> {
-    pub fn call(&mut self, words: &[&[u8]]) -> Reply {
+    pub fn call(&mut self, words: &[&[u8]]) -> RespReply {
         self.spend(CALL_STEPS.0 + CALL_STEPS.1 * words.len() as u64);
         let answer = self.admit(words).and_then(|(command, run)| {
             self.publish_changes("", &[]);
@@ -83,20 +90,23 @@ impl Tx<'_> {
             self.publish_changes(command.name, words);
             answer
         });
-        answer.unwrap_or_else(|Error(text)| Reply::Error(text.into_owned()))
+        answer.unwrap_or_else(|RedisCommandError(text)| RespReply::Error(text.into_owned()))
     }
 
     /// The answer to `redis.acl_check_cmd()`.
     pub(super) fn is_permitted(&self, words: &[&[u8]]) -> Result<bool, &'static str> {
         find(words[0]).ok_or("ERR Invalid command passed to redis.acl_check_cmd()")?;
-        let command =
-            Command::of(words).or(Err("ERR Wrong number of args for redis.acl_check_cmd()"))?;
+        let command = RedisCommandSpec::of(words)
+            .or(Err("ERR Wrong number of args for redis.acl_check_cmd()"))?;
         Ok(!command.has(WRITES) || self.session.write_error != Some(NO_PERMISSION))
     }
 
-    fn admit(&self, words: &[&[u8]]) -> Result<(&'static Command, Handler), Error> {
+    fn admit(
+        &self,
+        words: &[&[u8]],
+    ) -> Result<(&'static RedisCommandSpec, RedisCommandHandler), RedisCommandError> {
         let is_script = self.session.is_script;
-        let command = match Command::of(words) {
+        let command = match RedisCommandSpec::of(words) {
             Err(_) if is_script && find(words[0]).is_none() => {
                 Err("ERR Unknown Redis command called from script")?
             }
@@ -123,7 +133,7 @@ impl Tx<'_> {
 }
 
 /// In the order of their names.
-pub static COMMANDS: &[Command] = &[
+pub static COMMANDS: &[RedisCommandSpec] = &[
     stored("append", 3, GROWS, KEY, strings::set_range),
     local("auth", -2),
     stored("bitcount", -2, READS, KEY, bits::count),
@@ -289,13 +299,13 @@ pub static COMMANDS: &[Command] = &[
     stored("srandmember", -2, READS, KEY, |tx, args| hashes::random(tx, args, Set, None)),
     stored("srem", -3, WRITES, KEY, |tx, args| hashes::remove(tx, args, Set)),
     stored("sscan", -3, READS, KEY, |tx, args| scan::scan_members(tx, args, Set)),
-    Command { keys: ALL, ..local("ssubscribe", -2) },
+    RedisCommandSpec { keys: ALL, ..local("ssubscribe", -2) },
     stored("strlen", 2, READS, KEY, strings::length),
     local("subscribe", -2),
     stored("substr", 4, READS, KEY, strings::get_range),
     stored("sunion", -2, READS, ALL, algebra::combine),
     stored("sunionstore", -3, GROWS, ALL, algebra::combine),
-    Command { keys: ALL, ..local("sunsubscribe", -1) },
+    RedisCommandSpec { keys: ALL, ..local("sunsubscribe", -1) },
     stored("swapdb", 3, WRITES, NONE, keys::swap_databases),
     stored("time", 1, READS, NONE, server::time),
     stored("touch", -2, READS, ALL, keys::exists),
@@ -303,9 +313,9 @@ pub static COMMANDS: &[Command] = &[
     stored("type", 2, READS, KEY, keys::type_of),
     stored("unlink", -2, WRITES, ALL, keys::delete),
     local("unsubscribe", -1),
-    stored("unwatch", 1, NO_SCRIPT, NONE, |_, _| Ok(Reply::ok())),
+    stored("unwatch", 1, NO_SCRIPT, NONE, |_, _| Ok(RespReply::ok())),
     local("wait", 3),
-    Command { keys: ALL, ..local("watch", -2) },
+    RedisCommandSpec { keys: ALL, ..local("watch", -2) },
     stored("xack", -4, WRITES, KEY, streams::acknowledge),
     stored("xadd", -5, GROWS, KEY, streams::add),
     stored("xautoclaim", -6, WRITES, KEY, streams::auto_claim),

@@ -5,13 +5,13 @@ use entity::Key;
 use entity::builtin::prelude::*;
 
 use crate::stores::blob::{Binary, INLINE_BYTES_MAX};
-use crate::stores::http::change::{Action, Applied, Change, WrittenKey};
+use crate::stores::http::change::{AppliedKeyWrites, ConditionalWrites, KeyAction, WrittenKey};
 use crate::stores::http::coordinator::{Finish, Finished, Prepare, Vote, coordinator_of};
 use crate::stores::partition::rows::{
-    Cx, ID_BYTES, Locks, Partition, Prepared, Raw, Record, Value, mix, short,
+    Cx, ID_BYTES, KeyContents, KeyRecord, Locks, Prepared, RawRowKey, StorePartition, mix, short,
 };
-use crate::stores::partition::tx::{Interrupt, Tx};
-use crate::stores::store::Budget;
+use crate::stores::partition::tx::{TurnInterrupt, Tx};
+use crate::stores::store::StoreMemoryBudget;
 use crate::stores::types::{ENTRY_BYTES_MAX, KeyError, WATCH_KEYS_MAX};
 
 /// A page of entries ends above this, in bytes: the pages of all partitions of a store may be in one message.
@@ -20,9 +20,9 @@ const PAGE_BYTES: usize = 300_000;
 /// Makes a change within one partition.
 #[data]
 pub struct Apply {
-    pub change: Change,
+    pub change: ConditionalWrites,
     /// The memory of the partition, if it is volatile.
-    pub budget: Option<Budget>,
+    pub budget: Option<StoreMemoryBudget>,
 }
 
 /// As [`Apply`], for a change that only deletes. It is taken on a nearly full disk.
@@ -57,22 +57,22 @@ fn turn<T>(
     if tx.head.is_dropped {
         return Err(KeyError::Dropped);
     }
-    Interrupt::catch(|| work(tx)).unwrap_or_else(|interrupt| match interrupt {
-        Interrupt::Writes => Err(KeyError::Expired),
-        Interrupt::Locked => Err(KeyError::Locked),
-        Interrupt::ChunkLost
-        | Interrupt::TooLarge(_)
-        | Interrupt::TooSlow
-        | Interrupt::ScriptMemory
-        | Interrupt::Defect => {
+    TurnInterrupt::catch(|| work(tx)).unwrap_or_else(|interrupt| match interrupt {
+        TurnInterrupt::Writes => Err(KeyError::Expired),
+        TurnInterrupt::Locked => Err(KeyError::Locked),
+        TurnInterrupt::ChunkLost
+        | TurnInterrupt::TooLarge(_)
+        | TurnInterrupt::TooSlow
+        | TurnInterrupt::ScriptMemory
+        | TurnInterrupt::Defect => {
             panic!("a change is within all limits, but has met {interrupt:?}")
         }
     })
 }
 
-impl Change {
+impl ConditionalWrites {
     pub(super) fn is_deletion(&self) -> bool {
-        self.writes.iter().all(|it| it.1 == Action::Delete)
+        self.writes.iter().all(|it| it.1 == KeyAction::Delete)
     }
 
     fn keys(&self) -> impl Iterator<Item = &[u8]> {
@@ -96,15 +96,15 @@ impl Change {
         Ok(())
     }
 
-    fn write(self, tx: &mut Tx<'_>) -> Applied {
-        let write = |(key, action): (String, Action)| {
+    fn write(self, tx: &mut Tx<'_>) -> AppliedKeyWrites {
+        let write = |(key, action): (String, KeyAction)| {
             let (entry, now) = (tx.entry(key.as_bytes()), tx.now);
             let (value, ttl_ms, version) = match (action, entry.record.clone()) {
-                (Action::Put(value, ttl_ms), _) => {
-                    (Value::String(tx.store(&value.0)), ttl_ms, tx.next_id())
+                (KeyAction::Put(value, ttl_ms), _) => {
+                    (KeyContents::String(tx.store(&value.0)), ttl_ms, tx.next_id())
                 }
-                (Action::Renew(ttl_ms), Some(old)) => (old.value, Some(ttl_ms), old.version),
-                (Action::Renew(_) | Action::Delete, _) => {
+                (KeyAction::Renew(ttl_ms), Some(old)) => (old.value, Some(ttl_ms), old.version),
+                (KeyAction::Renew(_) | KeyAction::Delete, _) => {
                     tx.delete(entry);
                     return WrittenKey { key, version: 0, expires_at: None };
                 }
@@ -113,7 +113,7 @@ impl Change {
             tx.write(entry, value, expires_at, version);
             WrittenKey { key, version, expires_at: expires_at.map(time) }
         };
-        Applied { written: self.writes.into_iter().map(write).collect() }
+        AppliedKeyWrites { written: self.writes.into_iter().map(write).collect() }
     }
 }
 
@@ -122,9 +122,9 @@ fn time(milliseconds: u64) -> Time {
 }
 
 #[handlers(apply)]
-impl Partition {
+impl StorePartition {
     #[command(10)]
-    fn apply(&mut self, apply: Apply, cx: &mut Context) -> Result<Applied, KeyError> {
+    fn apply(&mut self, apply: Apply, cx: &mut Context) -> Result<AppliedKeyWrites, KeyError> {
         let seed = cx.entropy();
         apply.run(&mut Tx::command(self, cx, seed))
     }
@@ -134,7 +134,7 @@ impl Partition {
         &mut self,
         deletion: ApplyDeletion,
         cx: &mut Context,
-    ) -> Result<Applied, KeyError> {
+    ) -> Result<AppliedKeyWrites, KeyError> {
         if !deletion.0.change.is_deletion() {
             return Err(KeyError::Full);
         }
@@ -149,8 +149,10 @@ impl Partition {
         let mut tx = Tx::command(self, cx, 0);
         let refusal = turn(&mut tx, |tx| change.check(tx)).err();
         if refusal.is_none() {
-            change.keys().for_each(|it| tx.cx().put::<Locks>(&Raw(short(it).into_owned()), &id));
-            tx.cx().put::<Prepared>(&Raw(id.to_bytes()), &change);
+            change
+                .keys()
+                .for_each(|it| tx.cx().put::<Locks>(&RawRowKey(short(it).into_owned()), &id));
+            tx.cx().put::<Prepared>(&RawRowKey(id.to_bytes()), &change);
             tx.head.prepared += 1;
         }
         tx.finish(0);
@@ -232,12 +234,12 @@ impl Partition {
 }
 
 impl Apply {
-    fn run(self, tx: &mut Tx<'_>) -> Result<Applied, KeyError> {
+    fn run(self, tx: &mut Tx<'_>) -> Result<AppliedKeyWrites, KeyError> {
         let Self { change, budget } = self;
         tx.head.budget = budget;
         turn(tx, |tx| {
             tx.make_room();
-            if tx.is_full && change.writes.iter().any(|it| matches!(it.1, Action::Put(..))) {
+            if tx.is_full && change.writes.iter().any(|it| matches!(it.1, KeyAction::Put(..))) {
                 return Err(KeyError::Full);
             }
             change.check(tx)?;
@@ -248,14 +250,16 @@ impl Apply {
     }
 }
 
-impl Partition {
+impl StorePartition {
     /// Commits or aborts a transaction, if it is prepared here.
-    pub(crate) fn end_prepared(&mut self, finish: &Finish, cx: &mut Cx<'_>) -> Applied {
+    pub(crate) fn end_prepared(&mut self, finish: &Finish, cx: &mut Cx<'_>) -> AppliedKeyWrites {
         let Finish { id, is_committed } = *finish;
-        let (mut tx, key) = (Tx::command(self, cx, 0), Raw(id.to_bytes()));
-        let mut applied = Applied::default();
+        let (mut tx, key) = (Tx::command(self, cx, 0), RawRowKey(id.to_bytes()));
+        let mut applied = AppliedKeyWrites::default();
         if let Some(change) = tx.get::<Prepared>(&key) {
-            change.keys().for_each(|it| tx.cx().remove::<Locks>(&Raw(short(it).into_owned())));
+            change
+                .keys()
+                .for_each(|it| tx.cx().remove::<Locks>(&RawRowKey(short(it).into_owned())));
             tx.cx().remove::<Prepared>(&key);
             tx.head.prepared -= 1;
             if is_committed {
@@ -268,7 +272,7 @@ impl Partition {
     }
 }
 
-fn show(key: &[u8], record: &Record, value: Option<Vec<u8>>) -> KeyEntry {
+fn show(key: &[u8], record: &KeyRecord, value: Option<Vec<u8>>) -> KeyEntry {
     let text = value.map(String::from_utf8);
     let value_base64 =
         text.as_ref().and_then(|it| it.as_ref().err()).map(|it| BASE64.encode(it.as_bytes()));

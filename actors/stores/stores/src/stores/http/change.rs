@@ -16,7 +16,7 @@ pub struct KeyCondition {
 
 /// What a change does to a key.
 #[data(json)]
-pub enum Action {
+pub enum KeyAction {
     /// Sets its value and its expiry.
     Put(Binary, Option<u64>),
     /// Sets its expiry, in milliseconds from now, and keeps its version.
@@ -28,17 +28,17 @@ pub enum Action {
 /// Writes that take effect together, if all conditions hold.
 #[data(json)]
 #[derive(Default)]
-pub struct Change {
+pub struct ConditionalWrites {
     /// With the writes at most [`CHANGE_KEYS_MAX`].
     pub conditions: Vec<KeyCondition>,
     /// Of different keys. With the conditions at most [`CHANGE_KEYS_MAX`].
-    pub writes: Vec<(String, Action)>,
+    pub writes: Vec<(String, KeyAction)>,
 }
 
 /// A change that has taken effect.
 #[data(json)]
 #[derive(Default)]
-pub struct Applied {
+pub struct AppliedKeyWrites {
     /// Each key that was written, in the order of the keys: at most 128.
     pub written: Vec<WrittenKey>,
 }

@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use entity::builtin::prelude::*;
 
-use crate::stores::http::change::{Applied, Change};
+use crate::stores::http::change::{AppliedKeyWrites, ConditionalWrites};
 use crate::stores::partition::rows::hash;
-use crate::stores::slot::PartitionId;
-use crate::stores::types::{CoordinatorId, KeyError};
+use crate::stores::slot::StorePartitionId;
+use crate::stores::types::{KeyError, TransactionCoordinatorId};
 
 /// How long the decision of a transaction is kept for its client: longer than its `Idempotency-Key`, which lasts a day.
 pub const DECISION_TTL: Duration = Duration::from_hours(25);
@@ -21,26 +21,26 @@ pub const DECISION_TTL: Duration = Duration::from_hours(25);
 /// A coordinator; all of it is in its table.
 #[data]
 #[derive(Default)]
-pub struct Coordinator {}
+pub struct TransactionCoordinator {}
 
 tables! {
     /// The transactions that run, or have ended lately.
-    1: pub Transactions "transactions": Id => Transaction;
+    1: pub Transactions "transactions": Id => TwoPhaseTransaction;
 }
 
 /// A transaction.
 #[data(json)]
-pub struct Transaction {
+pub struct TwoPhaseTransaction {
     /// Those that take part: at most 128, as each has a condition or a write.
-    partitions: Vec<PartitionId>,
+    partitions: Vec<StorePartitionId>,
     votes: u32,
     finished: u32,
     /// The first vote against it.
     refusal: Option<KeyError>,
-    applied: Applied,
+    applied: AppliedKeyWrites,
 }
 
-impl Transaction {
+impl TwoPhaseTransaction {
     /// Whether all of its partitions have voted for it.
     pub fn is_committed(&self) -> bool {
         self.votes as usize == self.partitions.len() && self.refusal.is_none()
@@ -52,8 +52,8 @@ impl Transaction {
 }
 
 /// The coordinator of a transaction.
-pub fn coordinator_of(transaction: Id) -> CoordinatorId {
-    CoordinatorId(hash(0, &transaction.0.to_le_bytes()).to_le_bytes()[0])
+pub fn coordinator_of(transaction: Id) -> TransactionCoordinatorId {
+    TransactionCoordinatorId(hash(0, &transaction.0.to_le_bytes()).to_le_bytes()[0])
 }
 
 /// Begins the two-phase commit of a change of several partitions.
@@ -61,7 +61,7 @@ pub fn coordinator_of(transaction: Id) -> CoordinatorId {
 pub struct Coordinate {
     pub id: Id,
     /// The share of each partition: at most one for each of the store, with at most 128 conditions and writes in all.
-    pub shares: Vec<(PartitionId, Change)>,
+    pub shares: Vec<(StorePartitionId, ConditionalWrites)>,
 }
 
 /// As [`Coordinate`], for a transaction that only deletes. It is taken on a nearly full disk.
@@ -73,7 +73,7 @@ pub struct CoordinateDeletion(pub Coordinate);
 pub struct Prepare {
     pub id: Id,
     /// The partition's share of the transaction.
-    pub change: Change,
+    pub change: ConditionalWrites,
 }
 
 /// Second phase: the partition applies or drops what it has prepared, and unlocks its keys.
@@ -93,27 +93,28 @@ pub struct ReadDecision(pub Id);
 
 /// The outcome of a transaction.
 #[data]
-pub enum Decision {
+pub enum TransactionDecision {
     /// It has not ended, or ended too long ago to be remembered.
     Unknown,
     /// All partitions have applied it.
-    Committed(Applied),
+    Committed(AppliedKeyWrites),
     /// No partition has applied it.
     Aborted(KeyError),
 }
 
-#[actor("stores.coordinator", key = CoordinatorId, tables(Transactions))]
-impl Coordinator {
+#[actor("stores.coordinator", key = TransactionCoordinatorId, tables(Transactions))]
+impl TransactionCoordinator {
     #[command(1)]
     fn coordinate(&mut self, Coordinate { id, shares }: Coordinate, cx: &mut Context) {
         if cx.get::<Transactions>(&id).is_some() {
             return;
         }
 
-        let (partitions, applied) = (shares.iter().map(|it| it.0).collect(), Applied::default());
+        let (partitions, applied) =
+            (shares.iter().map(|it| it.0).collect(), AppliedKeyWrites::default());
         cx.put::<Transactions>(
             &id,
-            &Transaction { partitions, votes: 0, finished: 0, refusal: None, applied },
+            &TwoPhaseTransaction { partitions, votes: 0, finished: 0, refusal: None, applied },
         );
 
         for (partition, change) in shares {
@@ -165,7 +166,7 @@ impl Coordinator {
         cx: &mut Context,
         id: Id,
         /// The keys that it has written.
-        applied: Applied,
+        applied: AppliedKeyWrites,
     ) {
         let Some(mut transaction) = cx.get::<Transactions>(&id) else { return };
 
@@ -198,10 +199,11 @@ impl Coordinator {
     }
 
     #[query(1)]
-    fn read_decision(&self, ReadDecision(id): ReadDecision, cx: &Context) -> Decision {
-        let ended = cx.get::<Transactions>(&id).filter(Transaction::has_ended);
-        ended.map_or(Decision::Unknown, |it| {
-            it.refusal.map_or(Decision::Committed(it.applied), Decision::Aborted)
+    fn read_decision(&self, ReadDecision(id): ReadDecision, cx: &Context) -> TransactionDecision {
+        let ended = cx.get::<Transactions>(&id).filter(TwoPhaseTransaction::has_ended);
+        ended.map_or(TransactionDecision::Unknown, |it| {
+            it.refusal
+                .map_or(TransactionDecision::Committed(it.applied), TransactionDecision::Aborted)
         })
     }
 }

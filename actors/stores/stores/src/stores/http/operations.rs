@@ -14,11 +14,13 @@ use crate::stores::catalog::FindStore;
 use crate::stores::http::apply::{
     Apply, ApplyDeletion, FindEntry, Fingerprint, KeyEntry, PageEntries,
 };
-use crate::stores::http::change::{Action, Applied, Change, KeyCondition, WrittenKey};
-use crate::stores::http::coordinator::{
-    Coordinate, CoordinateDeletion, Decision, ReadDecision, coordinator_of,
+use crate::stores::http::change::{
+    AppliedKeyWrites, ConditionalWrites, KeyAction, KeyCondition, WrittenKey,
 };
-use crate::stores::slot::PartitionId;
+use crate::stores::http::coordinator::{
+    Coordinate, CoordinateDeletion, ReadDecision, TransactionDecision, coordinator_of,
+};
+use crate::stores::slot::StorePartitionId;
 use crate::stores::store::{Store, StoreName};
 use crate::stores::types::{
     CATALOG, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, HTTP_KEY_BYTES_MAX, KeyError, KeyInputError,
@@ -69,7 +71,7 @@ async fn get_key(
         }
         // The expiry has to commit before it is reported. A condition makes the partition look the key up in a command.
         let conditions = vec![KeyCondition { key: key.clone(), version: 0 }];
-        let change = Change { conditions, writes: Vec::new() };
+        let change = ConditionalWrites { conditions, writes: Vec::new() };
         let is_gone = cx
             .try_call(&partition, &Apply { change, budget: store.partition_budget() })
             .await?
@@ -200,22 +202,24 @@ pub struct KeyWrite {
 }
 
 impl KeyWrite {
-    fn action(self) -> Result<(String, Action), KeyInputError> {
+    fn action(self) -> Result<(String, KeyAction), KeyInputError> {
         let value = match (self.value, self.value_base64, self.delete) {
-            (None, None, true) if self.ttl_ms.is_none() => return Ok((self.key, Action::Delete)),
+            (None, None, true) if self.ttl_ms.is_none() => {
+                return Ok((self.key, KeyAction::Delete));
+            }
             (Some(text), None, false) => text.into_bytes(),
             (None, Some(text), false) => {
                 BASE64.decode(text.as_bytes()).or(Err(KeyInputError::Base64))?
             }
             _ => return Err(KeyInputError::Value),
         };
-        Ok((self.key, Action::Put(Binary(value), self.ttl_ms)))
+        Ok((self.key, KeyAction::Put(Binary(value), self.ttl_ms)))
     }
 }
 
-impl Change {
+impl ConditionalWrites {
     /// A change of one key.
-    fn of_key((key, action): (String, Action), version: Option<u64>) -> Self {
+    fn of_key((key, action): (String, KeyAction), version: Option<u64>) -> Self {
         let conditions =
             Vec::from_iter(version.map(|version| KeyCondition { key: key.clone(), version }));
         Self { conditions, writes: vec![(key, action)] }
@@ -231,9 +235,9 @@ impl Change {
         }
         for (key, action) in &self.writes {
             let (value_bytes, ttl_ms) = match action {
-                Action::Put(value, ttl_ms) => (value.0.len(), *ttl_ms),
-                Action::Renew(ttl_ms) => (0, Some(*ttl_ms)),
-                Action::Delete => (0, None),
+                KeyAction::Put(value, ttl_ms) => (value.0.len(), *ttl_ms),
+                KeyAction::Renew(ttl_ms) => (0, Some(*ttl_ms)),
+                KeyAction::Delete => (0, None),
             };
             bytes += value_bytes;
             if ttl_ms.is_some_and(|it| !(1..=TTL_MS_MAX).contains(&it)) {
@@ -249,7 +253,7 @@ impl Change {
     }
 
     /// The share of each partition of a store.
-    pub(crate) fn shares(self, first: PartitionId) -> Vec<(PartitionId, Self)> {
+    pub(crate) fn shares(self, first: StorePartitionId) -> Vec<(StorePartitionId, Self)> {
         let mut shares = BTreeMap::<_, Self>::new();
         for condition in self.conditions {
             shares
@@ -269,14 +273,16 @@ impl Change {
         self,
         cx: &RequestContext,
         store: &Store,
-    ) -> Result<Result<Applied, KeyError>, Problem> {
+    ) -> Result<Result<AppliedKeyWrites, KeyError>, Problem> {
         self.check_input()?;
         let is_deletion = self.is_deletion() && !self.writes.is_empty();
         let mut shares = self.shares(store.first());
         let frees_space = is_deletion
             && cx.if_supported(async { cx.require::<ApplyDeletion>() }).await?.is_some();
         if shares.len() <= 1 {
-            let Some((partition, change)) = shares.pop() else { return Ok(Ok(Applied::default())) };
+            let Some((partition, change)) = shares.pop() else {
+                return Ok(Ok(AppliedKeyWrites::default()));
+            };
             let apply = Apply { change, budget: store.partition_budget() };
             let applied = poll(cx, async || {
                 let applied = if frees_space {
@@ -302,9 +308,9 @@ impl Change {
         cx.pause(DECISION_PAUSE).await?;
         let decided = poll(cx, async || {
             Ok(match cx.ask(&coordinator_of(id), &ReadDecision(id)).await? {
-                Decision::Unknown => None,
-                Decision::Committed(applied) => Some(Ok(applied)),
-                Decision::Aborted(refusal) => Some(Err(refusal)),
+                TransactionDecision::Unknown => None,
+                TransactionDecision::Committed(applied) => Some(Ok(applied)),
+                TransactionDecision::Aborted(refusal) => Some(Err(refusal)),
             })
         })
         .await?;
@@ -334,7 +340,7 @@ async fn put_key(
 ) -> Result<WrittenKey, Problem> {
     let store = authorize_store(cx, &store, api_key.as_deref()).await?;
     let write = KeyWrite { key, value, value_base64, ttl_ms, delete: false }.action()?;
-    Ok(Change::of_key(write, if_version).commit(cx, &store).await??.written.remove(0))
+    Ok(ConditionalWrites::of_key(write, if_version).commit(cx, &store).await??.written.remove(0))
 }
 
 /// Deletes a key. A repeat changes nothing.
@@ -352,7 +358,7 @@ async fn delete_entry(
     api_key: Option<String>,
 ) -> Result<(), Problem> {
     let store = authorize_store(cx, &store, api_key.as_deref()).await?;
-    Change::of_key((key, Action::Delete), if_version).commit(cx, &store).await??;
+    ConditionalWrites::of_key((key, KeyAction::Delete), if_version).commit(cx, &store).await??;
     Ok(())
 }
 
@@ -371,10 +377,10 @@ async fn transact(
     writes: Vec<KeyWrite>,
     /// A key with the scope `stores:STORE`.
     api_key: Option<String>,
-) -> Result<Applied, Problem> {
+) -> Result<AppliedKeyWrites, Problem> {
     let store = authorize_store(cx, &store, api_key.as_deref()).await?;
     let writes = writes.into_iter().map(KeyWrite::action).collect::<Result<_, _>>()?;
-    let mut applied = Change { conditions, writes }.commit(cx, &store).await??;
+    let mut applied = ConditionalWrites { conditions, writes }.commit(cx, &store).await??;
     applied.written.sort_by(|one, other| one.key.cmp(&other.key));
     Ok(applied)
 }
@@ -397,7 +403,7 @@ pub struct HeldLease {
 async fn change(
     cx: &RequestContext,
     (store, api_key): (&StoreName, Option<&str>),
-    write: (String, Action),
+    write: (String, KeyAction),
     token: Option<u64>,
 ) -> Result<HeldLease, Problem> {
     let store = authorize_store(cx, store, api_key).await?;
@@ -407,7 +413,7 @@ async fn change(
     if token == Some(0) {
         return Err(LeaseError::Lost.into());
     }
-    match Change::of_key(write, token.or(Some(0))).commit(cx, &store).await? {
+    match ConditionalWrites::of_key(write, token.or(Some(0))).commit(cx, &store).await? {
         Err(KeyError::Condition { .. }) => {
             Err(token.map_or(LeaseError::Held, |_| LeaseError::Lost).into())
         }
@@ -439,7 +445,7 @@ async fn acquire_lease(
     /// A key with the scope `stores:STORE`.
     api_key: Option<String>,
 ) -> Result<HeldLease, Problem> {
-    let put = Action::Put(Binary(holder.into_bytes()), Some(ttl_ms));
+    let put = KeyAction::Put(Binary(holder.into_bytes()), Some(ttl_ms));
     change(cx, (&store, api_key.as_deref()), (key, put), None).await
 }
 
@@ -459,7 +465,7 @@ async fn renew_lease(
     /// A key with the scope `stores:STORE`.
     api_key: Option<String>,
 ) -> Result<HeldLease, Problem> {
-    let renewal = (key, Action::Renew(ttl_ms));
+    let renewal = (key, KeyAction::Renew(ttl_ms));
     change(cx, (&store, api_key.as_deref()), renewal, Some(token)).await
 }
 
@@ -477,7 +483,7 @@ async fn release_lease(
     /// A key with the scope `stores:STORE`.
     api_key: Option<String>,
 ) -> Result<(), Problem> {
-    let release = (key, Action::Delete);
+    let release = (key, KeyAction::Delete);
     change(cx, (&store, api_key.as_deref()), release, Some(token)).await.map(drop)
 }
 

@@ -7,14 +7,14 @@ use entity::Command;
 use entity::builtin::prelude::*;
 
 use crate::stores::batch::Ready;
-use crate::stores::blob::{Binary, Blob};
-use crate::stores::events::{Audience, Listening, Published, Topic};
+use crate::stores::blob::{Binary, ChunkedBytes};
+use crate::stores::events::{PubSubAudience, PubSubTopic, Published, SubscriberOffset};
 use crate::stores::partition::rows::{
-    Collection, Invalidations, Listener, Messages, Partition, Signals, Type,
+    Collection, CollectionType, Invalidations, Messages, Signals, StorePartition, SubscriberNode,
 };
 use crate::stores::partition::tx::Tx;
-use crate::stores::slot::PartitionId;
-use crate::stores::types::{LISTENER_TTL, Limit, ListenError};
+use crate::stores::slot::StorePartitionId;
+use crate::stores::types::{LISTENER_TTL, ListenError, StoreSizeLimit};
 
 /// An item of messages is closed above this, in bytes. One more message fits on top.
 const ITEM_BYTES: usize = 32_000;
@@ -25,19 +25,19 @@ const COUNT_MASK: u64 = u32::MAX as u64;
 /// Most nodes with subscribers: they are in the head.
 const LISTENERS_MAX: usize = 250;
 
-impl Listener {
+impl SubscriberNode {
     /// The collection that counts a topic, and the first of its 32 bits in the number of an element.
-    fn counts(&mut self, topic: &Topic) -> (&mut Collection, u32) {
+    fn counts(&mut self, topic: &PubSubTopic) -> (&mut Collection, u32) {
         match topic {
-            Topic::Channel(_) => (&mut self.channels, 0),
-            Topic::Pattern(_) => (&mut self.patterns, 0),
-            Topic::Shard(_) => (&mut self.channels, u32::BITS),
+            PubSubTopic::Channel(_) => (&mut self.channels, 0),
+            PubSubTopic::Pattern(_) => (&mut self.patterns, 0),
+            PubSubTopic::Shard(_) => (&mut self.channels, u32::BITS),
         }
     }
 }
 
 #[handlers(channels)]
-impl Partition {
+impl StorePartition {
     /// Sets how many subscribers a node has, and renews its lease. The reply is the last offset of the messages so far.
     #[command(8, frees_space)]
     fn listen(
@@ -48,21 +48,22 @@ impl Partition {
         /// Whether the node had no subscribers, so that a lease may begin. One ends with its last subscriber.
         is_first: bool,
         /// The changed subscriptions, at most as many as fit into a command.
-        changes: Vec<(Topic, u32)>,
-    ) -> Result<Listening, ListenError> {
+        changes: Vec<(PubSubTopic, u32)>,
+    ) -> Result<SubscriberOffset, ListenError> {
         let mut tx = Tx::command(self, cx, 0);
         let until = tx.now + LISTENER_TTL.as_secs() * 1_000;
         let now = tx.now;
         tx.drop_listeners(|it| it.until <= now);
         let known = tx.head.listeners.extract_if(.., |it| it.id == listener).next();
         let mut listener = match known {
-            Some(known) => Listener { until, ..known },
+            Some(known) => SubscriberNode { until, ..known },
             None if !is_first || tx.head.is_dropped || tx.head.listeners.len() == LISTENERS_MAX => {
                 return Err(ListenError::Expired);
             }
             None => {
-                let (channels, patterns) = (tx.create(Type::Hash), tx.create(Type::Hash));
-                Listener { id: listener, until, channels, patterns }
+                let (channels, patterns) =
+                    (tx.create(CollectionType::Hash), tx.create(CollectionType::Hash));
+                SubscriberNode { id: listener, until, channels, patterns }
             }
         };
 
@@ -71,14 +72,14 @@ impl Partition {
             let old = tx.member(of, name);
             let other = old.as_ref().map_or(0, |it| it.number & !(COUNT_MASK << shift));
             let number = other | u64::from(count) << shift;
-            let new = (number > 0).then(|| tx.element(name, Blob::default(), number));
+            let new = (number > 0).then(|| tx.element(name, ChunkedBytes::default(), number));
             tx.replace_member(of, name, old.as_ref(), new.as_ref());
         }
         if listener.channels.count + listener.patterns.count > 0 {
             tx.head.listeners.push(listener);
         }
         tx.finish(0);
-        Ok(Listening(cx.last::<Messages>()))
+        Ok(SubscriberOffset(cx.last::<Messages>()))
     }
 
     #[command(9)]
@@ -97,33 +98,41 @@ impl Partition {
 impl Tx<'_> {
     /// Publishes a message, and returns the number of its receivers. Another partition than the hub sends it there, and
     /// knows of none.
-    pub(crate) fn publish(&mut self, channel: &Topic, message: &[u8]) -> u64 {
+    pub(crate) fn publish(&mut self, channel: &PubSubTopic, message: &[u8]) -> u64 {
         let (is_hub, mut receivers) = (self.id == self.id.hub(), self.subscribers(channel));
-        let audience =
-            if matches!(channel, Topic::Shard(_)) { Audience::Shard } else { Audience::Channel };
-        if audience == Audience::Channel {
-            for (pattern, count) in self.topics(Topic::Pattern) {
+        let audience = if matches!(channel, PubSubTopic::Shard(_)) {
+            PubSubAudience::Shard
+        } else {
+            PubSubAudience::Channel
+        };
+        if audience == PubSubAudience::Channel {
+            for (pattern, count) in self.topics(PubSubTopic::Pattern) {
                 receivers += if self.matches(&pattern, channel.name()) { count } else { 0 };
             }
         }
         if receivers > 0 || !is_hub {
             let message = self.store(message);
             if !is_hub && !message.chunks.is_empty() {
-                Limit::MessageBytes.raise();
+                StoreSizeLimit::MessageBytes.raise();
             }
             self.add_message(audience, channel.name().to_vec(), message);
         }
         receivers
     }
 
-    pub(super) fn add_message(&mut self, audience: Audience, channel: Vec<u8>, message: Blob) {
+    pub(super) fn add_message(
+        &mut self,
+        audience: PubSubAudience,
+        channel: Vec<u8>,
+        message: ChunkedBytes,
+    ) {
         self.cx();
         self.published_bytes += channel.len() + message.size();
         self.outgoing.messages.push((audience, Binary(channel), message));
     }
 
     /// How many clients have subscribed to a topic.
-    pub(crate) fn subscribers(&mut self, topic: &Topic) -> u64 {
+    pub(crate) fn subscribers(&mut self, topic: &PubSubTopic) -> u64 {
         let all = self.listening(topic).into_iter();
         all.filter_map(|(of, shift)| {
             Some(self.member(&of, topic.name())?.number >> shift & COUNT_MASK)
@@ -132,7 +141,7 @@ impl Tx<'_> {
     }
 
     /// The topics of a kind that have subscribers, with their number.
-    pub(crate) fn topics(&mut self, kind: fn(Binary) -> Topic) -> BTreeMap<Vec<u8>, u64> {
+    pub(crate) fn topics(&mut self, kind: fn(Binary) -> PubSubTopic) -> BTreeMap<Vec<u8>, u64> {
         let mut topics = BTreeMap::new();
         for (of, shift) in self.listening(&kind(Binary::default())) {
             for member in self.members(&of) {
@@ -148,12 +157,12 @@ impl Tx<'_> {
         self.head.listeners.iter().any(|it| it.until > self.now)
     }
 
-    fn listening(&mut self, topic: &Topic) -> Vec<(Collection, u32)> {
+    fn listening(&mut self, topic: &PubSubTopic) -> Vec<(Collection, u32)> {
         let live = self.head.listeners.iter_mut().filter(|it| it.until > self.now);
         live.map(|it| it.counts(topic)).map(|(of, shift)| (*of, shift)).collect()
     }
 
-    fn drop_listeners(&mut self, is_over: impl Fn(&Listener) -> bool) {
+    fn drop_listeners(&mut self, is_over: impl Fn(&SubscriberNode) -> bool) {
         let over: Vec<_> = self.head.listeners.extract_if(.., |it| is_over(it)).collect();
         over.iter()
             .flat_map(|it| [it.channels, it.patterns])
@@ -187,9 +196,9 @@ impl Tx<'_> {
     }
 
     /// Appends to a stream of this partition, or has another one append to its own.
-    pub(super) fn append_at<S: Stream<Item: Command<Kind = Partition>>>(
+    pub(super) fn append_at<S: Stream<Item: Command<Kind = StorePartition>>>(
         &mut self,
-        partition: PartitionId,
+        partition: StorePartitionId,
         item: &S::Item,
     ) {
         if self.id == partition {

@@ -6,8 +6,9 @@ use entity::builtin::prelude::*;
 use crate::stores::blob::Binary;
 use crate::stores::http::coordinator::Finish;
 use crate::stores::partition::rows::{
-    Chunks, Consumers, Creations, Cx, Deadlines, Elements, Garbage, Groups, HASH_BYTES, Hashes,
-    Holders, ID_BYTES, Keys, Locks, Part, Partition, Pending, Prepared, Raw, Refuse,
+    Chunks, Consumers, Creations, Cx, Deadlines, ElementKeyTag, Elements, Garbage, Groups,
+    HASH_BYTES, Hashes, Holders, ID_BYTES, Keys, Locks, Pending, Prepared, RawRowKey,
+    StorePartition, SweepGarbage,
 };
 use crate::stores::partition::tx::Tx;
 use crate::stores::types::ImportStoreError;
@@ -48,7 +49,7 @@ macro_rules! with_table {
 }
 
 #[handlers(import)]
-impl Partition {
+impl StorePartition {
     #[command(20)]
     fn import_partition(
         &mut self,
@@ -58,7 +59,7 @@ impl Partition {
         match step {
             ImportPartition::Clear { table, from } => {
                 *self = Self { is_dropped: true, ..Self::default() };
-                if let Some(next) = with_table!(table, clear(&Raw(from.0), cx)) {
+                if let Some(next) = with_table!(table, clear(&RawRowKey(from.0), cx)) {
                     cx.send(&cx.key(), &next);
                 }
             }
@@ -67,7 +68,7 @@ impl Partition {
             ImportPartition::Rows(rows) => {
                 let mut tx = Tx::command(self, cx, 0);
                 for (table, key, row) in rows {
-                    tx.import(table, Raw(key.0), &row.0).ok_or(ImportStoreError::Row)?;
+                    tx.import(table, RawRowKey(key.0), &row.0).ok_or(ImportStoreError::Row)?;
                 }
             }
             ImportPartition::Head(head) => {
@@ -86,9 +87,9 @@ impl Partition {
 
 impl Tx<'_> {
     /// Writes a row of another store. The hash in its key depends on the id of the store.
-    fn import(&mut self, table: u8, mut key: Raw, row: &[u8]) -> Option<()> {
+    fn import(&mut self, table: u8, mut key: RawRowKey, row: &[u8]) -> Option<()> {
         let is_member = |table: u8, key: &[u8]| {
-            table == Elements::TAG && key.get(ID_BYTES) == Some(&(Part::Member as u8))
+            table == Elements::TAG && key.get(ID_BYTES) == Some(&(ElementKeyTag::Member as u8))
         };
         if table == Hashes::TAG || is_member(table, &key.0) {
             let start = ID_BYTES + usize::from(table == Elements::TAG);
@@ -97,24 +98,24 @@ impl Tx<'_> {
         }
         // The members are in another order now, so a sweep that was among them begins again.
         if table == Garbage::TAG
-            && let Refuse::Rows { table, mut from, to } = Refuse::decode(row).ok()?
+            && let SweepGarbage::Rows { table, mut from, to } = SweepGarbage::decode(row).ok()?
             && is_member(table, &from.0)
         {
             from.0.truncate(ID_BYTES);
-            self.cx().put::<Garbage>(&key, &Refuse::Rows { table, from, to });
+            self.cx().put::<Garbage>(&key, &SweepGarbage::Rows { table, from, to });
             return Some(());
         }
         with_table!(table, put(&key, row, self.cx()))?
     }
 }
 
-fn put<T: Table<Key = Raw>>(key: &Raw, row: &[u8], cx: &mut Cx<'_>) -> Option<()> {
+fn put<T: Table<Key = RawRowKey>>(key: &RawRowKey, row: &[u8], cx: &mut Cx<'_>) -> Option<()> {
     cx.put::<T>(key, &T::Row::decode(row).ok()?);
     Some(())
 }
 
 /// Removes a page of rows, and returns the command for the next one.
-fn clear<T: Table<Key = Raw>>(from: &Raw, cx: &mut Cx<'_>) -> ImportPartition {
+fn clear<T: Table<Key = RawRowKey>>(from: &RawRowKey, cx: &mut Cx<'_>) -> ImportPartition {
     let rows = cx.scan::<T>(from, CLEARED_MAX);
     for (key, _) in &rows {
         cx.remove::<T>(key);

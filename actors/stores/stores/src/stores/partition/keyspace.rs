@@ -1,16 +1,17 @@
 //! Keys of a partition: look-up, expiry, versions, and the indexes beside each key.
 
-use entity::transaction::Order;
+use entity::transaction::ScanOrder;
 
-use crate::stores::batch::{Blocked, Signal};
+use crate::stores::batch::{BlockedOnKeys, KeyReadySignal};
 use crate::stores::blob::Binary;
-use crate::stores::commands::dispatch::Error;
+use crate::stores::commands::dispatch::RedisCommandError;
 use crate::stores::partition::rows::{
-    Collection, Consumers, Creations, Database, Deadlines, Elements, Groups, HASH_BYTES, Hashes,
-    ID_BYTES, Keys, Locks, NAME_BYTES_MAX, Pending, Raw, Record, Type, Value, hash, short,
+    Collection, CollectionType, Consumers, Creations, Deadlines, Elements, Groups, HASH_BYTES,
+    Hashes, ID_BYTES, KeyContents, KeyRecord, Keys, Locks, NAME_BYTES_MAX, NumberedDatabase,
+    Pending, RawRowKey, hash, short,
 };
-use crate::stores::partition::tx::{Interrupt, KeyEffect, RowCursor, Tx};
-use crate::stores::types::{KEY_BYTES_MAX, Limit, WATCHED_MAX};
+use crate::stores::partition::tx::{KeyEffect, RowCursor, TurnInterrupt, Tx};
+use crate::stores::types::{KEY_BYTES_MAX, StoreSizeLimit, WATCHED_MAX};
 
 /// Buckets of [`Creations`]. A key that is created in the bucket of a watched, missing key aborts the transaction too.
 const BUCKETS: u64 = 4_096;
@@ -24,8 +25,8 @@ pub(crate) const WRONG_TYPE: &str =
 /// A key of the selected database, as it was looked up. It has to be written before the same key is looked up again.
 pub(crate) struct KeyspaceEntry<'k> {
     name: &'k [u8],
-    key: Raw,
-    pub(crate) record: Option<Record>,
+    key: RawRowKey,
+    pub(crate) record: Option<KeyRecord>,
 }
 
 /// A collection that is being read or changed. Changes end with [`Tx::save`].
@@ -44,9 +45,9 @@ impl KeyspaceEntry<'_> {
     }
 }
 
-impl Record {
+impl KeyRecord {
     /// The name of the key whose row has this key.
-    pub(crate) fn name<'a>(&'a self, key: &'a Raw) -> &'a [u8] {
+    pub(crate) fn name<'a>(&'a self, key: &'a RawRowKey) -> &'a [u8] {
         if self.name.0.is_empty() { &key.0[ID_BYTES..] } else { &self.name.0 }
     }
 
@@ -56,21 +57,21 @@ impl Record {
 }
 
 /// The key that a row of [`Hashes`] names.
-pub(crate) fn indexed_key(indexed: &Raw) -> Raw {
-    Raw::of(indexed.number(0, ID_BYTES)).with(&indexed.0[ID_BYTES + HASH_BYTES..])
+pub(crate) fn indexed_key(indexed: &RawRowKey) -> RawRowKey {
+    RawRowKey::of(indexed.number(0, ID_BYTES)).with(&indexed.0[ID_BYTES + HASH_BYTES..])
 }
 
-fn collection(value: &Value) -> Option<Collection> {
+fn collection(value: &KeyContents) -> Option<Collection> {
     match value {
-        Value::Collection(collection) => Some(**collection),
-        Value::String(_) => None,
+        KeyContents::Collection(collection) => Some(**collection),
+        KeyContents::String(_) => None,
     }
 }
 
 impl Tx<'_> {
     /// Key prefix of the rows of the selected database.
-    pub(crate) fn space(&self) -> Raw {
-        Raw::of(self.head.database(self.session.database).space)
+    pub(crate) fn space(&self) -> RawRowKey {
+        RawRowKey::of(self.head.database(self.session.database).space)
     }
 
     /// Looks a key up. One that has expired is removed, for which a query is repeated as a command: the time of a query is
@@ -87,14 +88,14 @@ impl Tx<'_> {
     fn look_up<'k>(&mut self, name: &'k [u8]) -> KeyspaceEntry<'k> {
         let key = self.space().with(short(name));
         if self.is_locked(name) && !probe::mutant!(PreparedKeyUnlocked) {
-            Interrupt::Locked.raise();
+            TurnInterrupt::Locked.raise();
         }
         let mut record = self.get::<Keys>(&key);
         if self.is_query() && probe::mutant!(KeyReadStale) {
-            record = self.get::<Keys>(&Raw::of(u64::MAX).with(&key.0)).or(record);
+            record = self.get::<Keys>(&RawRowKey::of(u64::MAX).with(&key.0)).or(record);
         }
         let has_expired =
-            |it: &mut Record| it.has_expired(self.now) && !probe::mutant!(LockOutlivesExpiry);
+            |it: &mut KeyRecord| it.has_expired(self.now) && !probe::mutant!(LockOutlivesExpiry);
         if let Some(expired) = record.take_if(has_expired) {
             self.drop_key(&key, &expired);
             self.head.usage.expired_keys += 1;
@@ -113,13 +114,13 @@ impl Tx<'_> {
     }
 
     pub(crate) fn is_locked(&mut self, name: &[u8]) -> bool {
-        self.head.prepared > 0 && self.get::<Locks>(&Raw(short(name).into_owned())).is_some()
+        self.head.prepared > 0 && self.get::<Locks>(&RawRowKey(short(name).into_owned())).is_some()
     }
 
     /// Interrupts work on all keys while a transaction has locked some.
     pub(crate) fn wait_for_locks(&self) {
         if self.head.prepared > 0 {
-            Interrupt::Locked.raise();
+            TurnInterrupt::Locked.raise();
         }
     }
 
@@ -127,7 +128,7 @@ impl Tx<'_> {
     pub(crate) fn set(
         &mut self,
         entry: KeyspaceEntry<'_>,
-        value: Value,
+        value: KeyContents,
         expires_at: Option<u64>,
     ) -> u64 {
         let version = self.next_id();
@@ -139,7 +140,7 @@ impl Tx<'_> {
     pub(crate) fn write(
         &mut self,
         entry: KeyspaceEntry<'_>,
-        value: Value,
+        value: KeyContents,
         expires_at: Option<u64>,
         version: u64,
     ) {
@@ -153,20 +154,20 @@ impl Tx<'_> {
         }
         let KeyspaceEntry { name, key, record: old } = entry;
         if name.len() > KEY_BYTES_MAX {
-            Limit::KeyBytes.raise();
+            StoreSizeLimit::KeyBytes.raise();
         }
         let (before, after) =
             (old.as_ref().and_then(|it| collection(&it.value)), collection(&value));
         let long_name =
             Binary(if name.len() > NAME_BYTES_MAX { name.to_vec() } else { Vec::new() });
         let (used_at, uses) = old.as_ref().map_or((0, 0), |it| (it.used_at, it.uses));
-        let mut new = Record { name: long_name, value, expires_at, version, used_at, uses };
+        let mut new = KeyRecord { name: long_name, value, expires_at, version, used_at, uses };
         if self.id.is_volatile {
             self.touch(&mut new);
         }
         self.replace_key(&key, old.as_ref(), Some(&new));
         if let Some(old) = old.as_ref().filter(|_| probe::mutant!(KeyReadStale)) {
-            self.cx().put::<Keys>(&Raw::of(u64::MAX).with(&key.0), old);
+            self.cx().put::<Keys>(&RawRowKey::of(u64::MAX).with(&key.0), old);
         }
         if old.is_none() && self.head.is_watched {
             let bucket = self.bucket(name);
@@ -177,7 +178,7 @@ impl Tx<'_> {
             self.signal_key(name, &Collection { count: 0, ..before });
             self.drop_collection(&before);
         }
-        if let Some(after) = after.filter(|it| !is_same || it.kind == Type::Stream) {
+        if let Some(after) = after.filter(|it| !is_same || it.kind == CollectionType::Stream) {
             self.signal_key(name, &after);
         }
         if old.is_none() {
@@ -201,7 +202,7 @@ impl Tx<'_> {
     }
 
     /// Removes a key, and leaves its value to the caller.
-    pub(crate) fn take(&mut self, entry: KeyspaceEntry<'_>) -> Option<Record> {
+    pub(crate) fn take(&mut self, entry: KeyspaceEntry<'_>) -> Option<KeyRecord> {
         let record = entry.record?;
         self.replace_key(&entry.key, Some(&record), None);
         self.notify("del", entry.name);
@@ -212,7 +213,7 @@ impl Tx<'_> {
     }
 
     /// Removes a key that has expired, is evicted or was flushed, with its value.
-    pub(super) fn drop_key(&mut self, key: &Raw, record: &Record) {
+    pub(super) fn drop_key(&mut self, key: &RawRowKey, record: &KeyRecord) {
         self.replace_key(key, Some(record), None);
         self.notify_row(
             if record.has_expired(self.now) { "expired" } else { "evicted" },
@@ -223,8 +224,8 @@ impl Tx<'_> {
     }
 
     pub(crate) fn drop_collection(&mut self, collection: &Collection) {
-        let prefix = Raw::of(collection.id);
-        if collection.kind == Type::Stream {
+        let prefix = RawRowKey::of(collection.id);
+        if collection.kind == CollectionType::Stream {
             self.discard::<Groups>(prefix.clone());
             self.discard::<Consumers>(prefix.clone());
             self.discard::<Pending>(prefix.clone());
@@ -235,22 +236,27 @@ impl Tx<'_> {
     }
 
     /// Writes or removes the row of a key, with its indexes and counts.
-    pub(super) fn replace_key(&mut self, key: &Raw, old: Option<&Record>, new: Option<&Record>) {
+    pub(super) fn replace_key(
+        &mut self,
+        key: &RawRowKey,
+        old: Option<&KeyRecord>,
+        new: Option<&KeyRecord>,
+    ) {
         self.replace::<Keys>(key, old, new);
         self.index_field_deadline(key, old, new);
         let (space, name) = (key.number(0, ID_BYTES), &key.0[ID_BYTES..]);
         if old.is_some() != new.is_some() {
-            let indexed = Raw::of(space).with(self.hash_bytes(name)).with(name);
+            let indexed = RawRowKey::of(space).with(self.hash_bytes(name)).with(name);
             self.replace::<Hashes>(&indexed, old.map(|_| &()), new.map(|_| &()));
             self.count_turnover();
         }
         let (before, after) = (old.and_then(|it| it.expires_at), new.and_then(|it| it.expires_at));
         if before != after {
             if let Some(before) = before {
-                self.remove::<Deadlines>(&Raw::of(before).with(&key.0), &());
+                self.remove::<Deadlines>(&RawRowKey::of(before).with(&key.0), &());
             }
             if let Some(after) = after {
-                self.insert::<Deadlines>(&Raw::of(after).with(&key.0), &());
+                self.insert::<Deadlines>(&RawRowKey::of(after).with(&key.0), &());
                 self.note_deadline(after);
             }
         }
@@ -269,14 +275,18 @@ impl Tx<'_> {
     }
 
     /// The row of the key that a row of [`Hashes`] names.
-    pub(crate) fn indexed(&mut self, indexed: &Raw) -> (Raw, Record) {
+    pub(crate) fn indexed(&mut self, indexed: &RawRowKey) -> (RawRowKey, KeyRecord) {
         let key = indexed_key(indexed);
         let record = self.get::<Keys>(&key).expect("a key is indexed as long as it is there");
         (key, record)
     }
 
     /// Some keys of a space that follow a random hash.
-    pub(crate) fn sample_keys(&mut self, space: Raw, count: usize) -> Vec<(Raw, Record)> {
+    pub(crate) fn sample_keys(
+        &mut self,
+        space: RawRowKey,
+        count: usize,
+    ) -> Vec<(RawRowKey, KeyRecord)> {
         let sample = self.sample::<Hashes>(space, count);
         sample.iter().map(|(indexed, ())| self.indexed(indexed)).collect()
     }
@@ -287,9 +297,9 @@ impl Tx<'_> {
         self.outgoing.invalidates_all = true;
         if old.keys > 0 {
             let space = self.next_id();
-            *self.head.database_mut(database) = Database { space, keys: 0, expiring: 0 };
-            self.discard::<Keys>(Raw::of(old.space));
-            self.signal(Signal::ALL);
+            *self.head.database_mut(database) = NumberedDatabase { space, keys: 0, expiring: 0 };
+            self.discard::<Keys>(RawRowKey::of(old.space));
+            self.signal(KeyReadySignal::ALL);
         }
     }
 
@@ -297,8 +307,8 @@ impl Tx<'_> {
     pub(crate) fn open<'k>(
         &mut self,
         name: &'k [u8],
-        kind: Type,
-    ) -> Result<Option<OpenCollection<'k>>, Error> {
+        kind: CollectionType,
+    ) -> Result<Option<OpenCollection<'k>>, RedisCommandError> {
         let entry = self.entry(name);
         match entry.collection().filter(|it| it.kind == kind) {
             Some(it) => Ok(Some(OpenCollection { entry, it })),
@@ -311,8 +321,8 @@ impl Tx<'_> {
     pub(crate) fn open_or_create<'k>(
         &mut self,
         name: &'k [u8],
-        kind: Type,
-    ) -> Result<OpenCollection<'k>, Error> {
+        kind: CollectionType,
+    ) -> Result<OpenCollection<'k>, RedisCommandError> {
         let entry = self.entry(name);
         match entry.collection().filter(|it| it.kind == kind) {
             Some(it) => Ok(OpenCollection { entry, it }),
@@ -322,13 +332,17 @@ impl Tx<'_> {
     }
 
     /// A new collection that replaces whatever a key holds.
-    pub(crate) fn open_anew<'k>(&mut self, name: &'k [u8], kind: Type) -> OpenCollection<'k> {
+    pub(crate) fn open_anew<'k>(
+        &mut self,
+        name: &'k [u8],
+        kind: CollectionType,
+    ) -> OpenCollection<'k> {
         let old = self.look_up(name);
         self.delete(old);
         OpenCollection { entry: self.look_up(name), it: self.create(kind) }
     }
 
-    pub(crate) fn create(&mut self, kind: Type) -> Collection {
+    pub(crate) fn create(&mut self, kind: CollectionType) -> Collection {
         Collection::new(self.next_id(), kind)
     }
 
@@ -336,14 +350,14 @@ impl Tx<'_> {
     pub(crate) fn collection(
         &mut self,
         name: &[u8],
-        kind: Type,
-    ) -> Result<Option<Collection>, Error> {
+        kind: CollectionType,
+    ) -> Result<Option<Collection>, RedisCommandError> {
         Ok(self.open(name, kind)?.map(|open| open.it))
     }
 
     /// Ends the changes of a collection, and returns its count. An empty one is deleted, unless it is a stream.
     pub(crate) fn save(&mut self, OpenCollection { entry, it }: OpenCollection<'_>) -> u64 {
-        let is_empty = it.count == 0 && it.kind != Type::Stream;
+        let is_empty = it.count == 0 && it.kind != CollectionType::Stream;
         if is_empty && entry.record.is_some() {
             self.record(self.session.database, entry.name, KeyEffect::Written { expires: false });
         }
@@ -353,7 +367,7 @@ impl Tx<'_> {
             self.delete(entry);
         } else {
             let expires_at = entry.expires_at();
-            self.set(entry, Value::Collection(Box::new(it)), expires_at);
+            self.set(entry, KeyContents::Collection(Box::new(it)), expires_at);
         }
         it.count
     }
@@ -376,32 +390,32 @@ impl Tx<'_> {
         MISSING | self.get::<Creations>(&bucket).unwrap_or(0)
     }
 
-    fn bucket(&self, name: &[u8]) -> Raw {
-        Raw::of((self.hash(name) ^ u64::from(self.session.database)) % BUCKETS)
+    fn bucket(&self, name: &[u8]) -> RawRowKey {
+        RawRowKey::of((self.hash(name) ^ u64::from(self.session.database)) % BUCKETS)
     }
 
     /// Blocks the call until one of some keys has a collection of a type. In a transaction its reply counts instead.
-    pub(crate) fn block(&mut self, keys: &[&[u8]], kind: Type, timeout_ms: u64) {
+    pub(crate) fn block(&mut self, keys: &[&[u8]], kind: CollectionType, timeout_ms: u64) {
         if keys.len() > WATCHED_MAX {
-            Limit::BlockedKeys.raise();
+            StoreSizeLimit::BlockedKeys.raise();
         }
         let marks = keys.iter().map(|it| self.mark(it, kind)).collect();
-        self.blocked = Some(Blocked { marks, timeout_ms, pinned: Vec::new() });
+        self.blocked = Some(BlockedOnKeys { marks, timeout_ms, pinned: Vec::new() });
     }
 
     /// Readers of a stream are woken by every change; others only of a new list or sorted set, and wake each other then.
     pub(crate) fn signal_key(&mut self, name: &[u8], collection: &Collection) {
         let count = match collection.kind {
-            Type::List | Type::SortedSet => collection.count,
-            Type::Stream => u64::MAX,
-            Type::Hash | Type::Set | Type::String => 0,
+            CollectionType::List | CollectionType::SortedSet => collection.count,
+            CollectionType::Stream => u64::MAX,
+            CollectionType::Hash | CollectionType::Set | CollectionType::String => 0,
         };
         if count > 0 {
-            self.signal(Signal { mark: self.mark(name, collection.kind), count });
+            self.signal(KeyReadySignal { mark: self.mark(name, collection.kind), count });
         }
     }
 
-    fn mark(&self, name: &[u8], kind: Type) -> u64 {
+    fn mark(&self, name: &[u8], kind: CollectionType) -> u64 {
         hash(u64::from(self.session.database) << 40 | (kind as u64) << 32, name)
     }
 
@@ -409,6 +423,6 @@ impl Tx<'_> {
     pub(crate) fn keys_from(&self, prefix: &[u8], from: &[u8]) -> RowCursor<Keys> {
         let prefix = &prefix[..prefix.len().min(NAME_BYTES_MAX)];
         let (first, end) = self.space().with(prefix).prefixed();
-        RowCursor::new((first.max(self.space().with(from)), end), Order::Up, 16)
+        RowCursor::new((first.max(self.space().with(from)), end), ScanOrder::Up, 16)
     }
 }

@@ -4,13 +4,13 @@
 use std::collections::BTreeSet;
 
 use entity::Table;
-use entity::transaction::Order;
+use entity::transaction::ScanOrder;
 
-use crate::stores::blob::Blob;
+use crate::stores::blob::ChunkedBytes;
 use crate::stores::commands::dispatch::size;
 use crate::stores::partition::rows::{
-    Collection, Element, Elements, HASH_BYTES, ID_BYTES, NAME_BYTES_MAX, Part, Raw, Stored, Type,
-    short,
+    Collection, CollectionType, Element, ElementKeyTag, Elements, HASH_BYTES, ID_BYTES, MeteredRow,
+    NAME_BYTES_MAX, RawRowKey, short,
 };
 use crate::stores::partition::tx::{RowCursor, Tx};
 
@@ -23,19 +23,19 @@ const SMALL_COUNT_MAX: u64 = 128;
 
 /// A member with its row.
 #[derive(Clone)]
-pub(crate) struct Member {
+pub(crate) struct CollectionMember {
     /// An argument of a call, which a client sends with at most 64 MiB.
     pub(crate) name: Vec<u8>,
     pub(crate) element: Element,
 }
 
 impl Tx<'_> {
-    fn member_key(&self, of: &Collection, name: &[u8]) -> Raw {
+    fn member_key(&self, of: &Collection, name: &[u8]) -> RawRowKey {
         self.short_member_key(of, &short(name))
     }
 
-    pub(super) fn short_member_key(&self, of: &Collection, short_name: &[u8]) -> Raw {
-        of.part(Part::Member).with(self.hash_bytes(short_name)).with(short_name)
+    pub(super) fn short_member_key(&self, of: &Collection, short_name: &[u8]) -> RawRowKey {
+        of.part(ElementKeyTag::Member).with(self.hash_bytes(short_name)).with(short_name)
     }
 
     pub(crate) fn prefetch_members<'a>(
@@ -66,8 +66,9 @@ impl Tx<'_> {
     }
 
     /// The row of a member. A long name is part of it.
-    pub(crate) fn element(&mut self, name: &[u8], value: Blob, number: u64) -> Element {
-        let name = if name.len() > NAME_BYTES_MAX { self.store(name) } else { Blob::default() };
+    pub(crate) fn element(&mut self, name: &[u8], value: ChunkedBytes, number: u64) -> Element {
+        let name =
+            if name.len() > NAME_BYTES_MAX { self.store(name) } else { ChunkedBytes::default() };
         Element { name, value, number }
     }
 
@@ -109,13 +110,21 @@ impl Tx<'_> {
     }
 
     /// The member of a row whose key has the name from `name_at` on.
-    pub(crate) fn named(&mut self, (key, element): (Raw, Element), name_at: usize) -> Member {
+    pub(crate) fn named(
+        &mut self,
+        (key, element): (RawRowKey, Element),
+        name_at: usize,
+    ) -> CollectionMember {
         let is_long = element.name.bytes() > 0;
         let name = if is_long { self.load(&element.name) } else { key.0[name_at..].to_vec() };
-        Member { name, element }
+        CollectionMember { name, element }
     }
 
-    fn members_of(&mut self, of: &Collection, rows: Vec<(Raw, Element)>) -> Vec<Member> {
+    fn members_of(
+        &mut self,
+        of: &Collection,
+        rows: Vec<(RawRowKey, Element)>,
+    ) -> Vec<CollectionMember> {
         let members = rows.into_iter().filter_map(|row| {
             let member = self.named(row, ID_BYTES + 1 + HASH_BYTES);
             (!self.is_gone(of, &member.name, &member.element)).then_some(member)
@@ -124,12 +133,13 @@ impl Tx<'_> {
     }
 
     /// All members, in the order of their numbers.
-    pub(crate) fn members(&mut self, of: &Collection) -> Vec<Member> {
-        if of.kind == Type::SortedSet {
-            return self.ranked(of, Order::Up, (0, of.count));
+    pub(crate) fn members(&mut self, of: &Collection) -> Vec<CollectionMember> {
+        if of.kind == CollectionType::SortedSet {
+            return self.ranked(of, ScanOrder::Up, (0, of.count));
         }
         let count = size(of.count);
-        let mut rows = self.scan::<Elements>(of.part(Part::Member).prefixed(), Order::Up, count);
+        let mut rows =
+            self.scan::<Elements>(of.part(ElementKeyTag::Member).prefixed(), ScanOrder::Up, count);
         rows.sort_by_key(|it| it.1.number);
         self.members_of(of, rows)
     }
@@ -140,26 +150,27 @@ impl Tx<'_> {
         of: &Collection,
         cursor: u64,
         count: usize,
-    ) -> (u64, Vec<Member>) {
+    ) -> (u64, Vec<CollectionMember>) {
         if of.count <= SMALL_COUNT_MAX && cursor == 0 {
             return (0, self.members(of));
         }
-        let (next, rows) = self.scan_hashed::<Elements>(of.part(Part::Member), cursor, count);
+        let (next, rows) =
+            self.scan_hashed::<Elements>(of.part(ElementKeyTag::Member), cursor, count);
         (next, self.members_of(of, rows))
     }
 
     /// About `count` rows whose keys have a hash behind a prefix, from a hash on, and the next hash or 0. Rows of one hash
     /// stay together.
-    pub(crate) fn scan_hashed<T: Table<Key = Raw, Row: Stored>>(
+    pub(crate) fn scan_hashed<T: Table<Key = RawRowKey, Row: MeteredRow>>(
         &mut self,
-        prefix: Raw,
+        prefix: RawRowKey,
         from: u64,
         count: usize,
-    ) -> (u64, Vec<(Raw, T::Row)>) {
+    ) -> (u64, Vec<(RawRowKey, T::Row)>) {
         let at = prefix.0.len();
         let (first, end) = prefix.prefixed();
         let first = first.with(&from.to_be_bytes()[8 - HASH_BYTES..]);
-        let mut cursor = RowCursor::<T>::new((first, end), Order::Up, count + 1);
+        let mut cursor = RowCursor::<T>::new((first, end), ScanOrder::Up, count + 1);
         let (mut rows, mut last) = (Vec::new(), None);
         while let Some(row) = cursor.next(self) {
             let hash = row.0.number(at, HASH_BYTES);
@@ -173,23 +184,23 @@ impl Tx<'_> {
     }
 
     /// At most `count` rows that follow a random hash behind a prefix, around the end.
-    pub(crate) fn sample<T: Table<Key = Raw, Row: Stored>>(
+    pub(crate) fn sample<T: Table<Key = RawRowKey, Row: MeteredRow>>(
         &mut self,
-        prefix: Raw,
+        prefix: RawRowKey,
         count: usize,
-    ) -> Vec<(Raw, T::Row)> {
+    ) -> Vec<(RawRowKey, T::Row)> {
         let middle = prefix.clone().with(self.random().to_be_bytes());
         let (first, end) = prefix.prefixed();
-        let mut rows = self.scan::<T>((middle.clone(), end), Order::Up, count);
-        rows.extend(self.scan::<T>((first, middle), Order::Up, count - rows.len()));
+        let mut rows = self.scan::<T>((middle.clone(), end), ScanOrder::Up, count);
+        rows.extend(self.scan::<T>((first, middle), ScanOrder::Up, count - rows.len()));
         rows
     }
 
     /// So many random members; or as many different ones as there are, if `count` is not negative.
-    pub(crate) fn random_members(&mut self, of: &Collection, count: i64) -> Vec<Member> {
+    pub(crate) fn random_members(&mut self, of: &Collection, count: i64) -> Vec<CollectionMember> {
         let wanted =
             if count < 0 { count.unsigned_abs() } else { of.count.min(count.unsigned_abs()) };
-        self.reserve(size(wanted).saturating_mul(size_of::<Member>()));
+        self.reserve(size(wanted).saturating_mul(size_of::<CollectionMember>()));
         let is_dense =
             of.count <= SMALL_COUNT_MAX.max(wanted * SAMPLE_ROWS as u64) || of.is_due(self.now);
         let mut all = if is_dense { self.members(of) } else { Vec::new() };
@@ -197,9 +208,9 @@ impl Tx<'_> {
         while (chosen.len() as u64) < wanted && !(is_dense && all.is_empty()) {
             if !is_dense && of.may_have_holes() {
                 let rank = self.random() % of.count;
-                all = self.ranked(of, Order::Up, (rank, 1));
+                all = self.ranked(of, ScanOrder::Up, (rank, 1));
             } else if !is_dense {
-                let sample = self.sample::<Elements>(of.part(Part::Member), SAMPLE_ROWS);
+                let sample = self.sample::<Elements>(of.part(ElementKeyTag::Member), SAMPLE_ROWS);
                 all = self.members_of(of, sample);
             }
             let at = self.random_below(all.len());

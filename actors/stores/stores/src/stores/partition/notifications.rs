@@ -2,12 +2,15 @@
 
 use entity::builtin::prelude::*;
 
-use crate::stores::blob::{Binary, Blob};
+use crate::stores::blob::{Binary, ChunkedBytes};
 use crate::stores::events::{
-    Audience, EventClasses, Invalidated, KeyObservers, KeyspaceSetting, ObserveKeys, TrackingLease,
+    EventClasses, Invalidated, KeyObservers, KeyspaceSetting, ObserveKeys, PubSubAudience,
+    TrackingLease,
 };
 use crate::stores::partition::channels::items;
-use crate::stores::partition::rows::{ID_BYTES, Invalidations, Partition, Raw, Record};
+use crate::stores::partition::rows::{
+    ID_BYTES, Invalidations, KeyRecord, RawRowKey, StorePartition,
+};
 use crate::stores::partition::tx::{KeyChange, KeyEffect, Tx};
 use crate::stores::types::LISTENER_TTL;
 
@@ -29,7 +32,7 @@ impl Tx<'_> {
     }
 
     /// As [`Tx::notify`], for the row of a key of any space. The keys of a flushed database have no events.
-    pub(super) fn notify_row(&mut self, event: &'static str, key: &Raw, record: &Record) {
+    pub(super) fn notify_row(&mut self, event: &'static str, key: &RawRowKey, record: &KeyRecord) {
         let space = key.number(0, ID_BYTES);
         if let Some((database, _)) = (0..).zip(&self.head.databases).find(|it| it.1.space == space)
         {
@@ -111,10 +114,11 @@ impl Tx<'_> {
         for (letter, kind, end, message) in [('K', "space", key, name), ('E', "event", name, key)] {
             if classes.has(letter) && self.outgoing.notified_bytes <= NOTIFIED_BYTES_MAX {
                 let channel = [format!("__key{kind}@{database}__:").as_bytes(), end].concat();
-                let message = Blob::inline(message.to_vec());
+                let message = ChunkedBytes::inline(message.to_vec());
                 self.outgoing.notified_bytes += channel.len() + message.size();
                 let fits = self.outgoing.notified_bytes <= NOTIFIED_BYTES_MAX;
-                let audience = if fits { Audience::Keyspace } else { Audience::Overflow };
+                let audience =
+                    if fits { PubSubAudience::Keyspace } else { PubSubAudience::Overflow };
                 self.add_message(audience, channel, message);
             }
         }
@@ -223,7 +227,7 @@ const KEY_BYTES: usize = 24;
 const INVALIDATED_BYTES_MAX: usize = 500_000;
 
 #[handlers(notifications)]
-impl Partition {
+impl StorePartition {
     #[command(30)]
     fn event_classes(&mut self, classes: EventClasses, cx: &mut Context) -> KeyspaceSetting {
         let setting = KeyspaceSetting { revision: self.observers.setting.revision + 1, classes };

@@ -5,13 +5,14 @@
 
 use std::collections::BTreeMap;
 
-use entity::transaction::Order;
+use entity::transaction::ScanOrder;
 
-use crate::stores::blob::Blob;
+use crate::stores::blob::ChunkedBytes;
 use crate::stores::commands::dispatch::size;
-use crate::stores::partition::members::Member;
+use crate::stores::partition::members::CollectionMember;
 use crate::stores::partition::rows::{
-    Collection, Element, Elements, ID_BYTES, NAME_BYTES_MAX, Part, Position, Raw, Type, short,
+    Collection, CollectionType, Element, ElementKeyTag, ElementPosition, Elements, ID_BYTES,
+    NAME_BYTES_MAX, RawRowKey, short,
 };
 use crate::stores::partition::tx::{RowCursor, Tx};
 
@@ -36,40 +37,40 @@ const SPLITS_MAX: u64 = 31;
 /// The bounds of a sorted set are tightened after this many removals.
 const TIGHTEN_PERIOD: u128 = 64;
 
-pub(crate) type Row = (Raw, Element);
+pub(crate) type ElementRow = (RawRowKey, Element);
 
 /// Rows to skip, and most rows to take.
-pub(crate) type Window = (u64, u64);
+pub(crate) type RowWindow = (u64, u64);
 
 /// A list or sorted set with its tree.
-pub(crate) struct Ordered {
+pub(crate) struct OrderedCollection {
     pub(crate) it: Collection,
     counts: CountedTree,
 }
 
 impl Collection {
     fn is_ordered(&self) -> bool {
-        matches!(self.kind, Type::List | Type::SortedSet)
+        matches!(self.kind, CollectionType::List | CollectionType::SortedSet)
     }
 
     /// Whether its ranks need a tree. Those of an evenly spaced list are computed.
     pub(super) fn is_counted(&self) -> bool {
-        self.kind == Type::SortedSet || self.is_sparse
+        self.kind == CollectionType::SortedSet || self.is_sparse
     }
 
-    pub(crate) fn score_key(&self, bits: u64, name: &[u8]) -> Raw {
-        self.part(Part::Score).with(bits.to_be_bytes()).with(short(name))
+    pub(crate) fn score_key(&self, bits: u64, name: &[u8]) -> RawRowKey {
+        self.part(ElementKeyTag::Score).with(bits.to_be_bytes()).with(short(name))
     }
 
     /// The range of the rows from one score to another, both included.
-    pub(crate) fn scores(&self, low: u64, high: u64) -> (Raw, Raw) {
+    pub(crate) fn scores(&self, low: u64, high: u64) -> (RawRowKey, RawRowKey) {
         let (low, high) = (low.max(self.low.halves().1), high.min(self.high.halves().1));
         (self.score_key(low, b""), self.score_key(high, b"").prefixed().1)
     }
 
     /// The range of all its rows in order.
-    pub(crate) fn bounds(&self) -> (Raw, Raw) {
-        if self.kind == Type::List {
+    pub(crate) fn bounds(&self) -> (RawRowKey, RawRowKey) {
+        if self.kind == CollectionType::List {
             self.items(self.low, self.high)
         } else {
             self.scores(0, u64::MAX)
@@ -77,17 +78,17 @@ impl Collection {
     }
 
     /// The position or score in the key of one of its rows.
-    fn position_of(&self, key: &Raw) -> Position {
-        if self.kind == Type::List {
+    fn position_of(&self, key: &RawRowKey) -> ElementPosition {
+        if self.kind == CollectionType::List {
             key.position()
         } else {
-            Position(key.number(KEY_AT, 8).into())
+            ElementPosition(key.number(KEY_AT, 8).into())
         }
     }
 
-    fn range_of(&self, span: &RowSpan) -> (Raw, Raw) {
+    fn range_of(&self, span: &RowSpan) -> (RawRowKey, RawRowKey) {
         let (first, end) = self.bounds();
-        let key = |rest: &Vec<u8>| Raw([&first.0[..KEY_AT], rest].concat());
+        let key = |rest: &Vec<u8>| RawRowKey([&first.0[..KEY_AT], rest].concat());
         let to = span.to.as_ref().map(key).filter(|it| *it < end).unwrap_or(end);
         (key(&span.from).max(first), to)
     }
@@ -98,10 +99,10 @@ impl Tx<'_> {
     pub(crate) fn edit<T>(
         &mut self,
         of: &mut Collection,
-        work: impl FnOnce(&mut Self, &mut Ordered) -> T,
+        work: impl FnOnce(&mut Self, &mut OrderedCollection) -> T,
     ) -> T {
         self.forget_swept_holes(of);
-        let mut ordered = Ordered::open(self, of);
+        let mut ordered = OrderedCollection::open(self, of);
         let result = work(self, &mut ordered);
         if ordered.it.deleted.0 / TIGHTEN_PERIOD != of.deleted.0 / TIGHTEN_PERIOD {
             ordered.tighten(self);
@@ -112,20 +113,20 @@ impl Tx<'_> {
     }
 
     /// How many rows a range has.
-    pub(crate) fn count_rows(&mut self, of: &Collection, range: &(Raw, Raw)) -> u64 {
+    pub(crate) fn count_rows(&mut self, of: &Collection, range: &(RawRowKey, RawRowKey)) -> u64 {
         let (first, end) = of.bounds();
         if range.0 >= range.1 {
             return 0;
         } else if range.0 <= first && end <= range.1 {
             return of.count;
         }
-        let mut ordered = Ordered::open(self, of);
+        let mut ordered = OrderedCollection::open(self, of);
         // The ends of the collection have their ranks without a descent.
         let inner = if range.0 <= first { &range.1 } else { &range.0 };
         let span = of.range_of(&ordered.counts.find(self, SpanLookup::Key(&inner.0[KEY_AT..])));
         if span.0 <= first.max(range.0.clone()) && end.min(range.1.clone()) <= span.1 {
             let count =
-                self.visible(of, range.clone(), Order::Up, SCAN_ROWS_MAX + 1).count() as u64;
+                self.visible(of, range.clone(), ScanOrder::Up, SCAN_ROWS_MAX + 1).count() as u64;
             if count <= SCAN_ROWS_MAX {
                 return count;
             }
@@ -139,30 +140,30 @@ impl Tx<'_> {
     pub(crate) fn rows_in(
         &mut self,
         of: &Collection,
-        (mut from, mut to): (Raw, Raw),
-        order: Order,
-        (mut skip, count): Window,
-    ) -> Vec<Row> {
+        (mut from, mut to): (RawRowKey, RawRowKey),
+        order: ScanOrder,
+        (mut skip, count): RowWindow,
+    ) -> Vec<ElementRow> {
         if skip > SCAN_ROWS_MAX {
-            let mut ordered = Ordered::open(self, of);
+            let mut ordered = OrderedCollection::open(self, of);
             let rank = match order {
-                Order::Up => {
+                ScanOrder::Up => {
                     ordered.rank(self, &from).checked_add(skip).filter(|it| *it < of.count)
                 }
-                Order::Down => ordered.rank(self, &to).saturating_sub(skip).checked_sub(1),
+                ScanOrder::Down => ordered.rank(self, &to).saturating_sub(skip).checked_sub(1),
             };
             let found = rank.map(|it| (it, ordered.short_span(self, SpanLookup::Rank(it))));
             ordered.counts.save(self);
             let Some((rank, span)) = found else { return Vec::new() };
             match order {
-                Order::Up => (from, skip) = (of.range_of(&span).0, rank - span.start),
-                Order::Down => {
+                ScanOrder::Up => (from, skip) = (of.range_of(&span).0, rank - span.start),
+                ScanOrder::Down => {
                     (to, skip) = (of.range_of(&span).1, span.start + span.count - 1 - rank);
                 }
             }
         }
         let slots = self.visible(of, (from, to), order, skip.saturating_add(count));
-        let mut rows: Vec<Row> = slots.skip(size(skip)).collect();
+        let mut rows: Vec<ElementRow> = slots.skip(size(skip)).collect();
         self.untie(of, &mut rows);
         rows
     }
@@ -171,15 +172,15 @@ impl Tx<'_> {
     pub(crate) fn rows_at(
         &mut self,
         of: &Collection,
-        order: Order,
-        (start, count): Window,
-    ) -> Vec<Row> {
+        order: ScanOrder,
+        (start, count): RowWindow,
+    ) -> Vec<ElementRow> {
         let behind = of.count - start - count;
         if count == 0 {
             return Vec::new();
         } else if !of.is_counted() {
-            let rank = if order == Order::Up { start } else { behind };
-            let at = |rank: u64| Position(of.low.0 + u128::from(rank) * GAP);
+            let rank = if order == ScanOrder::Up { start } else { behind };
+            let at = |rank: u64| ElementPosition(of.low.0 + u128::from(rank) * GAP);
             if count == 1 {
                 let key = of.item(at(rank));
                 return Vec::from_iter(self.get::<Elements>(&key).map(|it| (key, it)));
@@ -196,15 +197,25 @@ impl Tx<'_> {
     }
 
     /// As [`Tx::rows_at`], the members of a sorted set.
-    pub(crate) fn ranked(&mut self, set: &Collection, order: Order, ranks: Window) -> Vec<Member> {
+    pub(crate) fn ranked(
+        &mut self,
+        set: &Collection,
+        order: ScanOrder,
+        ranks: RowWindow,
+    ) -> Vec<CollectionMember> {
         self.rows_at(set, order, ranks).into_iter().map(|it| self.named(it, NAME_AT)).collect()
     }
 
     /// Removes at most this many rows from an end, and returns them from that end on.
-    pub(crate) fn pop_rows(&mut self, of: &mut Collection, end: Order, count: u64) -> Vec<Row> {
+    pub(crate) fn pop_rows(
+        &mut self,
+        of: &mut Collection,
+        end: ScanOrder,
+        count: u64,
+    ) -> Vec<ElementRow> {
         let count = count.min(of.count);
         let rows = self.rows_at(of, end, (0, count));
-        let start = if end == Order::Up { 0 } else { of.count - count };
+        let start = if end == ScanOrder::Up { 0 } else { of.count - count };
         if count > REMOVED_ROWS_MAX {
             self.remove_ranks(of, (start, count));
         } else {
@@ -214,8 +225,8 @@ impl Tx<'_> {
     }
 
     /// Removes the rows of a range.
-    pub(crate) fn remove_range(&mut self, of: &mut Collection, range: &(Raw, Raw)) {
-        let rows = self.rows_in(of, range.clone(), Order::Up, (0, REMOVED_ROWS_MAX + 1));
+    pub(crate) fn remove_range(&mut self, of: &mut Collection, range: &(RawRowKey, RawRowKey)) {
+        let rows = self.rows_in(of, range.clone(), ScanOrder::Up, (0, REMOVED_ROWS_MAX + 1));
         if rows.len() as u64 <= REMOVED_ROWS_MAX {
             return self.remove_each(of, &rows, None);
         }
@@ -225,18 +236,18 @@ impl Tx<'_> {
     }
 
     /// Removes this many rows from a rank on, which have to be there.
-    pub(crate) fn remove_ranks(&mut self, of: &mut Collection, (start, count): Window) {
+    pub(crate) fn remove_ranks(&mut self, of: &mut Collection, (start, count): RowWindow) {
         let behind = of.count - start - count;
         if count > REMOVED_ROWS_MAX && count == of.count {
             self.drop_collection(of);
             of.count = 0;
         } else if count > REMOVED_ROWS_MAX {
             let [mut first, mut last] = [start, start + count - 1]
-                .map(|rank| self.rows_at(of, Order::Up, (rank, 1)).remove(0).0);
+                .map(|rank| self.rows_at(of, ScanOrder::Up, (rank, 1)).remove(0).0);
             // A hole takes all tied members or none.
-            for (key, end) in [(&mut first, Order::Up), (&mut last, Order::Down)] {
+            for (key, end) in [(&mut first, ScanOrder::Up), (&mut last, ScanOrder::Down)] {
                 let Some(mut ties) = self.ties(of, key) else { continue };
-                if end == Order::Down {
+                if end == ScanOrder::Down {
                     ties.rows.reverse();
                     ties.slots.reverse();
                 }
@@ -252,49 +263,56 @@ impl Tx<'_> {
                 ordered.counts.subtract_ranks(tx, start, count);
                 tx.hide(&mut ordered.it, &(first, last.with([0])));
                 ordered.it.count -= count;
-                ordered.it.is_sparse |= ordered.it.kind == Type::List && start > 0 && behind > 0;
+                ordered.it.is_sparse |=
+                    ordered.it.kind == CollectionType::List && start > 0 && behind > 0;
                 ordered.tighten(tx);
             });
         } else {
-            let (order, skip) = if behind == 0 { (Order::Down, 0) } else { (Order::Up, start) };
+            let (order, skip) =
+                if behind == 0 { (ScanOrder::Down, 0) } else { (ScanOrder::Up, start) };
             let rows = self.rows_at(of, order, (skip, count));
             self.remove_each(of, &rows, (skip == 0).then_some(order));
         }
     }
 
     /// Removes rows, which are known to follow each other from an end or not.
-    pub(crate) fn remove_each(&mut self, of: &mut Collection, rows: &[Row], end: Option<Order>) {
+    pub(crate) fn remove_each(
+        &mut self,
+        of: &mut Collection,
+        rows: &[ElementRow],
+        end: Option<ScanOrder>,
+    ) {
         if !rows.is_empty() {
             self.edit(of, |tx, ordered| rows.iter().for_each(|it| ordered.remove(tx, it, end)));
         }
     }
 
     /// The key by which a member of a sorted set is found by its name. An item of a list has none.
-    fn member_key_of(&self, key: &Raw) -> Option<Raw> {
-        let name = (key.0[ID_BYTES] == Part::Score as u8).then(|| &key.0[NAME_AT..])?;
-        let part = Raw::of(key.number(0, ID_BYTES)).with([Part::Member as u8]);
+    fn member_key_of(&self, key: &RawRowKey) -> Option<RawRowKey> {
+        let name = (key.0[ID_BYTES] == ElementKeyTag::Score as u8).then(|| &key.0[NAME_AT..])?;
+        let part = RawRowKey::of(key.number(0, ID_BYTES)).with([ElementKeyTag::Member as u8]);
         Some(part.with(self.hash_bytes(name)).with(name))
     }
 
     fn visible(
         &mut self,
         of: &Collection,
-        range: (Raw, Raw),
-        order: Order,
+        range: (RawRowKey, RawRowKey),
+        order: ScanOrder,
         limit: u64,
-    ) -> impl Iterator<Item = Row> {
+    ) -> impl Iterator<Item = ElementRow> {
         let mut rows = VisibleRows::new(self, of, range, order, size(limit));
         std::iter::from_fn(move || rows.next(self)).take(size(limit))
     }
 }
 
-impl Ordered {
+impl OrderedCollection {
     fn open(tx: &mut Tx<'_>, of: &Collection) -> Self {
         Self { it: *of, counts: CountedTree::open(tx, of) }
     }
 
     /// Adds an item, or a member that is not there.
-    pub(crate) fn insert(&mut self, tx: &mut Tx<'_>, key: &Raw, row: &Element) {
+    pub(crate) fn insert(&mut self, tx: &mut Tx<'_>, key: &RawRowKey, row: &Element) {
         let (at, of) = (self.it.position_of(key), &mut self.it);
         if of.may_have_holes() {
             tx.uncover(key);
@@ -307,12 +325,17 @@ impl Ordered {
         let mut span = self.counts.find(tx, SpanLookup::Key(&key.0[KEY_AT..]));
         self.counts.increment(tx, &mut span);
         if span.count > SCAN_ROWS_MAX && of.is_counted() {
-            self.split(tx, &span, Order::Up, 1);
+            self.split(tx, &span, ScanOrder::Up, 1);
         }
     }
 
     /// Removes an item or a member, which is known to be at an end or not.
-    pub(crate) fn remove(&mut self, tx: &mut Tx<'_>, (key, row): &Row, end: Option<Order>) {
+    pub(crate) fn remove(
+        &mut self,
+        tx: &mut Tx<'_>,
+        (key, row): &ElementRow,
+        end: Option<ScanOrder>,
+    ) {
         tx.remove::<Elements>(key, row);
         tx.member_key_of(key).inspect(|it| tx.remove::<Elements>(it, row));
         let span = self.counts.find(tx, SpanLookup::Key(&key.0[KEY_AT..]));
@@ -320,12 +343,12 @@ impl Ordered {
         let (at, of) = (self.it.position_of(key), &mut self.it);
         let step = if of.is_sparse { 1 } else { GAP };
         of.count -= 1;
-        if of.kind == Type::SortedSet {
+        if of.kind == CollectionType::SortedSet {
             of.deleted.0 += 1;
-        } else if at == of.low || end == Some(Order::Up) {
-            of.low = Position(at.0 + step);
-        } else if at == of.high || end == Some(Order::Down) {
-            of.high = Position(at.0 - step);
+        } else if at == of.low || end == Some(ScanOrder::Up) {
+            of.low = ElementPosition(at.0 + step);
+        } else if at == of.high || end == Some(ScanOrder::Down) {
+            of.high = ElementPosition(at.0 - step);
         } else {
             of.is_sparse = true;
         }
@@ -334,14 +357,15 @@ impl Ordered {
     /// Moves the bounds to the first and the last row.
     fn tighten(&mut self, tx: &mut Tx<'_>) {
         let of = &mut self.it;
-        let ends = [Order::Up, Order::Down].map(|it| tx.visible(of, of.bounds(), it, 1).next());
+        let ends =
+            [ScanOrder::Up, ScanOrder::Down].map(|it| tx.visible(of, of.bounds(), it, 1).next());
         if let [Some((first, _)), Some((last, _))] = ends {
             (of.low, of.high) = (of.position_of(&first), of.position_of(&last));
         }
     }
 
     /// How many rows stand before a key.
-    fn rank(&mut self, tx: &mut Tx<'_>, key: &Raw) -> u64 {
+    fn rank(&mut self, tx: &mut Tx<'_>, key: &RawRowKey) -> u64 {
         let (first, end) = self.it.bounds();
         if *key <= first {
             return 0;
@@ -350,12 +374,12 @@ impl Ordered {
         }
         let span = self.short_span(tx, SpanLookup::Key(&key.0[KEY_AT..]));
         let before = (self.it.range_of(&span).0, key.clone());
-        span.start + tx.visible(&self.it, before, Order::Up, span.count).count() as u64
+        span.start + tx.visible(&self.it, before, ScanOrder::Up, span.count).count() as u64
     }
 
     /// Finds a span, and splits it until it is short: from the nearer end, or from both in turn if that is unknown.
     fn short_span(&mut self, tx: &mut Tx<'_>, target: SpanLookup<'_>) -> RowSpan {
-        let mut end = Order::Up;
+        let mut end = ScanOrder::Up;
         loop {
             let span = self.counts.find(tx, target);
             if span.count <= SCAN_ROWS_MAX {
@@ -363,8 +387,8 @@ impl Ordered {
             }
             end = match target {
                 SpanLookup::Key(_) => opposite(end),
-                SpanLookup::Rank(rank) if rank - span.start < span.count / 2 => Order::Up,
-                SpanLookup::Rank(_) => Order::Down,
+                SpanLookup::Rank(rank) if rank - span.start < span.count / 2 => ScanOrder::Up,
+                SpanLookup::Rank(_) => ScanOrder::Down,
             };
             // No limit applies: the call would be undone, and its repeat would have the same work before it.
             let before = (tx.steps, std::mem::take(&mut tx.session.is_reading));
@@ -374,7 +398,7 @@ impl Ordered {
     }
 
     /// Splits this many spans off one end of a span. A query is repeated as a command before it scans.
-    fn split(&mut self, tx: &mut Tx<'_>, span: &RowSpan, end: Order, spans: u64) {
+    fn split(&mut self, tx: &mut Tx<'_>, span: &RowSpan, end: ScanOrder, spans: u64) {
         tx.cx();
         let rows = tx.visible(&self.it, self.it.range_of(span), end, spans * SPAN_ROWS + 1);
         let keys: Vec<_> = rows.map(|it| it.0.0).collect();
@@ -382,14 +406,14 @@ impl Ordered {
             let (one, other) = (&keys[size(passed) - 1], &keys[size(passed)]);
             // The shortest beginning of the upper key that is above the lower one.
             let shared = one.iter().zip(other).take_while(|(one, other)| one == other).count();
-            let before = if end == Order::Up { passed } else { span.count - passed };
+            let before = if end == ScanOrder::Up { passed } else { span.count - passed };
             self.counts.split(tx, one.max(other)[KEY_AT..=shared].to_vec(), span.start + before);
         }
     }
 }
 
-fn opposite(order: Order) -> Order {
-    if order == Order::Up { Order::Down } else { Order::Up }
+fn opposite(order: ScanOrder) -> ScanOrder {
+    if order == ScanOrder::Up { ScanOrder::Down } else { ScanOrder::Up }
 }
 
 // Counted B-tree over the rows of a list or sorted set. Its leaves are spans: ranges of keys, with the number of their rows.
@@ -440,12 +464,12 @@ pub(super) struct RowSpan {
 
 struct CountedNode {
     stored: Option<Element>,
-    branches: Vec<Branch>,
+    branches: Vec<TreeBranch>,
 }
 
 /// An entry of a node of the tree.
 #[derive(Debug, Default, PartialEq)]
-pub struct Branch {
+pub struct TreeBranch {
     /// Its lowest key. The first branch begins where its node does instead.
     pub from: Vec<u8>,
     /// How many elements are below it.
@@ -458,7 +482,7 @@ impl CountedTree {
     pub(super) fn open(tx: &mut Tx<'_>, of: &Collection) -> Self {
         let may_be_stored = of.count > SPAN_ROWS && of.is_counted();
         let stored = may_be_stored.then(|| tx.get::<Elements>(&node_key(of, ROOT))).flatten();
-        let whole = || vec![Branch { count: of.count, ..Branch::default() }];
+        let whole = || vec![TreeBranch { count: of.count, ..TreeBranch::default() }];
         let branches = stored.as_ref().map_or_else(whole, |it| decode(&it.value.inline.0));
         assert_eq!(total(&branches), of.count, "a tree counts all rows of its collection");
         let last_id = stored.as_ref().map_or(ROOT, |it| it.number);
@@ -509,18 +533,18 @@ impl CountedTree {
         for &(id, at) in &span.path {
             let branches = self.branches(tx, id);
             branches[at].count -= rows;
-            let Branch { count, child, .. } = branches[at];
+            let TreeBranch { count, child, .. } = branches[at];
             if at > 0 && child.is_none() && branches[at - 1].count + count <= SPAN_ROWS {
                 branches[at - 1].count += branches.remove(at).count;
             } else if count == 0 {
                 branches.remove(at);
             }
         }
-        while let [Branch { child: Some(only), .. }] = self.branches(tx, ROOT)[..] {
+        while let [TreeBranch { child: Some(only), .. }] = self.branches(tx, ROOT)[..] {
             *self.branches(tx, ROOT) = std::mem::take(self.branches(tx, only));
         }
         let root = self.branches(tx, ROOT);
-        root.resize_with(root.len().max(1), Branch::default);
+        root.resize_with(root.len().max(1), TreeBranch::default);
     }
 
     /// Stops counting this many rows from a rank on.
@@ -537,7 +561,7 @@ impl CountedTree {
     pub(super) fn split(&mut self, tx: &mut Tx<'_>, from: Vec<u8>, rank: u64) {
         self.is_changed = true;
         let span = self.find(tx, SpanLookup::Rank(rank));
-        let mut new = Branch { from, count: span.start + span.count - rank, child: None };
+        let mut new = TreeBranch { from, count: span.start + span.count - rank, child: None };
         for &(id, at) in span.path.iter().rev() {
             let branches = self.branches(tx, id);
             branches[at].count -= new.count;
@@ -564,7 +588,7 @@ impl CountedTree {
         }
         for (id, CountedNode { stored, branches }) in self.nodes {
             let new = (branches.len() > usize::from(id == ROOT)).then(|| Element {
-                value: Blob::inline(encode(&branches)),
+                value: ChunkedBytes::inline(encode(&branches)),
                 number: if id == ROOT { self.last_id } else { 0 },
                 ..Element::default()
             });
@@ -574,7 +598,7 @@ impl CountedTree {
         }
     }
 
-    fn branches(&mut self, tx: &mut Tx<'_>, id: u64) -> &mut Vec<Branch> {
+    fn branches(&mut self, tx: &mut Tx<'_>, id: u64) -> &mut Vec<TreeBranch> {
         let node = self.nodes.entry(id).or_insert_with(|| {
             let row = tx.get::<Elements>(&node_key(&self.of, id)).expect("its parent names it");
             CountedNode { branches: decode(&row.value.inline.0), stored: Some(row) }
@@ -583,26 +607,26 @@ impl CountedTree {
     }
 
     /// Returns the branch that leads to it.
-    fn add_node(&mut self, mut branches: Vec<Branch>) -> Branch {
+    fn add_node(&mut self, mut branches: Vec<TreeBranch>) -> TreeBranch {
         self.last_id += 1;
         let (from, count) = (std::mem::take(&mut branches[0].from), total(&branches));
         self.nodes.insert(self.last_id, CountedNode { stored: None, branches });
-        Branch { from, count, child: Some(self.last_id) }
+        TreeBranch { from, count, child: Some(self.last_id) }
     }
 }
 
-fn node_key(of: &Collection, id: u64) -> Raw {
-    of.part(Part::Rank).with(id.to_be_bytes())
+fn node_key(of: &Collection, id: u64) -> RawRowKey {
+    of.part(ElementKeyTag::Rank).with(id.to_be_bytes())
 }
 
-fn total(branches: &[Branch]) -> u64 {
+fn total(branches: &[TreeBranch]) -> u64 {
     branches.iter().map(|it| it.count).sum()
 }
 
 /// For each branch its count, its child or 0, and the length of its key, all in LEB128; then the key.
-pub fn encode(branches: &[Branch]) -> Vec<u8> {
+pub fn encode(branches: &[TreeBranch]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(16 * branches.len());
-    for Branch { from, count, child } in branches {
+    for TreeBranch { from, count, child } in branches {
         for mut number in [*count, child.unwrap_or(0), from.len() as u64] {
             while number >= 0x80 {
                 bytes.push(number.to_le_bytes()[0] | 0x80);
@@ -616,7 +640,7 @@ pub fn encode(branches: &[Branch]) -> Vec<u8> {
 }
 
 /// Reads what [`encode`] wrote.
-pub fn decode(mut bytes: &[u8]) -> Vec<Branch> {
+pub fn decode(mut bytes: &[u8]) -> Vec<TreeBranch> {
     let mut branches = Vec::with_capacity(BRANCHES_MAX + 1);
     while !bytes.is_empty() {
         let [count, child, length] = [(); 3].map(|()| {
@@ -627,7 +651,11 @@ pub fn decode(mut bytes: &[u8]) -> Vec<Branch> {
         });
         let from;
         (from, bytes) = bytes.split_at(length.try_into().expect("a key is short"));
-        branches.push(Branch { from: from.to_vec(), count, child: (child > 0).then_some(child) });
+        branches.push(TreeBranch {
+            from: from.to_vec(),
+            count,
+            child: (child > 0).then_some(child),
+        });
     }
     branches
 }
@@ -643,9 +671,9 @@ const MAY_HAVE_HOLES: u128 = 1 << 127;
 /// Reads the visible rows of a range of a list or sorted set.
 pub(crate) struct VisibleRows {
     cursor: RowCursor<Elements>,
-    order: Order,
+    order: ScanOrder,
     /// The range, while there are holes in it.
-    checked: Option<(Raw, Raw)>,
+    checked: Option<(RawRowKey, RawRowKey)>,
 }
 
 impl VisibleRows {
@@ -653,22 +681,22 @@ impl VisibleRows {
     pub(crate) fn new(
         tx: &mut Tx<'_>,
         of: &Collection,
-        range: (Raw, Raw),
-        order: Order,
+        range: (RawRowKey, RawRowKey),
+        order: ScanOrder,
         rows: usize,
     ) -> Self {
         let checked = (of.may_have_holes() && tx.hole_in(&range).is_some()).then(|| range.clone());
         Self { cursor: RowCursor::new(range, order, rows), order, checked }
     }
 
-    pub(crate) fn next(&mut self, tx: &mut Tx<'_>) -> Option<(Raw, Element)> {
+    pub(crate) fn next(&mut self, tx: &mut Tx<'_>) -> Option<(RawRowKey, Element)> {
         loop {
             let row = self.cursor.next(tx)?;
             let Some((from, to)) = &self.checked else { return Some(row) };
             let Some(hole) = tx.hole_at(&row.0) else { return Some(row) };
             let rest = match self.order {
-                Order::Up => (hole.1, to.clone()),
-                Order::Down => (from.clone(), hole.0),
+                ScanOrder::Up => (hole.1, to.clone()),
+                ScanOrder::Down => (from.clone(), hole.0),
             };
             self.checked = tx.hole_in(&rest).map(|_| rest.clone());
             self.cursor = RowCursor::new(rest, self.order, 2);
@@ -683,15 +711,15 @@ impl Collection {
 }
 
 /// Whether a range of garbage is that of the holes of a collection.
-pub(super) fn is_job((_, to): &(Raw, Raw)) -> bool {
-    to.0.get(ID_BYTES..) == Some(&[Part::Hole as u8 + 1])
+pub(super) fn is_job((_, to): &(RawRowKey, RawRowKey)) -> bool {
+    to.0.get(ID_BYTES..) == Some(&[ElementKeyTag::Hole as u8 + 1])
 }
 
 impl Tx<'_> {
     /// Hides a range whose first and last rows are visible.
-    fn hide(&mut self, of: &mut Collection, range: &(Raw, Raw)) {
+    fn hide(&mut self, of: &mut Collection, range: &(RawRowKey, RawRowKey)) {
         let within = (hole_key(&range.0).with([0]), hole_key(&range.1));
-        for (key, row) in self.scan::<Elements>(within, Order::Up, usize::MAX) {
+        for (key, row) in self.scan::<Elements>(within, ScanOrder::Up, usize::MAX) {
             self.remove::<Elements>(&key, &row);
         }
         self.add_hole(range);
@@ -702,13 +730,14 @@ impl Tx<'_> {
     /// Leaves the holes of a collection to the sweep.
     pub(crate) fn schedule_holes(&mut self, of: &Collection) {
         if of.may_have_holes() {
-            self.discard::<Elements>(of.part(Part::Hole));
+            self.discard::<Elements>(of.part(ElementKeyTag::Hole));
         }
     }
 
     /// Spares later commands the search for holes, if the sweep has removed all.
     fn forget_swept_holes(&mut self, of: &mut Collection) {
-        if of.may_have_holes() && self.first_hole(of.part(Part::Hole).prefixed()).is_none() {
+        if of.may_have_holes() && self.first_hole(of.part(ElementKeyTag::Hole).prefixed()).is_none()
+        {
             of.deleted.0 &= !MAY_HAVE_HOLES;
         }
     }
@@ -718,7 +747,7 @@ impl Tx<'_> {
     }
 
     /// Makes way for a new row: splits the hole at its key, and removes the hidden element that it would overwrite.
-    fn uncover(&mut self, key: &Raw) {
+    fn uncover(&mut self, key: &RawRowKey) {
         let mut old = key.clone();
         if let Some(member) = self.member_key_of(key).and_then(|it| self.get::<Elements>(&it)) {
             old.0[KEY_AT..NAME_AT].copy_from_slice(&member.number.to_be_bytes());
@@ -734,7 +763,10 @@ impl Tx<'_> {
     }
 
     /// Removes holes with their rows until the turn is long, and returns the key from which some are left.
-    pub(super) fn sweep_holes(&mut self, (mut from, to): (Raw, Raw)) -> Option<Raw> {
+    pub(super) fn sweep_holes(
+        &mut self,
+        (mut from, to): (RawRowKey, RawRowKey),
+    ) -> Option<RawRowKey> {
         while !self.is_long() {
             let hole = self.first_hole((from, to.clone()))?;
             self.remove_hole(&hole);
@@ -748,7 +780,7 @@ impl Tx<'_> {
     }
 
     /// The row of a member may be gone already, if the whole collection is being swept.
-    fn remove_hidden(&mut self, key: &Raw, row: &Element) {
+    fn remove_hidden(&mut self, key: &RawRowKey, row: &Element) {
         self.remove::<Elements>(key, row);
         if let Some(key) = self.member_key_of(key)
             && let Some(member) = self.get::<Elements>(&key)
@@ -757,43 +789,43 @@ impl Tx<'_> {
         }
     }
 
-    fn hole_at(&mut self, key: &Raw) -> Option<(Raw, Raw)> {
+    fn hole_at(&mut self, key: &RawRowKey) -> Option<(RawRowKey, RawRowKey)> {
         self.hole_in(&(key.clone(), key.clone().with([0])))
     }
 
     /// The first hole that overlaps a range of rows.
-    fn hole_in(&mut self, (from, to): &(Raw, Raw)) -> Option<(Raw, Raw)> {
-        let end = id_of(from).with([Part::Hole as u8 + 1]);
+    fn hole_in(&mut self, (from, to): &(RawRowKey, RawRowKey)) -> Option<(RawRowKey, RawRowKey)> {
+        let end = id_of(from).with([ElementKeyTag::Hole as u8 + 1]);
         self.first_hole((hole_key(from).with([0]), end)).filter(|it| it.0 < *to)
     }
 
     /// The first hole whose own row is in a range.
-    fn first_hole(&mut self, range: (Raw, Raw)) -> Option<(Raw, Raw)> {
-        let (key, row) = self.scan::<Elements>(range, Order::Up, 1).pop()?;
+    fn first_hole(&mut self, range: (RawRowKey, RawRowKey)) -> Option<(RawRowKey, RawRowKey)> {
+        let (key, row) = self.scan::<Elements>(range, ScanOrder::Up, 1).pop()?;
         Some((id_of(&key).with(row.value.inline.0), id_of(&key).with(&key.0[KEY_AT..])))
     }
 
-    fn add_hole(&mut self, (from, to): &(Raw, Raw)) {
+    fn add_hole(&mut self, (from, to): &(RawRowKey, RawRowKey)) {
         if from < to {
             self.insert::<Elements>(&hole_key(to), &hole_row(from));
         }
     }
 
-    fn remove_hole(&mut self, (from, to): &(Raw, Raw)) {
+    fn remove_hole(&mut self, (from, to): &(RawRowKey, RawRowKey)) {
         self.remove::<Elements>(&hole_key(to), &hole_row(from));
     }
 }
 
-fn id_of(key: &Raw) -> Raw {
-    Raw::of(key.number(0, ID_BYTES))
+fn id_of(key: &RawRowKey) -> RawRowKey {
+    RawRowKey::of(key.number(0, ID_BYTES))
 }
 
-fn hole_key(to: &Raw) -> Raw {
-    id_of(to).with([Part::Hole as u8]).with(&to.0[ID_BYTES..])
+fn hole_key(to: &RawRowKey) -> RawRowKey {
+    id_of(to).with([ElementKeyTag::Hole as u8]).with(&to.0[ID_BYTES..])
 }
 
-fn hole_row(from: &Raw) -> Element {
-    Element { value: Blob::inline(&from.0[ID_BYTES..]), ..Element::default() }
+fn hole_row(from: &RawRowKey) -> Element {
+    Element { value: ChunkedBytes::inline(&from.0[ID_BYTES..]), ..Element::default() }
 }
 
 // The order of long members of a sorted set that share their score and their first `NAME_BYTES_MAX` bytes.
@@ -805,30 +837,31 @@ fn hole_row(from: &Raw) -> Element {
 const DIGEST_AT: usize = NAME_AT + NAME_BYTES_MAX;
 
 /// The members that are tied with each other.
-pub(super) struct Ties {
+pub(super) struct TiedMembers {
     /// The keys of their rows, in order.
-    pub(super) slots: Vec<Raw>,
+    pub(super) slots: Vec<RawRowKey>,
     /// Their rows, in the order of their names.
-    pub(super) rows: Vec<Row>,
+    pub(super) rows: Vec<ElementRow>,
     names: Vec<Vec<u8>>,
 }
 
 impl Tx<'_> {
     /// The members that are tied with that of a key, which need not be there. None for a short name or an item of a list.
-    pub(super) fn ties(&mut self, set: &Collection, key: &Raw) -> Option<Ties> {
-        let shared = Raw(key.0.get(..DIGEST_AT).filter(|_| key.0.len() > DIGEST_AT)?.to_vec());
+    pub(super) fn ties(&mut self, set: &Collection, key: &RawRowKey) -> Option<TiedMembers> {
+        let shared =
+            RawRowKey(key.0.get(..DIGEST_AT).filter(|_| key.0.len() > DIGEST_AT)?.to_vec());
         let range = (shared.clone().with([0]), shared.prefixed().1);
-        let rows: Vec<Row> = self.visible(set, range, Order::Up, set.count).collect();
+        let rows: Vec<ElementRow> = self.visible(set, range, ScanOrder::Up, set.count).collect();
         let slots = rows.iter().map(|it| it.0.clone()).collect();
         let mut members: Vec<_> = rows.into_iter().map(|it| (self.load(&it.1.name), it)).collect();
         members.sort_by(|one, other| one.0.cmp(&other.0));
         let (names, rows) = members.into_iter().unzip();
-        Some(Ties { slots, rows, names })
+        Some(TiedMembers { slots, rows, names })
     }
 
     /// Replaces each row by that of the member for which its slot stands.
-    fn untie(&mut self, set: &Collection, rows: &mut [Row]) {
-        let mut last: Option<Ties> = None;
+    fn untie(&mut self, set: &Collection, rows: &mut [ElementRow]) {
+        let mut last: Option<TiedMembers> = None;
         for row in rows.iter_mut().filter(|it| it.0.0.len() > DIGEST_AT) {
             if last.as_ref().is_none_or(|it| it.slots.binary_search(&row.0).is_err()) {
                 last = self.ties(set, &row.0);
@@ -840,7 +873,12 @@ impl Tx<'_> {
 
     /// The bounds of a name among the members of one score: the slots of lower names are below the first key, and those of
     /// higher names begin at the second.
-    pub(crate) fn slot(&mut self, set: &Collection, bits: u64, name: &[u8]) -> (Raw, Raw) {
+    pub(crate) fn slot(
+        &mut self,
+        set: &Collection,
+        bits: u64,
+        name: &[u8],
+    ) -> (RawRowKey, RawRowKey) {
         let key = set.score_key(bits, name);
         let Some(ties) = self.ties(set, &key).filter(|it| !it.slots.is_empty()) else {
             return (key.clone(), key.with([0]));

@@ -5,15 +5,16 @@
 
 use std::ops::Range;
 
-use entity::transaction::Order;
+use entity::transaction::ScanOrder;
 use resp::request::ARGUMENT_BYTES_MAX;
 
-use crate::stores::blob::{Binary, Blob, CHUNK_BYTES_MAX};
+use crate::stores::blob::{Binary, CHUNK_BYTES_MAX, ChunkedBytes};
 use crate::stores::commands::dispatch::size;
 use crate::stores::partition::rows::{
-    Chunks, Collection, Element, Elements, Holders, Holding, Position, Raw, Refuse, Type, Value,
+    ChunkRefCount, Chunks, Collection, CollectionType, Element, ElementPosition, Elements, Holders,
+    KeyContents, RawRowKey, SweepGarbage,
 };
-use crate::stores::partition::tx::{Interrupt, Tx};
+use crate::stores::partition::tx::{TurnInterrupt, Tx};
 
 /// Bytes of a page. Keys of rows depend on it, so it never changes.
 const PAGE_BYTES: usize = 1_000;
@@ -30,24 +31,24 @@ const WHOLE_BYTES_MAX: usize = 2 * PAGE_BYTES;
 const KEPT_CHUNKS_MAX: usize = ARGUMENT_BYTES_MAX.div_ceil(SEGMENT_BYTES);
 
 /// A part of a string, behind its offset.
-type Piece = (usize, Blob);
+type StringPiece = (usize, ChunkedBytes);
 
-impl Value {
+impl KeyContents {
     /// Its length, if it is a string.
     pub(crate) fn string_bytes(&self) -> Option<usize> {
         match self {
             Self::String(blob) => Some(blob.bytes()),
-            Self::Collection(it) => (it.kind == Type::String).then(|| size(it.added)),
+            Self::Collection(it) => (it.kind == CollectionType::String).then(|| size(it.added)),
         }
     }
 }
 
 impl Tx<'_> {
     /// The bytes of a value, if it is a string.
-    pub(crate) fn string(&mut self, value: &Value) -> Option<Vec<u8>> {
+    pub(crate) fn string(&mut self, value: &KeyContents) -> Option<Vec<u8>> {
         Some(match value {
-            Value::String(blob) => self.load(blob),
-            Value::Collection(_) => {
+            KeyContents::String(blob) => self.load(blob),
+            KeyContents::Collection(_) => {
                 let bytes = value.string_bytes()?;
                 self.reserve(bytes);
                 self.read_range(value, 0..bytes)
@@ -56,13 +57,13 @@ impl Tx<'_> {
     }
 
     /// Some bytes of a string. Those behind its end are zeros.
-    pub(crate) fn read_range(&mut self, string: &Value, range: Range<usize>) -> Vec<u8> {
+    pub(crate) fn read_range(&mut self, string: &KeyContents, range: Range<usize>) -> Vec<u8> {
         self.spend_bytes(range.len());
         let pieces = match string {
-            Value::String(blob) => {
+            KeyContents::String(blob) => {
                 segments(blob, &range).unwrap_or_else(|| vec![(0, blob.clone())])
             }
-            Value::Collection(pages) => self.pieces(pages, &range),
+            KeyContents::Collection(pages) => self.pieces(pages, &range),
         };
         let mut bytes = vec![0; range.len()];
         for (at, blob) in pieces {
@@ -81,7 +82,7 @@ impl Tx<'_> {
         if let Some((chunk, _)) = self.known.iter().find(|it| *it.1 == id) {
             return copy_overlap((at, chunk), to);
         }
-        let Binary(chunk) = self.get::<Chunks>(&Raw::of(id)).expect("its string holds it");
+        let Binary(chunk) = self.get::<Chunks>(&RawRowKey::of(id)).expect("its string holds it");
         self.spend_bytes(chunk.len());
         let is_kept = to.1.len() <= PAGE_BYTES && self.known.len() < KEPT_CHUNKS_MAX;
         copy_overlap((at, &chunk), to);
@@ -91,16 +92,16 @@ impl Tx<'_> {
     }
 
     /// Overwrites a part of a string, which is filled with zeros up to there. The caller gives it to its key afterwards.
-    pub(crate) fn write_range(&mut self, string: &mut Value, start: usize, bytes: &[u8]) {
+    pub(crate) fn write_range(&mut self, string: &mut KeyContents, start: usize, bytes: &[u8]) {
         let blob = match string {
-            Value::String(blob) => blob,
-            Value::Collection(pages) => return self.write_pages(pages, start, bytes),
+            KeyContents::String(blob) => blob,
+            KeyContents::Collection(pages) => return self.write_pages(pages, start, bytes),
         };
         let length = blob.bytes().max(start + bytes.len());
         if length > WHOLE_BYTES_MAX {
             let mut pages = self.paginate(blob);
             self.write_pages(&mut pages, start, bytes);
-            *string = Value::Collection(Box::new(pages));
+            *string = KeyContents::Collection(Box::new(pages));
         } else {
             let mut whole = self.load(blob);
             whole.resize(length, 0);
@@ -109,12 +110,13 @@ impl Tx<'_> {
         }
     }
 
-    fn paginate(&mut self, blob: &Blob) -> Collection {
-        let mut pages = Collection { added: blob.bytes() as u64, ..self.create(Type::String) };
+    fn paginate(&mut self, blob: &ChunkedBytes) -> Collection {
+        let mut pages =
+            Collection { added: blob.bytes() as u64, ..self.create(CollectionType::String) };
         match segments(blob, &(0..blob.bytes())) {
             Some(segments) => {
                 for (at, segment) in segments {
-                    self.replace_piece(&mut pages, at, Blob::default(), segment);
+                    self.replace_piece(&mut pages, at, ChunkedBytes::default(), segment);
                 }
             }
             None => self.insert_pages(&mut pages, 0, blob),
@@ -122,9 +124,9 @@ impl Tx<'_> {
         pages
     }
 
-    fn insert_pages(&mut self, pages: &mut Collection, start: usize, blob: &Blob) {
+    fn insert_pages(&mut self, pages: &mut Collection, start: usize, blob: &ChunkedBytes) {
         for (at, page) in (start..).step_by(PAGE_BYTES).zip(self.load(blob).chunks(PAGE_BYTES)) {
-            self.replace_piece(pages, at, Blob::default(), trimmed(page));
+            self.replace_piece(pages, at, ChunkedBytes::default(), trimmed(page));
         }
     }
 
@@ -134,7 +136,7 @@ impl Tx<'_> {
         for at in (start - start % PAGE_BYTES..end).step_by(PAGE_BYTES) {
             let mut old = self.piece(pages, at);
             if let Some((first, segment)) = old.take_if(|it| !it.1.chunks.is_empty()) {
-                self.replace_piece(pages, first, segment.clone(), Blob::default());
+                self.replace_piece(pages, first, segment.clone(), ChunkedBytes::default());
                 self.insert_pages(pages, first, &segment);
                 old = self.piece(pages, at);
             }
@@ -147,7 +149,13 @@ impl Tx<'_> {
     }
 
     /// Adds, changes or removes a row. An empty blob means no row.
-    fn replace_piece(&mut self, pages: &mut Collection, at: usize, old: Blob, new: Blob) {
+    fn replace_piece(
+        &mut self,
+        pages: &mut Collection,
+        at: usize,
+        old: ChunkedBytes,
+        new: ChunkedBytes,
+    ) {
         let [old, new] = [old, new]
             .map(|value| (value.bytes() > 0).then(|| Element { value, ..Element::default() }));
         if old != new {
@@ -157,7 +165,7 @@ impl Tx<'_> {
     }
 
     /// The page that begins at an offset, or else the chunk that covers it.
-    fn piece(&mut self, pages: &Collection, at: usize) -> Option<Piece> {
+    fn piece(&mut self, pages: &Collection, at: usize) -> Option<StringPiece> {
         let mut get = |at: usize| {
             let row = (at < size(pages.added)).then(|| self.get::<Elements>(&key(pages, at)));
             Some((at, row??.value))
@@ -165,35 +173,35 @@ impl Tx<'_> {
         get(at).or_else(|| get(at - at % SEGMENT_BYTES).filter(|it| !it.1.chunks.is_empty()))
     }
 
-    fn pieces(&mut self, pages: &Collection, range: &Range<usize>) -> Vec<Piece> {
+    fn pieces(&mut self, pages: &Collection, range: &Range<usize>) -> Vec<StringPiece> {
         let first = range.start - range.start % PAGE_BYTES;
         let mut pieces = Vec::from_iter(self.piece(pages, first));
         let rest = (key(pages, first + PAGE_BYTES), key(pages, range.end));
         let count = (range.end - first).div_ceil(PAGE_BYTES).saturating_sub(1);
-        for (key, row) in self.scan::<Elements>(rest, Order::Up, count) {
+        for (key, row) in self.scan::<Elements>(rest, ScanOrder::Up, count) {
             pieces.push((size(key.position().halves().1), row.value));
         }
         pieces
     }
 }
 
-fn key(pages: &Collection, offset: usize) -> Raw {
-    pages.item(Position(offset as u128))
+fn key(pages: &Collection, offset: usize) -> RawRowKey {
+    pages.item(ElementPosition(offset as u128))
 }
 
 /// The chunks of a blob that a range touches, if the blob is nothing but a chunk for each segment.
-fn segments(blob: &Blob, range: &Range<usize>) -> Option<Vec<Piece>> {
+fn segments(blob: &ChunkedBytes, range: &Range<usize>) -> Option<Vec<StringPiece>> {
     let is_aligned = blob.chunks.iter().rev().skip(1).all(|it| it.bytes as usize == SEGMENT_BYTES);
     let touched = (0..)
         .step_by(SEGMENT_BYTES)
         .zip(&blob.chunks)
         .filter(|it| it.0 < range.end && range.start < it.0 + SEGMENT_BYTES)
-        .map(|(at, chunk)| (at, Blob { chunks: vec![*chunk], ..Blob::default() }));
+        .map(|(at, chunk)| (at, ChunkedBytes { chunks: vec![*chunk], ..ChunkedBytes::default() }));
     (is_aligned && blob.inline.0.is_empty()).then(|| touched.collect())
 }
 
-fn trimmed(page: &[u8]) -> Blob {
-    Blob::inline(&page[..page.iter().rposition(|it| *it != 0).map_or(0, |last| last + 1)])
+fn trimmed(page: &[u8]) -> ChunkedBytes {
+    ChunkedBytes::inline(&page[..page.iter().rposition(|it| *it != 0).map_or(0, |last| last + 1)])
 }
 
 /// Copies the bytes that two parts of a string have in common. Each stands behind its offset.
@@ -223,7 +231,7 @@ impl Tx<'_> {
         self.spend_bytes(bytes.len());
         self.known_chunk(bytes).unwrap_or_else(|| {
             let id = self.next_id();
-            self.cx().put::<Chunks>(&Raw::of(id), &Binary(bytes.to_vec()));
+            self.cx().put::<Chunks>(&RawRowKey::of(id), &Binary(bytes.to_vec()));
             self.head.loose_bytes += bytes.len() as u64;
             self.keep_loose(id, bytes.len() as u64, LOOSE_MS);
             self.known.insert(bytes.to_vec(), id);
@@ -232,17 +240,17 @@ impl Tx<'_> {
     }
 
     /// A blob for a row. Chunks that the unit has read are shared, so a long value is passed on without being written.
-    pub(crate) fn store(&mut self, bytes: &[u8]) -> Blob {
-        let mut blob = Blob::default();
+    pub(crate) fn store(&mut self, bytes: &[u8]) -> ChunkedBytes {
+        let mut blob = ChunkedBytes::default();
         blob.push(bytes, &mut |it| Some(self.chunk(it)));
         blob
     }
 
-    pub(crate) fn load(&mut self, blob: &Blob) -> Vec<u8> {
+    pub(crate) fn load(&mut self, blob: &ChunkedBytes) -> Vec<u8> {
         self.reserve(blob.bytes());
         self.spend_bytes(blob.bytes());
         if blob.chunks.len() > 1 {
-            self.view().prefetch::<Chunks>(blob.chunks.iter().map(|it| Raw::of(it.id)));
+            self.view().prefetch::<Chunks>(blob.chunks.iter().map(|it| RawRowKey::of(it.id)));
         }
         // The lengths of chunks are only the sender's word until the chunks are read.
         let most = blob.inline.0.len() + blob.chunks.len() * CHUNK_BYTES_MAX;
@@ -250,8 +258,9 @@ impl Tx<'_> {
         for (inline, chunk) in blob.pieces() {
             bytes.extend_from_slice(inline);
             let Some(id) = chunk.map(|it| it.id) else { break };
-            let Binary(chunk) =
-                self.get::<Chunks>(&Raw::of(id)).unwrap_or_else(|| Interrupt::ChunkLost.raise());
+            let Binary(chunk) = self
+                .get::<Chunks>(&RawRowKey::of(id))
+                .unwrap_or_else(|| TurnInterrupt::ChunkLost.raise());
             bytes.extend_from_slice(&chunk);
             self.known.insert(chunk, id);
         }
@@ -260,8 +269,9 @@ impl Tx<'_> {
 
     /// Counts a row more or less that names a chunk.
     pub(super) fn hold(&mut self, chunk: u64, sign: i64) {
-        let key = Raw::of(chunk);
-        let mut holding = self.get::<Holders>(&key).unwrap_or_else(|| Interrupt::ChunkLost.raise());
+        let key = RawRowKey::of(chunk);
+        let mut holding =
+            self.get::<Holders>(&key).unwrap_or_else(|| TurnInterrupt::ChunkLost.raise());
         let was_loose = holding.rows == 0;
         holding.rows = holding.rows.saturating_add_signed(sign);
         if was_loose {
@@ -283,11 +293,11 @@ impl Tx<'_> {
     }
 
     /// Keeps the chunks of a reply for the usual time: a value that was popped is nowhere else.
-    pub(super) fn keep_for_reader(&mut self, reply: &Blob) {
+    pub(super) fn keep_for_reader(&mut self, reply: &ChunkedBytes) {
         for id in reply.chunks.iter().map(|it| it.id) {
-            let is_freed = |it: &Holding, now| it.rows == 0 && it.until < now + LOOSE_MS;
+            let is_freed = |it: &ChunkRefCount, now| it.rows == 0 && it.until < now + LOOSE_MS;
             if let Some(freed) =
-                self.get::<Holders>(&Raw::of(id)).filter(|it| is_freed(it, self.now))
+                self.get::<Holders>(&RawRowKey::of(id)).filter(|it| is_freed(it, self.now))
             {
                 self.keep_loose(id, freed.bytes, LOOSE_MS);
             }
@@ -296,7 +306,7 @@ impl Tx<'_> {
 
     fn keep_loose(&mut self, chunk: u64, bytes: u64, kept_ms: u64) {
         let until = self.now + kept_ms;
-        self.cx().put::<Holders>(&Raw::of(chunk), &Holding { rows: 0, bytes, until });
-        self.discard_at(until, &Refuse::Chunk(chunk));
+        self.cx().put::<Holders>(&RawRowKey::of(chunk), &ChunkRefCount { rows: 0, bytes, until });
+        self.discard_at(until, &SweepGarbage::Chunk(chunk));
     }
 }

@@ -11,12 +11,12 @@ use entity::builtin::prelude::*;
 use entity::digest::sha256;
 
 use crate::stores::batch::{CountReads, Ready};
-use crate::stores::blob::{Binary, Blob};
+use crate::stores::blob::{Binary, ChunkedBytes};
 use crate::stores::events::{Invalidated, KeyObservers, Published};
-use crate::stores::http::change::Change;
-use crate::stores::old_layouts::{ConsumerV1, PartitionV1};
-use crate::stores::slot::PartitionId;
-use crate::stores::store::{Budget, PartitionUsage, StoreUsage};
+use crate::stores::http::change::ConditionalWrites;
+use crate::stores::old_layouts::{PartitionV1, StreamConsumerV1};
+use crate::stores::slot::StorePartitionId;
+use crate::stores::store::{PartitionUsage, StoreMemoryBudget, StoreUsage};
 
 /// Longest name that stands whole in the key of a row, in bytes. A longer one is its beginning and a digest there, and
 /// stands whole in the row. See `ties` for the order of such names.
@@ -30,35 +30,35 @@ pub const ID_BYTES: usize = 8;
 
 /// The key of a row, as bytes. Nothing follows it, so it needs no end.
 #[derive(Clone, Eq, Ord, PartialEq, PartialOrd)]
-pub struct Raw(pub(crate) Vec<u8>);
+pub struct RawRowKey(pub(crate) Vec<u8>);
 
 tables! {
     /// Keyed by space and name.
-    1: pub Keys "keys": Raw => Record;
+    1: pub Keys "keys": RawRowKey => KeyRecord;
     /// Space, hash, name: the order of `SCAN`, in which a cursor is a number, and where random keys are drawn.
-    2: pub Hashes "hashes": Raw => ();
+    2: pub Hashes "hashes": RawRowKey => ();
     /// Time, then the key of the row in [`Keys`]. Behind the highest time, the same for the first field of each hash to expire.
-    3: pub Deadlines "deadlines": Raw => ();
-    /// Collection, `Part`, and what that says.
-    4: pub Elements "elements": Raw => Element;
+    3: pub Deadlines "deadlines": RawRowKey => ();
+    /// Collection, `ElementKeyTag`, and what that says.
+    4: pub Elements "elements": RawRowKey => Element;
     /// Keyed by stream and name.
-    5: pub Groups "groups": Raw => Group;
+    5: pub Groups "groups": RawRowKey => ConsumerGroup;
     /// Keyed by stream, group and name.
-    6: pub Consumers "consumers": Raw => Consumer;
+    6: pub Consumers "consumers": RawRowKey => StreamConsumer;
     /// Keyed by stream, group and entry id.
-    7: pub Pending "pending": Raw => Delivery;
+    7: pub Pending "pending": RawRowKey => PendingStreamEntry;
     /// Keyed by chunk id.
-    8: pub Chunks "chunks": Raw => Binary;
+    8: pub Chunks "chunks": RawRowKey => Binary;
     /// Reference counts, keyed by chunk id.
-    9: pub Holders "holders": Raw => Holding;
+    9: pub Holders "holders": RawRowKey => ChunkRefCount;
     /// Time at which it is due, a unique number.
-    10: pub Garbage "garbage": Raw => Refuse;
+    10: pub Garbage "garbage": RawRowKey => SweepGarbage;
     /// Bucket of keys: the version of the last key that was created in it.
-    11: pub Creations "creations": Raw => u64;
+    11: pub Creations "creations": RawRowKey => u64;
     /// Name of a key: the transaction that has prepared it.
-    12: pub Locks "locks": Raw => Id;
+    12: pub Locks "locks": RawRowKey => Id;
     /// Keyed by transaction id.
-    13: pub Prepared "prepared": Raw => Change;
+    13: pub Prepared "prepared": RawRowKey => ConditionalWrites;
 }
 
 streams! {
@@ -72,7 +72,7 @@ streams! {
 
 /// Tag that follows the collection in a key of [`Elements`].
 #[derive(Clone, Copy)]
-pub enum Part {
+pub enum ElementKeyTag {
     /// Hash, name: a field of a hash, a member of a set or sorted set.
     Member = 0,
     /// Score, name: a member of a sorted set.
@@ -91,10 +91,10 @@ pub enum Part {
 
 /// A key.
 #[data(json)]
-pub struct Record {
+pub struct KeyRecord {
     /// Its name, if that is long.
     pub(crate) name: Binary,
-    pub(crate) value: Value,
+    pub(crate) value: KeyContents,
     pub(crate) expires_at: Option<u64>,
     /// Rises with each change.
     pub(crate) version: u64,
@@ -106,15 +106,15 @@ pub struct Record {
 
 /// What a key holds.
 #[data(json)]
-pub(crate) enum Value {
-    String(Blob),
+pub(crate) enum KeyContents {
+    String(ChunkedBytes),
     Collection(Box<Collection>),
 }
 
 /// The type of a collection.
 #[data(json)]
 #[derive(Copy)]
-pub(crate) enum Type {
+pub(crate) enum CollectionType {
     List,
     Hash,
     Set,
@@ -129,17 +129,17 @@ pub(crate) enum Type {
 #[derive(Copy)]
 pub(crate) struct Collection {
     pub(crate) id: u64,
-    pub(crate) kind: Type,
+    pub(crate) kind: CollectionType,
     pub(crate) count: u64,
     /// How many elements were ever added; of a string, its length.
     pub(crate) added: u64,
     /// No position, entry, score or expiry of a field is below this.
-    pub(crate) low: Position,
+    pub(crate) low: ElementPosition,
     /// None is above this. It is the last id of a stream.
-    pub(crate) high: Position,
+    pub(crate) high: ElementPosition,
     /// Of a stream, the highest id that `XDEL` has deleted; of a sorted set, how many scores were removed. Its highest bit
     /// says that a list or sorted set may have holes.
-    pub(crate) deleted: Position,
+    pub(crate) deleted: ElementPosition,
     /// Whether the positions of a list are no longer evenly spaced.
     pub(crate) is_sparse: bool,
 }
@@ -149,36 +149,36 @@ pub(crate) struct Collection {
 #[derive(Copy, Default, Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("examples" = ["7-1"]))]
-pub(crate) struct Position(pub(crate) u128);
+pub(crate) struct ElementPosition(pub(crate) u128);
 
 /// An element of a collection.
 #[data]
 #[derive(Default)]
 pub struct Element {
     /// Its name, if it has a long one.
-    pub(crate) name: Blob,
-    pub(crate) value: Blob,
+    pub(crate) name: ChunkedBytes,
+    pub(crate) value: ChunkedBytes,
     /// The score of a member of a sorted set, as sortable bits; the order in which a field was added; when it expires.
     pub(crate) number: u64,
 }
 
 #[data]
 #[derive(Copy)]
-pub struct Group {
+pub struct ConsumerGroup {
     pub(crate) id: u64,
-    pub(crate) last_delivered: Position,
+    pub(crate) last_delivered: ElementPosition,
     /// How many entries have been read, if that is known.
     pub(crate) entries_read: Option<u64>,
     pub(crate) consumers: u64,
     pub(crate) pending: u64,
     /// No pending entry is below this.
-    pub(crate) low: Position,
+    pub(crate) low: ElementPosition,
 }
 
 /// A consumer of a group.
-#[data(version = 2, previous = ConsumerV1)]
+#[data(version = 2, previous = StreamConsumerV1)]
 #[derive(Copy, Default)]
-pub struct Consumer {
+pub struct StreamConsumer {
     /// When the consumer last read entries.
     pub(crate) seen_at: u64,
     /// When it has last got one that became pending.
@@ -188,7 +188,7 @@ pub struct Consumer {
 
 /// An entry that was delivered and is not acknowledged.
 #[data(json)]
-pub struct Delivery {
+pub struct PendingStreamEntry {
     pub(crate) consumer: Binary,
     pub(crate) at: u64,
     pub(crate) count: u64,
@@ -197,7 +197,7 @@ pub struct Delivery {
 /// The reference count of a chunk.
 #[data]
 #[derive(Copy)]
-pub struct Holding {
+pub struct ChunkRefCount {
     pub(crate) rows: u64,
     pub(crate) bytes: u64,
     /// Without a row, it stays until then for clients with a reply that refers to it.
@@ -206,7 +206,7 @@ pub struct Holding {
 
 /// Garbage that the sweep removes.
 #[data]
-pub enum Refuse {
+pub enum SweepGarbage {
     /// A chunk, unless a row holds it again.
     Chunk(u64),
     /// A range of the rows of a table.
@@ -221,34 +221,36 @@ pub enum Refuse {
 }
 
 /// A row that counts towards the memory of a partition.
-pub(crate) trait Stored {
+pub(crate) trait MeteredRow {
     /// Its bytes beyond those of every row, and its blobs.
-    fn content(&self) -> (usize, [Option<&Blob>; 2]) {
+    fn content(&self) -> (usize, [Option<&ChunkedBytes>; 2]) {
         (0, [None, None])
     }
 }
 
-impl Stored for () {}
-impl Stored for Group {}
-impl Stored for Consumer {}
-impl Stored for Delivery {}
+impl MeteredRow for () {}
+impl MeteredRow for ConsumerGroup {}
+impl MeteredRow for StreamConsumer {}
+impl MeteredRow for PendingStreamEntry {}
 
-impl Stored for Record {
-    fn content(&self) -> (usize, [Option<&Blob>; 2]) {
+impl MeteredRow for KeyRecord {
+    fn content(&self) -> (usize, [Option<&ChunkedBytes>; 2]) {
         match &self.value {
-            Value::String(blob) => (self.name.0.len(), [Some(blob), None]),
-            Value::Collection(_) => (self.name.0.len() + size_of::<Collection>(), [None, None]),
+            KeyContents::String(blob) => (self.name.0.len(), [Some(blob), None]),
+            KeyContents::Collection(_) => {
+                (self.name.0.len() + size_of::<Collection>(), [None, None])
+            }
         }
     }
 }
 
-impl Stored for Element {
-    fn content(&self) -> (usize, [Option<&Blob>; 2]) {
+impl MeteredRow for Element {
+    fn content(&self) -> (usize, [Option<&ChunkedBytes>; 2]) {
         (0, [Some(&self.name), Some(&self.value)])
     }
 }
 
-impl Raw {
+impl RawRowKey {
     /// A key that begins with a number.
     pub(crate) fn of(number: u64) -> Self {
         let mut key = Vec::with_capacity(48);
@@ -278,12 +280,14 @@ impl Raw {
     }
 
     /// The position that it ends with.
-    pub(crate) fn position(&self) -> Position {
-        Position(u128::from_be_bytes(*self.0.last_chunk().expect("the key ends with a position")))
+    pub(crate) fn position(&self) -> ElementPosition {
+        ElementPosition(u128::from_be_bytes(
+            *self.0.last_chunk().expect("the key ends with a position"),
+        ))
     }
 }
 
-impl Key for Raw {
+impl Key for RawRowKey {
     fn encode(&self, to: &mut Vec<u8>) {
         to.extend_from_slice(&self.0);
     }
@@ -293,7 +297,7 @@ impl Key for Raw {
     }
 }
 
-impl fmt::Debug for Raw {
+impl fmt::Debug for RawRowKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", Binary(self.0.clone()))
     }
@@ -321,52 +325,56 @@ pub(crate) fn hash(seed: u64, bytes: &[u8]) -> u64 {
 }
 
 impl Collection {
-    pub(crate) fn new(id: u64, kind: Type) -> Self {
+    pub(crate) fn new(id: u64, kind: CollectionType) -> Self {
         let (low, high, deleted) = Default::default();
         Self { id, kind, count: 0, added: 0, low, high, deleted, is_sparse: false }
     }
 
     /// Key prefix of a part of its elements.
-    pub(crate) fn part(&self, part: Part) -> Raw {
-        Raw::of(self.id).with([part as u8])
+    pub(crate) fn part(&self, part: ElementKeyTag) -> RawRowKey {
+        RawRowKey::of(self.id).with([part as u8])
     }
 
     /// The range of its elements, without the trimmed entries of a stream.
-    pub(crate) fn elements(&self) -> (Raw, Raw) {
-        if self.kind == Type::Stream {
+    pub(crate) fn elements(&self) -> (RawRowKey, RawRowKey) {
+        if self.kind == CollectionType::Stream {
             self.items(self.low, self.high)
         } else {
-            Raw::of(self.id).prefixed()
+            RawRowKey::of(self.id).prefixed()
         }
     }
 
     /// The key of the item or entry at a position.
-    pub(crate) fn item(&self, at: Position) -> Raw {
-        self.part(Part::Item).with(at.0.to_be_bytes())
+    pub(crate) fn item(&self, at: ElementPosition) -> RawRowKey {
+        self.part(ElementKeyTag::Item).with(at.0.to_be_bytes())
     }
 
     /// The range of the items or entries from one position to another, both included.
-    pub(crate) fn items(&self, first: Position, last: Position) -> (Raw, Raw) {
+    pub(crate) fn items(
+        &self,
+        first: ElementPosition,
+        last: ElementPosition,
+    ) -> (RawRowKey, RawRowKey) {
         (self.item(first), self.item(last).with([0]))
     }
 }
 
-impl Value {
+impl KeyContents {
     /// Its name in the reply of `TYPE`.
     pub(crate) fn type_name(&self) -> &'static str {
         let Self::Collection(collection) = self else { return "string" };
         match collection.kind {
-            Type::List => "list",
-            Type::Hash => "hash",
-            Type::Set => "set",
-            Type::SortedSet => "zset",
-            Type::Stream => "stream",
-            Type::String => "string",
+            CollectionType::List => "list",
+            CollectionType::Hash => "hash",
+            CollectionType::Set => "set",
+            CollectionType::SortedSet => "zset",
+            CollectionType::Stream => "stream",
+            CollectionType::String => "string",
         }
     }
 }
 
-impl Position {
+impl ElementPosition {
     pub(crate) const MAX: Self = Self(u128::MAX);
 
     pub(crate) fn new(high: u64, low: u64) -> Self {
@@ -379,14 +387,14 @@ impl Position {
     }
 }
 
-impl fmt::Display for Position {
+impl fmt::Display for ElementPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (high, low) = self.halves();
         write!(f, "{high}-{low}")
     }
 }
 
-impl FromStr for Position {
+impl FromStr for ElementPosition {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -397,21 +405,21 @@ impl FromStr for Position {
     }
 }
 
-text!(Position);
+text!(ElementPosition);
 
 /// A partition. Times are in milliseconds since 1970.
 #[data(json, version = 2, previous = PartitionV1)]
 #[derive(Default)]
-pub struct Partition {
+pub struct StorePartition {
     /// The last version or id that was given out.
     pub(crate) counter: u64,
     /// The databases, up to the highest that has been used.
-    pub(crate) databases: Vec<Database>,
+    pub(crate) databases: Vec<NumberedDatabase>,
     /// Its keys are counted in `databases` instead.
     pub usage: StoreUsage,
     /// Bytes of chunks that no row holds.
     pub(crate) loose_bytes: u64,
-    pub(crate) budget: Option<Budget>,
+    pub(crate) budget: Option<StoreMemoryBudget>,
     /// No key expires before this.
     pub(crate) next_deadline: Option<u64>,
     /// No garbage is due before this.
@@ -431,7 +439,7 @@ pub struct Partition {
     pub(crate) script_bytes: u64,
     /// Sources of libraries by name, and the names of libraries by those of their functions.
     pub(crate) functions: Option<Box<Collection>>,
-    pub(crate) listeners: Vec<Listener>,
+    pub(crate) listeners: Vec<SubscriberNode>,
     pub(crate) observers: KeyObservers,
     /// In a volatile partition: the tick at which the current generation of keys began.
     pub(crate) generation_at: u32,
@@ -442,7 +450,7 @@ pub struct Partition {
 /// A numbered database.
 #[data(json)]
 #[derive(Copy)]
-pub(crate) struct Database {
+pub(crate) struct NumberedDatabase {
     /// The row prefix of its keys. A flush allocates a new one.
     pub(crate) space: u64,
     pub(crate) keys: u64,
@@ -451,22 +459,22 @@ pub(crate) struct Database {
 
 /// A node with subscribers. Its collections have their number for each name.
 #[data(json)]
-pub(crate) struct Listener {
+pub(crate) struct SubscriberNode {
     pub(crate) id: Id,
     pub(crate) until: u64,
     pub(crate) channels: Collection,
     pub(crate) patterns: Collection,
 }
 
-pub(crate) type Cx<'a> = Context<'a, Partition>;
+pub(crate) type Cx<'a> = Context<'a, StorePartition>;
 
-impl Partition {
-    pub(crate) fn database(&self, number: u8) -> Database {
-        let unused = Database { space: number.into(), keys: 0, expiring: 0 };
+impl StorePartition {
+    pub(crate) fn database(&self, number: u8) -> NumberedDatabase {
+        let unused = NumberedDatabase { space: number.into(), keys: 0, expiring: 0 };
         self.databases.get(usize::from(number)).copied().unwrap_or(unused)
     }
 
-    pub(crate) fn database_mut(&mut self, number: u8) -> &mut Database {
+    pub(crate) fn database_mut(&mut self, number: u8) -> &mut NumberedDatabase {
         for unused in (0..=number).skip(self.databases.len()) {
             self.databases.push(self.database(unused));
         }
@@ -475,12 +483,12 @@ impl Partition {
 }
 
 #[actor(
-    "stores.partition", key = PartitionId, tables(Keys, Hashes, Deadlines, Elements, Groups,
+    "stores.partition", key = StorePartitionId, tables(Keys, Hashes, Deadlines, Elements, Groups,
     Consumers, Pending, Chunks, Holders, Garbage, Creations, Locks, Prepared), streams(Signals,
     Messages, Invalidations), long_answers, volatile = is_volatile, handlers(apply, channels,
     import, notifications, run, sweep)
 )]
-impl Partition {
+impl StorePartition {
     #[command(6, frees_space)]
     fn count_reads(&mut self, reads: CountReads) {
         self.usage.hits += u64::from(reads.hits);
@@ -498,5 +506,5 @@ impl Partition {
 }
 
 fn is_volatile(key: &[u8]) -> bool {
-    PartitionId::from_bytes(key).is_some_and(|it| it.is_volatile)
+    StorePartitionId::from_bytes(key).is_some_and(|it| it.is_volatile)
 }

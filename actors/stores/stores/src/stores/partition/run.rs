@@ -5,18 +5,19 @@
 
 use entity::limits::LONG_ANSWER_BYTES_MAX;
 use entity::{Context, handlers};
-use resp::reply::{Sink, write_array_head};
+use resp::reply::{RespSink, write_array_head};
 use resp::request::split_call;
-use resp::{Protocol, Reply};
+use resp::{RespReply, RespVersion};
 
 use crate::stores::batch::{
-    Batch, Mode, Outcome, Ran, Read, ReadChunk, Run, RunFreeing, Stage, Unit,
+    BatchResult, BatchUnit, Read, ReadChunk, Run, RunFreeing, Stage, StoreBatch, UnitMode,
+    UnitOutcome,
 };
-use crate::stores::blob::{Binary, Blob, INLINE_BYTES_MAX};
-use crate::stores::commands::dispatch::{Command, NO_PERMISSION};
-use crate::stores::partition::rows::{Chunks, Keys, Partition, Raw, short};
-use crate::stores::partition::tx::{CallSession, Interrupt, Tx};
-use crate::stores::types::{BatchError, DATABASES, Limit, REPLY_BYTES_MAX, WATCHED_MAX};
+use crate::stores::blob::{Binary, ChunkedBytes, INLINE_BYTES_MAX};
+use crate::stores::commands::dispatch::{NO_PERMISSION, RedisCommandSpec};
+use crate::stores::partition::rows::{Chunks, Keys, RawRowKey, StorePartition, short};
+use crate::stores::partition::tx::{CallSession, TurnInterrupt, Tx};
+use crate::stores::types::{BatchError, DATABASES, REPLY_BYTES_MAX, StoreSizeLimit, WATCHED_MAX};
 
 /// Most bytes of the outcomes of a command, and those above which no further unit begins.
 const REPLY_BYTES: (usize, usize) = (61_000, 40_000);
@@ -28,9 +29,9 @@ const ANSWER_BYTES: (usize, usize) = (LONG_ANSWER_BYTES_MAX, 250_000);
 const JOINED_MAX: (usize, u64) = (1_000, 5_000);
 
 #[handlers(run)]
-impl Partition {
+impl StorePartition {
     #[command(1)]
-    fn run(&mut self, Run(batch): Run, cx: &mut Context) -> Result<Ran, BatchError> {
+    fn run(&mut self, Run(batch): Run, cx: &mut Context) -> Result<BatchResult, BatchError> {
         Tx::command(self, cx, batch.seed).run(&batch)
     }
 
@@ -39,7 +40,7 @@ impl Partition {
         &mut self,
         RunFreeing(batch): RunFreeing,
         cx: &mut Context,
-    ) -> Result<Ran, BatchError> {
+    ) -> Result<BatchResult, BatchError> {
         let mut tx = Tx::command(self, cx, batch.seed);
         tx.is_full = true;
         tx.free_space_soon();
@@ -47,7 +48,7 @@ impl Partition {
     }
 
     #[query(1)]
-    fn read(&self, read: Read, cx: &Context) -> Result<Ran, BatchError> {
+    fn read(&self, read: Read, cx: &Context) -> Result<BatchResult, BatchError> {
         Tx::query(&mut self.clone(), cx, read.batch.seed).run(&read.batch)
     }
 
@@ -64,31 +65,31 @@ impl Partition {
 
     #[query(2)]
     fn read_chunk(&self, ReadChunk(id): ReadChunk, cx: &Context) -> Result<Binary, BatchError> {
-        cx.get::<Chunks>(&Raw::of(id)).ok_or(BatchError::ChunkLost { unit: 0 })
+        cx.get::<Chunks>(&RawRowKey::of(id)).ok_or(BatchError::ChunkLost { unit: 0 })
     }
 }
 
 impl Tx<'_> {
-    fn run(mut self, batch: &Batch) -> Result<Ran, BatchError> {
+    fn run(mut self, batch: &StoreBatch) -> Result<BatchResult, BatchError> {
         if self.head.is_dropped {
             return Err(BatchError::Dropped);
         }
         let mut last = 0;
-        let ran = Interrupt::catch(|| self.run_units(batch, &mut last));
+        let ran = TurnInterrupt::catch(|| self.run_units(batch, &mut last));
         let unit = last.into();
         ran.map_err(|interrupt| match interrupt {
-            Interrupt::Writes => BatchError::Writes,
-            Interrupt::Locked => BatchError::Locked { unit },
-            Interrupt::ChunkLost => BatchError::ChunkLost { unit },
-            Interrupt::TooLarge(limit) => BatchError::Limit { unit: last, limit },
-            Interrupt::TooSlow => BatchError::TooSlow { unit },
-            Interrupt::ScriptMemory => BatchError::ScriptMemory { unit },
-            Interrupt::Defect => BatchError::Defect { unit },
+            TurnInterrupt::Writes => BatchError::Writes,
+            TurnInterrupt::Locked => BatchError::Locked { unit },
+            TurnInterrupt::ChunkLost => BatchError::ChunkLost { unit },
+            TurnInterrupt::TooLarge(limit) => BatchError::Limit { unit: last, limit },
+            TurnInterrupt::TooSlow => BatchError::TooSlow { unit },
+            TurnInterrupt::ScriptMemory => BatchError::ScriptMemory { unit },
+            TurnInterrupt::Defect => BatchError::Defect { unit },
         })
     }
 
     /// `last` is the index of the last unit that has begun, which is the one that a limit is due to.
-    fn run_units(&mut self, batch: &Batch, last: &mut u16) -> Ran {
+    fn run_units(&mut self, batch: &StoreBatch, last: &mut u16) -> BatchResult {
         if self.id.is_volatile {
             self.change().budget = batch.budget;
             self.sweep();
@@ -114,9 +115,10 @@ impl Tx<'_> {
                 self.keep_for_reader(reply);
             }
             let spent = self.spent - before;
-            let joins = |it: &Blob| unit.mode == Mode::Pipeline && is_joinable(it, spent);
+            let joins =
+                |it: &ChunkedBytes| unit.mode == UnitMode::Pipeline && is_joinable(it, spent);
             match (ran, outcomes.last_mut().zip(steps.last_mut())) {
-                (Ok(reply), Some((Outcome::Replies { replies, count }, steps)))
+                (Ok(reply), Some((UnitOutcome::Replies { replies, count }, steps)))
                     if is_same_unit && joins(&reply) =>
                 {
                     replies.0.extend_from_slice(&reply.inline.0);
@@ -126,14 +128,14 @@ impl Tx<'_> {
                 (ran, _) => {
                     let outcome = match ran {
                         Ok(reply) if joins(&reply) => {
-                            Outcome::Replies { replies: reply.inline, count: 1 }
+                            UnitOutcome::Replies { replies: reply.inline, count: 1 }
                         }
-                        Ok(reply) => Outcome::Reply(self.fit(reply, bytes_max - bytes)),
+                        Ok(reply) => UnitOutcome::Reply(self.fit(reply, bytes_max - bytes)),
                         Err(outcome) => outcome,
                     };
                     bytes += size(&outcome);
                     if bytes > bytes_max {
-                        Limit::ReplyBytes.raise();
+                        StoreSizeLimit::ReplyBytes.raise();
                     }
                     bytes += size_of_val(&spent);
                     outcomes.push(outcome);
@@ -146,24 +148,29 @@ impl Tx<'_> {
         if !self.is_query() {
             self.finish(batch.sender);
         }
-        Ran { outcomes, signals: std::mem::take(&mut self.signals), reads: self.reads, steps }
+        BatchResult {
+            outcomes,
+            signals: std::mem::take(&mut self.signals),
+            reads: self.reads,
+            steps,
+        }
     }
 
-    fn prefetch_keys(&self, unit: &Unit, mut calls: &[u8]) {
+    fn prefetch_keys(&self, unit: &BatchUnit, mut calls: &[u8]) {
         let space = self.head.database(unit.database % DATABASES).space;
         let calls = std::iter::from_fn(|| split_call(&mut calls));
-        let names =
-            calls.flat_map(|words| Command::of(&words).map_or_default(|it| it.keys_of(&words)));
-        self.view().prefetch::<Keys>(names.map(|it| Raw::of(space).with(short(it))));
+        let names = calls
+            .flat_map(|words| RedisCommandSpec::of(&words).map_or_default(|it| it.keys_of(&words)));
+        self.view().prefetch::<Keys>(names.map(|it| RawRowKey::of(space).with(short(it))));
     }
 
     /// Returns the reply, or else another outcome.
-    fn run_piece(&mut self, unit: &Unit, inline: &[u8]) -> Result<Blob, Outcome> {
+    fn run_piece(&mut self, unit: &BatchUnit, inline: &[u8]) -> Result<ChunkedBytes, UnitOutcome> {
         self.begin_unit(CallSession {
             database: unit.database % DATABASES,
-            protocol: if unit.is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 },
+            protocol: if unit.is_resp3 { RespVersion::Resp3 } else { RespVersion::Resp2 },
             write_error: unit.is_read_only.then_some(NO_PERMISSION),
-            is_retry: matches!(unit.mode, Mode::Retry),
+            is_retry: matches!(unit.mode, UnitMode::Retry),
             ..CallSession::default()
         });
         let loaded = (!unit.calls.chunks.is_empty()).then(|| self.load(&unit.calls));
@@ -173,28 +180,28 @@ impl Tx<'_> {
         let mut calls = loaded.as_deref().unwrap_or(inline);
         // A call larger than the budget would evict all keys, and then its own.
         self.is_full |= calls.len() as u64 > self.budget_bytes();
-        self.session.client = Unit::split_client(&mut calls).unwrap_or(0);
-        if let Mode::Transaction { watches } = unit.mode {
+        self.session.client = BatchUnit::split_client(&mut calls).unwrap_or(0);
+        if let UnitMode::Transaction { watches } = unit.mode {
             return Ok(self.run_transaction(calls, watches as usize));
         }
         let words = split_call(&mut calls).unwrap_or_else(|| vec![b""]);
         if words[0].eq_ignore_ascii_case(b"watch") && words.len() <= 1 + WATCHED_MAX {
-            return Err(Outcome::Watched(words[1..].iter().map(|it| self.stamp(it)).collect()));
+            return Err(UnitOutcome::Watched(words[1..].iter().map(|it| self.stamp(it)).collect()));
         }
-        let (reply, mut blob) = (self.call(&words), Blob::default());
+        let (reply, mut blob) = (self.call(&words), ChunkedBytes::default());
         self.write_reply(&reply, &mut blob);
         let Some(blocked) = self.blocked.take() else { return Ok(blob) };
         if !self.head.is_awaited {
             self.change().is_awaited = true;
         }
-        Err(Outcome::Blocked(blocked))
+        Err(UnitOutcome::Blocked(blocked))
     }
 
-    fn run_transaction(&mut self, mut calls: &[u8], watches: usize) -> Blob {
+    fn run_transaction(&mut self, mut calls: &[u8], watches: usize) -> ChunkedBytes {
         let mut calls = std::iter::from_fn(move || split_call(&mut calls));
-        let mut blob = Blob::default();
+        let mut blob = ChunkedBytes::default();
         if !calls.by_ref().take(watches).all(|it| self.is_unchanged(&it)) {
-            self.write_reply(&Reply::NullArray, &mut blob);
+            self.write_reply(&RespReply::NullArray, &mut blob);
             return blob;
         }
         write_array_head(calls.clone().count(), &mut blob.inline.0);
@@ -215,18 +222,18 @@ impl Tx<'_> {
     }
 }
 
-fn is_joinable(reply: &Blob, steps: u64) -> bool {
+fn is_joinable(reply: &ChunkedBytes, steps: u64) -> bool {
     let is_small = reply.inline.0.len() <= JOINED_MAX.0 && steps <= JOINED_MAX.1;
     is_small && reply.chunks.is_empty() && !reply.inline.0.starts_with(b"-")
 }
 
 /// Size of an outcome in a reply, in bytes, rounded up.
-fn size(outcome: &Outcome) -> usize {
+fn size(outcome: &UnitOutcome) -> usize {
     match outcome {
-        Outcome::Reply(reply) | Outcome::Part { reply, .. } => reply.size(),
-        Outcome::Replies { replies, .. } => 40 + replies.0.len(),
-        Outcome::Blocked(blocked) => 40 + 8 * blocked.marks.len() + 54 * blocked.pinned.len(),
-        Outcome::Watched(stamps) => 40 + 8 * stamps.len(),
+        UnitOutcome::Reply(reply) | UnitOutcome::Part { reply, .. } => reply.size(),
+        UnitOutcome::Replies { replies, .. } => 40 + replies.0.len(),
+        UnitOutcome::Blocked(blocked) => 40 + 8 * blocked.marks.len() + 54 * blocked.pinned.len(),
+        UnitOutcome::Watched(stamps) => 40 + 8 * stamps.len(),
     }
 }
 
@@ -245,10 +252,10 @@ const NAMED_CHUNKS_MAX: usize = 500;
 /// Writes a reply. A long string that is in chunks already is named.
 struct ReplyWriter<'a, 'b> {
     tx: &'a Tx<'b>,
-    blob: &'a mut Blob,
+    blob: &'a mut ChunkedBytes,
 }
 
-impl Sink for ReplyWriter<'_, '_> {
+impl RespSink for ReplyWriter<'_, '_> {
     fn frame(&mut self, bytes: &[u8]) {
         self.blob.inline.0.extend_from_slice(bytes);
     }
@@ -260,46 +267,46 @@ impl Sink for ReplyWriter<'_, '_> {
 
 impl Tx<'_> {
     /// Makes a string the whole reply of the call. Its chunks are loaded only for a script.
-    pub(crate) fn pass_on(&mut self, string: &Blob) -> Reply {
+    pub(crate) fn pass_on(&mut self, string: &ChunkedBytes) -> RespReply {
         if string.chunks.is_empty() || self.session.is_script {
-            return Reply::Bulk(self.load(string));
+            return RespReply::Bulk(self.load(string));
         }
         self.passed = Some(string.clone());
-        Reply::Null
+        RespReply::Null
     }
 
     /// Appends the reply of the last call.
-    fn write_reply(&mut self, reply: &Reply, blob: &mut Blob) {
-        if let Some(string) = self.passed.take().filter(|_| *reply == Reply::Null) {
+    fn write_reply(&mut self, reply: &RespReply, blob: &mut ChunkedBytes) {
+        if let Some(string) = self.passed.take().filter(|_| *reply == RespReply::Null) {
             blob.inline.0.extend_from_slice(format!("${}\r\n", string.bytes()).as_bytes());
             blob.append(&string);
             blob.inline.0.extend_from_slice(b"\r\n");
         } else {
-            if let Reply::Bulk(string) = reply {
+            if let RespReply::Bulk(string) = reply {
                 blob.inline.0.reserve(string.len().min(INLINE_BYTES_MAX) + FRAME_BYTES);
             }
             reply.write(self.session.protocol, &mut ReplyWriter { tx: self, blob });
         }
         if blob.size() > REPLY_BYTES_MAX {
-            Limit::ReplyBytes.raise();
+            StoreSizeLimit::ReplyBytes.raise();
         }
         // Long values are only named, so they can be read with any budget.
         if blob.inline.0.len() > self.limits.loaded {
-            Limit::LoadedBytes.raise();
+            StoreSizeLimit::LoadedBytes.raise();
         }
     }
 
     /// Fits a reply into `room_bytes`: stores as much in chunks as that takes.
-    pub(super) fn fit(&mut self, mut reply: Blob, room_bytes: usize) -> Blob {
+    pub(super) fn fit(&mut self, mut reply: ChunkedBytes, room_bytes: usize) -> ChunkedBytes {
         if reply.bytes() > REPLY_BYTES_MAX {
-            Limit::ReplyBytes.raise();
+            StoreSizeLimit::ReplyBytes.raise();
         }
         if reply.size() <= room_bytes {
             return reply;
         }
         // The names of many short chunks, and of those between them, would not fit.
         if reply.chunks.len() > NAMED_CHUNKS_MAX {
-            reply = Blob::inline(self.load(&reply));
+            reply = ChunkedBytes::inline(self.load(&reply));
         }
         reply.spill(SPILLED_BYTES_MAX, &mut |it| Some(self.chunk(it)))
     }

@@ -1,14 +1,14 @@
 //! Removal of expired keys, expired fields and garbage, one turn at a time, and eviction.
 
 use entity::builtin::prelude::*;
-use entity::transaction::Order;
+use entity::transaction::ScanOrder;
 
 use crate::stores::blob::Binary;
 use crate::stores::commands::dispatch::size;
 use crate::stores::partition::rows::{
-    Chunks, Collection, Consumers, Deadlines, Element, Elements, Garbage, Groups, Holders,
-    ID_BYTES, Keys, Part, Partition, Pending, Position, Raw, Record, Refuse, Stored, Type, Value,
-    short,
+    Chunks, Collection, CollectionType, Consumers, Deadlines, Element, ElementKeyTag,
+    ElementPosition, Elements, Garbage, Groups, Holders, ID_BYTES, KeyContents, KeyRecord, Keys,
+    MeteredRow, Pending, RawRowKey, StorePartition, SweepGarbage, short,
 };
 use crate::stores::partition::tx::{FREEING_DUE, RowCursor, Tx};
 use crate::stores::store::Eviction;
@@ -24,10 +24,10 @@ const WAKE_MS_MAX: u64 = 1 << 26;
 /// removed early, and their readers try again.
 const LOOSE_BYTES: (u64, u64) = (64 << 20, 256 << 20);
 
-impl Stored for Refuse {}
+impl MeteredRow for SweepGarbage {}
 
 #[handlers(sweep)]
-impl Partition {
+impl StorePartition {
     /// Removes some expired keys and some garbage. A partition tells itself so.
     #[command(4, frees_space, json)]
     fn sweep(&mut self, cx: &mut Context) {
@@ -69,9 +69,14 @@ impl Tx<'_> {
     }
 
     /// Visits the keys whose deadlines stand behind a prefix and are due, and notes the next one.
-    fn sweep_deadlines(&mut self, prefix: &[u8], first: u64, expire: fn(&mut Self, &Raw, Record)) {
-        let range = [first, u64::MAX].map(|it| Raw(prefix.to_vec()).with(it.to_be_bytes()));
-        let mut deadlines = RowCursor::<Deadlines>::new(range.into(), Order::Up, 8);
+    fn sweep_deadlines(
+        &mut self,
+        prefix: &[u8],
+        first: u64,
+        expire: fn(&mut Self, &RawRowKey, KeyRecord),
+    ) {
+        let range = [first, u64::MAX].map(|it| RawRowKey(prefix.to_vec()).with(it.to_be_bytes()));
+        let mut deadlines = RowCursor::<Deadlines>::new(range.into(), ScanOrder::Up, 8);
         while let Some((deadline, ())) = deadlines.next(self) {
             let at = deadline.number(prefix.len(), ID_BYTES);
             if at > self.now || self.is_long() {
@@ -90,13 +95,13 @@ impl Tx<'_> {
     /// Removes the key that expires first, and returns whether there was one.
     fn drop_next_to_expire(&mut self) -> bool {
         let Some(first) = self.head.next_deadline else { return false };
-        let next = self.scan::<Deadlines>(from_time(first), Order::Up, 1).pop();
+        let next = self.scan::<Deadlines>(from_time(first), ScanOrder::Up, 1).pop();
         let next = next.map(|(deadline, ())| self.key_of_deadline(&deadline.0));
         next.inspect(|(key, record)| self.drop_key(key, record)).is_some()
     }
 
-    fn key_of_deadline(&mut self, deadline: &[u8]) -> (Raw, Record) {
-        let key = Raw(deadline[ID_BYTES..].to_vec());
+    fn key_of_deadline(&mut self, deadline: &[u8]) -> (RawRowKey, KeyRecord) {
+        let key = RawRowKey(deadline[ID_BYTES..].to_vec());
         let record = self.get::<Keys>(&key).expect("a key has a deadline as long as it is there");
         (key, record)
     }
@@ -107,7 +112,7 @@ impl Tx<'_> {
         let is_pressed = self.head.is_dropped || self.head.loose_bytes > room;
         let horizon = if self.id.is_volatile && is_pressed { u64::MAX } else { self.now };
         let Some(first) = self.head.next_garbage.filter(|it| *it <= horizon) else { return false };
-        let page = self.scan::<Garbage>(from_time(first), Order::Up, 64);
+        let page = self.scan::<Garbage>(from_time(first), ScanOrder::Up, 64);
         self.head.next_garbage = page.first().map(|it| it.0.number(0, ID_BYTES));
         for (key, refuse) in page {
             let (due, was_freeing) = (key.number(0, ID_BYTES), self.is_freeing);
@@ -126,11 +131,11 @@ impl Tx<'_> {
     }
 
     /// Returns the remaining garbage, if any.
-    fn remove_some(&mut self, refuse: Refuse, horizon: u64) -> Option<Refuse> {
+    fn remove_some(&mut self, refuse: SweepGarbage, horizon: u64) -> Option<SweepGarbage> {
         let (table, from, to) = match refuse {
-            Refuse::Rows { table, from, to } => (table, from, to),
-            Refuse::Chunk(id) => {
-                let key = Raw::of(id);
+            SweepGarbage::Rows { table, from, to } => (table, from, to),
+            SweepGarbage::Chunk(id) => {
+                let key = RawRowKey::of(id);
                 let holding = self.get::<Holders>(&key)?;
                 if holding.rows == 0 && holding.until <= horizon {
                     self.cx().remove::<Holders>(&key);
@@ -140,7 +145,7 @@ impl Tx<'_> {
                 return None;
             }
         };
-        let range = (Raw(from.0), Raw(to.0.clone()));
+        let range = (RawRowKey(from.0), RawRowKey(to.0.clone()));
         let rest = match table {
             Keys::TAG => self.remove_rows::<Keys>(range, Self::drop_key),
             Groups::TAG => self.remove_rows::<Groups>(range, Self::remove::<Groups>),
@@ -149,16 +154,16 @@ impl Tx<'_> {
             Elements::TAG if super::ordered::is_job(&range) => self.sweep_holes(range),
             _ => self.remove_rows::<Elements>(range, Self::remove::<Elements>),
         };
-        rest.map(|from| Refuse::Rows { table, from: Binary(from.0), to })
+        rest.map(|from| SweepGarbage::Rows { table, from: Binary(from.0), to })
     }
 
     /// Returns the key of the first row that is left.
-    pub(super) fn remove_rows<T: Table<Key = Raw, Row: Stored>>(
+    pub(super) fn remove_rows<T: Table<Key = RawRowKey, Row: MeteredRow>>(
         &mut self,
-        range: (Raw, Raw),
-        remove: fn(&mut Self, &Raw, &T::Row),
-    ) -> Option<Raw> {
-        let mut rows = RowCursor::<T>::new(range, Order::Up, 32);
+        range: (RawRowKey, RawRowKey),
+        remove: fn(&mut Self, &RawRowKey, &T::Row),
+    ) -> Option<RawRowKey> {
+        let mut rows = RowCursor::<T>::new(range, ScanOrder::Up, 32);
         while let Some((key, row)) = rows.next(self) {
             if self.is_long() {
                 return Some(key);
@@ -197,8 +202,8 @@ impl Tx<'_> {
     }
 }
 
-fn from_time(first: u64) -> (Raw, Raw) {
-    (Raw::of(first), Raw::of(u64::MAX))
+fn from_time(first: u64) -> (RawRowKey, RawRowKey) {
+    (RawRowKey::of(first), RawRowKey::of(u64::MAX))
 }
 
 // Eviction from a volatile partition. LRU and LFU are approximate, as in Redis: the worst of a random sample is evicted.
@@ -259,14 +264,14 @@ impl Tx<'_> {
         let mut databases = self.head.databases.iter();
         let chosen =
             databases.find(|it| rest.checked_sub(it.keys).inspect(|it| rest = *it).is_none());
-        let Some(space) = chosen.map(|it| Raw::of(it.space)) else { return false };
+        let Some(space) = chosen.map(|it| RawRowKey::of(it.space)) else { return false };
         let sample = self.sample_keys(space, SAMPLE_KEYS);
         let worst = sample.iter().max_by_key(|it| rank(self.idle(&it.1), self.uses(&it.1)));
         worst.inspect(|(key, record)| self.drop_key(key, record)).is_some()
     }
 
     /// Counts a use of a key, and returns whether its row has to be written for that.
-    pub(super) fn touch(&mut self, record: &mut Record) -> bool {
+    pub(super) fn touch(&mut self, record: &mut KeyRecord) -> bool {
         let (idle, counted) = (self.idle(record), record.uses);
         let uses = self.uses(record).max(USES_MIN - 1);
         let odds = u64::from(uses.saturating_sub(USES_MIN)) * USES_PER_STEP + 1;
@@ -303,11 +308,11 @@ impl Tx<'_> {
         (self.now / TICK_MS) as u32
     }
 
-    fn idle(&self, record: &Record) -> u32 {
+    fn idle(&self, record: &KeyRecord) -> u32 {
         self.tick().wrapping_sub(record.used_at)
     }
 
-    pub(crate) fn uses(&self, record: &Record) -> u8 {
+    pub(crate) fn uses(&self, record: &KeyRecord) -> u8 {
         record.uses.saturating_sub((self.idle(record) / DECAY_TICKS).try_into().unwrap_or(u8::MAX))
     }
 }
@@ -324,7 +329,7 @@ const REMOVED_MIN: u64 = 128;
 impl Collection {
     /// No field expires before this. None if no field has an expiry.
     fn field_deadline(&self) -> Option<u64> {
-        Some(self.low.halves().1).filter(|it| self.kind == Type::Hash && *it > 0)
+        Some(self.low.halves().1).filter(|it| self.kind == CollectionType::Hash && *it > 0)
     }
 
     /// Whether it may have fields that have expired and are not removed yet.
@@ -332,8 +337,8 @@ impl Collection {
         self.field_deadline().is_some_and(|it| it <= now)
     }
 
-    fn deadline_key(&self, at: u64) -> Raw {
-        self.part(Part::Deadline).with(at.to_be_bytes())
+    fn deadline_key(&self, at: u64) -> RawRowKey {
+        self.part(ElementKeyTag::Deadline).with(at.to_be_bytes())
     }
 }
 
@@ -341,7 +346,7 @@ impl Tx<'_> {
     /// When a field expires, in milliseconds since 1970.
     pub(crate) fn field_expiry(&mut self, hash: &Collection, name: &[u8]) -> Option<u64> {
         hash.field_deadline()?;
-        Some(self.get::<Elements>(&hash.part(Part::Expiry).with(short(name)))?.number)
+        Some(self.get::<Elements>(&hash.part(ElementKeyTag::Expiry).with(short(name)))?.number)
     }
 
     /// Sets or removes the expiry of a field that is there.
@@ -363,28 +368,28 @@ impl Tx<'_> {
             return of.count;
         }
         let range = (of.deadline_key(of.low.halves().1), of.deadline_key(self.now + 1));
-        let mut expired = RowCursor::<Elements>::new(range, Order::Up, size(of.count));
+        let mut expired = RowCursor::<Elements>::new(range, ScanOrder::Up, size(of.count));
         of.count - std::iter::from_fn(|| expired.next(self)).count() as u64
     }
 
     /// The value of a key, unless that is a hash of which all fields have expired.
-    pub(crate) fn live_value(&mut self, name: &[u8]) -> Option<Value> {
+    pub(crate) fn live_value(&mut self, name: &[u8]) -> Option<KeyContents> {
         self.entry(name).record.map(|it| it.value).filter(|value| match value {
-            Value::Collection(it) => !it.is_due(self.now) || self.live_count(it) > 0,
-            Value::String(_) => true,
+            KeyContents::Collection(it) => !it.is_due(self.now) || self.live_count(it) > 0,
+            KeyContents::String(_) => true,
         })
     }
 
     /// Removes the expired fields of a key until the turn is long, and returns the key's remaining record.
-    pub(super) fn expire_fields(&mut self, key: &Raw, old: Record) -> Option<Record> {
+    pub(super) fn expire_fields(&mut self, key: &RawRowKey, old: KeyRecord) -> Option<KeyRecord> {
         let mut hash = match &old.value {
-            Value::Collection(hash) if hash.is_due(self.now) => **hash,
-            Value::Collection(_) | Value::String(_) => return Some(old),
+            KeyContents::Collection(hash) if hash.is_due(self.now) => **hash,
+            KeyContents::Collection(_) | KeyContents::String(_) => return Some(old),
         };
         let has_changed = self.remove_due(&mut hash) > 0;
         let version = if has_changed { self.next_id() } else { old.version };
-        let value = Value::Collection(Box::new(hash));
-        let new = (hash.count > 0).then(|| Record { value, version, ..old.clone() });
+        let value = KeyContents::Collection(Box::new(hash));
+        let new = (hash.count > 0).then(|| KeyRecord { value, version, ..old.clone() });
         self.replace_key(key, Some(&old), new.as_ref());
         if has_changed {
             self.notify_row("hexpired", key, &old);
@@ -398,15 +403,15 @@ impl Tx<'_> {
     /// Keeps the row by which the sweep finds the fields of a key.
     pub(super) fn index_field_deadline(
         &mut self,
-        key: &Raw,
-        old: Option<&Record>,
-        new: Option<&Record>,
+        key: &RawRowKey,
+        old: Option<&KeyRecord>,
+        new: Option<&KeyRecord>,
     ) {
         let [before, after] = [old, new].map(|record| match &record?.value {
-            Value::Collection(hash) => hash.field_deadline(),
-            Value::String(_) => None,
+            KeyContents::Collection(hash) => hash.field_deadline(),
+            KeyContents::String(_) => None,
         });
-        let row = |at: u64| Raw::of(FIELDS).with(at.to_be_bytes()).with(&key.0);
+        let row = |at: u64| RawRowKey::of(FIELDS).with(at.to_be_bytes()).with(&key.0);
         if let Some(at) = before.filter(|_| before != after) {
             self.remove::<Deadlines>(&row(at), &());
         }
@@ -419,12 +424,12 @@ impl Tx<'_> {
     /// Returns how many fields have gone.
     fn remove_due(&mut self, hash: &mut Collection) -> u64 {
         let range = (hash.deadline_key(hash.low.halves().1), hash.deadline_key(u64::MAX));
-        let (mut deadlines, mut removed) = (RowCursor::<Elements>::new(range, Order::Up, 4), 0);
+        let (mut deadlines, mut removed) = (RowCursor::<Elements>::new(range, ScanOrder::Up, 4), 0);
         hash.low = loop {
-            let Some((deadline, _)) = deadlines.next(self) else { break Position(0) };
+            let Some((deadline, _)) = deadlines.next(self) else { break ElementPosition(0) };
             let (at, name) = (deadline.number(ID_BYTES + 1, 8), &deadline.0[ID_BYTES + 1 + 8..]);
             if at > self.now || removed >= REMOVED_MIN && self.is_long() {
-                break Position(at.into());
+                break ElementPosition(at.into());
             }
             let key = self.short_member_key(hash, name);
             let field = self.get::<Elements>(&key).expect("an expiry goes with its field");
@@ -446,14 +451,14 @@ impl Tx<'_> {
         let empty = Element::default();
         let [before, after] =
             [old, new].map(|at| Some(Element { number: at?, ..Element::default() }));
-        let key = hash.part(Part::Expiry).with(short_name);
+        let key = hash.part(ElementKeyTag::Expiry).with(short_name);
         self.replace::<Elements>(&key, before.as_ref(), after.as_ref());
         if let Some(at) = old {
             self.remove::<Elements>(&hash.deadline_key(at).with(short_name), &empty);
         }
         if let Some(at) = new {
             self.insert::<Elements>(&hash.deadline_key(at).with(short_name), &empty);
-            hash.low = Position(hash.field_deadline().map_or(at, |it| it.min(at)).into());
+            hash.low = ElementPosition(hash.field_deadline().map_or(at, |it| it.min(at)).into());
         }
     }
 }

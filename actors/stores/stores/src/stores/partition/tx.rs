@@ -7,15 +7,19 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use entity::builtin::prelude::*;
-use entity::transaction::{Order, UnwindReason};
-use resp::Protocol;
+use entity::transaction::{ScanOrder, UnwindReason};
+use resp::RespVersion;
 
-use crate::stores::batch::{Blocked, CountReads, Ready, Signal};
-use crate::stores::blob::{Binary, Blob};
-use crate::stores::events::Audience;
-use crate::stores::partition::rows::{Cx, Garbage, Partition, Raw, Refuse, Stored, hash, mix};
-use crate::stores::slot::PartitionId;
-use crate::stores::types::{CommandMemoryMib, Limit, MemoryLimits, SIGNALS_MAX, STEPS_MAX};
+use crate::stores::batch::{BlockedOnKeys, CountReads, KeyReadySignal, Ready};
+use crate::stores::blob::{Binary, ChunkedBytes};
+use crate::stores::events::PubSubAudience;
+use crate::stores::partition::rows::{
+    Cx, Garbage, MeteredRow, RawRowKey, StorePartition, SweepGarbage, hash, mix,
+};
+use crate::stores::slot::StorePartitionId;
+use crate::stores::types::{
+    CommandMemoryMib, MemoryLimits, SIGNALS_MAX, STEPS_MAX, StoreSizeLimit,
+};
 
 /// Steps for reading a row by its key, and for each row that is scanned or written.
 const ROW_STEPS: (u64, u64) = (250, 80);
@@ -37,7 +41,7 @@ pub(super) const FREEING_DUE: u64 = 0;
 
 /// Why a turn is unwound.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Interrupt {
+pub(crate) enum TurnInterrupt {
     /// A query has to change something.
     Writes,
     /// A key is locked by a prepared transaction.
@@ -45,7 +49,7 @@ pub(crate) enum Interrupt {
     /// A chunk has been removed.
     ChunkLost,
     /// A limit of size is reached.
-    TooLarge(Limit),
+    TooLarge(StoreSizeLimit),
     /// The steps are spent.
     TooSlow,
     /// A script takes too much memory.
@@ -54,7 +58,7 @@ pub(crate) enum Interrupt {
     Defect,
 }
 
-impl Interrupt {
+impl TurnInterrupt {
     pub(crate) fn raise(self) -> ! {
         resume_unwind(Box::new(self))
     }
@@ -64,7 +68,7 @@ impl Interrupt {
         catch_unwind(AssertUnwindSafe(work)).map_err(|payload| {
             match (payload.downcast_ref::<Self>(), payload.downcast_ref::<UnwindReason>()) {
                 (Some(interrupt), _) => *interrupt,
-                (_, Some(UnwindReason::Limit(_))) => Self::TooLarge(Limit::WrittenBytes),
+                (_, Some(UnwindReason::Limit(_))) => Self::TooLarge(StoreSizeLimit::WrittenBytes),
                 (_, None) if !cfg!(debug_assertions) => Self::Defect,
                 (_, Some(UnwindReason::Miss(_)) | None) => resume_unwind(payload),
             }
@@ -72,9 +76,9 @@ impl Interrupt {
     }
 }
 
-impl Limit {
+impl StoreSizeLimit {
     pub(crate) fn raise(self) -> ! {
-        Interrupt::TooLarge(self).raise()
+        TurnInterrupt::TooLarge(self).raise()
     }
 }
 
@@ -86,8 +90,8 @@ enum TxAccess<'a> {
 /// One turn of a partition: the transaction of a command or a query, with its budgets and pending effects.
 pub struct Tx<'a> {
     access: TxAccess<'a>,
-    pub head: &'a mut Partition,
-    pub(crate) id: PartitionId,
+    pub head: &'a mut StorePartition,
+    pub(crate) id: StorePartitionId,
     /// In milliseconds since 1970.
     pub now: u64,
     pub(crate) session: CallSession,
@@ -106,14 +110,14 @@ pub struct Tx<'a> {
     /// The chunks that the unit has read, by their content.
     pub(super) known: BTreeMap<Vec<u8>, u64>,
     /// The string that is the reply of the call, if it was not loaded.
-    pub(super) passed: Option<Blob>,
-    pub(crate) signals: Vec<Signal>,
-    pub(crate) outgoing: Outgoing,
+    pub(super) passed: Option<ChunkedBytes>,
+    pub(crate) signals: Vec<KeyReadySignal>,
+    pub(crate) outgoing: OutgoingPublications,
     /// The bytes that `outgoing` adds to the effects when the turn ends.
     pub(crate) published_bytes: usize,
     pub(crate) reads: CountReads,
     /// Set by a call that waits.
-    pub(crate) blocked: Option<Blocked>,
+    pub(crate) blocked: Option<BlockedOnKeys>,
 }
 
 /// Connection state under which a call runs.
@@ -122,7 +126,7 @@ pub(crate) struct CallSession {
     /// The id of the connection, or 0 if the unit does not name it.
     pub(crate) client: u64,
     pub(crate) database: u8,
-    pub(crate) protocol: Protocol,
+    pub(crate) protocol: RespVersion,
     /// The error for commands that write, if they are refused.
     pub(crate) write_error: Option<&'static str>,
     /// Whether the command only reads, so that its keys count as hits and misses.
@@ -134,8 +138,8 @@ pub(crate) struct CallSession {
 
 /// Messages and key events that a turn publishes to other nodes when it ends.
 #[derive(Default)]
-pub(crate) struct Outgoing {
-    pub(super) messages: Vec<(Audience, Binary, Blob)>,
+pub(crate) struct OutgoingPublications {
+    pub(super) messages: Vec<(PubSubAudience, Binary, ChunkedBytes)>,
     pub(super) changes: Vec<KeyChange>,
     /// The bytes of the messages that are keyspace notifications.
     pub(super) notified_bytes: usize,
@@ -168,29 +172,29 @@ pub(super) struct KeyChange {
 
 /// Reads the rows of a range one by one, in pages that grow.
 pub(crate) struct RowCursor<T: Table> {
-    range: Option<(Raw, Raw)>,
-    order: Order,
+    range: Option<(RawRowKey, RawRowKey)>,
+    order: ScanOrder,
     page_rows: usize,
-    page: std::vec::IntoIter<(Raw, T::Row)>,
+    page: std::vec::IntoIter<(RawRowKey, T::Row)>,
 }
 
 impl<'a> Tx<'a> {
     /// The turn of a command. It has to end with `finish`.
-    pub fn command(head: &'a mut Partition, cx: &'a mut Cx<'_>, seed: u64) -> Self {
+    pub fn command(head: &'a mut StorePartition, cx: &'a mut Cx<'_>, seed: u64) -> Self {
         cx.allow_bulk();
         let (id, now) = (cx.key(), cx.now());
         Self::new(TxAccess::Command(cx.reborrow()), head, (id, now), seed)
     }
 
     /// The turn of a query, with a copy of the head.
-    pub(crate) fn query(head: &'a mut Partition, cx: &'a Cx<'_>, seed: u64) -> Self {
+    pub(crate) fn query(head: &'a mut StorePartition, cx: &'a Cx<'_>, seed: u64) -> Self {
         Self::new(TxAccess::Query(cx), head, (cx.key(), cx.now()), seed)
     }
 
     fn new(
         access: TxAccess<'a>,
-        head: &'a mut Partition,
-        (id, now): (PartitionId, Time),
+        head: &'a mut StorePartition,
+        (id, now): (StorePartitionId, Time),
         chance: u64,
     ) -> Self {
         let command_mib = match &access {
@@ -213,7 +217,7 @@ impl<'a> Tx<'a> {
             chance,
             known: BTreeMap::new(),
             signals: Vec::new(),
-            outgoing: Outgoing::default(),
+            outgoing: OutgoingPublications::default(),
             published_bytes: 0,
             reads: CountReads::default(),
             blocked: None,
@@ -234,10 +238,10 @@ impl<'a> Tx<'a> {
     /// The context for changes. It interrupts a query, to be repeated as a command, and a command that has written too much.
     pub(crate) fn cx(&mut self) -> &mut Cx<'a> {
         match &mut self.access {
-            TxAccess::Query(_) => Interrupt::Writes.raise(),
+            TxAccess::Query(_) => TurnInterrupt::Writes.raise(),
             TxAccess::Command(cx) => {
                 if cx.effects_bytes() + self.published_bytes > self.limits.written {
-                    Limit::WrittenBytes.raise();
+                    StoreSizeLimit::WrittenBytes.raise();
                 }
                 cx
             }
@@ -245,7 +249,7 @@ impl<'a> Tx<'a> {
     }
 
     /// The head, for a change that has to last.
-    pub(crate) fn change(&mut self) -> &mut Partition {
+    pub(crate) fn change(&mut self) -> &mut StorePartition {
         self.cx();
         self.head
     }
@@ -265,7 +269,7 @@ impl<'a> Tx<'a> {
 
     /// Counts work. Only that of scripts adds up to a limit: all other commands end by themselves.
     pub(crate) fn spend(&mut self, steps: u64) {
-        let left = self.steps.checked_sub(steps).unwrap_or_else(|| Interrupt::TooSlow.raise());
+        let left = self.steps.checked_sub(steps).unwrap_or_else(|| TurnInterrupt::TooSlow.raise());
         if self.session.is_script {
             self.steps = left;
         }
@@ -279,7 +283,7 @@ impl<'a> Tx<'a> {
     pub(crate) fn reserve(&mut self, bytes: usize) {
         self.loaded_bytes = self.loaded_bytes.saturating_add(bytes);
         if self.loaded_bytes > self.limits.loaded {
-            Limit::LoadedBytes.raise();
+            StoreSizeLimit::LoadedBytes.raise();
         }
     }
 
@@ -310,26 +314,26 @@ impl<'a> Tx<'a> {
         hash(hash(0, &id), bytes)
     }
 
-    pub(crate) fn get<T: Table<Key = Raw>>(&mut self, key: &Raw) -> Option<T::Row> {
+    pub(crate) fn get<T: Table<Key = RawRowKey>>(&mut self, key: &RawRowKey) -> Option<T::Row> {
         self.spend(ROW_STEPS.0);
         self.view().get::<T>(key)
     }
 
     /// Reads at most `limit` rows of a range.
-    pub(crate) fn scan<T: Table<Key = Raw, Row: Stored>>(
+    pub(crate) fn scan<T: Table<Key = RawRowKey, Row: MeteredRow>>(
         &mut self,
-        range: (Raw, Raw),
-        order: Order,
+        range: (RawRowKey, RawRowKey),
+        order: ScanOrder,
         limit: usize,
-    ) -> Vec<(Raw, T::Row)> {
+    ) -> Vec<(RawRowKey, T::Row)> {
         let mut cursor = RowCursor::<T>::new(range, order, limit);
         std::iter::from_fn(|| cursor.next(self)).take(limit).collect()
     }
 
     /// Writes or removes a row, which was `old`. Keeps the count of memory, and of the holders of chunks.
-    pub(crate) fn replace<T: Table<Key = Raw, Row: Stored>>(
+    pub(crate) fn replace<T: Table<Key = RawRowKey, Row: MeteredRow>>(
         &mut self,
-        key: &Raw,
+        key: &RawRowKey,
         old: Option<&T::Row>,
         new: Option<&T::Row>,
     ) {
@@ -347,11 +351,19 @@ impl<'a> Tx<'a> {
         }
     }
 
-    pub(crate) fn insert<T: Table<Key = Raw, Row: Stored>>(&mut self, key: &Raw, row: &T::Row) {
+    pub(crate) fn insert<T: Table<Key = RawRowKey, Row: MeteredRow>>(
+        &mut self,
+        key: &RawRowKey,
+        row: &T::Row,
+    ) {
         self.replace::<T>(key, None, Some(row));
     }
 
-    pub(crate) fn remove<T: Table<Key = Raw, Row: Stored>>(&mut self, key: &Raw, old: &T::Row) {
+    pub(crate) fn remove<T: Table<Key = RawRowKey, Row: MeteredRow>>(
+        &mut self,
+        key: &RawRowKey,
+        old: &T::Row,
+    ) {
         self.replace::<T>(key, Some(old), None);
     }
 
@@ -361,31 +373,34 @@ impl<'a> Tx<'a> {
     }
 
     /// Leaves the rows of a table with a prefix to the sweep.
-    pub(crate) fn discard<T: Table>(&mut self, prefix: Raw) {
+    pub(crate) fn discard<T: Table>(&mut self, prefix: RawRowKey) {
         self.discard_range::<T>(prefix.prefixed());
     }
 
-    pub(crate) fn discard_range<T: Table>(&mut self, (from, to): (Raw, Raw)) {
-        let rows = Refuse::Rows { table: T::TAG, from: Binary(from.0), to: Binary(to.0) };
+    pub(crate) fn discard_range<T: Table>(&mut self, (from, to): (RawRowKey, RawRowKey)) {
+        let rows = SweepGarbage::Rows { table: T::TAG, from: Binary(from.0), to: Binary(to.0) };
         self.discard_at(if self.is_freeing { FREEING_DUE } else { self.now }, &rows);
     }
 
-    pub(super) fn discard_at(&mut self, due: u64, refuse: &Refuse) {
-        let key = Raw::of(due).with(self.next_id().to_be_bytes());
+    pub(super) fn discard_at(&mut self, due: u64, refuse: &SweepGarbage) {
+        let key = RawRowKey::of(due).with(self.next_id().to_be_bytes());
         self.cx().put::<Garbage>(&key, refuse);
         self.head.next_garbage = Some(self.head.next_garbage.map_or(due, |it| it.min(due)));
     }
 
     /// Signals blocked calls, if there have ever been any.
-    pub(crate) fn signal(&mut self, signal: Signal) {
+    pub(crate) fn signal(&mut self, signal: KeyReadySignal) {
         if !self.head.is_awaited {
             return;
         }
         let is_full = self.signals.len() == SIGNALS_MAX;
-        match self.signals.iter_mut().find(|it| [signal.mark, Signal::ALL.mark].contains(&it.mark))
+        match self
+            .signals
+            .iter_mut()
+            .find(|it| [signal.mark, KeyReadySignal::ALL.mark].contains(&it.mark))
         {
             Some(same) => same.count = same.count.saturating_add(signal.count),
-            None if is_full => self.signals = vec![Signal::ALL],
+            None if is_full => self.signals = vec![KeyReadySignal::ALL],
             None => self.signals.push(signal),
         }
     }
@@ -404,26 +419,26 @@ impl<'a> Tx<'a> {
 }
 
 /// Size of a row in memory without its chunks, in bytes.
-pub(crate) fn row_bytes(key: &Raw, row: &impl Stored) -> usize {
+pub(crate) fn row_bytes(key: &RawRowKey, row: &impl MeteredRow) -> usize {
     ROW_BYTES + key.0.len() + inline_bytes(row)
 }
 
-fn inline_bytes(row: &impl Stored) -> usize {
+fn inline_bytes(row: &impl MeteredRow) -> usize {
     let (bytes, blobs) = row.content();
     bytes + blobs.into_iter().flatten().map(|it| it.inline.0.len()).sum::<usize>()
 }
 
-impl<T: Table<Key = Raw, Row: Stored>> RowCursor<T> {
+impl<T: Table<Key = RawRowKey, Row: MeteredRow>> RowCursor<T> {
     /// Most rows of a page.
     const PAGE_ROWS_MAX: usize = 256;
 
     /// A cursor whose reader expects to want this many rows.
-    pub(crate) fn new(range: (Raw, Raw), order: Order, rows: usize) -> Self {
+    pub(crate) fn new(range: (RawRowKey, RawRowKey), order: ScanOrder, rows: usize) -> Self {
         let page_rows = rows.clamp(1, Self::PAGE_ROWS_MAX);
         Self { range: Some(range), order, page_rows, page: Vec::new().into_iter() }
     }
 
-    pub(crate) fn next(&mut self, tx: &mut Tx<'_>) -> Option<(Raw, T::Row)> {
+    pub(crate) fn next(&mut self, tx: &mut Tx<'_>) -> Option<(RawRowKey, T::Row)> {
         if self.page.len() == 0 {
             let (from, to) = self.range.take()?;
             tx.spend(2 * ROW_STEPS.0);
@@ -436,8 +451,8 @@ impl<T: Table<Key = Raw, Row: Stored>> RowCursor<T> {
                 tx.reserve(bytes + size_of_val(&page[..]));
             }
             self.range = page.get(self.page_rows - 1).map(|(last, _)| match self.order {
-                Order::Up => (last.clone().with([0]), to),
-                Order::Down => (from, last.clone()),
+                ScanOrder::Up => (last.clone().with([0]), to),
+                ScanOrder::Down => (from, last.clone()),
             });
             self.page_rows = (4 * self.page_rows).min(Self::PAGE_ROWS_MAX);
             self.page = page.into_iter();

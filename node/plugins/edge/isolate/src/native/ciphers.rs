@@ -13,7 +13,7 @@ use md5::{Digest, Md5};
 use ring::{digest, hkdf, hmac, pbkdf2};
 use rquickjs::{Object, Result};
 
-use super::values::{Bytes, define};
+use super::values::{JsBytes, define};
 
 const BLOCK_BYTES: usize = 16;
 
@@ -21,16 +21,16 @@ const BLOCK_BYTES: usize = 16;
 const GCM_IV_BYTES: usize = 12;
 
 pub(super) fn install(native: &Object<'_>) -> Result<()> {
-    define(native, "digest", |hash: String, data: Bytes| digest(&hash, &data).map(Bytes))?;
-    define(native, "hmac", |hash: String, key: Bytes, data: Bytes| {
+    define(native, "digest", |hash: String, data: JsBytes| digest(&hash, &data).map(JsBytes))?;
+    define(native, "hmac", |hash: String, key: JsBytes, data: JsBytes| {
         let key = hmac::Key::new(algorithms(&hash)?.0.hmac_algorithm(), &key);
-        Some(Bytes::of(hmac::sign(&key, &data)))
+        Some(JsBytes::of(hmac::sign(&key, &data)))
     })?;
     // `hkdf` and the next function overwrite their last argument, so the heap limit bounds the size of the result.
     define(
         native,
         "hkdf",
-        |hash: String, key: Bytes, salt: Bytes, info: Bytes, mut out: Bytes| {
+        |hash: String, key: JsBytes, salt: JsBytes, info: JsBytes, mut out: JsBytes| {
             let secret = hkdf::Salt::new(algorithms(&hash)?.0, &salt).extract(&key);
             secret.expand(&[&info], HkdfLength(out.len())).ok()?.fill(&mut out.0).ok()?;
             Some(out)
@@ -39,19 +39,23 @@ pub(super) fn install(native: &Object<'_>) -> Result<()> {
     define(
         native,
         "pbkdf2",
-        |hash: String, key: Bytes, salt: Bytes, count: u32, mut out: Bytes| {
+        |hash: String, key: JsBytes, salt: JsBytes, count: u32, mut out: JsBytes| {
             pbkdf2::derive(algorithms(&hash)?.1, count.try_into().ok()?, &salt, &key, &mut out.0);
             Some(out)
         },
     )?;
-    define(native, "aes", |operation: String, key: Bytes, data: Bytes, iv: Bytes, extra: Bytes| {
-        let run = match key.len() {
-            16 => aes::<Aes128>,
-            24 => aes::<Aes192>,
-            _ => aes::<Aes256>,
-        };
-        run(&operation, &key, data.0, &iv, &extra).map(Bytes)
-    })
+    define(
+        native,
+        "aes",
+        |operation: String, key: JsBytes, data: JsBytes, iv: JsBytes, extra: JsBytes| {
+            let run = match key.len() {
+                16 => aes::<Aes128>,
+                24 => aes::<Aes192>,
+                _ => aes::<Aes256>,
+            };
+            run(&operation, &key, data.0, &iv, &extra).map(JsBytes)
+        },
+    )
 }
 
 pub(super) fn digest(hash: &str, data: &[u8]) -> Option<Vec<u8>> {

@@ -15,13 +15,13 @@ use flate2::bufread::{
 use rquickjs::function::MutFn;
 use rquickjs::{Ctx, Function, Object, Result};
 
-use super::values::{Bytes, define, type_error};
+use super::values::{JsBytes, define, type_error};
 
 /// Most output of one step, however far its input expands.
 const CHUNK_BYTES_MAX: usize = 64 << 10;
 
 pub(super) fn install<'js>(native: &Object<'js>) -> Result<()> {
-    define(native, "isBrotli", |start: Bytes, is_whole: bool| is_brotli(&start, is_whole))?;
+    define(native, "isBrotli", |start: JsBytes, is_whole: bool| is_brotli(&start, is_whole))?;
     define(native, "coder", |ctx: Ctx<'js>, kind: String| {
         let (input, level) = (ChunkReader::default(), Compression::default());
         match &*kind {
@@ -54,7 +54,7 @@ fn coder<C: Read + 'static>(
     mut coder: C,
     input: fn(&mut C) -> &mut ChunkReader,
 ) -> Result<Function<'_>> {
-    let step = move |ctx: Ctx<'_>, chunk: Option<Bytes>| {
+    let step = move |ctx: Ctx<'_>, chunk: Option<JsBytes>| {
         match chunk {
             Some(chunk) => input(&mut coder).bytes.extend(chunk.0),
             None => input(&mut coder).has_ended = true,
@@ -63,7 +63,7 @@ fn coder<C: Read + 'static>(
         match coder.read(&mut output) {
             Ok(0) if input(&mut coder).bytes.is_empty() => Ok(None),
             Ok(0) => Err(type_error(&ctx, "Bytes follow the end of the compressed data")),
-            Ok(count) => Ok(Some(Bytes::of(&output[..count]))),
+            Ok(count) => Ok(Some(JsBytes::of(&output[..count]))),
             Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(None),
             Err(error) => Err(type_error(&ctx, error)),
         }

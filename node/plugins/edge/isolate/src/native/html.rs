@@ -18,22 +18,26 @@ use rquickjs::function::MutFn;
 use rquickjs::{Ctx, Function, Object, Result};
 use serde_json::{Value, json};
 
-use super::values::{Bytes, ViaJson, define, type_error};
+use super::values::{JsBytes, ViaJson, define, type_error};
 
 /// Most memory for an unfinished tag and the open elements.
 const PARSER_BYTES_MAX: usize = 3 << 20;
 
 /// A selector, or none for the document, and the kind of token.
-type Rule = (Option<String>, String);
+type RewriteRule = (Option<String>, String);
 
 /// The name of a method, its text, and either a content type or the value of an attribute.
-type Edit = (String, String, String);
+type RewriteEdit = (String, String, String);
 
 pub(super) fn install<'js>(native: &Object<'js>) -> Result<()> {
     define(native, "checkSelector", |ctx: Ctx<'js>, text: String| selector(&ctx, &text).map(drop))?;
-    define(native, "rewriter", |ctx: Ctx<'js>, rules: ViaJson<Vec<Rule>>, charset: String| {
-        rewriter(ctx, &rules.0, &charset)
-    })
+    define(
+        native,
+        "rewriter",
+        |ctx: Ctx<'js>, rules: ViaJson<Vec<RewriteRule>>, charset: String| {
+            rewriter(ctx, &rules.0, &charset)
+        },
+    )
 }
 
 fn selector(ctx: &Ctx<'_>, text: &str) -> Result<Selector> {
@@ -41,7 +45,7 @@ fn selector(ctx: &Ctx<'_>, text: &str) -> Result<Selector> {
 }
 
 /// Returns a function that takes a chunk, or `undefined` at the end, and edits. It returns the tokens and the output.
-fn rewriter<'js>(ctx: Ctx<'js>, rules: &[Rule], charset: &str) -> Result<Function<'js>> {
+fn rewriter<'js>(ctx: Ctx<'js>, rules: &[RewriteRule], charset: &str) -> Result<Function<'js>> {
     let encoding = Encoding::for_label(charset.as_bytes()).and_then(AsciiCompatibleEncoding::new);
     let encoding =
         encoding.ok_or_else(|| type_error(&ctx, format!("HTML in {charset} is not supported")))?;
@@ -79,23 +83,24 @@ fn rewriter<'js>(ctx: Ctx<'js>, rules: &[Rule], charset: &str) -> Result<Functio
     let sink = Rc::clone(&pass);
     let mut rewriter =
         Some(HtmlRewriter::new(settings, move |it: &[u8]| sink.output.borrow_mut().extend(it)));
-    let step = move |ctx: Ctx<'_>, chunk: Option<Bytes>, edits: ViaJson<VecDeque<Vec<Edit>>>| {
-        pass.edits.replace(edits.0);
-        let mut running =
-            rewriter.take().ok_or_else(|| type_error(&ctx, "The document has ended"))?;
-        let result = match chunk {
-            Some(chunk) => running.write(&chunk).map(|()| rewriter = Some(running)),
-            None => running.end(),
+    let step =
+        move |ctx: Ctx<'_>, chunk: Option<JsBytes>, edits: ViaJson<VecDeque<Vec<RewriteEdit>>>| {
+            pass.edits.replace(edits.0);
+            let mut running =
+                rewriter.take().ok_or_else(|| type_error(&ctx, "The document has ended"))?;
+            let result = match chunk {
+                Some(chunk) => running.write(&chunk).map(|()| rewriter = Some(running)),
+                None => running.end(),
+            };
+            result.map_err(|it| type_error(&ctx, it))?;
+            Result::Ok(List((ViaJson(pass.tokens.take()), JsBytes(pass.output.take()))))
         };
-        result.map_err(|it| type_error(&ctx, it))?;
-        Result::Ok(List((ViaJson(pass.tokens.take()), Bytes(pass.output.take()))))
-    };
     Function::new(ctx, MutFn::new(step))
 }
 
 #[derive(Default)]
 struct RewritePass {
-    edits: RefCell<VecDeque<Vec<Edit>>>,
+    edits: RefCell<VecDeque<Vec<RewriteEdit>>>,
     tokens: RefCell<Vec<(usize, Value)>>,
     output: RefCell<Vec<u8>>,
     /// Numbers the reported elements, so that an end tag can name its element.
@@ -122,7 +127,7 @@ macro_rules! apply {
 }
 
 impl RewriteHandler {
-    fn report(&self, token: Value) -> Vec<Edit> {
+    fn report(&self, token: Value) -> Vec<RewriteEdit> {
         self.pass.tokens.borrow_mut().push((self.rule, token));
         self.pass.edits.borrow_mut().pop_front().unwrap_or_default()
     }
@@ -188,6 +193,6 @@ impl RewriteHandler {
     }
 }
 
-fn content_type(edit: &Edit) -> ContentType {
+fn content_type(edit: &RewriteEdit) -> ContentType {
     if edit.2 == "html" { ContentType::Html } else { ContentType::Text }
 }

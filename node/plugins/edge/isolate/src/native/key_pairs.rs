@@ -21,10 +21,10 @@ use sha2::{Sha256, Sha384, Sha512};
 use x25519_dalek::{X25519_BASEPOINT_BYTES, x25519};
 
 use super::ciphers::digest;
-use super::values::{Bytes, define};
+use super::values::{JsBytes, define};
 
 /// A key as `raw`, `spki` and `pkcs8`, and the members of its JWK.
-type Forms = BTreeMap<&'static str, Bytes>;
+type KeyExportFormats = BTreeMap<&'static str, JsBytes>;
 
 /// Shortest modulus that is generated. Source: workerd.
 const RSA_BITS_MIN: usize = 256;
@@ -51,7 +51,7 @@ macro_rules! on_curve {
 }
 
 pub(super) fn install(native: &Object<'_>) -> Result<()> {
-    define(native, "readRsaKey", |form: String, parts: Vec<Bytes>| read_rsa_key(&form, &parts))?;
+    define(native, "readRsaKey", |form: String, parts: Vec<JsBytes>| read_rsa_key(&form, &parts))?;
     define(native, "generateRsaKey", |bits: usize, exponent: u32| {
         if bits < RSA_BITS_MIN {
             return None;
@@ -63,9 +63,9 @@ pub(super) fn install(native: &Object<'_>) -> Result<()> {
         "rsa",
         |operation: String,
          hash: String,
-         key: Bytes,
-         data: Bytes,
-         extra: Bytes,
+         key: JsBytes,
+         data: JsBytes,
+         extra: JsBytes,
          salt_bytes: usize| {
             let run = match &*hash {
                 "SHA-1" => rsa::<sha1::Sha1>,
@@ -74,30 +74,34 @@ pub(super) fn install(native: &Object<'_>) -> Result<()> {
                 "SHA-512" => rsa::<Sha512>,
                 _ => return None,
             };
-            run(&operation, &key, &data, &extra, salt_bytes).map(Bytes)
+            run(&operation, &key, &data, &extra, salt_bytes).map(JsBytes)
         },
     )?;
-    define(native, "readCurveKey", |curve: String, form: String, data: Bytes| match &*curve {
+    define(native, "readCurveKey", |curve: String, form: String, data: JsBytes| match &*curve {
         "Ed25519" | "X25519" => read_25519_key(&curve, &form, &data),
         _ => read_nist_key(&curve, &form, &data),
     })?;
-    define(native, "signOnCurve", |curve: String, hash: String, secret: Bytes, data: Bytes| {
-        sign(&curve, &hash, &secret, &data)
-    })?;
+    define(
+        native,
+        "signOnCurve",
+        |curve: String, hash: String, secret: JsBytes, data: JsBytes| {
+            sign(&curve, &hash, &secret, &data)
+        },
+    )?;
     define(
         native,
         "verifyOnCurve",
-        |curve: String, hash: String, point: Bytes, data: Bytes, signature: Bytes| {
+        |curve: String, hash: String, point: JsBytes, data: JsBytes, signature: JsBytes| {
             verify(&curve, &hash, &point, &data, &signature).is_some()
         },
     )?;
-    define(native, "agree", |curve: String, secret: Bytes, point: Bytes| {
+    define(native, "agree", |curve: String, secret: JsBytes, point: JsBytes| {
         agree(&curve, &secret, &point)
     })
 }
 
-fn read_rsa_key(form: &str, parts: &[Bytes]) -> Option<Forms> {
-    let number = |it: &Bytes| BoxedUint::from_be_slice_vartime(it);
+fn read_rsa_key(form: &str, parts: &[JsBytes]) -> Option<KeyExportFormats> {
+    let number = |it: &JsBytes| BoxedUint::from_be_slice_vartime(it);
     match (form, parts) {
         ("spki", [der]) => public_rsa_forms(&rsa::PublicKey::from_public_key_der(der).ok()?),
         ("pkcs8", [der]) => private_rsa_forms(&rsa::PrivateKey::from_pkcs8_der(der).ok()?),
@@ -114,18 +118,21 @@ fn read_rsa_key(form: &str, parts: &[Bytes]) -> Option<Forms> {
     }
 }
 
-fn public_rsa_forms(key: &rsa::PublicKey) -> Option<Forms> {
-    let spki = Bytes::of(key.to_public_key_der().ok()?);
-    Some([("spki", spki), ("n", Bytes::of(key.n_bytes())), ("e", Bytes::of(key.e_bytes()))].into())
+fn public_rsa_forms(key: &rsa::PublicKey) -> Option<KeyExportFormats> {
+    let spki = JsBytes::of(key.to_public_key_der().ok()?);
+    Some(
+        [("spki", spki), ("n", JsBytes::of(key.n_bytes())), ("e", JsBytes::of(key.e_bytes()))]
+            .into(),
+    )
 }
 
-fn private_rsa_forms(key: &rsa::PrivateKey) -> Option<Forms> {
+fn private_rsa_forms(key: &rsa::PrivateKey) -> Option<KeyExportFormats> {
     let mut forms = public_rsa_forms(key.as_public_key())?;
     let [p, q] = key.primes() else { return None };
     let numbers: [&BoxedUint; 6] = [key.d(), p, q, key.dp()?, key.dq()?, &key.crt_coefficient()?];
-    let numbers = numbers.map(|it| Bytes::of(it.to_be_bytes_trimmed_vartime()));
+    let numbers = numbers.map(|it| JsBytes::of(it.to_be_bytes_trimmed_vartime()));
     forms.extend(["d", "p", "q", "dp", "dq", "qi"].into_iter().zip(numbers));
-    forms.insert("pkcs8", Bytes::of(key.to_pkcs8_der().ok()?.as_bytes()));
+    forms.insert("pkcs8", JsBytes::of(key.to_pkcs8_der().ok()?.as_bytes()));
     Some(forms)
 }
 
@@ -156,12 +163,12 @@ where
     result.ok()
 }
 
-fn read_nist_key(name: &str, form: &str, data: &[u8]) -> Option<Forms> {
-    let mut forms = Forms::new();
+fn read_nist_key(name: &str, form: &str, data: &[u8]) -> Option<KeyExportFormats> {
+    let mut forms = KeyExportFormats::new();
     on_curve!(name, curve => {
         let mut private = |key: curve::SecretKey| {
-            forms.insert("d", Bytes::of(key.to_bytes()));
-            forms.insert("pkcs8", Bytes::of(key.to_pkcs8_der().ok()?.as_bytes()));
+            forms.insert("d", JsBytes::of(key.to_bytes()));
+            forms.insert("pkcs8", JsBytes::of(key.to_pkcs8_der().ok()?.as_bytes()));
             Some(key.public_key())
         };
         let public = match form {
@@ -172,15 +179,15 @@ fn read_nist_key(name: &str, form: &str, data: &[u8]) -> Option<Forms> {
             _ => curve::PublicKey::from_sec1_bytes(data).ok()?,
         };
         let point = public.to_sec1_point(false);
-        forms.extend([("x", Bytes::of(point.x()?)), ("y", Bytes::of(point.y()?))]);
-        forms.insert("raw", Bytes::of(point));
-        forms.insert("spki", Bytes::of(public.to_public_key_der().ok()?));
+        forms.extend([("x", JsBytes::of(point.x()?)), ("y", JsBytes::of(point.y()?))]);
+        forms.insert("raw", JsBytes::of(point));
+        forms.insert("spki", JsBytes::of(public.to_public_key_der().ok()?));
         Some(forms)
     })
 }
 
 /// The DER of these keys is a fixed prefix and 32 bytes. Source: RFC 8410.
-fn read_25519_key(curve: &str, form: &str, data: &[u8]) -> Option<Forms> {
+fn read_25519_key(curve: &str, form: &str, data: &[u8]) -> Option<KeyExportFormats> {
     let arc = if curve == "Ed25519" { 112 } else { 110 };
     let spki: &[u8] = &[0x30, 42, 0x30, 5, 6, 3, 43, 101, arc, 3, 33, 0];
     let pkcs8: &[u8] = &[0x30, 46, 2, 1, 0, 0x30, 5, 6, 3, 43, 101, arc, 4, 34, 4, 32];
@@ -190,29 +197,29 @@ fn read_25519_key(curve: &str, form: &str, data: &[u8]) -> Option<Forms> {
         "spki" => data.strip_prefix(spki)?.try_into().ok()?,
         _ => data.try_into().ok()?,
     };
-    let mut forms = Forms::new();
+    let mut forms = KeyExportFormats::new();
     if matches!(form, "new" | "d" | "pkcs8") {
-        forms.extend([("d", Bytes::of(key)), ("pkcs8", Bytes([pkcs8, &key].concat()))]);
+        forms.extend([("d", JsBytes::of(key)), ("pkcs8", JsBytes([pkcs8, &key].concat()))]);
         key = if curve == "Ed25519" {
             Ed25519KeyPair::from_seed_unchecked(&key).ok()?.public_key().as_ref().try_into().ok()?
         } else {
             x25519(key, X25519_BASEPOINT_BYTES)
         };
     }
-    forms.extend([("raw", Bytes::of(key)), ("x", Bytes::of(key))]);
-    forms.insert("spki", Bytes([spki, &key].concat()));
+    forms.extend([("raw", JsBytes::of(key)), ("x", JsBytes::of(key))]);
+    forms.insert("spki", JsBytes([spki, &key].concat()));
     Some(forms)
 }
 
-fn sign(name: &str, hash: &str, secret: &[u8], data: &[u8]) -> Option<Bytes> {
+fn sign(name: &str, hash: &str, secret: &[u8], data: &[u8]) -> Option<JsBytes> {
     if name == "Ed25519" {
-        return Some(Bytes::of(Ed25519KeyPair::from_seed_unchecked(secret).ok()?.sign(data)));
+        return Some(JsBytes::of(Ed25519KeyPair::from_seed_unchecked(secret).ok()?.sign(data)));
     }
     let noise: [u8; 32] = Generate::try_generate_from_rng(&mut SysRng).ok()?;
     on_curve!(name, curve => {
         let secret = curve::SecretKey::from_slice(secret).ok()?.to_nonzero_scalar();
         let signed = sign_prehashed_rfc6979::<_, Sha512>(&secret, &digest(hash, data)?, &noise);
-        Some(Bytes::of(signed.0.to_bytes()))
+        Some(JsBytes::of(signed.0.to_bytes()))
     })
 }
 
@@ -233,15 +240,15 @@ fn verify(name: &str, hash: &str, point: &[u8], data: &[u8], signature: &[u8]) -
     UnparsedPublicKey::new(algorithm, point).verify(data, signature).ok()
 }
 
-fn agree(name: &str, secret: &[u8], point: &[u8]) -> Option<Bytes> {
+fn agree(name: &str, secret: &[u8], point: &[u8]) -> Option<JsBytes> {
     if name == "X25519" {
         let shared = x25519(secret.try_into().ok()?, point.try_into().ok()?);
         // A point of small order gives zero, whatever the secret.
-        return (shared.iter().fold(0, |bits, it| bits | it) != 0).then(|| Bytes::of(shared));
+        return (shared.iter().fold(0, |bits, it| bits | it) != 0).then(|| JsBytes::of(shared));
     }
     on_curve!(name, curve => {
         let secret = curve::SecretKey::from_slice(secret).ok()?.to_nonzero_scalar();
         let point = curve::PublicKey::from_sec1_bytes(point).ok()?;
-        Some(Bytes::of(diffie_hellman(secret, point.as_affine()).raw_secret_bytes()))
+        Some(JsBytes::of(diffie_hellman(secret, point.as_affine()).raw_secret_bytes()))
     })
 }

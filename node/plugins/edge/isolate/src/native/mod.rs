@@ -13,4 +13,4 @@ mod urls;
 mod values;
 
 pub(crate) use modules::functions;
-pub(crate) use values::Bytes;
+pub(crate) use values::JsBytes;

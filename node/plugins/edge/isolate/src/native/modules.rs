@@ -4,13 +4,13 @@ use ring::rand::{SecureRandom, SystemRandom};
 use rquickjs::function::This;
 use rquickjs::{Ctx, Module, Object, Result};
 
-use super::values::{Bytes, define, type_error};
+use super::values::{JsBytes, define, type_error};
 use super::{ciphers, compression, dates, encodings, html, key_pairs, locales, numbers, urls};
 
-type Install = fn(&Object<'_>) -> Result<()>;
+type InstallModuleFn = fn(&Object<'_>) -> Result<()>;
 
 /// Names and sources of modules. A module follows those that it imports.
-type Sources = &'static [(&'static str, &'static str)];
+type ModuleSources = &'static [(&'static str, &'static str)];
 
 macro_rules! sources {
     ($($name:literal),+) => {
@@ -26,14 +26,14 @@ pub(crate) fn functions<'js>(ctx: &Ctx<'js>) -> Result<Object<'js>> {
     define(&native, "random", |count: u32| {
         let mut bytes = vec![0; count as usize];
         SystemRandom::new().fill(&mut bytes).expect("the kernel has random bytes");
-        Bytes(bytes)
+        JsBytes(bytes)
     })?;
     Ok(native)
 }
 
 /// Adds the native functions of an API, evaluates its modules, and returns the exports of the last.
 fn load<'js>(native: &Object<'js>, api: &str) -> Result<Object<'js>> {
-    let (installers, sources): (&[Install], Sources) = match api {
+    let (installers, sources): (&[InstallModuleFn], ModuleSources) = match api {
         "compression" => (&[compression::install], sources!("compression")),
         "html" => (&[html::install], sources!("html")),
         "intl" => (

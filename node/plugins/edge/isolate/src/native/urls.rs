@@ -6,7 +6,7 @@ use urlpattern::quirks::{self as patterns, StringOrInit};
 use urlpattern::regexp::RegExp;
 use urlpattern::{RegexSyntax, UrlPatternOptions};
 
-use super::values::{Bytes, ViaJson, define, type_error};
+use super::values::{JsBytes, ViaJson, define, type_error};
 
 pub(super) fn install(native: &Object<'_>) -> Result<()> {
     type Input = ViaJson<StringOrInit<'static>>;
@@ -16,7 +16,7 @@ pub(super) fn install(native: &Object<'_>) -> Result<()> {
     define(native, "changeUrl", |href: String, part: String, value: String| {
         change_url(&href, &part, &value)
     })?;
-    define(native, "parseQuery", |it: Bytes| parse_query(&it))?;
+    define(native, "parseQuery", |it: JsBytes| parse_query(&it))?;
     define(native, "parsePattern", |ctx: Ctx<'_>, input: Input, base: Option<String>| {
         let options =
             UrlPatternOptions { regex_syntax: RegexSyntax::EcmaScript, ignore_case: false };

@@ -13,9 +13,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// A `Uint8Array`. As an argument it may also be a string, which is taken as its UTF-8.
-pub(crate) struct Bytes(pub(crate) Vec<u8>);
+pub(crate) struct JsBytes(pub(crate) Vec<u8>);
 
-impl<'js> FromJs<'js> for Bytes {
+impl<'js> FromJs<'js> for JsBytes {
     fn from_js(ctx: &Ctx<'js>, value: Value<'js>) -> Result<Self> {
         let Some(array) = value.as_object() else {
             return Ok(Self(String::from_js(ctx, value)?.into_bytes()));
@@ -27,20 +27,20 @@ impl<'js> FromJs<'js> for Bytes {
     }
 }
 
-impl<'js> IntoJs<'js> for Bytes {
+impl<'js> IntoJs<'js> for JsBytes {
     fn into_js(self, ctx: &Ctx<'js>) -> Result<Value<'js>> {
         // A copy counts against the memory limit; a vector that is handed over would not.
         TypedArray::<u8>::new_copy(ctx.clone(), self.0).map(TypedArray::into_value)
     }
 }
 
-impl Bytes {
+impl JsBytes {
     pub(super) fn of(bytes: impl AsRef<[u8]>) -> Self {
         Self(bytes.as_ref().to_vec())
     }
 }
 
-impl Deref for Bytes {
+impl Deref for JsBytes {
     type Target = [u8];
 
     fn deref(&self) -> &[u8] {

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use futures::FutureExt;
-use isolate::{Call, HOST_CALLS_IN_FLIGHT_MAX, Handlers, Host, HostCall, HostReply, ScriptFailure};
+use isolate::{
+    ExportedHandlers, HOST_CALLS_IN_FLIGHT_MAX, HostCall, HostReply, IsolateHost, ScriptCall,
+    ScriptFailure,
+};
 use tokio::sync::{Barrier, Notify};
 
 use crate::rig::{code, evaluator, fetch, host, pool, request, run, script, text};
@@ -11,7 +14,7 @@ use crate::rig::{code, evaluator, fetch, host, pool, request, run, script, text}
 #[tokio::test]
 async fn check_lists_handlers_or_names_the_fault() {
     let handlers = pool(script("await 1; export default { queue() {} }")).check().await;
-    assert_eq!(handlers, Ok(Handlers { fetch: false, scheduled: false, queue: true }));
+    assert_eq!(handlers, Ok(ExportedHandlers { fetch: false, scheduled: false, queue: true }));
     for (source, expected) in [
         ("\n\nlet = = 1", "script.js:3"),
         ("export const a = 1", "default export"),
@@ -41,7 +44,7 @@ async fn scheduled_and_queue_handlers_get_their_events() {
             },
         }",
     ));
-    let call = Call::Scheduled { cron: "@daily".into(), at_ms: 5 };
+    let call = ScriptCall::Scheduled { cron: "@daily".into(), at_ms: 5 };
     let (result, log) = pool.call(call, host().0, drop).await;
     assert_eq!((result, &*log[0].level, &*log[0].text), (Ok(()), "info", "@daily at {at: 5}"));
     for (json, is_done) in [
@@ -52,7 +55,7 @@ async fn scheduled_and_queue_handlers_get_their_events() {
         (r#"["ack", "retryAll", "missing"]"#, true),
     ] {
         let (queue, id) = ("jobs".into(), "m1".into());
-        let call = Call::Queue { queue, id, attempts: 2, at_ms: 7, json: json.into() };
+        let call = ScriptCall::Queue { queue, id, attempts: 2, at_ms: 7, json: json.into() };
         let (result, log) = pool.call(call, host().0, drop).await;
         assert_eq!((result.is_ok(), &*log[0].text), (is_done, "jobs m1 2 7"), "{json}");
     }
@@ -157,7 +160,7 @@ async fn redirects_drop_credentials_across_origins() {
 #[tokio::test]
 async fn host_calls_run_concurrently_with_bodies_larger_than_a_pipe() {
     let barrier = Arc::new(Barrier::new(HOST_CALLS_IN_FLIGHT_MAX));
-    let host: Host = Arc::new(move |_| {
+    let host: IsolateHost = Arc::new(move |_| {
         let barrier = Arc::clone(&barrier);
         let reply = Ok(HostReply::Value(Some((vec![b'a'; 100_000], None))));
         async move { barrier.wait().map(|_| reply).await }.boxed()
@@ -174,7 +177,7 @@ async fn host_calls_run_concurrently_with_bodies_larger_than_a_pipe() {
 async fn the_response_does_not_wait_for_wait_until() {
     let responded = Arc::new(Notify::new());
     let awaited = Arc::clone(&responded);
-    let host: Host = Arc::new(move |_| {
+    let host: IsolateHost = Arc::new(move |_| {
         Arc::clone(&awaited).notified_owned().map(|()| Ok(HostReply::Done)).boxed()
     });
     let call = code("ctx.waitUntil(env.KV.delete('a').then(() => console.log('deleted')))");

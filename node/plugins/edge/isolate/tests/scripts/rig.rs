@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures::{FutureExt, TryStreamExt};
 use isolate::{
-    Binding, Body, Call, Host, HostCall, HostReply, IsolatePool, KvListEntry, Request, Response,
-    Script, ScriptFailure,
+    EnvBinding, HostCall, HostReply, IsolateHost, IsolatePool, KvListEntry, Script, ScriptBody,
+    ScriptCall, ScriptFailure, ScriptHttpRequest, ScriptHttpResponse,
 };
 use tasks::Shared;
 use tokio::sync::oneshot;
@@ -16,8 +16,8 @@ use tokio::sync::oneshot;
 type Store = BTreeMap<String, (Vec<u8>, Option<String>)>;
 
 pub(crate) fn script(source: &str) -> Script {
-    let text = Binding::Text("hello".into());
-    let bindings = [("TEXT", text), ("KV", Binding::Store), ("JOBS", Binding::Queue)];
+    let text = EnvBinding::Text("hello".into());
+    let bindings = [("TEXT", text), ("KV", EnvBinding::Store), ("JOBS", EnvBinding::Queue)];
     Script {
         source: source.into(),
         bindings: bindings.map(|(name, binding)| (name.into(), binding)).into(),
@@ -43,46 +43,51 @@ pub(crate) fn pool(script: Script) -> IsolatePool {
     IsolatePool::new(env!("CARGO_BIN_EXE_isolate-worker").into(), script)
 }
 
-pub(crate) fn request(method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Call {
-    Call::Fetch(Request {
+pub(crate) fn request(
+    method: &str,
+    path: &str,
+    headers: &[(&str, &str)],
+    body: &str,
+) -> ScriptCall {
+    ScriptCall::Fetch(ScriptHttpRequest {
         method: method.into(),
         url: format!("http://app.test{path}"),
         headers: headers.iter().map(|it| (it.0.into(), it.1.into())).collect(),
-        body: Body::Whole(body.into()),
+        body: ScriptBody::Whole(body.into()),
     })
 }
 
-pub(crate) fn code(code: &str) -> Call {
+pub(crate) fn code(code: &str) -> ScriptCall {
     request("POST", "/", &[], code)
 }
 
 /// Runs a call while `client` handles its response, if there is one.
 pub(crate) async fn visit<T, F: Future<Output = T>>(
     pool: &IsolatePool,
-    call: Call,
-    host: Host,
-    client: impl FnOnce(Response) -> F,
+    call: ScriptCall,
+    host: IsolateHost,
+    client: impl FnOnce(ScriptHttpResponse) -> F,
 ) -> (Result<(), ScriptFailure>, Option<T>) {
     let (sender, receiver) = oneshot::channel();
     let called = pool.call(call, host, |it| drop(sender.send(it))).boxed();
     tokio::join!(called.map(|it| it.0), async { Some(client(receiver.await.ok()?).await) })
 }
 
-pub(crate) async fn collect(body: Body) -> Result<Vec<u8>, String> {
+pub(crate) async fn collect(body: ScriptBody) -> Result<Vec<u8>, String> {
     match body {
-        Body::Whole(bytes) => Ok(bytes),
-        Body::Stream { chunks, .. } => chunks.try_concat().await,
+        ScriptBody::Whole(bytes) => Ok(bytes),
+        ScriptBody::Stream { chunks, .. } => chunks.try_concat().await,
     }
 }
 
 /// Returns the response to a call, with its whole body.
 pub(crate) async fn fetch(
     pool: &IsolatePool,
-    call: Call,
-    host: Host,
-) -> Result<Response, ScriptFailure> {
-    let read = |it: Response| async move {
-        Ok(Response { body: Body::Whole(collect(it.body).await?), ..it })
+    call: ScriptCall,
+    host: IsolateHost,
+) -> Result<ScriptHttpResponse, ScriptFailure> {
+    let read = |it: ScriptHttpResponse| async move {
+        Ok(ScriptHttpResponse { body: ScriptBody::Whole(collect(it.body).await?), ..it })
     };
     let (result, response) = visit(pool, call, host, read).await;
     result?;
@@ -94,16 +99,16 @@ pub(crate) async fn run(pool: &IsolatePool, source: &str) -> Result<String, Scri
     Ok(text(&fetch(pool, code(source), host().0).await?))
 }
 
-pub(crate) fn text(response: &Response) -> String {
-    let Body::Whole(bytes) = &response.body else { panic!("the body is a stream") };
+pub(crate) fn text(response: &ScriptHttpResponse) -> String {
+    let ScriptBody::Whole(bytes) = &response.body else { panic!("the body is a stream") };
     String::from_utf8_lossy(bytes).into_owned()
 }
 
 /// Returns a host with one store and a mock of the web, and the calls that it has got.
-pub(crate) fn host() -> (Host, Arc<Shared<Vec<String>>>) {
+pub(crate) fn host() -> (IsolateHost, Arc<Shared<Vec<String>>>) {
     let calls = Arc::new(Shared::new(Vec::new()));
     let (seen, store) = (Arc::clone(&calls), Shared::new(BTreeMap::new()));
-    let host: Host = Arc::new(move |call| {
+    let host: IsolateHost = Arc::new(move |call| {
         seen.with(|it| it.push(format!("{call:?}")));
         if matches!(&call, HostCall::Fetch(request) if request.url.ends_with("/hang")) {
             return std::future::pending().boxed();
@@ -138,13 +143,18 @@ fn answer(store: &mut Store, call: HostCall) -> Result<HostReply, String> {
 }
 
 /// Redirects for `?STATUS=LOCATION`, fails for `/down`, and otherwise echoes the request.
-fn serve(request: Request) -> Result<Response, String> {
+fn serve(request: ScriptHttpRequest) -> Result<ScriptHttpResponse, String> {
     if request.url.ends_with("/down") {
         return Err("connection refused".into());
     }
-    let Request { method, url, mut headers, body } = request;
+    let ScriptHttpRequest { method, url, mut headers, body } = request;
     let redirect = url.split_once('?').and_then(|it| it.1.split_once('='));
     let (status, location) = redirect.unwrap_or(("200", ""));
     headers.extend([("X-Method".into(), method), ("Location".into(), location.into())]);
-    Ok(Response { status: status.parse().expect("a status"), reason: "Fine".into(), headers, body })
+    Ok(ScriptHttpResponse {
+        status: status.parse().expect("a status"),
+        reason: "Fine".into(),
+        headers,
+        body,
+    })
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use isolate::{
-    BACKGROUND_CALLS_PER_PLACE, Body, Call, Chunks, OPEN_BODIES_MAX, Request, Response, Script,
-    ScriptFailure,
+    BACKGROUND_CALLS_PER_PLACE, BodyChunks, OPEN_BODIES_MAX, Script, ScriptBody, ScriptCall,
+    ScriptFailure, ScriptHttpRequest, ScriptHttpResponse,
 };
 use tokio::sync::mpsc::unbounded_channel;
 
@@ -19,13 +19,18 @@ use crate::rig::{code, collect, evaluator, fetch, host, pool, run, script, text,
 const TICKS: &str = "return new Response(new ReadableStream({
     pull: (it) => scheduler.wait(20).then(() => it.enqueue(new Uint8Array(1))) }))";
 
-fn upload(chunks: Chunks, length: Option<u64>) -> Call {
+fn upload(chunks: BodyChunks, length: Option<u64>) -> ScriptCall {
     let (method, url) = ("PUT".into(), "http://app.test/".into());
-    Call::Fetch(Request { method, url, headers: Vec::new(), body: Body::Stream { chunks, length } })
+    ScriptCall::Fetch(ScriptHttpRequest {
+        method,
+        url,
+        headers: Vec::new(),
+        body: ScriptBody::Stream { chunks, length },
+    })
 }
 
-fn chunks(response: Response) -> Chunks {
-    let Body::Stream { chunks, .. } = response.body else { panic!("the body is whole") };
+fn chunks(response: ScriptHttpResponse) -> BodyChunks {
+    let ScriptBody::Stream { chunks, .. } = response.body else { panic!("the body is whole") };
     chunks
 }
 
@@ -62,8 +67,8 @@ async fn a_relayed_body_keeps_its_length_and_needs_no_process() {
     let call = upload(stream::iter([Ok(vec![1]), Ok(vec![2])]).boxed(), Some(2));
     let (result, response) = visit(&pool, call, host().0, ready).await;
     drop(pool);
-    let Response { body, reason, .. } = response.unwrap();
-    assert!(matches!(body, Body::Stream { length: Some(2), .. }));
+    let ScriptHttpResponse { body, reason, .. } = response.unwrap();
+    assert!(matches!(body, ScriptBody::Stream { length: Some(2), .. }));
     assert_eq!((result, &*reason, collect(body).await), (Ok(()), "Fine", Ok(vec![1, 2])));
 }
 

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use isolate::Response;
+use isolate::ScriptHttpResponse;
 
 use crate::rig::{evaluator, fetch, host, pool, request, run, script, text};
 use crate::workerd::program;
@@ -33,7 +33,7 @@ async fn web_apis_agree_with_node() {
     assert!(differences.is_empty(), "{}", differences.join("\n"));
 }
 
-fn header<'a>(response: &'a Response, name: &str) -> Vec<&'a str> {
+fn header<'a>(response: &'a ScriptHttpResponse, name: &str) -> Vec<&'a str> {
     response.headers.iter().filter(|it| it.0 == name).map(|it| &*it.1).collect()
 }
 

@@ -5,6 +5,6 @@ mod pool;
 
 pub use canary::{CanaryAnalysis, CanarySample, CanaryVerdict};
 pub use pool::{
-    BalancingStrategy, Breaker, BreakerOutcome, BreakerPolicy, NoServer, PoolMember, PoolPolicy,
-    RetryBudget, ServerLease, ServerPool, ServerState, ServerStatus, hash,
+    BalancingStrategy, BreakerOutcome, BreakerPolicy, BreakerState, NoServer, PoolMember,
+    PoolPolicy, RetryBudget, ServerLease, ServerPool, ServerState, ServerStatus, hash,
 };

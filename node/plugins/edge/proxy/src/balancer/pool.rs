@@ -102,7 +102,7 @@ struct BalancedServer {
     requests: u32,
     /// The server's current weight in smooth weighted round robin.
     credit: f64,
-    breaker: Breaker,
+    breaker: BreakerState,
     /// Whether its last request got a connection.
     is_reachable: bool,
     is_up: bool,
@@ -134,7 +134,7 @@ impl ServerPool {
                 server.started = started;
             }
             if policy.breaker.failures == 0 {
-                server.breaker = Breaker::CLOSED;
+                server.breaker = BreakerState::CLOSED;
             }
             let is_up = server.is_up || !policy.is_checked;
             self.servers.push(BalancedServer { member, credit: 0.0, is_up, ..server });
@@ -216,13 +216,13 @@ impl ServerPool {
 
     /// Closes the breakers of reachable servers whose version has no other server left.
     fn keep_last(&mut self) {
-        let is_closed = |it: &BalancedServer| matches!(it.breaker, Breaker::Closed { .. });
+        let is_closed = |it: &BalancedServer| matches!(it.breaker, BreakerState::Closed { .. });
         let is_usable = |it: &BalancedServer| it.is_reachable && it.is_up && it.member.weight > 0;
         let (closed, open): (Vec<_>, Vec<_>) =
             self.servers.iter_mut().filter(|it| is_usable(it)).partition(|it| is_closed(it));
         for server in open {
             if !closed.iter().any(|it| it.member.version == server.member.version) {
-                server.breaker = Breaker::CLOSED;
+                server.breaker = BreakerState::CLOSED;
             }
         }
     }
@@ -257,9 +257,9 @@ impl ServerPool {
             let state = match it.breaker {
                 _ if it.member.weight == 0 => ServerState::Draining,
                 _ if !it.is_up => ServerState::Down,
-                Breaker::Closed { .. } => ServerState::Up,
-                Breaker::Open { until } if now < until => ServerState::Open,
-                Breaker::Open { .. } | Breaker::HalfOpen => ServerState::HalfOpen,
+                BreakerState::Closed { .. } => ServerState::Up,
+                BreakerState::Open { until } if now < until => ServerState::Open,
+                BreakerState::Open { .. } | BreakerState::HalfOpen => ServerState::HalfOpen,
             };
             ServerStatus { url: Arc::clone(&it.member.url), state, requests: it.requests }
         };
@@ -269,7 +269,7 @@ impl ServerPool {
 
 impl BalancedServer {
     fn new(member: &PoolMember, started: Option<Duration>) -> Self {
-        let (seed, breaker) = (hash(member.url.as_bytes()), Breaker::CLOSED);
+        let (seed, breaker) = (hash(member.url.as_bytes()), BreakerState::CLOSED);
         let (id, requests, credit, contrary) = Default::default();
         Self {
             member: member.clone(),
@@ -336,13 +336,13 @@ pub enum BreakerOutcome {
 
 /// The circuit breaker of one server.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Breaker {
+pub enum BreakerState {
     Closed { failures: u32 },
     Open { until: Duration },
     HalfOpen,
 }
 
-impl Breaker {
+impl BreakerState {
     pub const CLOSED: Self = Self::Closed { failures: 0 };
 
     pub fn admits(self, now: Duration) -> bool {

@@ -10,7 +10,7 @@ pub mod cache;
 pub mod rules;
 
 pub use cache::{
-    Body, BodyError, CacheOutcome, CacheStats, DiskTierConfig, HttpCache, HttpCacheConfig,
-    LocalOnly, Origin, OriginError, Purge, SecondTier, SecondTierLookup, WholeResponse, body,
-    empty,
+    BodyError, CacheBody, CacheOrigin, CacheOutcome, CachePurge, CacheStats, DiskTierConfig,
+    HttpCache, HttpCacheConfig, LocalOnly, OriginError, SecondTier, SecondTierLookup,
+    WholeResponse, body, empty,
 };

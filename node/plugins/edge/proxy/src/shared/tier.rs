@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use axum::http::{HeaderMap, Response};
-use boot::secret::Secret;
+use boot::secret::ClusterSecret;
 use boot::world;
 use entity::digest::{hex, sha256};
 use entity::{Data, Offset, Release, data};
@@ -25,10 +25,10 @@ use tokio::sync::Semaphore;
 
 use super::connection::SharedCacheConnection;
 use super::settings::SharedCacheServer;
-use crate::http_cache::rules::freshness::Exchange;
+use crate::http_cache::rules::freshness::ExchangeTimes;
 use crate::http_cache::rules::invalidation::tags;
 use crate::http_cache::rules::vary::VarySelection;
-use crate::http_cache::{Purge, SecondTier, SecondTierLookup, WholeResponse};
+use crate::http_cache::{CachePurge, SecondTier, SecondTierLookup, WholeResponse};
 
 /// Longest body of an entry, in bytes. A longer one would hold up the other commands of the connection.
 const BODY_BYTES_MAX: usize = 1 << 20;
@@ -120,7 +120,7 @@ impl SecondTier for SharedCache {
 
 impl SharedCache {
     /// Begins to connect in the background. Call it within a runtime.
-    pub(crate) fn open(server: SharedCacheServer, secret: &Secret, client: &Client) -> Self {
+    pub(crate) fn open(server: SharedCacheServer, secret: &ClusterSecret, client: &Client) -> Self {
         let connection = Arc::new(SharedCacheConnection::new(server));
         let (kept, context) = (Arc::clone(&connection), client.router().peers().context().clone());
         client
@@ -202,7 +202,7 @@ impl SharedCache {
         }
         let [sent_at, received_at] =
             [sent_ms, received_ms].map(|it| UNIX_EPOCH + Duration::from_millis(it));
-        let (exchange, body) = (Exchange { sent_at, received_at }, record.body.into());
+        let (exchange, body) = (ExchangeTimes { sent_at, received_at }, record.body.into());
         Some(SlotContent::Response(Box::new(WholeResponse { head, exchange, body })))
     }
 
@@ -287,7 +287,7 @@ pub struct CacheSlot {
 
 impl SlotDeriver {
     /// The slots of a cluster secret.
-    pub fn of(secret: &Secret) -> Self {
+    pub fn of(secret: &ClusterSecret) -> Self {
         Self(hmac::Key::new(hmac::HMAC_SHA512, &secret.derive("shared cache")))
     }
 
@@ -355,7 +355,7 @@ impl KnownInvalidations {
     }
 
     /// Resumes at a position of the log. `history` has the purges up to there, in order, as far as they could be read.
-    pub fn resume(&mut self, at: Offset, history: &[(Offset, Vec<Purge>)]) {
+    pub fn resume(&mut self, at: Offset, history: &[(Offset, Vec<CachePurge>)]) {
         self.position = None;
         for (offset, purges) in history {
             self.purge(*offset, purges);
@@ -366,15 +366,17 @@ impl KnownInvalidations {
     }
 
     /// Notes an item of the log.
-    pub(crate) fn purge(&mut self, at: Offset, purges: &[Purge]) {
+    pub(crate) fn purge(&mut self, at: Offset, purges: &[CachePurge]) {
         let before = Offset(at.0 - 1);
         if self.position.replace(at).is_none_or(|it| it < before) {
             self.floor = before;
         }
         for purge in purges {
             match purge {
-                Purge::Address(name) | Purge::Tag(name) => self.purged[bucket(name)] = at.0,
-                Purge::All => self.floor = at,
+                CachePurge::Address(name) | CachePurge::Tag(name) => {
+                    self.purged[bucket(name)] = at.0
+                }
+                CachePurge::All => self.floor = at,
             }
         }
     }

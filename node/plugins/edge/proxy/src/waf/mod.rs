@@ -10,5 +10,5 @@ mod xml;
 
 pub use body::inspects_body;
 pub use limits::BODY_BYTES_MAX;
-pub use request::{Exceptions, Excerpt, Request};
-pub use rules::{LoadError, RuleSetFinding, Rules};
+pub use request::{BodyExcerpt, WafExemptions, WafRequest};
+pub use rules::{LoadError, RuleSetFinding, WafRuleSet};

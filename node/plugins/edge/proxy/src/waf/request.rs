@@ -15,7 +15,7 @@ use crate::waf::xml;
 
 /// A request as the client sent it.
 #[derive(Clone, Copy, Debug)]
-pub struct Request<'a> {
+pub struct WafRequest<'a> {
     pub client: IpAddr,
     /// The method, such as `GET`.
     pub method: &'a str,
@@ -25,13 +25,13 @@ pub struct Request<'a> {
     pub version: &'a str,
     /// The headers. CRS requires `Host`, also for HTTP/2.
     pub headers: &'a HeaderMap,
-    /// The [`Excerpt`](crate::waf::Excerpt) of the body, if it was read. One above [`BODY_BYTES_MAX`](crate::waf::BODY_BYTES_MAX) counts as unparsable.
+    /// The [`BodyExcerpt`](crate::waf::BodyExcerpt) of the body, if it was read. One above [`BODY_BYTES_MAX`](crate::waf::BODY_BYTES_MAX) counts as unparsable.
     pub body: Option<&'a [u8]>,
 }
 
 /// Exemptions from inspection.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Exceptions<'a> {
+pub struct WafExemptions<'a> {
     /// The query, form or JSON fields whose values are not inspected.
     ///
     /// A JSON field is a dotted path to a string, such as `post.body`. Arrays are transparent.
@@ -41,15 +41,15 @@ pub struct Exceptions<'a> {
 }
 
 /// The request variables that rules read.
-pub(crate) struct Variables {
+pub(crate) struct WafVariables {
     pub(crate) request: RequestData,
     /// The source of the variable `XML`. It is apart, because the engine would offer its values as arguments too.
     pub(crate) document: RequestData,
 }
 
-impl Request<'_> {
+impl WafRequest<'_> {
     /// Parses the request. Free text is also removed from the raw target and body, which some rules read.
-    pub(crate) fn variables(&self, free_text: &[String]) -> Variables {
+    pub(crate) fn variables(&self, free_text: &[String]) -> WafVariables {
         let mut data = RequestData::new();
         data.client_ip = self.client.to_canonical().to_string();
         data.set_method(self.method);
@@ -76,7 +76,7 @@ impl Request<'_> {
         if data.body_processor == xml::PROCESSOR {
             document.args_post = take(&mut data.args_post);
         }
-        Variables { request: data, document }
+        WafVariables { request: data, document }
     }
 }
 
@@ -87,7 +87,7 @@ const STEP_BYTES: usize = 8 * 1024;
 
 /// A body without the contents of its files. It has the same verdict as the whole body.
 #[derive(Debug)]
-pub struct Excerpt {
+pub struct BodyExcerpt {
     bytes: Vec<u8>,
     /// The boundary, if the body is a multipart form.
     delimiter: Option<String>,
@@ -105,7 +105,7 @@ enum MultipartSection {
     Head,
 }
 
-impl Excerpt {
+impl BodyExcerpt {
     /// Begins a body of this `Content-Type`.
     pub fn new(content_type: &str) -> Self {
         let is_form = matches!(BodyFormat::of(content_type), Some(BodyFormat::Multipart));
@@ -135,7 +135,7 @@ impl Excerpt {
         self.bytes.len() > BODY_BYTES_MAX
     }
 
-    /// Returns the body for a [`Request`](crate::waf::Request).
+    /// Returns the body for a [`WafRequest`](crate::waf::WafRequest).
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
     }

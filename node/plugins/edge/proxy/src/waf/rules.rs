@@ -26,7 +26,7 @@ use zentinel_modsec::variables::{
     Collection, MutableCollection, RequestData, ResponseData, TxCollection, VariableResolver,
 };
 
-use crate::waf::request::{Exceptions, Request, Variables};
+use crate::waf::request::{WafExemptions, WafRequest, WafVariables};
 
 /// Paths of the setup file, in order of preference. Debian keeps it apart from
 /// `/usr/share/modsecurity-crs`.
@@ -43,7 +43,7 @@ const UNPARSABLE: u32 = 200_002;
 const TEXTBOOK_ATTACK: &str = "/?a=%3Cscript%3Ealert(1)%3C/script%3E&b=1+UNION+SELECT+a+FROM+b--";
 
 /// The request rules of a Core Rule Set, compiled.
-pub struct Rules {
+pub struct WafRuleSet {
     markers: CompiledRuleset,
     phases: [(Phase, Vec<CompiledRule>); 2],
 }
@@ -80,7 +80,7 @@ pub enum LoadError {
     BlocksEverything(PathBuf),
 }
 
-impl Rules {
+impl WafRuleSet {
     /// Loads a folder as CRS 3.3 or 4 is distributed, compiles every pattern, and tests the result. Blocks.
     ///
     /// A rule whose pattern needs backtracking is logged and never matches.
@@ -105,7 +105,11 @@ impl Rules {
     }
 
     /// Evaluates the rules on a request. It only uses the CPU, and never panics.
-    pub fn inspect(&self, request: &Request<'_>, exceptions: &Exceptions<'_>) -> RuleSetFinding {
+    pub fn inspect(
+        &self,
+        request: &WafRequest<'_>,
+        exceptions: &WafExemptions<'_>,
+    ) -> RuleSetFinding {
         // The engine's parsers and decoders get hostile input, and a failure of theirs must not be a pass.
         let finding = catch_unwind(AssertUnwindSafe(|| {
             let variables = request.variables(exceptions.free_text);
@@ -136,8 +140,8 @@ impl Rules {
         let headers = &HeaderMap::from_iter([(HOST, HeaderValue::from_static("example.com"))]);
         let client = Ipv4Addr::new(192, 0, 2, 1).into();
         let request =
-            Request { client, method: "GET", target, version: "HTTP/1.1", headers, body: None };
-        self.inspect(&request, &Exceptions::default()).is_attack
+            WafRequest { client, method: "GET", target, version: "HTTP/1.1", headers, body: None };
+        self.inspect(&request, &WafExemptions::default()).is_attack
     }
 }
 
@@ -180,7 +184,7 @@ pub(crate) struct RuleEvaluation<'a> {
 }
 
 impl<'a> RuleEvaluation<'a> {
-    pub(crate) fn new(variables: &'a Variables, rules_off: &'a [u32]) -> Self {
+    pub(crate) fn new(variables: &'a WafVariables, rules_off: &'a [u32]) -> Self {
         Self {
             request: &variables.request,
             document: &variables.document,

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::future::join_all;
 use http::{HeaderMap, Response};
-use proxy::http_cache::{CacheOutcome, OriginError, Purge};
+use proxy::http_cache::{CacheOutcome, CachePurge, OriginError};
 use tokio::sync::Semaphore;
 
 use crate::rig::{Rig, get, with_header, with_status};
@@ -213,11 +213,11 @@ async fn purges_drop_responses_by_address_and_tag() {
             .unwrap())
     });
     let cases = [
-        (Purge::Address("a.example/a".to_owned()), ["/a"].as_slice()),
-        (Purge::Address("b.example/a".to_owned()), &[]),
-        (Purge::Tag("b".to_owned()), &["/b"]),
-        (Purge::Tag("all".to_owned()), &["/a", "/b", "/c"]),
-        (Purge::All, &["/a", "/b", "/c"]),
+        (CachePurge::Address("a.example/a".to_owned()), ["/a"].as_slice()),
+        (CachePurge::Address("b.example/a".to_owned()), &[]),
+        (CachePurge::Tag("b".to_owned()), &["/b"]),
+        (CachePurge::Tag("all".to_owned()), &["/a", "/b", "/c"]),
+        (CachePurge::All, &["/a", "/b", "/c"]),
     ];
     for (purge, expected) in cases {
         for path in ["/a", "/b", "/c"] {
@@ -247,7 +247,7 @@ async fn responses_from_before_a_purge_are_not_stored_after_it() {
     });
     let purge = async {
         tokio::task::yield_now().await;
-        rig.cache.purge(Purge::Address("a.example/a".to_owned()));
+        rig.cache.purge(CachePurge::Address("a.example/a".to_owned()));
         gate.add_permits(2);
     };
     let (first, ()) = tokio::join!(rig.get("/a"), purge);

@@ -12,13 +12,13 @@ use http::{HeaderMap, Request, Response, StatusCode};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
 use proxy::http_cache::{
-    Body, DiskTierConfig, HttpCache, HttpCacheConfig, Origin, OriginError, body,
+    CacheBody, CacheOrigin, DiskTierConfig, HttpCache, HttpCacheConfig, OriginError, body,
 };
 
 /// A cache, its clock and its origin.
 pub(crate) struct Rig {
     pub(crate) cache: HttpCache,
-    pub(crate) origin: Origin,
+    pub(crate) origin: CacheOrigin,
     seconds: Arc<AtomicU64>,
     asked: Arc<AtomicU64>,
 }
@@ -36,19 +36,19 @@ pub(crate) type Pipe = mpsc::Sender<Result<Bytes, &'static str>>;
 
 impl Rig {
     /// A cache with 1 MB of memory.
-    pub(crate) fn new<F>(origin: impl Fn(Request<Body>) -> F + Send + Sync + 'static) -> Self
+    pub(crate) fn new<F>(origin: impl Fn(Request<CacheBody>) -> F + Send + Sync + 'static) -> Self
     where
-        F: Future<Output = Result<Response<Body>, OriginError>> + Send + 'static,
+        F: Future<Output = Result<Response<CacheBody>, OriginError>> + Send + 'static,
     {
         Self::with(None, origin)
     }
 
     pub(crate) fn with<F>(
         disk: Option<DiskTierConfig>,
-        origin: impl Fn(Request<Body>) -> F + Send + Sync + 'static,
+        origin: impl Fn(Request<CacheBody>) -> F + Send + Sync + 'static,
     ) -> Self
     where
-        F: Future<Output = Result<Response<Body>, OriginError>> + Send + 'static,
+        F: Future<Output = Result<Response<CacheBody>, OriginError>> + Send + 'static,
     {
         let seconds = Arc::new(AtomicU64::new(1_000_000));
         let (clock, asked) = (Arc::clone(&seconds), Arc::new(AtomicU64::new(0)));
@@ -78,8 +78,8 @@ impl Rig {
 
     pub(crate) async fn serve(
         &self,
-        request: Request<Body>,
-    ) -> Result<Response<Body>, OriginError> {
+        request: Request<CacheBody>,
+    ) -> Result<Response<CacheBody>, OriginError> {
         self.cache.serve("a.example", request, &self.origin).await
     }
 
@@ -93,7 +93,7 @@ impl Rig {
 }
 
 impl Answer {
-    pub(crate) async fn read(response: Response<Body>) -> Self {
+    pub(crate) async fn read(response: Response<CacheBody>) -> Self {
         let (head, body) = response.into_parts();
         let body = body.collect().await.unwrap().to_bytes();
         Self { status: head.status.as_u16(), headers: head.headers, body }
@@ -104,26 +104,26 @@ impl Answer {
     }
 }
 
-pub(crate) fn get(path: &str, headers: &[(&str, &str)]) -> Request<Body> {
+pub(crate) fn get(path: &str, headers: &[(&str, &str)]) -> Request<CacheBody> {
     let request = Request::get(path.to_owned());
     let request = headers.iter().fold(request, |request, (name, it)| request.header(*name, *it));
     request.body(proxy::http_cache::empty()).unwrap()
 }
 
 /// A response with one header, such as `cache-control: max-age=60`.
-pub(crate) fn with_header(header: &str, bytes: impl Into<Bytes>) -> Response<Body> {
+pub(crate) fn with_header(header: &str, bytes: impl Into<Bytes>) -> Response<CacheBody> {
     let (name, value) = header.split_once(": ").unwrap();
     Response::builder().header(name, value).body(body(bytes)).unwrap()
 }
 
-pub(crate) fn with_status(status: u16) -> Response<Body> {
+pub(crate) fn with_status(status: u16) -> Response<CacheBody> {
     let mut response = Response::new(proxy::http_cache::empty());
     *response.status_mut() = StatusCode::from_u16(status).unwrap();
     response
 }
 
 /// A body that has what the test sends.
-pub(crate) fn piped() -> (Pipe, Body) {
+pub(crate) fn piped() -> (Pipe, CacheBody) {
     let (pipe, bytes) = mpsc::channel(0);
     let frame = |it: Result<Bytes, &'static str>| it.map(Frame::data).map_err(Into::into);
     let frames = bytes.map(frame);
@@ -135,7 +135,7 @@ pub(crate) async fn send(pipe: &mut Pipe, bytes: impl Into<Bytes>) {
 }
 
 /// The next bytes of a body.
-pub(crate) async fn next(response: &mut Response<Body>) -> Bytes {
+pub(crate) async fn next(response: &mut Response<CacheBody>) -> Bytes {
     response.body_mut().frame().await.unwrap().unwrap().into_data().unwrap()
 }
 

@@ -6,7 +6,7 @@ use futures::stream;
 use http::{Request, Response};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
-use proxy::http_cache::{Body, OriginError};
+use proxy::http_cache::{CacheBody, OriginError};
 
 use crate::rig::{Answer, Rig, disk, get, next, with_header};
 
@@ -39,14 +39,14 @@ async fn disk_has_a_limit_and_files_are_deleted() {
     assert_eq!((files, rig.cache.counts().entries), (10, 10));
     rig.cache.free_disk(3_000_000);
     assert_eq!(fs::read_dir(&folder).unwrap().count(), 8);
-    rig.cache.purge(proxy::http_cache::Purge::All);
+    rig.cache.purge(proxy::http_cache::CachePurge::All);
     assert_eq!(fs::read_dir(&folder).unwrap().count(), 0);
 }
 
 const PIECES: usize = 200;
 
 /// A response of 20 MB without `Content-Length`.
-async fn endless(_: Request<Body>) -> Result<Response<Body>, OriginError> {
+async fn endless(_: Request<CacheBody>) -> Result<Response<CacheBody>, OriginError> {
     let pieces = (0..PIECES).map(|_| Ok(Frame::data(vec![1; 100_000].into())));
     let response = Response::builder().header("cache-control", "max-age=60");
     Ok(response.body(StreamBody::new(stream::iter(pieces)).boxed_unsync()).unwrap())

@@ -1,6 +1,6 @@
 //! Verdicts agree with those of libmodsecurity.
 
-use proxy::waf::Exceptions;
+use proxy::waf::WafExemptions;
 
 use crate::oracle;
 use crate::sample::TextLocation::{self, Cookie, Form, Json, Multipart, Path, Query, Text, Xml};
@@ -67,7 +67,7 @@ fn verdicts_on_texts_agree_but_for_known_differences() {
 
     let mut surprises = Vec::new();
     for (((text, place), sample), oracle) in cases.iter().zip(&samples).zip(verdicts) {
-        let ours = sample.inspect(&rules, &Exceptions::default());
+        let ours = sample.inspect(&rules, &WafExemptions::default());
         let is_known = KNOWN_DIFFERENCES.contains(&(text, *place));
         let expected = if is_known { (true, false) } else { (oracle.is_attack, oracle.is_attack) };
         if (ours.is_attack, oracle.is_attack) != expected {
@@ -117,7 +117,7 @@ fn verdicts_on_the_protocol_agree() {
     let Some(verdicts) = oracle::verdicts(&folder, &cases.clone().map(|it| it.0)) else { return };
 
     for ((sample, rule), oracle) in cases.iter().zip(verdicts) {
-        let ours = sample.inspect(&rules, &Exceptions::default());
+        let ours = sample.inspect(&rules, &WafExemptions::default());
         assert_eq!(ours.rules, Vec::from_iter(*rule), "{sample:?}");
         assert_eq!([ours.is_attack, oracle.is_attack], [rule.is_some(); 2], "{sample:?}");
     }

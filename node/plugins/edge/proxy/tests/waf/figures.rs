@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use proxy::waf::Exceptions;
+use proxy::waf::WafExemptions;
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::oracle::{self, Verdict};
@@ -32,7 +32,7 @@ fn false_positives_and_cpu_time() {
         let measure = |sample: &Sample| {
             let start = cpu_seconds();
             let proxy::waf::RuleSetFinding { is_attack, rules } =
-                sample.inspect(&rules, &Exceptions { free_text, rules_off: &[] });
+                sample.inspect(&rules, &WafExemptions { free_text, rules_off: &[] });
             Verdict { is_attack, rules, cpu_seconds: cpu_seconds() - start }
         };
         report(label, &samples.iter().map(measure).collect::<Vec<_>>());

@@ -1,6 +1,6 @@
 //! Exceptions, broken bodies and limits.
 
-use proxy::waf::{BODY_BYTES_MAX, Exceptions, Excerpt, RuleSetFinding, inspects_body};
+use proxy::waf::{BODY_BYTES_MAX, BodyExcerpt, RuleSetFinding, WafExemptions, inspects_body};
 
 use crate::sample::{FORM, JSON, MULTIPART, Sample, TextLocation, XML, part, rules};
 
@@ -10,12 +10,12 @@ const ATTACK: &str = "<script>alert(1)</script> ../../etc/passwd java.lang.Runti
 fn exceptions_exempt_only_what_they_name() {
     let Some((rules, _)) = rules() else { return };
     let free_text = &["body".to_owned(), "post.body".to_owned()];
-    let exceptions = Exceptions { free_text, rules_off: &[] };
+    let exceptions = WafExemptions { free_text, rules_off: &[] };
     for place in
         [TextLocation::Form, TextLocation::Json, TextLocation::Multipart, TextLocation::Query]
     {
         let sample = Sample::with(ATTACK, place);
-        assert!(sample.inspect(&rules, &Exceptions::default()).is_attack, "{place:?}");
+        assert!(sample.inspect(&rules, &WafExemptions::default()).is_attack, "{place:?}");
         assert_eq!(sample.inspect(&rules, &exceptions), RuleSetFinding::default(), "{place:?}");
     }
     for (content_type, body, is_attack) in [
@@ -46,8 +46,8 @@ fn exceptions_exempt_only_what_they_name() {
     assert!(untyped.rules.contains(&942_100), "{untyped:?}");
 
     let sample = Sample::with(ATTACK, TextLocation::Json);
-    let all = sample.inspect(&rules, &Exceptions::default()).rules;
-    let without = |rules_off| sample.inspect(&rules, &Exceptions { free_text: &[], rules_off });
+    let all = sample.inspect(&rules, &WafExemptions::default()).rules;
+    let without = |rules_off| sample.inspect(&rules, &WafExemptions { free_text: &[], rules_off });
     assert_eq!(without(&all[..1]), RuleSetFinding { is_attack: true, rules: all[1..].into() });
     assert_eq!(without(&all), RuleSetFinding::default());
 }
@@ -73,17 +73,17 @@ fn unparsable_requests_are_findings() {
         (MULTIPART, closed(part("title=a", "b"))),
         (MULTIPART, closed(part(r#"name=a; b="; filename=c""#, "d"))),
     ] {
-        let finding = Sample::post(content_type, &body).inspect(&rules, &Exceptions::default());
+        let finding = Sample::post(content_type, &body).inspect(&rules, &WafExemptions::default());
         assert!(finding.is_attack && finding.rules.contains(&200_002), "{body:.80}: {finding:?}");
     }
     let ambiguous = Sample::post("image/png", "{}").header("content-type", JSON);
-    assert!(ambiguous.inspect(&rules, &Exceptions::default()).is_attack);
+    assert!(ambiguous.inspect(&rules, &WafExemptions::default()).is_attack);
 }
 
 #[test]
 fn a_field_behind_a_megabyte_is_inspected() {
     let Some((rules, _)) = rules() else { return };
-    let exceptions = Exceptions { free_text: &["a".to_owned()], rules_off: &[] };
+    let exceptions = WafExemptions { free_text: &["a".to_owned()], rules_off: &[] };
     for (text, is_attack) in [("hello", false), (ATTACK, true)] {
         let body = serde_json::json!({ "a": "a".repeat(1_000_000), "b": text }).to_string();
         assert_eq!(Sample::post(JSON, &body).inspect(&rules, &exceptions).is_attack, is_attack);
@@ -121,7 +121,7 @@ fn an_excerpt_lacks_only_the_files_however_the_body_is_cut() {
     for (body, piece_bytes) in
         [(&short, 1), (&short, 2), (&short, 7), (&body, 4_099), (&body, body.len())]
     {
-        let mut excerpt = Excerpt::new(MULTIPART);
+        let mut excerpt = BodyExcerpt::new(MULTIPART);
         for piece in body.as_bytes().chunks(piece_bytes) {
             excerpt.push(piece);
         }
@@ -130,7 +130,7 @@ fn an_excerpt_lacks_only_the_files_however_the_body_is_cut() {
     for (content_type, body) in
         [(MULTIPART, body.replace("filename", "title")), ("text/plain; boundary=edge", body)]
     {
-        let mut excerpt = Excerpt::new(content_type);
+        let mut excerpt = BodyExcerpt::new(content_type);
         excerpt.push(body.as_bytes());
         assert!(excerpt.is_too_long(), "{content_type}");
     }

@@ -3,16 +3,16 @@
 use std::path::Path;
 use std::{fs, process};
 
-use proxy::waf::Rules;
+use proxy::waf::WafRuleSet;
 
-const _: () = is_shareable::<Rules>();
+const _: () = is_shareable::<WafRuleSet>();
 
 const fn is_shareable<T: Send + Sync>() {}
 
 #[test]
 fn bad_folders_are_refused_with_the_reason() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("waf-{}", process::id()));
-    let error = || Rules::load(&folder).err().expect("the folder is refused").to_string();
+    let error = || WafRuleSet::load(&folder).err().expect("the folder is refused").to_string();
     assert!(error().contains("cannot read"));
     fs::create_dir_all(folder.join("rules")).unwrap();
     for (file, text, reason) in [
@@ -26,6 +26,6 @@ fn bad_folders_are_refused_with_the_reason() {
         assert!(error().contains(reason), "{}", error());
     }
     fs::write(folder.join("rules/a.conf"), r#"SecRule ARGS "<script" "id:1,deny""#).unwrap();
-    assert_eq!(Rules::load(&folder).unwrap().count(), 4, "one rule, and the three defaults");
+    assert_eq!(WafRuleSet::load(&folder).unwrap().count(), 4, "one rule, and the three defaults");
     fs::remove_dir_all(folder).unwrap();
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use proxy::waf::{Exceptions, Request, RuleSetFinding, Rules};
+use proxy::waf::{RuleSetFinding, WafExemptions, WafRequest, WafRuleSet};
 use serde::Serialize;
 
 pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
@@ -34,9 +34,9 @@ pub(crate) struct Sample {
 }
 
 /// Loads the rules of the tool `CRS`, and returns them with their folder.
-pub(crate) fn rules() -> Option<(Rules, String)> {
+pub(crate) fn rules() -> Option<(WafRuleSet, String)> {
     let folder = testkit::tool("ROOST_TEST_CRS")?;
-    Some((Rules::load(Path::new(&folder)).expect("the rules load"), folder))
+    Some((WafRuleSet::load(Path::new(&folder)).expect("the rules load"), folder))
 }
 
 /// Returns one part of a multipart form.
@@ -87,11 +87,15 @@ impl Sample {
         self
     }
 
-    pub(crate) fn inspect(&self, rules: &Rules, exceptions: &Exceptions<'_>) -> RuleSetFinding {
+    pub(crate) fn inspect(
+        &self,
+        rules: &WafRuleSet,
+        exceptions: &WafExemptions<'_>,
+    ) -> RuleSetFinding {
         let headers = self.headers.iter().map(|(name, value)| {
             (HeaderName::from_static(name), HeaderValue::from_str(value).expect("a valid header"))
         });
-        let request = Request {
+        let request = WafRequest {
             client: [192, 0, 2, 1].into(),
             method: self.method,
             target: &self.target,

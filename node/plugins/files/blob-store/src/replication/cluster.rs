@@ -27,7 +27,7 @@ pub trait BlobCluster: Send + Sync {
     /// Whether the disk of the node is nearly full.
     fn is_full(&self) -> bool;
 
-    /// Has any node [answer](crate::replication::Replicas::answer) a request. It may be lost, and does not arrive twice.
+    /// Has any node [answer](crate::replication::ReplicatedBlobStore::answer) a request. It may be lost, and does not arrive twice.
     fn call(&self, node: NodeId, request: Bytes, limit: Duration) -> BoxFuture<'_, Option<Bytes>>;
 }
 

@@ -10,5 +10,5 @@ mod stopped;
 mod store;
 mod wire;
 
-pub use node::{BlobReplicasConfig, Replicas};
+pub use node::{BlobReplicasConfig, ReplicatedBlobStore};
 pub use stopped::read_copy;

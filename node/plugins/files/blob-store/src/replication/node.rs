@@ -16,7 +16,7 @@ use futures::stream::{self, BoxStream, FuturesUnordered, Stream, StreamExt, TryS
 use object_store::PutPayload;
 use object_store::path::Path;
 use runtime::report::BlobCopies;
-use tasks::{Moment, NodeContext, Offload, Shared};
+use tasks::{BlockingPool, Moment, NodeContext, Shared};
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, MutexGuard, Semaphore, oneshot};
 
@@ -49,14 +49,14 @@ pub struct BlobReplicasConfig {
     /// Timers, random numbers and tasks.
     pub context: NodeContext,
     /// Threads for the disk.
-    pub offload: Offload,
+    pub offload: BlockingPool,
     /// Most bytes that its repair copies or verifies in a second.
     pub repair_bytes_per_second: u64,
 }
 
 /// The replicated blob store, as one node uses and serves it. Clones share state.
 #[derive(Clone)]
-pub struct Replicas(pub(crate) Arc<BlobReplicasInner>);
+pub struct ReplicatedBlobStore(pub(crate) Arc<BlobReplicasInner>);
 
 pub(crate) struct BlobReplicasInner {
     pub(crate) cluster: Box<dyn BlobCluster>,
@@ -64,7 +64,7 @@ pub(crate) struct BlobReplicasInner {
     pub(crate) repair_bytes_per_second: u64,
     pub(crate) state: Shared<BlobReplicasState>,
     files: Arc<ReplicaDir>,
-    offload: Offload,
+    offload: BlockingPool,
     windows: Shared<BTreeMap<NodeId, Arc<Semaphore>>>,
     partitions: Vec<Mutex<()>>,
 }
@@ -95,7 +95,7 @@ pub(crate) struct BlobReplicasState {
     /// Whether the repair has handed a copy over since the membership last changed.
     pub(crate) has_handed_over: bool,
     /// The census in progress; `None` once it has ended.
-    pub(crate) census: Option<Census>,
+    pub(crate) census: Option<ReplicaCensus>,
 }
 
 /// The copies of a partition on this node.
@@ -120,7 +120,7 @@ impl PartitionSummary {
 
 /// A census that is under way.
 #[derive(Default)]
-pub(crate) struct Census {
+pub(crate) struct ReplicaCensus {
     /// The partitions whose blobs have had all their copies.
     pub(crate) complete: BTreeSet<u16>,
     /// The shortage that the last round found.
@@ -134,13 +134,13 @@ impl BlobReplicasState {
     }
 }
 
-impl Replicas {
+impl ReplicatedBlobStore {
     /// Opens the store of a node. Have it [answer](Self::answer) other nodes, and [repair](Self::repair). Blocks.
     pub fn open(setup: BlobReplicasConfig) -> io::Result<Self> {
         let BlobReplicasConfig { folder, cluster, context, offload, repair_bytes_per_second } =
             setup;
         let (files, windows) = (Arc::new(ReplicaDir::new(&folder)?), Shared::default());
-        let census = files.is_census_due().then(Census::default);
+        let census = files.is_census_due().then(ReplicaCensus::default);
         let state = Shared::new(BlobReplicasState { census, ..BlobReplicasState::default() });
         let partitions = (0..PARTITIONS).map(|_| Mutex::new(())).collect();
         let inner = BlobReplicasInner {
@@ -263,13 +263,13 @@ impl Replicas {
     }
 }
 
-impl fmt::Display for Replicas {
+impl fmt::Display for ReplicatedBlobStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("the disks of the nodes")
     }
 }
 
-impl fmt::Debug for Replicas {
+impl fmt::Debug for ReplicatedBlobStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Replicas(..)")
     }
@@ -290,7 +290,7 @@ const CHUNKS_AHEAD_MAX: u128 = 8;
 /// A blob on its way to some nodes. If it is dropped unfinished, they drop what they have of it.
 #[derive(Debug)]
 pub(crate) struct QuorumUpload {
-    replicas: Replicas,
+    replicas: ReplicatedBlobStore,
     id: u64,
     name: CopyName,
     /// How many copies it is to make. A majority of them is its quorum.
@@ -305,7 +305,7 @@ pub(crate) struct QuorumUpload {
 
 impl QuorumUpload {
     pub(crate) fn new(
-        replicas: Replicas,
+        replicas: ReplicatedBlobStore,
         name: CopyName,
         targets: Vec<NodeId>,
         copies: usize,
@@ -458,14 +458,14 @@ const YOUNG: Duration = Duration::from_mins(1);
 
 /// A blob that was found.
 pub(crate) struct BlobDownload {
-    replicas: Replicas,
+    replicas: ReplicatedBlobStore,
     name: CopyName,
     pub(crate) facts: BlobMetadata,
     /// The node that had it.
     holder: NodeId,
 }
 
-impl Replicas {
+impl ReplicatedBlobStore {
     /// Finds a blob. It is `NotFound` only if enough nodes lack it to prove that it cannot have been written.
     pub(crate) async fn find(&self, name: CopyName) -> io::Result<BlobDownload> {
         let (holder, facts, _) = self.read_any(&name, 0..0, None).await?;
@@ -546,7 +546,7 @@ impl BlobDownload {
 /// Room for the head of a response with bytes of a copy.
 const HEAD_BYTES: usize = 256;
 
-impl Replicas {
+impl ReplicatedBlobStore {
     /// Answers the request of any node.
     pub async fn answer(self, request: Bytes) -> Vec<u8> {
         match self.handle(request).await {

@@ -12,7 +12,9 @@ use futures::future::{join, join_all, try_join_all};
 
 use crate::replication::cluster::MembershipView;
 use crate::replication::files::ReplicaDir;
-use crate::replication::node::{Census, EXAMPLES_MAX, PartitionSummary, QuorumUpload, Replicas};
+use crate::replication::node::{
+    EXAMPLES_MAX, PartitionSummary, QuorumUpload, ReplicaCensus, ReplicatedBlobStore,
+};
 use crate::replication::wire::{
     BlobMetadata, CopyName, ListedCopy, PARTITIONS, ReplicaRequest, ReplicaResponse, encode,
 };
@@ -41,7 +43,7 @@ struct BlobHolders {
 
 /// One pass of the repair over all copies of this node.
 struct RepairPass<'a> {
-    replicas: &'a Replicas,
+    replicas: &'a ReplicatedBlobStore,
     view: &'a MembershipView,
     /// The number of the hour, if this pass also verifies checksums.
     scrub_hour: Option<u64>,
@@ -49,7 +51,7 @@ struct RepairPass<'a> {
     failure: Option<io::Error>,
 }
 
-impl Replicas {
+impl ReplicatedBlobStore {
     /// Repairs for as long as the node runs: at its start, when nodes come, go or change their weights, when a write or a
     /// read has missed a copy, and every hour.
     pub async fn repair(self) {
@@ -164,7 +166,7 @@ impl RepairPass<'_> {
         let replicas = self.replicas;
         self.note(replicas.drop_stale_uploads().await);
         if self.note(replicas.disk(ReplicaDir::create).await) == Some(true) {
-            replicas.0.state.with(|it| it.census = Some(Census::default()));
+            replicas.0.state.with(|it| it.census = Some(ReplicaCensus::default()));
         }
         let found = replicas.disk(ReplicaDir::partitions).await;
         let mut partitions = BTreeSet::from_iter(self.note(found).unwrap_or_default());
@@ -279,7 +281,7 @@ impl RepairPass<'_> {
 /// Shortest pause between two rounds.
 const REST_MIN: Duration = Duration::from_millis(100);
 
-impl Replicas {
+impl ReplicatedBlobStore {
     /// Why blobs could be lost with one more disk, as long as the census of this node has not ended.
     pub fn shortage(&self) -> Option<String> {
         let counting = || "this node is counting their copies".to_owned();
@@ -299,7 +301,7 @@ impl Replicas {
                 };
                 state.with(|it| {
                     let census = it.census.take().filter(|_| why.is_some());
-                    it.census = census.map(|it| Census { shortage: why, ..it });
+                    it.census = census.map(|it| ReplicaCensus { shortage: why, ..it });
                 });
             }
             context.tick((4 * (context.now() - began)).clamp(REST_MIN, REST_MAX)).await;

@@ -17,7 +17,7 @@ use object_store::{
     PutPayload, PutResult, Result, UploadPart,
 };
 
-use crate::replication::node::{QuorumUpload, Replicas};
+use crate::replication::node::{QuorumUpload, ReplicatedBlobStore};
 use crate::replication::wire::{
     BlobMetadata, CHUNK_BYTES, CopyName, ReplicaRequest, ReplicaResponse,
 };
@@ -25,13 +25,13 @@ use crate::replication::wire::{
 /// An upload whose parts, but for the last, are whole blocks.
 #[derive(Debug)]
 struct ReplicatedMultipart {
-    replicas: Replicas,
+    replicas: ReplicatedBlobStore,
     /// None once the upload has ended.
     upload: Option<Arc<QuorumUpload>>,
     size: u64,
 }
 
-impl Replicas {
+impl ReplicatedBlobStore {
     fn upload(&self, path: &Path) -> Result<Arc<QuorumUpload>> {
         let (name, view) = (name(path)?, self.0.cluster.view());
         let targets = self.targets(&view, &name);
@@ -91,7 +91,7 @@ impl Replicas {
 }
 
 #[async_trait]
-impl ObjectStore for Replicas {
+impl ObjectStore for ReplicatedBlobStore {
     /// A name that is in use is written again, whatever the mode.
     async fn put_opts(&self, path: &Path, payload: PutPayload, _: PutOptions) -> Result<PutResult> {
         let (bytes, name) = (Bytes::from(payload), name(path)?);

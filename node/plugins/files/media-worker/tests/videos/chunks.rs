@@ -1,6 +1,6 @@
 //! Renditions whose chunks were encoded apart, of files with time stamps of all kinds.
 
-use transcode::{EncodeOrder, OutputFrameMessage, Rate, TranscodeOrder, read_frame};
+use transcode::{EncodeOrder, FrameRate, OutputFrameMessage, TranscodeOrder, read_frame};
 
 use crate::rig::{BITS_PER_SECOND_MAX, Clip, Joined, decode, numbered, run, start};
 
@@ -102,7 +102,7 @@ fn sizes_that_are_encoded_together_are_as_if_each_were_alone() {
     let sizes = [(80, 48), (160, 96), (120, 72)].map(|(width, height)| EncodeOrder {
         width,
         height,
-        rate: Rate { frames: 30, seconds: 1 },
+        rate: FrameRate { frames: 30, seconds: 1 },
         is_hdr: false,
         bits_per_second_max: BITS_PER_SECOND_MAX,
         segment_frames: 20,

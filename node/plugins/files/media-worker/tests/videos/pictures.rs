@@ -1,6 +1,6 @@
 //! The poster, and the pictures for the time line.
 
-use transcode::{MadePictures, PicturesOrder, TranscodeOrder, TranscodeReport};
+use transcode::{PicturesOrder, TranscodeOrder, TranscodeReport, WrittenPictures};
 
 use crate::rig::{Clip, decode, numbered, run};
 
@@ -22,7 +22,7 @@ fn pictures_stand_side_by_side() {
     let Some(clip) = Clip::make("pictures.mp4", &arguments) else { return };
     let made = run(&clip.path, &TranscodeOrder::Pictures(ORDER));
     let TranscodeReport::Pictures(report) = made.report else { panic!("{:?}", made.report) };
-    let MadePictures { poster_bytes, previews_bytes, count } = report;
+    let WrittenPictures { poster_bytes, previews_bytes, count } = report;
     assert_eq!(made.bytes.len(), (poster_bytes + previews_bytes) as usize);
     assert_eq!(count, 7);
     let (poster, sheet) = made.bytes.split_at(poster_bytes as usize);

@@ -3,7 +3,7 @@
 use heifer_isobmff::boxes::HevcConfig;
 use heifer_isobmff::writer::{HeifWriter, ImageSpec};
 use testkit::{JpegScanLayout, flat_jpeg};
-use transcode::{MadeStill, StillFormat, StillOrder, TranscodeOrder, TranscodeReport};
+use transcode::{DecodedStill, StillFormat, StillOrder, TranscodeOrder, TranscodeReport};
 
 use crate::rig::{Clip, refusal, run};
 
@@ -24,7 +24,7 @@ fn order(format: StillFormat) -> TranscodeOrder {
 }
 
 struct Shown {
-    made: MadeStill,
+    made: DecodedStill,
     bytes: Vec<u8>,
 }
 

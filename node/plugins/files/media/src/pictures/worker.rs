@@ -4,15 +4,15 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::jobs::api::{Backoff, QueueSettings};
+use base::jobs::api::{JobBackoff, QueueSettings};
 use blobs::ByteStream;
 use blobs::file_storage::{FileName, FileStorage, is_quota};
 use bytes::{Bytes, BytesMut};
 use config::{Config, Section, SettingError};
 use entity::Problem;
 use files::media::api::{
-    FileObject, FileState, FileView, LibraryId, MediaJob, NoteProcessed, Outcome, ReadFile, Task,
-    UnknownFileError, queue,
+    FileObject, FileProcessingOutcome, FileState, FileView, LibraryId, MediaJob, MediaTask,
+    NoteProcessed, ReadFile, UnknownFileError, queue,
 };
 use futures::{StreamExt, stream};
 use gateway::Plugin;
@@ -27,7 +27,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use crate::clamd::{Clamd, ClamdVerdict};
-use crate::image_sizes::{Formats, PictureDecoder, RenderedSizes, make, make_decoded};
+use crate::image_sizes::{OfferedFormats, PictureDecoder, RenderedSizes, make, make_decoded};
 
 /// Files that a node works on at once: most of the time it waits for the scanner and the storage.
 const AT_ONCE: u32 = 4;
@@ -59,7 +59,7 @@ pub(crate) fn worker(
         let files = Arc::clone(&files);
         async move { files.run(job.read()?, handle.client()).await }
     };
-    let backoff = Backoff { first_seconds: 5, max_seconds: 3_600 };
+    let backoff = JobBackoff { first_seconds: 5, max_seconds: 3_600 };
     let attempts_max = Some(ATTEMPTS_MAX);
     let settings = QueueSettings { attempts_max, backoff, ..QueueSettings::default() };
     let mut worker = Worker::new(queue(), run);
@@ -79,8 +79,8 @@ struct FileWorker {
 impl FileWorker {
     async fn run(&self, job: MediaJob, client: &Client) -> Result<(), Failure> {
         match job.task {
-            Task::Process => self.process(job, client).await,
-            Task::Delete => self.delete(job, FileObject::all().collect()).await,
+            MediaTask::Process => self.process(job, client).await,
+            MediaTask::Delete => self.delete(job, FileObject::all().collect()).await,
         }
     }
 
@@ -99,19 +99,25 @@ impl FileWorker {
     }
 
     /// Scans a file, and makes its sizes if it is a picture.
-    async fn judge(&self, job: MediaJob, client: &Client) -> Result<Outcome, Failure> {
+    async fn judge(
+        &self,
+        job: MediaJob,
+        client: &Client,
+    ) -> Result<FileProcessingOutcome, Failure> {
         if let Some(scanner) = &self.scanner {
             match scanner.scan(self.read(job).await?).await? {
                 ClamdVerdict::Clean => {}
-                ClamdVerdict::Infected(signature) => return Ok(Outcome::Infected(signature)),
-                ClamdVerdict::TooLarge => return Ok(Outcome::TooLargeToScan),
+                ClamdVerdict::Infected(signature) => {
+                    return Ok(FileProcessingOutcome::Infected(signature));
+                }
+                ClamdVerdict::TooLarge => return Ok(FileProcessingOutcome::TooLargeToScan),
             }
         }
         let _turn = self.decoding.acquire().await?;
         let picture = match recognise(self.read(job).await?).await? {
             SniffedType::Picture(picture) => picture,
-            SniffedType::Video => return Ok(Outcome::Video),
-            SniffedType::Other => return Ok(Outcome::Ready(None)),
+            SniffedType::Video => return Ok(FileProcessingOutcome::Video),
+            SniffedType::Other => return Ok(FileProcessingOutcome::Ready(None)),
         };
         let RenderedSizes { picture, objects } = match self.make(job, client, picture).await? {
             Ok(made) => made,
@@ -123,12 +129,12 @@ impl FileWorker {
                 Ok(_) => {}
                 // Its owner has to delete something first, so another attempt would not help.
                 Err(problem) if is_quota(&problem) => {
-                    return Ok(Outcome::Unreadable(problem.detail));
+                    return Ok(FileProcessingOutcome::Unreadable(problem.detail));
                 }
                 Err(problem) => return Err(retry(&problem)),
             }
         }
-        Ok(Outcome::Ready(Some(picture)))
+        Ok(FileProcessingOutcome::Ready(Some(picture)))
     }
 
     /// Makes the sizes of a picture, or says what the file is instead. `media-worker` gets the second try.
@@ -137,29 +143,33 @@ impl FileWorker {
         job: MediaJob,
         client: &Client,
         file: Bytes,
-    ) -> io::Result<Result<RenderedSizes, Outcome>> {
+    ) -> io::Result<Result<RenderedSizes, FileProcessingOutcome>> {
         let is_foreign = InputFormat::of(&file).is_some_and(InputFormat::is_foreign);
         if is_foreign && self.decoder.is_none() {
-            return Ok(Err(Outcome::Ready(None)));
+            return Ok(Err(FileProcessingOutcome::Ready(None)));
         }
         let _reserved = match self.memory.reserve(file.clone(), decoding_bytes).await {
             Ok(reserved) => reserved,
-            Err(error) => return Ok(Err(Outcome::Unreadable(error.to_string()))),
+            Err(error) => return Ok(Err(FileProcessingOutcome::Unreadable(error.to_string()))),
         };
         let bytes = file.clone();
         let error = match compute(job, client, move |deadline| make(&bytes, deadline)).await {
             Ok(made) => return Ok(Ok(made)),
             Err(error) => error,
         };
-        let unreadable = |error: ImageError| Outcome::Unreadable(error.to_string());
+        let unreadable = |error: ImageError| FileProcessingOutcome::Unreadable(error.to_string());
         let Some(decoder) = self.decoder.as_ref().filter(|_| second_try(&file, &error)) else {
-            return Ok(Err(if is_foreign { Outcome::Ready(None) } else { unreadable(error) }));
+            return Ok(Err(if is_foreign {
+                FileProcessingOutcome::Ready(None)
+            } else {
+                unreadable(error)
+            }));
         };
         Ok(match decoder.0(file.clone(), DECODING_MAX).await? {
             Ok(it) => compute(job, client, move |deadline| make_decoded(&file, it, deadline))
                 .await
                 .map_err(unreadable),
-            Err(reason) => Err(Outcome::Unreadable(reason)),
+            Err(reason) => Err(FileProcessingOutcome::Unreadable(reason)),
         })
     }
 
@@ -302,7 +312,7 @@ pub fn plugin() -> Plugin {
 
 const SECTION: Section = Section::table("media");
 
-/// The worker of uploaded files. It needs the [`ObjectClient`](blobs::ObjectClient), and provides [`Formats`] and the
+/// The worker of uploaded files. It needs the [`ObjectClient`](blobs::ObjectClient), and provides [`OfferedFormats`] and the
 /// [`Clamd`], if there is one.
 #[derive(Debug, Default, Eq, PartialEq)]
 pub struct Pictures {
@@ -336,7 +346,7 @@ impl Part for Pictures {
         if self.avif && avif.is_none() {
             tracing::warn!("no media-worker beside roost or in the PATH; this node serves no AVIF");
         }
-        node.provide(Formats { avif });
+        node.provide(OfferedFormats { avif });
         Ok(())
     }
 }

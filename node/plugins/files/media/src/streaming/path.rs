@@ -4,8 +4,8 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 use entity::Time;
-use files::videos::api::{Part, VideoId, signed_text};
-use gateway::signer::Signer;
+use files::videos::api::{VideoId, VideoPart, signed_text};
+use gateway::signer::ClusterSigner;
 
 /// A path as players request it: `/video/{video}/{until}-{signature}/{rest}`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -36,7 +36,7 @@ pub(crate) enum VideoResource {
     /// Times of the pictures for the time line.
     Previews,
     /// Bytes that are stored.
-    Stored(Part),
+    Stored(VideoPart),
 }
 
 impl<'a> SignedPath<'a> {
@@ -50,7 +50,7 @@ impl<'a> SignedPath<'a> {
     }
 
     /// Whether this cluster has signed it, and it has not ended yet.
-    pub(crate) fn is_valid(&self, signer: &Signer, now: Time) -> bool {
+    pub(crate) fn is_valid(&self, signer: &ClusterSigner, now: Time) -> bool {
         signer.is_signed(&signed_text(self.video, self.until), self.signature)
             && now.since(Time::default()).as_secs() < self.until
     }
@@ -68,8 +68,8 @@ impl VideoResource {
             "master.m3u8" => Self::Master,
             "manifest.mpd" => Self::Manifest,
             "previews.vtt" => Self::Previews,
-            "previews.jpg" => Self::Stored(Part::Previews),
-            "poster.jpg" => Self::Stored(Part::Poster),
+            "previews.jpg" => Self::Stored(VideoPart::Previews),
+            "poster.jpg" => Self::Stored(VideoPart::Poster),
             _ => match path.split_once('/') {
                 Some((track, file)) => Self::of_track(track, file)?,
                 None => Self::of_captions(path.strip_prefix("captions-")?)?,
@@ -81,7 +81,7 @@ impl VideoResource {
         let (track, extension) = file.split_once('.')?;
         match extension {
             "m3u8" => Some(Self::Captions(number(track)?)),
-            "vtt" => Some(Self::Stored(Part::Captions(number(track)?))),
+            "vtt" => Some(Self::Stored(VideoPart::Captions(number(track)?))),
             _ => None,
         }
     }
@@ -92,10 +92,10 @@ impl VideoResource {
         Some(match (kind, file) {
             ("v", "media.m3u8") => Self::Rendition(track),
             ("s", "media.m3u8") => Self::Sound(track),
-            ("v", "header.mp4") => Self::Stored(Part::VideoHeader(track)),
-            ("s", "header.mp4") => Self::Stored(Part::SoundHeader(track)),
-            ("v", _) => Self::Stored(Part::VideoSegment(track, segment()?)),
-            ("s", _) => Self::Stored(Part::SoundSegment(track, segment()?)),
+            ("v", "header.mp4") => Self::Stored(VideoPart::VideoHeader(track)),
+            ("s", "header.mp4") => Self::Stored(VideoPart::SoundHeader(track)),
+            ("v", _) => Self::Stored(VideoPart::VideoSegment(track, segment()?)),
+            ("s", _) => Self::Stored(VideoPart::SoundSegment(track, segment()?)),
             _ => return None,
         })
     }
@@ -107,10 +107,10 @@ impl VideoResource {
                 "application/vnd.apple.mpegurl"
             }
             Self::Manifest => "application/dash+xml",
-            Self::Previews | Self::Stored(Part::Captions(_)) => "text/vtt; charset=utf-8",
-            Self::Stored(Part::VideoHeader(_) | Part::VideoSegment(..)) => "video/mp4",
-            Self::Stored(Part::SoundHeader(_) | Part::SoundSegment(..)) => "audio/mp4",
-            Self::Stored(Part::Poster | Part::Previews) => "image/jpeg",
+            Self::Previews | Self::Stored(VideoPart::Captions(_)) => "text/vtt; charset=utf-8",
+            Self::Stored(VideoPart::VideoHeader(_) | VideoPart::VideoSegment(..)) => "video/mp4",
+            Self::Stored(VideoPart::SoundHeader(_) | VideoPart::SoundSegment(..)) => "audio/mp4",
+            Self::Stored(VideoPart::Poster | VideoPart::Previews) => "image/jpeg",
         }
     }
 }
@@ -128,24 +128,24 @@ mod tests {
     use files::videos::api::address;
 
     use super::*;
-    use boot::secret::Secret;
+    use boot::secret::ClusterSecret;
 
     #[test]
     fn every_resource_has_one_path() {
         let cases = [
             ("master.m3u8", Some(VideoResource::Master)),
             ("manifest.mpd", Some(VideoResource::Manifest)),
-            ("poster.jpg", Some(VideoResource::Stored(Part::Poster))),
-            ("previews.jpg", Some(VideoResource::Stored(Part::Previews))),
+            ("poster.jpg", Some(VideoResource::Stored(VideoPart::Poster))),
+            ("previews.jpg", Some(VideoResource::Stored(VideoPart::Previews))),
             ("previews.vtt", Some(VideoResource::Previews)),
-            ("captions-0.vtt", Some(VideoResource::Stored(Part::Captions(0)))),
+            ("captions-0.vtt", Some(VideoResource::Stored(VideoPart::Captions(0)))),
             ("captions-7.m3u8", Some(VideoResource::Captions(7))),
             ("v0/media.m3u8", Some(VideoResource::Rendition(0))),
             ("s1/media.m3u8", Some(VideoResource::Sound(1))),
-            ("v3/header.mp4", Some(VideoResource::Stored(Part::VideoHeader(3)))),
-            ("s0/header.mp4", Some(VideoResource::Stored(Part::SoundHeader(0)))),
-            ("v0/0.m4s", Some(VideoResource::Stored(Part::VideoSegment(0, 0)))),
-            ("s255/3599.m4s", Some(VideoResource::Stored(Part::SoundSegment(255, 3_599)))),
+            ("v3/header.mp4", Some(VideoResource::Stored(VideoPart::VideoHeader(3)))),
+            ("s0/header.mp4", Some(VideoResource::Stored(VideoPart::SoundHeader(0)))),
+            ("v0/0.m4s", Some(VideoResource::Stored(VideoPart::VideoSegment(0, 0)))),
+            ("s255/3599.m4s", Some(VideoResource::Stored(VideoPart::SoundSegment(255, 3_599)))),
             ("", None),
             ("master.m3u8/", None),
             ("captions-.vtt", None),
@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn addresses_are_valid_until_they_end() {
-        let signer = Signer::of(&Secret::random());
+        let signer = ClusterSigner::of(&ClusterSecret::random());
         let id = |digit: &str| VideoId(format!("{digit:0>26}").parse().expect("an id"));
         let (video, now) = (id("a"), Time(1_800_000_000_000_000));
         let until = address_until(now);

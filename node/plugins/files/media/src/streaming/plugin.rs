@@ -16,7 +16,7 @@ use entity::reply::Content;
 use entity::{Method, Problem, ProblemClass, RequestContext};
 use files::media::api::cache_tag;
 use files::videos::api::{
-    LocatePart, Part, Previews, ReadTracks, ReadVideo, SegmentedTrack, TrackList, VideoId,
+    LocatePart, Previews, ReadTracks, ReadVideo, SegmentedTrack, TrackList, VideoId, VideoPart,
     VideoState, VideoTrack, VideoView, key_subject, without_coordinates,
 };
 use gateway::Plugin;
@@ -24,7 +24,7 @@ use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::admission::Pass;
 use gateway::answer::content;
 use gateway::authentication::NOTHING;
-use gateway::openapi::Description;
+use gateway::openapi::OpenApiBuilder;
 use gateway::outline::Outline;
 use gateway::part::{self, Mount, OpenError};
 use gateway::problem::{INTERNAL, NOT_FOUND, RANGE_NOT_SATISFIABLE, respond};
@@ -210,7 +210,7 @@ fn text(resource: VideoResource, view: &VideoView, tracks: &TrackList) -> Result
 async fn stored(
     storage: &FileStorage,
     pass: &Pass,
-    (video, part): (VideoId, Part),
+    (video, part): (VideoId, VideoPart),
     asked: &HeaderMap,
     described: HeaderMap,
 ) -> Result<Response, Problem> {
@@ -220,7 +220,7 @@ async fn stored(
     let range = located.from..located.from + located.bytes;
     let found = found.filter(|it| range.end <= it.size());
     let found = found.ok_or_else(|| NOT_FOUND.because("This part of the video was deleted."))?;
-    let bytes = if matches!(part, Part::Captions(_)) {
+    let bytes = if matches!(part, VideoPart::Captions(_)) {
         // Filtered here and not when they are made, so that it holds for videos of every release.
         let captions = read(storage, &found, range).await?;
         let captions = without_coordinates(&String::from_utf8_lossy(&captions));
@@ -231,7 +231,7 @@ async fn stored(
     bytes.respond(asked, pass.trace()).await
 }
 
-pub(crate) fn describe(description: &mut Description) {
+pub(crate) fn describe(description: &mut OpenApiBuilder) {
     let text = "Loads a manifest or a part of a video, as HLS or DASH.\n\n\
         `GET /v2/videos/{video}` answers with the address. `Range` and `If-None-Match` work.";
     Outline::new(SHOW.name, "videos", text)

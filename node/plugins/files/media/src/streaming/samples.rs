@@ -1,7 +1,8 @@
 //! Tracks for tests.
 
 use files::videos::api::{
-    Rate, Rendition, Segment, SegmentedTrack, SoundTrack, SourceTrack, TrackList, VideoTrack,
+    Rate, Rendition, SegmentedTrack, SoundTrack, SourceTrack, TrackList, VideoSegmentSize,
+    VideoTrack,
 };
 
 /// A track with segments of this many bytes and ticks.
@@ -19,7 +20,7 @@ pub(crate) fn track(
         starts_at,
         segments: segments
             .iter()
-            .map(|(bytes, ticks)| Segment { bytes: *bytes, ticks: *ticks })
+            .map(|(bytes, ticks)| VideoSegmentSize { bytes: *bytes, ticks: *ticks })
             .collect(),
     }
 }

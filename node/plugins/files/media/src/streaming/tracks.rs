@@ -1,6 +1,8 @@
 //! Durations, bit rates, names and languages of tracks.
 
-use files::videos::api::{Segment, SegmentedTrack, SourceTrack, VIDEO_TIMESCALE_SHIFT_SECONDS};
+use files::videos::api::{
+    SegmentedTrack, SourceTrack, VIDEO_TIMESCALE_SHIFT_SECONDS, VideoSegmentSize,
+};
 
 const MICROSECONDS: u64 = 1_000_000;
 
@@ -42,7 +44,7 @@ pub(crate) fn zero(track: &SegmentedTrack) -> u64 {
 }
 
 /// Adds a segment to a sum of bytes and ticks.
-fn added((bytes, ticks): (u64, u64), segment: Segment) -> (u64, u64) {
+fn added((bytes, ticks): (u64, u64), segment: VideoSegmentSize) -> (u64, u64) {
     (bytes + u64::from(segment.bytes), ticks + u64::from(segment.ticks))
 }
 

@@ -5,7 +5,7 @@ use drive::drive::api::{DriveEntry, DriveError};
 use entity::{Method, Refusal};
 use files::media::api::{AddFileError, FILE_BYTES_MAX, FileView, FindFileError, NAME_CHARS_MAX};
 use files::objects::api::StoreError;
-use gateway::openapi::Description;
+use gateway::openapi::OpenApiBuilder;
 use gateway::outline::Outline;
 use gateway::problem::{RANGE_NOT_SATISFIABLE, SIGNATURE_INVALID, UNAUTHENTICATED};
 use serde_json::{Value, json};
@@ -17,7 +17,7 @@ use crate::uploads::upload::{NAME, UPLOAD};
 /// The service among whose routes they are listed.
 const TAG: &str = "media";
 
-pub(crate) fn describe(description: &mut Description) {
+pub(crate) fn describe(description: &mut OpenApiBuilder) {
     let file =
         json!({ "anyOf": [description.schema::<FileView>(), description.schema::<DriveEntry>()] });
     upload(&file).add(description, "post", UPLOAD.path);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use client::operate::files::Files;
+use client::operate::files::FilesArgs;
 use config::{Config, SettingError};
 use gateway::Plugin;
 use gateway::part::{Mount, OpenError, Part};
@@ -19,10 +19,10 @@ pub fn plugin() -> Plugin {
         .with(proxy::plugin())
         .services(drive::services().chain(moderation::services()))
         .part::<Uploads>()
-        .user_command("files", about, Files::run)
+        .user_command("files", about, FilesArgs::run)
 }
 
-/// Uploads and downloads of files. It needs the [`blobs::ObjectClient`], the [`proxy::EdgeCache`] and [`crate::image_sizes::Formats`].
+/// Uploads and downloads of files. It needs the [`blobs::ObjectClient`], the [`proxy::EdgeCache`] and [`crate::image_sizes::OfferedFormats`].
 #[derive(Debug)]
 pub struct Uploads;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::image_sizes::{
-    Formats, ImageError, PictureOutputFormat, decoding_bytes, pixels, resize,
+    ImageError, OfferedFormats, PictureOutputFormat, decoding_bytes, pixels, resize,
 };
 use bytes::{Bytes, BytesMut};
 use entity::Problem;
@@ -23,7 +23,7 @@ const AT_ONCE: usize = 2;
 pub(crate) struct Resizer {
     ports: Ports,
     permits: Arc<Semaphore>,
-    formats: Formats,
+    formats: OfferedFormats,
     memory: PictureMemory,
 }
 
@@ -34,7 +34,7 @@ pub(crate) struct ResizedPicture {
 }
 
 impl Resizer {
-    pub(crate) fn new(ports: Ports, formats: Formats, memory: PictureMemory) -> Self {
+    pub(crate) fn new(ports: Ports, formats: OfferedFormats, memory: PictureMemory) -> Self {
         Self { ports, permits: Arc::new(Semaphore::new(AT_ONCE)), formats, memory }
     }
 

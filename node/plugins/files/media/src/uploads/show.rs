@@ -13,14 +13,14 @@ use blobs::FileStorage;
 use entity::digest::{hex, sha256};
 use entity::{Caller, Operation, Problem, RequestContext};
 use files::media::api::{
-    AnySize, FileAudience, FileId, FileObject, FileState, FindFile, FindFileError, LibraryId,
-    Located, ReadFile, Size, cache_tag,
+    AnySize, FileAudience, FileId, FileLocation, FileObject, FileState, FindFile, FindFileError,
+    LibraryId, PictureSize, ReadFile, cache_tag,
 };
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::admission::Pass;
 use gateway::authentication::NOTHING;
 use gateway::problem::{INTERNAL, NOT_FOUND, SIGNATURE_INVALID, respond};
-use gateway::signer::Signer;
+use gateway::signer::ClusterSigner;
 use moderation::moderation::api::file_audience;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use proxy::LocalOnly;
@@ -67,7 +67,7 @@ pub(crate) async fn serve(
     let find = read(uri.path(), headers, &request.gateway.driver.signer)?;
     let rule = async |cx: RequestContext| Ok(file_audience(find.owner, find.file, &cx).await??);
     let audience = authorize(&mut pass, headers, rule).await?;
-    if find.size == AnySize::Named(Size::Original) && *pass.caller() == Caller::Anyone {
+    if find.size == AnySize::Named(PictureSize::Original) && *pass.caller() == Caller::Anyone {
         // Its owner may get more than others.
         pass.identify(headers).await?;
     }
@@ -75,7 +75,7 @@ pub(crate) async fn serve(
     let cached = cached(&request.head, files.resizer.has_avif());
     let may_be_rendered = match find.size {
         AnySize::Custom(_) => true,
-        AnySize::Named(size) => size != Size::Original && takes(cached.headers(), AVIF),
+        AnySize::Named(size) => size != PictureSize::Original && takes(cached.headers(), AVIF),
     };
     let origin = Arc::new((Arc::clone(&files), pass));
     let fetch = move |request: Request| {
@@ -103,7 +103,7 @@ async fn serve_upload(
     file: &str,
     headers: &HeaderMap,
 ) -> Result<Response, Problem> {
-    let find = parse(&format!("{file}/{}", Size::Original), &HeaderMap::new());
+    let find = parse(&format!("{file}/{}", PictureSize::Original), &HeaderMap::new());
     let find = find.ok_or_else(|| NOT_FOUND.because(NOTHING))?;
     pass.identify(headers).await?;
     let own = async |cx: RequestContext| {
@@ -120,7 +120,7 @@ async fn serve_upload(
     let key = FileObject::Upload.key(find.file);
     let shown = if let Some(found) = storage.find(find.owner, key.clone()).await? {
         let upload =
-            Located { key, content_type: view.content_type, name: view.name, picture: None };
+            FileLocation { key, content_type: view.content_type, name: view.name, picture: None };
         let range = 0..found.size();
         ObjectBytes::of(storage, found, range, description(&upload))
     } else {
@@ -170,21 +170,21 @@ async fn attempt(
 }
 
 /// Whether a file is a picture that is offered as AVIF.
-fn is_photo(located: &Located) -> bool {
+fn is_photo(located: &FileLocation) -> bool {
     located.picture.as_ref().is_some_and(|it| it.is_opaque && !it.is_animated)
 }
 
 /// Finds the object of a file, and returns whether it is an upload that could not be read. Only its owner finds that.
-async fn locate(find: &FindFile, cx: &RequestContext) -> Result<(Located, bool), Problem> {
+async fn locate(find: &FindFile, cx: &RequestContext) -> Result<(FileLocation, bool), Problem> {
     let FindFile { owner, file, size, .. } = *find;
-    if size == AnySize::Named(Size::Original) && *cx.caller() == Caller::Account(owner.0) {
+    if size == AnySize::Named(PictureSize::Original) && *cx.caller() == Caller::Account(owner.0) {
         let own = cx
             .try_ask(&LibraryId(owner), &ReadFile { file })
             .await?
             .or(Err(FindFileError::Unknown))?;
         if own.state == FileState::Unreadable {
             let (key, content_type) = (FileObject::Upload.key(file), own.content_type);
-            return Ok((Located { key, content_type, name: own.name, picture: None }, true));
+            return Ok((FileLocation { key, content_type, name: own.name, picture: None }, true));
         }
     }
     Ok((find.run(cx).await?, false))
@@ -195,7 +195,7 @@ async fn open(
     files: &UploadsState,
     pass: &Pass,
     (find, audience): (&FindFile, FileAudience),
-    located: &Located,
+    located: &FileLocation,
     takes_avif: bool,
 ) -> Result<ObjectBytes, Problem> {
     let (storage, deadline) = (FileStorage::new(files.objects.clone()), pass.deadline());
@@ -212,7 +212,7 @@ async fn open(
         // This also keeps it out of the edge cache, where other callers would find it.
         described.insert(header::CACHE_CONTROL, REVALIDATED);
     }
-    if takes_avif && is_photo(located) && find.size != AnySize::Named(Size::Original) {
+    if takes_avif && is_photo(located) && find.size != AnySize::Named(PictureSize::Original) {
         // The other half of the time is left for another format.
         let half = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
         match files.resizer.avif(storage.read(&found, 0..bytes), find.size, half).await {
@@ -242,7 +242,7 @@ async fn open(
 }
 
 /// Reads an address.
-fn read(path: &str, headers: &HeaderMap, signer: &Signer) -> Result<FindFile, Problem> {
+fn read(path: &str, headers: &HeaderMap, signer: &ClusterSigner) -> Result<FindFile, Problem> {
     let find = parse(path, headers).ok_or_else(|| NOT_FOUND.because(NOTHING))?;
     let is_signed =
         || path.rsplit_once('-').is_some_and(|(it, signature)| signer.is_signed(it, signature));
@@ -278,7 +278,7 @@ fn takes(headers: &HeaderMap, media_type: &str) -> bool {
     })
 }
 
-fn description(located: &Located) -> HeaderMap {
+fn description(located: &FileLocation) -> HeaderMap {
     let mut headers = HeaderMap::new();
     headers.insert(header::CONTENT_TYPE, ascii(&located.content_type));
     headers.insert(header::CACHE_CONTROL, FOR_EVER);
@@ -300,7 +300,7 @@ pub fn disposition(how: &str, name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use boot::secret::Secret;
+    use boot::secret::ClusterSecret;
 
     fn headers(given: &[(HeaderName, &'static str)]) -> HeaderMap {
         given.iter().map(|(name, it)| (name.clone(), HeaderValue::from_static(it))).collect()
@@ -328,7 +328,7 @@ mod tests {
 
     #[test]
     fn addresses_are_read_and_their_signatures_checked() {
-        let (signer, none) = (Signer::of(&Secret::random()), HeaderMap::new());
+        let (signer, none) = (ClusterSigner::of(&ClusterSecret::random()), HeaderMap::new());
         let id = "0000000000000g000000000001";
         let signature = signer.sign(&format!("/media/{id}/{id}/640-whole"));
         let cases = [

@@ -19,7 +19,7 @@ use futures::stream::{BoxStream, try_unfold};
 use futures::{StreamExt, TryStreamExt};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::idempotency::{IdempotencyKey, fingerprint, sent_key};
-use gateway::problem::{BODY_INCOMPLETE, Effect, INVALID_INPUT};
+use gateway::problem::{BODY_INCOMPLETE, INVALID_INPUT, ProblemEffect};
 use gateway::query::parameters;
 use ring::digest::{Context, SHA256};
 use tokio::time::timeout;
@@ -100,7 +100,7 @@ async fn attempt(
         // Another request with the same key was quicker.
         Ok(view) => view.file != file,
         // The library may have the file although its answer was lost: then it needs its bytes.
-        Err(problem) => Effect::of(problem.class) == Effect::None,
+        Err(problem) => ProblemEffect::of(problem.class) == ProblemEffect::None,
     };
     if is_unused
         && !is_repeat

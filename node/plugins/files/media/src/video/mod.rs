@@ -8,6 +8,6 @@ mod plugin;
 mod process;
 mod worker;
 
-pub use plugin::{Video, plugin};
+pub use plugin::{VideoWorkerPart, plugin};
 pub use process::NICENESS;
 pub use transcode::PROGRAM;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use files::videos::api::{Plan, Rate, SEGMENT_SECONDS, TaskId, frames_of_chunk};
+use files::videos::api::{EncodingPlan, Rate, SEGMENT_SECONDS, TaskId, frames_of_chunk};
 use transcode::{EncodeOrder, PicturesOrder, SoundOrder, TranscodeOrder};
 
 /// Base of a process's timeout, to which the time for the video's length is added.
@@ -50,7 +50,7 @@ pub(crate) struct LimitedOrder {
 }
 
 /// The order for a task. None if the plan has no such task.
-pub(crate) fn order(task: TaskId, plan: Option<&Plan>) -> Option<LimitedOrder> {
+pub(crate) fn order(task: TaskId, plan: Option<&EncodingPlan>) -> Option<LimitedOrder> {
     if task == TaskId::Probe {
         return Some(LimitedOrder {
             order: TranscodeOrder::Probe,
@@ -100,14 +100,14 @@ pub(crate) fn together(first: &LimitedOrder, later: &[LimitedOrder]) -> (Transco
     (TranscodeOrder::EncodeAll(sizes.collect()), timeout.min(TIMEOUT_MAX))
 }
 
-fn encoding(plan: &Plan, rendition: u8, chunk: u16) -> Option<EncodeOrder> {
+fn encoding(plan: &EncodingPlan, rendition: u8, chunk: u16) -> Option<EncodeOrder> {
     let rendition = plan.renditions.get(usize::from(rendition))?;
     let (from_frame, to_frame) = (chunk < plan.chunks).then(|| frames_of_chunk(plan, chunk))?;
     let Rate { frames, seconds } = plan.source.rate;
     Some(EncodeOrder {
         width: rendition.width,
         height: rendition.height,
-        rate: transcode::Rate { frames, seconds },
+        rate: transcode::FrameRate { frames, seconds },
         is_hdr: plan.source.is_hdr,
         bits_per_second_max: rendition.bits_per_second_max,
         segment_frames: plan.segment_frames,
@@ -117,13 +117,13 @@ fn encoding(plan: &Plan, rendition: u8, chunk: u16) -> Option<EncodeOrder> {
 }
 
 /// How long a chunk is at most, in whole seconds.
-fn chunk_duration(plan: &Plan) -> Duration {
+fn chunk_duration(plan: &EncodingPlan) -> Duration {
     let frames = u64::from(plan.segment_frames) * u64::from(plan.chunk_segments);
     let Rate { frames: per, seconds } = plan.source.rate;
     Duration::from_secs((frames * u64::from(seconds)).div_ceil(per.max(1).into()))
 }
 
-fn pictures(plan: &Plan) -> PicturesOrder {
+fn pictures(plan: &EncodingPlan) -> PicturesOrder {
     let duration_ms = plan.source.duration_ms;
     let period_ms = duration_ms.div_ceil(PREVIEWS_MAX).max(PREVIEW_PERIOD_MS);
     let count = u32::try_from(duration_ms.div_ceil(period_ms)).unwrap_or(u32::MAX).max(1);
@@ -143,7 +143,7 @@ fn pictures(plan: &Plan) -> PicturesOrder {
 
 /// The size of the picture if no side is longer than `side_max` pixels. It is even, and not
 /// enlarged.
-fn within(plan: &Plan, side_max: u32) -> (u32, u32) {
+fn within(plan: &EncodingPlan, side_max: u32) -> (u32, u32) {
     let (width, height) = (plan.source.width, plan.source.height);
     let longer = width.max(height).max(1);
     let side = longer.min(side_max);
@@ -161,7 +161,7 @@ mod tests {
 
     #[test]
     fn orders_follow_from_the_plan() {
-        let plan = Plan::of(source(60_000));
+        let plan = EncodingPlan::of(source(60_000));
         let frames = |task| match order(task, Some(&plan)).map(|it| it.order) {
             Some(TranscodeOrder::Encode(it)) => {
                 Some((it.width, it.height, it.from_frame, it.to_frame))
@@ -180,7 +180,7 @@ mod tests {
     #[test]
     fn limits_grow_with_what_is_read() {
         let limits = |task, seconds: u64| {
-            let limited = order(task, Some(&Plan::of(source(seconds * 1_000)))).unwrap();
+            let limited = order(task, Some(&EncodingPlan::of(source(seconds * 1_000)))).unwrap();
             (limited.timeout.as_secs(), limited.bytes_max >> 20)
         };
         assert_eq!(limits(TaskId::Probe, 60), (120, 0));
@@ -195,7 +195,7 @@ mod tests {
         for (duration_ms, count, columns) in
             [(1, 1, 1), (60_000, 30, 20), (800_000, 400, 20), (14_400_000, 400, 20)]
         {
-            let order = pictures(&Plan::of(source(duration_ms)));
+            let order = pictures(&EncodingPlan::of(source(duration_ms)));
             assert_eq!((order.count, order.columns), (count, columns), "{duration_ms}");
             assert_eq!((order.preview_width, order.preview_height), (160, 90));
             assert_eq!((order.poster_width, order.poster_height), (1_280, 720));

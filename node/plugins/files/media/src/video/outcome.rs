@@ -2,11 +2,12 @@
 //! process over cannot say more than this lets through.
 
 use files::videos::api::{
-    Made, Outcome, Previews, REASON_BYTES_MAX, Rate, Segment, SegmentedTrack, Source, SourceTrack,
+    Previews, REASON_BYTES_MAX, Rate, SegmentedTrack, SourceTrack, VideoSegmentSize, VideoSource,
+    VideoTaskOutcome, VideoTaskOutput,
 };
 use transcode::{
-    MadePictures, MadeTrack, PicturesOrder, ProbedFile, ProbedTrack, TranscodeOrder,
-    TranscodeReport,
+    PicturesOrder, ProbedFile, ProbedTrack, TranscodeOrder, TranscodeReport, WrittenPictures,
+    WrittenTrack,
 };
 
 /// Longest header of a track, in bytes: this much of the output is kept until the report says where the header ends.
@@ -31,36 +32,36 @@ pub(crate) fn outcome(
     order: &TranscodeOrder,
     report: TranscodeReport,
     written: &WrittenOutput,
-) -> Result<Outcome, String> {
+) -> Result<VideoTaskOutcome, String> {
     let made = match (order, report) {
         (_, TranscodeReport::Refused(refused)) => return Ok(failed(refused.reason)),
         (TranscodeOrder::Probe, TranscodeReport::Probed(probed)) => {
-            return Ok(Outcome::Probed(source(probed)));
+            return Ok(VideoTaskOutcome::Probed(source(probed)));
         }
         (TranscodeOrder::Encode(_) | TranscodeOrder::Sound(_), TranscodeReport::Track(track)) => {
-            Made::Track(segmented(track, written)?)
+            VideoTaskOutput::Track(segmented(track, written)?)
         }
         (TranscodeOrder::Pictures(order), TranscodeReport::Pictures(made)) => {
             pictures(order, made, written)?
         }
-        (TranscodeOrder::Captions { .. }, TranscodeReport::Captions) => {
-            Made::Captions { bytes: u32::try_from(written.bytes).map_err(|it| it.to_string())? }
-        }
+        (TranscodeOrder::Captions { .. }, TranscodeReport::Captions) => VideoTaskOutput::Captions {
+            bytes: u32::try_from(written.bytes).map_err(|it| it.to_string())?,
+        },
         (_, report) => return Err(format!("{report:?} does not answer {order:?}")),
     };
-    Ok(Outcome::Made(made))
+    Ok(VideoTaskOutcome::Made(made))
 }
 
 /// A task that can never succeed, for this reason.
-pub(crate) fn failed(mut reason: String) -> Outcome {
+pub(crate) fn failed(mut reason: String) -> VideoTaskOutcome {
     reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
-    Outcome::Failed(reason)
+    VideoTaskOutcome::Failed(reason)
 }
 
 /// Converts a probe result. The video's entity checks it against the limits.
-fn source(probed: ProbedFile) -> Source {
+fn source(probed: ProbedFile) -> VideoSource {
     let tracks = |tracks: Vec<ProbedTrack>| tracks.into_iter().map(track).collect();
-    Source {
+    VideoSource {
         duration_ms: probed.duration_ms,
         width: probed.width,
         height: probed.height,
@@ -75,7 +76,7 @@ fn track(ProbedTrack { stream, language, title }: ProbedTrack) -> SourceTrack {
     SourceTrack { stream, language, title }
 }
 
-fn segmented(track: MadeTrack, written: &WrittenOutput) -> Result<SegmentedTrack, String> {
+fn segmented(track: WrittenTrack, written: &WrittenOutput) -> Result<SegmentedTrack, String> {
     let segments = &track.segments;
     let bytes: u64 = segments.iter().map(|it| u64::from(it.bytes)).sum();
     if bytes + u64::from(track.header_bytes) != written.bytes {
@@ -92,7 +93,8 @@ fn segmented(track: MadeTrack, written: &WrittenOutput) -> Result<SegmentedTrack
     }
     let digest = blake3::hash(header);
     let (header_digest, _) = digest.as_bytes().split_first_chunk().expect("it has 32 bytes");
-    let segment = |it: transcode::Segment| Segment { bytes: it.bytes, ticks: it.ticks };
+    let segment =
+        |it: transcode::WrittenSegment| VideoSegmentSize { bytes: it.bytes, ticks: it.ticks };
     Ok(SegmentedTrack {
         codec: track.codec,
         timescale: track.timescale,
@@ -105,10 +107,10 @@ fn segmented(track: MadeTrack, written: &WrittenOutput) -> Result<SegmentedTrack
 
 fn pictures(
     order: &PicturesOrder,
-    made: MadePictures,
+    made: WrittenPictures,
     written: &WrittenOutput,
-) -> Result<Made, String> {
-    let MadePictures { poster_bytes, previews_bytes, count } = made;
+) -> Result<VideoTaskOutput, String> {
+    let WrittenPictures { poster_bytes, previews_bytes, count } = made;
     if u64::from(poster_bytes) + u64::from(previews_bytes) != written.bytes || count > order.count {
         return Err(format!("{made:?} in {} bytes", written.bytes));
     }
@@ -121,7 +123,7 @@ fn pictures(
         height: small(order.preview_height)?,
         period_ms: order.period_ms,
     };
-    Ok(Made::Pictures { poster_bytes, previews })
+    Ok(VideoTaskOutput::Pictures { poster_bytes, previews })
 }
 
 #[cfg(test)]
@@ -129,8 +131,8 @@ pub(crate) mod tests {
     use super::*;
 
     /// A video in 720p with sound.
-    pub(crate) fn source(duration_ms: u64) -> Source {
-        Source {
+    pub(crate) fn source(duration_ms: u64) -> VideoSource {
+        VideoSource {
             duration_ms,
             width: 1_280,
             height: 720,
@@ -143,8 +145,8 @@ pub(crate) mod tests {
 
     #[test]
     fn segments_cover_what_was_written() {
-        let segment = transcode::Segment { bytes: 5, ticks: 100 };
-        let track = MadeTrack {
+        let segment = transcode::WrittenSegment { bytes: 5, ticks: 100 };
+        let track = WrittenTrack {
             codec: "avc1.64001f".to_owned(),
             timescale: 30_000,
             header_bytes: 3,
@@ -157,11 +159,11 @@ pub(crate) mod tests {
         assert_eq!(made.header_digest, blake3::hash(b"abc").as_bytes()[..16]);
         assert_eq!(made.segments.len(), 2);
         for wrong in [
-            MadeTrack { header_bytes: 4, ..track.clone() },
-            MadeTrack { segments: vec![segment; 3], ..track.clone() },
-            MadeTrack { header_bytes: 13, segments: Vec::new(), ..track.clone() },
-            MadeTrack { timescale: 0, ..track.clone() },
-            MadeTrack { codec: "\"><script>".to_owned(), ..track.clone() },
+            WrittenTrack { header_bytes: 4, ..track.clone() },
+            WrittenTrack { segments: vec![segment; 3], ..track.clone() },
+            WrittenTrack { header_bytes: 13, segments: Vec::new(), ..track.clone() },
+            WrittenTrack { timescale: 0, ..track.clone() },
+            WrittenTrack { codec: "\"><script>".to_owned(), ..track.clone() },
         ] {
             assert!(segmented(wrong.clone(), &written).is_err(), "{wrong:?}");
         }

@@ -20,7 +20,7 @@ use serde::Deserialize;
 use tokio::runtime::Handle;
 use transcode::frame::FRAME_BYTES_MAX;
 use transcode::{
-    CHECK, MadeStill, OutputFrameMessage, PROGRAM, SelfCheck, StillFormat, StillOrder,
+    CHECK, DecodedStill, OutputFrameMessage, PROGRAM, SelfCheck, StillFormat, StillOrder,
     TranscodeOrder, TranscodeReport,
 };
 
@@ -31,7 +31,7 @@ use crate::video::worker::{ActiveChunks, VideoWorker, worker};
 
 /// Adds the worker that transcodes videos with `media-worker`.
 pub fn plugin() -> Plugin {
-    Plugin::new("video").with(blob_maintenance::plugin()).part::<Video>()
+    Plugin::new("video").with(blob_maintenance::plugin()).part::<VideoWorkerPart>()
 }
 
 /// How long `media-worker` may take to say whether it works.
@@ -43,14 +43,14 @@ const SECTION: Section = Section::table("video");
 /// [`AvifEncoder`] and a [`PictureDecoder`] if there is a `media-worker`.
 #[derive(Debug, Default, Deserialize, Eq, PartialEq)]
 #[serde(default, deny_unknown_fields)]
-pub struct Video {
+pub struct VideoWorkerPart {
     /// The program `media-worker`. None: it is looked for.
     worker: Option<PathBuf>,
     /// How many of its processes run at once. 0: one per processor, as far as the memory budget allows.
     processes: u32,
 }
 
-impl Part for Video {
+impl Part for VideoWorkerPart {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
@@ -85,7 +85,7 @@ impl Part for Video {
     }
 }
 
-impl Video {
+impl VideoWorkerPart {
     /// Checks that a node with these settings processes videos on this machine.
     pub async fn check_worker(self) -> Result<(), String> {
         let program = self.worker.or_else(|| find_program(PROGRAM));
@@ -204,8 +204,8 @@ pub(crate) async fn decode(
     Ok(Err("The picture cannot be decoded; it may be damaged.".to_owned()))
 }
 
-fn decoded(made: MadeStill, mut rgba: Vec<u8>) -> Option<DecodedImage> {
-    let MadeStill { width, height, primaries } = made;
+fn decoded(made: DecodedStill, mut rgba: Vec<u8>) -> Option<DecodedImage> {
+    let DecodedStill { width, height, primaries } = made;
     let bytes = (width as usize).checked_mul(height as usize)?.checked_mul(PIXEL_BYTES)?;
     let profile = rgba.get(bytes..)?.to_vec();
     rgba.truncate(bytes);
@@ -246,9 +246,10 @@ mod tests {
 
     #[test]
     fn settings_are_checked() {
-        let read =
-            |name: &str, text: &str| Video::read(&Config::default().with("video", name, text));
-        assert_eq!(read("worker", ""), Ok(Video::default()));
+        let read = |name: &str, text: &str| {
+            VideoWorkerPart::read(&Config::default().with("video", name, text))
+        };
+        assert_eq!(read("worker", ""), Ok(VideoWorkerPart::default()));
         assert_eq!(read("processes", "3").map(|it| it.processes), Ok(3));
         assert_eq!(read("worker", "/opt/a").map(|it| it.worker), Ok(Some("/opt/a".into())));
         assert!(read("processes", "-1").is_err() && read("ffmpeg", "").is_err());

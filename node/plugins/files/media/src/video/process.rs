@@ -9,7 +9,7 @@ use std::time::Duration;
 use std::{io, vec};
 
 use bytes::Bytes;
-use files::videos::api::Outcome;
+use files::videos::api::VideoTaskOutcome;
 use futures::Stream;
 use futures::stream::unfold;
 use rustix::process::{Pid, Signal, getpriority_process, kill_process_group, setpriority_process};
@@ -201,13 +201,13 @@ pub(crate) struct TranscodeOutput<P> {
     progress: P,
     written: WrittenOutput,
     /// Result of the order, once it has ended.
-    ended: Option<Result<Outcome, ProcessError>>,
+    ended: Option<Result<VideoTaskOutcome, ProcessError>>,
 }
 
 /// The next event from a process.
 enum ProcessEvent {
     Data(Bytes),
-    Ended(Outcome),
+    Ended(VideoTaskOutcome),
 }
 
 impl<P: FnMut(u16) + Send> TranscodeOutput<P> {
@@ -240,7 +240,7 @@ impl<P: FnMut(u16) + Send> TranscodeOutput<P> {
     }
 
     /// The outcome of the order; `None` if the stream was not read to its end.
-    pub(crate) fn ended(&mut self) -> Option<Result<Outcome, ProcessError>> {
+    pub(crate) fn ended(&mut self) -> Option<Result<VideoTaskOutcome, ProcessError>> {
         self.ended.take()
     }
 
@@ -255,7 +255,7 @@ impl<P: FnMut(u16) + Send> TranscodeOutput<P> {
             Ok(ProcessEvent::Ended(outcome)) => Ok(outcome),
             Err(error) => Err(error),
         };
-        let is_made = matches!(ended, Ok(Outcome::Made(_)));
+        let is_made = matches!(ended, Ok(VideoTaskOutcome::Made(_)));
         self.ended = Some(ended);
         (!is_made).then(|| Err(io::Error::other("nothing was made")))
     }

@@ -9,14 +9,14 @@ use std::task::Poll;
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use base::jobs::api::{Backoff, QueueSettings};
+use base::jobs::api::{JobBackoff, QueueSettings};
 use blobs::FileStorage;
 use blobs::file_storage::is_quota;
 use entity::{Id, Problem};
 use files::media::api::FileObject;
 use files::videos::api::{
-    ListTasks, NoteTask, Outcome, ReadPlan, TaskId, TaskNoted, TaskState, UnknownVideoError,
-    VideoId, VideoJob, Work, queue,
+    ListTasks, NoteTask, ReadPlan, TaskId, TaskReportOutcome, TaskState, UnknownVideoError,
+    VideoId, VideoJob, VideoTaskOutcome, VideoWork, queue,
 };
 use futures::stream::poll_fn;
 use futures::{FutureExt, StreamExt};
@@ -65,7 +65,7 @@ pub(crate) fn worker(videos: VideoWorker, at_once: u32) -> Worker {
         let videos = Arc::clone(&videos);
         async move { videos.run(job, handle).await }
     };
-    let backoff = Backoff { first_seconds: 1, max_seconds: 60 };
+    let backoff = JobBackoff { first_seconds: 1, max_seconds: 60 };
     let settings = QueueSettings { backoff, ..QueueSettings::default() };
     let mut worker = Worker::new(queue(), run);
     (worker.settings, worker.at_once) = (settings, at_once);
@@ -77,8 +77,8 @@ impl VideoWorker {
     async fn run(&self, job: Job, handle: JobHandle) -> Result<(), Failure> {
         let video: VideoJob = job.read()?;
         let task = match video.work {
-            Work::Task(task) => task,
-            Work::Delete => {
+            VideoWork::Task(task) => task,
+            VideoWork::Delete => {
                 let retry = |error: AttemptError| Failure::Retry {
                     error: error.to_string(),
                     after: Some(DELETE_RETRY),
@@ -164,13 +164,13 @@ impl VideoWorker {
             return Ok(false);
         };
         let VideoJob { owner, video, .. } = video;
-        if !matches!(outcome, Outcome::Made(_)) {
+        if !matches!(outcome, VideoTaskOutcome::Made(_)) {
             return note(video, task, outcome, None, handle).await.map(|_| false);
         }
 
         let noted = note(video, task, outcome, Some(attempt), handle).await?;
         let own = task.object_key(video, Some(attempt));
-        let deleted = if noted == TaskNoted::Taken {
+        let deleted = if noted == TaskReportOutcome::Taken {
             // Output of earlier attempts can never be used.
             self.storage.delete_prefix(owner, &task.object_key(video, None), Some(&own)).await
         } else {
@@ -178,11 +178,11 @@ impl VideoWorker {
         };
         deleted.map_err(AttemptError::Storage)?;
         match noted {
-            TaskNoted::Obsolete if is_wanted(video, task, handle).await? => {
+            TaskReportOutcome::Obsolete if is_wanted(video, task, handle).await? => {
                 Err(AttemptError::Superseded)
             }
-            TaskNoted::Taken | TaskNoted::Obsolete => Ok(true),
-            TaskNoted::OtherEncoder => Err(AttemptError::OtherEncoder),
+            TaskReportOutcome::Taken | TaskReportOutcome::Obsolete => Ok(true),
+            TaskReportOutcome::OtherEncoder => Err(AttemptError::OtherEncoder),
         }
     }
 
@@ -193,7 +193,7 @@ impl VideoWorker {
         (task, attempt): (TaskId, Id),
         output: &mut TranscodeOutput<impl FnMut(u16) + Send>,
         handle: &JobHandle,
-    ) -> Result<Option<Outcome>, AttemptError> {
+    ) -> Result<Option<VideoTaskOutcome>, AttemptError> {
         let mut is_stopped = false;
         let stored = {
             let (mut made, mut unwanted) =
@@ -240,10 +240,10 @@ impl VideoWorker {
 async fn note(
     video: VideoId,
     task: TaskId,
-    outcome: Outcome,
+    outcome: VideoTaskOutcome,
     attempt: Option<Id>,
     handle: &JobHandle,
-) -> Result<TaskNoted, AttemptError> {
+) -> Result<TaskReportOutcome, AttemptError> {
     let node = handle.client().router().peers().me().0;
     let noted =
         handle.client().context().call(&video, &NoteTask { task, node, outcome, attempt }).await;
@@ -278,14 +278,14 @@ fn keep<T: Send + 'static>(copy: T, handle: &JobHandle) {
 
 /// The outcome of a task, from how its process ended and whether its output was stored.
 fn outcome(
-    ended: Option<Result<Outcome, ProcessError>>,
+    ended: Option<Result<VideoTaskOutcome, ProcessError>>,
     stored: Result<u64, Problem>,
-) -> Result<Outcome, AttemptError> {
+) -> Result<VideoTaskOutcome, AttemptError> {
     match (ended, stored) {
         (Some(Err(error)), _) => Err(AttemptError::Process(error)),
         // Nothing was to be stored, or all of it is.
-        (Some(Ok(outcome @ (Outcome::Probed(_) | Outcome::Failed(_)))), _)
-        | (Some(Ok(outcome @ Outcome::Made(_))), Ok(_)) => Ok(outcome),
+        (Some(Ok(outcome @ (VideoTaskOutcome::Probed(_) | VideoTaskOutcome::Failed(_)))), _)
+        | (Some(Ok(outcome @ VideoTaskOutcome::Made(_))), Ok(_)) => Ok(outcome),
         // Its owner has to delete something first, so another attempt would not help.
         (_, Err(problem)) if is_quota(&problem) => Ok(failed(problem.detail)),
         (_, Err(problem)) => Err(AttemptError::Storage(problem)),

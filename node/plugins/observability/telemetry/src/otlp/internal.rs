@@ -1,6 +1,6 @@
 //! The spans and log lines of roost itself, as batches.
 
-use cluster::trace::{Attribute, Span};
+use cluster::trace::{Span, SpanAttribute};
 use entity::Time;
 use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
 use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
@@ -10,7 +10,7 @@ use opentelemetry_proto::tonic::logs::v1::{LogRecord, ResourceLogs, ScopeLogs};
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use opentelemetry_proto::tonic::trace::v1 as trace;
 
-use crate::otlp::record::{Batch, ExportRequest, Level, NAMED_BY};
+use crate::otlp::record::{ExportRequest, LogLevel, NAMED_BY, OtlpBatch};
 
 /// The flags of a span whose parent is in another program, and of one whose parent is not.
 const REMOTE: u32 = 0x300;
@@ -20,14 +20,14 @@ const LOCAL: u32 = 0x100;
 #[derive(Clone, Debug, Default)]
 pub struct LogLine {
     pub time: Time,
-    pub level: Level,
+    pub level: LogLevel,
     pub message: String,
     /// The trace id, or zero.
     pub trace: u128,
-    pub fields: Vec<(&'static str, Attribute)>,
+    pub fields: Vec<(&'static str, SpanAttribute)>,
 }
 
-impl Batch {
+impl OtlpBatch {
     /// The spans of a node of a service.
     pub fn of_spans(service: &str, node: &str, spans: Vec<Span>) -> Self {
         let spans = spans.into_iter().map(span).collect();
@@ -49,7 +49,7 @@ impl Batch {
 }
 
 fn resource(names: [&str; 2]) -> Resource {
-    let values = names.map(|it| Attribute::Text(it.to_owned()));
+    let values = names.map(|it| SpanAttribute::Text(it.to_owned()));
     Resource { attributes: attributes(NAMED_BY.into_iter().zip(values)), ..Default::default() }
 }
 
@@ -73,11 +73,11 @@ fn span(span: Span) -> trace::Span {
 
 fn log_line(line: LogLine) -> LogRecord {
     let (severity_number, severity) = match line.level {
-        Level::Trace => (1, "TRACE"),
-        Level::Debug => (5, "DEBUG"),
-        Level::Info => (9, "INFO"),
-        Level::Warn => (13, "WARN"),
-        Level::Error => (17, "ERROR"),
+        LogLevel::Trace => (1, "TRACE"),
+        LogLevel::Debug => (5, "DEBUG"),
+        LogLevel::Info => (9, "INFO"),
+        LogLevel::Warn => (13, "WARN"),
+        LogLevel::Error => (17, "ERROR"),
     };
     LogRecord {
         time_unix_nano: line.time.0 * 1_000,
@@ -90,11 +90,13 @@ fn log_line(line: LogLine) -> LogRecord {
     }
 }
 
-fn attributes(attributes: impl IntoIterator<Item = (&'static str, Attribute)>) -> Vec<KeyValue> {
-    let pair = |(key, value): (&str, Attribute)| {
+fn attributes(
+    attributes: impl IntoIterator<Item = (&'static str, SpanAttribute)>,
+) -> Vec<KeyValue> {
+    let pair = |(key, value): (&str, SpanAttribute)| {
         let value = match value {
-            Attribute::Text(text) => Value::StringValue(text),
-            Attribute::Number(number) => i64::try_from(number)
+            SpanAttribute::Text(text) => Value::StringValue(text),
+            SpanAttribute::Number(number) => i64::try_from(number)
                 .map_or_else(|_| Value::StringValue(number.to_string()), Value::IntValue),
         };
         let value = Some(AnyValue { value: Some(value) });

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::otlp::record::{
-    DecodeError, Encoding, attributes, decode, from_repaired, response, text_of, time_of,
+    DecodeError, OtlpEncoding, attributes, decode, from_repaired, response, text_of, time_of,
 };
 use crate::otlp::redact::{REDACTED, has_text, is_plural, is_secret, redact};
 use crate::otlp::sanitize::AHEAD_MAX;
@@ -95,10 +95,10 @@ pub struct MetricId {
 }
 
 /// Lower bound, upper bound, and the number of observations between them. Both bounds of an open bucket are equal.
-pub type Bucket = [f64; 3];
+pub type HistogramBucket = [f64; 3];
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-pub struct Point {
+pub struct MetricPoint {
     pub metric: MetricId,
     /// Hash of the point's resource.
     pub source: u64,
@@ -116,21 +116,21 @@ pub struct Point {
     /// The sum of the observations.
     pub sum: f64,
     /// The buckets that are not empty.
-    pub buckets: Vec<Bucket>,
+    pub buckets: Vec<HistogramBucket>,
 }
 
 /// The accepted part of a batch of metrics.
 #[derive(Debug, Default)]
 pub struct AcceptedPoints {
     /// In the order of the batch.
-    pub points: Vec<Point>,
+    pub points: Vec<MetricPoint>,
     /// Number of points rejected for [`AcceptedPoints::WHY_REJECTED`].
     pub rejected: u64,
 }
 
 /// The fields common to all types of data points: attributes, start and time, flags, value and sum,
 /// buckets.
-struct RawDataPoint(Vec<KeyValue>, [u64; 2], u32, [f64; 2], Vec<Bucket>);
+struct RawDataPoint(Vec<KeyValue>, [u64; 2], u32, [f64; 2], Vec<HistogramBucket>);
 
 /// Whether a name is one that a received metric, or the count or sum of one, can have.
 pub fn is_received(name: &str) -> bool {
@@ -144,16 +144,17 @@ impl AcceptedPoints {
         most 100 bytes, at most 32 labels of 1 KiB in all, and at most 160 buckets. A batch has at most 20,000.";
 
     /// Decodes what a client has sent.
-    pub fn decode(encoding: Encoding, bytes: &[u8], now: Time) -> Result<Self, DecodeError> {
+    pub fn decode(encoding: OtlpEncoding, bytes: &[u8], now: Time) -> Result<Self, DecodeError> {
         let request: ExportMetricsServiceRequest = match encoding {
             // Without a repair, the decoder takes a metric with one odd value for one without data.
-            Encoding::Json => from_repaired(bytes).ok_or(DecodeError::TooLarge)??,
-            Encoding::Protobuf => decode(encoding, bytes)?,
+            OtlpEncoding::Json => from_repaired(bytes).ok_or(DecodeError::TooLarge)??,
+            OtlpEncoding::Protobuf => decode(encoding, bytes)?,
         };
         let mut all = Self::default();
         for group in request.resource_metrics {
             let resource = attributes(group.resource.unwrap_or_default().attributes);
-            let mut shared = Point { source: hash(&json!(resource)), ..Point::default() };
+            let mut shared =
+                MetricPoint { source: hash(&json!(resource)), ..MetricPoint::default() };
             let service =
                 resource.get("service.name").map(|it| label("", it).1).filter(|it| !it.is_empty());
             let mut service = service.unwrap_or_else(|| "unknown_service".to_owned());
@@ -174,11 +175,11 @@ impl AcceptedPoints {
     }
 
     /// The body of the response to a batch of which some points were rejected, or none.
-    pub fn response(encoding: Encoding, rejected: u64, why: &str) -> Vec<u8> {
+    pub fn response(encoding: OtlpEncoding, rejected: u64, why: &str) -> Vec<u8> {
         response("rejectedDataPoints", encoding, rejected, why)
     }
 
-    fn add(&mut self, mut shared: Point, metric: Metric, now: Time) {
+    fn add(&mut self, mut shared: MetricPoint, metric: Metric, now: Time) {
         use MetricKind::{Counter, Gauge, Histogram};
         let (kind, temporality, sent): (_, _, Vec<_>) = match metric.data {
             Some(Data::Gauge(it)) => (Gauge, 0, it.data_points.into_iter().map(number).collect()),
@@ -222,7 +223,7 @@ impl AcceptedPoints {
 
 impl RawDataPoint {
     /// None if it is beyond the limits.
-    fn point(self, shared: &Point, now: Time) -> Option<Point> {
+    fn point(self, shared: &MetricPoint, now: Time) -> Option<MetricPoint> {
         let Self(own, times, _, [value, sum], buckets) = self;
         let (own, [start, time]) = (attributes(own), times.map(time_of));
         let time = if time.0 == 0 { now } else { time };
@@ -235,7 +236,7 @@ impl RawDataPoint {
             && labels.len() <= LABELS_MAX
             && labels.iter().map(|it| it.0.len() + it.1.len()).sum::<usize>() <= LABELS_BYTES_MAX;
         let (metric, stream) = (shared.metric.clone(), hash(&json!([shared.stream, own])));
-        is_sound.then_some(Point {
+        is_sound.then_some(MetricPoint {
             metric,
             stream,
             labels,
@@ -348,8 +349,9 @@ mod tests {
             {"name": "c", "exponentialHistogram": {"dataPoints": [
                 {"count": 6, "scale": 3, "positive": {"offset": 7, "bucketCounts": [1, 2, 3]}}]}}]}]}]}"#;
         let AcceptedPoints { points, rejected } =
-            AcceptedPoints::decode(Encoding::Json, body.as_bytes(), Time(1 << 50)).unwrap();
-        let shown = |it: &Point| format!("{} {} {:.2?}", it.metric.name, it.value, it.buckets);
+            AcceptedPoints::decode(OtlpEncoding::Json, body.as_bytes(), Time(1 << 50)).unwrap();
+        let shown =
+            |it: &MetricPoint| format!("{} {} {:.2?}", it.metric.name, it.value, it.buckets);
         let expected = [
             "otel_a_sent_bytes_total 3 []",
             "otel_b_seconds 3 [[0.00, 1.00, 1.00], [2.00, 2.00, 2.00]]",

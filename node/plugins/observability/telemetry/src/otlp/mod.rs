@@ -8,9 +8,11 @@ mod sanitize;
 mod structured;
 
 pub use internal::LogLine;
-pub use metrics::{AcceptedPoints, Bucket, MetricId, MetricKind, Point, is_received};
+pub use metrics::{
+    AcceptedPoints, HistogramBucket, MetricId, MetricKind, MetricPoint, is_received,
+};
 pub use record::{
-    Attributes, Batch, DecodeError, Encoding, Event, Kind, Level, Record, ResourceGroup, Signal,
-    text_of,
+    DecodeError, LogLevel, OtlpBatch, OtlpEncoding, OtlpSpanKind, ResourceGroup, SpanEvent,
+    TelemetryAttributes, TelemetryRecord, TelemetrySignal, text_of,
 };
 pub use sanitize::SanitizedBatch;

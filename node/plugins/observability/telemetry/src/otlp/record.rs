@@ -35,18 +35,18 @@ pub(crate) const TEXT_BYTES_MAX: usize = 32 * 1024;
 pub(crate) const ITEMS_MAX: usize = 128;
 
 /// Strings, numbers and booleans by name.
-pub type Attributes = BTreeMap<String, Value>;
+pub type TelemetryAttributes = BTreeMap<String, Value>;
 
 /// A span or a log line.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema, Serialize)]
 #[schemars(rename = "TelemetryRecord")]
-pub struct Record {
+pub struct TelemetryRecord {
     /// When the span began, or the line was written.
     pub time: Time,
     /// The name of the span, or the message of the line.
     pub text: String,
     /// Its severity. That of a span is `error` or `info`.
-    pub level: Level,
+    pub level: LogLevel,
     /// The program that has recorded it.
     pub service: String,
     /// Its node, or the instance or host of another program.
@@ -60,17 +60,17 @@ pub struct Record {
     /// Whether a span is the first of its trace in its service.
     pub is_root: bool,
     /// The role of a span.
-    pub kind: Option<Kind>,
+    pub kind: Option<OtlpSpanKind>,
     /// How long a span has lasted, in microseconds.
     pub duration_us: Option<u64>,
     /// Why a span has failed.
     pub error: Option<String>,
     /// Its own attributes.
-    pub attributes: Attributes,
+    pub attributes: TelemetryAttributes,
     /// The other attributes of the program that has recorded it.
-    pub resource: Attributes,
+    pub resource: TelemetryAttributes,
     /// What happened during a span, such as exceptions.
-    pub events: Vec<Event>,
+    pub events: Vec<SpanEvent>,
     /// The spans that a span is linked to, each as the id of its trace and its own.
     pub links: Vec<[String; 2]>,
 }
@@ -78,13 +78,13 @@ pub struct Record {
 /// An event within a span.
 #[derive(Clone, Debug, Deserialize, JsonSchema, Serialize)]
 #[schemars(rename = "SpanEvent")]
-pub struct Event {
+pub struct SpanEvent {
     /// When it happened.
     pub time: Time,
     /// Its name.
     pub name: String,
     /// Its attributes.
-    pub attributes: Attributes,
+    pub attributes: TelemetryAttributes,
 }
 
 /// Severity.
@@ -93,7 +93,7 @@ pub struct Event {
 )]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "LogLevel")]
-pub enum Level {
+pub enum LogLevel {
     Trace,
     Debug,
     #[default]
@@ -106,7 +106,7 @@ pub enum Level {
 #[derive(Clone, Copy, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "SpanKind")]
-pub enum Kind {
+pub enum OtlpSpanKind {
     Internal,
     Server,
     Client,
@@ -118,12 +118,12 @@ pub enum Kind {
 #[derive(Debug)]
 pub struct ResourceGroup {
     /// The attributes of the resource, but for service and node.
-    pub resource: Attributes,
+    pub resource: TelemetryAttributes,
     /// In the order of the batch.
-    pub records: Vec<Record>,
+    pub records: Vec<TelemetryRecord>,
 }
 
-impl Batch {
+impl OtlpBatch {
     /// The records, grouped by resource.
     pub fn groups(self) -> Vec<ResourceGroup> {
         let spans = |it: ResourceSpans| {
@@ -154,21 +154,24 @@ pub fn text_of(value: &Value) -> Cow<'_, str> {
     value.as_str().map_or_else(|| value.to_string().into(), Cow::Borrowed)
 }
 
-fn group(resource: Option<Resource>, records: impl Iterator<Item = Record>) -> ResourceGroup {
+fn group(
+    resource: Option<Resource>,
+    records: impl Iterator<Item = TelemetryRecord>,
+) -> ResourceGroup {
     let mut resource = attributes(resource.unwrap_or_default().attributes);
     let [service, node] = NAMED_BY.map(|it| resource.remove(it));
     let node = node.or_else(|| resource.get("host.name").cloned());
     let service = service.as_ref().map_or("unknown_service".into(), text_of);
     let node = node.as_ref().map_or_default(text_of);
-    let named = |it| Record { service: service.to_string(), node: node.to_string(), ..it };
+    let named = |it| TelemetryRecord { service: service.to_string(), node: node.to_string(), ..it };
     ResourceGroup { resource, records: records.map(named).collect() }
 }
 
 /// Adds the name of their library or logger to records.
 fn scoped(
     scope: Option<InstrumentationScope>,
-    records: impl Iterator<Item = Record>,
-) -> impl Iterator<Item = Record> {
+    records: impl Iterator<Item = TelemetryRecord>,
+) -> impl Iterator<Item = TelemetryRecord> {
     let name = scope.map(|it| it.name).filter(|it| !it.is_empty());
     records.map(move |mut it| {
         it.attributes.extend(name.clone().map(|it| ("otel.scope.name".to_owned(), it.into())));
@@ -176,28 +179,28 @@ fn scoped(
     })
 }
 
-fn span(span: Span) -> Record {
+fn span(span: Span) -> TelemetryRecord {
     let error = span.status.filter(|it| it.code == StatusCode::Error as i32).map(|it| it.message);
-    let events = span.events.into_iter().map(|it| Event {
+    let events = span.events.into_iter().map(|it| SpanEvent {
         time: time_of(it.time_unix_nano),
         name: it.name,
         attributes: attributes(it.attributes),
     });
     let is_remote = span.flags & SpanFlags::ContextIsRemoteMask as u32 != 0;
-    Record {
+    TelemetryRecord {
         time: time_of(span.start_time_unix_nano),
         text: span.name,
-        level: if error.is_some() { Level::Error } else { Level::Info },
+        level: if error.is_some() { LogLevel::Error } else { LogLevel::Info },
         trace: hex(&span.trace_id),
         span: hex(&span.span_id),
         parent: hex(&span.parent_span_id),
         is_root: is_remote || span.parent_span_id.is_empty(),
         kind: Some(match span.kind {
-            2 => Kind::Server,
-            3 => Kind::Client,
-            4 => Kind::Producer,
-            5 => Kind::Consumer,
-            _ => Kind::Internal,
+            2 => OtlpSpanKind::Server,
+            3 => OtlpSpanKind::Client,
+            4 => OtlpSpanKind::Producer,
+            5 => OtlpSpanKind::Consumer,
+            _ => OtlpSpanKind::Internal,
         }),
         duration_us: Some(
             span.end_time_unix_nano.saturating_sub(span.start_time_unix_nano) / 1_000,
@@ -210,12 +213,12 @@ fn span(span: Span) -> Record {
             .iter()
             .filter_map(|it| Some([hex(&it.trace_id)?, hex(&it.span_id)?]))
             .collect(),
-        ..Record::default()
+        ..TelemetryRecord::default()
     }
 }
 
-fn log_line(line: LogRecord) -> Record {
-    Record {
+fn log_line(line: LogRecord) -> TelemetryRecord {
+    TelemetryRecord {
         time: time_of(line.time_unix_nano),
         text: match json_of(line.body) {
             Value::String(text) if !text.is_empty() => text,
@@ -225,23 +228,23 @@ fn log_line(line: LogRecord) -> Record {
             }
         },
         level: match line.severity_number {
-            1..=4 => Level::Trace,
-            5..=8 => Level::Debug,
-            9..=12 => Level::Info,
-            13..=16 => Level::Warn,
-            17.. => Level::Error,
+            1..=4 => LogLevel::Trace,
+            5..=8 => LogLevel::Debug,
+            9..=12 => LogLevel::Info,
+            13..=16 => LogLevel::Warn,
+            17.. => LogLevel::Error,
             _ => match line.severity_text.to_ascii_lowercase().get(..3) {
-                Some("tra") => Level::Trace,
-                Some("deb") => Level::Debug,
-                Some("war") => Level::Warn,
-                Some("err" | "cri" | "fat" | "sev" | "pan" | "eme" | "ale") => Level::Error,
-                _ => Level::Info,
+                Some("tra") => LogLevel::Trace,
+                Some("deb") => LogLevel::Debug,
+                Some("war") => LogLevel::Warn,
+                Some("err" | "cri" | "fat" | "sev" | "pan" | "eme" | "ale") => LogLevel::Error,
+                _ => LogLevel::Info,
             },
         },
         trace: hex(&line.trace_id),
         span: hex(&line.span_id),
         attributes: attributes(line.attributes),
-        ..Record::default()
+        ..TelemetryRecord::default()
     }
 }
 
@@ -254,7 +257,7 @@ fn hex(id: &[u8]) -> Option<String> {
 }
 
 /// Lists and maps become JSON text.
-pub(crate) fn attributes(attributes: Vec<KeyValue>) -> Attributes {
+pub(crate) fn attributes(attributes: Vec<KeyValue>) -> TelemetryAttributes {
     let flat = |it: Value| if it.is_array() || it.is_object() { it.to_string().into() } else { it };
     attributes.into_iter().map(|it| (it.key, flat(json_of(it.value)))).collect()
 }
@@ -285,14 +288,14 @@ const DEPTH_MAX: usize = 100;
 
 /// A kind of telemetry.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub enum Signal {
+pub enum TelemetrySignal {
     Traces,
     Logs,
 }
 
 /// Wire format of a batch.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Encoding {
+pub enum OtlpEncoding {
     Protobuf,
     /// The JSON of OTLP, with hexadecimal ids.
     Json,
@@ -300,7 +303,7 @@ pub enum Encoding {
 
 /// Spans or log lines, by their resource and scope.
 #[derive(Clone, Debug)]
-pub struct Batch(pub(crate) ExportRequest);
+pub struct OtlpBatch(pub(crate) ExportRequest);
 
 #[derive(Clone, Debug)]
 pub(crate) enum ExportRequest {
@@ -320,7 +323,7 @@ pub enum DecodeError {
     Json(#[from] serde_json::Error),
 }
 
-impl Signal {
+impl TelemetrySignal {
     /// The name in the paths of OTLP.
     pub fn name(self) -> &'static str {
         match self {
@@ -330,7 +333,7 @@ impl Signal {
     }
 
     /// The body of the response to a batch of which some records were rejected, or none.
-    pub fn response(self, encoding: Encoding, rejected: u64, why: &str) -> Vec<u8> {
+    pub fn response(self, encoding: OtlpEncoding, rejected: u64, why: &str) -> Vec<u8> {
         let field = if self == Self::Traces { "rejectedSpans" } else { "rejectedLogRecords" };
         response(field, encoding, rejected, why)
     }
@@ -342,20 +345,24 @@ impl Signal {
     }
 }
 
-impl Batch {
+impl OtlpBatch {
     /// Decodes what a client has sent.
-    pub fn decode(signal: Signal, encoding: Encoding, bytes: &[u8]) -> Result<Self, DecodeError> {
+    pub fn decode(
+        signal: TelemetrySignal,
+        encoding: OtlpEncoding,
+        bytes: &[u8],
+    ) -> Result<Self, DecodeError> {
         Ok(Self(match signal {
-            Signal::Traces => ExportRequest::Traces(decode(encoding, bytes)?),
-            Signal::Logs => ExportRequest::Logs(decode(encoding, bytes)?),
+            TelemetrySignal::Traces => ExportRequest::Traces(decode(encoding, bytes)?),
+            TelemetrySignal::Logs => ExportRequest::Logs(decode(encoding, bytes)?),
         }))
     }
 
-    /// Decodes what [`Batch::encode`] has written.
-    pub fn decode_stored(signal: Signal, bytes: &[u8]) -> Result<Self, DecodeError> {
+    /// Decodes what [`OtlpBatch::encode`] has written.
+    pub fn decode_stored(signal: TelemetrySignal, bytes: &[u8]) -> Result<Self, DecodeError> {
         Ok(Self(match signal {
-            Signal::Traces => ExportRequest::Traces(Message::decode(bytes)?),
-            Signal::Logs => ExportRequest::Logs(Message::decode(bytes)?),
+            TelemetrySignal::Traces => ExportRequest::Traces(Message::decode(bytes)?),
+            TelemetrySignal::Logs => ExportRequest::Logs(Message::decode(bytes)?),
         }))
     }
 
@@ -396,15 +403,15 @@ impl Batch {
 }
 
 /// The body of a response. `field` is what JSON calls the number of rejected records.
-pub(crate) fn response(field: &str, encoding: Encoding, rejected: u64, why: &str) -> Vec<u8> {
+pub(crate) fn response(field: &str, encoding: OtlpEncoding, rejected: u64, why: &str) -> Vec<u8> {
     match encoding {
-        Encoding::Json if rejected == 0 => b"{}".to_vec(),
-        Encoding::Json => {
+        OtlpEncoding::Json if rejected == 0 => b"{}".to_vec(),
+        OtlpEncoding::Json => {
             let partial = json!({ field: rejected.to_string(), "errorMessage": why });
             json!({ "partialSuccess": partial }).to_string().into_bytes()
         }
         // The responses of all signals have the same field numbers.
-        Encoding::Protobuf => {
+        OtlpEncoding::Protobuf => {
             let (rejected_spans, error_message) = (rejected.cast_signed(), why.to_owned());
             let partial = ExportTracePartialSuccess { rejected_spans, error_message };
             let partial_success = (rejected > 0).then_some(partial);
@@ -415,18 +422,18 @@ pub(crate) fn response(field: &str, encoding: Encoding, rejected: u64, why: &str
 
 /// Decodes the request of a client within [`FIELDS_MAX`].
 pub(crate) fn decode<T: Default + DeserializeOwned + Message>(
-    encoding: Encoding,
+    encoding: OtlpEncoding,
     bytes: &[u8],
 ) -> Result<T, DecodeError> {
     let mut fields = 0;
     match encoding {
-        Encoding::Json => fields = memchr::memchr_iter(b'{', bytes).count(),
-        Encoding::Protobuf => count_fields(bytes, 0, &mut fields),
+        OtlpEncoding::Json => fields = memchr::memchr_iter(b'{', bytes).count(),
+        OtlpEncoding::Protobuf => count_fields(bytes, 0, &mut fields),
     }
     match encoding {
         _ if fields > FIELDS_MAX => Err(DecodeError::TooLarge),
-        Encoding::Json => Ok(from_json(bytes)?),
-        Encoding::Protobuf => Ok(T::decode(bytes)?),
+        OtlpEncoding::Json => Ok(from_json(bytes)?),
+        OtlpEncoding::Protobuf => Ok(T::decode(bytes)?),
     }
 }
 
@@ -545,10 +552,14 @@ mod tests {
 
     #[test]
     fn a_small_body_of_countless_empty_messages_is_refused_before_it_is_decoded() {
-        let refused = Batch::decode(Signal::Traces, Encoding::Protobuf, &[10, 0].repeat(2_000_000));
+        let refused = OtlpBatch::decode(
+            TelemetrySignal::Traces,
+            OtlpEncoding::Protobuf,
+            &[10, 0].repeat(2_000_000),
+        );
         assert!(matches!(refused, Err(DecodeError::TooLarge)));
         let json = format!("{{\"resourceLogs\": [{}{{}}]}}", "{},".repeat(FIELDS_MAX));
-        let refused = Batch::decode(Signal::Logs, Encoding::Json, json.as_bytes());
+        let refused = OtlpBatch::decode(TelemetrySignal::Logs, OtlpEncoding::Json, json.as_bytes());
         assert!(matches!(refused, Err(DecodeError::TooLarge)));
     }
 
@@ -556,17 +567,22 @@ mod tests {
     fn arbitrary_input_is_refused_or_stored_as_it_was_accepted() {
         let line =
             r#"{"resourceLogs": [{"scopeLogs": [{"logRecords": [{"body": {"intValue": 1}}]}]}]}"#;
-        let binary = Batch::decode(Signal::Logs, Encoding::Json, line.as_bytes()).unwrap().encode();
+        let binary = OtlpBatch::decode(TelemetrySignal::Logs, OtlpEncoding::Json, line.as_bytes())
+            .unwrap()
+            .encode();
         // The costliest shapes: a thousand scopes with one empty record each, and one scope with 1,025.
         let sparse = [&[10, 0xa0, 0x1f][..], &[18, 2, 18, 0].repeat(1_000)].concat();
         let dense = [&[10, 0x85, 0x10, 18, 0x82, 0x10][..], &[18, 0].repeat(1_025)].concat();
         let seeds = [line.as_bytes(), &binary, &sparse, &dense];
         fuzz::target("otlp").seeds(seeds).growth(512).run(|bytes| {
-            for signal in [Signal::Traces, Signal::Logs] {
-                for encoding in [Encoding::Json, Encoding::Protobuf] {
-                    let Ok(mut batch) = Batch::decode(signal, encoding, bytes) else { continue };
+            for signal in [TelemetrySignal::Traces, TelemetrySignal::Logs] {
+                for encoding in [OtlpEncoding::Json, OtlpEncoding::Protobuf] {
+                    let Ok(mut batch) = OtlpBatch::decode(signal, encoding, bytes) else {
+                        continue;
+                    };
                     let accepted = batch.sanitize(Time(1 << 50), Time(0));
-                    let groups = Batch::decode_stored(signal, &batch.encode()).unwrap().groups();
+                    let groups =
+                        OtlpBatch::decode_stored(signal, &batch.encode()).unwrap().groups();
                     let stored: usize = groups.iter().map(|it| it.records.len()).sum();
                     assert_eq!(stored as u64, accepted.count);
                 }
@@ -580,12 +596,13 @@ mod tests {
             "name": "hi \ud83d \ud83d\ude00 \\ud83d", "parentSpanId": null, "kind": "SPAN_KIND_SERVER",
             "startTimeUnixNano": 1.5e18, "status": {"code": "STATUS_CODE_ERROR"}, "attributes": [
                 {"key": "a", "value": {"arrayValue": {}}}, {"key": "b", "value": {"doubleValue": "NaN"}}]}]}]}]}"#;
-        let batch = Batch::decode(Signal::Traces, Encoding::Json, body.as_bytes()).unwrap();
+        let batch = OtlpBatch::decode(TelemetrySignal::Traces, OtlpEncoding::Json, body.as_bytes())
+            .unwrap();
         let span = batch.groups().remove(0).records.remove(0);
         assert_eq!(span.text, "hi \u{fffd} 😀 \\ud83d");
         assert_eq!(
             (span.kind, span.level, span.time.0),
-            (Some(Kind::Server), Level::Error, 1_500_000_000_000_000)
+            (Some(OtlpSpanKind::Server), LogLevel::Error, 1_500_000_000_000_000)
         );
         assert_eq!(serde_json::to_string(&span.attributes).unwrap(), r#"{"a":"[]","b":"NaN"}"#);
     }

@@ -9,7 +9,7 @@ use opentelemetry_proto::tonic::logs::v1::LogRecord;
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use opentelemetry_proto::tonic::trace::v1::Span;
 
-use crate::otlp::record::{Batch, ExportRequest, ITEMS_MAX, TEXT_BYTES_MAX, json_of, time_of};
+use crate::otlp::record::{ExportRequest, ITEMS_MAX, OtlpBatch, TEXT_BYTES_MAX, json_of, time_of};
 use crate::otlp::redact::{REDACTED, has_text, is_plural, is_secret, redact, redact_fields};
 use crate::otlp::structured::{any_of, extract_fields};
 
@@ -55,7 +55,7 @@ impl SanitizedBatch {
     }
 }
 
-impl Batch {
+impl OtlpBatch {
     /// Prepares a batch for storage. Records before `oldest` are rejected.
     pub fn sanitize(&mut self, now: Time, oldest: Time) -> SanitizedBatch {
         let mut left =
@@ -225,16 +225,20 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::otlp::{Encoding, Record, Signal};
+    use crate::otlp::{OtlpEncoding, TelemetryRecord, TelemetrySignal};
 
     const NOW: Time = Time(1_800_000_000_000_000);
 
-    fn sanitized(signal: Signal, records: &serde_json::Value) -> (SanitizedBatch, Vec<Record>) {
+    fn sanitized(
+        signal: TelemetrySignal,
+        records: &serde_json::Value,
+    ) -> (SanitizedBatch, Vec<TelemetryRecord>) {
         let body = json!({
             "resourceSpans": [{ "scopeSpans": [{ "spans": records }] }],
             "resourceLogs": [{ "scopeLogs": [{ "logRecords": records }] }],
         });
-        let mut batch = Batch::decode(signal, Encoding::Json, body.to_string().as_bytes()).unwrap();
+        let mut batch =
+            OtlpBatch::decode(signal, OtlpEncoding::Json, body.to_string().as_bytes()).unwrap();
         let accepted = batch.sanitize(NOW, NOW - Duration::from_hours(24));
         (accepted, batch.groups().into_iter().flat_map(|it| it.records).collect())
     }
@@ -247,7 +251,7 @@ mod tests {
         };
         let spans =
             json!([span("a", 0), span("0", 0), span("", 0), span("b", 8_760), span("c", -25)]);
-        let (accepted, left) = sanitized(Signal::Traces, &spans);
+        let (accepted, left) = sanitized(TelemetrySignal::Traces, &spans);
         assert_eq!(accepted, SanitizedBatch { count: 1, rejected: 4, earliest: NOW, latest: NOW });
         assert_eq!((left[0].trace.clone(), left[0].duration_us), (Some("a".repeat(32)), Some(0)));
     }
@@ -258,7 +262,7 @@ mod tests {
         let pino = json!({ "level": 50, "req": request, "trace_id": "a".repeat(32) }).to_string();
         let lines = [&*pino, r#"{"levelname": "WARNING"}"#, "{level: error"];
         let lines = lines.map(|it| json!({ "body": { "stringValue": it } }));
-        let (_, left) = sanitized(Signal::Logs, &json!(lines));
+        let (_, left) = sanitized(TelemetrySignal::Logs, &json!(lines));
         let levels: Vec<_> = left.iter().map(|it| it.level).collect();
         assert_eq!(json!(levels), json!(["error", "warn", "info"]));
         assert_eq!(left[0].attributes["req.status"], 502);
@@ -283,11 +287,11 @@ mod tests {
             { "body": { "kvlistValue": { "values": nested } }, "attributes": nested },
             { "body": {}, "severityText": "Critical" },
         ]);
-        let (_, left) = sanitized(Signal::Logs, &lines);
+        let (_, left) = sanitized(TelemetrySignal::Logs, &lines);
         assert!(left[0].text.ends_with("가…") && left[0].text.len() <= TEXT_BYTES_MAX + 3);
         assert_eq!((left[0].attributes.len(), left[0].time), (33, NOW));
         assert_eq!(left[1].text, r#"{"password":"[redacted]"}"#);
         assert_eq!(left[1].attributes["password"], REDACTED);
-        assert_eq!((&*left[2].text, left[2].level), ("", crate::otlp::Level::Error));
+        assert_eq!((&*left[2].text, left[2].level), ("", crate::otlp::LogLevel::Error));
     }
 }

@@ -6,7 +6,7 @@ use opentelemetry_proto::tonic::common::v1::{AnyValue, ArrayValue, KeyValue, Key
 use opentelemetry_proto::tonic::logs::v1::LogRecord;
 use serde_json::Value;
 
-use crate::otlp::record::{Attributes, ITEMS_MAX, TEXT_BYTES_MAX, json_of};
+use crate::otlp::record::{ITEMS_MAX, TEXT_BYTES_MAX, TelemetryAttributes, json_of};
 use crate::otlp::redact::redact_fields;
 
 /// Deepest nesting of lists and maps. Deeper values become JSON text: decoders of Protobuf have a limit.
@@ -31,7 +31,7 @@ pub(crate) fn extract_fields(line: &mut LogRecord) {
         Some(Any::KvlistValue(_)) => json_of(line.body.clone()),
         _ => return,
     };
-    let mut fields = Attributes::new();
+    let mut fields = TelemetryAttributes::new();
     flatten("", body, &mut fields);
     if line.severity_number == 0 && line.severity_text.is_empty() {
         let name = LEVELS.iter().find_map(|it| fields.get(*it)?.as_str());
@@ -61,7 +61,7 @@ pub(crate) fn extract_fields(line: &mut LogRecord) {
 }
 
 /// Names nested fields with dots.
-fn flatten(prefix: &str, object: Value, into: &mut Attributes) {
+fn flatten(prefix: &str, object: Value, into: &mut TelemetryAttributes) {
     let Value::Object(fields) = object else { return };
     for (name, value) in fields {
         if into.len() == ITEMS_MAX {

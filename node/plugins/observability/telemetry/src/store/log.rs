@@ -10,7 +10,7 @@ use entity::Time;
 use tasks::Shared;
 
 use super::segment::{SegmentBlock, TelemetrySegment, or_gone};
-use crate::otlp::{SanitizedBatch, Signal};
+use crate::otlp::{SanitizedBatch, TelemetrySignal};
 
 /// A segment is complete with this many bytes before compression. A search reads whole segments.
 const SEGMENT_BYTES_MAX: u64 = 4 << 20;
@@ -34,7 +34,7 @@ pub(crate) struct TelemetryRetention {
 /// The records of one signal on this node.
 #[derive(Debug)]
 pub(crate) struct TelemetryStore {
-    pub(crate) signal: Signal,
+    pub(crate) signal: TelemetrySignal,
     pub(crate) retention: TelemetryRetention,
     /// The first ordinal of this process. When earlier records arrived is not known.
     pub(super) opened_at: u64,
@@ -64,7 +64,7 @@ impl TelemetryStore {
     /// Opens the store in a folder, which is made with the first record.
     pub(crate) fn open(
         folder: PathBuf,
-        signal: Signal,
+        signal: TelemetrySignal,
         retention: TelemetryRetention,
     ) -> io::Result<Self> {
         let mut segments = Vec::new();

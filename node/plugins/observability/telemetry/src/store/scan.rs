@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::log::TelemetryStore;
-use super::segment::{OPERATIONS_MAX, Operations, SegmentBlock, TelemetrySegment, groups};
-use crate::otlp::{Attributes, Record};
-use crate::query::{Filter, RecordSelection};
+use super::segment::{OPERATIONS_MAX, SegmentBlock, ServiceOperations, TelemetrySegment, groups};
+use crate::otlp::{TelemetryAttributes, TelemetryRecord};
+use crate::query::{RecordSelection, TelemetryFilter};
 use crate::recorder::SERVICE;
 
 /// How long before the window of a rule a line may have been written, and still count. An import of old logs fires nothing.
@@ -37,11 +37,11 @@ const UNWRITTEN: [&str; 5] = ["true", "false", "null", "unknown", "service"];
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct NodeSearchResult {
     /// In the wanted order, with their ordinals.
-    pub(crate) records: Vec<(u64, Record)>,
+    pub(crate) records: Vec<(u64, TelemetryRecord)>,
     /// Whether more records may follow.
     pub(crate) has_more: bool,
     pub(crate) count: u64,
-    pub(crate) operations: Operations,
+    pub(crate) operations: ServiceOperations,
     /// The ordinal from which later arrivals are found.
     pub(crate) end: u64,
     /// Time ran out, or a file was damaged.
@@ -50,14 +50,18 @@ pub(crate) struct NodeSearchResult {
 
 struct SegmentScan<'a> {
     store: &'a TelemetryStore,
-    filter: &'a Filter,
+    filter: &'a TelemetryFilter,
     words: Vec<String>,
     deadline: Instant,
     is_partial: bool,
 }
 
 impl TelemetryStore {
-    pub(crate) fn search(&self, filter: &Filter, wanted: RecordSelection) -> NodeSearchResult {
+    pub(crate) fn search(
+        &self,
+        filter: &TelemetryFilter,
+        wanted: RecordSelection,
+    ) -> NodeSearchResult {
         if let Some(since) = filter.since.filter(|_| filter.is_for_rule) {
             return self.count_arrivals(filter, since);
         }
@@ -103,8 +107,9 @@ impl TelemetryStore {
     }
 
     /// Counts lines by the time of their arrival; those of an earlier process by their own time.
-    fn count_arrivals(&self, window: &Filter, since: Time) -> NodeSearchResult {
-        let filter = &Filter { since: Some(since - LATENESS_MAX), until: None, ..window.clone() };
+    fn count_arrivals(&self, window: &TelemetryFilter, since: Time) -> NodeSearchResult {
+        let filter =
+            &TelemetryFilter { since: Some(since - LATENESS_MAX), until: None, ..window.clone() };
         let (from, (segments, end), mut count) = (self.first_since(since), self.segments(), 0);
         let is_within = |after: u64, earliest, latest| {
             after > from || after <= self.opened_at && window.overlaps(earliest, latest)
@@ -133,8 +138,8 @@ impl SegmentScan<'_> {
         mut segments: Vec<TelemetrySegment>,
         before: Option<(Time, u64)>,
         limit: usize,
-    ) -> Vec<(u64, Record)> {
-        let mut best: BTreeMap<(Time, u64), Record> = BTreeMap::new();
+    ) -> Vec<(u64, TelemetryRecord)> {
+        let mut best: BTreeMap<(Time, u64), TelemetryRecord> = BTreeMap::new();
         // Whether something between two keys would be among the best.
         let competes = |best: &BTreeMap<_, _>, least, most| {
             before.is_none_or(|it| least < it)
@@ -153,7 +158,7 @@ impl SegmentScan<'_> {
                 self.visit(block, |ordinal, record, resource| {
                     let key = (record.time, ordinal);
                     if competes(&best, key, key) {
-                        best.insert(key, Record { resource: resource.clone(), ..record });
+                        best.insert(key, TelemetryRecord { resource: resource.clone(), ..record });
                         if best.len() > limit {
                             best.pop_first();
                         }
@@ -169,7 +174,7 @@ impl SegmentScan<'_> {
         segments: &[TelemetrySegment],
         from: u64,
         limit: usize,
-    ) -> Vec<(u64, Record)> {
+    ) -> Vec<(u64, TelemetryRecord)> {
         let mut records = Vec::new();
         for segment in segments.iter().filter(|it| it.end > from) {
             for block in self.blocks(segment) {
@@ -179,8 +184,10 @@ impl SegmentScan<'_> {
                 if block.first.saturating_add(block.count) > from {
                     self.visit(&block, |ordinal, record, resource| {
                         if ordinal >= from && records.len() < limit {
-                            records
-                                .push((ordinal, Record { resource: resource.clone(), ..record }));
+                            records.push((
+                                ordinal,
+                                TelemetryRecord { resource: resource.clone(), ..record },
+                            ));
                         }
                     });
                 }
@@ -189,8 +196,8 @@ impl SegmentScan<'_> {
         records
     }
 
-    fn operations(&mut self, segments: &[TelemetrySegment]) -> Operations {
-        let mut all = Operations::new();
+    fn operations(&mut self, segments: &[TelemetrySegment]) -> ServiceOperations {
+        let mut all = ServiceOperations::new();
         let mut add = |operation: (String, String)| {
             // A service with countless names must not hide the others.
             let first = (operation.0.clone(), String::new());
@@ -226,7 +233,11 @@ impl SegmentScan<'_> {
     }
 
     /// Visits the matching records of a block, each with its ordinal and its resource.
-    fn visit(&mut self, block: &SegmentBlock, mut visit: impl FnMut(u64, Record, &Attributes)) {
+    fn visit(
+        &mut self,
+        block: &SegmentBlock,
+        mut visit: impl FnMut(u64, TelemetryRecord, &TelemetryAttributes),
+    ) {
         let batch = self.or_partial(block.batch());
         if !self.may_match(&batch) {
             return;

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use entity::Time;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::otlp::{Batch, ResourceGroup, SanitizedBatch, Signal};
+use crate::otlp::{OtlpBatch, ResourceGroup, SanitizedBatch, TelemetrySignal};
 use crate::query::{attribute_words, record_words};
 
 /// Most services and span names that are listed, of a segment and of a cluster. The others are found by searches.
@@ -29,7 +29,7 @@ const BLOCK_HEADER_BYTES: usize = 6 * 8;
 const INDEX_HEADER_BYTES: usize = 4 * 8;
 
 /// Services, each with a name of its spans.
-pub(crate) type Operations = BTreeSet<(String, String)>;
+pub(crate) type ServiceOperations = BTreeSet<(String, String)>;
 
 /// The in-memory summary of a segment.
 #[derive(Clone, Debug)]
@@ -84,8 +84,8 @@ impl SegmentBlock {
 }
 
 /// The records of a stored batch.
-pub(super) fn groups(signal: Signal, batch: &[u8]) -> io::Result<Vec<ResourceGroup>> {
-    Batch::decode_stored(signal, batch).map(Batch::groups).map_err(io::Error::other)
+pub(super) fn groups(signal: TelemetrySignal, batch: &[u8]) -> io::Result<Vec<ResourceGroup>> {
+    OtlpBatch::decode_stored(signal, batch).map(OtlpBatch::groups).map_err(io::Error::other)
 }
 
 impl TelemetrySegment {
@@ -136,15 +136,15 @@ impl TelemetrySegment {
     }
 
     /// Writes the segment's index, and returns the indexed segment. Damaged blocks are left out: searches report them.
-    pub(super) fn index(self, signal: Signal) -> io::Result<Self> {
-        let (mut hashes, mut operations) = (Vec::new(), Operations::new());
+    pub(super) fn index(self, signal: TelemetrySignal) -> io::Result<Self> {
+        let (mut hashes, mut operations) = (Vec::new(), ServiceOperations::new());
         let mut add = |word: &str| hashes.push(xxh3_64(word.as_bytes()));
         for block in self.blocks()? {
             for group in block.batch().and_then(|it| groups(signal, &it)).into_iter().flatten() {
                 attribute_words(&group.resource, &mut add);
                 for record in group.records {
                     record_words(&record, &mut add);
-                    if signal == Signal::Traces && operations.len() < OPERATIONS_MAX {
+                    if signal == TelemetrySignal::Traces && operations.len() < OPERATIONS_MAX {
                         operations.insert((record.service, record.text));
                     }
                 }
@@ -182,9 +182,9 @@ impl TelemetrySegment {
     }
 
     /// The operations in its index.
-    pub(super) fn operations(&self) -> io::Result<Operations> {
+    pub(super) fn operations(&self) -> io::Result<ServiceOperations> {
         let Some(index) = or_gone(File::open(self.index_path()).map(Some))? else {
-            return Ok(Operations::new());
+            return Ok(ServiceOperations::new());
         };
         let at = INDEX_HEADER_BYTES as u64 + 8 * self.cells;
         let length = usize::try_from(index.metadata()?.len().saturating_sub(at));

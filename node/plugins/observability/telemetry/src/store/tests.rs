@@ -2,19 +2,23 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use cluster::trace::Attribute;
+use cluster::trace::SpanAttribute;
 use entity::Time;
 
 use super::*;
-use crate::otlp::{Batch, Level, LogLine, Signal};
-use crate::query::{Filter, RecordSelection};
+use crate::otlp::{LogLevel, LogLine, OtlpBatch, TelemetrySignal};
+use crate::query::{RecordSelection, TelemetryFilter};
 
 const START: Time = Time(1_800_000_000_000_000);
 const DAY: Duration = Duration::from_hours(24);
 
 fn open(folder: &Path, bytes: u64) -> TelemetryStore {
-    TelemetryStore::open(folder.to_owned(), Signal::Logs, TelemetryRetention { bytes, age: DAY })
-        .unwrap()
+    TelemetryStore::open(
+        folder.to_owned(),
+        TelemetrySignal::Logs,
+        TelemetryRetention { bytes, age: DAY },
+    )
+    .unwrap()
 }
 
 /// Times go back and forth and repeat, as those of several clients do.
@@ -26,13 +30,13 @@ fn time(number: u64) -> Time {
 fn fill(store: &TelemetryStore, numbers: std::ops::Range<u64>) {
     let line = |number: u64| LogLine {
         time: time(number),
-        level: if number.is_multiple_of(97) { Level::Error } else { Level::Info },
+        level: if number.is_multiple_of(97) { LogLevel::Error } else { LogLevel::Info },
         message: format!("Line N{number} of Über-{}", ["a", "b"][usize::from(number % 2 == 1)]),
         trace: u128::from(number / 4 + 1) << 70 | 0x4142,
-        fields: vec![("rest", Attribute::Number(number % 500))],
+        fields: vec![("rest", SpanAttribute::Number(number % 500))],
     };
     for first in numbers.step_by(10) {
-        let mut batch = Batch::of_lines("shop", "one", (first..first + 10).map(line).collect());
+        let mut batch = OtlpBatch::of_lines("shop", "one", (first..first + 10).map(line).collect());
         let accepted = batch.sanitize(START, Time(0));
         store.append(&batch.encode(), accepted, START).unwrap();
         while store.maintain(START).unwrap() {}
@@ -40,7 +44,7 @@ fn fill(store: &TelemetryStore, numbers: std::ops::Range<u64>) {
 }
 
 /// The ordinals of all matches, read in pages.
-fn all(store: &TelemetryStore, filter: &Filter) -> Vec<u64> {
+fn all(store: &TelemetryStore, filter: &TelemetryFilter) -> Vec<u64> {
     let (mut ordinals, mut before) = (Vec::new(), None);
     for _ in 0..100 {
         let found = store.search(filter, RecordSelection::Newest { before, limit: 150 });
@@ -61,10 +65,10 @@ fn searches_find_what_a_full_scan_finds_also_after_a_restart() {
     let store = open(&folder, 200_000);
     fill(&store, 600..1_200);
     assert!(store.segments().0.iter().filter(|it| it.cells > 0).count() > 2);
-    let text = Filter::of_text;
+    let text = TelemetryFilter::of_text;
     let trace = format!("{:032x}", 11_u128 << 70 | 0x4142);
     let cases = [
-        (Filter::default(), (|_| true) as fn(u64) -> bool),
+        (TelemetryFilter::default(), (|_| true) as fn(u64) -> bool),
         (text("n77"), |it| it == 77),
         (text("ÜBER b LINE"), |it| it % 2 == 1),
         (text("lin"), |_| false),
@@ -72,12 +76,18 @@ fn searches_find_what_a_full_scan_finds_also_after_a_restart() {
         (text("line -über-a -n7*"), |it| it % 2 == 1 && !it.to_string().starts_with('7')),
         (text("*rro*"), |_| false),
         (text(&trace), |it| it / 4 == 10),
-        (Filter { traces: vec![trace.clone()], ..Filter::default() }, |it| it / 4 == 10),
-        (Filter { level: Some(Level::Warn), ..Filter::default() }, |it| it % 97 == 0),
-        (Filter { fields: vec![("rest".into(), "300".into())], ..text("shop") }, |it| {
+        (TelemetryFilter { traces: vec![trace.clone()], ..TelemetryFilter::default() }, |it| {
+            it / 4 == 10
+        }),
+        (TelemetryFilter { level: Some(LogLevel::Warn), ..TelemetryFilter::default() }, |it| {
+            it % 97 == 0
+        }),
+        (TelemetryFilter { fields: vec![("rest".into(), "300".into())], ..text("shop") }, |it| {
             it % 500 == 300
         }),
-        (Filter { since: Some(time(900)), ..Filter::default() }, |it| time(it) >= time(900)),
+        (TelemetryFilter { since: Some(time(900)), ..TelemetryFilter::default() }, |it| {
+            time(it) >= time(900)
+        }),
     ];
     for (filter, is_match) in cases {
         let mut expected: Vec<_> = (0..1_200).filter(|it| is_match(*it)).collect();
@@ -98,7 +108,7 @@ fn the_oldest_records_go_when_bytes_or_days_are_used_up() {
     fill(&store, 0..3_000);
     let files = || fs::read_dir(&folder).unwrap().map(|it| it.unwrap().metadata().unwrap().len());
     assert!((30_000..=40_000).contains(&files().sum::<u64>()));
-    let left = all(&store, &Filter::default());
+    let left = all(&store, &TelemetryFilter::default());
     assert!(left.contains(&2_999) && !left.contains(&0));
     // The difference of the ordinals counts the records that expired before their export.
     let (_, count, end) = store.read(0, usize::MAX).unwrap();
@@ -118,7 +128,7 @@ fn a_torn_block_is_dropped_and_a_damaged_one_makes_results_partial() {
     fs::write(&path, bytes).unwrap();
     let store = open(&folder, 1 << 30);
     fill(&store, 20..40);
-    let found = store.search(&Filter::default(), RecordSelection::Count);
+    let found = store.search(&TelemetryFilter::default(), RecordSelection::Count);
     assert_eq!((found.count, found.end, found.is_partial), (30, 40, true));
 }
 
@@ -128,7 +138,12 @@ fn rules_count_lines_when_they_arrive_but_not_those_about_alerts() {
     let (store, at) = (open(&folder, 1 << 30), |it: u64| START + Duration::from_secs(it));
     let count = |store: &TelemetryStore, now: u64| {
         let (since, until) = (Some(at(now - 60)), Some(at(now)));
-        let filter = Filter { is_for_rule: true, since, until, ..Filter::of_text("stuck") };
+        let filter = TelemetryFilter {
+            is_for_rule: true,
+            since,
+            until,
+            ..TelemetryFilter::of_text("stuck")
+        };
         store.search(&filter, RecordSelection::Count).count
     };
     // Target, written at, arrived at, and the count of the minute until then.
@@ -141,10 +156,10 @@ fn rules_count_lines_when_they_arrive_but_not_those_about_alerts() {
         ("db", 9_001, 9_001, 1),
     ];
     for (target, written, arrived, expected) in cases {
-        let fields = vec![("target", Attribute::Text(target.into()))];
+        let fields = vec![("target", SpanAttribute::Text(target.into()))];
         let line =
             LogLine { time: at(written), message: "stuck".into(), fields, ..LogLine::default() };
-        let mut batch = Batch::of_lines("roost", "one", vec![line]);
+        let mut batch = OtlpBatch::of_lines("roost", "one", vec![line]);
         let accepted = batch.sanitize(at(arrived), Time(0));
         store.append(&batch.encode(), accepted, at(arrived)).unwrap();
         assert_eq!(count(&store, arrived), expected, "{arrived}");

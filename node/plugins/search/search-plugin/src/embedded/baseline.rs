@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use search::search::index::Matcher;
+use search::search::index::EntryMatcher;
 use search::search::{Matching, ParsedQuery};
 use tantivy::collector::{Count, TopDocs};
 use tantivy::query::{BooleanQuery, Query};
@@ -13,9 +13,9 @@ use crate::embedded::query::matcher;
 use crate::embedded::schema::IndexFields;
 
 /// A reader of an index as it was when it was opened.
-pub struct Baseline(Searcher, IndexFields);
+pub struct BaselineReader(Searcher, IndexFields);
 
-impl Baseline {
+impl BaselineReader {
     pub fn open(folder: &Path) -> io::Result<Self> {
         let reader = Index::open_in_dir(folder)
             .and_then(|it| it.reader_builder().reload_policy(ReloadPolicy::Manual).try_into());
@@ -24,7 +24,7 @@ impl Baseline {
 
     /// Finds the best ten by BM25 that have all words, and counts all.
     pub fn count(&self, text: &str) -> io::Result<usize> {
-        let any = |all: &[Matcher]| {
+        let any = |all: &[EntryMatcher]| {
             BooleanQuery::union(all.iter().map(|it| matcher(it, self.1.public)).collect())
         };
         let words = ParsedQuery::of(text).to_index(Matching::All).required;

@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use entity::digest::{hex, sha256};
-use search::search::index::{Entry, Hits, IndexQuery};
+use search::search::index::{IndexEntry, IndexHits, IndexQuery};
 use search_view::port::{
-    Checkpoints, IndexBatch, IndexChange, IndexEdit, SearchEngineIndex, ShardFilter, update,
+    IndexBatch, IndexChange, IndexCheckpoints, IndexEdit, SearchEngineIndex, ShardFilter, update,
 };
 use tantivy::directory::error::{DeleteError, LockError, OpenReadError, OpenWriteError};
 use tantivy::directory::{
@@ -26,7 +26,7 @@ use tantivy::query::{BooleanQuery, RangeQuery, TermQuery};
 use tantivy::schema::IndexRecordOption;
 use tantivy::store::Compressor;
 use tantivy::{IndexReader, IndexSettings, IndexWriter, ReloadPolicy, TantivyError, Term};
-use tasks::{Offload, Priority, Shared};
+use tasks::{BlockingPool, Shared, ThreadPriority};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -62,13 +62,13 @@ struct TantivyIndexInner {
     fields: IndexFields,
     /// None until it is opened, and after a failure.
     reader: Shared<Option<IndexReader>>,
-    writer: Shared<Option<(IndexWriter, Checkpoints)>>,
+    writer: Shared<Option<(IndexWriter, IndexCheckpoints)>>,
     verified_at: Shared<Instant>,
     /// One permit for each core.
     queries: Arc<Semaphore>,
-    searching: Offload,
+    searching: BlockingPool,
     /// One thread writes and one verifies. Those that tantivy starts inherit their priority.
-    indexing: Offload,
+    indexing: BlockingPool,
 }
 
 impl EmbeddedIndex {
@@ -84,15 +84,15 @@ impl EmbeddedIndex {
             writer,
             verified_at,
             queries: Arc::new(Semaphore::new(cores)),
-            searching: Offload::pool("search", cores, Priority::Interactive),
-            indexing: Offload::pool("indexing", 2, Priority::Bulk),
+            searching: BlockingPool::pool("search", cores, ThreadPriority::Interactive),
+            indexing: BlockingPool::pool("indexing", 2, ThreadPriority::Bulk),
         }))
     }
 
     /// Works on a thread that may block. An error or a panic closes the index.
     async fn blocking<T: Send + 'static>(
         &self,
-        threads: &Offload,
+        threads: &BlockingPool,
         work: impl FnOnce(&TantivyIndexInner) -> tantivy::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let inner = Arc::clone(&self.0);
@@ -112,7 +112,7 @@ impl SearchEngineIndex for EmbeddedIndex {
         false
     }
 
-    async fn open(&self) -> io::Result<Checkpoints> {
+    async fn open(&self) -> io::Result<IndexCheckpoints> {
         self.blocking(&self.0.indexing, TantivyIndexInner::open).await
     }
 
@@ -139,7 +139,7 @@ impl SearchEngineIndex for EmbeddedIndex {
         .await
     }
 
-    async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<Hits> {
+    async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<IndexHits> {
         let permit = Arc::clone(&self.0.queries).acquire_owned().await.map_err(io::Error::other)?;
         let searcher = self.reader()?.searcher();
         self.blocking(&self.0.searching, move |inner| {
@@ -151,7 +151,7 @@ impl SearchEngineIndex for EmbeddedIndex {
 }
 
 impl TantivyIndexInner {
-    fn open(&self) -> tantivy::Result<Checkpoints> {
+    fn open(&self) -> tantivy::Result<IndexCheckpoints> {
         let checkpoints = self.writer.with(|it| it.as_ref().map(|it| it.1.clone()));
         if let Some(checkpoints) = checkpoints.filter(|_| self.reader.with(|it| it.is_some())) {
             return Ok(checkpoints);
@@ -181,7 +181,7 @@ impl TantivyIndexInner {
         Ok(checkpoints)
     }
 
-    fn create(&self, why: &TantivyError) -> tantivy::Result<(tantivy::Index, Checkpoints)> {
+    fn create(&self, why: &TantivyError) -> tantivy::Result<(tantivy::Index, IndexCheckpoints)> {
         if self.folder.exists() {
             tracing::warn!(error = %why, "search index unreadable; rebuilding it from the rows");
             fs::remove_dir_all(&self.folder)?;
@@ -196,7 +196,7 @@ impl TantivyIndexInner {
         let directory = UnsyncedDirectory::open(&self.folder)?;
         Ok((
             tantivy::Index::create(directory, self.fields.schema.clone(), settings)?,
-            Checkpoints::new(),
+            IndexCheckpoints::new(),
         ))
     }
 
@@ -219,7 +219,7 @@ impl TantivyIndexInner {
                         shard,
                         &key,
                         stamp,
-                        &Entry::of(&document),
+                        &IndexEntry::of(&document),
                     ))?
                 }
                 IndexEdit::Remove(key) => writer.delete_term(fields.key_term(shard, &key)),
@@ -244,7 +244,7 @@ impl TantivyIndexInner {
 }
 
 /// Opens an index whose files all have their checksums.
-fn verified(folder: &Path) -> tantivy::Result<(tantivy::Index, Checkpoints)> {
+fn verified(folder: &Path) -> tantivy::Result<(tantivy::Index, IndexCheckpoints)> {
     let wrong = |what: &str| Err(TantivyError::InternalError(what.to_owned()));
     let index = tantivy::Index::open(UnsyncedDirectory::open(folder)?)?;
     let meta = index.load_metas()?;
@@ -257,7 +257,7 @@ fn verified(folder: &Path) -> tantivy::Result<(tantivy::Index, Checkpoints)> {
     let Some((sum, json)) = meta.payload.as_ref().and_then(|it| it.split_once(' ')) else {
         let is_new = reader.searcher().num_docs() == 0;
         return if is_new {
-            Ok((index, Checkpoints::new()))
+            Ok((index, IndexCheckpoints::new()))
         } else {
             wrong("it has no checkpoints")
         };

@@ -5,5 +5,5 @@ mod index;
 mod query;
 mod schema;
 
-pub use baseline::Baseline;
+pub use baseline::BaselineReader;
 pub use index::EmbeddedIndex;

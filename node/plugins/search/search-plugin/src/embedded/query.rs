@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use entity::Time;
 use search::search::index::{
-    self, BASE_SCORE, FACET_VALUES_MAX, Hits, IndexQuery, Matcher, Place, SearchSort, Statistics,
+    self, BASE_SCORE, Bm25Statistics, EntryMatcher, FACET_VALUES_MAX, HitPosition, IndexHits,
+    IndexQuery, SearchSort,
 };
 use search_view::port::{ShardFilter, hit};
 use tantivy::columnar::{ColumnValues, StrColumn};
@@ -30,7 +31,7 @@ const LOOKED_UP_KEYWORDS_MAX: usize = 16;
 
 /// The filter for matching entries, over one pair of fields.
 pub(crate) fn filter(query: &IndexQuery, fields: TextFields) -> BooleanQuery {
-    let any = |all: &[Matcher]| match all {
+    let any = |all: &[EntryMatcher]| match all {
         [one] => matcher(one, fields),
         _ => Box::new(BooleanQuery::union(all.iter().map(|it| matcher(it, fields)).collect())),
     };
@@ -39,11 +40,11 @@ pub(crate) fn filter(query: &IndexQuery, fields: TextFields) -> BooleanQuery {
     BooleanQuery::new(required.chain(excluded).collect())
 }
 
-pub(crate) fn matcher(condition: &Matcher, fields: TextFields) -> Box<dyn Query> {
+pub(crate) fn matcher(condition: &EntryMatcher, fields: TextFields) -> Box<dyn Query> {
     let keyword = |text: &str| Term::from_field_text(fields.keywords, text);
     let term = |it| -> Box<dyn Query> { Box::new(TermQuery::new(it, IndexRecordOption::Basic)) };
     match condition {
-        Matcher::Phrase(terms) => {
+        EntryMatcher::Phrase(terms) => {
             let needed = terms.iter().enumerate().filter(|it| !it.1.is_implied);
             let mut terms: Vec<_> = needed
                 .map(|(at, it)| (at, Term::from_field_text(fields.tokens, &it.text)))
@@ -54,25 +55,31 @@ pub(crate) fn matcher(condition: &Matcher, fields: TextFields) -> Box<dyn Query>
                 _ => Box::new(PhraseQuery::new_with_offset(terms)),
             }
         }
-        Matcher::Phrases(all) => {
-            let all = all.iter().map(|it| matcher(&Matcher::Phrase(it.clone()), fields));
+        EntryMatcher::Phrases(all) => {
+            let all = all.iter().map(|it| matcher(&EntryMatcher::Phrase(it.clone()), fields));
             Box::new(BooleanQuery::intersection(all.collect()))
         }
-        Matcher::Near(pair, slop) => {
+        EntryMatcher::Near(pair, slop) => {
             let terms = pair.iter().map(|it| Term::from_field_text(fields.tokens, it)).enumerate();
             Box::new(PhraseQuery::new_with_offset_and_slop(terms.collect(), (*slop).into()))
         }
-        Matcher::Keywords(any) if any.len() == 1 => term(keyword(&any[0])),
-        Matcher::Keywords(any) if (2..=LOOKED_UP_KEYWORDS_MAX).contains(&any.len()) => {
+        EntryMatcher::Keywords(any) if any.len() == 1 => term(keyword(&any[0])),
+        EntryMatcher::Keywords(any) if (2..=LOOKED_UP_KEYWORDS_MAX).contains(&any.len()) => {
             Box::new(BooleanQuery::union(any.iter().map(|it| term(keyword(it))).collect()))
         }
-        Matcher::Keywords(any) => Box::new(TermSetQuery::new(any.iter().map(|it| keyword(it)))),
-        Matcher::Prefix(prefix) => Box::new(InvertedIndexRangeQuery::new(
+        EntryMatcher::Keywords(any) => {
+            Box::new(TermSetQuery::new(any.iter().map(|it| keyword(it))))
+        }
+        EntryMatcher::Prefix(prefix) => Box::new(InvertedIndexRangeQuery::new(
             Bound::Included(keyword(prefix)),
             Bound::Included(keyword(&format!("{prefix}{}", char::MAX))),
         )),
-        Matcher::Fuzzy(word, edits) => Box::new(FuzzyTermQuery::new(keyword(word), *edits, true)),
-        Matcher::FuzzyPrefix(word) => Box::new(FuzzyTermQuery::new_prefix(keyword(word), 1, true)),
+        EntryMatcher::Fuzzy(word, edits) => {
+            Box::new(FuzzyTermQuery::new(keyword(word), *edits, true))
+        }
+        EntryMatcher::FuzzyPrefix(word) => {
+            Box::new(FuzzyTermQuery::new_prefix(keyword(word), 1, true))
+        }
     }
 }
 
@@ -81,12 +88,12 @@ pub(crate) fn statistics(
     searcher: &Searcher,
     public: TextFields,
     scored: &[String],
-) -> tantivy::Result<Statistics> {
+) -> tantivy::Result<Bm25Statistics> {
     let frequency = |it: &String| {
         let count = searcher.doc_freq(&Term::from_field_text(public.tokens, it))?;
         Ok(u32::try_from(count).unwrap_or(u32::MAX))
     };
-    Ok(Statistics {
+    Ok(Bm25Statistics {
         documents: searcher.doc_freq(&Term::from_field_text(public.keywords, HAS_TEXT))?,
         tokens: searcher.total_num_tokens(public.tokens)?,
         frequencies: scored.iter().map(frequency).collect::<tantivy::Result<_>>()?,
@@ -94,7 +101,7 @@ pub(crate) fn statistics(
 }
 
 /// Statistics for the scored tokens of a query. They may come from a client's cursor, so any numbers have to work.
-pub(crate) struct FixedStatistics<'a>(pub &'a Statistics, pub &'a [String]);
+pub(crate) struct FixedStatistics<'a>(pub &'a Bm25Statistics, pub &'a [String]);
 
 impl Bm25StatisticsProvider for FixedStatistics<'_> {
     fn total_num_tokens(&self, _: Field) -> tantivy::Result<u64> {
@@ -119,7 +126,7 @@ pub(crate) fn search(
     fields: &IndexFields,
     query: &IndexQuery,
     shards: &[ShardFilter],
-) -> tantivy::Result<Hits> {
+) -> tantivy::Result<IndexHits> {
     let is_scored = query.sort == SearchSort::Relevance;
     let scored = if is_scored { &query.scored[..] } else { &[] };
     let statistics =
@@ -149,7 +156,7 @@ pub(crate) fn search(
         boosts,
         slots_ends,
         first: BinaryHeap::new(),
-        all: Hits::default(),
+        all: IndexHits::default(),
     };
     for (number, segment) in (0..).zip(searcher.segment_readers()) {
         collector.collect(&*filter, number, segment)?;
@@ -160,7 +167,7 @@ pub(crate) fn search(
         let key = document.get_first(fields.key).and_then(|it| it.as_bytes()).unwrap_or_default();
         all.hits.push(hit(storage_key(key), place)?);
     }
-    all.merge(Hits { statistics: Some(statistics), ..Hits::default() }, query.limit);
+    all.merge(IndexHits { statistics: Some(statistics), ..IndexHits::default() }, query.limit);
     Ok(all)
 }
 
@@ -171,9 +178,9 @@ struct HitCollector<'a> {
     /// The end of the slots that are searched, by shard; 0 for a shard that is not requested.
     slots_ends: Vec<u64>,
     /// The best hits so far, with the worst of them on top.
-    first: BinaryHeap<Reverse<(Place, DocAddress)>>,
+    first: BinaryHeap<Reverse<(HitPosition, DocAddress)>>,
     /// The aggregate result, without its hits.
-    all: Hits,
+    all: IndexHits,
 }
 
 /// The columns of a segment, and the counts of its facets by their ordinals.
@@ -280,7 +287,8 @@ impl HitCollector<'_> {
         }
         let gained: Score =
             boosts.iter_mut().filter_map(|it| has(&mut *it.0, doc).then_some(it.1)).sum();
-        let place = Place { rank: query.rank(score + gained, at), id: columns.id.get_val(doc) };
+        let place =
+            HitPosition { rank: query.rank(score + gained, at), id: columns.id.get_val(doc) };
         if last.is_none_or(|it| place > it) && query.after.is_none_or(|it| place < it) {
             if is_full {
                 self.first.pop();

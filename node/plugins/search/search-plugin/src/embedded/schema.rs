@@ -2,7 +2,7 @@
 
 use cluster::slots::ShardId;
 use entity::Time;
-use search::search::index::{Entry, hit_id};
+use search::search::index::{IndexEntry, hit_id};
 use search_view::port::slot_of;
 use tantivy::schema::{
     FAST, Field, INDEXED, IndexRecordOption, STORED, Schema, TextFieldIndexing, TextOptions,
@@ -72,7 +72,7 @@ impl IndexFields {
         shard: ShardId,
         key: &[u8],
         stamp: Time,
-        entry: &Entry,
+        entry: &IndexEntry,
     ) -> TantivyDocument {
         let mut document = TantivyDocument::new();
         let text = if entry.is_private { self.private } else { self.public };

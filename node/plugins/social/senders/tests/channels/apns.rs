@@ -2,13 +2,15 @@
 
 use hyper::Version;
 use rcgen::KeyPair;
-use senders::sink::{Received, Reply};
+use senders::sink::{MockProviderReply, MockProviderRequest};
 use serde_json::{Value, json};
 use social::notifications::api::Address;
 
 use crate::rig::{Rig, file, outcome};
 
-async fn rig(answer: impl Fn(&Received) -> Option<Reply> + Send + Sync + 'static) -> Rig {
+async fn rig(
+    answer: impl Fn(&MockProviderRequest) -> Option<MockProviderReply> + Send + Sync + 'static,
+) -> Rig {
     let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key").serialize_pem();
     Rig::start(answer, |sink, mut settings| {
         settings.apns_url = sink.url();
@@ -24,13 +26,16 @@ fn device() -> Address {
     Address::Apns { token: "00ff".to_owned(), topic: "com.example.app".to_owned() }
 }
 
-fn reply(status: u16, reason: &str) -> Reply {
-    Reply { body: json!({ "reason": reason }).to_string(), ..Reply::status(status) }
+fn reply(status: u16, reason: &str) -> MockProviderReply {
+    MockProviderReply {
+        body: json!({ "reason": reason }).to_string(),
+        ..MockProviderReply::status(status)
+    }
 }
 
 #[tokio::test]
 async fn a_device_gets_what_apple_expects() {
-    let rig = rig(|_| Some(Reply::status(200))).await;
+    let rig = rig(|_| Some(MockProviderReply::status(200))).await;
     for _ in 0..2 {
         assert_eq!(outcome(&rig.send(&device()).await), ("sent", None));
     }
@@ -90,7 +95,7 @@ async fn each_reason_has_its_consequence() {
 #[tokio::test]
 async fn wrong_device_tokens_are_deleted_where_others_work() {
     let rig = rig(|it| match &*it.path {
-        "/3/device/00ff" => Some(Reply::status(200)),
+        "/3/device/00ff" => Some(MockProviderReply::status(200)),
         _ => Some(reply(400, "BadDeviceToken")),
     });
     let rig = rig.await;
@@ -113,7 +118,7 @@ async fn a_channel_that_is_misconfigured_pauses() {
 #[tokio::test]
 async fn the_topic_of_another_team_pauses_nothing() {
     let rig = rig(|it| match it.header("apns-topic") {
-        "com.example.app" => Some(Reply::status(200)),
+        "com.example.app" => Some(MockProviderReply::status(200)),
         _ => Some(reply(403, "InvalidProviderToken")),
     });
     let rig = rig.await;

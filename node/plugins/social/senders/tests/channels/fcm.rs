@@ -5,7 +5,7 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use ring::signature::{KeyPair, RSA_PKCS1_2048_8192_SHA256, RsaKeyPair, UnparsedPublicKey};
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject;
-use senders::sink::{Received, Reply};
+use senders::sink::{MockProviderReply, MockProviderRequest};
 use serde_json::{Value, json};
 use social::notifications::api::Address;
 
@@ -14,13 +14,15 @@ use crate::rig::{Rig, file, outcome};
 /// A key that was made for this test.
 const ACCOUNT: &str = include_str!("service-account.json");
 
-async fn rig(answer: impl Fn(&Received) -> Option<Reply> + Send + Sync + 'static) -> Rig {
-    let answer = move |request: &Received| {
+async fn rig(
+    answer: impl Fn(&MockProviderRequest) -> Option<MockProviderReply> + Send + Sync + 'static,
+) -> Rig {
+    let answer = move |request: &MockProviderRequest| {
         if request.path != "/token" {
             return answer(request);
         }
         let body = json!({ "access_token": "granted", "expires_in": 3_599 }).to_string();
-        Some(Reply { body, ..Reply::status(200) })
+        Some(MockProviderReply { body, ..MockProviderReply::status(200) })
     };
     Rig::start(answer, |sink, mut settings| {
         settings.fcm_url = sink.url();
@@ -56,7 +58,7 @@ fn claims(form: &[u8]) -> Value {
 
 #[tokio::test]
 async fn an_app_gets_what_google_expects() {
-    let rig = rig(|_| Some(Reply::status(200))).await;
+    let rig = rig(|_| Some(MockProviderReply::status(200))).await;
     let app = app();
     let sent = futures::future::join_all((0..8).map(|_| rig.send(&app))).await;
     assert!(sent.iter().all(|it| outcome(it).0 == "sent"), "{sent:?}");
@@ -106,7 +108,7 @@ async fn each_error_has_its_consequence() {
     for (status, code, expected, count) in cases {
         let rig = rig(move |_| {
             let body = json!({ "error": { "details": [{ "errorCode": code }] } }).to_string();
-            Some(Reply { body, ..Reply::status(status) })
+            Some(MockProviderReply { body, ..MockProviderReply::status(status) })
         });
         let rig = rig.await;
         let sent = rig.send(&app()).await;
@@ -128,7 +130,7 @@ async fn a_bad_token_stops_nobody_else_and_is_counted() {
             _ => (200, json!([])),
         };
         let body = json!({ "error": { "details": details } }).to_string();
-        Some(Reply { body, ..Reply::status(status) })
+        Some(MockProviderReply { body, ..MockProviderReply::status(status) })
     });
     let rig = rig.await;
     // A foreign token is deleted only when the project is known to be the right one.

@@ -2,8 +2,8 @@
 
 use futures::FutureExt;
 use rcgen::generate_simple_self_signed;
-use senders::sink::{Received, Reply, Sink};
-use senders::{Message, NotSent, Senders, Sent, Settings};
+use senders::sink::{MockProvider, MockProviderReply, MockProviderRequest};
+use senders::{SendFailure, SendReceipt, SenderSettings, Senders, UserMessage};
 use serde_json::{Value, json};
 use social::notifications::api::Address;
 use testkit::TIMEOUT;
@@ -21,18 +21,21 @@ struct Post {
     _server: Child,
 }
 
-fn settings(port: u16) -> Settings {
-    Settings {
+fn settings(port: u16) -> SenderSettings {
+    SenderSettings {
         public_url: "https://roost.example".to_owned(),
         mail_relay: format!("smtp://127.0.0.1:{port}"),
         mail_from: "Röost <no-reply@bücher.example>".to_owned(),
-        ..Settings::default()
+        ..SenderSettings::default()
     }
 }
 
 impl Post {
     /// None where there is no mail server.
-    async fn open(arguments: &[String], set: impl FnOnce(Settings) -> Settings) -> Option<Self> {
+    async fn open(
+        arguments: &[String],
+        set: impl FnOnce(SenderSettings) -> SenderSettings,
+    ) -> Option<Self> {
         let mut server =
             python("mail_server.py")?.args(arguments).spawn().expect("it can be started");
         let mut mails = BufReader::new(server.stdout.take().expect("it is piped")).lines();
@@ -42,11 +45,15 @@ impl Post {
         Some(Self { senders, mails, _server: server })
     }
 
-    async fn send(&self, to: &str) -> Result<Sent, NotSent> {
+    async fn send(&self, to: &str) -> Result<SendReceipt, SendFailure> {
         self.send_message(to, &message()).await
     }
 
-    async fn send_message(&self, to: &str, message: &Message) -> Result<Sent, NotSent> {
+    async fn send_message(
+        &self,
+        to: &str,
+        message: &UserMessage,
+    ) -> Result<SendReceipt, SendFailure> {
         self.senders.send(&Address::Mail { address: to.to_owned() }, message, "job-1").await
     }
 
@@ -97,7 +104,7 @@ async fn line_breaks_add_neither_headers_nor_recipients() {
     }
     let title = "Ann\r\nBcc: ben@example.com\r\n\r\nfollows you".to_owned();
     let body = "a\r\n.\r\nMAIL FROM:<eve@example.com>\r\n\rb".to_owned();
-    post.send_message("ann@example.com", &Message { title, body, ..message() })
+    post.send_message("ann@example.com", &UserMessage { title, body, ..message() })
         .await
         .expect("well-formed");
     let mail = post.mail().await;
@@ -147,7 +154,7 @@ async fn a_mail_is_finished_when_its_sender_is_gone() {
 
 #[tokio::test]
 async fn a_relay_gets_few_connections_however_many_mails() {
-    let few = |it| Settings { mail_connections_max: 3, ..it };
+    let few = |it| SenderSettings { mail_connections_max: 3, ..it };
     let Some(mut post) = Post::open(&[], few).await else { return };
     let sent = futures::future::join_all((0..50).map(|_| post.send("ann@example.com"))).await;
     assert!(sent.iter().all(Result::is_ok), "{sent:?}");
@@ -164,7 +171,7 @@ async fn passwords_are_sent_with_tls_only() {
     let (cert, key) = (file(&made.cert.pem()), file(&made.signing_key.serialize_pem()));
     let with = |password: &str| {
         let (root, password) = (cert.clone(), file(password));
-        |settings| Settings {
+        |settings| SenderSettings {
             root_cert_file: root,
             mail_user: "ann@example.com".to_owned(),
             mail_password_file: password,
@@ -205,7 +212,7 @@ async fn a_refusal_resets_the_connection_and_one_of_the_sender_pauses_the_channe
 
     assert_eq!(outcome(&post.send("elsewhere@example.com").await).0, "misconfigured");
     assert_eq!(post.mail().await, "quit");
-    assert!(matches!(post.send("ann@example.com").await, Err(NotSent::Held(_))));
+    assert!(matches!(post.send("ann@example.com").await, Err(SendFailure::Held(_))));
 }
 
 #[tokio::test]
@@ -214,8 +221,10 @@ async fn an_untrusted_certificate_is_reported_unless_tls_is_off() {
     let (cert, key) = (file(&made.cert.pem()), file(&made.signing_key.serialize_pem()));
     let arguments = [cert, key, "optional".to_owned()];
     for (scheme, expected) in [("smtp:", "misconfigured"), ("smtp+insecure:", "sent")] {
-        let with_scheme =
-            |it: Settings| Settings { mail_relay: it.mail_relay.replace("smtp:", scheme), ..it };
+        let with_scheme = |it: SenderSettings| SenderSettings {
+            mail_relay: it.mail_relay.replace("smtp:", scheme),
+            ..it
+        };
         let Some(post) = Post::open(&arguments, with_scheme).await else { return };
         let sent = post.send("ann@example.com").await;
         assert_eq!(outcome(&sent).0, expected, "{sent:?}");
@@ -224,20 +233,20 @@ async fn an_untrusted_certificate_is_reported_unless_tls_is_off() {
 
 #[tokio::test]
 async fn an_access_token_takes_the_place_of_a_password() {
-    let answer = |request: Received| {
+    let answer = |request: MockProviderRequest| {
         let client = "client_id=roost&client_secret=a%2Bb";
         let form = String::from_utf8_lossy(&request.body).replace(client, "CLIENT");
         let token = match form.as_str() {
             "grant_type=client_credentials&CLIENT&scope=mail"
             | "grant_type=refresh_token&CLIENT&refresh_token=good&scope=mail" => "granted",
             "grant_type=refresh_token&CLIENT&refresh_token=other&scope=mail" => "of another user",
-            _ => return Some(Reply::status(400)),
+            _ => return Some(MockProviderReply::status(400)),
         };
         let body = json!({ "access_token": token, "expires_in": 3_599 }).to_string();
-        Some(Reply { body, ..Reply::status(200) })
+        Some(MockProviderReply { body, ..MockProviderReply::status(200) })
     };
     let ports = ports();
-    let provider = Sink::start(&ports.context, answer).await.expect("there are ports");
+    let provider = MockProvider::start(&ports.context, answer).await.expect("there are ports");
     let made = generate_simple_self_signed(vec!["127.0.0.1".to_owned()]).expect("well-formed");
     let files = [file(&made.cert.pem()), file(&made.signing_key.serialize_pem())];
     let cases = [
@@ -247,7 +256,7 @@ async fn an_access_token_takes_the_place_of_a_password() {
         (file("revoked"), "misconfigured"),
     ];
     for (refresh_token, expected) in cases {
-        let with_oauth = |settings| Settings {
+        let with_oauth = |settings| SenderSettings {
             root_cert_file: file(&(made.cert.pem() + &provider.certificate)),
             mail_user: "ann@example.com".to_owned(),
             mail_oauth_token_url: provider.url(),

@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use entity::Time;
-use senders::sink::{Received, Reply, Sink};
-use senders::{Message, NotSent, SenderDependencies, Senders, Sent, Settings};
+use senders::sink::{MockProvider, MockProviderReply, MockProviderRequest};
+use senders::{SendFailure, SendReceipt, SenderDependencies, SenderSettings, Senders, UserMessage};
 use serde_json::Value;
 use social::notifications::api::{Address, Urgency};
 use tasks::{ClockDrift, NodeContext, Shared};
@@ -25,8 +25,8 @@ static WRITTEN: AtomicU32 = AtomicU32::new(0);
 /// Channels, and a service that notes what it gets.
 pub(crate) struct Rig {
     pub(crate) senders: Senders,
-    pub(crate) sink: Sink,
-    received: Arc<Shared<Vec<Received>>>,
+    pub(crate) sink: MockProvider,
+    received: Arc<Shared<Vec<MockProviderRequest>>>,
 }
 
 pub(crate) fn ports() -> SenderDependencies {
@@ -57,8 +57,8 @@ pub(crate) fn now() -> Time {
     Time(u64::try_from(since.as_micros()).expect("the clock is right"))
 }
 
-pub(crate) fn message() -> Message {
-    Message {
+pub(crate) fn message() -> UserMessage {
+    UserMessage {
         title: "Ann follows you".to_owned(),
         body: "Say hello – or not".to_owned(),
         html: "<p>Say hello – or not</p>".to_owned(),
@@ -81,58 +81,58 @@ pub(crate) fn file(text: &str) -> String {
 }
 
 /// Settings with which channels trust a service on this machine.
-pub(crate) fn trusting(sink: &Sink) -> Settings {
-    Settings {
+pub(crate) fn trusting(sink: &MockProvider) -> SenderSettings {
+    SenderSettings {
         public_url: "https://roost.example".to_owned(),
         allowed_networks: "127.0.0.1/32".to_owned(),
         root_cert_file: file(&sink.certificate),
-        ..Settings::default()
+        ..SenderSettings::default()
     }
 }
 
 impl Rig {
     /// Channels with the settings that `set` makes of those with which they trust the service.
     pub(crate) async fn start(
-        answer: impl Fn(&Received) -> Option<Reply> + Send + Sync + 'static,
-        set: impl FnOnce(&Sink, Settings) -> Settings,
+        answer: impl Fn(&MockProviderRequest) -> Option<MockProviderReply> + Send + Sync + 'static,
+        set: impl FnOnce(&MockProvider, SenderSettings) -> SenderSettings,
     ) -> Self {
         let received = Arc::new(Shared::new(Vec::new()));
         let (ports, noted) = (ports(), Arc::clone(&received));
-        let answer = move |request: Received| {
+        let answer = move |request: MockProviderRequest| {
             let reply = answer(&request);
             noted.with(|it| it.push(request));
             reply
         };
-        let sink = Sink::start(&ports.context, answer).await.expect("there are ports");
+        let sink = MockProvider::start(&ports.context, answer).await.expect("there are ports");
         let settings = set(&sink, trusting(&sink));
         let senders = Senders::open(&settings, b"a secret", &ports).expect("sound settings");
         Self { senders, sink, received }
     }
 
-    pub(crate) async fn send(&self, to: &Address) -> Result<Sent, NotSent> {
+    pub(crate) async fn send(&self, to: &Address) -> Result<SendReceipt, SendFailure> {
         self.senders.send(to, &message(), "job-1").await
     }
 
     /// The requests received since the last call.
-    pub(crate) fn received(&self) -> Vec<Received> {
+    pub(crate) fn received(&self) -> Vec<MockProviderRequest> {
         self.received.with(std::mem::take)
     }
 }
 
 /// The name of an outcome, and how long to wait.
-pub(crate) fn outcome(sent: &Result<Sent, NotSent>) -> (&'static str, Option<u64>) {
+pub(crate) fn outcome(sent: &Result<SendReceipt, SendFailure>) -> (&'static str, Option<u64>) {
     match sent {
-        Ok(Sent) => ("sent", None),
-        Err(NotSent::Gone(_)) => ("gone", None),
-        Err(NotSent::Later { after, .. }) => {
+        Ok(SendReceipt) => ("sent", None),
+        Err(SendFailure::Gone(_)) => ("gone", None),
+        Err(SendFailure::Later { after, .. }) => {
             ("later", after.map(|it| it.as_secs() + u64::from(it.subsec_nanos() > 0)))
         }
-        Err(NotSent::Held(left)) => {
+        Err(SendFailure::Held(left)) => {
             ("later", Some(left.as_secs() + u64::from(left.subsec_nanos() > 0)))
         }
-        Err(NotSent::Refused(_)) => ("refused", None),
-        Err(NotSent::Misconfigured(_)) => ("misconfigured", None),
-        Err(NotSent::Unknown(_)) => ("unknown", None),
+        Err(SendFailure::Refused(_)) => ("refused", None),
+        Err(SendFailure::Misconfigured(_)) => ("misconfigured", None),
+        Err(SendFailure::Unknown(_)) => ("unknown", None),
     }
 }
 
@@ -146,7 +146,11 @@ pub(crate) fn python(script: &str) -> Option<Command> {
 }
 
 /// A request as an independent library decodes it; `None` if that is not installed.
-pub(crate) async fn read_by_others(script: &str, request: &Received, more: Value) -> Option<Value> {
+pub(crate) async fn read_by_others(
+    script: &str,
+    request: &MockProviderRequest,
+    more: Value,
+) -> Option<Value> {
     let command = python(script)?;
     let headers = request.headers.iter().map(|(name, value)| {
         (name.to_string(), Value::from(value.to_str().expect("headers are ASCII")))

@@ -5,7 +5,7 @@ use std::path::Path;
 use config::Config;
 use rcgen::KeyPair;
 use senders::settings::SECTION;
-use senders::{Senders, Settings};
+use senders::{SenderSettings, Senders};
 use social::notifications::api::Address;
 
 use crate::rig::{file, message, outcome, ports};
@@ -13,7 +13,7 @@ use crate::rig::{file, message, outcome, ports};
 fn open(told: &[(&str, String)]) -> Result<Senders, String> {
     let set =
         |config: Config, (name, text): &(&str, String)| config.with(SECTION.name, name, &**text);
-    let settings = SECTION.read::<Settings>(&told.iter().fold(Config::default(), set));
+    let settings = SECTION.read::<SenderSettings>(&told.iter().fold(Config::default(), set));
     let settings = settings.map_err(|error| error.to_string())?;
     Senders::open(&settings, b"a secret", &ports()).map_err(|error| error.to_string())
 }
@@ -77,7 +77,7 @@ async fn wrong_settings_are_refused_with_reasons() {
 fn sample_file_has_every_setting_with_its_default() {
     let file = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../../config/roost.toml"));
     let told = &config::load_common(Some(file)).unwrap().tables[SECTION.name];
-    assert_eq!(serde_json::json!(told), serde_json::to_value(Settings::default()).unwrap());
+    assert_eq!(serde_json::json!(told), serde_json::to_value(SenderSettings::default()).unwrap());
 }
 
 #[tokio::test]

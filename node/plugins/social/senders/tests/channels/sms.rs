@@ -1,6 +1,6 @@
 //! Text messages through a webhook on this machine.
 
-use senders::sink::{Received, Reply};
+use senders::sink::{MockProviderReply, MockProviderRequest};
 use serde_json::json;
 use social::notifications::api::Address;
 
@@ -8,7 +8,9 @@ use crate::rig::{Rig, file, outcome, read_by_others};
 
 const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSwbXk4dGhpcw==";
 
-async fn rig(answer: impl Fn(&Received) -> Option<Reply> + Send + Sync + 'static) -> Rig {
+async fn rig(
+    answer: impl Fn(&MockProviderRequest) -> Option<MockProviderReply> + Send + Sync + 'static,
+) -> Rig {
     Rig::start(answer, |sink, mut settings| {
         settings.sms_url = sink.url() + "/sms";
         settings.sms_secret_file = file(SECRET);
@@ -23,7 +25,7 @@ fn phone() -> Address {
 
 #[tokio::test]
 async fn the_webhook_gets_signed_messages() {
-    let rig = rig(|_| Some(Reply::status(204))).await;
+    let rig = rig(|_| Some(MockProviderReply::status(204))).await;
     for _ in 0..2 {
         assert_eq!(outcome(&rig.send(&phone()).await), ("sent", None));
     }
@@ -47,7 +49,7 @@ async fn each_answer_has_its_consequence() {
         (500, "later"),
     ];
     for (status, expected) in cases {
-        let rig = rig(move |_| Some(Reply::status(status))).await;
+        let rig = rig(move |_| Some(MockProviderReply::status(status))).await;
         assert_eq!(outcome(&rig.send(&phone()).await).0, expected, "{status}");
     }
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use futures::FutureExt;
-use senders::sink::{Received, Reply, Sink};
-use senders::{NotSent, SenderDependencies, Senders};
+use senders::sink::{MockProvider, MockProviderReply, MockProviderRequest};
+use senders::{SendFailure, SenderDependencies, Senders};
 use serde_json::json;
 use social::notifications::api::Address;
 use tokio::net::TcpListener;
@@ -30,13 +30,15 @@ fn browser(endpoint: String) -> Address {
 }
 
 /// Channels, a push service that answers with the status at the end of the path, and how often it was called.
-async fn rig(answer: impl Fn(&Received) -> Option<Reply> + Send + Sync + 'static) -> Rig {
+async fn rig(
+    answer: impl Fn(&MockProviderRequest) -> Option<MockProviderReply> + Send + Sync + 'static,
+) -> Rig {
     Rig::start(answer, |_, settings| settings).await
 }
 
 #[tokio::test]
 async fn browsers_read_what_is_pushed_and_push_services_know_us() {
-    let rig = rig(|_| Some(Reply::status(201))).await;
+    let rig = rig(|_| Some(MockProviderReply::status(201))).await;
     assert_eq!(outcome(&rig.send(&browser(rig.sink.url() + "/push/a")).await), ("sent", None));
     let [request] = &rig.received()[..] else { panic!("one request") };
     assert_eq!(request.path, "/push/a");
@@ -57,7 +59,7 @@ async fn browsers_read_what_is_pushed_and_push_services_know_us() {
 
 #[tokio::test]
 async fn pushes_of_other_servers_are_read_like_ours() {
-    let rig = rig(|_| Some(Reply::status(201))).await;
+    let rig = rig(|_| Some(MockProviderReply::status(201))).await;
     let Some(mut command) = python("send_push.py") else { return };
     command.env("REQUESTS_CA_BUNDLE", file(&rig.sink.certificate));
     let text = json!({ "title": "Ann follows you" });
@@ -90,7 +92,11 @@ async fn each_answer_has_its_consequence() {
     for (status, headers, expected) in cases {
         let rig = rig(move |_| {
             let headers = headers.clone();
-            Some(Reply { headers, body: "<garbage>".repeat(9_999), ..Reply::status(status) })
+            Some(MockProviderReply {
+                headers,
+                body: "<garbage>".repeat(9_999),
+                ..MockProviderReply::status(status)
+            })
         });
         let rig = rig.await;
         let address = browser(rig.sink.url() + "/a");
@@ -106,7 +112,7 @@ async fn each_answer_has_its_consequence() {
 async fn what_cannot_be_sent_says_why() {
     let arrived = Arc::new(Notify::new());
     let notifying = Arc::clone(&arrived);
-    let silent = move |_: &Received| {
+    let silent = move |_: &MockProviderRequest| {
         notifying.notify_one();
         None
     };
@@ -139,7 +145,7 @@ async fn what_cannot_be_sent_says_why() {
 async fn names_are_checked_before_each_connection() {
     let ports = ports();
     // The sink's certificate does not cover the name, so the connection is dropped.
-    let sink = Sink::start(&ports.context, |_| None).await.unwrap();
+    let sink = MockProvider::start(&ports.context, |_| None).await.unwrap();
     let _forbidden = TcpListener::bind((FORBIDDEN, sink.address.port())).await.unwrap();
     let asked = Arc::new(AtomicU32::new(0));
     let lookup = {
@@ -157,6 +163,6 @@ async fn names_are_checked_before_each_connection() {
     assert_eq!(outcome(&first).0, "later", "{first:?}");
     let second = senders.send(&address, &message(), "job-1").await;
     let why = "the endpoint leads to a private or otherwise special address";
-    assert_eq!(second, Err(NotSent::Refused(why.to_owned())));
+    assert_eq!(second, Err(SendFailure::Refused(why.to_owned())));
     assert_eq!(asked.load(Ordering::Relaxed), 2);
 }

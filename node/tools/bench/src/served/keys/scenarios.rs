@@ -13,7 +13,7 @@ use super::load::{
 };
 use super::redis::{RedisProcesses, benchmark};
 use super::stores::Stores;
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 use crate::served::load::SortedLatencies;
 use crate::served::operator::ServedError;
@@ -127,7 +127,7 @@ struct MeasurementRound {
     took: SortedLatencies,
 }
 
-type RedisMeasurement = Result<Vec<Figure>, ServedError>;
+type RedisMeasurement = Result<Vec<BenchFigure>, ServedError>;
 
 impl KeysBench {
     pub(crate) async fn run(&self, progress: &BenchProgress) -> RedisMeasurement {
@@ -387,7 +387,7 @@ async fn count(store: &Endpoint, command: &[&str]) -> Result<f64, ServedError> {
 }
 
 /// The figures of a case: medians of its rounds, and the sum of their errors.
-fn medians(case: &str, rounds: &[MeasurementRound]) -> Vec<Figure> {
+fn medians(case: &str, rounds: &[MeasurementRound]) -> Vec<BenchFigure> {
     let of = |value: fn(&MeasurementRound) -> f64| median(rounds.iter().map(value));
     vec![
         figure(case, "rate", of(|it| it.rate), "1/s"),
@@ -406,6 +406,6 @@ fn median(values: impl Iterator<Item = f64>) -> f64 {
     values[(values.len() - 1) / 2].midpoint(values[values.len() / 2])
 }
 
-fn figure(case: &str, metric: &'static str, value: f64, unit: &'static str) -> Figure {
-    Figure { case: case.to_owned(), ..Figure::new("keys", metric, value, unit) }
+fn figure(case: &str, metric: &'static str, value: f64, unit: &'static str) -> BenchFigure {
+    BenchFigure { case: case.to_owned(), ..BenchFigure::new("keys", metric, value, unit) }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::http::Method;
 use boot::world;
-use client::api::{Api, Call};
+use client::api::{ApiCall, ApiClient};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -97,8 +97,8 @@ impl Stores {
 
     async fn post(&self, path: String, body: Value) -> Result<Value, ServedError> {
         let (token, key) = (Some(self.token.clone()), world::id().to_string());
-        let call = Call { method: Method::POST, path, token, key, body: Some(body) };
-        Ok(Api::any(&self.spawned.urls())?.send(&call).await?)
+        let call = ApiCall { method: Method::POST, path, token, key, body: Some(body) };
+        Ok(ApiClient::any(&self.spawned.urls())?.send(&call).await?)
     }
 }
 

@@ -9,15 +9,15 @@ use axum::http::Method;
 use boot::world;
 use bytes::Bytes;
 use clap::{Args, ValueEnum};
-use client::api::Api;
-use client::transport::{self, Transport};
+use client::api::ApiClient;
+use client::transport::{self, ApiTransport};
 use futures::future::try_join;
-use search_plugin::embedded::Baseline;
+use search_plugin::embedded::BaselineReader;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use crate::figure::{Figure, as_float};
+use crate::figure::{BenchFigure, as_float};
 use crate::import::input;
 use crate::progress::BenchProgress;
 use crate::served::load::{PreparedRequest, all, during};
@@ -83,12 +83,15 @@ enum SearchScenario {
     Indexing,
 }
 
-fn figure(case: &str, metric: &'static str, value: f64, unit: &'static str) -> Figure {
-    Figure { case: case.to_owned(), ..Figure::new("search", metric, value, unit) }
+fn figure(case: &str, metric: &'static str, value: f64, unit: &'static str) -> BenchFigure {
+    BenchFigure { case: case.to_owned(), ..BenchFigure::new("search", metric, value, unit) }
 }
 
 impl SearchBench {
-    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let mut figures = Vec::new();
         for file in &self.relevance {
             let (set, name) =
@@ -141,7 +144,7 @@ impl SearchBench {
         texts: &TextCorpus,
         posts: &[String],
         progress: &BenchProgress,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let queries: Vec<_> = (0..QUERIES).map(|it| texts.query(it)).collect();
         let ours = |token: &dyn Fn(usize) -> String| {
             let requests = queries
@@ -164,7 +167,7 @@ impl SearchBench {
                 (it.urls.clone(), queries.iter().map(|text| it.search(text, "and")).collect()),
             )
         }));
-        let baseline = Baseline::open(&site.spawned.data().join("search"))?;
+        let baseline = BaselineReader::open(&site.spawned.data().join("search"))?;
         let mut figures = Vec::new();
         for round in 1..=self.rounds {
             for (name, (urls, requests)) in &cases {
@@ -186,7 +189,7 @@ impl SearchBench {
     }
 
     /// The rate of tantivy in this process, on all cores.
-    fn alone(&self, baseline: &Baseline, queries: &[String]) -> Result<f64, ServedError> {
+    fn alone(&self, baseline: &BaselineReader, queries: &[String]) -> Result<f64, ServedError> {
         let (cores, began) =
             (thread::available_parallelism().map_or(1, NonZero::get), Instant::now());
         let count = |first: usize| {
@@ -210,7 +213,7 @@ impl SearchBench {
         &self,
         site: &SearchCluster,
         texts: &TextCorpus,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let search = |turn: usize| {
             PreparedRequest::get(
                 "/v2/search?limit=1&",
@@ -247,7 +250,7 @@ impl SearchBench {
         &self,
         texts: &TextCorpus,
         progress: &BenchProgress,
-    ) -> Result<Vec<Figure>, ServedError> {
+    ) -> Result<Vec<BenchFigure>, ServedError> {
         let mut figures = Vec::new();
         let engines = [
             ("posts without search", "{engine = \"off\"}"),
@@ -393,7 +396,7 @@ impl SearchBaseline {
 
     async fn send(&self, method: Method, rest: &str, body: String) -> Result<(), ServedError> {
         let path = format!("/{}{rest}", self.index);
-        let request = Transport::new(&self.urls, "")?.request(0, method, &path)?;
+        let request = ApiTransport::new(&self.urls, "")?.request(0, method, &path)?;
         let request = request.header("content-type", "application/json").body(body);
         let answer = transport::read(transport::send(request).await?).await?;
         if serde_json::from_slice::<Value>(&answer)?["errors"] == true {
@@ -427,7 +430,7 @@ impl SearchCluster {
     ) -> Result<Self, ServedError> {
         let (cluster, spawned) = target.spawn("it needs an empty index", progress).await?;
         let (urls, mut tokens) = (spawned.urls(), Vec::new());
-        let api = Api::any(&urls)?;
+        let api = ApiClient::any(&urls)?;
         for _ in 0..accounts {
             tokens.push(register(&api, &cluster).await?);
         }

@@ -14,9 +14,9 @@ use tokio::net::TcpStream;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-use super::requests::{Callers, Fixture, SiteRequestKind};
+use super::requests::{SiteCallers, SiteFixture, SiteRequestKind};
 use super::traffic::{ArrivalProcess, NOT_SENT, RequestSample, TrafficGenerator, TrafficSamples};
-use crate::figure::{Figure, as_count, as_float};
+use crate::figure::{BenchFigure, as_count, as_float};
 use crate::progress::BenchProgress;
 use crate::served::files::failed;
 use crate::served::operator::ServedError;
@@ -58,7 +58,7 @@ pub(crate) struct SiteBench {
     target: TargetOptions,
     /// Cases to measure. Ratios to the control need `control` among them [default: all]
     #[arg(long, value_name = "CASE,...", value_enum, value_delimiter = ',')]
-    beside: Vec<Case>,
+    beside: Vec<SiteLoadCase>,
     /// Duration of each case.
     #[arg(long, value_name = "SECONDS", default_value_t = 15,
           value_parser = clap::value_parser!(u64).range(1..=3_600))]
@@ -99,7 +99,7 @@ pub(crate) struct SiteBench {
 
 /// The load beside the site, in the order of measurement.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
-enum Case {
+enum SiteLoadCase {
     /// No other load.
     None,
     /// A thread of the benchmark keeps a core busy.
@@ -130,13 +130,13 @@ enum Case {
     Overload,
 }
 
-type SiteMeasurement = Result<Vec<Figure>, ServedError>;
+type SiteMeasurement = Result<Vec<BenchFigure>, ServedError>;
 
 impl SiteBench {
     /// Measures the chosen cases on one cluster.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> SiteMeasurement {
         world::raise_files();
-        let fixture = Fixture::start(&self.target, self.accounts.into(), progress).await?;
+        let fixture = SiteFixture::start(&self.target, self.accounts.into(), progress).await?;
         let mut figures = Vec::new();
         for number in 1..=self.rounds {
             let mut round = self.round(&fixture, progress).await?;
@@ -156,9 +156,9 @@ impl SiteBench {
     }
 
     /// Measures each chosen case once, and then the resources that the nodes hold.
-    async fn round(&self, fixture: &Fixture, progress: &BenchProgress) -> SiteMeasurement {
+    async fn round(&self, fixture: &SiteFixture, progress: &BenchProgress) -> SiteMeasurement {
         let mut figures = Vec::new();
-        let cases = Case::value_variants().iter().copied();
+        let cases = SiteLoadCase::value_variants().iter().copied();
         for case in cases.filter(|it| self.beside.is_empty() || self.beside.contains(it)) {
             let name = format!("{case:?}").to_lowercase();
             progress.begin(format!("measuring the case {name}"));
@@ -182,30 +182,30 @@ impl SiteBench {
 
     async fn measure(
         &self,
-        case: Case,
-        fixture: &Fixture,
+        case: SiteLoadCase,
+        fixture: &SiteFixture,
         progress: &BenchProgress,
     ) -> SiteMeasurement {
         let mut callers = &fixture.busy;
         let (work, connections) = match case {
-            Case::None => return Ok(self.undisturbed(fixture).await),
-            Case::Control => return self.control(fixture).await,
-            Case::Upload => (SiteRequestKind::Upload(usize::from(self.upload) << 20), 1),
-            Case::Mset => (SiteRequestKind::Mset(self.keys), 1),
-            Case::Script => (SiteRequestKind::Script, 1),
-            Case::Feeds => (SiteRequestKind::Feed, 256),
-            Case::Chat => (SiteRequestKind::Chat, 256),
-            Case::Search => (SiteRequestKind::Search, 64),
-            Case::Jobs => (SiteRequestKind::Job, 64),
-            Case::Values => (SiteRequestKind::Value(usize::from(self.value) << 20), 1),
-            Case::Deaf => return self.deaf(fixture).await,
-            Case::Connections => (SiteRequestKind::Feed, self.connections),
-            Case::Fanout => {
+            SiteLoadCase::None => return Ok(self.undisturbed(fixture).await),
+            SiteLoadCase::Control => return self.control(fixture).await,
+            SiteLoadCase::Upload => (SiteRequestKind::Upload(usize::from(self.upload) << 20), 1),
+            SiteLoadCase::Mset => (SiteRequestKind::Mset(self.keys), 1),
+            SiteLoadCase::Script => (SiteRequestKind::Script, 1),
+            SiteLoadCase::Feeds => (SiteRequestKind::Feed, 256),
+            SiteLoadCase::Chat => (SiteRequestKind::Chat, 256),
+            SiteLoadCase::Search => (SiteRequestKind::Search, 64),
+            SiteLoadCase::Jobs => (SiteRequestKind::Job, 64),
+            SiteLoadCase::Values => (SiteRequestKind::Value(usize::from(self.value) << 20), 1),
+            SiteLoadCase::Deaf => return self.deaf(fixture).await,
+            SiteLoadCase::Connections => (SiteRequestKind::Feed, self.connections),
+            SiteLoadCase::Fanout => {
                 callers = fixture.author(self.followers, progress).await?;
                 // The second post keeps the author's queue of pushes from running empty.
                 (SiteRequestKind::Fanout, 2)
             }
-            Case::Overload => return self.overload(fixture).await,
+            SiteLoadCase::Overload => return self.overload(fixture).await,
         };
         let traffic = TrafficGenerator { work, connections, arrivals: ArrivalProcess::Closed };
         let alone = traffic.run_isolated(callers, self.window(fixture, 3).await).await?;
@@ -222,7 +222,7 @@ impl SiteBench {
         Ok(figures)
     }
 
-    async fn undisturbed(&self, fixture: &Fixture) -> Vec<Figure> {
+    async fn undisturbed(&self, fixture: &SiteFixture) -> Vec<BenchFigure> {
         let window = self.window(fixture, 1).await;
         let cpu = async {
             sleep_until(window.start).await;
@@ -237,7 +237,7 @@ impl SiteBench {
         figures
     }
 
-    async fn control(&self, fixture: &Fixture) -> SiteMeasurement {
+    async fn control(&self, fixture: &SiteFixture) -> SiteMeasurement {
         let window = self.window(fixture, 1).await;
         let end = window.end;
         let spinning = spawn_blocking(move || {
@@ -250,7 +250,7 @@ impl SiteBench {
         Ok(figures)
     }
 
-    async fn deaf(&self, fixture: &Fixture) -> SiteMeasurement {
+    async fn deaf(&self, fixture: &SiteFixture) -> SiteMeasurement {
         let window = self.window(fixture, 1).await;
         let opening = open(&fixture.busy, window.end);
         let (streams, mut figures) = join(opening, self.observe(fixture, window)).await;
@@ -258,7 +258,7 @@ impl SiteBench {
         Ok(figures)
     }
 
-    async fn overload(&self, fixture: &Fixture) -> SiteMeasurement {
+    async fn overload(&self, fixture: &SiteFixture) -> SiteMeasurement {
         let usual = self.steady(fixture, self.window(fixture, 3).await).await;
         let closed = TrafficGenerator {
             work: SiteRequestKind::Mixed,
@@ -298,7 +298,7 @@ impl SiteBench {
     }
 
     /// Lets the cluster settle. Returns the next window to measure, which lasts `--seconds` divided by `divisor`.
-    async fn window(&self, fixture: &Fixture, divisor: u32) -> Range<Instant> {
+    async fn window(&self, fixture: &SiteFixture, divisor: u32) -> Range<Instant> {
         let duration = Duration::from_secs(self.seconds);
         fixture.settle(duration).await;
         let start = Instant::now() + WARM_UP;
@@ -306,7 +306,7 @@ impl SiteBench {
     }
 
     /// Runs the steady load, and returns its figures.
-    async fn observe(&self, fixture: &Fixture, window: Range<Instant>) -> Vec<Figure> {
+    async fn observe(&self, fixture: &SiteFixture, window: Range<Instant>) -> Vec<BenchFigure> {
         let before = fixture.deliveries();
         let (site, mut figures) = (self.steady(fixture, window).await, Vec::new());
         for (samples, [median, tail, _]) in site.iter().zip(METRICS) {
@@ -319,7 +319,7 @@ impl SiteBench {
     }
 
     /// Runs the steady load, with connections for one second of requests. Returns samples in the order of [`STEADY`].
-    async fn steady(&self, fixture: &Fixture, window: Range<Instant>) -> Vec<TrafficSamples> {
+    async fn steady(&self, fixture: &SiteFixture, window: Range<Instant>) -> Vec<TrafficSamples> {
         let generators = (0_u32..).zip(STEADY).map(|(index, (work, divisor))| {
             let (rate, window) = (self.rate.div_ceil(divisor), window.clone());
             let traffic = TrafficGenerator {
@@ -352,7 +352,7 @@ fn recovery(usual: &TrafficSamples, after: &TrafficSamples, since: Instant) -> f
 }
 
 /// Divides the p99s of a case by those of the control, if that is among the earlier figures.
-fn ratios(measured: &[Figure], earlier: &[Figure]) -> Vec<Figure> {
+fn ratios(measured: &[BenchFigure], earlier: &[BenchFigure]) -> Vec<BenchFigure> {
     let compared = METRICS.into_iter().filter_map(|[_, tail, metric]| {
         let own = measured.iter().find(|it| it.metric == tail)?;
         let control = earlier.iter().find(|it| it.metric == tail && it.case == "control")?;
@@ -365,14 +365,17 @@ fn ratios(measured: &[Figure], earlier: &[Figure]) -> Vec<Figure> {
 fn errors<'a>(
     metric: &'static str,
     samples: impl Iterator<Item = &'a RequestSample>,
-) -> Vec<Figure> {
+) -> Vec<BenchFigure> {
     let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
     for code in samples.filter_map(|it| it.error.as_deref()) {
         *counts.entry(code).or_default() += 1;
     }
     let mut figures = vec![figure(metric, as_float(counts.values().sum()), "1")];
     for (code, count) in counts {
-        figures.push(Figure { case: format!(": {code}"), ..figure(metric, as_float(count), "1") });
+        figures.push(BenchFigure {
+            case: format!(": {code}"),
+            ..figure(metric, as_float(count), "1")
+        });
     }
     figures
 }
@@ -382,12 +385,12 @@ fn ratio(value: f64, base: f64) -> f64 {
     if base > 0.0 { value / base } else { 0.0 }
 }
 
-fn memory(metric: &'static str, bytes: u64) -> Figure {
+fn memory(metric: &'static str, bytes: u64) -> BenchFigure {
     figure(metric, as_float(bytes >> 10) / 1_024.0, "MiB")
 }
 
-fn figure(metric: &'static str, value: f64, unit: &'static str) -> Figure {
-    Figure::new("site", metric, value, unit)
+fn figure(metric: &'static str, value: f64, unit: &'static str) -> BenchFigure {
+    BenchFigure::new("site", metric, value, unit)
 }
 
 // A client that pipelines requests on many connections and never reads the replies.
@@ -405,7 +408,7 @@ const KEY: &str = "unread";
 const VALUE_BYTES: usize = 64 << 10;
 
 /// Returns the connections whose requests were sent before the deadline. Dropping them ends the load.
-pub(super) async fn open(callers: &Callers, deadline: Instant) -> io::Result<Vec<TcpStream>> {
+pub(super) async fn open(callers: &SiteCallers, deadline: Instant) -> io::Result<Vec<TcpStream>> {
     callers.store.connect(0).await?.call(&["SET", KEY, &"x".repeat(VALUE_BYTES)]).await?;
     let opening = (0..CONNECTIONS).map(|number| async move {
         let stream = if number < CONNECTIONS / 2 {
@@ -418,7 +421,7 @@ pub(super) async fn open(callers: &Callers, deadline: Instant) -> io::Result<Vec
     Ok(join_all(opening).await.into_iter().flatten().collect())
 }
 
-async fn request_feeds(callers: &Callers, number: usize) -> io::Result<TcpStream> {
+async fn request_feeds(callers: &SiteCallers, number: usize) -> io::Result<TcpStream> {
     let url = &callers.urls[number % callers.urls.len()];
     let host = url.trim_start_matches("http://").trim_end_matches('/');
     let token = &callers.members[0].token;
@@ -430,6 +433,6 @@ async fn request_feeds(callers: &Callers, number: usize) -> io::Result<TcpStream
     Ok(stream)
 }
 
-async fn request_values(callers: &Callers, number: usize) -> io::Result<TcpStream> {
+async fn request_values(callers: &SiteCallers, number: usize) -> io::Result<TcpStream> {
     callers.store.connect(number).await?.send_unread(&["GET", KEY], PIPELINE_REQUESTS).await
 }

@@ -64,7 +64,7 @@ pub(super) enum SiteRequestKind {
 
 /// Addresses and credentials of the site's users, or of the busy client.
 #[derive(Clone)]
-pub(super) struct Callers {
+pub(super) struct SiteCallers {
     pub(super) urls: Vec<String>,
     pub(super) members: Vec<SiteMember>,
     pub(super) store: Endpoint,
@@ -81,7 +81,7 @@ pub(super) struct SiteMember {
 
 /// A client with one request in flight. It reconnects after a request was cancelled.
 pub(super) struct SiteClient {
-    callers: Arc<Callers>,
+    callers: Arc<SiteCallers>,
     number: usize,
     http: HttpLoadConnection,
     store: Option<Connection>,
@@ -102,7 +102,7 @@ struct SiteReplyFields<'a> {
 
 impl SiteClient {
     /// Creates a client of the node that its number selects.
-    pub(super) fn new(callers: Arc<Callers>, number: usize) -> Self {
+    pub(super) fn new(callers: Arc<SiteCallers>, number: usize) -> Self {
         let http = HttpLoadConnection::new(&callers.urls[number % callers.urls.len()], "");
         Self { callers, number, http, store: None, content: Bytes::new(), value: String::new() }
     }
@@ -267,13 +267,13 @@ const FIXTURE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Most CPU time of an idle cluster in that interval.
 const IDLE_CPU_MAX: Duration = Duration::from_millis(100);
 
-pub(super) struct Fixture {
+pub(super) struct SiteFixture {
     /// The users of the site.
-    pub(super) site: Arc<Callers>,
+    pub(super) site: Arc<SiteCallers>,
     /// The busy client, with an account, a conversation and a store of its own.
-    pub(super) busy: Arc<Callers>,
+    pub(super) busy: Arc<SiteCallers>,
     /// The popular author, once a case has needed it.
-    author: OnceCell<Arc<Callers>>,
+    author: OnceCell<Arc<SiteCallers>>,
     /// The sockets on each node.
     audiences: Vec<SubscriberPool>,
     stores: Stores,
@@ -282,7 +282,7 @@ pub(super) struct Fixture {
     initial_terms: u64,
 }
 
-impl Fixture {
+impl SiteFixture {
     /// Starts and fills the cluster. The number of accounts is rounded up to whole conversations.
     pub(super) async fn start(
         target: &TargetOptions,
@@ -315,7 +315,7 @@ impl Fixture {
         }
         let callers = |members, store| {
             let operator_token = cluster.token.clone();
-            Arc::new(Callers { urls: urls.clone(), members, store, operator_token })
+            Arc::new(SiteCallers { urls: urls.clone(), members, store, operator_token })
         };
         let site = callers(members, stores.create("site", None).await?);
         let busy = callers(neighbour, stores.create("busy", None).await?);
@@ -328,16 +328,16 @@ impl Fixture {
         &self,
         followers: u32,
         progress: &BenchProgress,
-    ) -> Result<&Arc<Callers>, ServedError> {
+    ) -> Result<&Arc<SiteCallers>, ServedError> {
         let create = Box::pin(async {
             let accounts = people(&star(followers), &self.cluster, progress).await?;
             // Posts are pushed in the order of user ids.
             let last = accounts[1..].iter().max_by_key(|it| &it.user).expect("there is a follower");
             let members = [&accounts[0], last]
                 .map(|it| SiteMember { token: it.token.clone(), conversation: String::new() });
-            Ok::<_, ServedError>(Arc::new(Callers {
+            Ok::<_, ServedError>(Arc::new(SiteCallers {
                 members: members.into(),
-                ..Callers::clone(&self.busy)
+                ..SiteCallers::clone(&self.busy)
             }))
         });
         self.author.get_or_try_init(|| create).await

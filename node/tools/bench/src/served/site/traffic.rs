@@ -8,7 +8,7 @@ use tokio::runtime::Builder;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
-use super::requests::{Callers, SiteClient, SiteRequestKind};
+use super::requests::{SiteCallers, SiteClient, SiteRequestKind};
 use crate::served::ServedError;
 use crate::served::connection::NO_ANSWER;
 use crate::served::files::failed;
@@ -63,7 +63,7 @@ impl TrafficGenerator {
     /// Sends requests from now until the end of the measured window.
     pub(super) async fn run(
         self,
-        callers: &Arc<Callers>,
+        callers: &Arc<SiteCallers>,
         window: Range<Instant>,
     ) -> TrafficSamples {
         let rate = match self.arrivals {
@@ -85,7 +85,7 @@ impl TrafficGenerator {
     /// Runs on another thread with its own runtime, so that it delays no task of the caller's.
     pub(super) async fn run_isolated(
         self,
-        callers: &Arc<Callers>,
+        callers: &Arc<SiteCallers>,
         window: Range<Instant>,
     ) -> Result<TrafficSamples, ServedError> {
         let callers = Arc::clone(callers);

@@ -9,7 +9,7 @@ mod second_tier;
 mod shared_body;
 mod store;
 
-pub use body::{Body, BodyError, body, empty};
+pub use body::{BodyError, CacheBody, body, empty};
 pub use second_tier::{LocalOnly, SecondTier, SecondTierLookup, WholeResponse};
-pub use serving::{CacheOutcome, CacheStats, HttpCache, HttpCacheConfig, Origin, OriginError};
-pub use store::{DiskTierConfig, Purge};
+pub use serving::{CacheOrigin, CacheOutcome, CacheStats, HttpCache, HttpCacheConfig, OriginError};
+pub use store::{CachePurge, DiskTierConfig};

@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use http::HeaderMap;
 use http::response::Parts;
 
-use crate::http_cache::rules::freshness::{Exchange, Freshness, storable};
+use crate::http_cache::rules::freshness::{ExchangeTimes, Freshness, storable};
 
 /// A store that is checked after a miss, before the origin. It returns no errors: a failure is a miss.
 pub trait SecondTier: Send + Sync {
@@ -37,7 +37,7 @@ pub struct WholeResponse {
     /// Status and headers, as the origin has sent them.
     pub head: Parts,
     /// When it was fetched. Its age counts from there, on every node.
-    pub exchange: Exchange,
+    pub exchange: ExchangeTimes,
     pub body: Bytes,
 }
 

@@ -16,15 +16,15 @@ use http::{HeaderMap, Method, Request, Response, StatusCode};
 use http_body::Body as _;
 use tokio::sync::{oneshot, watch};
 
-use super::body::{Body, body, empty};
+use super::body::{CacheBody, body, empty};
 use super::locked::CacheLock;
 use super::second_tier::{LocalOnly, SecondTier, SecondTierLookup, WholeResponse};
 use super::shared_body::{BufferedContent, SharedBody};
 use super::store::{
-    BodyRecorder, BodyTier, CacheEntry, CacheStore, DiskTierConfig, ENTRY_BYTES, Purge,
+    BodyRecorder, BodyTier, CacheEntry, CachePurge, CacheStore, DiskTierConfig, ENTRY_BYTES,
 };
 use crate::http_cache::rules::freshness::{
-    Directives, Exchange, Freshness, OriginFailure, storable,
+    CacheDirectives, ExchangeTimes, Freshness, OriginFailure, storable,
 };
 use crate::http_cache::rules::headers::remove_of_connection;
 use crate::http_cache::rules::invalidation::{invalidates, named, tags};
@@ -36,13 +36,15 @@ use crate::http_cache::rules::validation::{
 use crate::http_cache::rules::vary::VarySelection;
 
 /// The origin behind the cache: an async function from request to response.
-pub type Origin = Arc<
-    dyn Fn(Request<Body>) -> BoxFuture<'static, Result<Response<Body>, OriginError>> + Send + Sync,
+pub type CacheOrigin = Arc<
+    dyn Fn(Request<CacheBody>) -> BoxFuture<'static, Result<Response<CacheBody>, OriginError>>
+        + Send
+        + Sync,
 >;
 
-type Clock = Arc<dyn Fn() -> SystemTime + Send + Sync>;
+type CacheClock = Arc<dyn Fn() -> SystemTime + Send + Sync>;
 
-type Spawn = Arc<dyn Fn(BoxFuture<'static, ()>) + Send + Sync>;
+type SpawnFn = Arc<dyn Fn(BoxFuture<'static, ()>) + Send + Sync>;
 
 /// Why an origin has no response.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -60,9 +62,9 @@ pub struct HttpCacheConfig {
     pub memory_bytes_max: u64,
     /// Space for large bodies. None: they are not stored.
     pub disk: Option<DiskTierConfig>,
-    pub clock: Clock,
+    pub clock: CacheClock,
     /// Starts a task that belongs to the node.
-    pub spawn: Spawn,
+    pub spawn: SpawnFn,
 }
 
 /// A shared HTTP cache. Clones share state.
@@ -72,8 +74,8 @@ pub struct HttpCache(pub(crate) Arc<HttpCacheInner>);
 pub(crate) struct HttpCacheInner {
     pub(crate) store: Arc<CacheStore>,
     pub(crate) flights: Arc<InflightFetches>,
-    pub(crate) clock: Clock,
-    pub(crate) spawn: Spawn,
+    pub(crate) clock: CacheClock,
+    pub(crate) spawn: SpawnFn,
     pub(crate) counters: CacheCounters,
 }
 
@@ -94,9 +96,9 @@ impl HttpCache {
     pub async fn serve(
         &self,
         site: &str,
-        request: Request<Body>,
-        origin: &Origin,
-    ) -> Result<Response<Body>, OriginError> {
+        request: Request<CacheBody>,
+        origin: &CacheOrigin,
+    ) -> Result<Response<CacheBody>, OriginError> {
         self.serve_with(None, site, request, origin).await
     }
 
@@ -105,9 +107,9 @@ impl HttpCache {
         &self,
         second_tier: Option<Arc<dyn SecondTier>>,
         site: &str,
-        request: Request<Body>,
-        origin: &Origin,
-    ) -> Result<Response<Body>, OriginError> {
+        request: Request<CacheBody>,
+        origin: &CacheOrigin,
+    ) -> Result<Response<CacheBody>, OriginError> {
         let key = address(site, request.uri().path_and_query().map_or("/", |it| it.as_str()));
         let response = if matches!(*request.method(), Method::GET | Method::HEAD) {
             let (head, _no_body) = request.into_parts();
@@ -128,7 +130,7 @@ impl HttpCache {
     }
 
     /// Drops stored responses. Those that were requested before and arrive later are not stored.
-    pub fn purge(&self, purge: Purge) {
+    pub fn purge(&self, purge: CachePurge) {
         self.0.store.index.with(|it| it.purge(purge));
     }
 
@@ -154,9 +156,9 @@ impl HttpCache {
         second_tier: Option<Arc<dyn SecondTier>>,
         site: &str,
         key: String,
-        mut request: Request<Body>,
-        origin: &Origin,
-    ) -> Result<Response<Body>, OriginError> {
+        mut request: Request<CacheBody>,
+        origin: &CacheOrigin,
+    ) -> Result<Response<CacheBody>, OriginError> {
         let (method, uri) = (request.method().clone(), request.uri().clone());
         remove_of_connection(request.headers_mut());
         let response = origin(request).await?;
@@ -166,7 +168,7 @@ impl HttpCache {
             for key in named.iter().map(|it| address(site, it)).chain([key]) {
                 // The second tier first, or a request in between would bring the response back from there.
                 deletions.extend(second_tier.clone().map(|it| it.invalidate(&key)));
-                self.purge(Purge::Address(key));
+                self.purge(CachePurge::Address(key));
             }
             join_all(deletions).await;
         }
@@ -176,9 +178,9 @@ impl HttpCache {
     /// Finishes a response that is not stored.
     pub(crate) fn forwarded(
         &self,
-        mut response: Response<Body>,
+        mut response: Response<CacheBody>,
         why: ForwardReason,
-    ) -> Response<Body> {
+    ) -> Response<CacheBody> {
         self.0.counters.count(CacheOutcome::Bypass);
         remove_of_connection(response.headers_mut());
         let handling = CacheHandling::Forwarded { why, is_stored: false, is_collapsed: false };
@@ -201,7 +203,7 @@ impl fmt::Debug for HttpCache {
 /// Most times that a request waits for a fetch whose response may be for other request headers.
 const WAITS_MAX: usize = 3;
 
-type CacheResult = Result<Response<Body>, OriginError>;
+type CacheResult = Result<Response<CacheBody>, OriginError>;
 
 /// The result of a cache lookup.
 struct CacheLookup {
@@ -236,7 +238,7 @@ impl HttpCache {
             if let Some(entry) = self.servable(&asked, &found) {
                 return self.hit(&entry, &asked).await;
             }
-            if Directives::of(&asked.head.headers).has("only-if-cached") {
+            if CacheDirectives::of(&asked.head.headers).has("only-if-cached") {
                 return Ok(not_stored(found.why));
             }
             match self.plan(&asked, &found) {
@@ -413,7 +415,7 @@ impl HttpCache {
 }
 
 /// The response to a client that wants none of the origin.
-fn not_stored(why: ForwardReason) -> Response<Body> {
+fn not_stored(why: ForwardReason) -> Response<CacheBody> {
     let mut response = Response::new(empty());
     *response.status_mut() = StatusCode::GATEWAY_TIMEOUT;
     let handling = CacheHandling::Forwarded { why, is_stored: false, is_collapsed: false };
@@ -428,7 +430,7 @@ fn not_stored(why: ForwardReason) -> Response<Body> {
 pub(crate) struct OriginRequest {
     pub(crate) key: Arc<str>,
     pub(crate) head: Parts,
-    pub(crate) origin: Origin,
+    pub(crate) origin: CacheOrigin,
     pub(crate) second_tier: Option<Arc<dyn SecondTier>>,
 }
 
@@ -449,7 +451,7 @@ pub(crate) enum OriginFetchResult {
     /// A response of the second tier, with a receiver as in `Shared`.
     Adopted(Arc<CacheEntry>, watch::Receiver<BufferedContent>),
     /// A response for this client only.
-    Own(Response<Body>),
+    Own(Response<CacheBody>),
 }
 
 /// A response that is about to be stored.
@@ -461,13 +463,13 @@ struct PendingEntry {
 /// A response of the origin that was stored.
 struct RecordedResponse {
     head: ResponseParts,
-    exchange: Exchange,
+    exchange: ExchangeTimes,
     buffer: Arc<SharedBody>,
 }
 
 impl OriginRequest {
     /// The request as it goes to the origin.
-    pub(crate) fn request(&self) -> Request<Body> {
+    pub(crate) fn request(&self) -> Request<CacheBody> {
         let mut head = self.head.clone();
         remove_of_connection(&mut head.headers);
         // No body is forwarded, so the length would be wrong.
@@ -546,7 +548,7 @@ impl OriginFetch {
                 return None;
             }
         };
-        let exchange = Exchange { sent_at, received_at: (self.shared.clock)() };
+        let exchange = ExchangeTimes { sent_at, received_at: (self.shared.clock)() };
         let (mut head, body) = response.into_parts();
         remove_of_connection(&mut head.headers);
         if head.status == StatusCode::NOT_MODIFIED
@@ -585,7 +587,7 @@ impl OriginFetch {
     }
 
     /// The response as an entry, if it may be stored and there is a place for it.
-    fn store(&self, head: &ResponseParts, exchange: Exchange) -> Option<PendingEntry> {
+    fn store(&self, head: &ResponseParts, exchange: ExchangeTimes) -> Option<PendingEntry> {
         let freshness = storable(&self.asked.head.headers, head, exchange)?;
         let length = head.headers.get(CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse().ok());
         let length = if head.status == StatusCode::NO_CONTENT { Some(0) } else { length };
@@ -634,7 +636,7 @@ impl OriginFetch {
         mut self,
         stale: &CacheEntry,
         news: &HeaderMap,
-        exchange: Exchange,
+        exchange: ExchangeTimes,
         purge_count: u64,
     ) -> Option<RecordedResponse> {
         let headers = updated(&stale.headers, news);
@@ -666,7 +668,7 @@ impl OriginFetch {
     }
 
     /// Gives a response that is not stored to the client that has begun the fetch.
-    fn pass(mut self, head: ResponseParts, body: Body) {
+    fn pass(mut self, head: ResponseParts, body: CacheBody) {
         if let Some(stale) = self.stale.take().filter(|_| !head.status.is_server_error()) {
             self.shared.store.remove(&stale);
         }
@@ -806,7 +808,7 @@ pub(crate) fn answer(
     handling: CacheHandling,
     now: SystemTime,
     ahead_bytes_max: u64,
-) -> Option<Response<Body>> {
+) -> Option<Response<CacheBody>> {
     let mut headers = entry.headers.clone();
     if !matches!(handling, CacheHandling::Forwarded { is_collapsed: false, .. }) {
         headers.insert(AGE, entry.freshness.age_seconds(now).into());
@@ -853,7 +855,7 @@ pub(crate) fn answer(
     }
 }
 
-fn respond(status: StatusCode, headers: HeaderMap, body: Body) -> Response<Body> {
+fn respond(status: StatusCode, headers: HeaderMap, body: CacheBody) -> Response<CacheBody> {
     let mut response = Response::new(body);
     (*response.status_mut(), *response.headers_mut()) = (status, headers);
     response

@@ -17,7 +17,7 @@ use http_body_util::{BodyExt, StreamBody};
 use tokio::sync::{Notify, watch};
 use tokio::task::spawn_blocking;
 
-use super::body::{Body, BodyError, body};
+use super::body::{BodyError, CacheBody, body};
 use super::budget::SpaceLease;
 
 /// The body of a response.
@@ -105,7 +105,7 @@ impl SharedBody {
     }
 
     /// Streams the whole body, or a range of it.
-    pub(crate) fn read(self: &Arc<Self>, range: Option<Range<u64>>) -> Body {
+    pub(crate) fn read(self: &Arc<Self>, range: Option<Range<u64>>) -> CacheBody {
         let Range { start, end } = range.unwrap_or(0..u64::MAX);
         if let Some(bytes) = self.content.borrow().in_memory(start, end) {
             return body(bytes);

@@ -10,7 +10,7 @@ use bytes::{Bytes, BytesMut};
 use http::{HeaderMap, StatusCode};
 use http_body_util::BodyExt;
 
-use super::body::Body;
+use super::body::CacheBody;
 use super::budget::{SpaceBudget, SpaceLease};
 use super::locked::CacheLock;
 use super::shared_body::{BodyPiece, BodyState, CacheFile, OpenFile, SharedBody, clear, write};
@@ -122,7 +122,7 @@ const PURGES_MAX: usize = 1_024;
 
 /// Selects the responses to drop from the cache.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Purge {
+pub enum CachePurge {
     /// All responses of an address, as [`Cache::serve`](super::HttpCache::serve) names it: site, path and query.
     Address(String),
     /// All responses with a tag.
@@ -144,7 +144,7 @@ pub(crate) struct CacheIndex {
     tags: BTreeMap<String, BTreeSet<u64>>,
     memory: EvictionQueue,
     disk: EvictionQueue,
-    purges: VecDeque<Purge>,
+    purges: VecDeque<CachePurge>,
     purge_count: u64,
 }
 
@@ -256,19 +256,19 @@ impl CacheIndex {
         Some(entry)
     }
 
-    pub(crate) fn purge(&mut self, purge: Purge) {
+    pub(crate) fn purge(&mut self, purge: CachePurge) {
         match &purge {
-            Purge::Address(key) => {
+            CachePurge::Address(key) => {
                 for entry in self.addresses.get(&**key).cloned().unwrap_or_default() {
                     self.remove(&entry);
                 }
             }
-            Purge::Tag(tag) => {
+            CachePurge::Tag(tag) => {
                 for number in self.tags.get(tag).cloned().unwrap_or_default() {
                     self.remove_by_number(number);
                 }
             }
-            Purge::All => {
+            CachePurge::All => {
                 self.addresses.clear();
                 self.tags.clear();
                 self.memory.entries.clear();
@@ -299,10 +299,10 @@ impl CacheIndex {
 
     fn is_purged_since(&self, purge_count: u64, entry: &CacheEntry) -> bool {
         let later = usize::try_from(self.purge_count - purge_count).unwrap_or(usize::MAX);
-        let concerns = |purge: &Purge| match purge {
-            Purge::Address(key) => **key == *entry.key,
-            Purge::Tag(tag) => entry.tags.contains(tag),
-            Purge::All => true,
+        let concerns = |purge: &CachePurge| match purge {
+            CachePurge::Address(key) => **key == *entry.key,
+            CachePurge::Tag(tag) => entry.tags.contains(tag),
+            CachePurge::All => true,
         };
         later > self.purges.len() || self.purges.iter().rev().take(later).any(concerns)
     }
@@ -352,7 +352,7 @@ impl BodyRecorder {
     }
 
     /// Reads the body to its end, or until nothing needs it any more.
-    pub(crate) async fn run(mut self, mut body: Body) {
+    pub(crate) async fn run(mut self, mut body: CacheBody) {
         while let Some(frame) = body.frame().await {
             let Ok(frame) = frame else { return };
             let Ok(bytes) = frame.into_data() else { continue };

@@ -26,7 +26,7 @@ const HEURISTIC: [u16; 11] = [200, 203, 204, 300, 301, 308, 404, 405, 410, 414, 
 
 /// When a response was requested, and when its headers came.
 #[derive(Clone, Copy, Debug)]
-pub struct Exchange {
+pub struct ExchangeTimes {
     /// When the request left.
     pub sent_at: SystemTime,
     /// When the headers of the response had arrived.
@@ -61,13 +61,13 @@ pub enum OriginFailure {
 impl Freshness {
     /// Computes the freshness of a response. None if it states no lifetime, and none may be assumed.
     pub fn of(
-        directives: &Directives,
+        directives: &CacheDirectives,
         is_targeted: bool,
         status: StatusCode,
         headers: &HeaderMap,
-        exchange: Exchange,
+        exchange: ExchangeTimes,
     ) -> Option<Self> {
-        let Exchange { sent_at, received_at } = exchange;
+        let ExchangeTimes { sent_at, received_at } = exchange;
         let date = date(headers, &DATE).unwrap_or(received_at);
         let expires = || {
             let expires = headers.get(EXPIRES).filter(|_| !is_targeted)?;
@@ -164,7 +164,7 @@ pub const SECONDS_MAX: u64 = 1 << 31;
 
 /// Directives, in the order in which they were written.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Directives(Vec<CacheDirective>);
+pub struct CacheDirectives(Vec<CacheDirective>);
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 struct CacheDirective {
@@ -172,7 +172,7 @@ struct CacheDirective {
     value: Option<String>,
 }
 
-impl Directives {
+impl CacheDirectives {
     /// Reads `Cache-Control`.
     pub fn of(headers: &HeaderMap) -> Self {
         Self::parse(&combined(headers, &CACHE_CONTROL))
@@ -239,11 +239,15 @@ const UNDERSTOOD: [u16; 20] = [
 const PERMIT_CREDENTIALS: [&str; 3] = ["public", "s-maxage", "must-revalidate"];
 
 /// How long a response to a GET request is good for; none if it may not be stored.
-pub fn storable(request: &HeaderMap, response: &Parts, exchange: Exchange) -> Option<Freshness> {
+pub fn storable(
+    request: &HeaderMap,
+    response: &Parts,
+    exchange: ExchangeTimes,
+) -> Option<Freshness> {
     let headers = &response.headers;
-    let targeted = Directives::targeted(headers);
+    let targeted = CacheDirectives::targeted(headers);
     let is_targeted = targeted.is_some();
-    let directives = targeted.unwrap_or_else(|| Directives::of(headers));
+    let directives = targeted.unwrap_or_else(|| CacheDirectives::of(headers));
 
     let status = response.status.as_u16();
     // Neither a part nor "not modified" is a response on its own.
@@ -262,7 +266,7 @@ pub fn storable(request: &HeaderMap, response: &Parts, exchange: Exchange) -> Op
         return None;
     }
     // Stricter than the standard: many servers send personal pages and sessions without `private`.
-    let is_public = directives.has("public") || Directives::of(headers).has("public");
+    let is_public = directives.has("public") || CacheDirectives::of(headers).has("public");
     if headers.contains_key(SET_COOKIE) || request.contains_key(COOKIE) && !is_public {
         return None;
     }

@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 use std::path::Path;
 
-use transcode::{EncodeOrder, MadeTrack, ProbedFile, TranscodeOrder, TranscodeReport};
+use transcode::{EncodeOrder, ProbedFile, TranscodeOrder, TranscodeReport, WrittenTrack};
 
 use super::clip::{Clip, decode, output};
 use super::worker::run;
@@ -14,7 +14,7 @@ pub(crate) const BITS_PER_SECOND_MAX: u32 = 400_000;
 pub(crate) struct Joined {
     pub(crate) probed: ProbedFile,
     pub(crate) clip: Clip,
-    pub(crate) tracks: Vec<MadeTrack>,
+    pub(crate) tracks: Vec<WrittenTrack>,
 }
 
 #[track_caller]
@@ -32,7 +32,7 @@ impl Joined {
         let (frames, seconds) = (u64::from(probed.rate.frames), u64::from(probed.rate.seconds));
         let all = (probed.duration_ms * frames).div_ceil(1_000 * seconds);
         let chunk = u64::from(segment_frames * chunk_segments);
-        let (mut bytes, mut tracks) = (Vec::new(), Vec::<MadeTrack>::new());
+        let (mut bytes, mut tracks) = (Vec::new(), Vec::<WrittenTrack>::new());
         for from_frame in (0..all).step_by(usize::try_from(chunk).unwrap()) {
             let order = TranscodeOrder::Encode(EncodeOrder {
                 width: probed.width & !1,

@@ -2,7 +2,7 @@
 
 use entity::{Method, Refusal};
 use files::media::api::AddFileError;
-use gateway::openapi::Description;
+use gateway::openapi::OpenApiBuilder;
 use gateway::outline::Outline;
 use gateway::problem::UNAUTHENTICATED;
 
@@ -17,7 +17,7 @@ const CHECKED: &str = "An algorithm, and the checksum of the body as base64.";
 const OFFSET: (&str, &str) = ("Upload-Offset", "How many bytes are there.");
 const EXPIRES: (&str, &str) = ("Upload-Expires", "When the upload ends if nothing comes.");
 
-pub(crate) fn describe(description: &mut Description) {
+pub(crate) fn describe(description: &mut OpenApiBuilder) {
     let offer = [
         ("Tus-Version", "The versions of the protocol."),
         ("Tus-Extension", "Its extensions."),

@@ -58,7 +58,7 @@ pub(super) const METHOD: ProblemClass = ProblemClass { status: 405, code: "metho
 
 /// An upload's role in a concatenation.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) enum Concat {
+pub(super) enum ConcatRole {
     /// The upload is a file by itself.
     None,
     /// A later upload joins it with others.
@@ -98,13 +98,13 @@ pub(super) fn check_support(headers: &HeaderMap) -> Result<(), Problem> {
 }
 
 /// The length of a new upload; none if it is deferred, or is that of the uploads that it joins.
-pub(super) fn length(headers: &HeaderMap, concat: &Concat) -> Result<Option<u64>, Problem> {
+pub(super) fn length(headers: &HeaderMap, concat: &ConcatRole) -> Result<Option<u64>, Problem> {
     let (length, deferred) =
         (number(headers, &UPLOAD_LENGTH)?, number(headers, &UPLOAD_DEFER_LENGTH)?);
     match (concat, length, deferred) {
-        (Concat::Final(_), _, None)
-        | (Concat::None | Concat::Partial, Some(_), None)
-        | (Concat::None | Concat::Partial, None, Some(1)) => Ok(length),
+        (ConcatRole::Final(_), _, None)
+        | (ConcatRole::None | ConcatRole::Partial, Some(_), None)
+        | (ConcatRole::None | ConcatRole::Partial, None, Some(1)) => Ok(length),
         _ => Err(HEADER.because(
             "Send the length of the file as `Upload-Length`, or `Upload-Defer-Length: 1`.",
         )),
@@ -136,12 +136,12 @@ pub(super) fn metadata(headers: &HeaderMap) -> Result<[Option<String>; 2], Probl
     Ok([["filename", "name"], ["filetype", "type"]].map(find))
 }
 
-pub(super) fn concat(headers: &HeaderMap) -> Result<Concat, Problem> {
-    let Some(text) = text(headers, &UPLOAD_CONCAT)? else { return Ok(Concat::None) };
+pub(super) fn concat(headers: &HeaderMap) -> Result<ConcatRole, Problem> {
+    let Some(text) = text(headers, &UPLOAD_CONCAT)? else { return Ok(ConcatRole::None) };
     if text == "partial" {
-        return Ok(Concat::Partial);
+        return Ok(ConcatRole::Partial);
     }
-    joined_uploads(&text).map(Concat::Final)
+    joined_uploads(&text).map(ConcatRole::Final)
 }
 
 /// The uploads that the `Upload-Concat` of a final one names.
@@ -188,11 +188,11 @@ mod tests {
     fn joined_uploads_are_read() {
         let read = |text| concat(&with(UPLOAD_CONCAT, text)).ok();
         let one = "0000000000000g000000000001";
-        assert_eq!(read("partial"), Some(Concat::Partial));
+        assert_eq!(read("partial"), Some(ConcatRole::Partial));
         let joined = [one.parse::<Id>().unwrap()].map(UploadId);
         assert_eq!(
             read("final;http://a/files/tus/0000000000000g000000000001"),
-            Some(Concat::Final(joined.into()))
+            Some(ConcatRole::Final(joined.into()))
         );
         assert_eq!(read("final;/a"), None);
         assert_eq!(read("final;"), None);

@@ -17,13 +17,13 @@ use bytes::Bytes;
 use entity::{Command, Id, Problem, Query, Refusal, Time};
 use files::media::api::{
     AddFile, AddFileError, AnySize, BUCKET, CheckUpload, DeleteFile, FILE_BYTES_MAX, FileId,
-    FileObject, LibraryId, LocateFile, ReadFile, Size,
+    FileObject, LibraryId, LocateFile, PictureSize, ReadFile,
 };
 use files::objects::api::{
-    AbortUpload, AppendPart, BeginUpload, CompleteUpload, Condition, FindObject, FindUpload,
-    JOINED_MAX, JoinUpload, ListParts, MergeParts, NewBody, ObjectHeaders, ObjectPlace, PARTS_MAX,
-    Part, PartError, PartView, PutObject, SetLength, StorageId, StoredBlob, TakeOver, TextPair,
-    UploadId, UploadView,
+    AbortUpload, AppendPart, BeginUpload, CompleteUpload, FindObject, FindUpload, JOINED_MAX,
+    JoinUpload, ListParts, MergeParts, NewBody, ObjectHeaders, ObjectPlace, ObjectPrecondition,
+    PARTS_MAX, PartError, PartView, PutObject, SetLength, StorageId, StoredBlob, TakeOver,
+    TextPair, UploadId, UploadPartContent, UploadView,
 };
 use futures::{Stream, StreamExt, stream};
 use gateway::Gateway;
@@ -35,7 +35,7 @@ use ring::digest::{Algorithm, Context, SHA1_FOR_LEGACY_USE_ONLY, SHA256};
 use tokio::time::timeout;
 
 use super::protocol::{
-    ALGORITHMS, CHECKSUM, Concat, EXTENSIONS, FINAL, HEADER, METHOD, OTHER_VERSION, RESUMABLE,
+    ALGORITHMS, CHECKSUM, ConcatRole, EXTENSIONS, FINAL, HEADER, METHOD, OTHER_VERSION, RESUMABLE,
     TUS_CHECKSUM_ALGORITHM, TUS_EXTENSION, TUS_MAX_SIZE, TUS_VERSION, UPLOAD_CHECKSUM,
     UPLOAD_CONCAT, UPLOAD_DEFER_LENGTH, UPLOAD_EXPIRES, UPLOAD_LENGTH, UPLOAD_METADATA,
     UPLOAD_OFFSET, VERSION, check_support, check_type, concat, joined_uploads, length, metadata,
@@ -215,14 +215,14 @@ impl Uploader {
         StorageId(self.user)
     }
 
-    async fn library<C: Command<Kind = files::media::api::Library>>(
+    async fn library<C: Command<Kind = files::media::api::MediaLibrary>>(
         &self,
         command: &C,
     ) -> Result<C::Reply, Problem> {
         self.pass.run_anew(async |cx| cx.call(&LibraryId(self.user), command).await).await
     }
 
-    async fn ask_library<Q: Query<Kind = files::media::api::Library>>(
+    async fn ask_library<Q: Query<Kind = files::media::api::MediaLibrary>>(
         &self,
         query: &Q,
     ) -> Result<Q::Reply, Problem> {
@@ -255,7 +255,7 @@ impl Uploader {
         let concat = concat(headers)?;
         let mut length = length(headers, &concat)?;
         let has_body = body.size_hint().lower() > 0;
-        if let Concat::Final(parts) = &concat {
+        if let ConcatRole::Final(parts) = &concat {
             let bytes = self.joined_bytes(parts).await?;
             if has_body || length.is_some_and(|it| it != bytes) {
                 return Err(HEADER
@@ -270,8 +270,8 @@ impl Uploader {
         self.check_file(&name, length).await?;
         let upload = named.unwrap_or_else(|| UploadId(self.objects.id()));
         let key = match concat {
-            Concat::Partial => format!("{upload}{PARTIAL}"),
-            Concat::None | Concat::Final(_) => FileObject::Upload.key(FileId(upload.0)),
+            ConcatRole::Partial => format!("{upload}{PARTIAL}"),
+            ConcatRole::None | ConcatRole::Final(_) => FileObject::Upload.key(FileId(upload.0)),
         };
         let kind = kind.unwrap_or_else(|| "application/octet-stream".to_owned());
         let pair = |name: &str, text| TextPair { name: name.to_owned(), text };
@@ -279,7 +279,7 @@ impl Uploader {
         for name in KEPT {
             metadata.extend(text(headers, &name)?.map(|it| pair(name.as_str(), it)));
         }
-        let is_final = matches!(concat, Concat::Final(_));
+        let is_final = matches!(concat, ConcatRole::Final(_));
         metadata.extend(length.filter(|_| is_final).map(|it| pair(JOINED_BYTES, it.to_string())));
         let begin = BeginUpload {
             upload,
@@ -372,7 +372,8 @@ impl Uploader {
     /// Whether a file is deleted, and its bytes are kept as the evidence of a report.
     async fn is_retained(&self, file: FileId) -> Result<bool, Problem> {
         let library = LibraryId(self.user);
-        let locate = LocateFile { file, size: AnySize::Named(Size::Original), takes_webp: false };
+        let locate =
+            LocateFile { file, size: AnySize::Named(PictureSize::Original), takes_webp: false };
         self.pass
             .run_anew(async |cx| {
                 Ok(cx.try_ask(&library, &locate).await?.is_ok()
@@ -448,7 +449,7 @@ impl Uploader {
 
     pub(super) async fn finish(&self, view: &UploadView) -> Result<(), Problem> {
         let UploadView { upload, changes, offset, .. } = *view;
-        let (etag, condition) = (upload.to_string(), Condition::Any);
+        let (etag, condition) = (upload.to_string(), ObjectPrecondition::Any);
         if offset == 0 {
             let put = PutObject {
                 place: view.place.clone(),
@@ -715,8 +716,12 @@ async fn commit(
 }
 
 /// A blob as a part. No client reads its MD5, so a prefix of its hash replaces that.
-pub(super) fn part(stored: StoredBlob) -> Part {
-    Part { stored, md5: *stored.hash.0.first_chunk().expect("a hash has 32 bytes"), checksum: None }
+pub(super) fn part(stored: StoredBlob) -> UploadPartContent {
+    UploadPartContent {
+        stored,
+        md5: *stored.hash.0.first_chunk().expect("a hash has 32 bytes"),
+        checksum: None,
+    }
 }
 
 fn algorithm(name: &str) -> Option<&'static Algorithm> {
