@@ -54,7 +54,7 @@ pub(crate) struct FdbShard {
     pub(crate) fdb: Fdb,
     pub(crate) id: ShardId,
     pub(crate) state: Shared<FdbShardState>,
-    news: Arc<Notify>,
+    notifier: Arc<Notify>,
 }
 
 #[derive(Default)]
@@ -73,7 +73,8 @@ impl FdbLedger {
     /// The ledger of a shard. It does not contact the database before the claim.
     pub fn new(fdb: Fdb, id: ShardId, context: &NodeContext) -> Self {
         fdb.note(|it| it.ledgers += 1);
-        let shard = Arc::new(FdbShard { fdb, id, state: Shared::default(), news: Arc::default() });
+        let shard =
+            Arc::new(FdbShard { fdb, id, state: Shared::default(), notifier: Arc::default() });
         let ((orders, ordered), (jobs, asked)) =
             (mpsc::unbounded_channel(), mpsc::unbounded_channel());
         let tasks = vec![
@@ -101,8 +102,8 @@ impl FdbLedger {
     }
 
     /// Notified when a completion may be ready.
-    pub fn news(&self) -> Arc<Notify> {
-        Arc::clone(&self.rows.shard.news)
+    pub fn notifier(&self) -> Arc<Notify> {
+        Arc::clone(&self.rows.shard.notifier)
     }
 
     /// Its committed rows, for other threads. In a pool a read waits for the database, because a handler that starts again
@@ -179,7 +180,7 @@ impl FdbShard {
             let before = std::mem::replace(&mut state.counted_bytes, state.cache.bytes());
             self.fdb.note(|it| it.cache_bytes = it.cache_bytes + state.counted_bytes - before);
         });
-        self.news.notify_one();
+        self.notifier.notify_one();
     }
 
     async fn claim(&self, token: u64) {

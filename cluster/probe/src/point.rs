@@ -127,7 +127,7 @@ named! {
 
 impl Point {
     /// The point fires in at most one of this many cases, so that a hot path does not stall everything.
-    pub fn seldom(self) -> u32 {
+    pub fn rarity(self) -> u32 {
         match self {
             Self::LifeEnds => 256,
             Self::FalseAlarm | Self::SocketCut => 64,

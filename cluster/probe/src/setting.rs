@@ -79,7 +79,7 @@ struct ProbeThreadState {
 }
 
 impl ProbeConfig {
-    /// Activates the configuration in this thread, and clears the observations. Points do not fire before [`stir`].
+    /// Activates the configuration in this thread, and clears the observations. Points do not fire before [`set_fault_injection`].
     #[must_use]
     pub fn enforce(&self) -> ProbeGuard {
         HERE.with(|here| {
@@ -113,7 +113,7 @@ impl Drop for ProbeGuard {
 }
 
 /// Enables or disables the fault injection points.
-pub fn stir(stirred: bool) {
+pub fn set_fault_injection(stirred: bool) {
     HERE.with(|here| here.stirred.set(stirred));
 }
 
@@ -241,7 +241,7 @@ mod tests {
         let points = BTreeMap::from([(Point::RowNotHere, 4)]);
         let _in_force = ProbeConfig { seed: 1, points, ..ProbeConfig::default() }.enforce();
         assert!((0..100).all(|_| !fires(Point::RowNotHere)));
-        stir(true);
+        set_fault_injection(true);
         let fired = (0..1_000).filter(|_| fires(Point::RowNotHere)).count();
         assert!((150..350).contains(&fired), "{fired}");
         assert!((0..100).all(|_| !fires(Point::AckUnsent)));

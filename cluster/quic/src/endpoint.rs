@@ -1059,7 +1059,7 @@ async fn read(inner: &QuicInner, mut stream: RecvStream, node: NodeId) -> Result
     }
 }
 
-// One-off requests to an address, for nodes that have no id yet and are in no roster.
+// One-off requests to an address, for nodes that have no id yet and are in no metadata.
 
 /// Sends a one-off request to an address. Returns the id of the node there, and its response.
 pub(crate) async fn ask(

@@ -14,7 +14,7 @@ use crate::limits::{BATCH_BYTES, BATCH_MESSAGES_MAX, COPIED_BYTES_MAX, QUEUE_BYT
 #[derive(Default)]
 pub(crate) struct StreamSendQueue {
     waiting: Shared<QueuedFrames>,
-    news: Notify,
+    notifier: Notify,
 }
 
 #[derive(Default)]
@@ -38,14 +38,14 @@ impl StreamSendQueue {
         });
         // The writer waits only while the queue is empty.
         if is_first {
-            self.news.notify_one();
+            self.notifier.notify_one();
         }
     }
 
     /// Waits until the queue has a message.
     pub(crate) async fn wait(&self) {
         while self.waiting.with(|it| it.messages.is_empty()) {
-            self.news.notified().await;
+            self.notifier.notified().await;
         }
     }
 

@@ -31,9 +31,9 @@ impl<'a> LeaderFixture<'a> {
                 started.push(network.start_in(group, member, &folder, &disk).await);
             }
             started[0].group.found(&members(1..=nodes)).await.unwrap();
-            let leads = || async { started.iter().any(|it| it.group.believes_to_lead()) };
+            let leads = || async { started.iter().any(|it| it.group.is_presumed_leader()) };
             until("there is a leader", leads).await;
-            let leader = started.iter().find(|it| it.group.believes_to_lead()).unwrap();
+            let leader = started.iter().find(|it| it.group.is_presumed_leader()).unwrap();
             let whole = || RaftLedger::new(leader.group.clone(), None);
             let ledgers: [Box<dyn Ledger>; 2] = if group == GROUP {
                 [Box::new(whole()), Box::new(whole())]

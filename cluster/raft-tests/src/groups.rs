@@ -45,7 +45,7 @@ impl TestGroupCluster {
     }
 
     async fn leader(&self) -> RaftGroup {
-        let leader = || self.nodes.iter().find(|it| it.group.believes_to_lead());
+        let leader = || self.nodes.iter().find(|it| it.group.is_presumed_leader());
         until("there is a leader", || async { leader().is_some() }).await;
         leader().unwrap().group.clone()
     }
@@ -172,14 +172,14 @@ fn leadership_is_handed_over_and_old_activations_are_refused() {
         propose(&leader, record(old, 1, "a")).await;
         let heir = cluster.nodes.iter().find(|it| it.group.member() != leader.member()).unwrap();
         leader.transfer(heir.group.member()).await;
-        until("the heir leads", || async { heir.group.believes_to_lead() }).await;
+        until("the heir leads", || async { heir.group.is_presumed_leader() }).await;
 
         let (new, time) = heir.group.claim(|| true).await.unwrap();
         assert!(new > old && time == Time(old * 1_000_000 + 1));
         assert_eq!(propose(&heir.group, record(old, 2, "late")).await, ProposalOutcome::Refused);
         assert!(!heir.group.confirm(old, || true).await);
         assert!(heir.group.confirm(new, || true).await);
-        until("the old leader knows", || async { !leader.believes_to_lead() }).await;
+        until("the old leader knows", || async { !leader.is_presumed_leader() }).await;
         assert_eq!(propose(&leader, record(old, 2, "late")).await, ProposalOutcome::Elsewhere);
     });
 }
@@ -334,7 +334,7 @@ async fn deposed_leader_confirms(schedule: u64) -> bool {
     pass(10).await;
     cluster.network.cut(leader.member().node, true);
     let is_successor =
-        |it: &TestRaftNode| it.group.member() != leader.member() && it.group.believes_to_lead();
+        |it: &TestRaftNode| it.group.member() != leader.member() && it.group.is_presumed_leader();
     until("another member leads", || async { cluster.nodes.iter().any(is_successor) }).await;
 
     let order = NodeContext::new(schedule, ClockDrift::default());

@@ -32,7 +32,7 @@ impl RaftGroup {
         Ok(match question {
             RaftRequest::Append(append) => RaftResponse::Append(self.answer_append(append).await?),
             RaftRequest::Vote(vote) | RaftRequest::PreVote(vote)
-                if !self.gate().lets(vote.last_log_id) =>
+                if !self.gate().may_vote_for(vote.last_log_id) =>
             {
                 return Err(BEING_CHECKED.into());
             }

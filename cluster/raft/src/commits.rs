@@ -157,15 +157,15 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn news_do_not_wait_for_ever() {
-        let news = |pause, committed| (pause, append(4, 0, committed));
-        let appends = vec![(0, append(0, 4, 0)), news(5, 1), news(10, 2), news(20, 4)];
+        let notifier = |pause, committed| (pause, append(4, 0, committed));
+        let appends = vec![(0, append(0, 4, 0)), notifier(5, 1), notifier(10, 2), notifier(20, 4)];
         assert_eq!(sent(appends, 0).await, [(0, 4, 0), (25, 0, 2), (35, 0, 4)]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_awaited_commit_is_told_at_once() {
-        let news = |pause, committed| (pause, append(4, 0, committed));
-        let appends = vec![(0, append(0, 4, 0)), news(5, 2), news(5, 3), news(5, 4)];
+        let notifier = |pause, committed| (pause, append(4, 0, committed));
+        let appends = vec![(0, append(0, 4, 0)), notifier(5, 2), notifier(5, 3), notifier(5, 4)];
         assert_eq!(sent(appends, 2).await, [(0, 4, 0), (5, 0, 2), (15, 0, 4)]);
     }
 

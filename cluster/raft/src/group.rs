@@ -476,7 +476,7 @@ const POLLS: u32 = 4;
 
 impl RaftGroup {
     /// Whether this member leads, as far as it knows. Never serve a read on this alone: no quorum confirms it.
-    pub fn believes_to_lead(&self) -> bool {
+    pub fn is_presumed_leader(&self) -> bool {
         self.leading_term().is_some()
     }
 
@@ -879,7 +879,7 @@ pub(crate) enum VoteRestriction {
 
 impl VoteGate {
     /// Whether the member may vote for one whose log ends there.
-    pub(crate) fn lets(&self, last: Option<LogId>) -> bool {
+    pub(crate) fn may_vote_for(&self, last: Option<LogId>) -> bool {
         match self.0.with(|it| *it) {
             VoteRestriction::ForAll => true,
             VoteRestriction::ForNobody | VoteRestriction::Stopped => false,

@@ -34,7 +34,7 @@ pub struct RaftLedger {
 #[derive(Default)]
 pub(crate) struct CompletionQueue {
     completions: Shared<VecDeque<LedgerCompletion>>,
-    news: Arc<Notify>,
+    notifier: Arc<Notify>,
     /// The ledger has been dropped.
     is_over: AtomicBool,
 }
@@ -45,7 +45,7 @@ const LATE: Duration = Duration::from_millis(15);
 impl CompletionQueue {
     pub(crate) fn push(&self, completion: LedgerCompletion) {
         self.completions.with(|it| it.push_back(completion));
-        self.news.notify_one();
+        self.notifier.notify_one();
     }
 
     /// The next completion. That of a claim sets `current`.
@@ -57,8 +57,8 @@ impl CompletionQueue {
         Some(completion)
     }
 
-    pub(crate) fn news(&self) -> Arc<Notify> {
-        Arc::clone(&self.news)
+    pub(crate) fn notifier(&self) -> Arc<Notify> {
+        Arc::clone(&self.notifier)
     }
 
     /// Reads rows on a thread that may wait for a disk.
@@ -95,8 +95,8 @@ impl RaftLedger {
     }
 
     /// Notified when a completion may be ready.
-    pub fn news(&self) -> Arc<Notify> {
-        self.completed.news()
+    pub fn notifier(&self) -> Arc<Notify> {
+        self.completed.notifier()
     }
 
     pub(crate) fn group(&self) -> &RaftGroup {

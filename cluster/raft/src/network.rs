@@ -216,12 +216,12 @@ impl MemberClient {
         }
         let mut answer = self.ask(&question, limit).await;
         if probe::buggify!(AppendAnswerLost) {
-            answer = Err(strange());
+            answer = Err(unexpected());
         }
         if has_entries && answer.is_err() && probe::mutant!(SilenceCounted) {
             return Ok(Ok(last));
         }
-        let RaftResponse::Append(answer) = answer? else { return Err(strange()) };
+        let RaftResponse::Append(answer) = answer? else { return Err(unexpected()) };
         self.unanswered.with(|it| it.take_if(|it| (it.0, Some(it.1)) == (vote, last)));
         let result = match answer {
             AppendOutcome::Success => Ok(last),
@@ -229,7 +229,7 @@ impl MemberClient {
                 return Err(RaftRpcFailure::from_string("the log of the member went back"));
             }
             AppendOutcome::Conflict => {
-                Err(AppendError::Conflict { log_id: before.ok_or_else(strange)?, hint: None })
+                Err(AppendError::Conflict { log_id: before.ok_or_else(unexpected)?, hint: None })
             }
             AppendOutcome::HigherVote(higher) => return Ok(Err(AppendError::HigherVote(higher))),
         };
@@ -245,14 +245,14 @@ impl MemberClient {
     ) -> Result<VoteResponse<OpenraftTypes>, RPCError<OpenraftTypes>> {
         let answer = self.ask(&question, limit).await?;
         if probe::buggify!(VoteUnanswered) {
-            return Err(strange().into());
+            return Err(unexpected().into());
         }
-        let RaftResponse::Vote(answer) = answer else { return Err(strange().into()) };
+        let RaftResponse::Vote(answer) = answer else { return Err(unexpected().into()) };
         Ok(answer)
     }
 }
 
-pub(crate) fn strange() -> RaftRpcFailure {
+pub(crate) fn unexpected() -> RaftRpcFailure {
     RaftRpcFailure::from_string("the response belongs to another request")
 }
 
@@ -308,7 +308,7 @@ impl RaftNetworkV2<OpenraftTypes> for MemberClient {
         S: Stream<Item = AppendEntriesRequest<OpenraftTypes>> + Send + Unpin + 'static,
     {
         let (client, node) = (self.clone(), NodeId(self.to.node));
-        // Meta commits are never delayed: requests wait for the roster during a split or a migration.
+        // Meta commits are never delayed: requests wait for the metadata during a split or a migration.
         if self.group == cluster::slots::META.0 {
             self.awaited.note(node, u64::MAX);
         }
@@ -376,7 +376,7 @@ impl RaftNetworkV2<OpenraftTypes> for MemberClient {
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<OpenraftTypes>, RPCError<OpenraftTypes>> {
         let answer = self.ask(&RaftRequest::Transfer(transfer), option.soft_ttl()).await?;
-        let RaftResponse::Done = answer else { return Err(strange().into()) };
+        let RaftResponse::Done = answer else { return Err(unexpected().into()) };
         Ok(Ok(()))
     }
 }
@@ -521,7 +521,7 @@ async fn ask(
 }
 
 fn vote_of(answer: &RaftResponse) -> Result<RaftVote, StreamingError<OpenraftTypes>> {
-    let RaftResponse::Snapshot(vote) = answer else { return Err(strange().into()) };
+    let RaftResponse::Snapshot(vote) = answer else { return Err(unexpected().into()) };
     Ok(*vote)
 }
 

@@ -92,7 +92,7 @@ impl RaftGroup {
                 longest = (heard, now + TIMEOUT);
             }
             let votes = match judge(me, last, goal, members.membership(), &reports) {
-                RejoinVerdict::Lost => return self.condemn().await,
+                RejoinVerdict::Lost => return self.mark_damaged().await,
                 RejoinVerdict::Sound => {
                     let has_waited = !self.gate().is_open();
                     self.set_votes(VoteRestriction::ForAll);
@@ -152,7 +152,7 @@ impl RaftGroup {
         last: Option<LogId>,
     ) -> io::Result<RejoinReport> {
         let end = self.last_log_id()?;
-        if !self.believes_to_lead() {
+        if !self.is_presumed_leader() {
             // Voters that waited for a log which no candidate can have would never elect a leader.
             let committed = self.raft().metrics().borrow_watched().local_committed;
             let last = match self.is_eligible() {
@@ -179,9 +179,9 @@ impl RaftGroup {
     }
 
     /// Stops this member because it has lost data; its node rejoins under a new member id.
-    async fn condemn(&self) -> io::Result<()> {
+    async fn mark_damaged(&self) -> io::Result<()> {
         // The log of a member that was removed during the check is empty, and has lost nothing.
-        let Some(condemned) = self.gate().unless_stopped(|_| self.storage().condemn()) else {
+        let Some(condemned) = self.gate().unless_stopped(|_| self.storage().mark_damaged()) else {
             return Ok(());
         };
         probe::sometimes!(TailLost);
@@ -298,13 +298,15 @@ mod tests {
     #[test]
     fn votes_go_to_logs_that_are_long_enough() {
         let gate = VoteGate::default();
-        assert!(gate.is_open() && gate.lets(None));
+        assert!(gate.is_open() && gate.may_vote_for(None));
         gate.0.with(|it| *it = VoteRestriction::ForNobody);
-        assert!(!gate.is_open() && !gate.lets(Some(at(9))));
+        assert!(!gate.is_open() && !gate.may_vote_for(Some(at(9))));
         gate.0.with(|it| *it = VoteRestriction::From(at(7)));
-        assert!(!gate.is_open() && !gate.lets(Some(at(6))) && gate.lets(Some(at(7))));
+        assert!(
+            !gate.is_open() && !gate.may_vote_for(Some(at(6))) && gate.may_vote_for(Some(at(7)))
+        );
         gate.stop();
         assert_eq!(gate.unless_stopped(|it| *it = VoteRestriction::ForAll), None);
-        assert!(!gate.is_open() && !gate.lets(Some(at(7))));
+        assert!(!gate.is_open() && !gate.may_vote_for(Some(at(7))));
     }
 }

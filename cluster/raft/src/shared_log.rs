@@ -72,7 +72,7 @@ impl SharedLog {
     /// Operations in flight then get no completion.
     pub fn open(ledger: RaftLedger) -> (Self, impl Future<Output = ()>) {
         let (group, (orders, queue)) = (ledger.group().clone(), mpsc::unbounded_channel());
-        let gate = Arc::new(Shared::new(BatchGate::new(ledger.news())));
+        let gate = Arc::new(Shared::new(BatchGate::new(ledger.notifier())));
         (Self { group, gate: Arc::clone(&gate), orders }, async move {
             SharedLogWriter::run(ledger, gate, queue).await;
         })
@@ -81,7 +81,7 @@ impl SharedLog {
     /// A ledger of a shard. Its activation will be greater than `above`.
     pub fn ledger(&self, shard: ShardId, above: u64) -> SharedLedger {
         let seat = SharedLogShard { shard, completed: Arc::default() };
-        let waiter = BatchGateWaiter::new(shard, seat.completed.news());
+        let waiter = BatchGateWaiter::new(shard, seat.completed.notifier());
         SharedLedger { log: self.clone(), seat, waiter, activation: above }
     }
 }
@@ -119,9 +119,9 @@ impl SharedLogWriter {
         gate: Arc<Shared<BatchGate>>,
         mut orders: mpsc::UnboundedReceiver<(SharedLogShard, SharedLogRequest)>,
     ) -> Option<()> {
-        let (news, context) = (ledger.news(), ledger.group().context().clone());
+        let (notifier, context) = (ledger.notifier(), ledger.group().context().clone());
         ledger.claim();
-        news.notified().await;
+        notifier.notified().await;
         let LedgerCompletion::Claimed { activation, time } = ledger.poll()? else { return None };
         let last = (Fence { activation, sequence: 0 }, time, context.now());
         let (heads, waiting, in_flight, barriers) = Default::default();
@@ -152,7 +152,7 @@ impl SharedLogWriter {
             }
             tokio::select! {
                 biased;
-                () = news.notified() => {}
+                () = notifier.notified() => {}
                 order = orders.recv() => writer.take(order?)?,
                 () = &mut timer, if until.is_some() => {}
             }
@@ -297,8 +297,8 @@ impl Drop for SharedLogWriter {
 
 impl SharedLedger {
     /// Notified when a completion may be ready.
-    pub fn news(&self) -> Arc<Notify> {
-        self.seat.completed.news()
+    pub fn notifier(&self) -> Arc<Notify> {
+        self.seat.completed.notifier()
     }
 
     fn order(&self, order: SharedLogRequest, refusal: LedgerCompletion) {
@@ -373,7 +373,7 @@ pub(crate) struct BatchGate {
 /// One executor at a [`BatchGate`].
 pub(crate) struct BatchGateWaiter {
     shard: ShardId,
-    news: Arc<Notify>,
+    notifier: Arc<Notify>,
     /// The round in which it began to wait.
     since: Option<u64>,
     /// The commands of its open record that the gate has seen.
@@ -423,8 +423,15 @@ impl BatchGate {
 }
 
 impl BatchGateWaiter {
-    pub(crate) fn new(shard: ShardId, news: Arc<Notify>) -> Self {
-        Self { shard, news, since: None, seen_commands: 0, has_committed: false, is_backlog: false }
+    pub(crate) fn new(shard: ShardId, notifier: Arc<Notify>) -> Self {
+        Self {
+            shard,
+            notifier,
+            since: None,
+            seen_commands: 0,
+            has_committed: false,
+            is_backlog: false,
+        }
     }
 
     /// Notes the result of a poll. An executor polls until nothing is left, both before and after it offers its record.
@@ -446,7 +453,7 @@ impl BatchGateWaiter {
         if !waits {
             gate.commands += commands;
         } else if self.since.replace(gate.round).is_none() {
-            gate.waiting.push((self.shard, Arc::clone(&self.news)));
+            gate.waiting.push((self.shard, Arc::clone(&self.notifier)));
         }
         waits
     }
@@ -455,7 +462,7 @@ impl BatchGateWaiter {
     pub(crate) fn leave(&mut self, gate: &mut BatchGate) {
         self.seen_commands = 0;
         if self.since.take() == Some(gate.round) {
-            gate.waiting.retain(|it| !Arc::ptr_eq(&it.1, &self.news));
+            gate.waiting.retain(|it| !Arc::ptr_eq(&it.1, &self.notifier));
         }
     }
 }
@@ -477,7 +484,7 @@ mod tests {
         assert!(slow.waits(&mut gate, 1) && slow.waits(&mut gate, 2) && large.waits(&mut gate, 9));
         large.leave(&mut gate);
         assert_eq!(gate.open(), BTreeSet::from([ShardId(1)]));
-        assert!(slow.news.notified().now_or_never().is_some());
+        assert!(slow.notifier.notified().now_or_never().is_some());
 
         assert_eq!(gate.close(), 0);
         assert!(!slow.waits(&mut gate, 2));

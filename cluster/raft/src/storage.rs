@@ -71,7 +71,7 @@ impl GroupLogStorage {
     }
 
     /// Marks the log as having lost data: it counts as damaged until the node rejoins under a new member id.
-    pub(crate) fn condemn(&self) -> io::Result<()> {
+    pub(crate) fn mark_damaged(&self) -> io::Result<()> {
         self.submit(WalWrite::Condemn, drop)
     }
 

@@ -67,7 +67,7 @@ pub(crate) async fn balance(parts: &HostParts) {
         router.peers().context().sleep(PERIOD).await;
         let loads = loads(&parts.rpc).await;
         let is_up = |it| !parts.health.detector.is_down(it);
-        let known = router.roster();
+        let known = router.metadata();
         let step = too_busy(&loads, per_second_max)
             .map(BalancerStep::Split)
             .or_else(|| next_transfer(&known, &loads, is_up))
@@ -115,10 +115,13 @@ fn too_busy(loads: &LoadsByShard, per_second_max: u64) -> Option<ShardId> {
 }
 
 /// The busiest shard of each group, and the load of the whole group.
-fn of_groups(roster: &ClusterMetadata, loads: &LoadsByShard) -> BTreeMap<GroupId, (ShardId, u64)> {
+fn of_groups(
+    metadata: &ClusterMetadata,
+    loads: &LoadsByShard,
+) -> BTreeMap<GroupId, (ShardId, u64)> {
     let mut groups = BTreeMap::new();
     for (shard, (_, load)) in loads {
-        let (busiest, sum) = groups.entry(roster.group_of(*shard)).or_insert((*shard, 0));
+        let (busiest, sum) = groups.entry(metadata.group_of(*shard)).or_insert((*shard, 0));
         *sum += load.per_second;
         if load.per_second > loads[busiest].1.per_second {
             *busiest = *shard;
@@ -128,9 +131,9 @@ fn of_groups(roster: &ClusterMetadata, loads: &LoadsByShard) -> BTreeMap<GroupId
 }
 
 /// Requests another group if one is too busy, while some node leads none.
-fn crowded(roster: &ClusterMetadata, loads: &LoadsByShard) -> Option<BalancerStep> {
-    let groups = of_groups(roster, loads);
-    let may_grow = (roster.groups_wanted(0)..roster.nodes.len()).contains(&groups.len());
+fn crowded(metadata: &ClusterMetadata, loads: &LoadsByShard) -> Option<BalancerStep> {
+    let groups = of_groups(metadata, loads);
+    let may_grow = (metadata.groups_wanted(0)..metadata.nodes.len()).contains(&groups.len());
     let is_crowded =
         |(shard, sum): &(ShardId, u64)| sum - loads[shard].1.per_second > GROUP_PER_SECOND_MAX;
     groups
@@ -142,7 +145,7 @@ fn crowded(roster: &ClusterMetadata, loads: &LoadsByShard) -> Option<BalancerSte
 
 /// The leadership transfer that relieves the busiest node most, by load per weight.
 fn next_transfer(
-    roster: &ClusterMetadata,
+    metadata: &ClusterMetadata,
     loads: &LoadsByShard,
     is_up: impl Fn(NodeId) -> bool,
 ) -> Option<BalancerStep> {
@@ -150,17 +153,18 @@ fn next_transfer(
     for (node, load) in loads.values() {
         *totals.entry(*node).or_default() += load.per_second;
     }
-    let weighed = |node, load: u64| (100 * load).checked_div(roster.weight(node).into());
+    let weighed = |node, load: u64| (100 * load).checked_div(metadata.weight(node).into());
     let (&busiest, &total) = totals.iter().max_by_key(|(node, load)| weighed(**node, **load))?;
     let peak = weighed(busiest, total).filter(|_| total >= NODE_PER_SECOND_MIN)?;
     let mut options = Vec::new();
-    for (group, (shard, load)) in &of_groups(roster, loads) {
-        if loads[shard].0 != busiest || roster.pins.keys().any(|it| roster.group_of(*it) == *group)
+    for (group, (shard, load)) in &of_groups(metadata, loads) {
+        if loads[shard].0 != busiest
+            || metadata.pins.keys().any(|it| metadata.group_of(*it) == *group)
         {
             continue;
         }
-        let nodes = roster.members(*shard).into_iter().map(|it| NodeId(it.node));
-        for node in nodes.filter(|it| *it != busiest && is_up(*it) && roster.is_in_region(*it)) {
+        let nodes = metadata.members(*shard).into_iter().map(|it| NodeId(it.node));
+        for node in nodes.filter(|it| *it != busiest && is_up(*it) && metadata.is_in_region(*it)) {
             let there = weighed(node, totals.get(&node).unwrap_or(&0) + load);
             let here = weighed(busiest, total - load);
             options.extend(there.zip(here).map(|(there, here)| (there.max(here), *shard, node)));
@@ -186,13 +190,13 @@ mod tests {
 
     #[test]
     fn a_leader_moves_where_that_lowers_the_peak() {
-        let mut roster = ClusterMetadata::default();
+        let mut metadata = ClusterMetadata::default();
         for number in 0..4 {
             let (name, zone, address) = Default::default();
             let record = NodeRecord { name, disk: 0, zone, weight: 100, address, release: 3 };
-            roster.nodes.insert(NodeId(number), record);
+            metadata.nodes.insert(NodeId(number), record);
             let members = [1, 2, 3].map(|node| RaftMember { node, life: 1 }).into();
-            roster.assignments.insert(number, ReplicaAssignment { version: 1, members });
+            metadata.assignments.insert(number, ReplicaAssignment { version: 1, members });
         }
         let cases = [
             ([(1, 5_000), (1, 4_000), (2, 500), (3, 900)], Some((1, 2))),
@@ -203,22 +207,22 @@ mod tests {
         for (of_shards, expected) in cases {
             let expected =
                 expected.map(|(shard, to)| BalancerStep::Transfer(ShardId(shard), NodeId(to)));
-            assert_eq!(next_transfer(&roster, &loads(&of_shards), |_| true), expected);
+            assert_eq!(next_transfer(&metadata, &loads(&of_shards), |_| true), expected);
         }
 
-        roster.nodes.remove(&NodeId(0));
-        roster.cluster.copies = 3;
-        roster.homes = (0..4)
+        metadata.nodes.remove(&NodeId(0));
+        metadata.cluster.copies = 3;
+        metadata.homes = (0..4)
             .map(|it| (ShardId(it), cluster::meta::groups::ShardGroupPlacement::first(0)))
             .collect();
-        assert_eq!(next_transfer(&roster, &loads(&[(1, 9_000); 4]), |_| true), None);
-        assert_eq!(crowded(&roster, &loads(&[(1, 9_000), (1, 90_000)])), None);
+        assert_eq!(next_transfer(&metadata, &loads(&[(1, 9_000); 4]), |_| true), None);
+        assert_eq!(crowded(&metadata, &loads(&[(1, 9_000), (1, 90_000)])), None);
         assert_eq!(
-            crowded(&roster, &loads(&[(1, 20_000); 4])),
+            crowded(&metadata, &loads(&[(1, 20_000); 4])),
             Some(BalancerStep::AddGroup(ShardId(0)))
         );
-        roster.groups_needed = 2;
-        assert_eq!(crowded(&roster, &loads(&[(1, 20_000); 4])), None, "that one is on its way");
+        metadata.groups_needed = 2;
+        assert_eq!(crowded(&metadata, &loads(&[(1, 20_000); 4])), None, "that one is on its way");
     }
 
     #[test]

@@ -159,7 +159,7 @@ impl Client {
         // A new kind gets no data while a node that lacks it may still lead.
         let kind = request.to.kind;
         let is_new_kind = entity::kind::APPLICATION_TAGS.contains(&kind)
-            && router.roster().catalog.as_ref().is_some_and(|it| !it.kinds.contains_key(&kind));
+            && router.metadata().catalog.as_ref().is_some_and(|it| !it.kinds.contains_key(&kind));
         if is_new_kind || self.is_unsupported(&request, false) {
             return ShardResponse::Failure(ShardFailure::Malformed);
         }
@@ -432,7 +432,7 @@ impl Client {
     /// Whether a request is new in this release, and the cluster is not finalized. It fails as at a leader that lacks it.
     fn is_unsupported(&self, request: &operation::StepRequest, is_query: bool) -> bool {
         let (registry, release) =
-            (self.inner.node.registry(), self.inner.router.roster().release());
+            (self.inner.node.registry(), self.inner.router.metadata().release());
         registry.is_unsupported(release, request.to.kind, request.tag, is_query)
     }
 
@@ -447,15 +447,15 @@ impl Client {
         if known != Err(ShardFailure::Moved) {
             return known;
         }
-        let mut rosters = router.rosters();
+        let mut metadata_updates = router.metadata_updates();
         loop {
-            let found = rosters.borrow_and_update().shard_for(&request.to);
+            let found = metadata_updates.borrow_and_update().shard_for(&request.to);
             if found != Err(ShardFailure::Moved) {
                 return found;
             }
             tokio::select! {
                 biased;
-                changed = rosters.changed() => if changed.is_err() { return found },
+                changed = metadata_updates.changed() => if changed.is_err() { return found },
                 () = context.sleep_until(deadline) => return found,
             }
         }

@@ -39,7 +39,7 @@ enum LogPurgeReason {
 /// Trims the log of each group, as long as the node lives. To free a segment, all groups have to purge: one that is
 /// hardly written to could keep it for ever. A member that is behind by more than what is left gets a snapshot, and so
 /// does a backup.
-pub(crate) async fn keep_short(host: &ShardHost) {
+pub(crate) async fn compact_logs(host: &ShardHost) {
     let context = host.router().peers().context();
     // The applied index of each group when the current period of age began.
     let mut old = BTreeMap::new();
@@ -110,7 +110,7 @@ fn purgeable(
     needed.retain(|it| has_room && is_up(&it.0));
     let followers = status.matched.iter().filter(|it| it.1 >= status.purged);
     let held =
-        || parts.log_holds.purgeable(&parts.router.roster(), group.id(), group.context().now());
+        || parts.log_holds.purgeable(&parts.router.metadata(), group.id(), group.context().now());
     let upto = match reason {
         LogPurgeReason::Count => {
             // A snapshot of many shards is expensive, so a shared log is retained for a member that is down.

@@ -147,8 +147,8 @@ pub(crate) async fn watch(shards: &Router, health: &Arc<NodeHealth>) {
     let sign = NodeMessage::Probe.encode();
     loop {
         context.tick(probe::knob!(SignPeriod, PERIOD)).await;
-        let roster = shards.roster();
-        let others: Vec<_> = roster.nodes.keys().copied().filter(|it| *it != me).collect();
+        let metadata = shards.metadata();
+        let others: Vec<_> = metadata.nodes.keys().copied().filter(|it| *it != me).collect();
         for node in &others {
             shards.peers().notify(*node, TransportLane::CONTROL, PeerTopic::Node, &sign);
         }
@@ -300,8 +300,8 @@ impl LeaderElection {
     /// Calls elections until the group has a leader that is not down: one member after the other.
     async fn run(&self, begin: Moment) {
         let Self { health, group, down, .. } = self;
-        let roster = self.router.roster();
-        let members: Vec<_> = roster.group_members(self.group.id()).into_iter().collect();
+        let metadata = self.router.metadata();
+        let members: Vec<_> = metadata.group_members(self.group.id()).into_iter().collect();
         let heirs: Vec<_> = members.iter().copied().filter(|it| it.node != down.0).collect();
         let Some(place) = heirs.iter().position(|it| *it == group.member()) else { return };
         let context = group.context();

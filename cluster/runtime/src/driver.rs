@@ -28,25 +28,26 @@ pub(crate) async fn drive(parts: &HostParts) {
         if probe::buggify!(PlacementSkipped) {
             continue;
         }
-        let (roster, now) = (shards.roster(), context.now());
+        let (metadata, now) = (shards.metadata(), context.now());
         let mut gone = health.detector.silent(replace_after, now);
         gone.extend(health.progress.unresponsive(replace_after));
-        if planner.tidy(&roster, &gone).await {
+        if planner.tidy(&metadata, &gone).await {
             continue;
         }
         let is_reachable =
             |it: NodeId| it == shards.peers().me() || health.progress.is_reachable(it, now);
-        let (assign, replaced) = (next_move(&roster, &gone, is_reachable, None), replaced(&roster));
-        let migration = planner.due(&roster, &gone, is_reachable);
+        let (assign, replaced) =
+            (next_move(&metadata, &gone, is_reachable, None), replaced(&metadata));
+        let migration = planner.due(&metadata, &gone, is_reachable);
         if assign.is_none() && replaced.is_none() && migration.is_none() {
             continue;
         }
         // A drained node may never finish its new replica: its disk may be full.
-        let given_up = gone.iter().chain(roster.drains.keys()).copied().collect();
-        let assign = match under_way(shards, &roster, &given_up).await {
+        let given_up = gone.iter().chain(metadata.drains.keys()).copied().collect();
+        let assign = match under_way(shards, &metadata, &given_up).await {
             MoveState::Clear => assign,
             MoveState::Lost(shard, voters) => {
-                let again = next_move(&roster, &gone, is_reachable, Some(shard));
+                let again = next_move(&metadata, &gone, is_reachable, Some(shard));
                 let Some(assign) = again else { continue };
                 probe::sometimes!(MoveLost);
                 Some(Assign { voters, ..assign })
@@ -71,11 +72,11 @@ pub(crate) async fn drive(parts: &HostParts) {
 }
 
 /// A node that was replaced by another one of the same name, and must give up all its replicas.
-fn replaced(roster: &ClusterMetadata) -> Option<NodeId> {
+fn replaced(metadata: &ClusterMetadata) -> Option<NodeId> {
     let is_newer = |(node, name): (&NodeId, &str)| {
-        roster.nodes.iter().any(|(other, it)| other > node && it.name == name)
+        metadata.nodes.iter().any(|(other, it)| other > node && it.name == name)
     };
-    let mut nodes = roster.nodes.iter();
+    let mut nodes = metadata.nodes.iter();
     nodes.find(|(node, it)| is_newer((*node, &it.name))).map(|(node, _)| *node)
 }
 
@@ -90,16 +91,16 @@ async fn retire(shards: &Router, node: Option<NodeId>) {
 /// The first group whose placement differs from its target, and that target. Replicas stay in place and in order where
 /// they can, and move only to responsive nodes. The caller may restrict the choice to one group.
 fn next_move(
-    roster: &ClusterMetadata,
+    metadata: &ClusterMetadata,
     gone: &BTreeSet<NodeId>,
     is_reachable: impl Fn(NodeId) -> bool,
     only: Option<GroupId>,
 ) -> Option<Assign> {
-    let mut placement = roster.group_placement(gone);
+    let mut placement = metadata.group_placement(gone);
     // Only a drain may lower the number of replicas, when no other node can take one.
-    let keeps_all = roster.drains.is_empty() || probe::mutant!(DrainKeepsCopies);
-    let copies = if keeps_all { roster.cluster.copies.into() } else { roster.copies() };
-    let mut shards = roster.assignments.iter().filter(|it| only.is_none_or(|only| *it.0 == only));
+    let keeps_all = metadata.drains.is_empty() || probe::mutant!(DrainKeepsCopies);
+    let copies = if keeps_all { metadata.cluster.copies.into() } else { metadata.copies() };
+    let mut shards = metadata.assignments.iter().filter(|it| only.is_none_or(|only| *it.0 == only));
     shards.find_map(|(shard, assignment)| {
         let wanted = placement.remove(shard)?;
         let held: Vec<_> = assignment.members.iter().map(|it| NodeId(it.node)).collect();
@@ -124,11 +125,11 @@ enum MoveState {
 
 async fn under_way(
     shards: &Router,
-    roster: &ClusterMetadata,
+    metadata: &ClusterMetadata,
     gone: &BTreeSet<NodeId>,
 ) -> MoveState {
     let mut way = MoveState::Clear;
-    for (shard, assignment) in &roster.assignments {
+    for (shard, assignment) in &metadata.assignments {
         let wanted: BTreeSet<_> = assignment.members.iter().copied().collect();
         way = match (shards.members(*shard).await, way) {
             (Some(it), way) if it.are(&wanted) => way,
@@ -158,7 +159,7 @@ mod tests {
 
     use super::*;
 
-    fn roster(nodes: u32, weight: impl Fn(u32) -> u32) -> ClusterMetadata {
+    fn metadata(nodes: u32, weight: impl Fn(u32) -> u32) -> ClusterMetadata {
         let node = |number: u32| {
             let record = NodeRecord {
                 name: format!("n{number}"),
@@ -171,44 +172,45 @@ mod tests {
             (NodeId(number), record)
         };
         let cluster = ClusterRecord { copies: 3, shards: 8, ..ClusterRecord::default() };
-        let mut roster = ClusterMetadata::default();
-        (roster.cluster, roster.nodes) = (cluster, (1..=nodes).map(node).collect());
-        roster
+        let mut metadata = ClusterMetadata::default();
+        (metadata.cluster, metadata.nodes) = (cluster, (1..=nodes).map(node).collect());
+        metadata
     }
 
     /// Applies moves until none is due. Returns their number.
-    fn settle(roster: &mut ClusterMetadata, gone: &BTreeSet<NodeId>) -> usize {
+    fn settle(metadata: &mut ClusterMetadata, gone: &BTreeSet<NodeId>) -> usize {
         let mut moves = 0;
-        while let Some(Assign { shard, after, nodes, .. }) = next_move(roster, gone, |_| true, None)
+        while let Some(Assign { shard, after, nodes, .. }) =
+            next_move(metadata, gone, |_| true, None)
         {
             let member = |node: NodeId| RaftMember { node: node.0, life: 1 };
             let members = nodes.into_iter().map(member).collect();
-            roster.assignments.insert(shard, ReplicaAssignment { version: after + 1, members });
+            metadata.assignments.insert(shard, ReplicaAssignment { version: after + 1, members });
             moves += 1;
             assert!(moves < 1_000, "it never ends");
         }
         moves
     }
 
-    fn holds(roster: &ClusterMetadata, node: u32) -> usize {
-        let members = roster.assignments.values().flat_map(|it| &it.members);
+    fn holds(metadata: &ClusterMetadata, node: u32) -> usize {
+        let members = metadata.assignments.values().flat_map(|it| &it.members);
         members.filter(|it| it.node == node).count()
     }
 
     #[test]
     fn shards_follow_nodes_and_rest() {
-        let mut cluster = roster(3, |_| 100);
+        let mut cluster = metadata(3, |_| 100);
         for shard in 0..8 {
             cluster.assignments.insert(shard, ReplicaAssignment { version: 0, members: vec![] });
         }
         settle(&mut cluster, &BTreeSet::new());
         assert_eq!(next_move(&cluster, &BTreeSet::new(), |_| true, None), None);
         assert_eq!(holds(&cluster, 1), 8);
-        let joined = roster(4, |_| 100);
+        let joined = metadata(4, |_| 100);
         cluster.nodes = joined.nodes;
         assert!(settle(&mut cluster, &BTreeSet::new()) > 0);
         assert!(holds(&cluster, 4) > 2);
-        let drained = roster(4, |node| if node == 2 { 0 } else { 100 });
+        let drained = metadata(4, |node| if node == 2 { 0 } else { 100 });
         cluster.nodes = drained.nodes;
         settle(&mut cluster, &BTreeSet::new());
         assert_eq!(holds(&cluster, 2), 0);
@@ -216,10 +218,10 @@ mod tests {
 
     #[test]
     fn a_drain_leaves_fewer_replicas_where_no_node_takes_them() {
-        let mut cluster = roster(3, |_| 100);
+        let mut cluster = metadata(3, |_| 100);
         cluster.assignments.insert(0, ReplicaAssignment { version: 0, members: vec![] });
         settle(&mut cluster, &BTreeSet::new());
-        cluster.nodes = roster(3, |node| if node == 2 { 0 } else { 100 }).nodes;
+        cluster.nodes = metadata(3, |node| if node == 2 { 0 } else { 100 }).nodes;
         assert_eq!(settle(&mut cluster, &BTreeSet::new()), 0);
         cluster.drains.insert(NodeId(2), NodeDrain::default());
         assert_eq!(settle(&mut cluster, &BTreeSet::from([NodeId(3)])), 0);
@@ -229,7 +231,7 @@ mod tests {
 
     #[test]
     fn replicas_of_a_lost_node_are_replaced() {
-        let mut cluster = roster(4, |_| 100);
+        let mut cluster = metadata(4, |_| 100);
         for shard in 0..8 {
             cluster.assignments.insert(shard, ReplicaAssignment { version: 0, members: vec![] });
         }
@@ -242,12 +244,12 @@ mod tests {
 
     #[test]
     fn nothing_moves_to_a_node_that_does_not_answer() {
-        let mut cluster = roster(3, |_| 100);
+        let mut cluster = metadata(3, |_| 100);
         for shard in 0..8 {
             cluster.assignments.insert(shard, ReplicaAssignment { version: 0, members: vec![] });
         }
         settle(&mut cluster, &BTreeSet::new());
-        cluster.nodes = roster(5, |_| 100).nodes;
+        cluster.nodes = metadata(5, |_| 100).nodes;
         let nobody = BTreeSet::new();
         let moved = next_move(&cluster, &nobody, |it| it != NodeId(5), None).unwrap();
         assert!(!moved.nodes.contains(&NodeId(5)), "{moved:?}");
@@ -270,7 +272,7 @@ mod tests {
             !lost(&GroupMembers { is_changing: true, ..members }, 5),
             "it cannot be taken back"
         );
-        let mut cluster = roster(5, |_| 100);
+        let mut cluster = metadata(5, |_| 100);
         for shard in 0..8 {
             let members = [1, 2, 5].map(member).into();
             cluster.assignments.insert(shard, ReplicaAssignment { version: 1, members });

@@ -15,14 +15,14 @@ use crate::router::Router;
 /// Interval at which the log repeats which nodes are awaited.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Pause after each attempt, in which its result reaches the roster.
+/// Pause after each attempt, in which its result reaches the metadata.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
-/// Returns when the roster is not below the floor. Every node sends the command, so it does not matter which one fails.
+/// Returns when the metadata is not below the floor. Every node sends the command, so it does not matter which one fails.
 pub(crate) async fn raise(router: &Router) {
     let (context, release) = (router.peers().context(), Release::OLDEST.0);
-    while router.roster().is_below_floor() {
-        let known = router.roster();
+    while router.metadata().is_below_floor() {
+        let known = router.metadata();
         let awaited = awaited_nodes(&known);
         let from = known.cluster.release;
         if awaited.is_empty() {
@@ -45,6 +45,6 @@ pub(crate) async fn raise(router: &Router) {
 }
 
 /// The nodes whose last recorded start was with an older program.
-fn awaited_nodes(roster: &ClusterMetadata) -> Vec<NodeId> {
-    roster.nodes.iter().filter(|it| it.1.release < Release::NEWEST.0).map(|it| *it.0).collect()
+fn awaited_nodes(metadata: &ClusterMetadata) -> Vec<NodeId> {
+    metadata.nodes.iter().filter(|it| it.1.release < Release::NEWEST.0).map(|it| *it.0).collect()
 }

@@ -88,7 +88,7 @@ pub struct HostParts {
     pub watch: ApplyCallback,
     /// The members that begin the meta group, on the nodes that found a cluster.
     pub founders: Vec<RaftMember>,
-    /// This node's member of the meta group, unless the roster has a newer one.
+    /// This node's member of the meta group, unless the metadata has a newer one.
     pub meta: Shared<RaftMember>,
     /// When the node began.
     pub begun: Moment,
@@ -178,8 +178,8 @@ impl ShardHost {
         flushed.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
     }
 
-    /// The groups that the roster assigns to this node, or of which it still has data.
-    pub(crate) fn groups(&self, roster: &ClusterMetadata) -> BTreeSet<GroupId> {
+    /// The groups that the metadata assigns to this node, or of which it still has data.
+    pub(crate) fn groups(&self, metadata: &ClusterMetadata) -> BTreeSet<GroupId> {
         let me = self.0.router.peers().me();
         // A crash may leave rows without a log, and a log without rows.
         let rows = self.0.engine.groups().into_iter().map(|(group, _)| group);
@@ -188,8 +188,8 @@ impl ShardHost {
         let logs = logs.filter(|it| member_id::is_left(&self.0, *it));
         let left = rows
             .chain(logs)
-            .filter(|it| roster.assignments.contains_key(it) || roster.is_dissolved(*it));
-        left.chain(roster.hosted(me).into_keys()).filter(|it| *it != META.0).collect()
+            .filter(|it| metadata.assignments.contains_key(it) || metadata.is_dissolved(*it));
+        left.chain(metadata.hosted(me).into_keys()).filter(|it| *it != META.0).collect()
     }
 
     /// Takes part in a group: see [`replica::host`].

@@ -89,8 +89,8 @@ impl Router {
 
     /// Every shard that this node hosts.
     pub fn all_hosted(&self) -> BTreeMap<ShardId, HostedShard> {
-        let roster = self.roster();
-        roster.shards().chain([META]).filter_map(|it| Some((it, self.hosted(it)?))).collect()
+        let metadata = self.metadata();
+        metadata.shards().chain([META]).filter_map(|it| Some((it, self.hosted(it)?))).collect()
     }
 
     /// The input queue of a shard, if this node leads it.
@@ -100,7 +100,7 @@ impl Router {
 
     /// This node's replica of a shard in its current group, then the one in its former group. Either may be incomplete.
     pub fn replicas(&self, shard: ShardId) -> impl Iterator<Item = ShardReplica> {
-        let home = self.roster().home(shard);
+        let home = self.metadata().home(shard);
         let former = home.former.map(|it| (it.0, home.epoch - 1));
         let stays = [(home.group, home.epoch)].into_iter().chain(former);
         stays.filter_map(move |(group, epoch)| {

@@ -69,7 +69,8 @@ impl LeaderTerm<'_> {
         quorum_lost: impl Future<Output = ()>,
     ) -> Result<(), QuorumLost> {
         let Self { parts, group, .. } = *self;
-        let (release, mut tasks) = (parts.router.roster().releases(), SharedGroupTasks::default());
+        let (release, mut tasks) =
+            (parts.router.metadata().releases(), SharedGroupTasks::default());
         let reads = parts.quorum_reads.clone();
         let ledgers = if is_shared(group.id()) {
             let (log, writing) = SharedLog::open(RaftLedger::new(group.clone(), Some(reads)));
@@ -113,10 +114,11 @@ impl LeaderTerm<'_> {
         if !is_shared(group.id()) {
             return tenant(ShardId(group.id())).run().await;
         }
-        let (mut rosters, mut running) = (parts.router.rosters(), BTreeSet::new());
+        let (mut metadata_updates, mut running) =
+            (parts.router.metadata_updates(), BTreeSet::new());
         loop {
-            let roster = rosters.borrow_and_update().clone();
-            for shard in roster.homes.keys().filter(|it| running.insert(**it)) {
+            let metadata = metadata_updates.borrow_and_update().clone();
+            for shard in metadata.homes.keys().filter(|it| running.insert(**it)) {
                 tasks.0.push(group.context().spawn(keep_running(tenant(*shard))));
             }
             tokio::select! {
@@ -125,7 +127,7 @@ impl LeaderTerm<'_> {
                     Err(error) if error.is_panic() => resume_unwind(error.into_panic()),
                     Ok(()) | Err(_) => return,
                 },
-                Ok(()) = rosters.changed() => {}
+                Ok(()) = metadata_updates.changed() => {}
             }
         }
     }
@@ -236,7 +238,7 @@ async fn outdated(router: &Router, group: &RaftGroup, release: Release) {
 }
 
 // Tenant: a shard in a group that this node leads. It is served, or takes a step of a [migration](crate::migration), as the
-// roster says.
+// metadata says.
 
 /// A shard, and a group that may have rows of it.
 pub(crate) struct ShardInGroup {
@@ -259,11 +261,11 @@ enum ShardInGroupRole {
 }
 
 impl ShardInGroup {
-    /// Follows the roster. Returns when the node may have lost the shard.
+    /// Follows the metadata. Returns when the node may have lost the shard.
     pub(crate) async fn run(&self) {
         let router = &self.parts.router;
         loop {
-            let (role, epoch) = self.role(&router.roster());
+            let (role, epoch) = self.role(&router.metadata());
             let playing = async {
                 match role {
                     ShardInGroupRole::Serve => self.serve().await?,
@@ -291,11 +293,11 @@ impl ShardInGroup {
     }
 
     /// The role, and the epoch of the shard's home.
-    fn role(&self, roster: &ClusterMetadata) -> (ShardInGroupRole, u32) {
+    fn role(&self, metadata: &ClusterMetadata) -> (ShardInGroupRole, u32) {
         let (ShardGroupPlacement { group, epoch, former, migration }, own) =
-            (roster.home(self.shard), self.group.id());
+            (metadata.home(self.shard), self.group.id());
         let role = match migration {
-            _ if self.shard != META && roster.restore == RestoreStage::Rows => {
+            _ if self.shard != META && metadata.restore == RestoreStage::Rows => {
                 ShardInGroupRole::Wait
             }
             Some(it) if it.to == own => ShardInGroupRole::Fill { source: group },
@@ -332,14 +334,14 @@ impl ShardInGroup {
 
     /// The parts for one activation of the shard.
     fn life(&self) -> ShardActivation {
-        let (parts, shard, roster) = (&self.parts, self.shard, self.parts.router.roster());
+        let (parts, shard, metadata) = (&self.parts, self.shard, self.parts.router.metadata());
         let setup = ExecutorSetup {
             shard,
-            incarnation: roster.incarnation(),
+            incarnation: metadata.incarnation(),
             registry: Arc::clone(&parts.registry),
             // Before the cluster is founded there is only the meta group, which sends to no other shard.
-            directory: roster.directory().unwrap_or_else(|| Arc::new(SlotDirectory::even(1))),
-            release: roster.releases(),
+            directory: metadata.directory().unwrap_or_else(|| Arc::new(SlotDirectory::even(1))),
+            release: metadata.releases(),
             chance: self.group.context().seed(),
             knobs: parts.knobs.clone(),
         };
@@ -353,7 +355,7 @@ impl ShardInGroup {
         });
         ShardActivation {
             setup,
-            rosters: parts.router.rosters(),
+            metadata_updates: parts.router.metadata_updates(),
             group: self.group.clone(),
             clock: parts.clock.clone(),
             outlet,
@@ -389,7 +391,7 @@ fn pass_on(router: &Router, from: ShardId, output: ExecutorOutput) {
                 .hand(to, ExecutorInput::Envelope(envelope), || NodeMessage::Envelope(to, message));
         }
         ExecutorOutput::Acknowledge { to, number } => {
-            let incarnation = router.roster().incarnation();
+            let incarnation = router.metadata().incarnation();
             let input = ExecutorInput::Acknowledged { incarnation, by: from, number };
             router.hand(to, input, || NodeMessage::Acknowledged {
                 to,

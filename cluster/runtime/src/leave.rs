@@ -100,7 +100,7 @@ pub(crate) async fn leave(shards: &Router, leave: &ShutdownSignal, detector: &Fa
         let deadline = context.now() + NOTICE_TIMEOUT;
         while !detector.is_down(node)
             && context.now() < deadline
-            && sign_of(shards, node, TransportLane::CONTROL).await.is_none()
+            && probe_node(shards, node, TransportLane::CONTROL).await.is_none()
         {
             context.sleep(PERIOD).await;
         }
@@ -147,9 +147,9 @@ pub(crate) async fn superseded(shards: &Router, group: &RaftGroup) -> Vec<RaftMe
 async fn heirs(shards: &Router, group: &RaftGroup) -> Vec<RaftMember> {
     loop {
         let status = group.status();
-        let voters = membership::voters(&shards.roster().group_members(group.id()), &status);
+        let voters = membership::voters(&shards.metadata().group_members(group.id()), &status);
         let voters = voters.into_iter().filter(|_| status.leads);
-        let asked = voters.map(|it| membership::sign_of_heir(shards, group, &status, it));
+        let asked = voters.map(|it| membership::probe_successor(shards, group, &status, it));
         let there: Vec<_> = join_all(asked).await.into_iter().flatten().collect();
         let of = |sign: NodeHeartbeat| there.iter().filter(move |it| it.0 == sign).map(|it| it.1);
         let heirs: Vec<_> = of(NodeHeartbeat::Fit).chain(of(NodeHeartbeat::Unfit)).collect();
@@ -161,7 +161,7 @@ async fn heirs(shards: &Router, group: &RaftGroup) -> Vec<RaftMember> {
 }
 
 /// Sends a liveness probe to a node.
-pub(crate) async fn sign_of(
+pub(crate) async fn probe_node(
     shards: &Router,
     node: NodeId,
     lane: TransportLane,
@@ -177,12 +177,12 @@ pub(crate) async fn sign_of(
 
 /// Whether a node is up, and not shutting down.
 pub(crate) async fn stays(shards: &Router, node: NodeId, lane: TransportLane) -> bool {
-    matches!(sign_of(shards, node, lane).await, Some(NodeHeartbeat::Fit | NodeHeartbeat::Unfit))
+    matches!(probe_node(shards, node, lane).await, Some(NodeHeartbeat::Fit | NodeHeartbeat::Unfit))
 }
 
 fn is_needed(shards: &Router) -> bool {
     let mut groups = shards.groups().into_iter();
-    groups.any(|it| it.believes_to_lead() || it.leader().is_none())
+    groups.any(|it| it.is_presumed_leader() || it.leader().is_none())
 }
 
 /// The leaders of the groups that have a replica here, where it is another node.
@@ -196,7 +196,7 @@ fn leaders(shards: &Router) -> BTreeMap<ShardId, NodeId> {
 /// not answer at once counts until it is found to be down, since either machine may be busy for a moment.
 async fn may_any_stay(shards: &Router, detector: &FailureDetector) -> bool {
     let may_stay = |node| async move {
-        match sign_of(shards, node, TransportLane::CONTROL).await {
+        match probe_node(shards, node, TransportLane::CONTROL).await {
             Some(sign) => matches!(sign, NodeHeartbeat::Fit | NodeHeartbeat::Unfit),
             None => !detector.is_down(node),
         }
@@ -205,6 +205,6 @@ async fn may_any_stay(shards: &Router, detector: &FailureDetector) -> bool {
 }
 
 fn others(shards: &Router) -> Vec<NodeId> {
-    let (roster, me) = (shards.roster(), shards.peers().me());
-    roster.nodes.keys().copied().filter(|it| *it != me).collect()
+    let (metadata, me) = (shards.metadata(), shards.peers().me());
+    metadata.nodes.keys().copied().filter(|it| *it != me).collect()
 }

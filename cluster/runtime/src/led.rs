@@ -41,7 +41,7 @@ where
     loop {
         client.router().peers().context().sleep(PERIOD).await;
         for (shard, hosted) in client.router().all_hosted() {
-            if shard.0 >= client.router().roster().cluster.shards {
+            if shard.0 >= client.router().metadata().cluster.shards {
                 continue;
             }
             let Some(status) = hosted.executor().await else { continue };

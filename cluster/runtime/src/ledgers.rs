@@ -28,7 +28,7 @@ pub(crate) enum GroupLedgers {
 pub(crate) struct OpenLedger {
     pub(crate) ledger: Box<dyn Ledger + Send>,
     /// Notified when it may have a completion.
-    pub(crate) news: Arc<Notify>,
+    pub(crate) notifier: Arc<Notify>,
     /// The committed rows, unless they are those of the group.
     pub(crate) rows: Option<Arc<dyn RowSource + Send + Sync>>,
 }
@@ -39,16 +39,20 @@ impl GroupLedgers {
         match self {
             Self::Dedicated(group, reads) => {
                 let ledger = RaftLedger::new(group.clone(), Some(reads.clone()));
-                OpenLedger { news: ledger.news(), rows: None, ledger: Box::new(ledger) }
+                OpenLedger { notifier: ledger.notifier(), rows: None, ledger: Box::new(ledger) }
             }
             Self::Shared(log) => {
                 let ledger = log.ledger(shard, above);
-                OpenLedger { news: ledger.news(), rows: None, ledger: Box::new(ledger) }
+                OpenLedger { notifier: ledger.notifier(), rows: None, ledger: Box::new(ledger) }
             }
             Self::FoundationDb(fdb, context, threads) => {
                 let ledger = FdbLedger::new(fdb.clone(), shard, context).with_heartbeat(context);
                 let rows = Arc::new(ledger.rows(threads));
-                OpenLedger { news: ledger.news(), rows: Some(rows), ledger: Box::new(ledger) }
+                OpenLedger {
+                    notifier: ledger.notifier(),
+                    rows: Some(rows),
+                    ledger: Box::new(ledger),
+                }
             }
         }
     }
@@ -82,7 +86,7 @@ impl OpenLedger {
             if let Some(completion) = self.ledger.poll() {
                 return completion;
             }
-            self.news.notified().await;
+            self.notifier.notified().await;
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::host::HostParts;
 use crate::meta::{self, MetaError};
 use crate::router::ATTEMPT_TIMEOUT;
 
-/// Ensures that this node's data of a group belongs to its current member id, and returns that member: a stale roster
+/// Ensures that this node's data of a group belongs to its current member id, and returns that member: stale metadata
 /// may not know it. Returns none if the node is no member and has no data left.
 ///
 /// # Errors
@@ -58,7 +58,7 @@ pub(crate) async fn prepare(
     Ok(Some(member))
 }
 
-/// A member that has left never returns under the same id, since its votes are forgotten. If the roster still has the
+/// A member that has left never returns under the same id, since its votes are forgotten. If the metadata still has the
 /// old id, it is stale or was written before the member left: then the node joins under a new one.
 async fn again(parts: &HostParts, group: GroupId) -> Result<Option<RaftMember>, String> {
     match begin(parts, group).await {
@@ -181,7 +181,7 @@ async fn begin(parts: &HostParts, group: GroupId) -> Result<RaftMember, MetaErro
 async fn leave(parts: &HostParts, group: GroupId) -> Result<Option<RaftMember>, String> {
     let me = parts.router.peers().me();
     let members = parts.router.members(group).await;
-    if !members.is_some_and(|it| it.lack_all_of(me)) {
+    if !members.is_some_and(|it| it.has_node_left(me)) {
         return Err("the Raft group still lists this replica as a member".to_owned());
     }
     forget(parts, group).await.map(|()| None)

@@ -35,7 +35,7 @@ const DRAIN: Duration = Duration::from_millis(200);
 /// Longest wait for the next entry to reach a successor that is catching up.
 const CATCH_UP_STALL_MAX: Duration = Duration::from_millis(500);
 
-/// Reconciles the members of a group with the roster. Returns the member that should lead instead of this one.
+/// Reconciles the members of a group with the metadata. Returns the member that should lead instead of this one.
 pub(crate) async fn keep(
     shards: &Router,
     health: &NodeHealth,
@@ -132,8 +132,8 @@ async fn step(
     group: &RaftGroup,
     status: &RaftGroupStatus,
 ) -> Result<bool, GroupError> {
-    let roster = shards.roster();
-    let wanted = roster.group_members(group.id());
+    let metadata = shards.metadata();
+    let wanted = metadata.group_members(group.id());
     let voters: BTreeSet<RaftMember> = wanted.iter().copied().collect();
     if voters.is_empty() {
         return Ok(false);
@@ -157,8 +157,8 @@ async fn step(
     };
     if begins && !next.contains(&group.member()) && are_there(shards, group, &next).await {
         crate::leadership::suspend(shards, group, || ()).await;
-        // Check the roster again: that may have taken minutes.
-        if shards.roster().group_members(group.id()) != wanted {
+        // Check the metadata again: that may have taken minutes.
+        if shards.metadata().group_members(group.id()) != wanted {
             return Ok(false);
         }
     }
@@ -207,10 +207,10 @@ fn next_voters(wanted: &BTreeSet<RaftMember>, status: &RaftGroupStatus) -> BTree
 
 /// Every node follows the meta group, voter or not.
 fn watchers(shards: &Router, voters: &BTreeSet<RaftMember>) -> BTreeSet<RaftMember> {
-    let roster = shards.roster();
+    let metadata = shards.metadata();
     let is_voter = |node: NodeId| voters.iter().any(|it| it.node == node.0);
-    let nodes = roster.nodes.keys().filter(|it| !is_voter(**it));
-    nodes.map(|it| roster.follower(*it)).collect()
+    let nodes = metadata.nodes.keys().filter(|it| !is_voter(**it));
+    nodes.map(|it| metadata.follower(*it)).collect()
 }
 
 /// Whether a quorum of the future voters is up and follows this leader. A change cannot be rolled back: without them
@@ -249,8 +249,8 @@ async fn first_member(
     group: &RaftGroup,
     status: &RaftGroupStatus,
 ) -> Option<RaftMember> {
-    let first = shards.roster().group_members(group.id()).into_iter().next()?;
-    let (sign, heir) = sign_of_heir(shards, group, status, first).await?;
+    let first = shards.metadata().group_members(group.id()).into_iter().next()?;
+    let (sign, heir) = probe_successor(shards, group, status, first).await?;
     (sign == NodeHeartbeat::Fit).then_some(heir)
 }
 
@@ -260,8 +260,10 @@ async fn fit_voter(
     group: &RaftGroup,
     status: &RaftGroupStatus,
 ) -> Option<RaftMember> {
-    for voter in voters(&shards.roster().group_members(group.id()), status) {
-        if let Some((NodeHeartbeat::Fit, heir)) = sign_of_heir(shards, group, status, voter).await {
+    for voter in voters(&shards.metadata().group_members(group.id()), status) {
+        if let Some((NodeHeartbeat::Fit, heir)) =
+            probe_successor(shards, group, status, voter).await
+        {
             return Some(heir);
         }
     }
@@ -276,7 +278,7 @@ pub(crate) fn voters(members: &[RaftMember], status: &RaftGroupStatus) -> Vec<Ra
 }
 
 /// The member and its node's probe response, if it is another member, has nearly the whole log, and is up.
-pub(crate) async fn sign_of_heir(
+pub(crate) async fn probe_successor(
     shards: &Router,
     group: &RaftGroup,
     status: &RaftGroupStatus,
@@ -286,7 +288,7 @@ pub(crate) async fn sign_of_heir(
         return None;
     }
     let (node, lane) = (NodeId(member.node), TransportLane::usual(group.id()));
-    Some((leave::sign_of(shards, node, lane).await?, member))
+    Some((leave::probe_node(shards, node, lane).await?, member))
 }
 
 #[cfg(test)]

@@ -34,7 +34,7 @@ pub async fn finalize_application(router: &Router, release: u16) -> Result<(), S
     const RETRY_PAUSE: Duration = Duration::from_millis(100);
     let context = router.peers().context();
     let deadline = context.now() + 3 * TIMEOUT;
-    while router.roster().catalog.is_some() {
+    while router.metadata().catalog.is_some() {
         match once(router, "finalize", &FinalizeApplication { release }).await {
             Ok(()) => break,
             Err(error) if context.now() > deadline => return Err(error.to_string()),
@@ -52,13 +52,13 @@ pub async fn finalize_application(router: &Router, release: u16) -> Result<(), S
 
 fn writes_below(router: &Router, release: u16) -> bool {
     let is_below = |it: Release| it.application() < release;
-    is_below(router.roster().releases())
+    is_below(router.metadata().releases())
         || router.all_hosted().into_iter().any(|(shard, it)| {
             shard != META && it.inbox.is_some() && it.release.is_some_and(is_below)
         })
 }
 
-/// The cluster-wide state as the leader of the meta group has it, whereas a roster may be stale. None without an answer.
+/// The cluster-wide state as the leader of the meta group has it, whereas metadata may be stale. None without an answer.
 pub async fn cluster(router: &Router) -> Option<ClusterRecord> {
     let body = Describe {}.encoded(Release::NEWEST);
     let described =

@@ -107,20 +107,20 @@ impl Node {
     ) -> Result<Self, String> {
         let context = setup.context.clone();
         let peers = Peers::new(setup.node, context.clone(), Arc::clone(&setup.transport));
-        let first = first_roster(&*setup.engine)?;
+        let first = first_metadata(&*setup.engine)?;
         first.check_program(setup.registry.catalog())?;
-        let (publish, roster) = watch::channel(Arc::new(first));
+        let (publish, metadata) = watch::channel(Arc::new(first));
         let engine = Arc::clone(&setup.engine);
         let (notify, known) = (setup.watch, AtomicU64::new(0));
         let watch = move |changed: &AppliedChange<'_>| {
             notify(changed);
-            // A replica of the meta group that rejoins under a new id replays rosters older than the known one.
+            // A replica of the meta group that rejoins under a new id replays metadata_updates older than the known one.
             if changed.group == META.0
                 && (known.fetch_max(changed.applied, Ordering::Relaxed) < changed.applied
                     || probe::mutant!(RosterRewinds))
-                && let Some(roster) = read_roster(&*engine)
+                && let Some(metadata) = read_metadata(&*engine)
             {
-                publish.send_replace(Arc::new(roster));
+                publish.send_replace(Arc::new(metadata));
             }
         };
         let seeds = setup.founders.iter().map(|it| NodeId(it.node)).collect();
@@ -129,7 +129,7 @@ impl Node {
         let distance =
             move |it| (!known.detector.is_down(it)).then(|| known.progress.round_trip(it));
         let quorum_reads = QuorumReads::new(peers.clone(), Box::new(distance));
-        let shards = Router::new(peers, roster, seeds, Arc::clone(&health));
+        let shards = Router::new(peers, metadata, seeds, Arc::clone(&health));
         let host = ShardHost::new(HostParts {
             rpc: Rpc::new(shards.clone(), Arc::clone(&health)),
             replica_reader: ReplicaReader::default(),
@@ -267,7 +267,7 @@ impl Node {
     /// Status reports of all known nodes; none for a node that is down, or does not answer within a second.
     pub async fn reports(&self) -> BTreeMap<NodeId, Option<NodeReport>> {
         let (router, me) = (self.router(), self.router().peers().me());
-        let nodes: Vec<_> = router.roster().nodes.keys().copied().collect();
+        let nodes: Vec<_> = router.metadata().nodes.keys().copied().collect();
         let asked = nodes.into_iter().map(|node| async move {
             if node == me {
                 let time_limit = self.context.true_time(ATTEMPT_TIMEOUT);
@@ -282,15 +282,15 @@ impl Node {
     /// Whether this node needs others, and none has answered it for more than three seconds. Clients are then
     /// better off with another node, if there is any.
     pub fn is_alone(&self) -> bool {
-        let (roster, me) = (self.router().roster(), self.router().peers().me());
-        let mut others = roster.nodes.keys().filter(|it| **it != me).peekable();
+        let (metadata, me) = (self.router().metadata(), self.router().peers().me());
+        let mut others = metadata.nodes.keys().filter(|it| **it != me).peekable();
         // While a group moves, its assignment is ahead of its voters.
         let has_other_voters =
             |group: &RaftGroup| group.status().voters.iter().any(|it| it.node != me.0);
         !probe::mutant!(IsolationUnnoticed)
             && others.peek().is_some()
             && others.all(|it| self.host.health().progress.is_unresponsive(*it))
-            && (!roster.is_sole_member(me) || self.router().groups().iter().any(has_other_voters))
+            && (!metadata.is_sole_member(me) || self.router().groups().iter().any(has_other_voters))
     }
 
     /// How long a node that counts as down has been silent.
@@ -438,8 +438,8 @@ impl Node {
         if !self.router().learn(shard, leader) {
             return;
         }
-        let roster = self.router().roster();
-        let shards: Vec<_> = roster.shards_of(roster.group_of(shard)).collect();
+        let metadata = self.router().metadata();
+        let shards: Vec<_> = metadata.shards_of(metadata.group_of(shard)).collect();
         for inbox in self.router().all_hosted().into_values().filter_map(|it| it.inbox) {
             if shards
                 .iter()
@@ -475,29 +475,29 @@ impl Node {
 /// Delay that simulations inject.
 pub(crate) const LATE: Duration = Duration::from_millis(300);
 
-/// The roster that the node starts with. Fails if the cluster's release is newer than this program.
-fn first_roster(engine: &dyn Engine) -> Result<ClusterMetadata, String> {
-    // An unreadable roster counts as empty: this replica of the meta group is discarded, and the node hosts nothing
+/// The metadata that the node starts with. Fails if the cluster's release is newer than this program.
+fn first_metadata(engine: &dyn Engine) -> Result<ClusterMetadata, String> {
+    // An unreadable metadata counts as empty: this replica of the meta group is discarded, and the node hosts nothing
     // else until it has the rows again from other nodes.
-    let roster = read_roster(engine).unwrap_or_default();
-    if roster.release() <= Release::NEWEST {
-        return Ok(roster);
+    let metadata = read_metadata(engine).unwrap_or_default();
+    if metadata.release() <= Release::NEWEST {
+        return Ok(metadata);
     }
     Err(format!(
         "release_too_old: the cluster writes layouts of release {}, and this program reads them up to \
          {}. Start a newer one.",
-        roster.release().0,
+        metadata.release().0,
         Release::NEWEST.0
     ))
 }
 
-/// The roster, as far as it has been applied here; none if it cannot be read.
-fn read_roster(engine: &dyn Engine) -> Option<ClusterMetadata> {
+/// The metadata, as far as it has been applied here; none if it cannot be read.
+fn read_metadata(engine: &dyn Engine) -> Option<ClusterMetadata> {
     let (from, to) = ClusterMetadata::rows();
     let range = Range { from, to, order: ScanOrder::Up, limit: ClusterMetadata::ROWS_MAX };
     let rows = engine.scan(META.0, &range);
     rows.map(ClusterMetadata::read)
-        .inspect_err(|error| tracing::error!(%error, "reading the roster failed"))
+        .inspect_err(|error| tracing::error!(%error, "reading the metadata failed"))
         .ok()
 }
 
@@ -514,7 +514,7 @@ pub(crate) fn start(top: &Supervisor, host: &ShardHost) {
         async move { host_all(&shards, &branch) }
     });
     keep(top, "compactor", host, |it| async move {
-        compactor::keep_short(&it).await;
+        compactor::compact_logs(&it).await;
         Ok(())
     });
     keep(top, "readiness", host, |it| async move {
@@ -575,7 +575,7 @@ where
     top.run(SupervisedTaskSpec::permanent(name, move || work(host.clone())));
 }
 
-/// Poll interval for the replicas that this node holds, even if the roster has not changed.
+/// Poll interval for the replicas that this node holds, even if the metadata has not changed.
 const PERIOD: Duration = Duration::from_secs(5);
 
 /// Hosts the meta group, and every group that is assigned to this node, from now on.
@@ -585,12 +585,13 @@ fn host_all(host: &ShardHost, branch: &Supervisor) {
     branch.run(SupervisedTaskSpec::permanent("hosting", move || {
         let (host, all) = (host.clone(), all.clone());
         async move {
-            let (mut roster, context) = (host.router().rosters(), host.router().peers().context());
+            let (mut metadata, context) =
+                (host.router().metadata_updates(), host.router().peers().context());
             loop {
                 if probe::buggify!(RosterLate) {
                     context.sleep(LATE).await;
                 }
-                let now = roster.borrow_and_update().clone();
+                let now = metadata.borrow_and_update().clone();
                 host.health().readiness.observe(&now);
                 if now.is_below_floor() {
                     floor::raise(host.router()).await;
@@ -601,8 +602,8 @@ fn host_all(host: &ShardHost, branch: &Supervisor) {
                 }
                 tokio::select! {
                     biased;
-                    changed = roster.changed() => if changed.is_err() {
-                        return Err("the roster task stopped".to_owned());
+                    changed = metadata.changed() => if changed.is_err() {
+                        return Err("the metadata task stopped".to_owned());
                     },
                     // The timer covers a shard that was assigned again while this node was still leaving it.
                     () = context.sleep(PERIOD) => {}

@@ -34,7 +34,7 @@ pub(crate) fn after(attempts: u32, context: &NodeContext) -> Duration {
 
 /// Sleeps, but wakes early when this node learns of a new leader or group of the shard. Returns whether it did: earlier
 /// attempts then say nothing about the next.
-pub(crate) async fn or_news(pause: Duration, router: &Router, shard: ShardId) -> bool {
+pub(crate) async fn until_rerouted(pause: Duration, router: &Router, shard: ShardId) -> bool {
     let (context, group) = (router.peers().context(), router.group_of(shard));
     tokio::select! {
         biased;

@@ -69,12 +69,12 @@ pub(crate) async fn keep(parts: &HostParts) {
 /// Quiesces the groups whose state is unchanged since `before`, and no others. Returns the candidates for the next
 /// round.
 async fn announce(parts: &HostParts, before: &BTreeSet<IdleGroup>) -> BTreeSet<IdleGroup> {
-    let (roster, me) = (parts.router.roster(), parts.router.peers().me());
+    let (metadata, me) = (parts.router.metadata(), parts.router.peers().me());
     let may_rest = is_fit(&parts.router, &parts.health, &parts.disk);
     let context = parts.router.peers().context();
     let groups = parts.router.groups().into_iter();
     let look = async |group: RaftGroup| {
-        let state = may_rest.then(|| settled_state(parts, &roster, &group)).flatten();
+        let state = may_rest.then(|| settled_state(parts, &metadata, &group)).flatten();
         // A leader whose transfer has failed confirms nothing, and waits for the timers of its followers.
         let confirming = || timeout(context.true_time(TIMEOUT), Box::pin(group.is_confirmed()));
         let is_idle = state.is_some_and(|it| before.contains(&it))
@@ -88,7 +88,7 @@ async fn announce(parts: &HostParts, before: &BTreeSet<IdleGroup>) -> BTreeSet<I
     for (group, state, is_idle) in join_all(groups.map(look)).await.into_iter().flatten() {
         settled.insert(state);
         if is_idle {
-            let members = roster.group_members(state.group);
+            let members = metadata.group_members(state.group);
             for node in members.iter().map(|it| NodeId(it.node)).filter(|it| *it != me) {
                 lists.entry(node).or_insert_with(IdleGroups::default).0.push(state);
             }
@@ -115,13 +115,14 @@ async fn announce(parts: &HostParts, before: &BTreeSet<IdleGroup>) -> BTreeSet<I
 /// The state of a group that this node leads, if the group has no pending work.
 fn settled_state(
     parts: &HostParts,
-    roster: &ClusterMetadata,
+    metadata: &ClusterMetadata,
     group: &RaftGroup,
 ) -> Option<IdleGroup> {
-    if group.id() == META.0 || !group.believes_to_lead() || parts.row_damage(group.id()).is_some() {
+    if group.id() == META.0 || !group.is_presumed_leader() || parts.row_damage(group.id()).is_some()
+    {
         return None;
     }
-    let (status, members) = (group.status(), roster.group_members(group.id()));
+    let (status, members) = (group.status(), metadata.group_members(group.id()));
     let is_as_assigned = members.first() == Some(&status.member)
         && status.voters == members.into_iter().collect()
         && status.learners.is_empty()

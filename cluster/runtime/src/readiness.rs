@@ -125,10 +125,10 @@ impl Readiness {
         self.0.with(|it| it.phase = ReadinessPhase::Joining);
     }
 
-    /// Notes whether a roster is that of a cluster which has yet to serve with its data.
-    pub(crate) fn observe(&self, roster: &ClusterMetadata) {
-        let is_restoring = roster.restore != RestoreStage::Done;
-        self.0.with(|it| it.has_old_data |= roster.is_below_floor() || is_restoring);
+    /// Notes whether metadata is that of a cluster which has yet to serve with its data.
+    pub(crate) fn observe(&self, metadata: &ClusterMetadata) {
+        let is_restoring = metadata.restore != RestoreStage::Done;
+        self.0.with(|it| it.has_old_data |= metadata.is_below_floor() || is_restoring);
     }
 }
 
@@ -164,7 +164,7 @@ async fn check(parts: &HostParts, group: &RaftGroup) {
 /// Waits until this node's replica of a group has applied all that is committed. False if it stops before that.
 async fn pass_barrier(parts: &HostParts, id: GroupId) -> bool {
     while let Some(group) = parts.router.group(id) {
-        if parts.router.roster().cluster.incarnation > 0
+        if parts.router.metadata().cluster.incarnation > 0
             && parts.quorum_reads.catch_up(&group, parts.clock.now()).await.is_some()
         {
             return true;
@@ -175,18 +175,18 @@ async fn pass_barrier(parts: &HostParts, id: GroupId) -> bool {
 }
 
 fn assess(parts: &HostParts) -> Result<(), NodeUnreadyReason> {
-    let (roster, me) = (parts.router.roster(), parts.router.peers().me());
-    if roster.cluster.incarnation == 0 || !roster.nodes.contains_key(&me) {
+    let (metadata, me) = (parts.router.metadata(), parts.router.peers().me());
+    if metadata.cluster.incarnation == 0 || !metadata.nodes.contains_key(&me) {
         return Err(NodeUnreadyReason::NoCluster);
     }
-    if roster.is_below_floor() {
+    if metadata.is_below_floor() {
         return Err(NodeUnreadyReason::BelowFloor);
     }
-    let (assigned, predecessor) = (roster.hosted(me), predecessor(&roster, me));
-    let is_drained = roster.drains.contains_key(&me);
+    let (assigned, predecessor) = (metadata.hosted(me), predecessor(&metadata, me));
+    let is_drained = metadata.drains.contains_key(&me);
     let lacks_replicas = || {
-        let copies = roster.copies();
-        roster.assignments.values().any(|it| it.members.len() < copies)
+        let copies = metadata.copies();
+        metadata.assignments.values().any(|it| it.members.len() < copies)
     };
     parts.health.readiness.0.with(|state| {
         // A node may be restarted before it has finished joining.
@@ -199,7 +199,7 @@ fn assess(parts: &HostParts) -> Result<(), NodeUnreadyReason> {
             return Err(NodeUnreadyReason::DiskStalled);
         }
         state.voted.retain(|group, _| assigned.contains_key(group));
-        let required = state.required_votes(parts, &roster, &assigned);
+        let required = state.required_votes(parts, &metadata, &assigned);
         // Every node follows the meta group. A replica that is being moved away may vote until its successor does.
         let running = parts.router.groups().into_iter().map(|it| it.id());
         let running = running.filter(|_| state.phase != ReadinessPhase::Serving);
@@ -217,7 +217,7 @@ fn assess(parts: &HostParts) -> Result<(), NodeUnreadyReason> {
                 Ok(_) => ReplicaUnreadyReason::NotVoter,
                 Err(why) => why,
             };
-            unready.entry(why).or_default().extend(roster.shards_of(group));
+            unready.entry(why).or_default().extend(metadata.shards_of(group));
         }
         // A group without shards is about to get its first, or to be dissolved.
         unready.retain(|_, shards| !shards.is_empty());
@@ -239,7 +239,7 @@ impl ReadinessState {
     fn required_votes(
         &self,
         parts: &HostParts,
-        roster: &ClusterMetadata,
+        metadata: &ClusterMetadata,
         assigned: &BTreeMap<GroupId, RaftMember>,
     ) -> BTreeSet<GroupId> {
         let (me, assigned) = (parts.router.peers().me(), assigned.keys().copied());
@@ -247,8 +247,8 @@ impl ReadinessState {
             ReadinessPhase::Joining => {
                 // The node may have joined to replace one that is down.
                 let down =
-                    roster.nodes.keys().copied().filter(|it| parts.router.is_down(*it)).collect();
-                let placement = roster.group_placement(&down).into_iter();
+                    metadata.nodes.keys().copied().filter(|it| parts.router.is_down(*it)).collect();
+                let placement = metadata.group_placement(&down).into_iter();
                 let placed = placement.filter(|it| it.1.contains(&me));
                 placed.map(|it| it.0).chain(assigned).collect()
             }
@@ -281,9 +281,9 @@ fn current_member(
 }
 
 /// An earlier node with the name of this one. It is retired once all groups have their new voters.
-fn predecessor(roster: &ClusterMetadata, me: NodeId) -> Option<NodeId> {
-    let name = &roster.nodes.get(&me)?.name;
-    roster.nodes.range(..me).find(|(_, it)| it.name == *name).map(|(node, _)| *node)
+fn predecessor(metadata: &ClusterMetadata, me: NodeId) -> Option<NodeId> {
+    let name = &metadata.nodes.get(&me)?.name;
+    metadata.nodes.range(..me).find(|(_, it)| it.name == *name).map(|(node, _)| *node)
 }
 
 impl ReplicaUnreadyReason {

@@ -237,7 +237,7 @@ async fn ask_nearest(
     requests: &[EntityRequest],
 ) -> Option<ReplicaReadResult> {
     let (router, me) = (&parts.router, parts.router.peers().me());
-    let nodes = router.roster().members(shard).into_iter().map(|it| NodeId(it.node));
+    let nodes = router.metadata().members(shard).into_iter().map(|it| NodeId(it.node));
     let up = nodes.filter(|it| !parts.health.detector.is_down(*it));
     let node = up.min_by_key(|it| (*it != me, router.round_trip(*it)))?;
     if node == me {
@@ -289,13 +289,13 @@ async fn read_group(
     strong: Option<StrongRead>,
 ) -> Option<ReplicaReadResult> {
     let (slow, leader_time) = (&parts.replica_reader.slow, strong.map(|it| it.leader_time));
-    let (roster, monitor) = (parts.router.roster(), parts.monitor.as_deref());
+    let (metadata, monitor) = (parts.router.metadata(), parts.monitor.as_deref());
     // The rows may not have the quarantine yet.
     let faults = monitor.map_or_default(HandlerMonitor::faults);
     if faults.iter().any(|fault| requests.iter().any(|it| it.to == fault.entity)) {
         return None;
     }
-    let (directory, home) = (roster.directory()?, roster.home(shard));
+    let (directory, home) = (metadata.directory()?, metadata.home(shard));
     let stay = (home.group == group.id()).then(|| ShardReplica {
         group: group.clone(),
         shard,
@@ -318,7 +318,7 @@ async fn read_group(
             rows: &group.rows(shard),
             directory: &directory,
             registry: &parts.registry,
-            release: roster.releases(),
+            release: metadata.releases(),
             now: time.max(leader_time.unwrap_or_else(|| parts.clock.now())),
             since: leader_time.and(Some(time)),
             is_late: &is_late,
@@ -495,8 +495,8 @@ impl CaughtUpReplica {
         parts: &HostParts,
         asked: &[(ShardId, &[EntityRequest])],
     ) -> Option<Vec<Vec<ShardResponse>>> {
-        let (known, roster) = (self.0.with(Option::take), parts.router.roster());
-        let id = roster.group_of(asked.first()?.0);
+        let (known, metadata) = (self.0.with(Option::take), parts.router.metadata());
+        let id = metadata.group_of(asked.first()?.0);
         let known = known.filter(|it| it.0.id() == id);
         let ReplicaReader { strong, slow, .. } = &parts.replica_reader;
         let now = parts.router.peers().context().now();
@@ -505,13 +505,13 @@ impl CaughtUpReplica {
         // For a single shard the executor is as fast, because it has the entities in memory, unless many reads share a
         // quorum read.
         let is_single = known.is_none() && asked.len() == 1;
-        let is_open = parts.fdb.is_none() && roster.restore != RestoreStage::Rows;
+        let is_open = parts.fdb.is_none() && metadata.restore != RestoreStage::Rows;
         let is_stored = |EntityRequest { to, .. }: &EntityRequest| {
             let descriptor = parts.registry.kind(to.kind).filter(|it| (it.is_key)(&to.key));
             descriptor.is_some_and(|it| it.durability(&to.key) == Durability::Durable)
         };
         let is_here = |(shard, requests): &(ShardId, &[EntityRequest])| {
-            roster.group_of(*shard) == id
+            metadata.group_of(*shard) == id
                 && requests.len() <= QUERIES_MAX
                 && requests.iter().all(is_stored)
                 && slow.allows(requests, now, is_single)

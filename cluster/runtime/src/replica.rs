@@ -70,7 +70,7 @@ async fn run_member(parts: &Arc<HostParts>, id: GroupId) -> Result<ReplicaExit, 
     }
     let held = member_id::owner(parts, id)?.and_then(LogOwner::present);
     let Some(member) =
-        wanted(parts, id).or(held).filter(|_| !parts.router.roster().is_dissolved(id))
+        wanted(parts, id).or(held).filter(|_| !parts.router.metadata().is_dissolved(id))
     else {
         // The group is gone, or there are rows without a log: the replica was forgotten halfway.
         return member_id::forget(parts, id).await.map(|()| ReplicaExit::Left);
@@ -95,20 +95,20 @@ async fn run_member(parts: &Arc<HostParts>, id: GroupId) -> Result<ReplicaExit, 
     Ok(exit)
 }
 
-/// The member id under which this node is in a group: from the roster, or from leftover local data.
+/// The member id under which this node is in a group: from the metadata, or from leftover local data.
 fn wanted(parts: &HostParts, id: GroupId) -> Option<RaftMember> {
-    let (roster, me) = (parts.router.roster(), parts.router.peers().me());
+    let (metadata, me) = (parts.router.metadata(), parts.router.peers().me());
     if id == META.0 {
-        let known = roster.nodes.contains_key(&me).then(|| roster.follower(me));
+        let known = metadata.nodes.contains_key(&me).then(|| metadata.follower(me));
         let assigned = parts.meta.with(|it| *it);
         return Some(known.filter(|it| it.life > assigned.life).unwrap_or(assigned));
     }
-    roster.assignments.get(&id)?.members.iter().find(|it| it.node == me.0).copied()
+    metadata.assignments.get(&id)?.members.iter().find(|it| it.node == me.0).copied()
 }
 
 /// Starts the member, once the one before it has ended.
 async fn join(parts: &HostParts, id: GroupId, member: RaftMember) -> Result<RaftGroup, String> {
-    let rosters = parts.router.rosters();
+    let metadata_updates = parts.router.metadata_updates();
     let setup = GroupSetup {
         group: id,
         member,
@@ -118,7 +118,7 @@ async fn join(parts: &HostParts, id: GroupId, member: RaftMember) -> Result<Raft
         offload: parts.offload.clone(),
         timing: parts.timing,
         watch: parts.watch.clone(),
-        release: Arc::new(move || rosters.borrow().release()),
+        release: Arc::new(move || metadata_updates.borrow().release()),
     };
     let peers = parts.router.peers();
     let context = peers.context();
@@ -135,7 +135,7 @@ impl Replica<'_> {
     async fn attend(&self) -> Result<ReplicaExit, String> {
         let Self { parts, id, group } = *self;
         let mut changes = group.changes();
-        let mut roster = parts.router.rosters();
+        let mut metadata = parts.router.metadata_updates();
         let mut is_founded = false;
         let mut quorum_lost = pin!(group.quorum_lost());
         loop {
@@ -172,7 +172,7 @@ impl Replica<'_> {
                 is_running = changes.next() => if !is_running {
                     return Err("replication stopped".to_owned());
                 },
-                _ = roster.changed() => {}
+                _ = metadata.changed() => {}
                 () = group.context().sleep(probe::knob!(LeavePeriod, LEAVE_PERIOD)) => if id == META.0 {
                     self.learn_life().await;
                 }
@@ -183,14 +183,14 @@ impl Replica<'_> {
     /// Initializes the group with its founding members, unless it exists. All founders propose the same, so their order
     /// does not matter. Returns whether nothing is left to do.
     async fn found(&self) -> Result<bool, String> {
-        let roster = self.parts.router.roster();
-        let migrations = roster.homes.values().filter_map(|it| it.migration.as_ref());
-        let of_split = roster.splits.get(&ShardId(self.id)).map(|it| &it.founders);
+        let metadata = self.parts.router.metadata();
+        let migrations = metadata.homes.values().filter_map(|it| it.migration.as_ref());
+        let of_split = metadata.splits.get(&ShardId(self.id)).map(|it| &it.founders);
         let founders = of_split.or(migrations
             .filter(|it| it.to == self.id)
             .map(|it| &it.founders)
             .find(|it| !it.is_empty()));
-        let members = match (founders, roster.assignments.get(&self.id)) {
+        let members = match (founders, metadata.assignments.get(&self.id)) {
             (Some(founders), _) => founders,
             (_, Some(ReplicaAssignment { version: 1, members, .. })) => members,
             (_, None) if self.id == META.0 => &self.parts.founders,
@@ -206,18 +206,18 @@ impl Replica<'_> {
     }
 
     /// Whether neither the assignment nor the group lists this member any more. If the node returns, it gets another
-    /// member id. A roster that is older than the member is ignored, since it may just be stale.
+    /// member id. Metadata that is older than the member is ignored, since it may just be stale.
     async fn has_left(&self) -> bool {
         let (id, member) = (self.id, self.group.member());
-        let roster = self.parts.router.roster();
+        let metadata = self.parts.router.metadata();
         let is_named = |it: &ReplicaAssignment| it.members.contains(&member);
-        let is_older = roster.last_life < member.life && !probe::mutant!(RosterBelieved);
-        if id == META.0 || is_older || roster.assignments.get(&id).is_none_or(is_named) {
-            return roster.is_dissolved(id);
+        let is_older = metadata.last_life < member.life && !probe::mutant!(RosterBelieved);
+        if id == META.0 || is_older || metadata.assignments.get(&id).is_none_or(is_named) {
+            return metadata.is_dissolved(id);
         }
         let members = self.parts.router.members(id).await;
         tracing::debug!(group = id, ?member, ?members, "replica removed");
-        members.is_some_and(|it| it.lack(member)) && !probe::mutant!(CopyLeftBehind)
+        members.is_some_and(|it| it.has_left(member)) && !probe::mutant!(CopyLeftBehind)
     }
 
     /// Requests the next member id for this replica of the meta group: if one was assigned and then forgotten in a

@@ -55,8 +55,8 @@ pub struct Router(Arc<RouterInner>);
 
 struct RouterInner {
     peers: Peers,
-    roster: watch::Receiver<Arc<ClusterMetadata>>,
-    /// Nodes to ask for the meta group while this node has no roster.
+    metadata: watch::Receiver<Arc<ClusterMetadata>>,
+    /// Nodes to ask for the meta group while this node has no metadata.
     seeds: Vec<NodeId>,
     hosted: Shared<BTreeMap<GroupId, HostedGroup>>,
     leaders: LeaderCache,
@@ -76,11 +76,11 @@ pub(crate) enum RouteTarget {
 }
 
 impl Router {
-    /// `seeds` are asked for the meta group while the roster is empty. Nodes that `health` counts as down are skipped.
+    /// `seeds` are asked for the meta group while the metadata is empty. Nodes that `health` counts as down are skipped.
     /// Call it inside the node's runtime.
     pub(crate) fn new(
         peers: Peers,
-        roster: watch::Receiver<Arc<ClusterMetadata>>,
+        metadata: watch::Receiver<Arc<ClusterMetadata>>,
         seeds: Vec<NodeId>,
         health: Arc<NodeHealth>,
     ) -> Self {
@@ -91,7 +91,7 @@ impl Router {
         let batcher = RequestBatcher::new(peers.context().clone(), deliver);
         Self(Arc::new(RouterInner {
             peers,
-            roster,
+            metadata,
             seeds,
             hosted,
             leaders,
@@ -104,23 +104,23 @@ impl Router {
     }
 
     /// The nodes and shards as this node knows them.
-    pub fn roster(&self) -> Arc<ClusterMetadata> {
-        self.0.roster.borrow().clone()
+    pub fn metadata(&self) -> Arc<ClusterMetadata> {
+        self.0.metadata.borrow().clone()
     }
 
-    /// The shard of an address, by this node's roster.
+    /// The shard of an address, by this node's metadata.
     pub(crate) fn shard_for(&self, to: &EntityAddress) -> Result<ShardId, ShardFailure> {
-        self.0.roster.borrow().shard_for(to)
+        self.0.metadata.borrow().shard_for(to)
     }
 
-    /// Subscribes to changes of the roster.
-    pub fn rosters(&self) -> watch::Receiver<Arc<ClusterMetadata>> {
-        self.0.roster.clone()
+    /// Subscribes to changes of the metadata.
+    pub fn metadata_updates(&self) -> watch::Receiver<Arc<ClusterMetadata>> {
+        self.0.metadata.clone()
     }
 
     /// Whether an operator is draining this node.
     pub fn is_drained(&self) -> bool {
-        self.roster().drains.contains_key(&self.peers().me())
+        self.metadata().drains.contains_key(&self.peers().me())
     }
 
     /// Whether the failure detector counts a node as down.
@@ -131,7 +131,7 @@ impl Router {
     /// Whether the process of a member of a group has ended a moment ago, so that an election may be under way.
     pub(crate) fn has_just_lost_member(&self, group: GroupId) -> bool {
         let (detector, now) = (&self.0.health.detector, self.peers().context().now());
-        let members = self.roster().group_members(group).into_iter();
+        let members = self.metadata().group_members(group).into_iter();
         members.filter_map(|it| detector.silence(NodeId(it.node), now)).any(|it| it < SILENCE_MAX)
     }
 
@@ -155,7 +155,7 @@ impl Router {
 
     /// The longest [round trip](Self::round_trip) to a member of a group.
     pub(crate) fn round_trip_max(&self, group: GroupId) -> Duration {
-        let members = self.roster().group_members(group).into_iter();
+        let members = self.metadata().group_members(group).into_iter();
         members.map(|it| self.round_trip(NodeId(it.node))).max().unwrap_or_default()
     }
 
@@ -169,12 +169,12 @@ impl Router {
 
     /// The group of a shard, as far as this node knows.
     pub(crate) fn group_of(&self, shard: ShardId) -> GroupId {
-        self.0.roster.borrow().group_of(shard)
+        self.0.metadata.borrow().group_of(shard)
     }
 
     /// Waits until the cluster metadata satisfies a predicate.
     pub(crate) async fn wait_for(&self, is_true: impl Fn(&ClusterMetadata) -> bool) {
-        if self.rosters().wait_for(|it| is_true(it)).await.is_err() {
+        if self.metadata_updates().wait_for(|it| is_true(it)).await.is_err() {
             // The node has ended.
             std::future::pending::<()>().await;
         }
@@ -230,7 +230,7 @@ impl Router {
         let (context, mut attempt) = (self.0.peers.context(), 0);
         let mut open = PendingRequests::new(shard, requests);
         loop {
-            open.locate(&self.0.roster.borrow(), shard);
+            open.locate(&self.0.metadata.borrow(), shard);
             let mut asked = None;
             while let Some(next) = open.shard_after(asked) {
                 let requests = open.requests_for(next);
@@ -252,7 +252,7 @@ impl Router {
             if context.now() + pause >= deadline {
                 break;
             }
-            if Box::pin(pause::or_news(pause, self, shard)).await {
+            if Box::pin(pause::until_rerouted(pause, self, shard)).await {
                 attempt = 0;
             }
         }
@@ -284,10 +284,10 @@ impl Router {
         {
             return Some(node);
         }
-        let roster = self.roster();
-        let members = roster.group_members(group).into_iter().map(|it| NodeId(it.node));
+        let metadata = self.metadata();
+        let members = metadata.group_members(group).into_iter().map(|it| NodeId(it.node));
         let mut others: Vec<_> = members.filter(|it| *it != me).collect();
-        if group == META.0 && roster.members(META).is_empty() {
+        if group == META.0 && metadata.members(META).is_empty() {
             others.extend(self.0.seeds.iter().filter(|it| **it != me));
         }
         if others.iter().any(may_be) {
@@ -550,7 +550,7 @@ impl Router {
     }
 
     fn is_quorum_up(&self, shard: ShardId) -> bool {
-        let members = self.roster().members(shard);
+        let members = self.metadata().members(shard);
         2 * members.iter().filter(|it| self.is_down(NodeId(it.node))).count() < members.len()
     }
 
@@ -730,11 +730,11 @@ impl PendingRequests {
         Self(requests.into_iter().map(entry).collect())
     }
 
-    /// Looks up the shards for the next round of attempts. `shard` stands in where the roster knows none.
-    fn locate(&mut self, roster: &ClusterMetadata, shard: ShardId) {
+    /// Looks up the shards for the next round of attempts. `shard` stands in where the metadata knows none.
+    fn locate(&mut self, metadata: &ClusterMetadata, shard: ShardId) {
         for entry in self.0.iter_mut().filter(|it| !it.is_settled()) {
-            let home = roster.shard_for(&entry.request.to).unwrap_or(shard);
-            entry.homes = [home, roster.next_shard_for(&entry.request.to).unwrap_or(home)];
+            let home = metadata.shard_for(&entry.request.to).unwrap_or(shard);
+            entry.homes = [home, metadata.next_shard_for(&entry.request.to).unwrap_or(home)];
         }
     }
 
@@ -1050,16 +1050,16 @@ impl Router {
     /// Describes which nodes are down and what to do, if one of these shards has no majority of voters that are up. It
     /// asks no other node.
     pub fn lost_quorum(&self, shards: impl RangeBounds<ShardId>) -> Option<String> {
-        let (roster, mut names) = (self.roster(), BTreeSet::new());
-        for shard in roster.shards().filter(|it| shards.contains(it)) {
+        let (metadata, mut names) = (self.metadata(), BTreeSet::new());
+        for shard in metadata.shards().filter(|it| shards.contains(it)) {
             // While a shard moves, its assignment is ahead of its voters.
             let voters: Vec<_> = match self.hosted(shard).and_then(|it| it.group) {
                 Some(group) => group.status().voters.iter().map(|it| NodeId(it.node)).collect(),
-                None => roster.members(shard).iter().map(|it| NodeId(it.node)).collect(),
+                None => metadata.members(shard).iter().map(|it| NodeId(it.node)).collect(),
             };
             let down = || voters.iter().filter(|it| self.is_down(**it));
             if 2 * down().count() >= voters.len() {
-                names.extend(down().filter_map(|it| Some(&roster.nodes.get(it)?.name[..])));
+                names.extend(down().filter_map(|it| Some(&metadata.nodes.get(it)?.name[..])));
             }
         }
         let names = Vec::from_iter(names).join(", ");

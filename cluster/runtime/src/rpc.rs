@@ -132,7 +132,7 @@ impl Rpc {
     }
 
     fn nodes(&self) -> BTreeSet<NodeId> {
-        self.router.roster().nodes.keys().copied().collect()
+        self.router.metadata().nodes.keys().copied().collect()
     }
 
     async fn ask(

@@ -80,8 +80,8 @@ pub type OutputSink = Arc<dyn Fn(ShardOutput) + Send + Sync>;
 /// One activation of a shard on this node, with all that it needs to run.
 pub struct ShardActivation {
     pub setup: ExecutorSetup,
-    /// The roster, for its splits and its pause.
-    pub rosters: watch::Receiver<Arc<ClusterMetadata>>,
+    /// The metadata, for its splits and its pause.
+    pub metadata_updates: watch::Receiver<Arc<ClusterMetadata>>,
     pub group: RaftGroup,
     pub clock: Arc<dyn WallClock>,
     pub outlet: OutputSink,
@@ -195,9 +195,9 @@ impl ShardActivation {
         open: OpenLedger,
         items: &mut mpsc::Receiver<ShardInput>,
     ) -> ActivationEnd {
-        let OpenLedger { mut ledger, news, rows } = open;
-        let mut rosters = self.rosters.clone();
-        rosters.mark_changed();
+        let OpenLedger { mut ledger, notifier, rows } = open;
+        let mut metadata_updates = self.metadata_updates.clone();
+        metadata_updates.mark_changed();
         let context = self.group.context().clone();
         let (finished, mut results) = mpsc::unbounded_channel();
         let (mut executor, began) = (Executor::new(self.setup.clone()), context.now());
@@ -220,8 +220,8 @@ impl ShardActivation {
         // One timer for all waits: postponing it takes no lock.
         let mut timer = pin!(context.sleep_until(opened));
         loop {
-            if rosters.has_changed().unwrap_or(false) {
-                running.learn(&rosters.borrow_and_update());
+            if metadata_updates.has_changed().unwrap_or(false) {
+                running.learn(&metadata_updates.borrow_and_update());
             }
             while let Ok((result, took)) = results.try_recv() {
                 running.executor.finish(result, took);
@@ -246,7 +246,7 @@ impl ShardActivation {
             probe::sometimes!(OpeningAwaited, !takes && !items.is_empty());
             tokio::select! {
                 biased;
-                () = news.notified() => {}
+                () = notifier.notified() => {}
                 item = items.recv(), if takes => {
                     let Some(item) = item else { return ActivationEnd::Lost };
                     running.executor.admit_only(running.life.admission());
@@ -255,7 +255,7 @@ impl ShardActivation {
                     running.take_ready(items);
                 }
                 Some((result, took)) = results.recv() => running.executor.finish(result, took),
-                Ok(()) = rosters.changed() => rosters.mark_changed(),
+                Ok(()) = metadata_updates.changed() => metadata_updates.mark_changed(),
                 () = &mut timer => {}
             }
         }
@@ -283,10 +283,10 @@ impl ShardEventLoop {
         self.trace(now);
     }
 
-    fn learn(&mut self, roster: &ClusterMetadata) {
-        self.executor.hold_wake_ups(roster.is_paused);
-        if let Some(directory) = roster.directory() {
-            let splitting = roster.splitting().map(|(parent, _)| parent);
+    fn learn(&mut self, metadata: &ClusterMetadata) {
+        self.executor.hold_wake_ups(metadata.is_paused);
+        if let Some(directory) = metadata.directory() {
+            let splitting = metadata.splitting().map(|(parent, _)| parent);
             self.executor.input(ExecutorInput::Splits { directory, splitting });
         }
     }

@@ -209,13 +209,13 @@ fn log_changes(
     }
 }
 
-/// The nodes whose clocks vote: those of the roster, or the founders while it is empty.
+/// The nodes whose clocks vote: those of the metadata, or the founders while it is empty.
 pub(crate) fn voters(parts: &HostParts) -> BTreeSet<NodeId> {
-    let roster = parts.router.roster();
-    if roster.nodes.is_empty() {
+    let metadata = parts.router.metadata();
+    if metadata.nodes.is_empty() {
         return parts.founders.iter().map(|it| NodeId(it.node)).collect();
     }
-    roster.nodes.keys().copied().collect()
+    metadata.nodes.keys().copied().collect()
 }
 
 /// Whether this node is the whole cluster.

@@ -33,11 +33,11 @@ const SLOT_SHARE: u64 = 4;
 
 /// Ends each split when its parent has handed the slots over.
 pub(crate) async fn end_splits(router: &Router) {
-    let mut rosters = router.rosters();
+    let mut metadata_updates = router.metadata_updates();
     loop {
-        let splitting = rosters.borrow_and_update().splitting();
+        let splitting = metadata_updates.borrow_and_update().splitting();
         let Some((parent, child)) = splitting else {
-            let Ok(()) = rosters.changed().await else { return };
+            let Ok(()) = metadata_updates.changed().await else { return };
             continue;
         };
         if router.query(&parent, &ReadState {}).await.is_some_and(|it| it.shards > child.0) {
@@ -52,7 +52,7 @@ pub(crate) async fn end_splits(router: &Router) {
 
 /// Begins to split a shard, if the cluster can now.
 pub(crate) async fn begin_split(router: &Router, parent: ShardId, why: &str) {
-    let known = router.roster();
+    let known = router.metadata();
     if known.splitting().is_some() || known.restore != RestoreStage::Done {
         return;
     }
@@ -71,7 +71,7 @@ pub(crate) async fn split_large(parts: &HostParts) {
     let mut pause = MEASURE_PAUSE;
     for turn in context.seed() >> 32..=u64::MAX {
         context.sleep(pause).await;
-        let (count, began) = (router.roster().cluster.shards, context.now());
+        let (count, began) = (router.metadata().cluster.shards, context.now());
         let shard = turn.checked_rem(count.into()).filter(|_| bytes_max > 0);
         let Some(shard) = shard.and_then(|it| it.try_into().ok()).map(ShardId) else { continue };
         if is_larger(router, shard, bytes_max).await == Some(true) {
@@ -84,7 +84,7 @@ pub(crate) async fn split_large(parts: &HostParts) {
 /// Reads slots from a random one on, until they have more than `bytes_max`, or suggest that all together have less: keys are
 /// spread over slots by hash. None without an answer.
 async fn is_larger(router: &Router, shard: ShardId, bytes_max: u64) -> Option<bool> {
-    let slots = router.roster().directory()?.range(shard);
+    let slots = router.metadata().directory()?.range(shard);
     let count = slots.len() as u64;
     let drawn = router.peers().context().seed().checked_rem(count)?;
     let first = slots.start + u16::try_from(drawn).ok()?;

@@ -104,12 +104,12 @@ impl GroupMembers {
     }
 
     /// Whether a member has left the group permanently.
-    pub fn lack(&self, member: RaftMember) -> bool {
+    pub fn has_left(&self, member: RaftMember) -> bool {
         !self.is_changing && !self.voters.contains(&member) && !self.learners.contains(&member)
     }
 
     /// Whether no member of a node has a part in it any more.
-    pub fn lack_all_of(&self, node: NodeId) -> bool {
+    pub fn has_node_left(&self, node: NodeId) -> bool {
         let mut all = self.voters.union(&self.learners);
         !self.is_changing && !all.any(|it| it.node == node.0)
     }

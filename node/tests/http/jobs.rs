@@ -222,15 +222,15 @@ async fn queues_are_listed_while_a_shard_does_not_answer() {
     let rig = Rig::start(&config).await;
     enqueue(&rig, "jobs.probe", "{}").await;
     counts(&rig, "jobs.probe", "done", 1).await;
-    let roster = rig.client.router().roster();
+    let metadata = rig.client.router().metadata();
     let shard_for =
-        |kind, key| roster.shard_for(&EntityAddress { kind, key }).expect("it is known");
+        |kind, key| metadata.shard_for(&EntityAddress { kind, key }).expect("it is known");
     let owner = shard_for(QueueOwner::TAG, QueueOwnerId::SYSTEM.to_bytes());
     let queue = QueueId::system("jobs.probe");
     let shards = queue.partitions().map(|it| shard_for(QueuePartition::TAG, it.to_bytes()));
     let shards: Vec<_> = shards.collect();
     let away = *shards.iter().find(|it| **it != owner).expect("they are spread");
-    rig.client.router().unhost(roster.group_of(away));
+    rig.client.router().unhost(metadata.group_of(away));
 
     let silent = shards.iter().filter(|it| **it == away).count();
     let queues = get(&rig, "queues").await;

@@ -18,7 +18,7 @@ fn path_of(post: &Value) -> String {
 /// The custom fields of all events of a name.
 async fn in_events(rig: &Rig, name: &str) -> Vec<Value> {
     let mut found = Vec::new();
-    for shard in 0..rig.client.router().roster().cluster.shards {
+    for shard in 0..rig.client.router().metadata().cluster.shards {
         let read = ask(&format!("GET /v2/operator/shards/{shard}/events")).token(&rig.operator);
         let log = rig.send(read).await.json();
         for event in log["items"].as_array().expect("a list").iter().filter(|it| it["name"] == name)

@@ -79,7 +79,7 @@ fn a_stopped_cluster_starts_at_the_new_addresses_in_peers() {
     }
     wait_until("all nodes are ready", || "abc".chars().all(is_ready));
     machines.put('b', 800);
-    wait_until("the roster has the new addresses", || {
+    wait_until("the metadata has the new addresses", || {
         let nodes = machines.operator("nodes");
         (0..3).all(|it| nodes["items"][it]["address"] == peers[it].to_string())
     });

@@ -15,7 +15,7 @@ use crate::timeline::Timeline;
 use crate::workloads::catalogue::{self, WorldShape};
 use crate::world::cluster::{BEGINNING, ExecutorWorld, ExecutorWorldCounts};
 use crate::world::setup::{ObservationOptions, SystemUnderTest};
-use crate::{stir, world};
+use crate::{set_fault_injection, world};
 
 /// All parameters that are drawn before the run.
 #[derive(Clone, Debug)]
@@ -43,7 +43,7 @@ impl ExecutorSeedPlan {
         }
         let shape =
             WorldShape { shards: world.shards, pull_above_followers, has_public_feed: false };
-        Self { world, workloads, shape, setting: stir::setting(seed, scenario) }
+        Self { world, workloads, shape, setting: set_fault_injection::setting(seed, scenario) }
     }
 
     /// A scenario that spells out the workloads, faults, points and knobs that the seed chooses.
@@ -85,7 +85,7 @@ pub fn run(plan: ExecutorSeedPlan, look: ObservationOptions) -> ExecutorSeedRepo
             crews: catalogue::crews(seed, &workloads, &plan.shape, &plan.world.scenario),
             registry: Arc::new(catalogue::registry(&plan.shape)),
             allows_dead_letters: catalogue::allows_dead_letters,
-            stir: setting::stir,
+            set_fault_injection: setting::set_fault_injection,
         };
         let mut world = ExecutorWorld::new(plan.world, look, subject);
         world.live();

@@ -8,7 +8,7 @@ pub mod golden;
 mod handlers;
 pub mod mutants;
 pub mod nodes;
-pub mod stir;
+pub mod set_fault_injection;
 pub mod workloads;
 
 pub use ::workload::chance;

@@ -34,7 +34,7 @@ fn points(seed: u64) -> BTreeMap<Point, u32> {
         return BTreeMap::new();
     }
     let mut one = |point: &Point| {
-        let odds = point.seldom() << chance.below(6);
+        let odds = point.rarity() << chance.below(6);
         chance.hits(ACTIVE).then_some((*point, odds))
     };
     Point::ALL.iter().filter_map(&mut one).collect()

@@ -259,7 +259,7 @@ mod tests {
     fn release_comparisons_are_found() {
         for (path, text, expected) in [
             ("a.rs", "if cx.release() >= since {", 1),
-            ("a.rs", "roster.cluster.release\n    <= 3", 1),
+            ("a.rs", "metadata.cluster.release\n    <= 3", 1),
             ("a.rs", "4 < cx.release().runtime().0;", 1),
             ("a.rs", "stored > Release::OLDEST.0", 1),
             ("a.rs", "cx.release().is_finalized() && a < b // release < 5", 0),

@@ -140,7 +140,7 @@ impl Executor {
         fetched: &FetchedRows,
     ) -> Result<(EncodedOutcome, Time, Option<SenderHash>), ShardRequestError> {
         if is_for_shard(&request.to) {
-            let outcome = self.obey(ledger, request, fetched)?;
+            let outcome = self.execute_shard_command(ledger, request, fetched)?;
             return Ok((outcome, self.next_time(Time::default()), None));
         }
         let run = CommandRun {
@@ -319,7 +319,7 @@ impl Executor {
         if self.quarantines.state(run.to) >= Some(QuarantineState::Closed) {
             return Err(ShardRequestError::Failure(ShardFailure::Quarantined));
         }
-        self.bring_in(ledger, &run, fetched, true)?;
+        self.make_resident(ledger, &run, fetched, true)?;
         match self
             .run_handler(ledger, &run, fetched, time, true)
             .ok_or(ShardRequestError::Detached)?

@@ -157,7 +157,7 @@ impl Executor {
         fetched: &FetchedRows,
     ) -> AttemptResult {
         if self.set_aside(key) {
-            self.spans.put_off(key, None);
+            self.spans.defer_trace(key, None);
             return AttemptResult::Done;
         }
         let row = self.due[key].clone();
@@ -516,7 +516,7 @@ impl Executor {
         let (to, from, refused) = (to.clone(), Some(from.clone()), refused.cloned());
         let row = StoredWakeUp { to, command, body: body.into(), from, refused };
         self.batch.write(key.clone(), Some(encode(&row, self.setup.release)));
-        self.spans.put_off(&key, self.inbox.head(link).and_then(|(it, n)| it.trace(n)));
+        self.spans.defer_trace(&key, self.inbox.head(link).and_then(|(it, n)| it.trace(n)));
         self.advance_link(link);
         (key, row)
     }

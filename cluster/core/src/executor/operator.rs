@@ -96,7 +96,7 @@ type ShardRequestResult<R, E> = Result<Result<R, E>, ShardRequestError>;
 
 impl Executor {
     /// Executes a command that is addressed to the shard itself.
-    pub(super) fn obey(
+    pub(super) fn execute_shard_command(
         &mut self,
         ledger: &dyn Ledger,
         request: &EntityRequest,
@@ -512,7 +512,7 @@ impl Executor {
             Some(format) if has_crashed => {
                 self.stored_state(ledger, run, fetched, format, &read)?
             }
-            Some(format) => match self.bring_in(ledger, run, fetched, true) {
+            Some(format) => match self.make_resident(ledger, run, fetched, true) {
                 Ok(()) => self.with_entity(ledger, run, fetched, run.after, |entity, scope| {
                     // The cluster's release may be unable to hold the default state of a newer one.
                     let head = entity.head(entity::Release::NEWEST).to_vec();

@@ -70,7 +70,7 @@ impl Executor {
         if self.setup.registry.is_unsupported(release, command.to.kind, command.command, false) {
             self.setup.release = release.finalized();
         }
-        match self.bring_in(ledger, command, fetched, false) {
+        match self.make_resident(ledger, command, fetched, false) {
             Ok(()) => {}
             Err(ShardRequestError::Row(want)) => return CommandResult::Miss(want),
             Err(ShardRequestError::Detached) => return CommandResult::Detached,
@@ -161,7 +161,7 @@ impl Executor {
     }
 
     /// Loads an entity into memory, for a handler that may run.
-    pub(super) fn bring_in(
+    pub(super) fn make_resident(
         &mut self,
         ledger: &dyn Ledger,
         run: &CommandRun<'_>,

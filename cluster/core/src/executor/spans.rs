@@ -57,7 +57,7 @@ impl ShardSpans {
     }
 
     /// Saves the trace of a message that has moved to a mailbox. Its span begins at its turn there.
-    pub(super) fn put_off(&mut self, key: &Bytes, trace: Option<Trace>) {
+    pub(super) fn defer_trace(&mut self, key: &Bytes, trace: Option<Trace>) {
         self.current = None;
         if self.wake_ups.len() < HELD_MAX {
             self.wake_ups.extend(trace.map(|it| (key.clone(), it)));

@@ -5,7 +5,7 @@ pub mod application;
 pub mod backups;
 pub mod entity;
 pub mod groups;
-pub mod roster;
+pub mod metadata;
 pub mod splits;
 pub mod state;
 
@@ -13,5 +13,5 @@ pub use api::{
     ClusterRecord, MetaKey, NodeRecord, NodeStart, NodeStartHistory, RaftMember, ReplicaAssignment,
 };
 pub use entity::routes;
-pub use roster::ClusterMetadata;
+pub use metadata::ClusterMetadata;
 pub use state::MetaEntity;

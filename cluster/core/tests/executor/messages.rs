@@ -129,7 +129,7 @@ fn injected_resends_wait_for_time_to_pass() {
     assert_kills(Mutant::ResendHasty, || {
         let points = [(Point::ResentSoon, 1)].into();
         let _in_force = ProbeConfig { points, ..ProbeConfig::default() }.enforce();
-        probe::setting::stir(true);
+        probe::setting::set_fault_injection(true);
         let (mut world, near, far) = two_shards();
         world.is_cut = true;
         forward_two(&mut world, &near, &far);

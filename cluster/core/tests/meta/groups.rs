@@ -35,7 +35,7 @@ fn regroup(meta: &mut MetaFixture, setting: u64) -> Vec<usize> {
             meta.metadata().is_dissolved(home.group),
             metadata.shards_of(home.group).count() == 1
         );
-        assert!(!metadata.is_dissolved(to), "an old roster says nothing of a new group");
+        assert!(!metadata.is_dissolved(to), "old metadata says nothing of a new group");
     }
     panic!("the migrations never end");
 }

@@ -3,5 +3,5 @@
 
 mod application;
 mod groups;
+mod metadata;
 mod rig;
-mod roster;

@@ -40,8 +40,8 @@ async fn activation(fdb: &Fdb, number: u64) -> (Duration, f64) {
     });
     let (mut ledger, mut sender, mut chance) =
         (ledger(fdb, shard, number), CommandIdAllocator::new(number), Rng::of(number, "entities"));
-    let (began, news, body) =
-        (Instant::now(), ledger.news(), WriteProbe { value: "v".repeat(100) }.encoded(release));
+    let (began, notifier, body) =
+        (Instant::now(), ledger.notifier(), WriteProbe { value: "v".repeat(100) }.encoded(release));
     let (mut sent, mut ticket, mut answered, mut opening) = (BTreeMap::new(), 0, 0, Duration::ZERO);
     while answered < COMMANDS {
         assert!(began.elapsed() < Duration::from_mins(2), "{answered} are answered");
@@ -81,7 +81,7 @@ async fn activation(fdb: &Fdb, number: u64) -> (Duration, f64) {
             answered += 1;
         }
         if answered == before && !(executor.is_serving() && executor.has_work()) {
-            timeout(Duration::from_millis(1), news.notified()).await.ok();
+            timeout(Duration::from_millis(1), notifier.notified()).await.ok();
         }
     }
     (opening, f64::from(COMMANDS) / began.elapsed().as_secs_f64())

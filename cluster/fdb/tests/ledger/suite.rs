@@ -143,7 +143,7 @@ async fn a_read_on_a_thread_of_a_pool_waits_for_its_rows() {
     let (mut ledger, threads) =
         (ledger(&fdb, SHARD, 2), BlockingPool::pool("test", 1, ThreadPriority::Interactive));
     ledger.claim();
-    ledger.news().notified().await;
+    ledger.notifier().notified().await;
     assert_eq!(ledger.rows(&BlockingPool::inline()).get(&key), RowReadResult::Miss);
 
     let read = async |rows: Box<dyn RowSource + Send>| {

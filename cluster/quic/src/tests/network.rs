@@ -49,7 +49,7 @@ pub(super) struct Network(Arc<Inner>);
 
 struct Inner {
     state: Shared<State>,
-    news: Notify,
+    notifier: Notify,
     trace: Trace,
 }
 
@@ -89,7 +89,7 @@ impl Network {
             taken: 0,
             copies: None,
         };
-        let inner = Inner { state: Shared::new(state), news: Notify::new(), trace };
+        let inner = Inner { state: Shared::new(state), notifier: Notify::new(), trace };
         let network = Self(Arc::new(inner));
         context.spawn(network.clone().carry());
         network
@@ -146,7 +146,7 @@ impl Network {
             bytes.get(1..).and_then(<[u8]>::first_chunk).map_or(0, |it| u64::from_be_bytes(*it));
         let fate = self.0.state.with(|state| state.take(datagram));
         self.0.trace.note(format_args!("{line} {fate} id={id:x}"));
-        self.0.news.notify_one();
+        self.0.notifier.notify_one();
     }
 
     /// Carries datagrams to the sockets that there are, for ever.
@@ -162,7 +162,7 @@ impl Network {
             let next = next.unwrap_or_else(|| Instant::now() + Duration::from_hours(1));
             tokio::select! {
                 biased;
-                () = self.0.news.notified() => {}
+                () = self.0.notifier.notified() => {}
                 () = sleep_until(next) => {}
             }
         }

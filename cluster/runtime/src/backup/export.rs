@@ -160,7 +160,7 @@ impl ShardExporter {
         }
         let hold =
             ShardExportRequest::Hold { read, target: self.target.clone(), hold: self.hold_seconds };
-        let nodes: Vec<_> = self.node.router().roster().nodes.keys().copied().collect();
+        let nodes: Vec<_> = self.node.router().metadata().nodes.keys().copied().collect();
         // One replica with the entries is enough; if there is none, the next read reports that.
         join_all(nodes.into_iter().map(|node| self.call(node, &hold))).await;
     }
@@ -172,9 +172,9 @@ impl ShardExporter {
     /// The nodes with the log behind an index. This node first, then followers: the leader has most to do.
     fn replicas(&self, shard: ShardId, index: u64) -> Vec<NodeId> {
         let (router, me) = (self.node.router(), self.node.router().peers().me());
-        let home = router.roster().home(shard);
+        let home = router.metadata().home(shard);
         let former = home.former.filter(|_| epoch_and_index(index).0 < home.epoch);
-        let members = router.roster().group_members(former.map_or(home.group, |it| it.0));
+        let members = router.metadata().group_members(former.map_or(home.group, |it| it.0));
         let mut nodes: Vec<_> = members.iter().rev().map(|it| NodeId(it.node)).collect();
         nodes.sort_by_key(|it| *it != me);
         nodes
@@ -237,7 +237,7 @@ async fn respond(
     let (mut records, mut end) = (Vec::new(), LogPosition::default());
     match request {
         ShardExportRequest::Open { shard, target, hold } => {
-            let epoch = node.router().roster().home(shard).epoch;
+            let epoch = node.router().metadata().home(shard).epoch;
             end = on_disk(node, shard, epoch, ShardReplica::position).await?;
             keep(shard, &target, end.index, hold);
             open.with(|it| {
@@ -275,7 +275,7 @@ async fn respond(
         }
         ShardExportRequest::Records { shard, after } => {
             let (home, (epoch, _)) =
-                (node.router().roster().home(shard), epoch_and_index(after.index));
+                (node.router().metadata().home(shard), epoch_and_index(after.index));
             if epoch + u32::from(home.former.is_some()) < home.epoch {
                 return Ok(ShardExportResponse::Purged);
             }

@@ -22,9 +22,9 @@ impl LogHolds {
     }
 
     /// Up to which entry the log of a group may be purged.
-    pub(crate) fn purgeable(&self, roster: &ClusterMetadata, group: GroupId, now: Moment) -> u64 {
+    pub(crate) fn purgeable(&self, metadata: &ClusterMetadata, group: GroupId, now: Moment) -> u64 {
         let held = |shard, read| {
-            let (home, (epoch, index)) = (roster.home(shard), epoch_and_index(read));
+            let (home, (epoch, index)) = (metadata.home(shard), epoch_and_index(read));
             let former = home.former.filter(|it| it.0 == group).map(|_| home.epoch - 1);
             let here = former.or((home.group == group).then_some(home.epoch))?;
             (epoch <= here).then_some(if epoch == here { index } else { 0 })

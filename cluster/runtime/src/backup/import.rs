@@ -94,7 +94,8 @@ impl<'a> ShardImporter<'a> {
     }
 
     async fn claim(&self) -> Option<(NodeId, Fence, Time)> {
-        for node in self.node.router().roster().members(self.shard).iter().map(|it| NodeId(it.node))
+        for node in
+            self.node.router().metadata().members(self.shard).iter().map(|it| NodeId(it.node))
         {
             if let Some((fence, time)) = self.call(node, None).await {
                 return Some((node, fence, time));
@@ -120,7 +121,7 @@ pub async fn serve(node: &Node) {
 
 async fn respond(node: &Node, body: Bytes) -> Option<(Fence, Time)> {
     let ShardImportRequest { shard, record } = ShardImportRequest::decode(&body).ok()?;
-    let is_open = node.router().roster().restore == RestoreStage::Rows;
+    let is_open = node.router().metadata().restore == RestoreStage::Rows;
     let group = node.router().hosted(shard)?.group.filter(|_| is_open)?;
     if let Some(fdb) = node.fdb() {
         let Some(record) = record else {

@@ -163,7 +163,7 @@ impl ShardFollower {
         reader: impl StreamReader,
         urgency: ReaderUrgency,
     ) -> Result<(), ShardFailure> {
-        let shard = self.0.router.roster().shard_for(&stream.entity)?;
+        let shard = self.0.router.metadata().shard_for(&stream.entity)?;
         self.with(shard, |source| source.read(stream, reader, urgency));
         Ok(())
     }
@@ -175,7 +175,7 @@ impl ShardFollower {
         from: Offset,
         limit: usize,
     ) -> Result<StreamPage, ShardFailure> {
-        let shard = self.0.router.roster().shard_for(&stream.entity)?;
+        let shard = self.0.router.metadata().shard_for(&stream.entity)?;
         let limit = u16::try_from(limit.min(PAGE_ITEMS_MAX)).expect("a thousand");
         let read = ReadStream { of: stream.clone(), from, limit };
         let body = read.encoded(Release::NEWEST);
@@ -205,7 +205,7 @@ impl ShardFollower {
     /// Looks up a query in the cache. An answer is at most [`super::source::TRUST`] old.
     pub(crate) fn kept(&self, shard: ShardId, request: &EntityRequest) -> CachedQueryLookup {
         // During a split, invalidations may already come from another shard.
-        if self.0.router.roster().next_shard_for(&request.to).is_some() {
+        if self.0.router.metadata().next_shard_for(&request.to).is_some() {
             return CachedQueryLookup::Nothing;
         }
         let now = self.0.router.peers().context().now();
@@ -242,8 +242,8 @@ impl ShardFollower {
 
     /// Looks up the entities of a sparse query. None during a split, when their changes may come from another shard.
     pub(crate) fn look_up_sparse(&self, query: &SparseQuery) -> Option<SparseLookup> {
-        let roster = self.0.router.roster();
-        let directory = roster.directory().filter(|_| roster.splitting().is_none())?;
+        let metadata = self.0.router.metadata();
+        let directory = metadata.directory().filter(|_| metadata.splitting().is_none())?;
         let now = self.0.router.peers().context().now();
         Some(self.0.sources.with(|sources| {
             self.0.cache.with(|cache| {
@@ -317,7 +317,7 @@ impl ShardFollower {
             let followed = sources.entry(shard).or_insert_with(begin);
             let has_rested = std::mem::take(&mut followed.is_resting);
             let result = work(&mut followed.source);
-            if has_rested || followed.source.is_hasty() {
+            if has_rested || followed.source.is_poll_due() {
                 followed.woken.notify_one();
             }
             (result, is_new)
@@ -330,8 +330,8 @@ impl ShardFollower {
 
     /// Moves the subscriptions of streams that a split has moved to their new shard.
     fn follow_moved(&self, shard: ShardId) {
-        let roster = self.0.router.roster();
-        let home = |stream: &StreamId| roster.shard_for(&stream.entity).unwrap_or(shard);
+        let metadata = self.0.router.metadata();
+        let home = |stream: &StreamId| metadata.shard_for(&stream.entity).unwrap_or(shard);
         for (stream, followed) in
             self.with(shard, |source| source.take_moved(|it| home(it) != shard))
         {
@@ -365,12 +365,12 @@ impl ShardFollower {
         });
         let Some(rests) = rests else { return context.sleep(period).await };
         // A new leader, a split and a finalized release end the session.
-        let mut rosters = router.rosters();
-        rosters.mark_unchanged();
+        let mut metadata_updates = router.metadata_updates();
+        metadata_updates.mark_unchanged();
         tokio::select! {
             biased;
-            _ = pause::or_news(context.until_tick(if rests { REST_PERIOD } else { period }), router, shard) => {}
-            Ok(()) = rosters.changed(), if rests => context.sleep(period).await,
+            _ = pause::until_rerouted(context.until_tick(if rests { REST_PERIOD } else { period }), router, shard) => {}
+            Ok(()) = metadata_updates.changed(), if rests => context.sleep(period).await,
         }
     }
 
@@ -407,11 +407,11 @@ async fn keep(follower: ShardFollower, shard: ShardId) {
         follower.follow_moved(shard);
         let is_read = follower.catch_up(shard).await;
         follower.with(shard, |source| source.listen(context.now()));
-        let (is_whole, is_hasty) =
-            follower.with(shard, |it| (it.missing(1).is_empty(), it.is_hasty()));
+        let (is_whole, is_poll_due) =
+            follower.with(shard, |it| (it.missing(1).is_empty(), it.is_poll_due()));
         if !is_watched || !is_whole && !is_read {
             context.sleep(probe::knob!(FollowRetry, RETRY)).await;
-        } else if is_whole && !is_hasty {
+        } else if is_whole && !is_poll_due {
             tokio::select! {
                 biased;
                 () = woken.notified() => {}

@@ -266,7 +266,7 @@ impl FollowedShard {
     }
 
     /// Whether the next poll is due at once.
-    pub(crate) fn is_hasty(&self) -> bool {
+    pub(crate) fn is_poll_due(&self) -> bool {
         !self.is_open || self.has_new
     }
 }

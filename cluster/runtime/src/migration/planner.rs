@@ -55,16 +55,20 @@ impl<'a> MigrationPlanner<'a> {
 
     /// Releases a former group that was kept long enough, or aborts a copy whose target is full or lost. Returns whether
     /// it has done either.
-    pub(crate) async fn tidy(&mut self, roster: &ClusterMetadata, gone: &BTreeSet<NodeId>) -> bool {
+    pub(crate) async fn tidy(
+        &mut self,
+        metadata: &ClusterMetadata,
+        gone: &BTreeSet<NodeId>,
+    ) -> bool {
         let (now, kept) = (self.parts.clock.now(), probe::knob!(FormerKept, FORMER_KEPT));
-        for (&shard, home) in &roster.homes {
+        for (&shard, home) in &metadata.homes {
             // The clock that set this time may have been ahead.
             let step =
                 if home.former.is_some_and(|(_, at)| now.since(at).max(at.since(now)) >= kept) {
                     self.pause = RETRY_PAUSE;
                     MigrationStep::Release
                 } else if let Some(ShardMigration { to, is_sealing: false, .. }) = home.migration
-                    && self.is_unfit(&nodes(roster, to), gone).await
+                    && self.is_unfit(&nodes(metadata, to), gone).await
                 {
                     if self.now() >= self.retry_at {
                         self.retry_at = self.now() + self.pause;
@@ -83,31 +87,34 @@ impl<'a> MigrationPlanner<'a> {
     /// The next migration, if one is due, and its target has as many replicas as the shard, all on nodes that answer.
     pub(crate) fn due(
         &self,
-        roster: &ClusterMetadata,
+        metadata: &ClusterMetadata,
         gone: &BTreeSet<NodeId>,
         is_reachable: impl Fn(NodeId) -> bool,
     ) -> Option<Migrate> {
         if self.parts.fdb.is_some()
-            || roster.restore != RestoreStage::Done
+            || metadata.restore != RestoreStage::Done
             || self.now() < self.retry_at
         {
             return None;
         }
         let (shard, to) =
-            roster.next_migration(self.parts.registry.settings.get::<GroupCount>(), gone)?;
-        let (home, mut nodes) = (roster.home(shard), nodes(roster, to));
+            metadata.next_migration(self.parts.registry.settings.get::<GroupCount>(), gone)?;
+        let (home, mut nodes) = (metadata.home(shard), nodes(metadata, to));
         // It would release the former group, whose log a backup may still need.
-        if home.former.is_some() && roster.backups.is_some() && !roster.pins.contains_key(&shard) {
+        if home.former.is_some()
+            && metadata.backups.is_some()
+            && !metadata.pins.contains_key(&shard)
+        {
             return None;
         }
         if nodes.is_empty() {
             let (mut after, migration) =
-                (roster.clone(), ShardMigration { to, founders: Vec::new(), is_sealing: false });
+                (metadata.clone(), ShardMigration { to, founders: Vec::new(), is_sealing: false });
             after.homes.insert(shard, ShardGroupPlacement { migration: Some(migration), ..home });
             nodes = after.group_placement(gone).remove(&to)?;
         }
-        let is_safe =
-            nodes.len() >= roster.members(shard).len() && nodes.iter().all(|it| is_reachable(*it));
+        let is_safe = nodes.len() >= metadata.members(shard).len()
+            && nodes.iter().all(|it| is_reachable(*it));
         is_safe.then_some(Migrate {
             shard,
             epoch: home.epoch,
@@ -138,7 +145,7 @@ impl<'a> MigrationPlanner<'a> {
     /// Whether the rows of a shard have at most `bytes_max`. None if that takes another turn.
     async fn fits(&mut self, shard: ShardId, bytes_max: u64) -> Option<bool> {
         let (router, now) = (&self.parts.router, self.now());
-        let (known, counted) = (router.roster(), self.counted.take());
+        let (known, counted) = (router.metadata(), self.counted.take());
         // Fast path: usually the target has room for everything that a source node stores.
         let sources = self.spaces(&nodes(&known, known.group_of(shard))).await;
         if sources.iter().all(|it| it.as_ref().is_some_and(|it| it.used <= bytes_max)) {
@@ -202,8 +209,8 @@ impl<'a> MigrationPlanner<'a> {
     }
 }
 
-fn nodes(roster: &ClusterMetadata, group: GroupId) -> Vec<NodeId> {
-    roster.group_members(group).iter().map(|it| NodeId(it.node)).collect()
+fn nodes(metadata: &ClusterMetadata, group: GroupId) -> Vec<NodeId> {
+    metadata.group_members(group).iter().map(|it| NodeId(it.node)).collect()
 }
 
 // Size of a shard, counted over several turns of the placement loop. A sample would miss a single huge entity.

@@ -79,8 +79,8 @@ impl ShardInGroup {
     }
 
     /// Whether the shard is sealed for this group. That cannot be aborted.
-    fn is_sealing(&self, roster: &ClusterMetadata, epoch: u32) -> bool {
-        let home = roster.home(self.shard);
+    fn is_sealing(&self, metadata: &ClusterMetadata, epoch: u32) -> bool {
+        let home = metadata.home(self.shard);
         home.epoch + 1 == epoch
             && home.migration.is_some_and(|it| it.is_sealing && it.to == self.group.id())
     }
@@ -123,9 +123,9 @@ impl ShardInGroup {
         mut pull: ShardCopyRequest,
     ) -> Option<(Fence, Time)> {
         let (epoch, mut futile, mut purged) = (pull.epoch + 1, 0, 0);
-        let mut is_sealing = self.is_sealing(&self.parts.router.roster(), epoch);
+        let mut is_sealing = self.is_sealing(&self.parts.router.metadata(), epoch);
         for turn in 0_usize.. {
-            let members = self.parts.router.roster().group_members(pull.group);
+            let members = self.parts.router.metadata().group_members(pull.group);
             let node = NodeId(members[turn.checked_rem(members.len())?].node);
             futile += 1;
             match pull.from(&self.parts, node).await {

@@ -33,7 +33,7 @@ pub struct StoppedFolder {
     /// `None` if the stamp is damaged.
     pub stamp: Option<DataDirIdentity>,
     /// The cluster as the node knew it; empty if its replica of the meta group is damaged.
-    pub roster: ClusterMetadata,
+    pub metadata: ClusterMetadata,
     pub recency: ReplicaRecency,
     /// Messages on the damage found while opening.
     pub damage: Vec<String>,
@@ -84,17 +84,26 @@ impl StoppedFolder {
                 "{shown}/{file} is damaged. Credentials under a former secret may stay locked."
             ));
         }
-        let (roster, recency) = Default::default();
-        let mut folder =
-            Self { path: path.to_owned(), stamp, roster, recency, damage, rows, logs, _lock: lock };
-        let rosters =
-            folder.replicas(META).filter_map(|(it, _)| Some((roster_of(&it).ok()?, it.recency())));
-        let newest = rosters.max_by_key(|it| it.1);
+        let (metadata, recency) = Default::default();
+        let mut folder = Self {
+            path: path.to_owned(),
+            stamp,
+            metadata,
+            recency,
+            damage,
+            rows,
+            logs,
+            _lock: lock,
+        };
+        let metadata_updates = folder
+            .replicas(META)
+            .filter_map(|(it, _)| Some((metadata_of(&it).ok()?, it.recency())));
+        let newest = metadata_updates.max_by_key(|it| it.1);
         match newest {
-            Some(read) => (folder.roster, folder.recency) = read,
+            Some(read) => (folder.metadata, folder.recency) = read,
             None => folder.damage.push(format!("The meta group in {shown} cannot be read.")),
         }
-        if folder.roster.release() > Release::NEWEST {
+        if folder.metadata.release() > Release::NEWEST {
             return Err(refuse(&"a later release has written it; use that program"));
         }
         Ok(folder)
@@ -122,7 +131,7 @@ impl StoppedFolder {
             engines.chain([(None, false)]).filter_map(move |(engine, is_set_aside)| {
                 let replica = StoppedReplica::open((group, shard), engine, self.logs.get(&group))?;
                 // A shard that was never written leaves no trace in a shared group.
-                let home = self.roster.home(shard);
+                let home = self.metadata.home(shard);
                 (replica.epoch().is_some() || (home.group, home.epoch) == (group, 0))
                     .then_some((replica, is_set_aside))
             })
@@ -134,11 +143,11 @@ impl StoppedFolder {
         let founders = self.stamp.iter().flat_map(|it| &it.founding).flat_map(|it| &it.founders);
         let stamped = founders.map(|it| &it.disk).chain(self.stamp.iter().map(|it| &it.disk));
         let stamped = stamped.filter_map(|it| u128::from_str_radix(it, 16).ok());
-        stamped.chain(self.roster.nodes.values().map(|it| it.disk)).collect()
+        stamped.chain(self.metadata.nodes.values().map(|it| it.disk)).collect()
     }
 }
 
-fn roster_of(replica: &StoppedReplica<'_>) -> io::Result<ClusterMetadata> {
+fn metadata_of(replica: &StoppedReplica<'_>) -> io::Result<ClusterMetadata> {
     let mut rows = BTreeMap::new();
     for record in replica.rows().chain(replica.records()) {
         rows.extend(record?.writes.into_iter().map(|RowWrite { key, value }| (key, value)));

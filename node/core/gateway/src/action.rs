@@ -279,5 +279,11 @@ where
         return Err(NOT_READY.because(advice));
     }
     client.context().call(&MetaKey, command).await?;
-    client.router().rosters().wait_for(|it| is_done(it)).await.map(drop).map_err(|_ended| late())
+    client
+        .router()
+        .metadata_updates()
+        .wait_for(|it| is_done(it))
+        .await
+        .map(drop)
+        .map_err(|_ended| late())
 }

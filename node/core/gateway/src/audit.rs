@@ -194,7 +194,7 @@ impl AuditRecorder {
             target: target(&prefix, &permission, path, input, &Value::Null),
             address: author.address.to_string(),
             node: router
-                .roster()
+                .metadata()
                 .nodes
                 .get(&me)
                 .map_or_else(|| me.0.to_string(), |it| it.name.clone()),

@@ -91,8 +91,8 @@ fn millis(text: &str) -> Result<Duration, Problem> {
 
 /// The signed text of a token. A restored cluster may have the secret of the old one, but not its incarnation.
 fn signed(gateway: &Gateway, stamp: &str) -> String {
-    let roster = gateway.client.router().roster();
-    format!("session {} {} {stamp}", roster.cluster.name, roster.incarnation())
+    let metadata = gateway.client.router().metadata();
+    format!("session {} {} {stamp}", metadata.cluster.name, metadata.incarnation())
 }
 
 fn stamp(gateway: &Gateway, token: &str) -> Result<SessionStamp, Problem> {

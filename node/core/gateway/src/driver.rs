@@ -195,12 +195,12 @@ impl OperationDriver {
     /// Whether the cluster is finalized. A node that has just started waits until it knows; none if that takes too long.
     pub(crate) async fn is_upgraded(&self, deadline: Instant) -> Option<bool> {
         let router = self.client.router();
-        let mut metadata = router.roster();
+        let mut metadata = router.metadata();
         if metadata.directory().is_none() {
-            let mut rosters = router.rosters();
-            let waiting = rosters.wait_for(|it| it.directory().is_some());
+            let mut metadata_updates = router.metadata_updates();
+            let waiting = metadata_updates.wait_for(|it| it.directory().is_some());
             drop(Box::pin(timeout_at(deadline, waiting)).await.ok()?.ok()?);
-            metadata = router.roster();
+            metadata = router.metadata();
         }
         Some(metadata.release().is_finalized())
     }
@@ -332,7 +332,7 @@ impl OperationDriver {
     /// Whether a step has failed because its shard is led by a node of the previous release, or writes that release.
     pub(crate) fn is_unsupported(&self, problem: &Problem) -> bool {
         problem.class == ShardFailure::Malformed.class()
-            && self.client.router().roster().releases() != Release::NEWEST
+            && self.client.router().metadata().releases() != Release::NEWEST
     }
 
     async fn call(
@@ -493,7 +493,7 @@ async fn track(
     mut shard: ShardId,
     key: Vec<u8>,
 ) -> Option<()> {
-    if shard == META || !client.router().roster().has(shard) {
+    if shard == META || !client.router().metadata().has(shard) {
         // No handler has made the id, unless this node has missed a split.
         let is_forged = shard.0 >= SHARDS_MAX || shard.0 >= shards.current(client).await?;
         return is_forged.then_some(());

@@ -121,7 +121,7 @@ pub(crate) async fn run<F: Future<Output = Response>>(
     let headers = response.headers_mut();
     headers.insert(REQUEST_ID, request_id(arrival.trace));
     // A cluster that was never restored has incarnation 1.
-    let incarnation = gateway.client.router().roster().incarnation();
+    let incarnation = gateway.client.router().metadata().incarnation();
     if incarnation > 1 {
         headers.insert(EPOCH, format!("{incarnation:x}").parse().expect("digits are ASCII"));
     }

@@ -28,8 +28,8 @@ pub(crate) struct ConsumerSurvey {
 impl ConsumerSurvey {
     /// Queries all shards, which takes two seconds at most.
     pub(crate) async fn of_cluster(client: &Client) -> Self {
-        let roster = client.router().roster();
-        Self::of(client, roster.shards().collect()).await
+        let metadata = client.router().metadata();
+        Self::of(client, metadata.shards().collect()).await
     }
 
     /// Queries the shards that this node leads.

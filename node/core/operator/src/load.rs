@@ -83,7 +83,7 @@ pub(crate) async fn metrics(client: &Client) -> Registry {
     set(
         "roost_nodes_recommended",
         help,
-        as_float(recommended(&loads, client.router().roster().copies() as u64)),
+        as_float(recommended(&loads, client.router().metadata().copies() as u64)),
     );
     registry
 }

@@ -101,8 +101,8 @@ pub(crate) fn add(node: &mut Mount<'_>) {
 
 /// The node with this name. One that has lost its disk may still be listed before it.
 fn find(client: &Client, name: &str) -> Result<NodeId, Problem> {
-    let roster = client.router().roster();
-    roster
+    let metadata = client.router().metadata();
+    metadata
         .nodes
         .iter()
         .rfind(|it| it.1.name == name)
@@ -113,7 +113,7 @@ fn find(client: &Client, name: &str) -> Result<NodeId, Problem> {
 pub(crate) fn find_shard(client: &Client, text: &str) -> Result<ShardId, Problem> {
     let shard = if text == "meta" { Some(META) } else { text.parse().ok().map(ShardId) };
     shard
-        .filter(|it| client.router().roster().assignment(*it).is_some())
+        .filter(|it| client.router().metadata().assignment(*it).is_some())
         .ok_or_else(|| MoveError::Shard.problem())
 }
 
@@ -137,15 +137,15 @@ async fn set_drain(client: &Client, node: NodeId, drain: Option<NodeDrain>) -> R
 /// undrain.
 async fn complete_drains(client: Client) {
     let leads = || client.router().all_hosted().get(&META).is_some_and(|it| it.inbox.is_some());
-    let mut rosters = client.router().rosters();
+    let mut metadata_updates = client.router().metadata_updates();
     loop {
         client.router().peers().context().sleep(PERIOD).await;
-        let roster = Arc::clone(&rosters.borrow_and_update());
-        for (&node, _) in roster.drains.iter().filter(|it| !it.1.is_complete) {
-            let is_due = roster.hosted(node).is_empty() && leads();
+        let metadata = Arc::clone(&metadata_updates.borrow_and_update());
+        for (&node, _) in metadata.drains.iter().filter(|it| !it.1.is_complete) {
+            let is_due = metadata.hosted(node).is_empty() && leads();
             let is_empty = is_due && PlacementSnapshot::take(&client).await.is_vacated(node);
             // After a change of the cluster metadata, the answers may be about an earlier drain.
-            if is_empty && matches!(rosters.has_changed(), Ok(false)) {
+            if is_empty && matches!(metadata_updates.has_changed(), Ok(false)) {
                 let complete = SetDrain { node, drain: Some(NodeDrain { is_complete: true }) };
                 if let Err(problem) = change_meta(&client, &complete, |_| true).await {
                     tracing::info!(node = node.0, problem.detail, "completing a drain failed");
@@ -160,7 +160,7 @@ async fn drain(client: Arc<Client>, name: String, _: EmptyBody) -> Result<NodePl
     let (node, now) = (find(&client, &name)?, before_change(&client).await?);
     now.check(|it| it.drains.extend([(node, NodeDrain::default())]))?;
     // Polling the nodes has given this node time to learn of an earlier request to another.
-    if !client.router().roster().drains.contains_key(&node) {
+    if !client.router().metadata().drains.contains_key(&node) {
         set_drain(&client, node, Some(NodeDrain::default())).await?;
     }
     Ok(PlacementSnapshot::take(&client).await.of_node(node))
@@ -213,9 +213,9 @@ async fn pin(
     shard: ShardId,
     node: Option<NodeId>,
 ) -> Result<ShardPlacement, Problem> {
-    before_change(client).await?.check(|roster| {
-        roster.pins.remove(&shard);
-        roster.pins.extend(node.map(|it| (shard, it)));
+    before_change(client).await?.check(|metadata| {
+        metadata.pins.remove(&shard);
+        metadata.pins.extend(node.map(|it| (shard, it)));
     })?;
     change_meta(client, &PinShard { shard: shard.0, node }, |it| {
         it.pins.get(&shard) == node.as_ref()

@@ -24,7 +24,7 @@ impl ClusterSnapshot {
     /// Queries all nodes that do not count as down. It takes a second at most.
     pub(crate) async fn take(client: &Client) -> Self {
         let reports = client.node().reports().await;
-        let known = client.router().roster();
+        let known = client.router().metadata();
         let silence = |node: &NodeId| Some((*node, client.node().silence(*node)?));
         let silences = known.nodes.keys().filter_map(silence).collect();
         Self { known, reports, silences }
@@ -127,10 +127,10 @@ pub(crate) fn trouble(copy: &CopyReport, node: NodeId) -> Option<ReplicaUnreadyR
 /// Whether every shard that is assigned to this node is served, here or elsewhere. A new node serves requests long
 /// before it is [ready](runtime::readiness).
 pub async fn is_serving(client: &Client) -> bool {
-    let (roster, me) = (client.router().roster(), client.router().peers().me());
-    let (copies, groups) = (client.node().report().await.copies, roster.hosted(me));
-    let mut assigned = roster.shards().filter(|it| groups.contains_key(&roster.group_of(*it)));
-    roster.cluster.incarnation > 0
+    let (metadata, me) = (client.router().metadata(), client.router().peers().me());
+    let (copies, groups) = (client.node().report().await.copies, metadata.hosted(me));
+    let mut assigned = metadata.shards().filter(|it| groups.contains_key(&metadata.group_of(*it)));
+    metadata.cluster.incarnation > 0
         && copies.iter().all(|it| trouble(it, me).is_none())
         && assigned.all(|shard| copies.iter().any(|it| it.shard == shard.0))
 }

@@ -67,7 +67,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     node.permit(permission, &["ReadPause", "SetPause"]);
     let summary = "Shows whether the cluster is paused.";
     node.action(&action("ReadPause", Get, summary), client, |client, _, EmptyBody {}| async move {
-        Ok(SetPause { is_paused: client.router().roster().is_paused })
+        Ok(SetPause { is_paused: client.router().metadata().is_paused })
     });
     let summary = "Pauses or resumes all timers, jobs, functions and notifications of alerts.";
     node.action(&action("SetPause", Put, summary), client, set);

@@ -26,7 +26,7 @@ pub(crate) const DISK_FULL: ProblemClass = ProblemClass { status: 409, code: "mo
 
 /// The reports of all nodes and groups at one moment.
 pub(crate) struct PlacementSnapshot {
-    pub(crate) roster: Arc<ClusterMetadata>,
+    pub(crate) metadata: Arc<ClusterMetadata>,
     gone: BTreeSet<NodeId>,
     wanted: BTreeMap<ShardId, Vec<NodeId>>,
     reports: BTreeMap<NodeId, Option<NodeReport>>,
@@ -39,20 +39,20 @@ pub(crate) struct PlacementSnapshot {
 
 impl PlacementSnapshot {
     pub(crate) async fn take(client: &Client) -> Self {
-        let (node, roster) = (client.node(), client.router().roster());
+        let (node, metadata) = (client.node(), client.router().metadata());
         let members =
-            roster.assignments.keys().map(async |it| (*it, client.router().members(*it).await));
+            metadata.assignments.keys().map(async |it| (*it, client.router().members(*it).await));
         let (reports, blobs, members) =
             join3(node.reports(), node.rpc().gather(BlobReport::SERVICE), join_all(members)).await;
         let (gone, members) = (node.gone(), members.into_iter().collect());
-        let next = roster
+        let next = metadata
             .next_migration(node.registry().settings.get::<GroupCount>(), &gone)
             .map(|it| it.0);
-        Self { wanted: roster.placement(&gone), roster, gone, reports, blobs, members, next }
+        Self { wanted: metadata.placement(&gone), metadata, gone, reports, blobs, members, next }
     }
 
     fn name(&self, node: NodeId) -> String {
-        self.roster
+        self.metadata
             .nodes
             .get(&node)
             .map_or_else(|| format!("node {}", node.0), |it| it.name.clone())
@@ -67,24 +67,24 @@ impl PlacementSnapshot {
     }
 
     fn assigned(&self, shard: ShardId) -> Vec<NodeId> {
-        self.roster.members(shard).iter().map(|it| NodeId(it.node)).collect()
+        self.metadata.members(shard).iter().map(|it| NodeId(it.node)).collect()
     }
 
     /// Refuses a metadata change that would leave some shard unable to work.
     pub(crate) fn check(&self, change: impl FnOnce(&mut ClusterMetadata)) -> Result<(), Problem> {
-        let mut roster = ClusterMetadata::clone(&self.roster);
-        change(&mut roster);
-        for (shard, nodes) in roster.placement(&self.gone) {
+        let mut metadata = ClusterMetadata::clone(&self.metadata);
+        change(&mut metadata);
+        for (shard, nodes) in metadata.placement(&self.gone) {
             // The meta group itself refuses a change that leaves no node.
-            if roster.copies() == 0 || nodes == self.wanted[&shard] {
+            if metadata.copies() == 0 || nodes == self.wanted[&shard] {
                 continue;
             }
             let up = nodes.iter().filter(|it| self.report(**it).is_some()).count();
-            if 2 * up <= nodes.len().max(roster.copies()) {
-                let down = roster
+            if 2 * up <= nodes.len().max(metadata.copies()) {
+                let down = metadata
                     .nodes
                     .keys()
-                    .filter(|it| self.report(**it).is_none() && roster.weight(**it) > 0);
+                    .filter(|it| self.report(**it).is_none() && metadata.weight(**it) > 0);
                 let down = down.map(|it| self.name(*it)).collect::<Vec<_>>().join(", ");
                 return Err(QUORUM_LOST.because(format!(
                     "{} would have no quorum without {down}. Start that first, or add a node. {ADVICE}",
@@ -107,7 +107,7 @@ impl PlacementSnapshot {
     fn role(&self, shard: ShardId, node: NodeId) -> ShardRole {
         let mut copies = self.report(node).into_iter().flat_map(|it| &it.copies);
         let is_assigned = self.assigned(shard).contains(&node);
-        let votes = self.members[&self.roster.group_of(shard)]
+        let votes = self.members[&self.metadata.group_of(shard)]
             .as_ref()
             .map_or(is_assigned, |it| it.voters.iter().any(|it| it.node == node.0));
         match (copies.any(|it| it.shard == shard.0 && it.led.is_some()), votes, is_assigned) {
@@ -120,7 +120,7 @@ impl PlacementSnapshot {
 
     /// The condition that blocks a shard's replicas from reaching their target placement.
     fn move_waits_for(&self, shard: ShardId) -> Option<String> {
-        let Some(members) = &self.members[&self.roster.group_of(shard)] else {
+        let Some(members) = &self.members[&self.metadata.group_of(shard)] else {
             return Some("a leader with a quorum".to_owned());
         };
         let (assigned, wanted) = (self.assigned(shard), &self.wanted[&shard]);
@@ -136,17 +136,17 @@ impl PlacementSnapshot {
                 self.name(*full)
             ));
         }
-        if !members.are(&self.roster.members(shard).into_iter().collect()) {
+        if !members.are(&self.metadata.members(shard).into_iter().collect()) {
             let learner = assigned.iter().find(|it| !votes(it));
             return Some(learner.map_or_else(
                 || "the change of its members".to_owned(),
                 |it| format!("the new replica on {}", self.name(*it)),
             ));
         }
-        if wanted.len() < assigned.len().min(self.roster.copies()) {
+        if wanted.len() < assigned.len().min(self.metadata.copies()) {
             return Some("the nodes that are gone, or new ones".to_owned());
         }
-        if self.roster.home(shard).migration.is_some() {
+        if self.metadata.home(shard).migration.is_some() {
             return Some("its migration to another Raft group".to_owned());
         }
         if self.next == Some(shard) {
@@ -159,17 +159,17 @@ impl PlacementSnapshot {
     pub(crate) fn explain(&self, shard: ShardId) -> ShardPlacement {
         let wanted = &self.wanted[&shard];
         let ranked =
-            rank(ShardId(self.roster.group_of(shard)), &self.roster.candidates(&self.gone))
+            rank(ShardId(self.metadata.group_of(shard)), &self.metadata.candidates(&self.gone))
                 .iter()
                 .map(PlacementCandidate::node)
                 .collect::<Vec<_>>();
-        let others = self.roster.nodes.keys().filter(|it| !ranked.contains(it));
+        let others = self.metadata.nodes.keys().filter(|it| !ranked.contains(it));
         let candidate = |node: &NodeId| {
             let (at, rank) =
                 (wanted.iter().position(|it| it == node), ranked.iter().position(|it| it == node));
             ShardCandidate {
                 name: self.name(*node),
-                zone: self.roster.nodes[node].zone.clone(),
+                zone: self.metadata.nodes[node].zone.clone(),
                 role: self.role(shard, *node),
                 wanted: at.map_or(ShardRole::None, |it| {
                     if it == 0 { ShardRole::Leader } else { ShardRole::Voter }
@@ -198,20 +198,20 @@ impl PlacementSnapshot {
         rank: Option<usize>,
     ) -> String {
         let Some(rank) = rank else {
-            let why = match (self.roster.drains.contains_key(&node), self.gone.contains(&node)) {
+            let why = match (self.metadata.drains.contains_key(&node), self.gone.contains(&node)) {
                 (true, _) => "drained",
                 (false, true) => "silent for too long",
                 (false, false) => "weight 0",
             };
             return why.to_owned();
         };
-        let (pinned, is_high) = (self.roster.pins.get(&shard), rank < self.roster.copies());
+        let (pinned, is_high) = (self.metadata.pins.get(&shard), rank < self.metadata.copies());
         let remark = match at {
             _ if pinned == Some(&node) => ", chosen by `roost shards move`",
-            Some(0) if self.roster.leaders.get(&self.roster.group_of(shard)) == Some(&node) => {
+            Some(0) if self.metadata.leaders.get(&self.metadata.group_of(shard)) == Some(&node) => {
                 ", leads for the sake of load"
             }
-            Some(0) if self.roster.region.is_some() && self.roster.is_in_region(node) => {
+            Some(0) if self.metadata.region.is_some() && self.metadata.is_in_region(node) => {
                 ", leads for its region"
             }
             Some(0) if rank > 0 => ", leads so that all nodes lead their share",
@@ -230,17 +230,17 @@ impl PlacementSnapshot {
             let why = own.failure.as_ref().map_or_default(|it| format!(" ({it})"));
             return (!is_empty).then(|| format!("its blobs to be handed over{why}"));
         }
-        if self.roster.drains.get(&node).is_some_and(|it| it.is_complete) {
+        if self.metadata.drains.get(&node).is_some_and(|it| it.is_complete) {
             return None;
         }
-        if self.roster.cluster.copies == 1 || self.report(node).is_some() {
+        if self.metadata.cluster.copies == 1 || self.report(node).is_some() {
             return Some("the node to answer: it may have the only copies of blobs".to_owned());
         }
         let is_short = |it: &&NodeId| {
-            self.roster.weight(**it) > 0
+            self.metadata.weight(**it) > 0
                 && !copies(it).is_some_and(|it| it.is_checked && it.under_replicated == 0)
         };
-        self.roster
+        self.metadata
             .nodes
             .keys()
             .find(is_short)
@@ -248,7 +248,7 @@ impl PlacementSnapshot {
     }
 
     fn replicas(&self, node: NodeId) -> usize {
-        self.roster.shards().filter(|it| self.role(*it, node) != ShardRole::None).count()
+        self.metadata.shards().filter(|it| self.role(*it, node) != ShardRole::None).count()
     }
 
     /// Whether a node is drained, and neither a group nor a blob needs it.
@@ -258,43 +258,46 @@ impl PlacementSnapshot {
             |it: &GroupMembers| !it.is_changing && it.voters.iter().all(|it| it.node != node.0);
         // A group that a migration is founding has no leader yet, and nothing to lose.
         let is_new = |group: GroupId| {
-            let mut migrations = self.roster.homes.values().filter_map(|it| it.migration.as_ref());
+            let mut migrations =
+                self.metadata.homes.values().filter_map(|it| it.migration.as_ref());
             migrations.any(|it| {
-                it.to == group && !it.is_sealing && it.founders == self.roster.group_members(group)
+                it.to == group
+                    && !it.is_sealing
+                    && it.founders == self.metadata.group_members(group)
             })
         };
-        let is_confirmed = self.roster.hosted(node).is_empty()
+        let is_confirmed = self.metadata.hosted(node).is_empty()
             && self
                 .members
                 .iter()
                 .all(|(group, it)| it.as_ref().map_or_else(|| is_new(*group), does_without));
-        self.roster.drains.contains_key(&node)
+        self.metadata.drains.contains_key(&node)
             && self.replicas(node) == 0
             && is_confirmed
             && self.blobs_wait_for(node).is_none()
     }
 
     pub(crate) fn of_node(&self, node: NodeId) -> NodePlacement {
-        let moves = self.roster.shards().filter_map(|it| Some((it, self.move_waits_for(it)?)));
+        let moves = self.metadata.shards().filter_map(|it| Some((it, self.move_waits_for(it)?)));
         let mut moves: Vec<_> = moves.collect();
         // Moves that only wait for their turn come last.
         moves.sort_by_key(|(_, what)| what.starts_with("its turn"));
-        let is_draining = self.roster.drains.contains_key(&node);
+        let is_draining = self.metadata.drains.contains_key(&node);
         let blobs_wait_for = self.blobs_wait_for(node).filter(|_| is_draining);
         NodePlacement {
             name: self.name(node),
-            weight: self.roster.nodes.get(&node).map_or(0, |it| it.weight),
+            weight: self.metadata.nodes.get(&node).map_or(0, |it| it.weight),
             is_draining,
             replicas: self.replicas(node),
             blobs: self.blobs.get(&node).and_then(|it| Some(it.as_ref()?.copies.count)),
             // Only the recorded completion survives a stop of the node: with one copy, no other node knows of its blobs.
-            is_empty: self.roster.is_evacuated(node) && self.is_vacated(node),
+            is_empty: self.metadata.is_evacuated(node) && self.is_vacated(node),
             shards_to_move: moves.len(),
             waits_for: moves
                 .first()
                 .map(|(shard, what)| format!("{}: {what}", title(*shard).to_lowercase()))
                 .or(blobs_wait_for),
-            copies: self.roster.copies(),
+            copies: self.metadata.copies(),
         }
     }
 }

@@ -46,7 +46,7 @@ async fn node_without_key(client: &Client) -> Option<String> {
         Bytes::from(client.node().registry().settings.sealer.seal(PROBE.as_bytes(), b"open")?);
     let opened = client.node().rpc().ask_all(PROBE, |_| probe.clone(), PROBE_TIMEOUT).await;
     let mut lacking = opened.iter().filter(|it| it.1.as_ref().is_some_and(Bytes::is_empty));
-    lacking.find_map(|(node, _)| Some(client.router().roster().nodes.get(node)?.name.clone()))
+    lacking.find_map(|(node, _)| Some(client.router().metadata().nodes.get(node)?.name.clone()))
 }
 
 /// Returns false if the shard has to wait until all nodes have the key.

@@ -54,7 +54,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
         &action("ReadRegion", Get, REGION, summary),
         client,
         |client, _, EmptyBody {}| async move {
-            Ok(LeaderRegion { region: client.router().roster().region.clone() })
+            Ok(LeaderRegion { region: client.router().metadata().region.clone() })
         },
     );
     let summary = "Has shards led in one region, or in any.";
@@ -63,7 +63,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
 
 async fn split(client: Arc<Client>, shard: String, _: EmptyBody) -> Result<SplitProgress, Problem> {
     let parent = find_shard(&client, &shard)?;
-    let child = ShardId(client.router().roster().cluster.shards);
+    let child = ShardId(client.router().metadata().cluster.shards);
     change_meta(&client, &BeginSplit { parent, child }, |it| it.splits.contains_key(&child))
         .await?;
     Ok(SplitProgress {
@@ -79,9 +79,9 @@ async fn read_split(
     shard: String,
     _: EmptyBody,
 ) -> Result<SplitProgress, Problem> {
-    let (parent, roster) = (find_shard(&client, &shard)?, client.router().roster());
-    let new_shard = roster.splits.iter().rfind(|(_, it)| it.parent == parent).map(|(it, _)| it.0);
-    let is_running = new_shard == Some(roster.cluster.shards);
+    let (parent, metadata) = (find_shard(&client, &shard)?, client.router().metadata());
+    let new_shard = metadata.splits.iter().rfind(|(_, it)| it.parent == parent).map(|(it, _)| it.0);
+    let is_running = new_shard == Some(metadata.cluster.shards);
     let mut copied_bytes = 0;
     if is_running {
         copied_bytes = client.context().ask(&parent, &ReadState {}).await?.copied_bytes;
@@ -90,12 +90,12 @@ async fn read_split(
 }
 
 async fn read_hot(client: Arc<Client>, _: String, _: EmptyBody) -> Result<ShardLoads, Problem> {
-    let roster = client.router().roster();
+    let metadata = client.router().metadata();
     let view = |(shard, (node, load)): (ShardId, (NodeId, ShardLoadSample))| {
         let hot = load.hot.into_iter();
         ShardLoad {
             shard: shard.0,
-            leader: roster.nodes.get(&node).map_or_default(|it| it.name.clone()),
+            leader: metadata.nodes.get(&node).map_or_default(|it| it.name.clone()),
             per_second: load.per_second,
             hot: hot.map(|it| HotEntity { entity: it.entity, per_second: it.per_second }).collect(),
         }
@@ -116,7 +116,7 @@ async fn read_hot(client: Arc<Client>, _: String, _: EmptyBody) -> Result<ShardL
         }));
     }
     let silent_shards =
-        (0..roster.cluster.shards).filter(|it| !loads.contains_key(&ShardId(*it))).collect();
+        (0..metadata.cluster.shards).filter(|it| !loads.contains_key(&ShardId(*it))).collect();
     let mut shards: Vec<_> = loads.into_iter().map(view).collect();
     shards.sort_by_key(|it| Reverse(it.per_second));
     let waits = WorkClass::NAMES.into_iter().zip(waits);
@@ -150,6 +150,6 @@ async fn prefer_region(
     it: LeaderRegion,
 ) -> Result<LeaderRegion, Problem> {
     let prefer = PreferRegion { region: it.region.clone() };
-    change_meta(&client, &prefer, |roster| roster.region == prefer.region).await?;
+    change_meta(&client, &prefer, |metadata| metadata.region == prefer.region).await?;
     Ok(it)
 }

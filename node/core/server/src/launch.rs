@@ -320,11 +320,11 @@ fn join_cluster(
 
 /// Waits while the release of the cluster is too old. Parts may write what no older program reads.
 async fn wait_for_floor(client: &Client, waits: &dyn Fn(&str)) {
-    if client.router().roster().is_below_floor() {
+    if client.router().metadata().is_below_floor() {
         waits(
             "the upgrade needs all nodes to start with this program; the log names those that have not",
         );
-        client.router().rosters().wait_for(|it| !it.is_below_floor()).await.ok();
+        client.router().metadata_updates().wait_for(|it| !it.is_below_floor()).await.ok();
     }
 }
 

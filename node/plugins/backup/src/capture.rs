@@ -76,10 +76,10 @@ impl<'a> BackupCapture<'a> {
         cx: &'a CaptureContext<'a>,
         before: &BackupChain,
     ) -> Result<ChainIncrement, Problem> {
-        let roster = cx.client.router().roster();
-        let splits = roster.splits.values().map(|it| it.parent).collect();
+        let metadata = cx.client.router().metadata();
+        let splits = metadata.splits.values().map(|it| it.parent).collect();
         let mut it = Self::new(cx, Manifest { splits, ..Manifest::default() });
-        for shard in roster.shards().filter(|it| *it != META) {
+        for shard in metadata.shards().filter(|it| *it != META) {
             retry(async || it.copy_snapshot(shard).await).await?;
         }
         it.cut().await?;
@@ -106,8 +106,8 @@ impl<'a> BackupCapture<'a> {
     }
 
     fn new(cx: &'a CaptureContext<'a>, manifest: Manifest) -> Self {
-        let roster = cx.client.router().roster();
-        let (release, cluster) = (roster.release().0, roster.cluster.name.clone());
+        let metadata = cx.client.router().metadata();
+        let (release, cluster) = (metadata.release().0, metadata.cluster.name.clone());
         Self {
             cx,
             manifest: Manifest { release, cluster, ..manifest },
@@ -241,7 +241,7 @@ impl<'a> BackupCapture<'a> {
         }
         self.manifest.missing.sort_unstable();
         // Read last, because the application may have been finalized while the rows were copied.
-        self.manifest.application.clone_from(&self.cx.client.router().roster().catalog);
+        self.manifest.application.clone_from(&self.cx.client.router().metadata().catalog);
         self.manifest.extras = self.cx.extras.store(archive).await?;
         let objects = archive.put_manifest(&self.manifest).await?;
         let manifest = Some(Manifest { recipients: archive.recipients(), ..self.manifest });
@@ -391,12 +391,12 @@ pub(crate) struct BackupExtras {
 impl BackupExtras {
     /// Reads the extras of a cluster from some of its data folders.
     pub(crate) fn of(
-        roster: &ClusterMetadata,
+        metadata: &ClusterMetadata,
         folders: &[PathBuf],
         secret: Option<&ClusterSecret>,
     ) -> Self {
         let mut it =
-            Self { secret: secret.map(digest), left_out: placement(roster), ..Self::default() };
+            Self { secret: secret.map(digest), left_out: placement(metadata), ..Self::default() };
         it.alerts = it.gather(folders, ALERTS, |bytes| {
             let mut lines = Vec::new();
             for state in Deserializer::from_slice(bytes).into_iter::<Map<_, _>>() {
@@ -493,15 +493,15 @@ fn digest(secret: &ClusterSecret) -> String {
 }
 
 /// The placement that operators have set for the nodes of a cluster.
-fn placement(roster: &ClusterMetadata) -> Vec<String> {
-    let name = |node: &NodeId| roster.nodes.get(node).map_or("a removed node", |it| &it.name);
-    let weights = roster.nodes.values().filter(|it| it.weight != USUAL_WEIGHT);
+fn placement(metadata: &ClusterMetadata) -> Vec<String> {
+    let name = |node: &NodeId| metadata.nodes.get(node).map_or("a removed node", |it| &it.name);
+    let weights = metadata.nodes.values().filter(|it| it.weight != USUAL_WEIGHT);
     let weights = weights.map(|it| format!("the weight {} of {}", it.weight, it.name));
-    let drains = roster.drains.keys().map(|it| format!("the drain of {}", name(it)));
+    let drains = metadata.drains.keys().map(|it| format!("the drain of {}", name(it)));
     let pins =
-        roster.pins.iter().map(|(shard, it)| format!("the pin of shard {shard} to {}", name(it)));
-    let region = roster.region.iter().map(|it| format!("the preferred region {it}"));
-    let blobs = roster.blob_stores.map(|_| "the move of the blobs to another store".to_owned());
+        metadata.pins.iter().map(|(shard, it)| format!("the pin of shard {shard} to {}", name(it)));
+    let region = metadata.region.iter().map(|it| format!("the preferred region {it}"));
+    let blobs = metadata.blob_stores.map(|_| "the move of the blobs to another store".to_owned());
     weights.chain(drains).chain(pins).chain(region).chain(blobs).collect()
 }
 

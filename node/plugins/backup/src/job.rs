@@ -194,13 +194,13 @@ impl BackupJob<'_> {
         };
         let pace = Arc::new(ReadThrottle::new(u64::from(settings.mib_per_second.get()) << 20));
         let folders = [self.folder.to_owned()];
-        let extras = BackupExtras::of(&client.router().roster(), &folders, Some(self.secret));
+        let extras = BackupExtras::of(&client.router().metadata(), &folders, Some(self.secret));
         let cx = CaptureContext { archive, client, blobs, export, extras, pace, written_bytes };
         let captured = self.capture(&cx, cache, &mut damage).await;
         if !is_scheduled {
             // No next backup is near, so the logs need not wait for one.
-            let roster = client.router().roster();
-            cx.export.hold(roster.shards().map(|it| (it, u64::MAX)).collect()).await;
+            let metadata = client.router().metadata();
+            cx.export.hold(metadata.shards().map(|it| (it, u64::MAX)).collect()).await;
         }
         captured?;
         let Manifest { until, missing, lost, .. } =
@@ -294,8 +294,8 @@ impl BackupJob<'_> {
         let describe =
             async || client.context().ask(&MetaKey, &Describe {}).await.map_err(unavailable);
         let ClusterDescription { assignments, .. } = retry(describe).await?;
-        let mut rosters = client.router().rosters();
-        let known = rosters.wait_for(|it| it.shards().count() >= assignments.len());
+        let mut metadata_updates = client.router().metadata_updates();
+        let known = metadata_updates.wait_for(|it| it.shards().count() >= assignments.len());
         let splits = known.await.map_err(unavailable)?.splits.len();
 
         let (archive, chain) = (cx.archive, &mut cache.chain);

@@ -255,7 +255,7 @@ impl BackupService {
 
     fn status(&self) -> BackupStatus {
         let (client, nodes) = (&self.client, self.state.with(|it| it.gathered.clone()));
-        let newest = client.router().roster().backups.and_then(|it| it.newest);
+        let newest = client.router().metadata().backups.and_then(|it| it.newest);
         let every = nodes.iter().find_map(|it| it.every_seconds).or(self.every_seconds());
         let late = unless_recent(newest, every.map(seconds), client.now());
         let manual = manual_failure(nodes.iter().filter_map(|it| it.manual.clone()), client.now());
@@ -270,7 +270,7 @@ impl BackupService {
             gauge.set(value);
             register(&registry, gauge);
         };
-        let newest = client.router().roster().backups.and_then(|it| it.newest);
+        let newest = client.router().metadata().backups.and_then(|it| it.newest);
         let age = client.now().since(newest.unwrap_or(started_at));
         if newest.is_some() {
             let help = "Age of the newest complete backup of the cluster.";
@@ -304,7 +304,7 @@ impl BackupService {
 
     fn note_manual_failure(&self, detail: &str) {
         let (router, at) = (self.client.router(), self.client.now());
-        let node = router.roster().nodes.get(&router.peers().me()).map(|it| it.name.clone());
+        let node = router.metadata().nodes.get(&router.peers().me()).map(|it| it.name.clone());
         let node = node.as_deref().unwrap_or("a removed node");
         let failure = Some(format!("The last manual backup has failed on {node}. {detail}"));
         self.state.with(|it| it.manual = Some(ManualBackup { at, failure }));
@@ -325,7 +325,7 @@ impl BackupService {
 
     fn schedule(&self) -> Option<BackupSchedule> {
         let router = self.client.router();
-        let node = router.roster().nodes.get(&router.peers().me())?.name.clone();
+        let node = router.metadata().nodes.get(&router.peers().me())?.name.clone();
         let (last, failure) = split(self.state.with(|it| it.scheduled.clone()));
         let target = Some(self.settings.target.clone()).filter(|it| !it.is_empty())?;
         Some(BackupSchedule { node, target, last, failure })
@@ -379,7 +379,7 @@ impl BackupService {
                 continue;
             }
             due = Instant::now() + period;
-            if self.client.router().roster().restore == RestoreStage::Done
+            if self.client.router().metadata().restore == RestoreStage::Done
                 && let Some(own) = self.schedule()
                 && self.active_schedule().await.is_some_and(|it| it.node == own.node)
             {
@@ -404,7 +404,7 @@ impl BackupService {
         let folder = local_folder(&self.folder);
         let is_continued = folder == Path::new(&self.settings.target)
             && self.state.with(|it| it.scheduled.is_some());
-        let newest = self.client.router().roster().backups.and_then(|it| it.newest);
+        let newest = self.client.router().metadata().backups.and_then(|it| it.newest);
         if let Some(newest) = newest.filter(|_| !is_continued)
             && let Err(Problem { detail, .. }) =
                 local::expire(&folder, &self.settings, newest).await

@@ -197,8 +197,8 @@ impl<'a> Restorer<'a> {
         }
         let import = async |archive: Archive| {
             // A founder that started later would find a cluster that serves, and refuse to restore over it.
-            let mut rosters = client.router().rosters();
-            let have_started = rosters
+            let mut metadata_updates = client.router().metadata_updates();
+            let have_started = metadata_updates
                 .wait_for(|it| it.cluster.incarnation > 0 && it.starts.len() == it.nodes.len());
             have_started.await.map(drop).map_err(unavailable)?;
             let verified =
@@ -293,10 +293,10 @@ impl<'a> Restorer<'a> {
         stage: RestoreStage,
         work: impl AsyncFnOnce(Archive) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        let (router, mut rosters) = (client.router(), client.router().rosters());
+        let (router, mut metadata_updates) = (client.router(), client.router().metadata_updates());
         let is_past =
             |it: &cluster::meta::ClusterMetadata| it.cluster.incarnation > 0 && it.restore > stage;
-        if is_past(&router.roster()) {
+        if is_past(&router.metadata()) {
             return Ok(());
         }
         (self.report)(&format!(
@@ -313,7 +313,7 @@ impl<'a> Restorer<'a> {
             }
             sleep(RETRY_PAUSE).await;
         };
-        // Query the meta group: after a crash the roster of this node may show a stage that is long over.
+        // Query the meta group: after a crash the metadata of this node may show a stage that is long over.
         if router.peers().me() == IMPORTER && reach(stage).await == stage {
             work(self.open(&restoring.target)?).await?;
             reach(if stage == RestoreStage::Rows {
@@ -323,7 +323,7 @@ impl<'a> Restorer<'a> {
             })
             .await;
         }
-        rosters.wait_for(|it| is_past(it)).await.map(drop).map_err(unavailable)
+        metadata_updates.wait_for(|it| is_past(it)).await.map(drop).map_err(unavailable)
     }
 
     async fn restore_blob(

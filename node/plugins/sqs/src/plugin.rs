@@ -132,7 +132,7 @@ async fn attempt(
     let (mut poll, mut turn) = (None, None::<PollTurn>);
     loop {
         if target.ends_with("ReceiveMessage") {
-            gateway.client.router().roster().check_not_paused()?;
+            gateway.client.router().metadata().check_not_paused()?;
         }
         let reply = pass.run_anew(async |cx| call.run_boxed(&site, &cx).await).await?;
         let Some(ReceiveWait { partition, seconds }) = reply.wait else {

@@ -531,8 +531,9 @@ pub(crate) fn wait(store: &OpenStore, counts: &[&[u8]]) -> Result<RespReply, Red
         .iter()
         .try_for_each(|it| parse_integer(it).map(drop))
         .ok_or("ERR value is not an integer or out of range")?;
-    let roster = store.backend.gateway.client.router().roster();
-    Ok(if store.first.is_volatile { 0 } else { roster.copies().min(roster.nodes.len()) / 2 }.into())
+    let metadata = store.backend.gateway.client.router().metadata();
+    Ok(if store.first.is_volatile { 0 } else { metadata.copies().min(metadata.nodes.len()) / 2 }
+        .into())
 }
 
 const NOTIFICATIONS: &str = "notify-keyspace-events";

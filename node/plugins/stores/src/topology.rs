@@ -78,14 +78,14 @@ pub(crate) async fn report(server: Arc<RedisServer>) {
 /// The reports of all nodes by their numbers. One that listens on all addresses is reached at the host that nodes use.
 pub(crate) async fn reports(server: &RedisServer) -> Vec<(u32, PortAnnouncement)> {
     let client = &server.gateway.client;
-    let (reports, roster) =
-        (client.node().rpc().gather::<PortAnnouncement>(SERVICE).await, client.router().roster());
+    let (reports, metadata) =
+        (client.node().rpc().gather::<PortAnnouncement>(SERVICE).await, client.router().metadata());
     let reachable = reports.into_iter().filter_map(|(node, report)| {
         let mut report = report?;
         let (host, port) = split(&report.address)?;
         if host.parse().is_ok_and(|it: IpAddr| it.is_unspecified()) {
             report.address =
-                format!("{}:{port}", roster.nodes.get(&node)?.address.rsplit_once(':')?.0);
+                format!("{}:{port}", metadata.nodes.get(&node)?.address.rsplit_once(':')?.0);
         }
         Some((node.0, report))
     });
@@ -207,9 +207,9 @@ impl RedisConnection {
         for member in &mut members[1..] {
             member.port = ports[&member.node].port;
         }
-        let roster = server.gateway.client.router().roster();
+        let metadata = server.gateway.client.router().metadata();
         for partition in first.siblings() {
-            let shard = roster.shard_for(&address::<StorePartition>(&partition));
+            let shard = metadata.shard_for(&address::<StorePartition>(&partition));
             let leader = shard
                 .ok()
                 .and_then(|shard| nodes.iter().position(|it| it.1.leads.contains(&shard.0)));

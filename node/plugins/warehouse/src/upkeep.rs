@@ -78,7 +78,7 @@ pub(crate) async fn run_if_due(
     }
     results::publish(&bucket, "").await?;
     let (requests, shards) =
-        (view.upkeeps.wanted, warehouse.client().router().roster().cluster.shards);
+        (view.upkeeps.wanted, warehouse.client().router().metadata().cluster.shards);
     warehouse
         .cx
         .call(&WarehouseId::ONLY, &NoteUpkeep { requests, erased: erased.count, shards })

@@ -108,8 +108,8 @@ impl Rig {
             .settle(&data, 1, Some(FoundingParameters { shards, copies, founders, restore: None }))
             .expect("it is ours");
         let rig = Self::in_folder(config, node::app()).await;
-        let roster = || rig.client.router().roster();
-        let is_new = async || roster().nodes.values().any(|it| it.release > Release::OLDEST.0);
+        let metadata = || rig.client.router().metadata();
+        let is_new = async || metadata().nodes.values().any(|it| it.release > Release::OLDEST.0);
         until("the node has registered its program", is_new).await;
         rig
     }

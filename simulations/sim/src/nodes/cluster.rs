@@ -466,7 +466,7 @@ impl NodeWorld {
         }
         kept.looked = now;
         for shard in self.group_ids().map(ShardId) {
-            let leader = self.groups(shard.0).into_iter().find(RaftGroup::believes_to_lead);
+            let leader = self.groups(shard.0).into_iter().find(RaftGroup::is_presumed_leader);
             let found = leader.map(|it| {
                 (
                     NodeId(it.member().node),

@@ -186,7 +186,7 @@ impl NodeWorld {
 
     fn record_of(&self, node: NodeId) -> Option<NodeRecord> {
         let up = self.up.borrow();
-        up.values().find_map(|it| it.router().roster().nodes.get(&node).cloned())
+        up.values().find_map(|it| it.router().metadata().nodes.get(&node).cloned())
     }
 
     /// Records the activity of a node whose power fails.
@@ -301,7 +301,7 @@ impl NodeWorld {
     async fn lose_tail_alone(self: &Rc<Self>, chance: &mut Rng) {
         let groups = self.groups(self.any_group(chance));
         let node = |it: &RaftGroup| NodeId(it.member().node);
-        let leader = groups.iter().find(|it| it.believes_to_lead()).map(node);
+        let leader = groups.iter().find(|it| it.is_presumed_leader()).map(node);
         let mut followers: Vec<_> = groups.iter().map(node).collect();
         followers.retain(|it| Some(*it) != leader);
         let Some(leader) = leader.filter(|_| !followers.is_empty() && self.may_lose_tail()) else {

@@ -131,7 +131,7 @@ impl NodeFault {
 impl NodeWorld {
     /// Starts the seed's recurring faults, each on its own schedule.
     pub(super) fn begin_faults(self: &Rc<Self>) {
-        probe::setting::stir(true);
+        probe::setting::set_fault_injection(true);
         self.parts.net.set_faults(&self.parts.plan.faults);
         for machine in self.machines.borrow().values() {
             machine.set_faults(self.parts.plan.faults.sync_micros);
@@ -245,7 +245,7 @@ impl NodeWorld {
     /// soon after.
     async fn stumble(self: &Rc<Self>, chance: &mut Rng) {
         let groups = self.groups(self.any_group(chance));
-        let Some(leading) = groups.iter().find(|it| it.believes_to_lead()) else { return };
+        let Some(leading) = groups.iter().find(|it| it.is_presumed_leader()) else { return };
         let group = if chance.flips() { leading } else { chance.pick(&groups) };
         self.note("stumble", &[u64::from(group.member().node), u64::from(group.id())], &[]);
         group.stop().await;
@@ -258,7 +258,7 @@ impl NodeWorld {
     /// Partitions a node from some others; half of the time the node is a leader.
     async fn cut(&self, node: NodeId, chance: &mut Rng) {
         let groups = self.groups(self.any_group(chance));
-        let leading = groups.iter().find(|it| it.believes_to_lead()).filter(|_| chance.flips());
+        let leading = groups.iter().find(|it| it.is_presumed_leader()).filter(|_| chance.flips());
         let node = leading.map_or(node, |it| NodeId(it.member().node));
         if self.parts.plan.scenario.regions.is_some() && chance.flips() {
             return self.lose_region(node, chance).await;
@@ -331,7 +331,7 @@ impl NodeWorld {
     async fn echo(&self, chance: &mut Rng) {
         let id = self.any_group(chance);
         let record = self.entry_checker.with(|entry_checker| entry_checker.any_record(id, chance));
-        let leading = self.groups(id).into_iter().find(RaftGroup::believes_to_lead);
+        let leading = self.groups(id).into_iter().find(RaftGroup::is_presumed_leader);
         if let (Some(group), Some(record)) = (leading, record) {
             group.propose(record, |_| {}).await;
         }
@@ -340,7 +340,7 @@ impl NodeWorld {
     /// Gives a node another weight, if a node accepts the command.
     async fn weigh(&self, node: NodeId, chance: &mut Rng) {
         let Some(client) = self.any_client(chance) else { return };
-        let Some(record) = client.router().roster().nodes.get(&node).cloned() else { return };
+        let Some(record) = client.router().metadata().nodes.get(&node).cloned() else { return };
         if self.moves.removed.borrow().contains(&node) || !self.may_empty(node) {
             return;
         }
@@ -353,7 +353,7 @@ impl NodeWorld {
     pub(super) fn any_group(&self, chance: &mut Rng) -> u32 {
         let shard = self.any_shard(chance);
         let groups: Vec<_> =
-            self.entry_checker.with(|it| it.placement.roster.home(shard)).groups().collect();
+            self.entry_checker.with(|it| it.placement.metadata.home(shard)).groups().collect();
         if let [only] = groups[..] { only } else { *chance.pick(&groups) }
     }
 
@@ -367,7 +367,7 @@ impl NodeWorld {
     /// Transfers the leadership of a random shard to another replica.
     async fn hand_over(&self, chance: &mut Rng) {
         let id = self.any_group(chance);
-        let leading = self.groups(id).into_iter().find(RaftGroup::believes_to_lead);
+        let leading = self.groups(id).into_iter().find(RaftGroup::is_presumed_leader);
         if let Some(group) = leading {
             let voters: Vec<_> = group.status().voters.into_iter().collect();
             let heir = *chance.pick(&voters);
@@ -435,11 +435,11 @@ impl NodeWorld {
     /// Whether the assigned members of a group are voters, and have all known commits in readable rows.
     fn is_whole(&self, id: GroupId) -> bool {
         let (groups, going) = (self.groups(id), self.going());
-        let rosters = going.values().map(|it| it.router().roster());
-        let newest = rosters.max_by_key(|it| it.assignments.get(&id).map_or(0, |it| it.version));
+        let metadata_updates = going.values().map(|it| it.router().metadata());
+        let newest = metadata_updates.max_by_key(|it| it.assignments.get(&id).map_or(0, |it| it.version));
         let wanted: BTreeSet<RaftMember> =
             newest.iter().flat_map(|it| it.group_members(id)).collect();
-        let Some(leader) = groups.iter().find(|it| it.believes_to_lead()) else { return false };
+        let Some(leader) = groups.iter().find(|it| it.is_presumed_leader()) else { return false };
         let (status, committed) =
             (leader.status(), groups.iter().map(|it| it.status().committed).max());
         let has_all = |member: &RaftMember| {
@@ -502,11 +502,11 @@ impl NodeWorld {
     /// The clock of a node, half of the time a leader, jumps ahead or back for some seconds, in which the node may
     /// restart. If the node serves a shard, its time must not follow.
     async fn jump_clock(&self, node: NodeId, chance: &mut Rng) {
-        if self.entry_checker.with(|it| it.placement.roster.nodes.len()) < 3 {
+        if self.entry_checker.with(|it| it.placement.metadata.nodes.len()) < 3 {
             return;
         }
         let leading =
-            self.groups(self.any_group(chance)).into_iter().find(RaftGroup::believes_to_lead);
+            self.groups(self.any_group(chance)).into_iter().find(RaftGroup::is_presumed_leader);
         let node = leading.filter(|_| chance.flips()).map_or(node, |it| NodeId(it.member().node));
         let (jump, serving) = {
             let machine = &self.machines.borrow()[&node];
@@ -611,7 +611,7 @@ impl NodeWorld {
     fn read_from_deposed(self: &Rc<Self>, node: NodeId) {
         for group in self.led_by(node) {
             let term = group.status().term;
-            let is_newer = |it: &RaftGroup| it.believes_to_lead() && it.status().term > term;
+            let is_newer = |it: &RaftGroup| it.is_presumed_leader() && it.status().term > term;
             if !self.groups(group.id()).iter().any(is_newer) {
                 continue;
             }
@@ -649,7 +649,7 @@ impl NodeWorld {
     fn led_by(&self, node: NodeId) -> impl Iterator<Item = RaftGroup> + use<> {
         let hosted = self.up.borrow().get(&node).map(|it| it.router().groups());
         let groups = hosted.unwrap_or_default().into_iter();
-        groups.filter(RaftGroup::believes_to_lead)
+        groups.filter(RaftGroup::is_presumed_leader)
     }
 }
 
@@ -720,7 +720,7 @@ impl NodeWorld {
     /// when its leader may begin one in this moment, all of them are needed: there are two quorums.
     fn has_quorum(&self, id: GroupId, lost: &BTreeSet<NodeId>) -> bool {
         let groups = self.groups(id);
-        let Some(leader) = groups.iter().find(|it| it.believes_to_lead()) else { return false };
+        let Some(leader) = groups.iter().find(|it| it.is_presumed_leader()) else { return false };
         let status = leader.status();
         let is_sound = |it: &&RaftGroup| {
             let rows = it.engine().state(it.id());
@@ -731,8 +731,8 @@ impl NodeWorld {
         let sound = groups.iter().filter(is_sound).count();
         let voters = status.voters.len();
         let going = self.going();
-        let rosters = going.values().map(|it| it.router().roster());
-        let wanted: BTreeSet<_> = rosters.flat_map(|it| it.group_members(id)).collect();
+        let metadata_updates = going.values().map(|it| it.router().metadata());
+        let wanted: BTreeSet<_> = metadata_updates.flat_map(|it| it.group_members(id)).collect();
         let is_stable = !status.is_changing && wanted == status.voters;
         let all_stay = wanted.iter().all(|it| !lost.contains(&NodeId(it.node)));
         (sound == voters && all_stay) || (sound * 2 > voters && is_stable)

@@ -36,7 +36,7 @@ impl NodeWorld {
     /// Stops the faults. Nodes that no quorum needs may stay broken for ever.
     pub(super) async fn stop_faults(self: &Rc<Self>) {
         self.phase.set(NodeWorldPhase::Recovery);
-        probe::setting::stir(false);
+        probe::setting::set_fault_injection(false);
         self.note("calm", &[], &[]);
         self.draw(|it, now| it.mark("world", now, TimelineCategory::Fault, "calm".to_owned()));
         self.parts.net.heal();
@@ -102,21 +102,21 @@ impl NodeWorld {
     /// The Raft groups that there are.
     pub(super) fn group_ids(&self) -> impl Iterator<Item = GroupId> + use<> {
         let all = |it: &mut super::invariants::AppliedEntryChecker| {
-            it.placement.roster.assignments.keys().copied().chain([META.0]).collect::<BTreeSet<_>>()
+            it.placement.metadata.assignments.keys().copied().chain([META.0]).collect::<BTreeSet<_>>()
         };
         self.entry_checker.with(all).into_iter()
     }
 
     /// How many shards there are, with the new one of a split under way.
     pub(super) fn shard_count(&self) -> u32 {
-        let splits = self.entry_checker.with(|it| it.placement.roster.splits.len());
+        let splits = self.entry_checker.with(|it| it.placement.metadata.splits.len());
         self.parts.plan.shards + u32::try_from(splits).expect("a few")
     }
 
     /// Whether a group still needs a node, because its replacement is down.
     fn needs(&self, id: GroupId, node: NodeId) -> bool {
         let groups = self.groups(id);
-        let leading = groups.iter().find(|it| it.believes_to_lead());
+        let leading = groups.iter().find(|it| it.is_presumed_leader());
         let voters = leading.map_or_default(|it| it.status().voters);
         let going = self.going();
         let is_there = |it: &NodeId| going.contains_key(it);
@@ -127,8 +127,8 @@ impl NodeWorld {
     /// The nodes that are to hold a group, as the last of them knows it.
     fn assigned(&self, id: GroupId) -> Vec<NodeId> {
         let going = self.going();
-        let rosters = going.values().map(|it| it.router().roster());
-        let latest = rosters.filter_map(|it| it.assignments.get(&id).cloned());
+        let metadata_updates = going.values().map(|it| it.router().metadata());
+        let latest = metadata_updates.filter_map(|it| it.assignments.get(&id).cloned());
         let latest = latest.max_by_key(|it| it.version);
         latest.map_or_else(Vec::new, |it| it.members.iter().map(|it| NodeId(it.node)).collect())
     }
@@ -142,7 +142,7 @@ impl NodeWorld {
         }
         for (node, running) in &self.going() {
             let router = running.router();
-            let held = router.roster().hosted(*node);
+            let held = router.metadata().hosted(*node);
             let mut left = router
                 .groups()
                 .into_iter()
@@ -160,7 +160,7 @@ impl NodeWorld {
             if let Some(group) = groups.iter().find(is_rotten) {
                 return format!("the rows of {:?} are rotten", group.member());
             }
-            let Some(leader) = groups.iter().find(|it| it.believes_to_lead()) else {
+            let Some(leader) = groups.iter().find(|it| it.is_presumed_leader()) else {
                 return format!("group {id} has no leader");
             };
             if self.is_led_wrongly(id, leader.member()) {
@@ -196,8 +196,8 @@ impl NodeWorld {
     /// How many copies of a group are on nodes that run.
     fn expected(&self, id: GroupId) -> usize {
         let going = self.going();
-        let rosters = going.values().map(|it| it.router().roster());
-        let newest = rosters.max_by_key(|it| it.assignments.get(&id).map_or(0, |it| it.version));
+        let metadata_updates = going.values().map(|it| it.router().metadata());
+        let newest = metadata_updates.max_by_key(|it| it.assignments.get(&id).map_or(0, |it| it.version));
         let members = newest.map_or_else(Vec::new, |it| it.group_members(id));
         members.iter().filter(|it| going.contains_key(&NodeId(it.node))).count()
     }

@@ -102,7 +102,7 @@ impl AppliedEntryChecker {
             // A leader claims a shard that has left its group, too.
             if step.verdict == ApplyVerdict::Claimed
                 && !is_shared(group)
-                && !self.placement.roster.homes.contains_key(&ShardId(group))
+                && !self.placement.metadata.homes.contains_key(&ShardId(group))
             {
                 self.shards.entry(ShardId(group)).or_default().claimed(step.index);
             }
@@ -182,7 +182,7 @@ impl ObservedEntries {
 pub struct PlacementChecker {
     rows: BTreeMap<Bytes, Bytes>,
     /// The metadata decoded from these rows. A node's own copy may lag.
-    pub roster: ClusterMetadata,
+    pub metadata: ClusterMetadata,
 }
 
 impl PlacementChecker {
@@ -199,8 +199,8 @@ impl PlacementChecker {
                 None => self.rows.remove(&write.key),
             };
         }
-        let before = std::mem::replace(&mut self.roster, ClusterMetadata::read(self.rows.clone()));
-        let (after, holders) = (&self.roster, holders(&self.roster));
+        let before = std::mem::replace(&mut self.metadata, ClusterMetadata::read(self.rows.clone()));
+        let (after, holders) = (&self.metadata, holders(&self.metadata));
         let stranger = holders.iter().find(|it| !after.nodes.contains_key(it));
         Oracle::Moves.checks(stranger.is_none(), || {
             format!("shards are assigned to {stranger:?}, which is not in the cluster")
@@ -213,21 +213,21 @@ impl PlacementChecker {
 
     /// Describes the moves still pending while all nodes answer, if any.
     pub fn unsettled(&self) -> Option<String> {
-        let (roster, holders) = (&self.roster, holders(&self.roster));
-        let drained = roster.drains.keys().find(|it| holders.contains(it));
-        if let Some(node) = drained.filter(|_| roster.copies() > 0) {
+        let (metadata, holders) = (&self.metadata, holders(&self.metadata));
+        let drained = metadata.drains.keys().find(|it| holders.contains(it));
+        if let Some(node) = drained.filter(|_| metadata.copies() > 0) {
             return Some(format!("node {} is drained, and is not empty", node.0));
         }
-        roster.placement(&BTreeSet::new()).into_iter().find_map(|(shard, wanted)| {
-            let held: Vec<_> = roster.members(shard).iter().map(|it| NodeId(it.node)).collect();
+        metadata.placement(&BTreeSet::new()).into_iter().find_map(|(shard, wanted)| {
+            let held: Vec<_> = metadata.members(shard).iter().map(|it| NodeId(it.node)).collect();
             let is_due = wanted.len() >= held.len() && wanted != held;
             is_due.then(|| format!("shard {} is on {held:?}, not on {wanted:?}", shard.0))
         })
     }
 }
 
-fn holders(roster: &ClusterMetadata) -> BTreeSet<NodeId> {
-    let members = roster.assignments.values().flat_map(|it| &it.members);
+fn holders(metadata: &ClusterMetadata) -> BTreeSet<NodeId> {
+    let members = metadata.assignments.values().flat_map(|it| &it.members);
     members.map(|it| NodeId(it.node)).collect()
 }
 
@@ -292,12 +292,12 @@ impl MigrationChecker {
     }
 
     /// Describes the migrations and removals still pending, if any.
-    pub(super) fn unsettled(&self, roster: &ClusterMetadata) -> Option<String> {
-        if let Some((shard, home)) = roster.homes.iter().find(|it| it.1.migration.is_some()) {
+    pub(super) fn unsettled(&self, metadata: &ClusterMetadata) -> Option<String> {
+        if let Some((shard, home)) = metadata.homes.iter().find(|it| it.1.migration.is_some()) {
             return Some(format!("shard {} migrates: {home:?}", shard.0));
         }
         let is_over = |(group, shard)| {
-            !roster.is_dissolved(group) && roster.home(shard).groups().all(|it| it != group)
+            !metadata.is_dissolved(group) && metadata.home(shard).groups().all(|it| it != group)
         };
         let ((group, shard), _) =
             self.stays.iter().find(|(stay, (_, rows))| !rows.is_empty() && is_over(**stay))?;

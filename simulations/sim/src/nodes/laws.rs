@@ -440,7 +440,7 @@ impl NodeWorld {
         let judged = self.laws.with(|laws| -> Result<Option<u64>, Finding> {
             // The replicas of a dissolved group remove their logs one by one.
             let is_there =
-                |group| self.entry_checker.with(|it| !it.placement.roster.is_dissolved(group));
+                |group| self.entry_checker.with(|it| !it.placement.metadata.is_dissolved(group));
             for it in applied.iter().filter(|it| is_there(it.group)) {
                 laws.applied(*it)?;
             }

@@ -146,7 +146,7 @@ impl NodeWorld {
                 continue;
             };
             let (registry, release) =
-                (client.node().registry(), client.router().roster().release());
+                (client.node().registry(), client.router().metadata().release());
             if registry.is_unsupported(release, call.to.kind, call.tag, !call.is_command) {
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 continue;

@@ -79,12 +79,12 @@ impl OperatorMove {
         }
     }
 
-    fn is_done(self, roster: &ClusterMetadata) -> bool {
+    fn is_done(self, metadata: &ClusterMetadata) -> bool {
         match self {
-            Self::Drain(node, drain) => roster.drains.get(&node) == drain.as_ref(),
-            Self::Weigh(node, to) => roster.nodes.get(&node).is_some_and(|it| it.weight == to),
-            Self::Pin(shard, node) => roster.pins.get(&shard) == node.as_ref(),
-            Self::Remove(node) => !roster.nodes.contains_key(&node),
+            Self::Drain(node, drain) => metadata.drains.get(&node) == drain.as_ref(),
+            Self::Weigh(node, to) => metadata.nodes.get(&node).is_some_and(|it| it.weight == to),
+            Self::Pin(shard, node) => metadata.pins.get(&shard) == node.as_ref(),
+            Self::Remove(node) => !metadata.nodes.contains_key(&node),
         }
     }
 }
@@ -92,15 +92,15 @@ impl OperatorMove {
 impl NodeWorld {
     /// Makes a random move of an operator, mostly on this node.
     pub(super) async fn operate(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
-        let roster = self.roster();
-        let nodes: Vec<_> = roster.nodes.keys().copied().collect();
+        let metadata = self.metadata();
+        let nodes: Vec<_> = metadata.nodes.keys().copied().collect();
         let other = *chance.pick(&nodes);
         let order = match chance.below(8) {
             0 if self.may_empty(node) => return self.retire(node, chance).await,
             1 | 2 if self.may_empty(node) => return self.drain(node, other, chance).await,
             3 if self.may_empty(node) => OperatorMove::Weigh(node, 0),
             4 => OperatorMove::Weigh(node, *chance.pick(&[30, 70, WEIGHT_MAX + 1])),
-            5 => OperatorMove::Drain(roster.drains.keys().next().copied().unwrap_or(node), None),
+            5 => OperatorMove::Drain(metadata.drains.keys().next().copied().unwrap_or(node), None),
             _ => OperatorMove::Pin(self.any_shard(chance), (chance.below(4) > 0).then_some(node)),
         };
         self.order(order, chance).await;
@@ -108,7 +108,7 @@ impl NodeWorld {
 
     /// Splits any shard, whether or not another split is under way.
     pub(super) async fn split(&self, chance: &mut Rng) {
-        let (parent, child) = (self.any_shard(chance), ShardId(self.roster().cluster.shards));
+        let (parent, child) = (self.any_shard(chance), ShardId(self.metadata().cluster.shards));
         if child.0 < self.parts.plan.shards + SPLITS_MAX {
             let done = self
                 .call(&Call::command(&MetaKey, &BeginSplit { parent, child }), None, chance)
@@ -119,20 +119,20 @@ impl NodeWorld {
 
     /// Sends any shard to any shared group, or to a new one. The placement driver may send it back.
     pub(super) async fn migrate(&self, chance: &mut Rng) {
-        let (shard, roster) = (self.any_shard(chance), self.roster());
+        let (shard, metadata) = (self.any_shard(chance), self.metadata());
         if self.parts.database.is_some() || !self.is_mended() {
             return;
         }
-        let others = roster
+        let others = metadata
             .assignments
             .keys()
             .copied()
-            .filter(|it| is_shared(*it) && *it != roster.group_of(shard));
-        let to = *chance.pick(&others.chain([roster.next_group()]).collect::<Vec<_>>());
-        let nodes = roster.members(shard).iter().map(|it| NodeId(it.node)).collect();
+            .filter(|it| is_shared(*it) && *it != metadata.group_of(shard));
+        let to = *chance.pick(&others.chain([metadata.next_group()]).collect::<Vec<_>>());
+        let nodes = metadata.members(shard).iter().map(|it| NodeId(it.node)).collect();
         let begin = Migrate {
             shard,
-            epoch: roster.home(shard).epoch,
+            epoch: metadata.home(shard).epoch,
             step: MigrationStep::Begin(to, nodes),
         };
         let done = self.call(&Call::command(&MetaKey, &begin), None, chance).await;
@@ -150,7 +150,7 @@ impl NodeWorld {
         if !plan.faults.has(FaultClass::Drain) {
             return true;
         }
-        let Some(record) = self.roster().nodes.remove(&node) else { return false };
+        let Some(record) = self.metadata().nodes.remove(&node) else { return false };
         if !CORE.contains(&&*record.name) {
             return true;
         }
@@ -160,13 +160,13 @@ impl NodeWorld {
         self.moves.is_thin.get()
     }
 
-    pub(super) fn roster(&self) -> ClusterMetadata {
-        self.entry_checker.with(|it| it.placement.roster.clone())
+    pub(super) fn metadata(&self) -> ClusterMetadata {
+        self.entry_checker.with(|it| it.placement.metadata.clone())
     }
 
     /// Sends a command. One that is acknowledged has its effect, and one that is refused has none.
     async fn order(&self, order: OperatorMove, chance: &mut Rng) -> CallOutcome {
-        let was_done = order.is_done(&self.roster());
+        let was_done = order.is_done(&self.metadata());
         let done = self.call(&order.call(), None, chance).await;
         self.note("move", &[], format!("{order:?}: {done}").as_bytes());
         let expected = match &done {
@@ -182,8 +182,8 @@ impl NodeWorld {
             }
         };
         let is_sure = !self.moves.in_doubt.borrow().contains(&order.subject());
-        if is_sure && order.is_done(&self.roster()) != expected {
-            self.blame(Oracle::Moves.finds(format!("{order:?}: {done}, and the roster differs")));
+        if is_sure && order.is_done(&self.metadata()) != expected {
+            self.blame(Oracle::Moves.finds(format!("{order:?}: {done}, and the metadata differs")));
         }
         done
     }
@@ -206,8 +206,8 @@ impl NodeWorld {
             && self.phase.get() == NodeWorldPhase::Faults
             && self.running().contains(&node)
         {
-            let roster = self.roster();
-            let is_busy = roster.drains.contains_key(&node) && !roster.hosted(node).is_empty();
+            let metadata = self.metadata();
+            let is_busy = metadata.drains.contains_key(&node) && !metadata.hosted(node).is_empty();
             probe::sometimes!(DrainingNodeKilled, is_busy);
             self.kill(node, chance).await;
         }
@@ -238,8 +238,8 @@ impl NodeWorld {
     /// Whether all groups confirm that they do without a node, by the same check as the operator's routes.
     async fn is_empty(&self, node: NodeId, chance: &mut Rng) -> bool {
         let Some(client) = self.any_client(chance) else { return false };
-        let roster = client.router().roster();
-        if !roster.drains.contains_key(&node) || !roster.hosted(node).is_empty() {
+        let metadata = client.router().metadata();
+        if !metadata.drains.contains_key(&node) || !metadata.hosted(node).is_empty() {
             return false;
         }
         for group in self.group_ids() {
@@ -263,7 +263,7 @@ impl NodeWorld {
         ] {
             while self.order(order, chance).await == CallOutcome::Unknown && !self.is_wrong() {}
         }
-        let is_removed = !self.roster().nodes.contains_key(&node);
+        let is_removed = !self.metadata().nodes.contains_key(&node);
         if is_removed && (chance.flips() || self.phase.get() != NodeWorldPhase::Faults) {
             return;
         }
@@ -304,10 +304,10 @@ impl NodeWorld {
 
     /// Describes the pending moves, if operators have moved anything and no node stays broken.
     pub(super) fn unmoved(&self) -> Option<String> {
-        if let Some((parent, _)) = self.roster().splitting() {
+        if let Some((parent, _)) = self.metadata().splitting() {
             return Some(format!("shard {} is being split", parent.0));
         }
-        if let Some(what) = self.entry_checker.with(|it| it.stays.unsettled(&it.placement.roster)) {
+        if let Some(what) = self.entry_checker.with(|it| it.stays.unsettled(&it.placement.metadata)) {
             return Some(what);
         }
         let are_all_there = self.lost.borrow().is_subset(&self.moves.removed.borrow());

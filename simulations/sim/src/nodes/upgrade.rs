@@ -27,9 +27,9 @@ pub(super) async fn run(world: Rc<NodeWorld>) {
     let mut chance = Rng::of(plan.seed, "upgrade");
     let steps = plan.nodes.div_ceil(2) + 1;
     let pause_micros_max = u64::try_from((plan.duration / steps).as_micros()).expect("seconds");
-    while !world.roster().release().is_finalized() {
+    while !world.metadata().release().is_finalized() {
         sleep(chance.duration(1_000..=1_000 + pause_micros_max)).await;
-        let call = match world.roster().nodes.into_values().find(|it| it.release < release) {
+        let call = match world.metadata().nodes.into_values().find(|it| it.release < release) {
             Some(old) => Call::command(&MetaKey, &Join { node: NodeRecord { release, ..old } }),
             None => Call::command(&MetaKey, &Finalize { release }),
         };

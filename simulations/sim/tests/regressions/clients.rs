@@ -216,7 +216,7 @@ fn an_isolated_node_disconnects_its_clients_while_its_last_move_is_under_way() {
         cluster.assign_shard(SHARD, &[node]).await;
         cluster.isolate(node);
         sleep(5 * SECOND).await;
-        assert!(cluster.router(node).roster().is_sole_member(node));
+        assert!(cluster.router(node).metadata().is_sole_member(node));
         socket.send(json!({ "id": 2, "ping": {} })).await;
         socket.expect_disconnect().await;
     });
@@ -253,8 +253,8 @@ fn an_order_to_disconnect_fails_only_if_it_misses_a_node_that_keeps_its_clients(
         gather(&cluster, &[META]).await;
         cluster.isolate(node);
         sleep(15 * SECOND).await;
-        assert!(!cluster.router(sender).roster().is_sole_member(node));
-        assert!(cluster.router(third).roster().is_sole_member(node));
+        assert!(!cluster.router(sender).metadata().is_sole_member(node));
+        assert!(cluster.router(third).metadata().is_sole_member(node));
         for (through, code) in [(node, None), (sender, Some(100)), (third, Some(100))] {
             assert_eq!(disconnect(&cluster, through).await, code, "through {through:?}");
         }

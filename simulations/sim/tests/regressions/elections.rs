@@ -57,12 +57,13 @@ fn a_second_forced_election_does_not_wait_for_the_lease() {
         cluster.block(node, leader, SHARD);
         cluster.block(node, voter, SHARD);
         group.force_election().await;
-        throughout(SECOND / 10, "the first election is lost", &|| !group.believes_to_lead()).await;
+        throughout(SECOND / 10, "the first election is lost", &|| !group.is_presumed_leader())
+            .await;
         cluster.heal();
         cluster.block(node, leader, SHARD);
         group.force_election().await;
         sleep(SECOND / 20).await;
-        assert!(group.believes_to_lead());
+        assert!(group.is_presumed_leader());
     });
 }
 

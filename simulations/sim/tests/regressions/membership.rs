@@ -131,7 +131,7 @@ fn a_leader_makes_way_for_the_next_member_of_its_node() {
 }
 
 #[test]
-fn a_stale_roster_does_not_remove_a_newer_member() {
+fn a_stale_metadata_does_not_remove_a_newer_member() {
     assert_kills(Mutant::RosterBelieved, 3, async |mut cluster| {
         let [leader, followers @ ..] = cluster.replicas;
         let node = followers.into_iter().find(|it| !cluster.leads(*it, META)).unwrap();
@@ -149,15 +149,15 @@ fn a_stale_roster_does_not_remove_a_newer_member() {
 }
 
 #[test]
-fn the_roster_does_not_go_back_while_the_meta_replica_is_rebuilt() {
+fn the_metadata_does_not_go_back_while_the_meta_replica_is_rebuilt() {
     assert_kills(Mutant::RosterRewinds, 3, async |mut cluster| {
         let node = cluster.assigned(META)[1];
         let first = cluster.member(node, META).unwrap();
-        let mut rosters = cluster.router(node).rosters();
+        let mut metadata_updates = cluster.router(node).metadata_updates();
         assert!(cluster.machine(node).decay(META.0));
-        let changed = rosters.wait_for(|it| it.last_life != first.life);
-        let roster = tokio::time::timeout(20 * SECOND, changed).await.unwrap().unwrap().clone();
-        assert!(roster.follower(node) > first, "the roster went back");
+        let changed = metadata_updates.wait_for(|it| it.last_life != first.life);
+        let metadata = tokio::time::timeout(20 * SECOND, changed).await.unwrap().unwrap().clone();
+        assert!(metadata.follower(node) > first, "the metadata went back");
     });
 }
 
@@ -172,7 +172,7 @@ fn a_meta_replica_learns_the_member_id_that_it_missed_in_a_crash() {
         until("the old member is removed", &|| group.status().learners == [next].into()).await;
         sleep(SECOND).await;
         cluster.start(learner).await;
-        let known = || cluster.router(learner).roster().follower(learner);
+        let known = || cluster.router(learner).metadata().follower(learner);
         until("the node follows the meta group again", &|| known() == next).await;
     });
 }

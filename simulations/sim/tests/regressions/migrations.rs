@@ -20,19 +20,19 @@ use super::rig::{
 
 impl ScriptedCluster {
     fn home(&self, node: NodeId) -> ShardGroupPlacement {
-        self.router(node).roster().home(SHARD)
+        self.router(node).metadata().home(SHARD)
     }
 
     async fn step(&self, node: NodeId, step: MigrationStep) {
         let before = self.home(node);
         let migrate = Migrate { shard: SHARD, epoch: before.epoch, step };
         meta::once(self.router(node), "migrate", &migrate).boxed_local().await.unwrap();
-        until("the roster has the step", &|| self.home(node) != before).await;
+        until("the metadata has the step", &|| self.home(node) != before).await;
     }
 
     /// Begins a migration to a new group on some nodes.
     pub(super) async fn migrate(&self, nodes: &[NodeId]) -> GroupId {
-        let to = self.router(nodes[0]).roster().next_group();
+        let to = self.router(nodes[0]).metadata().next_group();
         self.step(nodes[0], MigrationStep::Begin(to, nodes.into())).await;
         to
     }
@@ -99,22 +99,22 @@ fn the_leader_of_a_shared_group_steps_down_if_its_heir_cannot_take_over() {
         cluster.arrive(nodes[0], id).await;
         // The preferred member takes over meanwhile.
         sleep(10 * SECOND).await;
-        nodes.sort_by_key(|it| cluster.router(*it).group(id).unwrap().believes_to_lead());
+        nodes.sort_by_key(|it| cluster.router(*it).group(id).unwrap().is_presumed_leader());
         let [heir, leader] = nodes;
         let [member, leading] = nodes.map(|it| cluster.router(it).group(id).unwrap());
-        assert!(leading.believes_to_lead());
+        assert!(leading.is_presumed_leader());
         cluster.block(leader, heir, ShardId(id));
         // From now on the leader refuses each proposal at once.
         leading.transfer(member.member()).await;
         cluster.try_write(leader).await;
-        assert!(!cluster.router(leader).group(id).unwrap().believes_to_lead());
+        assert!(!cluster.router(leader).group(id).unwrap().is_presumed_leader());
         cluster.heal();
         assert_eq!(cluster.write(leader).await, 2);
     });
 }
 
 #[test]
-fn a_leader_with_an_old_roster_does_not_run_a_shard_that_has_left() {
+fn a_leader_with_an_old_metadata_does_not_run_a_shard_that_has_left() {
     assert_kills(Mutant::SealIgnored, 3, async |cluster| {
         let leader = cluster.replicas[0];
         let stale = *cluster.replicas[1..].iter().find(|it| !cluster.leads(**it, META)).unwrap();
@@ -123,7 +123,7 @@ fn a_leader_with_an_old_roster_does_not_run_a_shard_that_has_left() {
         let [former, heir] = [leader, stale].map(|it| cluster.router(it).group(SHARD.0).unwrap());
         sleep(SECOND / 10).await;
         former.transfer(heir.member()).await;
-        until("the stale node leads", &|| heir.believes_to_lead()).await;
+        until("the stale node leads", &|| heir.is_presumed_leader()).await;
         assert_eq!(cluster.write(leader).await, 2);
         sleep(SECOND / 10).await;
         let writing = async {
@@ -162,11 +162,11 @@ fn a_migration_to_a_lost_node_is_aborted_and_another_one_succeeds() {
     assert_passes(4, async |mut cluster| {
         let (node, lost) = (cluster.replicas[0], cluster.spares[0]);
         cluster.kill(lost);
-        let to = cluster.router(node).roster().next_group();
+        let to = cluster.router(node).metadata().next_group();
         cluster.step(node, MigrationStep::Begin(to, vec![lost])).await;
         assert_eq!(cluster.write(node).await, 2);
         cluster.step(node, MigrationStep::Abort).await;
-        assert!(cluster.router(node).roster().is_dissolved(to));
+        assert!(cluster.router(node).metadata().is_dissolved(to));
 
         cluster.start(lost).await;
         cluster.arrive(node, cluster.migrate(&cluster.replicas).await).await;

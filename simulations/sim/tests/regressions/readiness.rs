@@ -33,13 +33,13 @@ fn a_node_with_a_new_disk_is_ready_only_when_no_group_needs_the_old_one() {
             let is_waiting = || readiness(&cluster, new).is_err();
             throughout(3 * SECOND, "it waits for its replicas", &is_waiting).await;
             // Placement begins.
-            probe::setting::stir(false);
+            probe::setting::set_fault_injection(false);
             until("it is ready", &|| !is_waiting()).await;
             for shard in [SHARD, META] {
                 let mut groups =
                     cluster.nodes().into_iter().filter_map(|it| cluster.group(it, shard));
                 let status =
-                    groups.find(raft::group::RaftGroup::believes_to_lead).unwrap().status();
+                    groups.find(raft::group::RaftGroup::is_presumed_leader).unwrap().status();
                 assert!(status.voters.iter().all(|it| it.node != old.0), "{status:?}");
                 assert!(status.voters.len() == 3 && !status.is_changing, "{status:?}");
             }

@@ -139,7 +139,7 @@ fn a_replica_is_not_replaced_before_it_has_stopped() {
         assert!(cluster.machine(node).decay(SHARD.0));
         until("the damage is noticed", &|| cluster.group(node, SHARD).is_none()).await;
         let is_assigned =
-            || cluster.router(leader).roster().members(SHARD).contains(&group.member());
+            || cluster.router(leader).metadata().members(SHARD).contains(&group.member());
         throughout(2 * SECOND, "the member is not replaced", &is_assigned).await;
     });
 }

@@ -92,7 +92,7 @@ pub(super) fn assert_passes_at(
 pub(super) fn inject<const N: usize>(points: [Point; N]) -> impl Sized {
     let points = points.map(|it| (it, 1)).into();
     let guard = ProbeConfig { points, ..ProbeConfig::default() }.enforce();
-    probe::setting::stir(true);
+    probe::setting::set_fault_injection(true);
     guard
 }
 
@@ -179,7 +179,7 @@ impl ScriptedCluster {
 
     /// The nodes of a shard, according to the cluster metadata of the first node.
     pub(super) fn assigned(&self, shard: ShardId) -> Vec<NodeId> {
-        self.router(NodeId(1)).roster().members(shard).iter().map(|it| NodeId(it.node)).collect()
+        self.router(NodeId(1)).metadata().members(shard).iter().map(|it| NodeId(it.node)).collect()
     }
 
     pub(super) fn machine(&mut self, node: NodeId) -> &mut SimulatedMachine {
@@ -203,7 +203,7 @@ impl ScriptedCluster {
     }
 
     pub(super) fn leads(&self, node: NodeId, shard: ShardId) -> bool {
-        self.group(node, shard).is_some_and(|it| it.believes_to_lead())
+        self.group(node, shard).is_some_and(|it| it.is_presumed_leader())
     }
 
     pub(super) async fn start(&mut self, node: NodeId) {
@@ -239,7 +239,8 @@ impl ScriptedCluster {
 
     /// Kills a node, and starts one of the same name on an empty disk. Returns that one.
     pub(super) async fn replace(&mut self, old: NodeId, through: NodeId) -> NodeId {
-        let node = NodeRecord { disk: u128::MAX, ..self.router(old).roster().nodes[&old].clone() };
+        let node =
+            NodeRecord { disk: u128::MAX, ..self.router(old).metadata().nodes[&old].clone() };
         self.kill(old);
         self.machines.remove(&old);
         let new =
@@ -285,11 +286,11 @@ impl ScriptedCluster {
     /// Assigns any shard to any number of nodes, and waits until the first of them knows it.
     pub(super) async fn assign_shard(&self, shard: ShardId, nodes: &[NodeId]) {
         let router = self.router(nodes[0]);
-        let version = || router.roster().assignments[&shard.0].version;
+        let version = || router.metadata().assignments[&shard.0].version;
         let assign =
             Assign { shard: shard.0, after: version(), nodes: nodes.into(), voters: Vec::new() };
         meta::once(router, "assign", &assign).boxed_local().await.unwrap();
-        until("the roster has the assignment", &|| version() > assign.after).await;
+        until("the metadata has the assignment", &|| version() > assign.after).await;
     }
 
     /// Has the meta group give a replica a new member id, without telling the replica.
@@ -306,7 +307,7 @@ impl ScriptedCluster {
     /// Waits until a node sees that the members of [`SHARD`] are exactly the assigned voters.
     pub(super) async fn converge(&self, node: NodeId) {
         until("the voters are as assigned", &|| {
-            let assigned = BTreeSet::from_iter(self.router(node).roster().members(SHARD));
+            let assigned = BTreeSet::from_iter(self.router(node).metadata().members(SHARD));
             let status = self.group(node, SHARD).map(|it| it.status());
             status.is_some_and(|it| {
                 it.voters == assigned && it.learners.is_empty() && !it.is_changing

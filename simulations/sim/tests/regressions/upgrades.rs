@@ -41,8 +41,8 @@ type Rows = BTreeSet<(Bytes, Bytes)>;
 /// Records that a node has started with this program.
 async fn announce(cluster: &ScriptedCluster, node: NodeId) {
     let router = cluster.router(node);
-    until("it has its record", &|| router.roster().nodes.contains_key(&node)).await;
-    let node = NodeRecord { release: Release::NEWEST.0, ..router.roster().nodes[&node].clone() };
+    until("it has its record", &|| router.metadata().nodes.contains_key(&node)).await;
+    let node = NodeRecord { release: Release::NEWEST.0, ..router.metadata().nodes[&node].clone() };
     meta::once(router, "join", &Join { node }).boxed_local().await.unwrap();
 }
 
@@ -62,7 +62,7 @@ fn migrate(cluster: &ScriptedCluster, nodes: &[NodeId]) {
 fn serves_at(cluster: &ScriptedCluster, release: Release) -> bool {
     let is_ready = |it| {
         cluster.node(it).node.readiness().is_ok()
-            && cluster.router(it).roster().cluster.release == release.0
+            && cluster.router(it).metadata().cluster.release == release.0
     };
     let writes =
         |it| cluster.router(it).hosted(SHARD).is_some_and(|it| it.release == Some(release));

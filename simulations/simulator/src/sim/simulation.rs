@@ -260,7 +260,7 @@ impl Simulation {
             crews: crews.collect(),
             // The journal checks them.
             allows_dead_letters: |_| true,
-            stir: |_| {},
+            set_fault_injection: |_| {},
         };
         let mut world = ExecutorWorld::new(
             application::plan(seed, scenario),

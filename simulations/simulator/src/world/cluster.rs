@@ -72,7 +72,7 @@ pub struct ExecutorWorld {
     pub(super) directory: Arc<SlotDirectory>,
     pub(super) registry: Arc<Registry>,
     allows_dead_letters: AllowsDeadLetters,
-    stir: fn(bool),
+    set_fault_injection: fn(bool),
     /// The runs of handlers, if they are recorded.
     pub(crate) journal: Option<HandlerJournal>,
     pub(super) net: Rng,
@@ -111,7 +111,7 @@ impl ExecutorWorld {
         let seed = plan.seed;
         let shards =
             (0..plan.shards as usize).map(|number| SimulatedShard::new(seed, number)).collect();
-        let SystemUnderTest { registry, crews, allows_dead_letters, stir } = subject;
+        let SystemUnderTest { registry, crews, allows_dead_letters, set_fault_injection } = subject;
         let mut world = Self {
             now: BEGINNING,
             trace: TraceHash::new(look.is_printed),
@@ -135,7 +135,7 @@ impl ExecutorWorld {
             directory: Arc::new(SlotDirectory::even(plan.shards)),
             registry,
             allows_dead_letters,
-            stir,
+            set_fault_injection,
             journal: None,
             net: Rng::of(seed, "net"),
             fault_chance: Rng::of(seed, "faults"),
@@ -379,7 +379,7 @@ impl ExecutorWorld {
     /// Starts the fault phase.
     pub(super) fn begin_faults(&mut self) {
         (self.phase, self.faults) = (ExecutorWorldPhase::Faults, self.plan.faults.clone());
-        (self.stir)(true);
+        (self.set_fault_injection)(true);
         self.replace_all();
         let end = self.after(self.plan.duration);
         self.agenda.plan(end, WorldEvent::Recovery);
@@ -396,7 +396,7 @@ impl ExecutorWorld {
     /// Stops the faults, and starts the recovery phase.
     fn recover(&mut self) {
         (self.phase, self.faults) = (ExecutorWorldPhase::Recovery, ExecutorFaultRates::none());
-        (self.stir)(false);
+        (self.set_fault_injection)(false);
         let is_fault = |event: &WorldEvent| {
             matches!(
                 event,

@@ -16,7 +16,7 @@ pub struct SystemUnderTest {
     /// All other dead letters are violations.
     pub allows_dead_letters: AllowsDeadLetters,
     /// Turns fault injection within the program on or off.
-    pub stir: fn(bool),
+    pub set_fault_injection: fn(bool),
 }
 
 /// Options for observing a run. They never change its behaviour.

@@ -82,7 +82,7 @@ async fn check_start(
     let mut was_refused = false;
     context.sleep(period).await;
     loop {
-        if router.roster().starts.get(&number) == Some(&start) {
+        if router.metadata().starts.get(&number) == Some(&start) {
             return None;
         }
         let mut peers = peer_addresses(router, join_handler, number);
@@ -102,12 +102,12 @@ async fn check_start(
 
 /// Ends when the cluster has data that this program cannot serve. The node may have been down when that changed.
 async fn incompatible(router: &Router, catalog: Option<&ApplicationCatalog>) -> String {
-    let mut rosters = router.rosters();
+    let mut metadata_updates = router.metadata_updates();
     loop {
-        if let Err(why) = router.roster().check_program(catalog) {
+        if let Err(why) = router.metadata().check_program(catalog) {
             return why;
         }
-        if rosters.changed().await.is_err() {
+        if metadata_updates.changed().await.is_err() {
             return pending().await;
         }
     }
@@ -156,7 +156,7 @@ async fn register(router: &Router, registration: &mut NodeRegistration) -> Resul
     let peers = peer_addresses(router, &registration.join_handler, registration.number);
     // Until its start is accepted this may be an outdated copy, which must not replace the real node's address.
     let is_accepted =
-        router.roster().starts.get(&registration.number).copied() == stamp.starts.newest();
+        router.metadata().starts.get(&registration.number).copied() == stamp.starts.newest();
     if is_accepted || peers.is_empty() {
         match meta::once(router, "join", &Join { node }).await {
             Ok(_) => return Ok(()),
@@ -199,7 +199,7 @@ async fn found(router: &Router, registration: &NodeRegistration) {
         }
         meta::once(router, "found", found).await.map_err(|error| error.to_string())
     };
-    while router.roster().cluster.incarnation == 0 {
+    while router.metadata().cluster.incarnation == 0 {
         if let Some(found) = &found
             && let Err(error) = attempt(found).await
         {
@@ -213,7 +213,7 @@ async fn found(router: &Router, registration: &NodeRegistration) {
 /// somewhere else since.
 async fn resume(router: &Router, registration: &mut NodeRegistration) -> Result<(), RestartError> {
     let (number, (folder, stamp)) = (registration.number, &mut registration.folder);
-    let known = router.roster().starts.get(&number).copied();
+    let known = router.metadata().starts.get(&number).copied();
     if known == stamp.starts.newest() {
         if stamp.starts.heard < stamp.starts.count
             && let Err(error) = stamp.acknowledge_start(folder)
@@ -253,7 +253,7 @@ fn refused(registration: &mut NodeRegistration, refusal: RestartError) -> Restar
 }
 
 fn peer_addresses(router: &Router, join_handler: &JoinHandler, number: NodeId) -> Vec<String> {
-    let cluster = router.roster();
+    let cluster = router.metadata();
     cluster
         .nodes
         .keys()
@@ -265,7 +265,7 @@ fn peer_addresses(router: &Router, join_handler: &JoinHandler, number: NodeId) -
 /// The new record of this node, if it differs from the cluster's. Its share of the shards is kept: only
 /// operators change that.
 fn changed(router: &Router, registration: &NodeRegistration) -> Option<NodeRecord> {
-    let (cluster, number, me) = (router.roster(), registration.number, &registration.me);
+    let (cluster, number, me) = (router.metadata(), registration.number, &registration.me);
     let Some(known) = cluster.nodes.get(&number) else {
         // If no such node is listed, the local metadata does not show this node's join yet.
         if cluster.nodes.iter().any(|(other, it)| *other > number && it.name == me.name) {

@@ -94,9 +94,9 @@ impl JoinHandler {
 
     /// The nodes in the cluster metadata, or the founders while that is empty.
     pub(super) fn nodes(&self) -> Vec<NodeId> {
-        let roster = self.0.router().map_or_default(|it| it.roster());
-        if !roster.nodes.is_empty() {
-            return roster.nodes.keys().copied().collect();
+        let metadata = self.0.router().map_or_default(|it| it.metadata());
+        if !metadata.nodes.is_empty() {
+            return metadata.nodes.keys().copied().collect();
         }
         let founders = self.0.founding.iter().flat_map(|it| &it.founders);
         founders.zip(1..).map(|(_, number)| NodeId(number)).collect()
@@ -138,12 +138,12 @@ impl JoinHandlerState {
     fn release(&self) -> Release {
         let founders = self.founding.iter().flat_map(|it| &it.founders);
         let founded = founders.map(|it| Release(it.release)).min().unwrap_or(Release::OLDEST);
-        self.router().map_or(founded, |it| it.roster().release().max(founded))
+        self.router().map_or(founded, |it| it.metadata().release().max(founded))
     }
 
     /// The record of a node in the cluster metadata, then the one in the founding parameters.
     fn records(&self, node: NodeId) -> impl Iterator<Item = NodeRecord> {
-        let known = self.router().and_then(|it| it.roster().nodes.get(&node).cloned());
+        let known = self.router().and_then(|it| it.metadata().nodes.get(&node).cloned());
         let founders = self.founding.iter().flat_map(|it| &it.founders);
         let founder = founders.zip(1..).find(|(_, number)| *number == node.0);
         known.into_iter().chain(founder.map(|it| record(it.0)))
@@ -161,9 +161,10 @@ impl JoinHandlerState {
             }
             Ok(DiscoveryRequest::Resume(starts)) => self.resume(requester, starts).await,
             Ok(DiscoveryRequest::Program(catalog)) => {
-                match self.router().map(|it| it.roster()).filter(|it| it.cluster.incarnation > 0) {
-                    Some(roster) => {
-                        DiscoveryResponse::Program(roster.check_program(catalog.as_ref()))
+                match self.router().map(|it| it.metadata()).filter(|it| it.cluster.incarnation > 0)
+                {
+                    Some(metadata) => {
+                        DiscoveryResponse::Program(metadata.check_program(catalog.as_ref()))
                     }
                     None => DiscoveryResponse::Refused("this node is still starting".to_owned()),
                 }
@@ -174,8 +175,8 @@ impl JoinHandlerState {
 
     fn presence(&self) -> PeerStatus {
         // No node joins a cluster that is being restored.
-        let roster = self.router().map_or_default(|it| it.roster());
-        let is_founded = roster.cluster.incarnation > 0 && roster.restore == RestoreStage::Done;
+        let metadata = self.router().map_or_default(|it| it.metadata());
+        let is_founded = metadata.cluster.incarnation > 0 && metadata.restore == RestoreStage::Done;
         let founding = self.founding.clone().filter(|_| !is_founded);
         let stage = founding.map_or(BootstrapStage::Founded, BootstrapStage::Founding);
         PeerStatus { stage, ..self.me.clone() }
@@ -187,7 +188,7 @@ impl JoinHandlerState {
         requester: OneOffRequester,
         starts: &NodeStartHistory,
     ) -> Result<(), RestartError> {
-        let known = self.router().and_then(|it| it.roster().starts.get(&requester.node).copied());
+        let known = self.router().and_then(|it| it.metadata().starts.get(&requester.node).copied());
         if known.is_some_and(|it| !starts.include(it)) {
             return Err(RestartError::Refused(ResumeError::Outlived));
         }
@@ -224,7 +225,7 @@ impl JoinHandlerState {
     async fn join(&self, mut node: NodeRecord) -> Result<NodeId, String> {
         let router = self.router().ok_or("this node is still starting")?;
         // A node that was down does not know the weight that an operator has given it meanwhile.
-        let cluster = router.roster();
+        let cluster = router.metadata();
         let known = cluster.nodes.values().find(|it| it.name == node.name && it.disk == node.disk);
         node.weight = known.map_or(node.weight, |it| it.weight);
         let joined = meta::once(&router, "join", &Join { node }).await;

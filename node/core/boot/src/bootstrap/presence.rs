@@ -263,7 +263,7 @@ pub(super) async fn watch_old_peers(
     addresses: impl Fn() -> Vec<String>,
 ) -> RestartError {
     loop {
-        if router.rosters().wait_for(|it| it.is_below_floor()).await.is_err() {
+        if router.metadata_updates().wait_for(|it| it.is_below_floor()).await.is_err() {
             return pending().await;
         }
         let peers = running_peers(quic, &addresses()).await;

@@ -189,8 +189,8 @@ async fn pause(client: &Client) {
 
 /// Returns whether the entity's shard has stored the fault.
 async fn try_report(client: &Client, fault: HandlerFault) -> bool {
-    let roster = client.router().roster();
-    let Some(shard) = roster.directory().and_then(|it| it.shard_for(&fault.entity)) else {
+    let metadata = client.router().metadata();
+    let Some(shard) = metadata.directory().and_then(|it| it.shard_for(&fault.entity)) else {
         return false;
     };
     // A leader of release 4 refuses it as malformed, which is one more failed attempt.

@@ -139,7 +139,7 @@ impl JobFeeder {
         let (lease, partition) = (taken.lease, Arc::clone(&self.partition));
         let context = self.client.router().peers().context();
         partition.begin(lease, taken.checkpoint.clone(), context.now());
-        if *self.draining.borrow() || self.client.router().roster().is_paused {
+        if *self.draining.borrow() || self.client.router().metadata().is_paused {
             return partition.end(lease, Ending::Returned);
         }
         let span = JobSpan::begin(&self.client, &partition.id, &taken);
@@ -173,7 +173,7 @@ impl JobFeeder {
 
 pub(crate) fn is_led_here(client: &Client, partition: &QueuePartitionId) -> bool {
     let address = address::<QueuePartition>(partition);
-    let shard = client.router().roster().shard_for(&address);
+    let shard = client.router().metadata().shard_for(&address);
     shard.is_ok_and(|it| client.router().hosted(it).is_some_and(|it| it.inbox.is_some()))
 }
 
@@ -202,7 +202,7 @@ struct JobSpan {
 impl JobSpan {
     /// Starts the span at the time when the job was enqueued.
     fn begin(client: &Client, partition: &QueuePartitionId, job: &TakenJob) -> Self {
-        let shard = client.router().roster().shard_for(&address::<QueuePartition>(partition));
+        let shard = client.router().metadata().shard_for(&address::<QueuePartition>(partition));
         let cause = shard.ok().and_then(|it| client.tracer().cause_at(it, job.enqueued_at));
         let span = cause.map(|trace| {
             let name = format!("job {}", partition.queue().name());

@@ -63,7 +63,7 @@ impl WorkerPool {
             .build()?;
         let context = client.router().peers().context().clone();
         let me = WorkerId { node: client.router().peers().me().0, life: context.seed() };
-        let (draining, drained) = watch::channel(client.router().roster().is_paused);
+        let (draining, drained) = watch::channel(client.router().metadata().is_paused);
         let mut feeders = Vec::new();
         for worker in workers.into_iter().map(Arc::new) {
             let capacity = Arc::new(Semaphore::new(worker.at_once as usize));
@@ -108,17 +108,17 @@ impl WorkerPool {
 impl IntakeState {
     /// Drains the pool whenever an operator drains its node, or the cluster is paused.
     async fn follow(self, router: Router) -> Result<(), String> {
-        let mut rosters = router.rosters();
+        let mut metadata_updates = router.metadata_updates();
         loop {
             let is_draining = *self.draining.borrow();
-            let is_closed = router.is_drained() || router.roster().is_paused;
+            let is_closed = router.is_drained() || router.metadata().is_paused;
             if is_closed && !is_draining {
                 self.drain().await;
             } else if !is_closed && is_draining {
                 self.draining.send_modify(|it| *it = self.is_final.load(Ordering::Relaxed));
                 self.partitions.iter().for_each(|it| it.wake());
             }
-            rosters.changed().await.map_err(|_ended| "the roster task stopped")?;
+            metadata_updates.changed().await.map_err(|_ended| "the metadata task stopped")?;
         }
     }
 
@@ -240,7 +240,7 @@ pub(crate) async fn release(
             }
         }
         mine = left;
-        let nodes: Vec<_> = client.router().roster().nodes.keys().copied().collect();
+        let nodes: Vec<_> = client.router().metadata().nodes.keys().copied().collect();
         for node in nodes.into_iter().filter(|it| it.0 != me.node) {
             if client.node().silence(node).is_none() {
                 released.retain(|(_, it)| *it != node);

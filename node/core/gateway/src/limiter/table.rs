@@ -39,7 +39,7 @@ impl CounterCache {
         units: u64,
     ) -> RateLimitVerdict {
         if !self.young.contains_key(&id) {
-            self.bring_in(id, quota, now);
+            self.make_resident(id, quota, now);
         }
         let entry = self.young.get_mut(&id).expect("it was brought in");
         if entry.allowance.quota() != quota {
@@ -100,7 +100,7 @@ impl CounterCache {
         }
     }
 
-    fn bring_in(&mut self, id: CounterId, quota: &Quota, now: Time) {
+    fn make_resident(&mut self, id: CounterId, quota: &Quota, now: Time) {
         if self.young.len() >= KEYS_MAX / 2 {
             let forgotten = std::mem::replace(&mut self.old, std::mem::take(&mut self.young));
             for (id, entry) in forgotten {

@@ -294,7 +294,7 @@ fn greet(to: &QueuedOutput, config: &Config, serving: &ServingNode, address: Soc
     let mut lines = vec![format!(
         "{name} serves {scheme}://{address} as node {number} of the cluster {cluster}"
     )];
-    if let Err(paused) = serving.client().router().roster().check_not_paused() {
+    if let Err(paused) = serving.client().router().metadata().check_not_paused() {
         lines.push(paused.detail);
     }
     if serving.founders() == 2 {

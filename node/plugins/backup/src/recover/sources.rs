@@ -23,9 +23,9 @@ pub struct RecoverySources {
     pub cluster: String,
     /// The cluster's ledger, which the caller opens if there is a [`RecoverySources::ledger_id`].
     pub ledger: Option<Fdb>,
-    /// Sorted with the newest roster first.
+    /// Sorted with the newest metadata first.
     pub(super) folders: Vec<StoppedFolder>,
-    /// The shards, as far as that roster knows them.
+    /// The shards, as far as that metadata knows them.
     pub(super) directory: SlotDirectory,
 }
 
@@ -48,7 +48,7 @@ impl RecoverySources {
             UNREADABLE.because("No folder says which shards the cluster has. Add another one, or restore a backup.")
         };
         let newest = folders.first().ok_or_else(unknown)?;
-        let (roster, shown) = (&newest.roster, newest.path.display());
+        let (metadata, shown) = (&newest.metadata, newest.path.display());
         if let Some(other) = folders[1..].iter().find(|it| it.disks().is_disjoint(&newest.disks()))
         {
             return Err(CLUSTERS_DIFFER.because(format!(
@@ -56,16 +56,17 @@ impl RecoverySources {
                 other.path.display()
             )));
         }
-        if roster.restore != RestoreStage::Done {
+        if metadata.restore != RestoreStage::Done {
             let why =
                 format!("{shown} is of a restore that has not ended. Restore its backup again.");
             return Err(UNREADABLE.because(why));
         }
-        let of_roster = roster.directory().map(|it| (roster.cluster.name.clone(), (*it).clone()));
+        let of_metadata =
+            metadata.directory().map(|it| (metadata.cluster.name.clone(), (*it).clone()));
         let of_founder = folders.iter().filter_map(|it| it.stamp.as_ref()).find_map(|stamp| {
             Some((stamp.cluster.clone(), SlotDirectory::even(stamp.founding.as_ref()?.shards)))
         });
-        let (cluster, directory) = of_roster.or(of_founder).ok_or_else(unknown)?;
+        let (cluster, directory) = of_metadata.or(of_founder).ok_or_else(unknown)?;
         Ok(Self { cluster, ledger: None, folders, directory })
     }
 
@@ -94,14 +95,14 @@ impl RecoverySources {
         })
     }
 
-    pub(super) fn roster(&self) -> &ClusterMetadata {
-        &self.folders[0].roster
+    pub(super) fn metadata(&self) -> &ClusterMetadata {
+        &self.folders[0].metadata
     }
 
     /// The contents of the folders besides rows and blobs.
     pub(super) fn extras(&self, secret: Option<&ClusterSecret>) -> BackupExtras {
         let folders: Vec<_> = self.folders.iter().map(|it| it.path.clone()).collect();
-        BackupExtras::of(self.roster(), &folders, secret).with_audit_log(&folders)
+        BackupExtras::of(self.metadata(), &folders, secret).with_audit_log(&folders)
     }
 }
 

@@ -95,7 +95,7 @@ impl<'a> RecoverySurvey<'a> {
         let mut report =
             SurveyReport { cluster: sources.cluster.clone(), damage, ..SurveyReport::default() };
         let assigned = sources
-            .roster()
+            .metadata()
             .shards()
             .filter(|it| *it != META)
             .chain((0..sources.directory.count()).map(ShardId));
@@ -149,13 +149,13 @@ impl<'a> RecoverySurvey<'a> {
     }
 
     fn describe(&mut self, survivors: &SurvivingReplicas) {
-        let (roster, recovery) = (self.sources.roster(), &self.recovery);
+        let (metadata, recovery) = (self.sources.metadata(), &self.recovery);
         let stamps = self.sources.folders.iter().filter_map(|it| it.stamp.as_ref());
         let present: BTreeSet<_> = stamps.filter_map(|it| it.number).collect();
-        let absent = || roster.nodes.iter().filter(|it| !present.contains(&it.0.0));
+        let absent = || metadata.nodes.iter().filter(|it| !present.contains(&it.0.0));
         self.report.absent_nodes = absent().map(|it| it.1.name.clone()).collect();
         for shard in recovery.shards() {
-            let members = roster.members(shard);
+            let members = metadata.members(shard);
             let holders = absent().filter(|(node, _)| {
                 self.sources.ledger.is_none() && members.iter().any(|it| it.node == node.0)
             });
@@ -217,7 +217,7 @@ async fn newest<'a>(
     replicas.sort_by_cached_key(|(_, (it, is_set_aside))| (Reverse(it.recency()), *is_set_aside));
     for (folder, (replica, is_set_aside)) in replicas {
         let place = format!("Shard {} in {}", shard.0, folder.path.display());
-        if replica.epoch().unwrap_or(0) < sources.roster().home(shard).epoch {
+        if replica.epoch().unwrap_or(0) < sources.metadata().home(shard).epoch {
             damage.push(format!(
                 "{place} has migrated to another Raft group since, so newer writes are lost."
             ));

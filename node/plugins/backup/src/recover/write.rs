@@ -44,10 +44,10 @@ impl RecoverySurvey<'_> {
         losses: LossPolicy,
     ) -> Result<(), Problem> {
         self.check(losses)?;
-        let (archive, roster) = (self.open(target, secret).await?, self.sources.roster());
+        let (archive, metadata) = (self.open(target, secret).await?, self.sources.metadata());
         let mut manifest = Manifest {
-            release: roster.release().0,
-            application: roster.catalog.clone(),
+            release: metadata.release().0,
+            application: metadata.catalog.clone(),
             cluster: self.sources.cluster.clone(),
             from: self.recovery.at,
             until: self.recovery.at,

@@ -119,7 +119,7 @@ impl ChannelHub {
 
     /// Names the history that positions belong to: that of the cluster.
     pub(crate) fn epoch(&self) -> String {
-        format!("{:x}", self.0.client.router().roster().incarnation())
+        format!("{:x}", self.0.client.router().metadata().incarnation())
     }
 
     /// Whether a name is that of a channel of a service, or the status channel.

@@ -109,7 +109,7 @@ impl ConnectionRegistry {
     pub(super) async fn order(&self, order: &ConnectionOrder) -> Result<(), ProtocolErrorCode> {
         let message = &Bytes::from(serde_json::to_vec(order).expect("it is plain data"));
         let me = self.0.client.node();
-        let nodes: Vec<_> = me.router().roster().nodes.keys().copied().collect();
+        let nodes: Vec<_> = me.router().metadata().nodes.keys().copied().collect();
         let sent = nodes.into_iter().map(|node| async move {
             match me.send_mail(node, MAILBOX, message.clone()).await {
                 // A node without the mailbox has had no connection yet.
@@ -126,7 +126,7 @@ impl ConnectionRegistry {
         if me.is_alone() || me.silence(node).is_none_or(|it| it < GONE_AFTER) {
             return false;
         }
-        // The roster here may lack the move that has left all groups to that node.
+        // The metadata here may lack the move that has left all groups to that node.
         let Ok(cluster) = self.0.client.context().ask(&MetaKey, &Describe {}).await else {
             return false;
         };

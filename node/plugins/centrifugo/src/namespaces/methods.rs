@@ -199,9 +199,9 @@ impl ServerApiCall<'_> {
     /// Lists the nodes that respond.
     async fn info(self) -> Box<RawValue> {
         let reports = self.realtime.gateway.client.node().reports().await;
-        let roster = self.realtime.gateway.client.router().roster();
+        let metadata = self.realtime.gateway.client.router().metadata();
         let nodes = reports.into_iter().filter_map(|(node, report)| {
-            let (report, name) = (report?, &roster.nodes.get(&node)?.name);
+            let (report, name) = (report?, &metadata.nodes.get(&node)?.name);
             Some(json!({
                 "uid": node.0.to_string(),
                 "name": name,

@@ -151,7 +151,7 @@ impl RealtimeSession {
         self.client = Some(client);
         self.heartbeat.connected();
         let router = self.realtime.gateway.client.router();
-        let node = router.roster().nodes.get(&router.peers().me()).map(|it| it.name.clone());
+        let node = router.metadata().nodes.get(&router.peers().me()).map(|it| it.name.clone());
         ConnectReply {
             client: self.realtime.gateway.driver.ports.id(),
             node: node.unwrap_or_default(),

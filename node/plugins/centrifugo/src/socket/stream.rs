@@ -240,7 +240,7 @@ pub(crate) async fn emulate(
         if is_binary(&request.head.headers) { binary(received)? } else { text(&received)? };
     let client = &request.gateway.client;
     let node = session.split_once('.').and_then(|it| it.0.parse().ok()).map(NodeId);
-    let node = node.filter(|it| client.router().roster().nodes.contains_key(it));
+    let node = node.filter(|it| client.router().metadata().nodes.contains_key(it));
     let node = node.ok_or_else(|| NOT_FOUND.because("No node has this session. Connect again."))?;
     match client.node().send_mail(node, &session, commands).await {
         // The stream of a session that is over has ended: its client knows why.

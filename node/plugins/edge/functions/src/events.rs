@@ -132,7 +132,7 @@ async fn deliver(client: &Client, shard: ShardId, events: Vec<EventView>) -> Res
     let cx = client.context();
     // Read again, so that a subscription that was added meanwhile does not miss these events.
     let list = cx.ask(&UpstreamCatalogId::ONLY, &ListFunctions {}).await?;
-    let is_finalized = client.router().roster().release().is_finalized();
+    let is_finalized = client.router().metadata().release().is_finalized();
     let jobs = events.iter().flat_map(|it| jobs(shard, it, &list.functions, is_finalized));
     enqueue(&cx, jobs.collect()).await
 }

@@ -97,7 +97,7 @@ impl FunctionRunner {
         named: String,
         request: http::Request<CacheBody>,
     ) -> Result<http::Response<CacheBody>, Problem> {
-        self.gateway.client.router().roster().check_not_paused()?;
+        self.gateway.client.router().metadata().check_not_paused()?;
         let (name, version) =
             named.split_once(':').map_or((&*named, None), |it| (it.0, it.1.parse().ok()));
         let loaded = self.load(name, version).await?;

@@ -327,7 +327,7 @@ impl UpstreamBackend {
     async fn check(&self, url: &str, check: &HealthCheck) {
         let asking = timeout(seconds(check.interval_seconds), self.is_up(url, &check.path));
         // A paused cluster sends nothing by itself.
-        let is_up = self.node.client.router().roster().is_paused || asking.await.unwrap_or(false);
+        let is_up = self.node.client.router().metadata().is_paused || asking.await.unwrap_or(false);
         if self.pool(|pool, now| pool.checked(url, is_up, now)) {
             tracing::warn!(upstream = self.upstream.name, url, is_up, "health of a server changed");
         }

@@ -249,8 +249,8 @@ impl NodeBlobStores {
 
     async fn nodes(&self) -> Vec<NodeBlobs> {
         let mut reports = self.client().node().rpc().gather(BlobReport::SERVICE).await;
-        let roster = self.client().router().roster();
-        let nodes = roster.nodes.iter();
+        let metadata = self.client().router().metadata();
+        let nodes = metadata.nodes.iter();
         nodes
             .map(|(node, it)| NodeBlobs {
                 name: it.name.clone(),
@@ -286,7 +286,7 @@ impl NodeBlobStores {
     }
 
     async fn begin_move(&self, to: BlobLocation) -> Result<(), Problem> {
-        let before = self.client().router().roster().blob_stores;
+        let before = self.client().router().metadata().blob_stores;
         let stores = self.known_stores()?;
         if (to == BlobLocation::Nodes) == (stores.current == NODES) {
             return Ok(());
@@ -436,7 +436,7 @@ async fn collect_held(
     remove_forgotten(objects, forgotten).await?;
     // A backup may still have to copy a blob that was deleted after its cut.
     let is_due = || {
-        let lease = client.router().roster().backups.and_then(|it| it.lease);
+        let lease = client.router().metadata().backups.and_then(|it| it.lease);
         client.node().disk().is_full() && lease.is_none_or(|(_, until)| until < client.now())
     };
     let (mut held, mut asked_at) = (pin!(stores.replicas.held()), BTreeMap::new());

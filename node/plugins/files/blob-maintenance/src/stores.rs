@@ -77,7 +77,7 @@ impl NodeBlobStores {
     pub(crate) fn in_use(&self) -> Option<BlobStores> {
         let first =
             self.known.with(|it| it.first).map(|current| BlobStores { current, previous: None });
-        self.client().router().roster().blob_stores.or(first)
+        self.client().router().metadata().blob_stores.or(first)
     }
 
     /// Uses the store of the cluster, and takes part in moves, for as long as the node runs.
@@ -97,9 +97,10 @@ impl NodeBlobStores {
             }
             sleep(RETRY_PAUSE).await;
         };
-        let (mut rosters, mut cold, mut last) = (self.client().router().rosters(), None, None);
+        let (mut metadata_updates, mut cold, mut last) =
+            (self.client().router().metadata_updates(), None, None);
         loop {
-            rosters.mark_unchanged();
+            metadata_updates.mark_unchanged();
             let stores = self.in_use().expect("one is registered");
             let to = if stores.current == NODES { StoreSide::Nodes } else { StoreSide::Place };
             let is_known = to == StoreSide::Nodes || stores.current == place;
@@ -124,15 +125,16 @@ impl NodeBlobStores {
                 tracing::warn!(why, "moving blobs failed; retrying");
             }
             // A sender that is gone ends the node.
-            timeout(PERIOD, rosters.changed()).await.ok();
+            timeout(PERIOD, metadata_updates.changed()).await.ok();
         }
     }
 
     /// Offers a store to a cluster that has none yet. Returns the id of this node's place.
     async fn register(&self) -> Result<Id, String> {
-        let (roster, me) = (self.client().router().roster(), self.client().router().peers().me());
-        // An older roster may name a store that was given up before this node joined.
-        roster.nodes.get(&me).ok_or("this node has not heard that it has joined")?;
+        let (metadata, me) =
+            (self.client().router().metadata(), self.client().router().peers().me());
+        // An older metadata may name a store that was given up before this node joined.
+        metadata.nodes.get(&me).ok_or("this node has not heard that it has joined")?;
         let place = self.switch.store(StoreSide::Place).identify(self.objects.id()).await;
         let place = place.map_err(|it| it.to_string())?;
         if self.settings.place.is_set() {
@@ -213,9 +215,9 @@ impl NodeBlobStores {
 
     /// Does this node's part of a move.
     async fn advance_move(&self, stores: BlobStores, place: Id) -> Result<(), String> {
-        let roster = self.client().router().roster();
+        let metadata = self.client().router().metadata();
         let is_own_folder = stores.current == place && !self.settings.place.is_set();
-        if is_own_folder && roster.blob_stores.is_none() {
+        if is_own_folder && metadata.blob_stores.is_none() {
             tracing::info!("moving the blobs of the data folder to the disks of the nodes");
             return self.record(None, BlobStores { current: NODES, previous: Some(place) }).await;
         }

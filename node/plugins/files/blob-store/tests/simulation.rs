@@ -42,7 +42,7 @@ struct World {
 struct State {
     running: BTreeMap<u32, (ReplicatedBlobStore, NodeContext)>,
     /// Each node's view of the cluster metadata.
-    rosters: BTreeMap<u32, Arc<ClusterMetadata>>,
+    metadata_updates: BTreeMap<u32, Arc<ClusterMetadata>>,
     full: BTreeSet<u32>,
     zones: BTreeMap<u32, String>,
     /// Lost messages, per hundred.
@@ -54,12 +54,12 @@ struct Port(Arc<World>, u32);
 impl BlobCluster for Port {
     fn view(&self) -> MembershipView {
         self.0.state.with(|state| {
-            let roster = Arc::clone(&state.rosters[&self.1]);
-            let down = roster.nodes.keys().filter(|it| !state.running.contains_key(&it.0));
+            let metadata = Arc::clone(&state.metadata_updates[&self.1]);
+            let down = metadata.nodes.keys().filter(|it| !state.running.contains_key(&it.0));
             MembershipView {
                 me: NodeId(self.1),
                 down: down.copied().collect(),
-                roster,
+                metadata,
                 gone: BTreeSet::new(),
             }
         })
@@ -113,16 +113,16 @@ impl World {
     }
 
     fn tell(&self, node: u32, copies: u8, weights: &[u32]) {
-        let mut roster = ClusterMetadata::default();
+        let mut metadata = ClusterMetadata::default();
         let release = entity::Release::NEWEST.0;
-        (roster.cluster.copies, roster.cluster.release) = (copies, release);
+        (metadata.cluster.copies, metadata.cluster.release) = (copies, release);
         for (number, &weight) in (1..).zip(weights) {
             let (name, address) = Default::default();
             let zone = self.state.with(|it| it.zones.get(&number).cloned()).unwrap_or_default();
             let record = NodeRecord { name, disk: 0, zone, weight, address, release };
-            roster.nodes.insert(NodeId(number), record);
+            metadata.nodes.insert(NodeId(number), record);
         }
-        self.state.with(|it| it.rosters.insert(node, Arc::new(roster)));
+        self.state.with(|it| it.metadata_updates.insert(node, Arc::new(metadata)));
     }
 
     fn start(self: &Arc<Self>, node: u32) {
@@ -354,7 +354,7 @@ async fn a_new_node_waits_for_missing_copies_on_any_node_but_not_for_moves() {
     assert!(world.store(5).shortage().is_some(), "nobody knows yet that the disk is lost");
     // The meta group forgets a replaced node once it holds no shard.
     let forget = |it: &mut Arc<ClusterMetadata>| drop(Arc::make_mut(it).nodes.remove(&NodeId(4)));
-    world.state.with(|it| it.rosters.values_mut().for_each(forget));
+    world.state.with(|it| it.metadata_updates.values_mut().for_each(forget));
     world.wait_until_ready(5).await;
     assert!((0..12).all(|it| world.copies(it).len() >= 3));
     assert!(world.store(5).held().count().await > 0);
@@ -399,7 +399,7 @@ async fn copies_are_in_different_zones_and_outlast_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_copy_that_was_handed_over_by_an_outdated_roster_comes_back() {
+async fn a_copy_that_was_handed_over_by_an_outdated_metadata_comes_back() {
     let world = World::new("outdated", 1, 3, &[100; 3]);
     world.put(1, 1, 9).await.unwrap();
     sleep(20 * SECOND).await;
@@ -431,8 +431,8 @@ async fn a_node_that_is_down_is_not_waited_for_once_its_drain_is_complete() {
     world.kill(2);
     for is_complete in [false, true] {
         world.state.with(|state| {
-            let roster = Arc::make_mut(state.rosters.get_mut(&1).unwrap());
-            roster.drains.insert(NodeId(2), NodeDrain { is_complete });
+            let metadata = Arc::make_mut(state.metadata_updates.get_mut(&1).unwrap());
+            metadata.drains.insert(NodeId(2), NodeDrain { is_complete });
         });
         let listed = world.store(1).list(None).map_ok(|it| it.location).try_collect().await;
         assert_eq!(listed.ok(), is_complete.then(|| vec![path(1)]));

@@ -65,7 +65,7 @@ impl<'a> ErasureSweep<'a> {
     }
 
     pub(crate) async fn run(&mut self) -> Result<(), Problem> {
-        let shard_count = self.client.router().roster().cluster.shards;
+        let shard_count = self.client.router().metadata().cluster.shards;
         // The event logs come first, because webhooks and functions copy from them.
         for shard in 0..shard_count {
             self.erase_events(ShardId(shard)).await?;
@@ -223,7 +223,7 @@ impl<'a> ErasureSweep<'a> {
 
 /// Nodes of the previous release neither remove the payloads of single texts nor forget calls.
 pub(crate) fn all_nodes_erase_texts(client: &Client) -> bool {
-    client.router().roster().release().is_finalized()
+    client.router().metadata().release().is_finalized()
 }
 
 /// The events of an application stay: one may be a payment that no consumer has seen yet.

@@ -70,7 +70,7 @@ impl DeletionScanner<'_> {
     async fn step(&mut self) -> Result<(), Problem> {
         let client = self.client;
         if self.unfinished.is_none() {
-            let shard_count = client.router().roster().cluster.shards;
+            let shard_count = client.router().metadata().cluster.shards;
             for shard in 0..shard_count {
                 self.read(ShardId(shard)).await?;
             }

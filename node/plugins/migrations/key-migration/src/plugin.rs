@@ -52,7 +52,7 @@ async fn run(client: Client) {
         if is_moved(&client.context()).await == Ok(true) {
             return;
         }
-        let is_restored = client.router().roster().restore == RestoreStage::Done;
+        let is_restored = client.router().metadata().restore == RestoreStage::Done;
         let is_leader = client.router().hosted(ShardId(0)).is_some_and(|it| it.release.is_some());
         if is_restored
             && is_leader

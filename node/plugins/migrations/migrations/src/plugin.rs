@@ -95,13 +95,13 @@ pub fn plugin() -> Plugin {
 pub fn start(client: &Client) {
     // The shards that an older program leads would never be done.
     let is_upgraded =
-        client.router().roster().nodes.values().all(|it| it.release == Release::NEWEST.0);
+        client.router().metadata().nodes.values().all(|it| it.release == Release::NEWEST.0);
     let (is_awaited, own) = (is_upgraded && client.node().begin_data_migration(), client.clone());
     client.supervisor().keep("migrations", move || run(own.clone(), is_awaited));
 }
 
 async fn run(client: Client, is_awaited: bool) {
-    let release = client.router().roster().release();
+    let release = client.router().metadata().release();
     let (awaited, others): (Vec<&DataMigration>, Vec<&DataMigration>) =
         STEPS.iter().partition(|it| is_awaited && it.can_run_at(release));
     let awaited = join_all(awaited.into_iter().map(|it| it.run(&client, AWAITED_PERIOD)));

@@ -50,15 +50,15 @@ impl DataMigration {
         let (context, mut pause) = (client.router().peers().context(), period);
         loop {
             context.sleep(std::mem::replace(&mut pause, period)).await;
-            let roster = client.router().roster();
-            if !self.can_run_at(roster.release()) || roster.restore != RestoreStage::Done {
+            let metadata = client.router().metadata();
+            if !self.can_run_at(metadata.release()) || metadata.restore != RestoreStage::Done {
                 continue;
             }
             if client.context().ask(&self.id, &IsMigrated {}).await == Ok(true) {
                 return;
             }
             // The new shard of a split waits until it has its rows.
-            for shard in (0..self.shard_count(roster.cluster.shards)).map(ShardId) {
+            for shard in (0..self.shard_count(metadata.cluster.shards)).map(ShardId) {
                 let release = client.router().hosted(shard).and_then(|it| it.release);
                 if release.is_some_and(|it| self.can_run_at(it))
                     && let Err(error) = self.migrate(client, shard).await
@@ -81,8 +81,8 @@ impl DataMigration {
         let ScanProgress::NextSlot(mut noted) = progress else { return Ok(()) };
         let note = |progress| {
             // Rows that a split has moved during this scan are scanned by the new shard.
-            let roster = client.router().roster();
-            let shards = roster.cluster.shards + u32::from(roster.splitting().is_some());
+            let metadata = client.router().metadata();
+            let shards = metadata.cluster.shards + u32::from(metadata.splitting().is_some());
             NoteScanProgress { shard: shard.0, shard_count: self.shard_count(shards), progress }
         };
 

@@ -77,7 +77,7 @@ async fn evaluate(monitor: &NodeMonitor) {
     advance(&mut state, &peers, &counts, now);
     publish(monitor, &before, &state).await;
 
-    if monitor.client().router().roster().is_paused {
+    if monitor.client().router().metadata().is_paused {
         return;
     }
     let before = state.clone();

@@ -188,8 +188,8 @@ impl NodeMonitor {
 
     /// Gets the state of the others and stores it sealed, after a start: a backup may come before the next evaluation.
     async fn catch_up(&self) {
-        let mut rosters = self.client().router().rosters();
-        if rosters.wait_for(|it| !it.nodes.is_empty()).await.is_ok() {
+        let mut metadata_updates = self.client().router().metadata_updates();
+        if metadata_updates.wait_for(|it| !it.nodes.is_empty()).await.is_ok() {
             self.exchange().await;
             self.exchange().await;
         }
@@ -202,8 +202,8 @@ impl NodeMonitor {
             state.merge(theirs.clone());
             state.clone()
         });
-        let roster = self.client().router().roster();
-        let me = roster.nodes.get(&self.client().router().peers().me());
+        let metadata = self.client().router().metadata();
+        let me = metadata.nodes.get(&self.client().router().peers().me());
         let uptime = self.opened_at.elapsed();
         let readings = self.samples.with(|samples| {
             let name = &me.filter(|_| is_recent(samples))?.name;
@@ -269,12 +269,12 @@ impl NodeMonitor {
         service: &str,
         question: &impl Serialize,
     ) -> Vec<MonitorPeer<T>> {
-        let (roster, body) = (self.client().router().roster(), &Bytes::from(encode(question)));
+        let (metadata, body) = (self.client().router().metadata(), &Bytes::from(encode(question)));
         let rpc = self.client().node().rpc();
         let mut answers = rpc.ask_all(service, |_| body.clone(), ANSWER_TIMEOUT).await;
-        let peers = roster.nodes.iter().map(|(&node, record)| {
+        let peers = metadata.nodes.iter().map(|(&node, record)| {
             let answer = answers.remove(&node).and_then(|it| serde_json::from_slice(&it?).ok());
-            let is_evacuated = roster.is_evacuated(node);
+            let is_evacuated = metadata.is_evacuated(node);
             MonitorPeer { node, name: record.name.clone(), is_evacuated, answer }
         });
         peers.collect()

@@ -98,8 +98,8 @@ pub(crate) fn metrics(client: &Client) -> Vec<MetricFamily> {
         set("roost_host_memory_bytes", "Memory of the machine.", all);
         set("roost_host_memory_used_bytes", "Memory of the machine that is not available.", used);
     }
-    let roster = client.router().roster();
-    let counted = || roster.nodes.keys().filter(|it| !roster.is_evacuated(**it));
+    let metadata = client.router().metadata();
+    let counted = || metadata.nodes.keys().filter(|it| !metadata.is_evacuated(**it));
     let down = counted().filter(|it| client.node().silence(**it).is_some()).count();
     let has_majority = down == 0 || down * 2 < counted().count();
     let help = "1 if the node reaches more than half of the nodes that are not fully drained. It counts as reaching itself.";

@@ -39,7 +39,7 @@ const INDEXED_MAX: usize = 16;
 
 pub(crate) struct TelemetryRecorder {
     pub(crate) client: Client,
-    /// The name of the node until it knows the roster.
+    /// The name of the node until it knows the metadata.
     configured_name: String,
     traces: TelemetryStore,
     logs: TelemetryStore,
@@ -84,7 +84,7 @@ impl TelemetryRecorder {
     pub(crate) fn nodes(&self) -> BTreeMap<NodeId, String> {
         let router = self.client.router();
         let mut names = BTreeMap::from([(router.peers().me(), self.configured_name.clone())]);
-        names.extend(router.roster().nodes.iter().map(|(node, it)| (*node, it.name.clone())));
+        names.extend(router.metadata().nodes.iter().map(|(node, it)| (*node, it.name.clone())));
         names
     }
 

@@ -72,14 +72,15 @@ impl ExternalIndex {
     }
 
     async fn owner(&self) -> io::Result<IndexOwner> {
-        let (mut rosters, me) = (self.client.router().rosters(), self.client.router().peers().me());
-        let roster = rosters.wait_for(|it| it.cluster.incarnation > 0).await;
-        let roster = roster.map_err(io::Error::other)?;
-        let cluster = &roster.cluster;
+        let (mut metadata_updates, me) =
+            (self.client.router().metadata_updates(), self.client.router().peers().me());
+        let metadata = metadata_updates.wait_for(|it| it.cluster.incarnation > 0).await;
+        let metadata = metadata.map_err(io::Error::other)?;
+        let cluster = &metadata.cluster;
         Ok(IndexOwner {
             cluster: format!("{}/{:x}", cluster.name, cluster.incarnation),
-            disks: roster.nodes.values().map(|it| it.disk.to_string().into()).collect(),
-            own_disk: roster.nodes.get(&me).map(|it| it.disk.to_string().into()),
+            disks: metadata.nodes.values().map(|it| it.disk.to_string().into()).collect(),
+            own_disk: metadata.nodes.get(&me).map(|it| it.disk.to_string().into()),
             may_adopt: cluster.incarnation == 1,
         })
     }

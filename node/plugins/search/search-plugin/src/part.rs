@@ -130,8 +130,8 @@ impl Part for SearchPart {
 
 impl SearchService {
     fn status(&self, mut nodes: BTreeMap<NodeId, Option<IndexStatus>>) -> SearchStatus {
-        let roster = self.client.router().roster();
-        let nodes = roster.nodes.iter().filter_map(|(node, it)| {
+        let metadata = self.client.router().metadata();
+        let nodes = metadata.nodes.iter().filter_map(|(node, it)| {
             Some(SearchNode { name: it.name.clone(), index: nodes.remove(node)? })
         });
         SearchStatus { engine: self.engine, nodes: nodes.collect() }

@@ -98,7 +98,7 @@ impl SearchView {
 
     /// The status of this node.
     pub fn status(&self) -> IndexStatus {
-        let (now, directory) = (self.context().now(), self.node().router().roster().directory());
+        let (now, directory) = (self.context().now(), self.node().router().metadata().directory());
         let line = |shard: &ShardId, progress: &IndexingProgress, state| {
             let slots = directory.as_ref().map_or_default(|it| it.range(*shard));
             let percent = |slot: u16| {
@@ -419,12 +419,12 @@ impl Indexer {
     /// Removes the documents of shards that have left this node.
     fn forget_strays(&mut self) -> IndexBatch {
         let node = self.view.node();
-        let (roster, me, mut batch) =
-            (node.router().roster(), node.router().peers().me(), IndexBatch::default());
+        let (metadata, me, mut batch) =
+            (node.router().metadata(), node.router().peers().me(), IndexBatch::default());
         self.strays.retain(|_| !self.view.index.is_shared());
         // A replica that is only starting has no feed yet.
         let has_left = |it: &mut ShardId| {
-            roster.has(*it) && roster.members(*it).iter().all(|it| it.node != me.0)
+            metadata.has(*it) && metadata.members(*it).iter().all(|it| it.node != me.0)
         };
         for shard in self.strays.extract_if(.., has_left) {
             batch.changes.push(IndexChange { shard, stamp: Time::MAX, edit: IndexEdit::Sweep });
@@ -672,8 +672,8 @@ async fn cover_after_start(view: &SearchView, query: IndexQuery) -> Option<Index
 
 /// Runs a query on every shard once: on a current index if any node has one, and otherwise on the best there is.
 async fn cover(view: &SearchView, mut query: IndexQuery) -> Option<IndexHits> {
-    let roster = view.node().router().roster();
-    let directory = roster.directory()?;
+    let metadata = view.node().router().metadata();
+    let directory = metadata.directory()?;
     let mut open: BTreeSet<_> = (0..directory.count()).map(ShardId).collect();
     query.now = query.now.or(Some(view.client.now()));
     let (mut all, mut failed) =
@@ -682,7 +682,7 @@ async fn cover(view: &SearchView, mut query: IndexQuery) -> Option<IndexHits> {
         let mut tried = BTreeSet::new();
         while !open.is_empty() {
             let mut plan =
-                plan(view, &roster, &open, |it| !failed.contains(&it.0) && !tried.contains(&it));
+                plan(view, &metadata, &open, |it| !failed.contains(&it.0) && !tried.contains(&it));
             if plan.is_empty() {
                 break;
             }
@@ -712,14 +712,14 @@ async fn cover(view: &SearchView, mut query: IndexQuery) -> Option<IndexHits> {
 /// Assigns shards to few nodes: to this one, and then to the one that has most of the rest.
 fn plan(
     view: &SearchView,
-    roster: &ClusterMetadata,
+    metadata: &ClusterMetadata,
     shards: &BTreeSet<ShardId>,
     may_ask: impl Fn((NodeId, ShardId)) -> bool,
 ) -> Vec<(NodeId, Vec<ShardId>)> {
     let me = view.node().router().peers().me();
     let mut offers = BTreeMap::<NodeId, Vec<ShardId>>::new();
     for shard in shards {
-        let members = roster.members(*shard).into_iter().map(|it| NodeId(it.node));
+        let members = metadata.members(*shard).into_iter().map(|it| NodeId(it.node));
         let nodes = if view.index.is_shared() { vec![me] } else { members.collect() };
         for node in nodes.into_iter().filter(|it| may_ask((*it, *shard))) {
             offers.entry(node).or_default().push(*shard);

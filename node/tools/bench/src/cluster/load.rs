@@ -145,7 +145,7 @@ impl ResourceUsage {
 }
 
 fn idle(nodes: &InProcessNodes, spent: &ResourceUsage) -> Vec<BenchFigure> {
-    let groups = nodes.clients[0].router().roster().assignments.len();
+    let groups = nodes.clients[0].router().metadata().assignments.len();
     vec![
         figure("groups", as_float(groups as u64), "1"),
         figure("idle_cpu", spent.cores_percent(), "% of a core"),
@@ -304,7 +304,7 @@ impl InProcessNodes {
             let (key, request) = found(load);
             Box::pin(async move { client.command(Caller::Operator, Some(key), request).await })
         })?;
-        self.wait_for_roster();
+        self.wait_for_metadata();
         for shard in (0..load.shards).map(ShardId) {
             for node in 0..self.running.len() {
                 self.ask(node, shard, |client| {
@@ -323,8 +323,8 @@ impl InProcessNodes {
     }
 
     /// Waits until every node has the cluster metadata, or time is up.
-    fn wait_for_roster(&self) {
-        let knows = |client: &Client| client.router().roster().directory().is_some();
+    fn wait_for_metadata(&self) {
+        let knows = |client: &Client| client.router().metadata().directory().is_some();
         for _ in 0..SETTLE_MAX.as_millis() / SETTLE_PAUSE.as_millis() {
             if self.clients.iter().all(knows) {
                 return;
@@ -365,8 +365,8 @@ impl InProcessNodes {
     }
 
     fn is_settled(&self, shard: ShardId) -> bool {
-        let roster = self.clients[0].router().roster();
-        let first = roster.members(shard).first().copied();
+        let metadata = self.clients[0].router().metadata();
+        let first = metadata.members(shard).first().copied();
         let at = |it: &&Client| Some(it.router().peers().me().0) == first.map(|it| it.node);
         let hosted = self.clients.iter().find(at).and_then(|it| it.router().hosted(shard));
         hosted.is_some_and(|it| it.inbox.is_some())
@@ -402,7 +402,7 @@ fn found(load: &ClusterBenchConfig) -> (RequestId, StepRequest) {
 
 /// A counter that lives in a shard, once the client knows of shards.
 fn counter_of(client: &Client, shard: ShardId) -> Option<EntityAddress> {
-    let directory = client.router().roster().directory()?;
+    let directory = client.router().metadata().directory()?;
     (0..COUNTERS_TRIED).map(counter).find(|it| directory.shard_for(it) == Some(shard))
 }
 

@@ -102,9 +102,9 @@ impl SimulatedSocketDevice {
                     self.blame(&what);
                 }
             }
-            let is_hasty =
+            let is_poll_due =
                 self.phase() != NodeWorldPhase::Faults || self.chance.hits(Probability(800_000));
-            let limit = if is_hasty { 200_000 } else { 3_000_000 };
+            let limit = if is_poll_due { 200_000 } else { 3_000_000 };
             sleep(self.chance.duration(100..=limit)).await;
         }
     }

@@ -232,8 +232,8 @@ impl SharedCache {
     fn primary(&self, address: &str) -> CacheSlot {
         // A cluster that is restored, or founded again with the same secret, has another purge log. The random id of
         // the oldest node's disk distinguishes such clusters.
-        let roster = self.client.router().roster();
-        let disk = roster.nodes.values().next().map(|it| &it.disk);
+        let metadata = self.client.router().metadata();
+        let disk = metadata.nodes.values().next().map(|it| &it.disk);
         self.slots.get(&format!("{disk:?} {address}"))
     }
 }

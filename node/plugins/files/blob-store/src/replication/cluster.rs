@@ -36,7 +36,7 @@ pub trait BlobCluster: Send + Sync {
 pub struct MembershipView {
     pub me: NodeId,
     /// Nodes, zones and weights.
-    pub roster: Arc<ClusterMetadata>,
+    pub metadata: Arc<ClusterMetadata>,
     /// The nodes that are silent.
     pub down: BTreeSet<NodeId>,
     /// Those of them whose copies are made anew on others.
@@ -46,8 +46,13 @@ pub struct MembershipView {
 impl MembershipView {
     /// The nodes that may have copies and are waited for.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = NodeId> {
-        let is_empty = |node: &NodeId| self.down.contains(node) && self.roster.is_evacuated(*node);
-        self.roster.nodes.keys().copied().filter(move |it| !self.gone.contains(it) && !is_empty(it))
+        let is_empty =
+            |node: &NodeId| self.down.contains(node) && self.metadata.is_evacuated(*node);
+        self.metadata
+            .nodes
+            .keys()
+            .copied()
+            .filter(move |it| !self.gone.contains(it) && !is_empty(it))
     }
 
     pub(crate) fn up(&self) -> impl Iterator<Item = NodeId> {
@@ -55,7 +60,7 @@ impl MembershipView {
     }
 
     pub(crate) fn quorum(&self) -> usize {
-        quorum(self.roster.copies())
+        quorum(self.metadata.copies())
     }
 
     /// The nodes that should hold the blobs of a partition.
@@ -64,12 +69,12 @@ impl MembershipView {
     }
 
     pub(crate) fn placed(&self, partition: u16, without: &BTreeSet<NodeId>) -> Vec<NodeId> {
-        place(ShardId(partition.into()), &self.roster.candidates(without), self.roster.copies())
+        place(ShardId(partition.into()), &self.metadata.candidates(without), self.metadata.copies())
     }
 
     /// All nodes in the order in which a reader tries them: itself, the homes in its zone, the other homes, the rest.
     pub(crate) fn sources(&self, partition: u16) -> Vec<NodeId> {
-        let zone = |node: &NodeId| self.roster.nodes.get(node).map(|it| &it.zone);
+        let zone = |node: &NodeId| self.metadata.nodes.get(node).map(|it| &it.zone);
         let (homes, mut nodes) = (self.homes(partition), self.nodes().collect::<Vec<_>>());
         nodes.sort_by_key(|it| {
             let rank = homes.iter().position(|home| home == it);
@@ -79,13 +84,13 @@ impl MembershipView {
     }
 
     pub(crate) fn takes_copies(&self) -> bool {
-        self.roster.weight(self.me) > 0
+        self.metadata.weight(self.me) > 0
     }
 
     /// Whether blobs belong to the same nodes as in another view, and the same nodes are up.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
-        self.roster.candidates(&self.gone) == other.roster.candidates(&other.gone)
-            && self.roster.copies() == other.roster.copies()
+        self.metadata.candidates(&self.gone) == other.metadata.candidates(&other.gone)
+            && self.metadata.copies() == other.metadata.copies()
             && self.up().eq(other.up())
     }
 }
@@ -97,9 +102,10 @@ pub(crate) fn quorum(copies: usize) -> usize {
 
 impl BlobCluster for Client {
     fn view(&self) -> MembershipView {
-        let (roster, node) = (self.router().roster(), self.node());
-        let down = roster.nodes.keys().copied().filter(|it| node.silence(*it).is_some()).collect();
-        MembershipView { me: self.router().peers().me(), roster, down, gone: node.gone() }
+        let (metadata, node) = (self.router().metadata(), self.node());
+        let down =
+            metadata.nodes.keys().copied().filter(|it| node.silence(*it).is_some()).collect();
+        MembershipView { me: self.router().peers().me(), metadata, down, gone: node.gone() }
     }
 
     fn now(&self) -> Time {

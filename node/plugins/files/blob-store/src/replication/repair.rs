@@ -265,7 +265,7 @@ impl RepairPass<'_> {
             let copied = replicas.copy(name, *home).await.map_err(named);
             sound.extend(self.note(copied).map(|()| *home));
         }
-        let copies = self.view.roster.copies();
+        let copies = self.view.metadata.copies();
         if !is_home && homes.len() >= copies.max(1) && homes.iter().all(|it| sound.contains(it)) {
             self.note(replicas.hand_over(name, copy.facts, homes).await);
         }
@@ -311,7 +311,7 @@ impl ReplicatedBlobStore {
     /// Counts the blobs that have too few sound copies, and has their holders repair them.
     async fn count_short(&self) -> io::Result<usize> {
         let view = self.0.cluster.view();
-        if !view.roster.nodes.contains_key(&view.me) {
+        if !view.metadata.nodes.contains_key(&view.me) {
             return Err(io::Error::other("this node does not know the others yet"));
         }
         // A node that is cut off would find nothing to count.

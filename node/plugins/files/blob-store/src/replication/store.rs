@@ -35,7 +35,7 @@ impl ReplicatedBlobStore {
     fn upload(&self, path: &Path) -> Result<Arc<QuorumUpload>> {
         let (name, view) = (name(path)?, self.0.cluster.view());
         let targets = self.targets(&view, &name);
-        Ok(QuorumUpload::new(self.clone(), name, targets, view.roster.copies()))
+        Ok(QuorumUpload::new(self.clone(), name, targets, view.metadata.copies()))
     }
 
     async fn put_once(&self, path: &Path, mut bytes: Bytes) -> Result<PutResult> {

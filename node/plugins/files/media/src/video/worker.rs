@@ -87,7 +87,7 @@ impl VideoWorker {
             }
         };
         // After a failure a task runs alone: another rendition may have caused it.
-        let is_shared = job.attempt == 1 && handle.client().router().roster().nodes.len() == 1;
+        let is_shared = job.attempt == 1 && handle.client().router().metadata().nodes.len() == 1;
         let turn = match task {
             TaskId::Encode(_, chunk) if is_shared => {
                 Some(self.chunks.turn(video.video, chunk).await)

@@ -84,19 +84,19 @@ impl ClusterMetadata {
 
     /// Decodes the rows of the meta entity. Foreign rows, and those of a later release, are skipped.
     pub fn read(rows: impl IntoIterator<Item = (Bytes, Bytes)>) -> Self {
-        let (prefix, mut roster) = (prefix(), Self::default());
+        let (prefix, mut metadata) = (prefix(), Self::default());
         for (key, row) in rows {
             if let Some(part) = key.strip_prefix(&prefix[..]) {
-                roster.take(part, &row);
+                metadata.take(part, &row);
             }
         }
-        let complete = roster.splits.range(..ShardId(roster.cluster.shards));
-        let founded = complete.clone().next().map_or(roster.cluster.shards, |(first, _)| first.0);
+        let complete = metadata.splits.range(..ShardId(metadata.cluster.shards));
+        let founded = complete.clone().next().map_or(metadata.cluster.shards, |(first, _)| first.0);
         if founded > 0 {
             let parents: Vec<_> = complete.map(|(_, it)| it.parent).collect();
-            roster.directory = SlotDirectory::after(founded, &parents).map(Arc::new);
+            metadata.directory = SlotDirectory::after(founded, &parents).map(Arc::new);
         }
-        roster
+        metadata
     }
 
     fn take(&mut self, part: &[u8], row: &[u8]) {
@@ -501,15 +501,15 @@ mod tests {
             row(LastStarts::TAG, &encoded(&NodeStart { number: 2, mark: 7 })),
         ];
         let seeds = [seeds.concat()].into_iter().chain(seeds);
-        fuzz::target("roster").seeds(seeds).growth(1_024).run(|bytes| {
-            let roster = ClusterMetadata::read(rows(bytes));
+        fuzz::target("metadata").seeds(seeds).growth(1_024).run(|bytes| {
+            let metadata = ClusterMetadata::read(rows(bytes));
             let address = EntityAddress { kind: 7, key: bytes.to_vec() };
-            if let Ok(shard) = roster.shard_for(&address) {
-                assert!(shard.0 < roster.cluster.shards);
-                roster.members(shard);
+            if let Ok(shard) = metadata.shard_for(&address) {
+                assert!(shard.0 < metadata.cluster.shards);
+                metadata.members(shard);
             }
-            assert!(roster.shards().all(|it| roster.has(it)));
-            assert_eq!(roster.follower(NodeId(200)).node, 200);
+            assert!(metadata.shards().all(|it| metadata.has(it)));
+            assert_eq!(metadata.follower(NodeId(200)).node, 200);
         });
     }
 }
