@@ -72,6 +72,6 @@ impl MergedCommand {
 
 impl fmt::Debug for MergedCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Gathered({:?}, {})", self.to, self.tag)
+        write!(f, "MergedCommand({:?}, {})", self.to, self.tag)
     }
 }

@@ -50,7 +50,7 @@ thread_local! {
         injected: Cell::new(None),
         seed: Cell::new(0),
         draws: Cell::new(0),
-        stirred: Cell::new(false),
+        is_enabled: Cell::new(false),
         odds: [const { Cell::new(0) }; POINTS],
         asked: [const { Cell::new(0) }; POINTS],
         fired: [const { Cell::new(0) }; POINTS],
@@ -68,7 +68,7 @@ struct ProbeThreadState {
     /// The number of random draws of the mutant.
     draws: Cell<u64>,
     /// Whether points fire now.
-    stirred: Cell<bool>,
+    is_enabled: Cell<bool>,
     /// In one of how many cases each point fires; 0: in none.
     odds: [Cell<u32>; POINTS],
     asked: [Cell<u64>; POINTS],
@@ -86,7 +86,7 @@ impl ProbeConfig {
             here.mutant.set(self.mutant);
             here.seed.set(self.seed);
             here.draws.set(0);
-            here.stirred.set(false);
+            here.is_enabled.set(false);
             for (at, point) in Point::ALL.iter().enumerate() {
                 here.odds[at].set(self.points.get(point).copied().unwrap_or(0));
                 here.asked[at].set(0);
@@ -106,15 +106,15 @@ impl Drop for ProbeGuard {
     fn drop(&mut self) {
         HERE.with(|here| {
             here.mutant.set(None);
-            here.stirred.set(false);
+            here.is_enabled.set(false);
             here.knobs.iter().for_each(|it| it.set(USUAL));
         });
     }
 }
 
 /// Enables or disables the fault injection points.
-pub fn set_fault_injection(stirred: bool) {
-    HERE.with(|here| here.stirred.set(stirred));
+pub fn set_fault_injection(is_enabled: bool) {
+    HERE.with(|here| here.is_enabled.set(is_enabled));
 }
 
 /// The observations since the configuration was activated.
@@ -162,7 +162,7 @@ pub fn fires(point: Point) -> bool {
     HERE.with(|here| {
         let at = point as usize;
         let odds = here.odds[at].get();
-        if odds == 0 || !here.stirred.get() {
+        if odds == 0 || !here.is_enabled.get() {
             return false;
         }
         let asked = here.asked[at].get() + 1;
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn points_fire_as_often_as_they_should_and_only_when_stirred() {
+    fn points_fire_as_often_as_they_should_and_only_when_enabled() {
         let points = BTreeMap::from([(Point::RowNotHere, 4)]);
         let _in_force = ProbeConfig { seed: 1, points, ..ProbeConfig::default() }.enforce();
         assert!((0..100).all(|_| !fires(Point::RowNotHere)));

@@ -179,7 +179,7 @@ impl fmt::Debug for ClusterAuthority {
 
 impl fmt::Debug for NodeIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Identity {}", name(self.node, &self.label))
+        write!(f, "NodeIdentity {}", name(self.node, &self.label))
     }
 }
 

@@ -48,7 +48,7 @@ impl RaftTiming {
             election_timeout_max: millis(self.election_max),
             max_payload_entries: self.append_entries,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_entries),
-            // Only `Group` starts purges.
+            // Only `RaftGroup` starts purges.
             max_in_snapshot_log_to_keep: u64::MAX,
             install_snapshot_timeout: 10_000,
             // Unreachable members are retried every 50 ms: the group may lose another member next. Most

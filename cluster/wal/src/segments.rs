@@ -114,6 +114,6 @@ impl SegmentSet {
 
 impl std::fmt::Debug for SegmentSet {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Segments").field("count", &self.count()).finish_non_exhaustive()
+        f.debug_struct("SegmentSet").field("count", &self.count()).finish_non_exhaustive()
     }
 }

@@ -43,6 +43,6 @@ impl<T> CondvarShared<T> {
 
 impl<T> fmt::Debug for CondvarShared<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Shared")
+        f.write_str("CondvarShared")
     }
 }

@@ -15,7 +15,7 @@ use crate::timeline::Timeline;
 use crate::workloads::catalogue::{self, WorldShape};
 use crate::world::cluster::{BEGINNING, ExecutorWorld, ExecutorWorldCounts};
 use crate::world::setup::{ObservationOptions, SystemUnderTest};
-use crate::{set_fault_injection, world};
+use crate::{fault_injection, world};
 
 /// All parameters that are drawn before the run.
 #[derive(Clone, Debug)]
@@ -43,7 +43,7 @@ impl ExecutorSeedPlan {
         }
         let shape =
             WorldShape { shards: world.shards, pull_above_followers, has_public_feed: false };
-        Self { world, workloads, shape, setting: set_fault_injection::setting(seed, scenario) }
+        Self { world, workloads, shape, setting: fault_injection::setting(seed, scenario) }
     }
 
     /// A scenario that spells out the workloads, faults, points and knobs that the seed chooses.

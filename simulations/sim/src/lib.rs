@@ -3,12 +3,12 @@
 pub mod case;
 pub mod commands;
 pub mod executors;
+pub mod fault_injection;
 pub mod golden;
 #[cfg(test)]
 mod handlers;
 pub mod mutants;
 pub mod nodes;
-pub mod set_fault_injection;
 pub mod workloads;
 
 pub use ::workload::chance;

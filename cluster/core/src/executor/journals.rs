@@ -308,10 +308,8 @@ impl Executor {
             }
             (JournalStage::Ending, _) => {
                 // The overlay may still hold older versions of these rows, for pending fetches of other entities.
-                self.overlay.forget(&storage::join(
-                    &storage::entity_prefix(of),
-                    &[EntityRowType::Row as u8],
-                ));
+                let entity = storage::entity_prefix(of);
+                self.overlay.forget(&storage::join(&entity, &[EntityRowType::Row as u8]));
                 return false;
             }
         }

@@ -96,7 +96,7 @@ impl ClusterSecret {
 
 impl fmt::Debug for ClusterSecret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Secret(..)")
+        f.write_str("ClusterSecret(..)")
     }
 }
 
@@ -156,7 +156,7 @@ mod tests {
     fn purposes_have_independent_keys() {
         let secret = ClusterSecret::random();
         assert_ne!(secret.derive("operator"), secret.derive("repeats"));
-        assert_eq!(format!("{secret:?}"), "Secret(..)");
+        assert_eq!(format!("{secret:?}"), "ClusterSecret(..)");
     }
 
     #[test]

@@ -256,12 +256,7 @@ impl OperationDriver {
         if !matches!(step, OperationStep::Ask(_) | OperationStep::Sign(_)) {
             caught_up.forget();
         }
-        if matches!(
-            step,
-            OperationStep::Pause(_)
-                | OperationStep::HashPassword(_)
-                | OperationStep::VerifyPassword { .. }
-        ) {
+        if is_long(&step) {
             crate::scheduler::rest();
         }
         let (client, caller) = (|| self.client_for(scope), || scope.caller.clone());
@@ -290,17 +285,8 @@ impl OperationDriver {
                 let key = scope.key.as_ref().filter(|_| taken.names == 0);
                 Box::pin(self.check_write(&draft, &scope.caller, key, scope.deadline)).await?
             }
-            OperationStep::AskView(DELIVERY_VIEW, question) => {
-                let delivery = await_delivery(client(), &self.shard_count, &question);
-                StepResponse::Viewed(Box::pin(delivery).await)
-            }
-            OperationStep::AskView(SPARSE_VIEW, question) => {
-                StepResponse::Viewed(Box::pin(ask_sparse(client(), &question)).await)
-            }
             OperationStep::AskView(view, question) => {
-                let (me, rpc) = (self.client.router().peers().me(), self.client.node().rpc());
-                let limit = scope.deadline.saturating_duration_since(Instant::now());
-                StepResponse::Viewed(rpc.call(me, view, question, limit).await.ok())
+                StepResponse::Viewed(Box::pin(self.ask_view(scope, view, question)).await)
             }
             OperationStep::Call(request) => {
                 StepResponse::Outcome(self.call(scope, request, taken).await?)
@@ -327,6 +313,26 @@ impl OperationDriver {
                 StepResponse::Paused
             }
         })
+    }
+
+    /// Answers a question to a view of this node; none if it does not answer.
+    async fn ask_view(
+        &self,
+        scope: &RequestScope,
+        view: &'static str,
+        question: Bytes,
+    ) -> Option<Bytes> {
+        match view {
+            DELIVERY_VIEW => {
+                await_delivery(self.client_for(scope), &self.shard_count, &question).await
+            }
+            SPARSE_VIEW => ask_sparse(self.client_for(scope), &question).await,
+            _ => {
+                let (me, rpc) = (self.client.router().peers().me(), self.client.node().rpc());
+                let limit = scope.deadline.saturating_duration_since(Instant::now());
+                rpc.call(me, view, question, limit).await.ok()
+            }
+        }
     }
 
     /// Whether a step has failed because its shard is led by a node of the previous release, or writes that release.
@@ -425,6 +431,16 @@ pub(crate) fn too_late(may_have_happened: bool) -> Problem {
 /// Converts the entities' answers into the result of a step.
 fn answered(answers: Vec<ShardResponse>) -> Result<StepResponse, Problem> {
     Ok(StepResponse::Answers(answers.into_iter().map(outcome).collect::<Result<_, _>>()?))
+}
+
+/// Whether a step waits so long that its request gives up its turn meanwhile.
+fn is_long(step: &OperationStep) -> bool {
+    matches!(
+        step,
+        OperationStep::Pause(_)
+            | OperationStep::HashPassword(_)
+            | OperationStep::VerifyPassword { .. }
+    )
 }
 
 /// Answers an encoded [`SparseQuery`].

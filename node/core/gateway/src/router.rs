@@ -143,9 +143,7 @@ impl Gateway {
         for endpoint in &endpoints {
             add_endpoint(&mut node, endpoint.route.path, endpoint);
         }
-        let cookie = put(cookie::keep).delete(cookie::forget).with_state(Arc::clone(&gateway));
-        node.route(cookie::PATH, cookie);
-        cookie::describe(&mut node.description);
+        add_cookie(&mut node);
         site::add_page(&mut node);
         for ConfiguredPart(open) in setup.parts {
             open(&mut node)?;
@@ -165,16 +163,13 @@ impl Gateway {
             node;
         let (site, claims) = (Arc::new(gateway.site.clone()), Arc::<[_]>::from(claims));
         let state = Arc::new((Arc::clone(&gateway), Arc::clone(&claims)));
-        let app = routes
-            .fallback(
-                async move |Extension(arrival): Extension<RequestArrival>, request: Request| {
-                    fallback(&request, &site)
-                        .unwrap_or_else(|| respond(&NOT_FOUND.because(NOTHING), arrival.trace))
-                },
-            )
-            .method_not_allowed_fallback(method_not_allowed)
-            .layer(from_fn_with_state(state, middleware::layer))
-            .with_state(());
+        let not_found = async move |Extension(arrival): Extension<RequestArrival>,
+                                    request: Request| {
+            fallback(&request, &site)
+                .unwrap_or_else(|| respond(&NOT_FOUND.because(NOTHING), arrival.trace))
+        };
+        let routes = routes.fallback(not_found).method_not_allowed_fallback(method_not_allowed);
+        let app = routes.layer(from_fn_with_state(state, middleware::layer)).with_state(());
         let app =
             front::before((node.table, app), &gateway, host_claims, claims, &endpoints, prefixes);
         let release = gateway.client.node().registry().catalog().map(|it| it.release);
@@ -276,6 +271,12 @@ fn endpoints_of(
     }
     crate::versions::assign(&mut endpoints);
     endpoints.into_iter().map(Arc::new).collect()
+}
+
+fn add_cookie(node: &mut Mount<'_>) {
+    let cookie = put(cookie::keep).delete(cookie::forget).with_state(Arc::clone(&node.gateway));
+    node.route(cookie::PATH, cookie);
+    cookie::describe(&mut node.description);
 }
 
 /// Serves the document under the prefix of the API too.

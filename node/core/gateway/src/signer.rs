@@ -40,7 +40,7 @@ impl ClusterSigner {
 
 impl fmt::Debug for ClusterSigner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Signer(..)")
+        f.write_str("ClusterSigner(..)")
     }
 }
 

@@ -436,7 +436,8 @@ impl NodeWorld {
     fn is_whole(&self, id: GroupId) -> bool {
         let (groups, going) = (self.groups(id), self.going());
         let metadata_updates = going.values().map(|it| it.router().metadata());
-        let newest = metadata_updates.max_by_key(|it| it.assignments.get(&id).map_or(0, |it| it.version));
+        let newest =
+            metadata_updates.max_by_key(|it| it.assignments.get(&id).map_or(0, |it| it.version));
         let wanted: BTreeSet<RaftMember> =
             newest.iter().flat_map(|it| it.group_members(id)).collect();
         let Some(leader) = groups.iter().find(|it| it.is_presumed_leader()) else { return false };

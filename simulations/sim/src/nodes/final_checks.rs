@@ -102,7 +102,13 @@ impl NodeWorld {
     /// The Raft groups that there are.
     pub(super) fn group_ids(&self) -> impl Iterator<Item = GroupId> + use<> {
         let all = |it: &mut super::invariants::AppliedEntryChecker| {
-            it.placement.metadata.assignments.keys().copied().chain([META.0]).collect::<BTreeSet<_>>()
+            it.placement
+                .metadata
+                .assignments
+                .keys()
+                .copied()
+                .chain([META.0])
+                .collect::<BTreeSet<_>>()
         };
         self.entry_checker.with(all).into_iter()
     }
@@ -197,7 +203,8 @@ impl NodeWorld {
     fn expected(&self, id: GroupId) -> usize {
         let going = self.going();
         let metadata_updates = going.values().map(|it| it.router().metadata());
-        let newest = metadata_updates.max_by_key(|it| it.assignments.get(&id).map_or(0, |it| it.version));
+        let newest =
+            metadata_updates.max_by_key(|it| it.assignments.get(&id).map_or(0, |it| it.version));
         let members = newest.map_or_else(Vec::new, |it| it.group_members(id));
         members.iter().filter(|it| going.contains_key(&NodeId(it.node))).count()
     }

@@ -199,7 +199,8 @@ impl PlacementChecker {
                 None => self.rows.remove(&write.key),
             };
         }
-        let before = std::mem::replace(&mut self.metadata, ClusterMetadata::read(self.rows.clone()));
+        let before =
+            std::mem::replace(&mut self.metadata, ClusterMetadata::read(self.rows.clone()));
         let (after, holders) = (&self.metadata, holders(&self.metadata));
         let stranger = holders.iter().find(|it| !after.nodes.contains_key(it));
         Oracle::Moves.checks(stranger.is_none(), || {

@@ -307,7 +307,8 @@ impl NodeWorld {
         if let Some((parent, _)) = self.metadata().splitting() {
             return Some(format!("shard {} is being split", parent.0));
         }
-        if let Some(what) = self.entry_checker.with(|it| it.stays.unsettled(&it.placement.metadata)) {
+        if let Some(what) = self.entry_checker.with(|it| it.stays.unsettled(&it.placement.metadata))
+        {
             return Some(what);
         }
         let are_all_there = self.lost.borrow().is_subset(&self.moves.removed.borrow());

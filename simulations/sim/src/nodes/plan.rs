@@ -10,8 +10,8 @@ use raft::timing::RaftTiming;
 
 use super::sockets;
 use crate::chance::{Probability, Rng};
+use crate::fault_injection;
 use crate::scenario::Scenario;
-use crate::set_fault_injection;
 use crate::workloads::catalogue::{self, WorldShape};
 
 /// All parameters that are drawn before the run.
@@ -159,7 +159,7 @@ impl NodeSeedPlan {
         let shards = u32::try_from(chance.within(1..=4)).expect("small");
         let sockets = sockets::workload_state::SocketPlan::new(seed, scenario);
         let mut knobs = knobs(&mut Rng::of(seed, "nodes: knobs"));
-        let mut setting = set_fault_injection::setting(seed, scenario);
+        let mut setting = fault_injection::setting(seed, scenario);
         // One read of a device queries all items of a page at once. A queue that is shorter than a page would refuse it
         // for ever, so devices meet overload only at the points that inject it.
         if sockets.is_some() {

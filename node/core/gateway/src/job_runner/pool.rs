@@ -144,7 +144,7 @@ impl IntakeState {
 
 impl fmt::Debug for WorkerPool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Pool(..)")
+        f.write_str("WorkerPool(..)")
     }
 }
 

@@ -257,6 +257,6 @@ fn account(caller: &Caller) -> Option<entity::Id> {
 
 impl fmt::Debug for RateLimiter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Limiter(..)")
+        f.write_str("RateLimiter(..)")
     }
 }

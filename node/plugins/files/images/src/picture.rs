@@ -222,7 +222,7 @@ impl<'a> DecodedPicture<'a> {
 
 impl fmt::Debug for DecodedPicture<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Picture").field("facts", &self.facts).finish_non_exhaustive()
+        f.debug_struct("DecodedPicture").field("facts", &self.facts).finish_non_exhaustive()
     }
 }
 

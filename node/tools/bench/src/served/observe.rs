@@ -63,15 +63,8 @@ impl ObserveBench {
             progress.begin(format!("sending {count} records to /v1/{signal}"));
             let send = async |number| {
                 let (path, token) = (format!("/v1/{signal}"), Some(cluster.token.clone()));
-                let body = Some(batch(signal, number));
-                api.send(&ApiCall {
-                    method: Method::POST,
-                    path,
-                    token,
-                    key: "batch".to_owned(),
-                    body,
-                })
-                .await
+                let (key, body) = ("batch".to_owned(), Some(batch(signal, number)));
+                api.send(&ApiCall { method: Method::POST, path, token, key, body }).await
             };
             let began = Instant::now();
             stream::iter(0..batches)
@@ -80,12 +73,8 @@ impl ObserveBench {
                 .map_ok(drop)
                 .try_collect::<()>()
                 .await?;
-            figures.push(BenchFigure::new(
-                "observe",
-                metric,
-                as_float(count) / began.elapsed().as_secs_f64(),
-                "1/s",
-            ));
+            let rate = as_float(count) / began.elapsed().as_secs_f64();
+            figures.push(BenchFigure::new("observe", metric, rate, "1/s"));
         }
         progress.begin("searching");
         sleep(SETTLE).await;

@@ -271,7 +271,7 @@ impl fmt::Display for ReplicatedBlobStore {
 
 impl fmt::Debug for ReplicatedBlobStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Replicas(..)")
+        f.write_str("ReplicatedBlobStore(..)")
     }
 }
 
