@@ -101,7 +101,7 @@ impl EmptyIntervals {
             match (order, self.first_in(&rest, order)) {
                 (_, None) => rest.to.clear(),
                 (ScanOrder::Up, Some((from, to))) => {
-                    (part.to, rest.from) = (from.clone(), to.clone())
+                    (part.to, rest.from) = (from.clone(), to.clone());
                 }
                 (ScanOrder::Down, Some((from, to))) => {
                     (part.from, rest.to) = (to.clone(), from.clone());

@@ -439,7 +439,7 @@ fn begin(
                             ends.extend(fetch.reader.give(FetchResult::Row(row)));
                         }
                         Some(RowReadResult::Miss) | None => {
-                            round.push((job.0, FdbReadJob::Fetch(fetch)))
+                            round.push((job.0, FdbReadJob::Fetch(fetch)));
                         }
                     }
                 }

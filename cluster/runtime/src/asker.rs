@@ -93,7 +93,7 @@ pub(crate) fn log(shard: ShardId, trace: Trace, answer: &ShardResponse, took: Du
             tracing::debug!(%trace, shard, ?took, %failure, "request not answered");
         }
         ShardResponse::Outcome(_) if took >= SLOW => {
-            tracing::info!(%trace, shard, ?took, "slow request")
+            tracing::info!(%trace, shard, ?took, "slow request");
         }
         ShardResponse::Outcome(_) => tracing::debug!(%trace, shard, ?took, "request answered"),
     }

@@ -271,7 +271,7 @@ impl ShardInGroup {
                     ShardInGroupRole::Serve => self.serve().await?,
                     ShardInGroupRole::Seal => Box::pin(self.seal(epoch)).await?,
                     ShardInGroupRole::Fill { source } => {
-                        Box::pin(self.fill(source, epoch + 1)).await?
+                        Box::pin(self.fill(source, epoch + 1)).await?;
                     }
                     ShardInGroupRole::Clear => Box::pin(self.clear(epoch)).await?,
                     ShardInGroupRole::Wait => {}

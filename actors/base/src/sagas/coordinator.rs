@@ -122,7 +122,7 @@ impl SagaCoordinator {
                 confirm(command, &advance(SagaStepOutcome::Unconfirmed), cx);
             }
             NextSagaAction::Confirm => {
-                confirm(running.command(), &advance(SagaStepOutcome::Unconfirmed), cx)
+                confirm(running.command(), &advance(SagaStepOutcome::Unconfirmed), cx);
             }
             NextSagaAction::Wait(pause, sign) => cx.wake_at(cx.now() + pause, &advance(sign)),
             NextSagaAction::End => self.end(running, cx),

@@ -161,7 +161,7 @@ impl Conversation {
         match (step, cx.get::<Suspensions>(&user)) {
             (AccountStatusStep::Suspend, None) => self.suspend(user, cx),
             (AccountStatusStep::Reinstate, Some(suspension)) => {
-                self.reinstate(user, &suspension, cx)
+                self.reinstate(user, &suspension, cx);
             }
             (AccountStatusStep::Suspend | AccountStatusStep::Reinstate, _) => {}
             (AccountStatusStep::Invitations(from), _) => self.review_invitations(user, from, cx),

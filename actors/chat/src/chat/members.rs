@@ -285,7 +285,7 @@ impl Conversation {
         let inside = role.filter(|it| *it >= ChatRole::Member || is_direct);
         match (member, inside) {
             (Some(member), Some(role)) => {
-                cx.put::<Members>(&user, &ConversationMember { role, ..member })
+                cx.put::<Members>(&user, &ConversationMember { role, ..member });
             }
             (None, Some(role)) => {
                 self.members += 1;

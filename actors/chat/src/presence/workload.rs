@@ -109,7 +109,7 @@ impl Workload for PresenceWorkload {
         let (action, fate) = (self.pending.end(client), OperationFate::of(done));
         match action {
             PresenceCall::Beat(user) => {
-                *self.heard.entry(user).or_default() |= fate == OperationFate::Done
+                *self.heard.entry(user).or_default() |= fate == OperationFate::Done;
             }
             PresenceCall::Look => {
                 done.reply().map_or(Ok(()), |it: OwnPresence| self.see(it.presence))?;

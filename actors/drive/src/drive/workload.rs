@@ -358,7 +358,7 @@ impl Workload for DriveSyncWorkload {
                 device.tasks.push_front(task);
             }
             (CallOutcome::Unknown, DeviceTask::Send(_) | DeviceTask::Act(..)) => {
-                self.world.passes = 0
+                self.world.passes = 0;
             }
             (CallOutcome::Refusal(refusal), DeviceTask::Pull(_)) => {
                 return Err(format!("{:?}", DriveError::decode(refusal)));

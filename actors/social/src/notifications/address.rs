@@ -264,7 +264,7 @@ impl Table for Targets {
         Some(|row, visit| match &mut row.address {
             Address::WebPush { auth, .. } => visit("Web Push subscription", auth),
             Address::Mail { .. } | Address::Phone { .. } => {
-                visit("address secret", &mut row.secret)
+                visit("address secret", &mut row.secret);
             }
             // A device token is of no use without the operator's key for that service.
             Address::Apns { .. } | Address::Fcm { .. } => {}

@@ -172,10 +172,10 @@ impl Executor {
         match answer {
             ShardResponse::Outcome(EncodedOutcome::Reply(_)) => {}
             ShardResponse::Outcome(EncodedOutcome::Refusal(_)) => {
-                span.text("roost.outcome", "refused")
+                span.text("roost.outcome", "refused");
             }
             ShardResponse::Failure(ShardFailure::Repeated(_)) => {
-                span.text("roost.outcome", "repeated")
+                span.text("roost.outcome", "repeated");
             }
             ShardResponse::Failure(failure) => span.error = Some(failure.class().code.to_owned()),
         }

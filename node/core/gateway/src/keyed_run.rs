@@ -142,7 +142,7 @@ impl<'a> KeyedRun<'a> {
         let result = loop {
             match execution.resume() {
                 ExecutionProgress::Step(step) if position == self.done.len() => {
-                    self.advance(step).await?
+                    self.advance(step).await?;
                 }
                 ExecutionProgress::Step(_) => {}
                 ExecutionProgress::Finished(result) => break result,

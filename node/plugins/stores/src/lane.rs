@@ -198,7 +198,7 @@ impl PartitionLane {
             },
             Some(StreamReaderEvent::Silence) => {}
             Some(StreamReaderEvent::Begin(_) | StreamReaderEvent::Gap(_)) => {
-                self.wake(&[KeyReadySignal::ALL])
+                self.wake(&[KeyReadySignal::ALL]);
             }
             None => {
                 self.signals = None;

@@ -172,7 +172,7 @@ async fn revisits_go_on_after_a_wake_up_that_finds_none_due() {
 #[tokio::test]
 async fn a_page_is_published_once_and_its_duplicate_not_at_all() {
     let site = MockSite::start(8, |mut visit| {
-        visit.html(&format!("<title>Wren</title>{}", links("/copy")))
+        visit.html(&format!("<title>Wren</title>{}", links("/copy")));
     });
     let rig = crawler().await;
     let crawl = start(&rig, json!({ "seeds": [site.url], "revisit_seconds": 1 })).await;

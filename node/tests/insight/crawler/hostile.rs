@@ -66,7 +66,7 @@ async fn traps_circles_and_endless_bodies_end() {
 #[tokio::test]
 async fn nothing_is_fetched_while_robots_txt_fails() {
     let site = MockSite::start(11, |mut visit| {
-        visit.respond([503, 500, 404][visit.earlier.min(2)], "", "")
+        visit.respond([503, 500, 404][visit.earlier.min(2)], "", "");
     });
     let rig = crawler().await;
     let crawl = start(&rig, json!({ "seeds": [site.url] })).await;

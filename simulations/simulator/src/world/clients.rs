@@ -142,10 +142,10 @@ impl ExecutorWorld {
         let attempt = pending.attempt;
         match answer {
             ShardResponse::Outcome(EncodedOutcome::Reply(bytes)) => {
-                self.finish(id, &CallOutcome::Reply(bytes))
+                self.finish(id, &CallOutcome::Reply(bytes));
             }
             ShardResponse::Outcome(EncodedOutcome::Refusal(bytes)) => {
-                self.finish(id, &CallOutcome::Refusal(bytes))
+                self.finish(id, &CallOutcome::Refusal(bytes));
             }
             ShardResponse::Failure(
                 ShardFailure::Moved | ShardFailure::Overloaded | ShardFailure::Unknown,

@@ -88,7 +88,7 @@ async fn settle(limiter: &RateLimiter, id: base::limits::api::CounterId, report:
         }
         Some(ShardResponse::Failure(failure)) => table.failed(id, now, failure.is_without_effect()),
         Some(ShardResponse::Outcome(EncodedOutcome::Refusal(_))) | None => {
-            table.failed(id, now, false)
+            table.failed(id, now, false);
         }
     });
 }

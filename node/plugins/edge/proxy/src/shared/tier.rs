@@ -374,7 +374,7 @@ impl KnownInvalidations {
         for purge in purges {
             match purge {
                 CachePurge::Address(name) | CachePurge::Tag(name) => {
-                    self.purged[bucket(name)] = at.0
+                    self.purged[bucket(name)] = at.0;
                 }
                 CachePurge::All => self.floor = at,
             }
