@@ -118,7 +118,7 @@ async fn brotli_is_encoded_once() {
     for plain in ["'hello'", "new TextEncoder().encode('hello')", "new Response('hello').body"] {
         assert_eq!(unbrotli(&body(plain).await), b"hello");
     }
-    assert!(unbrotli(&body("''").await).is_empty());
+    assert_eq!(unbrotli(&body("''").await), b"");
     let bytewise = format!(
         "new ReadableStream({{ start(it) {{ for (const byte of {BROTLI:?}) it.enqueue(Uint8Array.of(byte)); it.close() }} }})"
     );
@@ -151,7 +151,7 @@ async fn brotli_is_decoded_when_it_is_read() {
         );
         run(&pool, &source).await.unwrap()
     };
-    assert!(read(&BROTLI).await == "ab".repeat(100_000));
+    assert_eq!(read(&BROTLI).await, "ab".repeat(100_000));
     let (trailing, large_window) = ([&BROTLI[..], &[0]].concat(), [0x11, 0xde]);
     for refused in [&BROTLI[..14], &trailing[..], &large_window[..]] {
         assert_eq!(read(refused).await, "TypeError", "{refused:?}");
