@@ -117,7 +117,7 @@ async fn errors_say_what_is_wrong() {
         ("caches.default", "caches"),
         (
             "fetch('http://a.test/', { method: 'PUT', body: 'a', headers: { 'content-encoding': 'br' } }).then((it) => it.text())",
-            "encoding \"br\"",
+            "The Brotli data is truncated",
         ),
         (
             "fetch('http://a.test/?307=/', { method: 'PUT', body: new ReadableStream() })",
