@@ -452,7 +452,6 @@ pub enum Source {
 /// How often a rule was applied, by outcome.
 #[data(json)]
 #[derive(Copy, Default)]
-#[schemars(rename = "LimitCounts")]
 pub struct LimitCounts {
     /// Requests within the limit.
     pub passed: u64,

@@ -53,7 +53,6 @@ const LADDER: [(u32, u32); 4] =
 
 /// What a video file has.
 #[data(json)]
-#[schemars(rename = "VideoSource")]
 pub struct VideoSource {
     /// How long it is, in milliseconds.
     pub duration_ms: u64,

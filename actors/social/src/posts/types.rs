@@ -253,7 +253,6 @@ pub struct PostHistory {
 
 /// A text that a post had.
 #[data(json)]
-#[schemars(rename = "PostRevision")]
 pub struct PostRevision {
     /// The text, at most 4096 characters.
     pub body: String,

@@ -39,7 +39,6 @@ pub type TelemetryAttributes = BTreeMap<String, Value>;
 
 /// A span or a log line.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema, Serialize)]
-#[schemars(rename = "TelemetryRecord")]
 pub struct TelemetryRecord {
     /// When the span began, or the line was written.
     pub time: Time,
@@ -77,7 +76,6 @@ pub struct TelemetryRecord {
 
 /// An event within a span.
 #[derive(Clone, Debug, Deserialize, JsonSchema, Serialize)]
-#[schemars(rename = "SpanEvent")]
 pub struct SpanEvent {
     /// When it happened.
     pub time: Time,
@@ -92,7 +90,6 @@ pub struct SpanEvent {
     Clone, Copy, Debug, Default, Deserialize, Eq, JsonSchema, Ord, PartialEq, PartialOrd, Serialize,
 )]
 #[serde(rename_all = "lowercase")]
-#[schemars(rename = "LogLevel")]
 pub enum LogLevel {
     Trace,
     Debug,
