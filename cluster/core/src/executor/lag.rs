@@ -25,6 +25,9 @@ const SAMPLE_GAP_MAX: Duration = Duration::from_millis(125);
 /// An estimate is at most this many times the wait that was observed: a link that had little to do has not shown its pace.
 const WAIT_FACTOR: u32 = 3;
 
+/// Longest round trip. An envelope that took longer has waited through an outage or behind a backlog.
+const ROUND_TRIP_MAX: Duration = Duration::from_secs(2);
+
 /// One in so many handled messages reduces the backlog of an outage, even if commands could use the whole link.
 const CATCH_UP_SHARE: usize = 4;
 
@@ -45,13 +48,12 @@ impl SenderHash {
 }
 
 impl Executor {
-    /// Whether one of a command's messages would go to a link that is above [`LINK_LAG_HARD`] for its sender. A
-    /// single message always passes, so that a user can block another during their own large fan-out.
+    /// Whether one of a command's messages would go to a link that is above [`LINK_LAG_HARD`] for its sender.
     pub(super) fn exceeds_lag(&self, sender: SenderHash, messages: &[EntityMessage]) -> bool {
         self.outbox.lagging(LINK_LAG_HARD, self.now).any(|(to, link)| {
             let targets = messages.iter().flat_map(|it| &it.targets);
             let added = targets.filter(|it| self.setup.directory.shard_of(it) == to).count();
-            added > 1 && link.lag_for(sender, added) > LINK_LAG_HARD
+            link.refuses(sender, added)
         })
     }
 
@@ -98,7 +100,7 @@ impl Executor {
 
     fn is_lagging(&self, sender: SenderHash) -> bool {
         let mut links = self.outbox.lagging(LINK_LAG_SOFT, self.now);
-        links.any(|(_, link)| link.lag_for(sender, 0) > LINK_LAG_SOFT)
+        links.any(|(_, link)| link.lag_for(sender) > LINK_LAG_SOFT)
     }
 }
 
@@ -158,10 +160,17 @@ impl LagMeter {
         if is_silent { Duration::ZERO } else { self.time_for(self.backlog.total()) }
     }
 
-    /// The lag if no sender had more messages waiting than this one has with `added` more. So a large fan-out slows
-    /// its own sender, and not the neighbours (max-min fairness).
-    pub(super) fn lag_for(&self, sender: SenderHash, added: usize) -> Duration {
-        self.time_for(self.backlog.capped_at(self.backlog.of(sender) + added))
+    /// The lag if no sender had more messages waiting than this one has. So a large fan-out slows its own sender,
+    /// and not the neighbours (max-min fairness).
+    fn lag_for(&self, sender: SenderHash) -> Duration {
+        self.time_for(self.backlog.capped_at(self.backlog.of(sender)))
+    }
+
+    /// Whether a command that adds so many messages is refused. A single message is judged without the backlog of its
+    /// own sender, so that a user can block another during their own large fan-out.
+    fn refuses(&self, sender: SenderHash, added: usize) -> bool {
+        let own = if added > 1 { self.backlog.of(sender) } else { 0 };
+        self.time_for(self.backlog.capped_at(own + added)) > LINK_LAG_HARD
     }
 
     fn time_for(&self, messages: usize) -> Duration {
@@ -185,7 +194,7 @@ impl LagMeter {
     pub(super) fn acknowledge(&mut self, number: u64, now: Time) {
         let mut handled = 0;
         while let Some(envelope) = self.envelopes.pop_front_if(|it| it.number <= number) {
-            let age = now.since(envelope.made_at);
+            let age = now.since(envelope.made_at).min(ROUND_TRIP_MAX);
             self.round_trip = Some(self.round_trip.map_or(age, |it| it.min(age)));
             for (sender, count) in envelope.parcels {
                 self.backlog.change(sender, |it| it - count);
@@ -265,10 +274,42 @@ mod tests {
 
     use super::*;
 
-    fn parcel(message_count: usize) -> [Parcel; 1] {
-        let (from, targets) =
-            (EntityAddress { kind: 1, key: Vec::new() }, vec![Vec::new(); message_count]);
+    /// The receiver's time for one message.
+    const PACE: Duration = Duration::from_millis(10);
+
+    fn parcel(sender: u64, message_count: usize) -> [Parcel; 1] {
+        let from = EntityAddress { kind: 1, key: sender.to_be_bytes().into() };
+        let targets = vec![Vec::new(); message_count];
         [Parcel { from, kind: 1, command: 1, body: Vec::new(), targets, refused: None }]
+    }
+
+    /// For three seconds, different senders send single messages at three times the receiver's pace.
+    fn flood(meter: &mut LagMeter, mut now: Time, sent: u64) -> Time {
+        let mut numbers = sent + 1..;
+        for handled in 1..=300 {
+            numbers.by_ref().take(3).for_each(|it| meter.push(it, &parcel(it, 1), now));
+            now = now + PACE;
+            meter.acknowledge(handled, now);
+        }
+        now
+    }
+
+    #[test]
+    fn single_messages_of_many_senders_are_refused_too() {
+        let (mut meter, sender) = (LagMeter::default(), SenderHash::of(b"new"));
+        flood(&mut meter, Time::default(), 0);
+        assert_eq!([0, 1, 2].map(|added| meter.refuses(sender, added)), [false, true, true]);
+    }
+
+    #[test]
+    fn an_outage_at_the_start_is_not_taken_for_distance() {
+        let (mut meter, mut now) = (LagMeter::default(), Time::default());
+        for number in 1..=800 {
+            meter.push(number, &parcel(0, 1), now);
+            now = now + PACE;
+        }
+        let now = flood(&mut meter, now, 800);
+        assert!(meter.lag(now) > LINK_LAG_HARD, "{:?}", meter.lag(now));
     }
 
     #[test]
@@ -277,10 +318,10 @@ mod tests {
         // A message every 50 ms, which is acknowledged 1.5 s later.
         for number in 1..100_u64 {
             now = now + Duration::from_millis(50);
-            meter.push(number, &parcel(1), now);
+            meter.push(number, &parcel(0, 1), now);
             meter.acknowledge(number.saturating_sub(30), now);
         }
-        meter.push(100, &parcel(200), now);
+        meter.push(100, &parcel(0, 200), now);
         assert_eq!(meter.lag(now), Duration::ZERO);
     }
 }
