@@ -38,6 +38,8 @@ class Coder {
       try {
         let output = step('');
         while (!output) {
+          // A header alone makes Brotli allocate its window, and the input may then stall.
+          charge();
           const { done, value } = await reader.read();
           output = step(value);
           if (done && !output) return controller.close();
