@@ -181,7 +181,11 @@ fn reads_are_measured() {
 
 #[test]
 fn a_window_advances_with_deliveries() {
-    for bench in ["chat --conversations 2 --members 3", "broadcast --namespace --subscribers 3"] {
+    for bench in [
+        "chat --conversations 2 --members 3",
+        "broadcast --namespace --subscribers 3",
+        "broadcast --by followers --subscribers 2 --offline 5",
+    ] {
         let line =
             format!("{bench} --spawn 1 --shards 1 --json --window 2 --warm-up 1 --seconds 2");
         let figures = figures_of(&line.split(' ').collect::<Vec<_>>());

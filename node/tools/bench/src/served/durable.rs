@@ -29,7 +29,7 @@ const WARM_UP: Duration = Duration::from_secs(3);
 /// Connections to each node that sockets use.
 const SOCKETS: usize = 2;
 
-/// Probes that are written.
+/// Default number of probes.
 const PROBES: u64 = 10_000;
 
 /// Measures durable commands through the front door of a cluster.
@@ -62,6 +62,10 @@ pub(crate) struct DurableBench {
     /// next command after the reply.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     rate: Option<u64>,
+    /// Number of actors, or keys of a peer. Each command goes to a random one.
+    #[arg(long, value_name = "NUMBER", default_value_t = PROBES,
+          value_parser = clap::value_parser!(u64).range(PROBES..=100_000_000))]
+    actors: u64,
     /// Size of a value in bytes.
     #[arg(long, value_name = "BYTES", default_value_t = 64,
           value_parser = clap::value_parser!(u16).range(1..=4096))]
@@ -103,6 +107,7 @@ struct DurableClientState {
     map: Option<ReportedShardMap>,
     routing: WriteRouting,
     is_reading: bool,
+    probes: u64,
     value: Arc<str>,
     pace: SendSchedule,
 }
@@ -130,6 +135,7 @@ impl DurableBench {
             rounds: 1,
             in_flight: 64,
             rate: None,
+            actors: PROBES,
             value_bytes: 64,
             seconds: 10,
             restate: PathBuf::new(),
@@ -214,12 +220,13 @@ impl DurableBench {
         let value: Arc<str> = "v".repeat(self.value_bytes.into()).into();
         if self.reads {
             progress.begin(format!("{case}: writing the probes"));
-            write_all_probes(&mut ways, &value).await?;
+            write_all_probes(&mut ways, self.actors, &value).await?;
         }
         let crew = Arc::new(DurableClientState {
             map: map.cloned(),
             routing,
             is_reading: self.reads,
+            probes: self.actors,
             value,
             pace: SendSchedule::new(self.rate, WARM_UP, duration),
         });
@@ -314,11 +321,12 @@ impl DurableBench {
 /// Writes each probe once, so that reads find a value.
 async fn write_all_probes(
     ways: &mut [(u32, WriteConnection)],
+    count: u64,
     value: &Arc<str>,
 ) -> Result<(), ServedError> {
     let step = ways.len();
     let clients = (0..).zip(ways).map(|(first, (_, way))| async move {
-        for probe in (first..PROBES).step_by(step) {
+        for probe in (first..count).step_by(step) {
             let write = ProbeWrite { probe, value: Arc::clone(value), key: String::new() };
             way.write(&write).await.into_result()?;
         }
@@ -352,7 +360,7 @@ impl DurableClientState {
 
     /// Any probe, of those that a node leads if that is wanted and it leads any.
     fn probe(&self, node: u32) -> u64 {
-        let any = || world::chance() % PROBES;
+        let any = || world::chance() % self.probes;
         let map = self.map.as_ref().filter(|_| self.routing == WriteRouting::Leader);
         let Some(map) = map.filter(|map| map.leaders.values().any(|it| *it == node)) else {
             return any();

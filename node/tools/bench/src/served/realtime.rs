@@ -382,6 +382,10 @@ pub(crate) struct BroadcastBench {
     /// Channels that they subscribe to.
     #[arg(long, value_enum, default_value = "channel")]
     by: BroadcastAudience,
+    /// Further accounts without a connection. With `--by followers` they follow the author too.
+    #[arg(long, value_name = "NUMBER", default_value_t = 0,
+          value_parser = clap::value_parser!(u32).range(..=10_000_000))]
+    offline: u32,
     /// Publishes to one channel of a namespace with history, instead of posts.
     #[arg(long, conflicts_with_all = ["by", "to"], requires = "spawn")]
     namespace: bool,
@@ -406,16 +410,16 @@ impl BroadcastAudience {
     /// Registers an author and `count` subscribers.
     pub(super) async fn people(
         self,
-        count: u16,
+        count: usize,
         cluster: &TargetCluster,
         progress: &BenchProgress,
     ) -> Result<(ImportedAccount, Vec<ImportedAccount>), ServedError> {
         // The first one is the author.
         let follows = match self {
             Self::Channel => Vec::new(),
-            Self::Followers => (1..=usize::from(count)).map(|it| (it, 0)).collect(),
+            Self::Followers => (1..=count).map(|it| (it, 0)).collect(),
         };
-        let graph = Graph { people: (0..=u64::from(count)).collect(), follows };
+        let graph = Graph { people: (0..=count as u64).collect(), follows };
         let mut people = people(&graph, cluster, progress).await?;
         Ok((people.remove(0), people))
     }
@@ -448,7 +452,11 @@ impl BroadcastBench {
         cluster: &TargetCluster,
         progress: &BenchProgress,
     ) -> Result<Vec<BenchFigure>, ServedError> {
-        let (author, people) = self.by.people(self.subscribers, cluster, progress).await?;
+        let online = usize::from(self.subscribers);
+        let count = online + self.offline as usize;
+        let (author, people) = self.by.people(count, cluster, progress).await?;
+        // Spread the sockets over all accounts, so that they are not the first of a fan-out.
+        let people: Vec<_> = people.into_iter().step_by(count / online).take(online).collect();
         let shared = self.namespace.then(|| format!("bench:{}", author.user));
         let feed = |of: &ImportedAccount| BroadcastAudience::Followers.channel(&author, of);
         let channel =

@@ -57,7 +57,7 @@ impl RollingBench {
     ) -> Result<Vec<BenchFigure>, ServedError> {
         world::raise_files();
         let (cluster, mut spawned) = self.target.spawn("its nodes are restarted", progress).await?;
-        let (author, people) = self.by.people(self.sockets, &cluster, progress).await?;
+        let (author, people) = self.by.people(self.sockets.into(), &cluster, progress).await?;
         let (urls, known) = watch::channel(spawned.urls());
         let channel = |of: &_| self.by.channel(&author, of);
         let first = &spawned.urls()[..1];
