@@ -2,6 +2,7 @@
 //! the code is, and fail with the mutant that restores the bug.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
+mod batches;
 mod clients;
 mod clocks;
 mod disks;

@@ -41,7 +41,7 @@ impl ScriptedCluster {
         until("the shard has arrived", &|| self.home(node).group == group).await;
     }
 
-    async fn sum(&self, node: NodeId) -> u64 {
+    pub(super) async fn sum(&self, node: NodeId) -> u64 {
         let total = total_query();
         reply::<CounterTotals>(
             &self.node(node).client.ask(Caller::Operator, total).boxed_local().await[0],

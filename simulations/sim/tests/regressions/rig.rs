@@ -318,8 +318,7 @@ impl ScriptedCluster {
 
     /// Adds 1 to the counter 0.
     pub(super) fn try_write(&self, through: NodeId) -> LocalBoxFuture<'_, ShardResponse> {
-        let add = request(Call::command(&0, &Add { operation: 1, amount: 1 }));
-        self.node(through).client.command(Caller::Operator, None, add).boxed_local()
+        self.node(through).client.command(Caller::Operator, None, add(1)).boxed_local()
     }
 
     /// Adds 1 to the counter 0, and returns its sum.
@@ -350,6 +349,11 @@ async fn deliver(world: Rc<NodeWorld>, links: Rc<RefCell<Links>>) {
 
 pub(super) fn request(Call { to, tag, body, .. }: Call) -> StepRequest {
     StepRequest { to, tag, body }
+}
+
+/// Adds 1 to the counter 0, which refuses every seventh operation.
+pub(super) fn add(operation: u64) -> StepRequest {
+    request(Call::command(&0, &Add { operation, amount: 1 }))
 }
 
 /// Queries the counter 0.
