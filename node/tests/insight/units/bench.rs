@@ -164,6 +164,33 @@ mod failover {
     }
 }
 
+mod retry {
+    use std::future::ready;
+
+    use bench::served::connection::{ProbeOutcome, retry_while_transient};
+    use tokio::time::Instant;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_overloaded_node_is_asked_once_a_second_for_a_minute() {
+        let overloaded = ProbeOutcome::Again("overloaded".to_owned());
+        let forbidden = ProbeOutcome::Refused("forbidden".to_owned());
+        for (retries, last) in
+            [(20, ProbeOutcome::Done(1)), (0, forbidden), (60, overloaded.clone())]
+        {
+            let (began, mut attempts) = (Instant::now(), 0);
+            let outcome = retry_while_transient(|| {
+                attempts += 1;
+                ready(if attempts > retries { last.clone() } else { overloaded.clone() })
+            })
+            .await;
+            assert_eq!(
+                (outcome, attempts, began.elapsed().as_secs()),
+                (last, retries + 1, retries)
+            );
+        }
+    }
+}
+
 mod latency {
     use std::time::Duration;
 

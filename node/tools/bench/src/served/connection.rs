@@ -87,6 +87,26 @@ impl ProbeOutcome {
 const PASSING: [&str; 6] =
     ["shard_moved", "outcome_unknown", "timeout", "overloaded", "not_ready", "too_many_requests"];
 
+/// Pause before a retry: the `Retry-After` of an overloaded node, which a socket's errors do not carry.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// How long a request is retried. Back-pressure may refuse one for many seconds on a busy machine.
+const RETRY_TIME_MAX: Duration = Duration::from_mins(1);
+
+/// Repeats an attempt until it succeeds, is refused for good, or the time is up. Returns the last outcome.
+pub async fn retry_while_transient<F: Future<Output = ProbeOutcome>>(
+    mut attempt: impl FnMut() -> F,
+) -> ProbeOutcome {
+    let deadline = Instant::now() + RETRY_TIME_MAX;
+    loop {
+        let outcome = attempt().await;
+        if !matches!(outcome, ProbeOutcome::Again(_)) || Instant::now() >= deadline {
+            return outcome;
+        }
+        sleep(RETRY_AFTER).await;
+    }
+}
+
 /// A connection to one node, or to one member of etcd.
 pub(super) enum WriteConnection {
     Etcd(Box<Etcd>),

@@ -15,17 +15,13 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
-use super::connection::{ANSWER_MAX, NO_ANSWER, ProbeOutcome, RpcErrorFrame};
+use super::connection::{
+    ANSWER_MAX, NO_ANSWER, ProbeOutcome, RpcErrorFrame, retry_while_transient,
+};
 use super::wire::{WebSocket, connect};
 
 /// Most posts that wait to be sent on a socket.
 const WAITING_MAX: usize = 16;
-
-/// Most attempts to send a post.
-const TRIES_MAX: u32 = 16;
-
-/// Pause before a retry.
-const PAUSE: Duration = Duration::from_millis(200);
 
 /// Longest random pause before a socket reconnects, in milliseconds: clients do not all come back at once.
 const RECONNECT_MILLIS_MAX: u64 = 500;
@@ -182,16 +178,8 @@ impl PublishHandle {
 
     /// Publishes a post, and retries transient failures under the idempotency key.
     pub(super) async fn publish(&self, body: &str, key: &str) -> Result<(), String> {
-        let mut last = String::new();
-        for _ in 0..TRIES_MAX {
-            match self.attempt(body, key).await {
-                ProbeOutcome::Done(_) => return Ok(()),
-                ProbeOutcome::Again(why) => last = why,
-                ProbeOutcome::Refused(why) => return Err(format!("a post is refused: {why}")),
-            }
-            sleep(PAUSE).await;
-        }
-        Err(format!("a post is not taken: {last}"))
+        let outcome = retry_while_transient(|| self.attempt(body, key)).await;
+        outcome.into_result().map_err(|code| format!("a post has failed: {code}"))
     }
 
     async fn attempt(&self, body: &str, key: &str) -> ProbeOutcome {
