@@ -170,6 +170,8 @@ named! {
         TopicInTwoBatches,
         /// Topics with as many items share a rendering, although the items differ.
         UnequalItemsGrouped,
+        /// A topic keeps its sorted readers although another has joined, who then gets the common rendering.
+        NewReaderMissed,
         /// An unconfirmed leader reports the members of its group.
         MembersUnconfirmed,
         /// A member that is newer than the cluster metadata leaves because that does not name it, and restarts under

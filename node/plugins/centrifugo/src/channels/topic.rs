@@ -102,7 +102,9 @@ impl ChannelTopic {
             state.members.insert(state.numbers, Arc::clone(outbox));
             if let Some(reader) = reader {
                 state.readers.insert(state.numbers, reader);
-                state.distinct_readers = None;
+                if !probe::mutant!(NewReaderMissed) {
+                    state.distinct_readers = None;
+                }
             }
             match state.position {
                 // The joining connection waits for it: the receiver is here.
@@ -499,6 +501,7 @@ pub(crate) fn background_scope(caller: Caller, timeout: Duration) -> RequestScop
 
 #[cfg(test)]
 mod tests {
+    use probe::{Mutant, assert_kills};
 
     use super::*;
 
@@ -524,16 +527,18 @@ mod tests {
 
     #[test]
     fn a_reservation_has_the_current_readers() {
-        let topic = Arc::new(ChannelTopic::new("c", &Arc::default()));
-        let outbox = Arc::new(SendQueue::new(1_000));
-        let join = |account| topic.join(&outbox, Some(Id(account))).unwrap();
-        let readers = || topic.reserve(Offset(1)).readers.to_vec();
-        let [first, _second, _third] = [3, 2, 2].map(join);
-        assert_eq!(readers(), [Id(2), Id(3)]);
-        let _fourth = join(1);
-        assert_eq!(readers(), [Id(1), Id(2), Id(3)]);
-        drop(first);
-        assert_eq!(readers(), [Id(1), Id(2)]);
+        assert_kills(Mutant::NewReaderMissed, || {
+            let topic = Arc::new(ChannelTopic::new("c", &Arc::default()));
+            let outbox = Arc::new(SendQueue::new(1_000));
+            let join = |account| topic.join(&outbox, Some(Id(account))).unwrap();
+            let readers = || topic.reserve(Offset(1)).readers.to_vec();
+            let [first, _second, _third] = [3, 2, 2].map(join);
+            assert_eq!(readers(), [Id(2), Id(3)]);
+            let _fourth = join(1);
+            assert_eq!(readers(), [Id(1), Id(2), Id(3)]);
+            drop(first);
+            assert_eq!(readers(), [Id(1), Id(2)]);
+        });
     }
 
     #[test]
