@@ -220,7 +220,7 @@ const LIMITS: [TransactionLimit; 11] = [
 ];
 
 /// The parts of a request that can be too long.
-const LENGTHS: [&str; 4] = ["Idempotency-Key", "body", "name of the entity", "request"];
+const LENGTHS: [&str; 4] = ["Idempotency-Key", "body", "entity's name", "request"];
 
 impl NodeMessage {
     pub fn encode(self) -> Bytes {
