@@ -217,13 +217,7 @@ impl Budget {
 
 /// Prints the stores of all pages.
 async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
-    let (mut stores, mut path) = (Vec::new(), Some(format!("{PATH}?limit=50")));
-    while let Some(next) = path {
-        let page = asking.request(Method::GET, next, None).await?;
-        stores.extend(read::<Vec<Value>>(&page["items"])?);
-        path = page["next"].as_str().map(|it| format!("{PATH}?limit=50&cursor={it}"));
-    }
-    let answer = json!({ "items": stores, "next": null });
+    let answer = asking.pages(&format!("{PATH}?limit=50"), None).await?;
     print(asking, &answer, &store_table(&read::<Vec<_>>(&answer["items"])?));
     hint(
         asking,

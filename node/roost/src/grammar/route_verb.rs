@@ -6,6 +6,7 @@ use std::io::{self, Write};
 use clap::builder::{PossibleValuesParser, StringValueParser, TypedValueParser};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use client::operate::options::{ClientOptions, hint, print, read_input};
+use client::operate::pages::{PAGE_ITEMS_MAX, PageRequest, items_of, read_pages};
 use client::operate::table::{TextTable, escaped, or_dash};
 use entity::Route;
 use entity::route::Access;
@@ -14,9 +15,6 @@ use gateway::plugin::BoxError;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
-
-/// Page size of list requests: the largest that every list allows.
-const PAGE_ITEMS_MAX: usize = 100;
 
 /// Most items of a table, which is held in memory.
 const TABLE_ITEMS_MAX: i64 = 100_000;
@@ -128,19 +126,15 @@ impl<'a> RouteVerb<'a> {
             VerbOutput::Table { columns, hint: remedy } => {
                 let limit = *given.get_one::<u32>("limit").expect("it has a default") as usize;
                 fields["cursor"] = json!(given.get_one::<String>("cursor"));
-                let mut all = Vec::new();
-                let mut reply = loop {
-                    let page_items = (limit - all.len()).min(PAGE_ITEMS_MAX);
-                    fields["limit"] = json!(self.has_field("limit").then_some(page_items));
-                    let mut page = self.send(&client, &path, &fields).await?;
-                    all.append(items_of(&mut page)?);
-                    fields["cursor"] = page["next"].clone();
-                    if page["next"].is_null() || all.len() >= limit {
-                        break page;
+                let get = async |page: PageRequest| {
+                    if !page.cursor.is_null() {
+                        fields["cursor"] = page.cursor;
                     }
+                    fields["limit"] = json!(page.limit.filter(|_| self.has_field("limit")));
+                    self.send(&client, &path, &fields).await
                 };
-                let shown = table(&all, columns);
-                reply["items"] = all.into();
+                let mut reply = read_pages(Some(limit), get).await?;
+                let shown = table(items_of(&mut reply)?, columns);
                 print(&client, &reply, &shown);
                 hint(&client, &reply["items"], remedy);
                 if !client.json && !reply["next"].is_null() {
@@ -266,11 +260,6 @@ fn segment(text: &str) -> Result<Value, &'static str> {
 
 fn encoded(value: &Value) -> String {
     utf8_percent_encode(&text(value), ESCAPED).to_string()
-}
-
-fn items_of(page: &mut Value) -> Result<&mut Vec<Value>, &'static str> {
-    let items = page.get_mut("items").and_then(Value::as_array_mut);
-    items.ok_or("reply_unexpected: the reply has no list `items`")
 }
 
 fn read_object(file: &str) -> Result<Map<String, Value>, BoxError> {

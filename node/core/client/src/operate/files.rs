@@ -15,7 +15,8 @@ use serde_json::{Value, json};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::options::print_hint;
+use super::options::{OperateError, print_hint};
+use super::pages::{PAGE_ITEMS_MAX, PageRequest, items_of, read_pages};
 use super::table::{TextTable, bytes};
 use crate::access::{AccessError, ClusterAccess, LoginRole, account_token_file, read_token};
 use crate::transport::{self, ApiError, ApiTransport};
@@ -82,13 +83,6 @@ For buckets and keys use a client of S3, such as rclone.";
 /// Chunk size for reading a file, in bytes.
 const PIECE_BYTES: usize = 256 * 1024;
 
-/// A page of `GET /v2/me/files`.
-#[derive(Deserialize)]
-struct FilePageBody {
-    items: Vec<Value>,
-    next: Option<Id>,
-}
-
 /// The fields of a file that these commands use.
 #[derive(Deserialize)]
 struct FileInfoBody {
@@ -111,6 +105,8 @@ pub enum FilesError {
     Access(#[from] AccessError),
     #[error(transparent)]
     Api(#[from] ApiError),
+    #[error(transparent)]
+    Operate(#[from] OperateError),
     /// The answer has a format that this release does not know.
     #[error("the node runs another release: {0}")]
     Answer(#[from] serde_json::Error),
@@ -224,18 +220,16 @@ impl FilesClient {
 
     async fn list(&self) -> Result<(Vec<Value>, String), FilesError> {
         let mut table = TextTable::new(&["id", "uploaded", "size", "state", "name"]);
-        let (mut items, mut cursor) = (Vec::new(), String::new());
-        loop {
-            let page: FilePageBody = self.ask(&format!("/v2/me/files?limit=100{cursor}")).await?;
-            for item in page.items {
-                let it = FileInfoBody::deserialize(&item)?;
-                items.push(item);
-                let (id, at) = (it.file.to_string(), it.created_at.to_string());
-                table.row(vec![id, at, bytes(it.bytes), it.state.replace('_', " "), it.name]);
-            }
-            let Some(next) = page.next else { return Ok((items, table.to_string())) };
-            cursor = format!("&cursor={next}");
+        let path = format!("/v2/me/files?limit={PAGE_ITEMS_MAX}");
+        let get = async |page: PageRequest| self.ask::<Value>(&page.path(&path)).await;
+        let mut answer = read_pages(None, get).await?;
+        let items = std::mem::take(items_of(&mut answer)?);
+        for item in &items {
+            let it = FileInfoBody::deserialize(item)?;
+            let (id, at) = (it.file.to_string(), it.created_at.to_string());
+            table.row(vec![id, at, bytes(it.bytes), it.state.replace('_', " "), it.name]);
         }
+        Ok((items, table.to_string()))
     }
 }
 

@@ -13,6 +13,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::options::{ClientOptions, OperateError, hint, print, read};
+use super::pages::{PageRequest, read_pages};
 use super::table::{TextTable, escaped, or_dash};
 
 /// Lists, creates and revokes keys.
@@ -78,7 +79,7 @@ impl KeysArgs {
     pub async fn run(self) -> Result<(), OperateError> {
         match self.command {
             KeyVerb::List(client) => {
-                let (answer, keys) = list(&client).await?;
+                let (answer, keys) = client.list("keys").await?;
                 print(&client, &answer, &table(keys));
                 hint(
                     &client,
@@ -100,7 +101,7 @@ impl KeysArgs {
                 // The list also needs the shards of stores and the warehouse; a revocation by id does not.
                 let id = match key_id(&key).or(key.parse::<Id>().ok()) {
                     Some(id) => id.to_string(),
-                    None => find(list(&client).await?.1, &key)?.id,
+                    None => find(client.list("keys").await?.1, &key)?.id,
                 };
                 let answer = client.send(Method::DELETE, &format!("keys/{id}"), None).await?;
                 let KeyRow { name, .. } = read(&answer)?;
@@ -125,19 +126,6 @@ impl KeysArgs {
         }
         Ok(())
     }
-}
-
-/// The keys of all pages.
-async fn list(client: &ClientOptions) -> Result<(Value, Vec<KeyRow>), OperateError> {
-    let (mut items, mut path) = (Vec::new(), Some("keys".to_owned()));
-    while let Some(next) = path {
-        let (page, keys) = client.list::<Value>(&next).await?;
-        items.extend(keys);
-        path = page["next"].as_str().map(|it| format!("keys?cursor={it}"));
-    }
-    let answer = json!({ "items": items, "next": null });
-    let keys = read(&answer["items"])?;
-    Ok((answer, keys))
 }
 
 /// The only key with a name or id.
@@ -165,9 +153,6 @@ fn table(keys: Vec<KeyRow>) -> String {
     }
     table.to_string()
 }
-
-/// Most entries of a page that the route gives.
-const PAGE_MAX: usize = 100;
 
 /// The verbs of `roost audit-log`.
 #[derive(Clone, Debug, Subcommand)]
@@ -226,43 +211,32 @@ impl AuditLogVerb {
 
 impl AuditSearchArgs {
     async fn run(self) -> Result<(), OperateError> {
-        let (limit, mut entries, mut next) = (self.limit as usize, Vec::new(), None);
-        // A page may be empty although older entries match.
-        loop {
-            let path = self.path(next, PAGE_MAX.min(limit - entries.len()));
-            let page = self.client.send(Method::GET, &path, None).await?;
-            entries.extend(read::<Vec<Value>>(&page["items"])?);
-            next = read(&page["next"])?;
-            if next.is_none() || entries.len() >= limit {
-                break;
-            }
-        }
+        let answer = self.client.pages(&self.path(), Some(self.limit as usize)).await?;
+        let entries: Vec<Value> = read(&answer["items"])?;
         let mut table = TextTable::new(&["time", "who", "from", "operation", "result", "target"]);
         for entry in &entries {
             let AuditLogRow { created_at, who, address, operation, result, target } = read(entry)?;
             table.row(vec![shown(created_at), who, address, operation, result, or_dash(&target)]);
         }
         let text = if entries.is_empty() { "No entry matches.".into() } else { table.to_string() };
-        print(&self.client, &json!({ "items": entries, "next": next }), &text);
-        if next.is_some() {
+        print(&self.client, &answer, &text);
+        if !answer["next"].is_null() {
             eprintln!("roost: older entries may match too; raise --limit, or use --until");
         }
         Ok(())
     }
 
-    fn path(&self, cursor: Option<String>, limit: usize) -> String {
+    fn path(&self) -> String {
         let parameters = [
             ("text", self.text.clone()),
             ("who", self.who.clone()),
             ("operation", self.operation.clone()),
             ("from", self.since.map(|it| it.to_string())),
             ("to", self.until.map(|it| it.to_string())),
-            ("limit", Some(limit.to_string())),
-            ("cursor", cursor),
         ];
         let given = parameters.into_iter().filter_map(|(name, value)| Some((name, value?)));
         let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish();
-        format!("audit-log?{query}")
+        format!("/v2/operator/audit-log?{query}")
     }
 }
 
@@ -304,13 +278,14 @@ impl CredentialVerb {
     /// Requests all pages of the list, and prints them.
     pub async fn run(self) -> Result<(), OperateError> {
         let Self::Status(client) = self;
-        let (mut all, mut next) = (LockedCredentials::default(), Some("credentials".to_owned()));
-        while let Some(name) = next {
-            let page: LockedCredentials = read(&client.send(Method::GET, &name, None).await?)?;
-            all.credentials.extend(page.credentials);
-            all.pending_shards.extend(page.pending_shards);
-            next = page.next.map(|it| format!("credentials?cursor={it}"));
-        }
+        let mut pending_shards = Vec::new();
+        let get = async |page: PageRequest| -> Result<Value, OperateError> {
+            let page = client.send(Method::GET, &page.path("credentials"), None).await?;
+            pending_shards.extend(read::<Vec<u32>>(&page["pending_shards"])?);
+            Ok(page)
+        };
+        let mut all: LockedCredentials = read(&read_pages(None, get).await?)?;
+        all.pending_shards = pending_shards;
         all.pending_shards.sort_unstable();
         all.pending_shards.dedup();
         // Receivers of alerts are not in the shards, because they have to work without a quorum.

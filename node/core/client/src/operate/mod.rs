@@ -19,6 +19,7 @@ pub mod login;
 pub mod logs;
 pub mod moves;
 pub mod options;
+pub mod pages;
 mod risks;
 pub mod search;
 pub mod shards;

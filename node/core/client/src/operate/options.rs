@@ -16,6 +16,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use super::pages::{PageRequest, read_pages};
 use crate::access::{
     AccessError, ClusterAccess, LoginRole, account_token_file, may_exist, read_token,
 };
@@ -75,14 +76,20 @@ pub enum OperateError {
 }
 
 impl ClientOptions {
-    /// Gets the list at a path, both as raw JSON and parsed.
+    /// Gets all pages of the list at a path of operators, both as raw JSON and parsed.
     pub async fn list<T: DeserializeOwned>(
         &self,
         name: &str,
     ) -> Result<(Value, Vec<T>), OperateError> {
-        let answer = self.send(Method::GET, name, None).await?;
-        let list = serde_json::from_value(answer["items"].clone());
-        Ok((answer, list.map_err(OperateError::Answer)?))
+        let answer = self.pages(&format!("/v2/operator/{name}"), None).await?;
+        let list = read(&answer["items"])?;
+        Ok((answer, list))
+    }
+
+    /// Gets the list at any path, as [`read_pages`] returns it.
+    pub async fn pages(&self, path: &str, items_max: Option<usize>) -> Result<Value, OperateError> {
+        let get = async |page: PageRequest| self.request(Method::GET, page.path(path), None).await;
+        read_pages(items_max, get).await
     }
 
     /// Sends a `PUT` to a path of operators.
