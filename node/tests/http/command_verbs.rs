@@ -4,7 +4,7 @@
 
 use axum::Router;
 use axum::http::{Method, StatusCode, Uri};
-use rig::rig;
+use rig::{ask, rig};
 use serde_json::json;
 use testkit::{folder, matching, until};
 use tokio::net::TcpListener;
@@ -38,6 +38,7 @@ queues retry q all | retry_dead
 queues discard q 1 | DELETE /v2/operator/queues/q/jobs/1
 queues pause q | "is_paused":true
 queues resume q | "is_paused":false
+webhooks deliveries w --state failed -n 7 | webhooks/w/deliveries?state=failed&limit=7
 keys list | GET /v2/operator/keys
 shards move 3 --auto | DELETE /v2/operator/shards/3/placement
 regions show | GET /v2/operator/region
@@ -148,6 +149,27 @@ async fn the_tasks_of_an_operator_have_commands() {
     })
     .await;
     laptop.prints("roost users erase ann --yes", "Done.").await;
+}
+
+#[tokio::test]
+async fn queues_list_prints_the_queues_of_all_pages() {
+    let (laptop, rig) = (Laptop(folder("queue-pages")), rig().await);
+    let queues: Vec<_> = (0..101).map(|it| format!("tests.q{it:03}")).collect();
+    for queue in &queues {
+        let enqueue = ask(&format!("POST /v2/operator/queues/{queue}/jobs")).token(&rig.operator);
+        let answer = rig.send(enqueue.json(r#"{"payload":""}"#)).await;
+        assert_eq!(answer.status, 201, "{answer:?}");
+    }
+    let (url, key) = (rig.url(), &rig.operator);
+    let list = format!("echo {key} >key; roost queues list --to {url} --token-file key");
+    // A queue reports to its owner by a message, which may arrive after the reply.
+    until("all queues are listed", async || {
+        matching(laptop.prints(&list, "queue ").await, |table| {
+            let names = table.lines().filter_map(|it| it.split(' ').next());
+            names.filter(|it| it.starts_with("tests.")).eq(queues.iter().map(String::as_str))
+        })
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -11,6 +11,7 @@ use entity::Time;
 use serde_json::{Value, json};
 
 use super::options::{ClientOptions, OperateError, hint, print_hint, read};
+use super::pages::{PAGE_ITEMS_MAX, PageRequest, read_pages};
 use super::table::{TextTable, or_dash, yes};
 
 /// The verbs of `roost queues`.
@@ -58,16 +59,13 @@ pub struct QueueNameArgs {
     client: ClientOptions,
 }
 
-/// The page size, as a query parameter.
-const PAGE: &str = "limit=100";
-
 impl QueueVerb {
     pub async fn run(self) -> Result<(), OperateError> {
         let sweep = |kind: &str| Some(json!({ "sweep": kind }));
         let pause = |is_paused: bool| Some(json!({ "is_paused": is_paused }));
         let text = match self {
             Self::List(client) => list(&client).await,
-            Self::Show(of) => of.inspect().await,
+            Self::Show(of) => of.inspect(None).await,
             Self::Retry { of, job } if job == ALL => {
                 of.change(Method::POST, "sweep", sweep("retry_dead")).await
             }
@@ -90,12 +88,12 @@ impl QueueVerb {
 }
 
 async fn list(client: &ClientOptions) -> Result<String, OperateError> {
-    let answer = client.send(Method::GET, &format!("queues?{PAGE}"), None).await?;
+    let (answer, queues) =
+        client.list::<QueueStatus>(&format!("queues?limit={PAGE_ITEMS_MAX}")).await?;
     hint(client, &answer["items"], "There are no queues. One appears with its first job.");
     if client.json {
         return Ok(format!("{answer}\n"));
     }
-    let queues: Vec<QueueStatus> = read(&answer["items"])?;
     let silent = queues.iter().map(|it| it.silent_partitions).sum();
     Ok(queue_table(&queues, world::now()) + &missing(silent))
 }
@@ -109,7 +107,8 @@ impl QueueNameArgs {
         body: Option<Value>,
     ) -> Result<String, OperateError> {
         self.client.send(method, &format!("queues/{}/{below}", self.queue), body).await?;
-        match self.inspect().await {
+        // One page, so that a change returns quickly however many dead letters there are.
+        match self.inspect(Some(PAGE_ITEMS_MAX)).await {
             Err(OperateError::Refused(why)) if why.starts_with("scope_missing") => {
                 let done = "The change is made. Listing the jobs needs the scope all.\n";
                 Ok((if self.client.json { "{}\n" } else { done }).to_owned())
@@ -118,14 +117,19 @@ impl QueueNameArgs {
         }
     }
 
-    async fn inspect(&self) -> Result<String, OperateError> {
-        let list = |of: &'static str| async move {
-            let path = format!("queues/{}/jobs?of={of}&{PAGE}", self.queue);
-            self.client.send(Method::GET, &path, None).await
-        };
-        let (running, dead) = (list("running").await?, list("dead").await?);
+    /// Shows up to `jobs_max` running jobs, and as many dead letters.
+    async fn inspect(&self, jobs_max: Option<usize>) -> Result<String, OperateError> {
+        let (running, silent_running) = self.jobs("running", jobs_max).await?;
+        let (dead, silent_dead) = self.jobs("dead", jobs_max).await?;
+        let silent = silent_running.max(silent_dead);
+        if [&running, &dead].iter().any(|it| !it["next"].is_null()) {
+            print_hint(&format!(
+                "There are more jobs: `roost queues show {}` shows all.",
+                self.queue
+            ));
+        }
         if self.client.json {
-            let both = json!({ "running": running["items"], "dead": dead["items"] });
+            let both = json!({ "running": running["items"], "dead": dead["items"], "silent_partitions": silent });
             return Ok(format!("{both}\n"));
         }
         let mut jobs: Vec<JobView> = read(&running["items"])?;
@@ -133,11 +137,20 @@ impl QueueNameArgs {
         if jobs.is_empty() {
             print_hint("The queue has no running job and no dead letter.");
         }
-        let is_cut = [&running, &dead].iter().any(|it| !it["next"].is_null());
-        let more =
-            if is_cut { "There are more: the first 100 of each kind are shown.\n" } else { "" };
-        let silent = running["silent_partitions"].as_u64().and_then(|it| u32::try_from(it).ok());
-        Ok(job_table(&jobs, world::now()) + more + &missing(silent.unwrap_or_default()))
+        Ok(job_table(&jobs, world::now()) + &missing(silent))
+    }
+
+    /// The running or the dead jobs, and the most partitions that any of their pages lacks.
+    async fn jobs(&self, of: &str, jobs_max: Option<usize>) -> Result<(Value, u32), OperateError> {
+        let (path, mut silent) = (format!("queues/{}/jobs?of={of}", self.queue), 0_u32);
+        let get = async |mut page: PageRequest| -> Result<Value, OperateError> {
+            page.limit.get_or_insert(PAGE_ITEMS_MAX);
+            let page = self.client.send(Method::GET, &page.path(&path), None).await?;
+            silent = silent.max(read::<Option<u32>>(&page["silent_partitions"])?.unwrap_or(0));
+            Ok(page)
+        };
+        let answer = read_pages(jobs_max, get).await?;
+        Ok((answer, silent))
     }
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::functions::table;
 use super::keys::past;
 use super::moves::word;
-use super::options::{ClientOptions, OperateError, hint, print};
+use super::options::{ClientOptions, OperateError, hint, print, print_hint};
 
 const STATES: [&str; 3] = ["pending", "delivered", "failed"];
 
@@ -48,6 +48,9 @@ enum WebhookVerb {
         /// Shows only the deliveries in this state.
         #[arg(long, value_parser = STATES)]
         state: Option<String>,
+        /// Most deliveries to print, 1 to 100,000.
+        #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+        limit: u32,
     },
     /// Sends the failed deliveries again, or others.
     #[command(
@@ -159,7 +162,9 @@ impl WebhooksArgs {
             WebhookVerb::Disable(of) => return of.set(&json!({ "is_disabled": true })).await,
             WebhookVerb::Enable(of) => return of.set(&json!({ "is_disabled": false })).await,
             WebhookVerb::Deliveries { of, delivery: Some(id), .. } => return of.delivery(id).await,
-            WebhookVerb::Deliveries { of, state, .. } => return of.deliveries(state).await,
+            WebhookVerb::Deliveries { of, state, limit, .. } => {
+                return of.deliveries(state, limit).await;
+            }
             WebhookVerb::Test(of) => (of, Method::POST, "/test".to_owned(), None, QUEUED),
             WebhookVerb::Replay { of, delivery: Some(id), .. } => {
                 (of, Method::POST, format!("/deliveries/{id}/replay"), None, QUEUED)
@@ -233,9 +238,10 @@ impl WebhookNameArgs {
         Ok(())
     }
 
-    async fn deliveries(&self, state: Option<String>) -> Result<(), OperateError> {
+    async fn deliveries(&self, state: Option<String>, limit: u32) -> Result<(), OperateError> {
         let query = state.map_or_default(|it| format!("?state={it}"));
-        let answer = self.get(&format!("/deliveries{query}")).await?;
+        let path = format!("/v2/operator/{}{query}", self.path("/deliveries"));
+        let answer = self.client.pages(&path, Some(limit as usize)).await?;
         let mut rows = answer["items"].clone();
         for row in rows.as_array_mut().into_iter().flatten() {
             let last = row["attempts"].as_array_mut().and_then(Vec::pop).unwrap_or_default();
@@ -244,6 +250,9 @@ impl WebhookNameArgs {
         let columns = ["id", "created_at", "event", "state", "status", "detail"];
         let counts = STATES.map(|it| format!("{} {it}", answer["counts"][it])).join(", ");
         print(&self.client, &answer, &format!("{}\nThe log has {counts}.", table(&rows, &columns)));
+        if !answer["next"].is_null() {
+            print_hint("There may be older deliveries. Raise --limit.");
+        }
         Ok(())
     }
 
