@@ -51,6 +51,20 @@ pub(crate) async fn counts(rig: &Rig, queue: &str, name: &str, expected: u64) {
 }
 
 #[tokio::test]
+async fn pages_go_on_when_one_partition_has_all_jobs() {
+    let rig = rig().await;
+    let (line, job) =
+        ("POST /v2/operator/queues/jobs.probe/jobs", json!({ "payload": "no JSON", "group": "a" }));
+    let first = send(&rig, line, &job).await.field("job");
+    let second = send(&rig, line, &job).await.field("job");
+    counts(&rig, "jobs.probe", "dead", 2).await;
+    let path = "queues/jobs.probe/jobs?of=dead&limit=1";
+    assert_eq!(get(&rig, path).await["next"], *first);
+    let last = get(&rig, &format!("{path}&cursor={first}")).await;
+    assert_eq!((&last["items"][0]["job"], &last["next"]), (&json!(second), &Value::Null));
+}
+
+#[tokio::test]
 async fn a_job_that_cannot_succeed_is_a_dead_letter_until_an_operator_decides() {
     let rig = rig().await;
     enqueue(&rig, "jobs.probe", r#"{"steps": 2, "step_millis": 1}"#).await;

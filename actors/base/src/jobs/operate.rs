@@ -122,11 +122,14 @@ async fn inspect_jobs(
     let list = ListJobs { of, cursor, limit };
     let lists = cx.ask_reachable(queue.partitions().map(|it| (it, list.clone()))).await?;
     let silent_partitions = lists.iter().map(|it| u32::from(it.is_none())).sum();
-    let jobs = lists.into_iter().flatten().flatten().flat_map(|it| it.jobs);
+    let lists: Vec<_> = lists.into_iter().flatten().flatten().collect();
+    let has_more = lists.iter().any(|it| it.next.is_some());
+    let jobs = lists.into_iter().flat_map(|it| it.jobs);
     let by_age: BTreeMap<JobId, JobView> = jobs.map(|it| (it.job, it)).collect();
-    // Each partition returns up to the limit, so a surplus indicates another page.
     let Page { items, next } =
         Page::of_rows(by_age.into_iter().collect(), limit.items()).map(|it| it.1);
+    // One partition alone may have filled the page.
+    let next = next.or_else(|| items.last().filter(|_| has_more).map(|it| it.job));
     Ok(JobPage { items, next, silent_partitions })
 }
 
