@@ -48,12 +48,13 @@ impl SenderHash {
 }
 
 impl Executor {
-    /// Whether one of a command's messages would go to a link that is above [`LINK_LAG_HARD`] for its sender.
+    /// Whether one of a command's messages would go to a link that is above [`LINK_LAG_HARD`] for its sender. A
+    /// single message always passes, so that a user can block another during their own large fan-out.
     pub(super) fn exceeds_lag(&self, sender: SenderHash, messages: &[EntityMessage]) -> bool {
         self.outbox.lagging(LINK_LAG_HARD, self.now).any(|(to, link)| {
             let targets = messages.iter().flat_map(|it| &it.targets);
             let added = targets.filter(|it| self.setup.directory.shard_of(it) == to).count();
-            link.refuses(sender, added)
+            added > 1 && link.lag_for(sender, added) > LINK_LAG_HARD
         })
     }
 
@@ -100,7 +101,7 @@ impl Executor {
 
     fn is_lagging(&self, sender: SenderHash) -> bool {
         let mut links = self.outbox.lagging(LINK_LAG_SOFT, self.now);
-        links.any(|(_, link)| link.lag_for(sender) > LINK_LAG_SOFT)
+        links.any(|(_, link)| link.lag_for(sender, 0) > LINK_LAG_SOFT)
     }
 }
 
@@ -160,17 +161,10 @@ impl LagMeter {
         if is_silent { Duration::ZERO } else { self.time_for(self.backlog.total()) }
     }
 
-    /// The lag if no sender had more messages waiting than this one has. So a large fan-out slows its own sender,
-    /// and not the neighbours (max-min fairness).
-    fn lag_for(&self, sender: SenderHash) -> Duration {
-        self.time_for(self.backlog.capped_at(self.backlog.of(sender)))
-    }
-
-    /// Whether a command that adds so many messages is refused. A single message is judged without the backlog of its
-    /// own sender, so that a user can block another during their own large fan-out.
-    fn refuses(&self, sender: SenderHash, added: usize) -> bool {
-        let own = if added > 1 { self.backlog.of(sender) } else { 0 };
-        self.time_for(self.backlog.capped_at(own + added)) > LINK_LAG_HARD
+    /// The lag if no sender had more messages waiting than this one has with `added` more. So a large fan-out slows
+    /// its own sender, and not the neighbours (max-min fairness).
+    pub(super) fn lag_for(&self, sender: SenderHash, added: usize) -> Duration {
+        self.time_for(self.backlog.capped_at(self.backlog.of(sender) + added))
     }
 
     fn time_for(&self, messages: usize) -> Duration {
@@ -292,13 +286,6 @@ mod tests {
             meter.acknowledge(handled, now);
         }
         now
-    }
-
-    #[test]
-    fn single_messages_of_many_senders_are_refused_too() {
-        let (mut meter, sender) = (LagMeter::default(), SenderHash::of(b"new"));
-        flood(&mut meter, Time::default(), 0);
-        assert_eq!([0, 1, 2].map(|added| meter.refuses(sender, added)), [false, true, true]);
     }
 
     #[test]
