@@ -44,7 +44,6 @@ struct MemoryDiskState {
     opened: u64,
     is_full: bool,
     is_flush_failing: bool,
-    pressure: Option<EngineBackPressure>,
 }
 
 #[derive(Debug)]
@@ -120,11 +119,6 @@ impl MemoryDisk {
     /// Whether flushes fail from now on. An engine whose flush failed halts.
     pub fn set_flush_failing(&self, is_failing: bool) {
         self.lock().is_flush_failing = is_failing;
-    }
-
-    /// Sets the value that [`Engine::pressure`] returns.
-    pub fn set_pressure(&self, pressure: EngineBackPressure) {
-        self.lock().pressure = Some(pressure);
     }
 
     /// How many applies a crash could undo.
@@ -302,7 +296,7 @@ impl Engine for MemoryEngine {
     }
 
     fn pressure(&self) -> EngineBackPressure {
-        self.disk.lock().pressure.unwrap_or(EngineBackPressure::None)
+        EngineBackPressure::None
     }
 }
 

@@ -4,8 +4,8 @@ use bytes::Bytes;
 use engine::conformance::{self, EngineFixture};
 use engine::keyspace::{Keyspace, KeyspaceSpan, keyspace_of, span_of};
 use engine::{
-    ApplyBatch, Engine, EngineBackPressure, EngineError, EngineGroupId, EngineGroupState,
-    MemoryDisk, MemoryEngine, RowChange,
+    ApplyBatch, Engine, EngineError, EngineGroupId, EngineGroupState, MemoryDisk, MemoryEngine,
+    RowChange,
 };
 use entity::transaction::{Range, ScanOrder};
 
@@ -151,8 +151,6 @@ fn a_flush_that_fails_halts_the_engine() {
     assert_eq!(disk.unflushed_count(), 1);
     let engine = disk.crash(&mut |bound| bound - 1);
     assert_eq!(index(&engine, 1), 1);
-    disk.set_pressure(EngineBackPressure::Rising);
-    assert_eq!(engine.pressure(), EngineBackPressure::Rising);
 }
 
 #[test]
