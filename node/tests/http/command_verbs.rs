@@ -4,13 +4,14 @@
 
 use axum::Router;
 use axum::http::{Method, StatusCode, Uri};
-use rig::{ask, rig};
+use rig::{Rig, ask, quick, rig};
 use serde_json::json;
 use testkit::{folder, matching, until};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 use crate::access::login::Laptop;
+use crate::jobs::counts;
 
 /// A command, and a part of the request that it sends.
 const REQUESTS: &str = r#"
@@ -170,6 +171,88 @@ async fn queues_list_prints_the_queues_of_all_pages() {
         })
     })
     .await;
+}
+
+/// The first cell of each row, sorted.
+fn sorted_ids<'a>(rows: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+    let mut ids: Vec<_> = rows.filter_map(|it| it.split(' ').next()).collect();
+    ids.sort_unstable();
+    ids
+}
+
+#[tokio::test]
+async fn queues_show_prints_the_jobs_of_all_pages() {
+    let (laptop, rig) = (Laptop(folder("job-pages")), rig().await);
+    let mut jobs = Vec::new();
+    for _ in 0..101 {
+        // The worker cannot read this payload, so the job is dead after one attempt.
+        let enqueue = ask("POST /v2/operator/queues/jobs.probe/jobs").token(&rig.operator);
+        let answer = rig.send(enqueue.json(r#"{"payload":"no JSON"}"#)).await;
+        assert_eq!(answer.status, 201, "{answer:?}");
+        jobs.push(answer.field("job"));
+    }
+    jobs.sort_unstable();
+    counts(&rig, "jobs.probe", "dead", 101).await;
+    let (url, key) = (rig.url(), &rig.operator);
+    let show = format!("echo {key} >key; roost queues show jobs.probe --to {url} --token-file key");
+    // On a busy machine a partition may answer too late.
+    until("all dead letters are shown", async || {
+        matching(laptop.prints(&show, "job ").await, |it| sorted_ids(it.lines().skip(1)) == jobs)
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn webhooks_deliveries_prints_pages_up_to_its_limit() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let receiver = format!("http://{}", listener.local_addr().unwrap());
+    let mut server = JoinSet::new();
+    server.spawn(
+        axum::serve(listener, Router::new().fallback(|| async { StatusCode::OK })).into_future(),
+    );
+    let laptop = Laptop(folder("delivery-pages"));
+    let rig = Rig::start(&quick().with("webhooks", "allowed_networks", "127.0.0.0/8")).await;
+    let (url, key) = (rig.url(), &rig.operator);
+    let flags = format!("--to {url} --token-file key");
+    let set = format!("roost webhooks set shop --url {receiver} --events posts.published {flags}");
+    laptop.shell(&format!("echo {key} >key; {set}")).await.unwrap();
+    let mut deliveries = Vec::new();
+    for _ in 0..102 {
+        // The delivery is in the log when the route answers.
+        let answer = rig.send(ask("POST /v2/operator/webhooks/shop/test").token(key)).await;
+        deliveries.push(answer.field("id"));
+    }
+    deliveries.sort_unstable();
+    for (limit, oldest, has_hint) in [(101, 1, true), (200, 0, false)] {
+        let list = format!("roost webhooks deliveries shop --limit {limit} {flags} 2>&1");
+        let printed = laptop.prints(&list, "The log has").await;
+        let rows = printed.lines().filter(|it| it.contains("webhooks.test"));
+        assert_eq!(sorted_ids(rows), deliveries[oldest..], "{printed}");
+        assert_eq!(printed.contains("Raise --limit"), has_hint, "{printed}");
+    }
+}
+
+#[tokio::test]
+async fn functions_calls_reports_silent_nodes() {
+    // The name of the function is the number of silent nodes.
+    let calls = |uri: Uri| async move {
+        let count = uri.path().split('/').find_map(|it| it.parse::<u32>().ok());
+        json!({ "calls": [], "silent_nodes": count }).to_string()
+    };
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let flags = format!("--to http://{} --token-file key", listener.local_addr().unwrap());
+    let mut server = JoinSet::new();
+    server.spawn(axum::serve(listener, Router::new().fallback(calls)).into_future());
+    let laptop = Laptop(folder("silent-calls"));
+    for (count, expected) in [
+        (0, "No call of this function is recorded."),
+        (1, "No answer from 1 node: its calls are missing."),
+        (2, "No answer from 2 nodes: their calls are missing."),
+    ] {
+        let line = format!("echo key >key; roost functions calls {count} {flags} 2>&1");
+        let printed = laptop.prints(&line, expected).await;
+        assert_eq!(printed.lines().skip(1).collect::<Vec<_>>(), [expected]);
+    }
 }
 
 #[tokio::test]

@@ -116,13 +116,7 @@ impl FunctionsArgs {
                 );
             }
             FunctionVerb::Secret { of, secret, delete } => of.secret(&secret, delete).await?,
-            FunctionVerb::Calls(of) => {
-                let answer = of.send(Method::GET, "/calls", None).await?;
-                let columns =
-                    ["at=created_at", "version", "trigger", "status", "micros", "error", "log"];
-                print(&of.client, &answer, &table(&answer["calls"], &columns));
-                hint(&of.client, &answer["calls"], "No call of this function is recorded.");
-            }
+            FunctionVerb::Calls(of) => of.calls().await?,
             FunctionVerb::Delete(of) => {
                 of.send(Method::GET, "/versions", None).await?;
                 // The schedule needs the widest scope, so a key without it changes nothing. Schedule names have at most
@@ -209,6 +203,22 @@ impl FunctionNameArgs {
             &self.send(Method::PUT, &path, Some(body)).await?,
             "The secret is set.",
         );
+        Ok(())
+    }
+
+    async fn calls(&self) -> Result<(), OperateError> {
+        let answer = self.send(Method::GET, "/calls", None).await?;
+        let columns = ["at=created_at", "version", "trigger", "status", "micros", "error", "log"];
+        let missing = match answer["silent_nodes"].as_u64().unwrap_or(0) {
+            0 => String::new(),
+            1 => "No answer from 1 node: its calls are missing.".to_owned(),
+            count => format!("No answer from {count} nodes: their calls are missing."),
+        };
+        print(&self.client, &answer, &(table(&answer["calls"], &columns) + &missing));
+        // A silent node may have recorded some.
+        if missing.is_empty() {
+            hint(&self.client, &answer["calls"], "No call of this function is recorded.");
+        }
         Ok(())
     }
 
