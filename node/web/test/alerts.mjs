@@ -2,7 +2,7 @@
 //
 // node alerts.mjs MODULES BROWSER URL TOKEN
 
-import { launch, openConsolePage } from './browser.mjs';
+import { launch, openConsolePage, rendered } from './browser.mjs';
 
 const [, , url, token] = process.argv.slice(2);
 
@@ -36,6 +36,21 @@ await create('New rule', 'Elsewhere', {
   'Alert above': '0.5',
 });
 await page.waitForSelector('tr:has-text("Elsewhere") :text("matches no series")');
+
+// A dialog is cancelled, and opened again before the next frame.
+const newRule = page.getByRole('button', { name: 'New rule', exact: true });
+await newRule.click();
+await page.waitForSelector('dialog form');
+await newRule.evaluate(async (button) => {
+  document.querySelector('dialog footer [type=button]').click();
+  for (let turn = 0; turn < 100 && document.querySelector('dialog'); turn++) await null;
+  button.click();
+});
+await rendered(page);
+const isReopened = await page.isVisible('dialog form');
+await page.keyboard.press('Escape');
+await page.waitForSelector('dialog', { state: 'detached' });
+
 await create('Silence', 'known');
 const state = await page.textContent('#alerts [data-state]:has(.paused)');
 const summary = await page.textContent('#alerts th small');
@@ -49,5 +64,6 @@ const memory = await page.textContent('[data-figure=process_memory_bytes] li');
 const charts = await page.locator('.chart').count();
 tooWide.push(await overflow());
 
-console.log(JSON.stringify({ errors, tooWide, state, summary, charts, hasMemory: /^n1 \d.*iB$/.test(memory) }));
+const hasMemory = /^n1 \d.*iB$/.test(memory);
+console.log(JSON.stringify({ errors, tooWide, isReopened, state, summary, charts, hasMemory }));
 await browser.close();

@@ -212,6 +212,7 @@ async fn the_console_makes_a_rule_silences_its_alert_and_shows_charts() {
     let expected = json!({
         "errors": [],
         "tooWide": [0, 0],
+        "isReopened": true,
         "state": "firingsilenced",
         "summary": "<b>In use</b>",
         "charts": 14,

@@ -2,6 +2,7 @@ import { useSignal } from '@preact/signals';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { later } from '../later';
 import { ReportButton } from '../moderation/report';
+import { useModal } from '../parts/Dialog';
 import { Icon, type IconName } from '../parts/Icon';
 import { texts } from '../texts';
 import { type Picture as Attached, addressOf, isVideo } from './address';
@@ -17,19 +18,14 @@ type Props = { owner: string; pictures: readonly Attached[]; first: number; onCl
 
 /** Pictures and videos of a post, each as large as the window. Arrows and swipes lead to the next, Escape closes it. */
 export const Viewer = ({ owner, pictures, first, onClose }: Props) => {
-  const element = useRef<HTMLDialogElement>(null);
+  const modal = useModal(onClose);
   const at = useSignal(first);
   const isMoving = useSignal(!isCalm.value);
   const touched = useRef(0);
   // Whoever has pressed a video wants to see it, but none that comes after it.
   const isFresh = useRef(true);
-  useLayoutEffect(() => {
-    const dialog = element.current!;
-    dialog.showModal();
-    // Rather than the first button, which few want to press.
-    dialog.focus();
-    return () => dialog.close();
-  }, []);
+  // Rather than the first button, which few want to press.
+  useLayoutEffect(() => modal.ref.current!.focus(), []);
 
   const said = texts.value;
   const picture = pictures[at.value]!;
@@ -47,11 +43,10 @@ export const Viewer = ({ owner, pictures, first, onClose }: Props) => {
   };
   return (
     <dialog
-      ref={element}
+      {...modal}
       class="viewer"
       tabIndex={-1}
       aria-label={said.pictures}
-      onClose={onClose}
       onKeyDown={onKey}
       onClick={({ target }) => {
         // Beside the picture.
