@@ -34,6 +34,13 @@ const CATCH_UP_SHARE: usize = 4;
 /// Interval at which delayed replies are checked.
 const CHECK_PERIOD: Duration = Duration::from_millis(20);
 
+/// Most messages of each sender that count against a single message, so that a user can block another during their own
+/// large fan-out.
+const SINGLE_SHARE_MAX: usize = 256;
+
+/// Fewest counted messages that get a single message refused. With fewer, the receiver has stalled and is not flooded.
+const SINGLE_BACKLOG_MIN: usize = 1_024;
+
 /// Powers of two up to more messages than an outbox holds.
 const LEVELS: usize = 24;
 
@@ -48,13 +55,12 @@ impl SenderHash {
 }
 
 impl Executor {
-    /// Whether one of a command's messages would go to a link that is above [`LINK_LAG_HARD`] for its sender. A
-    /// single message always passes, so that a user can block another during their own large fan-out.
+    /// Whether one of a command's messages would go to a link that is above [`LINK_LAG_HARD`] for its sender.
     pub(super) fn exceeds_lag(&self, sender: SenderHash, messages: &[EntityMessage]) -> bool {
         self.outbox.lagging(LINK_LAG_HARD, self.now).any(|(to, link)| {
             let targets = messages.iter().flat_map(|it| &it.targets);
             let added = targets.filter(|it| self.setup.directory.shard_of(it) == to).count();
-            added > 1 && link.lag_for(sender, added) > LINK_LAG_HARD
+            link.refuses(sender, added)
         })
     }
 
@@ -163,8 +169,17 @@ impl LagMeter {
 
     /// The lag if no sender had more messages waiting than this one has with `added` more. So a large fan-out slows
     /// its own sender, and not the neighbours (max-min fairness).
-    pub(super) fn lag_for(&self, sender: SenderHash, added: usize) -> Duration {
+    fn lag_for(&self, sender: SenderHash, added: usize) -> Duration {
         self.time_for(self.backlog.capped_at(self.backlog.of(sender) + added))
+    }
+
+    /// Whether a command that adds so many messages is refused.
+    fn refuses(&self, sender: SenderHash, added: usize) -> bool {
+        if added != 1 {
+            return added > 0 && self.lag_for(sender, added) > LINK_LAG_HARD;
+        }
+        let counted = self.backlog.capped_at(SINGLE_SHARE_MAX.min(self.backlog.of(sender) + 1));
+        counted >= SINGLE_BACKLOG_MIN && self.time_for(counted) > LINK_LAG_HARD
     }
 
     fn time_for(&self, messages: usize) -> Duration {
@@ -286,6 +301,35 @@ mod tests {
             meter.acknowledge(handled, now);
         }
         now
+    }
+
+    /// A link with so many messages of each sender, of which the receiver handles 100 in two seconds.
+    fn stalled(senders: u64, messages_each: u64) -> LagMeter {
+        let (mut meter, mut now) = (LagMeter::default(), Time::default());
+        for number in 1..=senders * messages_each {
+            meter.push(number, &parcel(number % senders, 1), now);
+        }
+        for handled in 1..=100 {
+            now = now + 2 * PACE;
+            meter.acknowledge(handled, now);
+        }
+        assert!(meter.lag(now) > LINK_LAG_HARD, "{:?}", meter.lag(now));
+        meter
+    }
+
+    #[test]
+    fn a_flood_of_single_messages_is_refused() {
+        let (flooder, other) = (SenderHash::of(&0_u64.to_be_bytes()), SenderHash::of(b"other"));
+        assert_eq!([0, 1, 2].map(|it| stalled(2_000, 1).refuses(other, it)), [false, true, true]);
+        assert_eq!([flooder, other].map(|it| stalled(10, 200).refuses(it, 1)), [true, false]);
+    }
+
+    #[test]
+    fn a_single_message_passes_its_senders_fan_out_and_a_short_backlog() {
+        let sender = SenderHash::of(&0_u64.to_be_bytes());
+        for meter in [stalled(1, 10_000), stalled(500, 1)] {
+            assert_eq!([1, 2].map(|it| meter.refuses(sender, it)), [false, true]);
+        }
     }
 
     #[test]
