@@ -1,12 +1,10 @@
 //! Replies other than JSON: redirects and files.
 
-use serde_json::value::{RawValue, to_raw_value};
-
 /// The response of a route.
 #[derive(Clone, Debug)]
 pub enum Reply {
-    /// Serialized JSON. `null` means an empty response.
-    Json(Box<RawValue>),
+    /// Serialized JSON. `null` means an empty response. It is no `RawValue`, because making one parses the text again.
+    Json(String),
     /// An HTTP redirect.
     Redirect(Redirect),
     /// Bytes, whole or in ranges.
@@ -15,10 +13,10 @@ pub enum Reply {
 
 impl Reply {
     /// The reply as JSON; bytes have none.
-    pub fn into_json(self) -> Option<Box<RawValue>> {
+    pub fn into_json(self) -> Option<String> {
         match self {
             Self::Json(reply) => Some(reply),
-            Self::Redirect(to) => Some(to_raw_value(&to).expect("it is plain data")),
+            Self::Redirect(to) => Some(serde_json::to_string(&to).expect("it is plain data")),
             Self::Content(_) => None,
         }
     }

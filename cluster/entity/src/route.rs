@@ -12,7 +12,6 @@ use futures::future::BoxFuture;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::value::to_raw_value;
 use serde_json::{Map, Value};
 
 use crate::kind::{JsonType, Kind};
@@ -380,7 +379,7 @@ fn invalid(error: serde_path_to_error::Error<serde_json::Error>) -> Problem {
 }
 
 fn json<R: Serialize>(reply: &R) -> Reply {
-    Reply::Json(to_raw_value(reply).expect("a reply is plain data"))
+    Reply::Json(serde_json::to_string(reply).expect("a reply is plain data"))
 }
 
 /// Reads a field of a `PATCH` so that `null` differs from a missing field. Use it with `#[serde(default, deserialize_with)]`.

@@ -308,7 +308,7 @@ impl World {
         match outcome {
             Ok(reply) => {
                 let reply = reply.into_json().expect("no route here answers with bytes");
-                Ok(serde_json::from_str(reply.get()).expect("it is JSON"))
+                Ok(serde_json::from_str(&reply).expect("it is JSON"))
             }
             Err(Problem { class, detail }) => {
                 assert_ne!(class, INTERNAL, "{detail}");

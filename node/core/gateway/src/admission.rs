@@ -399,8 +399,9 @@ impl Pass {
             None => running.await,
         };
         if let Some(recording) = recording {
-            let json =
-                result.as_ref().map(|it| if let Reply::Json(it) = it { it.get() } else { "null" });
+            let json = result
+                .as_ref()
+                .map(|it| if let Reply::Json(it) = it { it.as_str() } else { "null" });
             Box::pin(recording.end(json)).await;
         }
         result

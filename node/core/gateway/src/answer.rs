@@ -46,8 +46,7 @@ pub fn respond(
             let status = StatusCode::from_u16(endpoint.route.success);
             let status = status.expect("routes have HTTP statuses");
             let tag = endpoint.versioned.as_ref().and_then(|it| it.tag(&reply));
-            let mut response =
-                with_status(status, Body::from(String::from(Box::<str>::from(reply))));
+            let mut response = with_status(status, Body::from(reply));
             response.headers_mut().insert(header::CONTENT_TYPE, JSON);
             if let Some(tag) = tag {
                 response.headers_mut().insert(header::ETAG, tag);

@@ -14,7 +14,6 @@ use entity::{Caller, Problem};
 use futures::StreamExt;
 use futures::stream::{poll_fn, unfold};
 use serde_json::json;
-use serde_json::value::RawValue;
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -182,7 +181,7 @@ impl BulkRequest {
         format!("{answer}\n").into()
     }
 
-    async fn serve(&self, number: u64, line: &Bytes) -> Result<Box<RawValue>, Problem> {
+    async fn serve(&self, number: u64, line: &Bytes) -> Result<String, Problem> {
         let Self { gateway, endpoint, arrival, caller, visitor, head, parts, key } = self;
         let mut input = endpoint.input(parts.iter().cloned(), "", line)?;
         input.fields.extend(endpoint.header_fields(&head.headers));

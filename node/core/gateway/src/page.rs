@@ -138,7 +138,7 @@ async fn cut(list: &str, query: &str, response: Response) -> Result<Response, Pr
     let page = if wanted.is_all() {
         paging.uncut(&String::from_utf8_lossy(&whole))
     } else {
-        paging.cut(&whole, wanted).to_string()
+        paging.cut(&whole, wanted)
     };
     Ok(Response::from_parts(head, Body::from(page)))
 }

@@ -112,12 +112,9 @@ impl RoutePaging {
         let wanted = self.take(&mut input)?;
         Ok(match route.run(&input, cx).await? {
             Reply::Json(reply) if !wanted.is_all() => {
-                Reply::Json(self.cut(reply.get().as_bytes(), wanted))
+                Reply::Json(self.cut(reply.as_bytes(), wanted))
             }
-            Reply::Json(reply) if self.adds_next => {
-                let reply = RawValue::from_string(self.uncut(reply.get()));
-                Reply::Json(reply.expect("a list answers with an object"))
-            }
+            Reply::Json(reply) if self.adds_next => Reply::Json(self.uncut(&reply)),
             reply @ (Reply::Json(_) | Reply::Redirect(_) | Reply::Content(_)) => reply,
         })
     }
@@ -145,7 +142,7 @@ impl RoutePaging {
     }
 
     /// The reply with the selected items, verbatim, and with `next`.
-    pub(crate) fn cut(&self, reply: &[u8], wanted: PageSelection) -> Box<RawValue> {
+    pub(crate) fn cut(&self, reply: &[u8], wanted: PageSelection) -> String {
         let mut reply: BTreeMap<String, &RawValue> =
             serde_json::from_slice(reply).expect("a list answers with an object");
         let items: Vec<&RawValue> = serde_json::from_str(reply[&self.items].get())
@@ -165,7 +162,7 @@ impl RoutePaging {
         // The last page that is cut from one of a fixed size keeps the service's own `next`.
         let own = reply.get(NEXT).copied().unwrap_or(RawValue::NULL);
         reply.insert(NEXT.to_owned(), next.as_deref().unwrap_or(own));
-        raw(&reply)
+        serde_json::to_string(&reply).expect("it is plain data")
     }
 }
 
@@ -247,7 +244,7 @@ mod tests {
 
     fn page(paging: &RoutePaging, reply: &Value, cursor: &Value) -> Value {
         let wanted = PageSelection::of(Some(2.into()), Some(cursor.clone())).unwrap();
-        paging.cut(reply.to_string().as_bytes(), wanted).get().parse().unwrap()
+        paging.cut(reply.to_string().as_bytes(), wanted).parse().unwrap()
     }
 
     #[test]

@@ -44,8 +44,8 @@ pub(crate) fn check(endpoint: &Endpoint, headers: &HeaderMap) -> Result<(), Prob
 
 impl VersionFields {
     /// The `ETag` of a reply, if that is an object.
-    pub(crate) fn tag(&self, reply: &RawValue) -> Option<HeaderValue> {
-        let reply: BTreeMap<String, &RawValue> = serde_json::from_str(reply.get()).ok()?;
+    pub(crate) fn tag(&self, reply: &str) -> Option<HeaderValue> {
+        let reply: BTreeMap<String, &RawValue> = serde_json::from_str(reply).ok()?;
         let fields = self.0.iter().filter_map(|it| Some((&**it, reply.get(it)?.get().to_owned())));
         HeaderValue::from_str(&tag(fields.collect())).ok()
     }

@@ -563,7 +563,9 @@ async fn serve(
     let mut pass = gateway.enter(entry(endpoint.target(&input)), credentials).await?;
     pass.set_key(key);
     let reply = pass.serve(endpoint, &input).await?;
-    reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are sent over HTTP only."))
+    let json = reply.into_json();
+    let json = json.ok_or_else(|| HTTP_ONLY.because("Bytes are sent over HTTP only."))?;
+    Ok(RawValue::from_string(json).expect("a route has serialized it"))
 }
 
 /// The key of the request, if it has one and could change something. The same request over HTTP is
