@@ -34,8 +34,8 @@ const CATCH_UP_SHARE: usize = 4;
 /// Interval at which delayed replies are checked.
 const CHECK_PERIOD: Duration = Duration::from_millis(20);
 
-/// Most messages of each sender that count against a single message, so that a user can block another during their own
-/// large fan-out.
+/// Most messages of each sender that count against a single message, so that a user's own large fan-out is not enough
+/// to keep them from blocking another.
 const SINGLE_SHARE_MAX: usize = 256;
 
 /// Fewest counted messages that get a single message refused. With fewer, the receiver has stalled and is not flooded.
