@@ -343,8 +343,10 @@ named! {
         MigrationKeepsOldRows,
         /// A leader takes an entry of its successor for a confirmation.
         LaterLeaderOverlooked,
-        /// A replica answers a strong read before it has applied what a quorum holds.
+        /// A replica answers a strong read before it has caught up.
         LogEndUnawaited,
+        /// A leader's read index lacks a commit that only its followers have applied.
+        AnnouncedCommitOverlooked,
         /// A strong read joins a batch whose catch-up has already begun.
         BegunCatchUpJoined,
         /// A shard serves all accounts in the order of their requests.

@@ -122,6 +122,8 @@ named! {
         DispatchLate,
         /// A batch of topics is rendered late.
         RenderingLate,
+        /// A leader applies its entries after its followers.
+        LeaderAppliesLate,
     }
 }
 
@@ -139,6 +141,7 @@ impl Point {
             | Self::AppendTwice
             | Self::HandlerSlow
             | Self::InboxRefuses
+            | Self::LeaderAppliesLate
             | Self::QuestionDropped
             | Self::SnapshotDropped
             | Self::VoteUnanswered => 4,

@@ -41,6 +41,22 @@ impl AwaitedCommits {
     }
 }
 
+/// The last entry that a member has told any other to be committed. A follower may apply it before the leader does.
+/// Clones share state.
+#[derive(Clone, Default)]
+pub(crate) struct AnnouncedCommit(Arc<Shared<Option<LogId>>>);
+
+impl AnnouncedCommit {
+    /// Call it before the message leaves.
+    pub(crate) fn note(&self, commit: Option<LogId>) {
+        self.0.with(|it| *it = commit.max(*it));
+    }
+
+    pub(crate) fn get(&self) -> Option<LogId> {
+        self.0.with(|it| *it)
+    }
+}
+
 /// Filters out appends whose only content is repeated by the next append.
 pub(crate) fn gathered<S>(
     appends: S,

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::backup::LogPosition;
@@ -33,6 +34,9 @@ const APPLY_ENTRIES_MAX: usize = 512;
 
 /// Most bytes of records that are applied as one, approximately.
 const APPLY_BYTES: usize = 4 << 20;
+
+/// The injected delay of a leader's apply. Longer than that of a [commit notification](crate::commits).
+const APPLY_DELAY: Duration = Duration::from_millis(50);
 
 /// How often a reader may find the rows changing before it gives up.
 const READ_TRIES_MAX: usize = 8;
@@ -270,6 +274,9 @@ impl GroupStateMachine {
     }
 
     async fn apply_batch(&self, batch: Vec<EntryResponder<OpenraftTypes>>) -> io::Result<()> {
+        if batch.iter().any(|it| it.1.is_some()) && probe::buggify!(LeaderAppliesLate) {
+            tokio::time::sleep(APPLY_DELAY).await;
+        }
         let _open = self.open().await?;
         let (inner, mut head) = (&self.0, self.head());
         let (mut steps, mut verdicts) = (Vec::new(), Vec::with_capacity(batch.len()));

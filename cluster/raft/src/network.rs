@@ -25,7 +25,7 @@ use tasks::{BlockingPool, NodeContext, Shared};
 use tokio::sync::Mutex;
 
 use crate::acks::MemberAcks;
-use crate::commits::{self, AwaitedCommits};
+use crate::commits::{self, AnnouncedCommit, AwaitedCommits};
 use crate::machine::AppliedState;
 use crate::peers::{NoAnswer, PeerTopic, Peers, RequestWatchdog};
 use crate::type_config::{
@@ -54,6 +54,7 @@ pub(crate) struct MemberClients {
     pub(crate) release: ClusterRelease,
     pub(crate) acks: MemberAcks,
     pub(crate) awaited: AwaitedCommits,
+    pub(crate) announced: AnnouncedCommit,
 }
 
 /// A member's client for one other member. Clones share state.
@@ -65,6 +66,7 @@ pub(crate) struct MemberClient {
     release: ClusterRelease,
     acks: MemberAcks,
     awaited: AwaitedCommits,
+    announced: AnnouncedCommit,
     /// The lane of its appends.
     lane: TransportLane,
     watchdog: RequestWatchdog,
@@ -91,10 +93,21 @@ pub fn not_here() -> Bytes {
 
 impl MemberClients {
     pub(crate) fn client(&self, to: RaftMember) -> MemberClient {
-        let Self { group, peers, release, acks, awaited } = self.clone();
+        let Self { group, peers, release, acks, awaited, announced } = self.clone();
         let (lane, watchdog, unanswered) =
             (TransportLane::usual(group), RequestWatchdog::default(), Arc::default());
-        MemberClient { group, to, peers, release, acks, awaited, lane, watchdog, unanswered }
+        MemberClient {
+            group,
+            to,
+            peers,
+            release,
+            acks,
+            awaited,
+            announced,
+            lane,
+            watchdog,
+            unanswered,
+        }
     }
 }
 
@@ -210,6 +223,7 @@ impl MemberClient {
             }
             self.unanswered.with(|it| *it = last.map(|last| (vote, last)));
         }
+        self.announced.note(append.leader_commit);
         let (question, limit) = (RaftRequest::Append(append), self.append_timeout());
         if probe::buggify!(AppendTwice) {
             self.ask(&question, limit).await?;
@@ -357,6 +371,7 @@ impl RaftNetworkV2<OpenraftTypes> for MemberClient {
         option: RPCOption,
     ) -> Result<SnapshotResponse<OpenraftTypes>, StreamingError<OpenraftTypes>> {
         let last = snapshot.meta.last_log_id;
+        self.announced.note(last);
         self.acks.append(self.to.id(), vote);
         self.acks.snapshot(self.to.id(), last.map_or(0, |it| it.index()));
         let sent = tokio::select! {

@@ -2,10 +2,12 @@
 //!
 //! Every committed entry is in the log of some member of any quorum. So if a quorum answers after a read began,
 //!
-//! - a replica that has applied as much as each of them holds has all that had committed before the read, and
-//! - a leader is the last one to have committed anything, if none of them holds an entry of a later one.
+//! - a leader is the last one to have committed anything, if none of them holds an entry of a later one,
+//! - nobody has then seen an entry beyond that leader's read index, and
+//! - in any case, a replica that has applied as much as each of them holds has all that had committed before the read.
 //!
-//! Neither needs a clock. The quorum is one of the applied membership, which shares a member with every quorum of the next.
+//! None of this needs a clock. The quorum is one of the applied membership, which shares a member with every quorum of the
+//! next.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -27,9 +29,10 @@ use tokio::time::timeout;
 use crate::acks::is_quorum;
 use crate::codec::{get_log_id, get_option, number, put_log_id, put_option};
 use crate::group::RaftGroup;
+use crate::machine::AppliedState;
 use crate::network::address;
 use crate::peers::{PeerTopic, Peers};
-use crate::type_config::{LogId, RaftMember, RaftMembership};
+use crate::type_config::{LeaderId, LogId, RaftMember, RaftMembership};
 
 /// Timeout for an answer, beyond the round trips.
 const TIMEOUT: Duration = Duration::from_millis(250);
@@ -57,9 +60,11 @@ struct QuorumReadsInner {
 type LogEndRequest = BTreeMap<(EngineGroupId, RaftMember), Vec<oneshot::Sender<LogEnd>>>;
 
 /// The answer of a member.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct LogEnd {
     last: LogId,
+    /// Only from a leader: no member has applied a later entry of it.
+    read_index: Option<LogId>,
     /// The time of day on its node.
     time: Time,
 }
@@ -74,30 +79,30 @@ impl QuorumReads {
     /// Whether it is proven that no activation after `activation`, which began on this member, had begun when this was called.
     pub async fn confirm(&self, group: &RaftGroup, activation: u64) -> bool {
         let head = group.head();
-        let is_stable = group.raft().metrics().borrow_watched().membership_config.log_id()
-            == head.membership.log_id();
+        let is_stable = group.has_applied_membership(&head);
         let leader =
             head.applied.map(|it| it.leader_id).filter(|it| it.node_id == group.member().id());
         if !is_stable || leader.is_none() || head.fence.activation != activation {
             return false;
         }
         let ends = self.ends(group, head.membership.membership(), group.member(), Time(0)).await;
-        let is_own = |it: &LogEnd| {
-            Some(it.last.leader_id) <= leader || probe::mutant!(LaterLeaderOverlooked)
-        };
-        ends.is_some_and(|it| it.values().all(is_own))
+        ends.zip(leader).is_some_and(|(ends, leader)| is_last_leader(leader, &ends))
     }
 
-    /// Waits until this member has applied all that had committed when this was called. Returns the time of day that the
+    /// Waits until this member has applied all that any member had when this was called. Returns the time of day that the
     /// leader had meanwhile, which is `now` if it leads itself. None without a quorum. It may wait for ever.
     pub async fn catch_up(&self, group: &RaftGroup, now: Time) -> Option<Time> {
         let (membership, leader) = (group.head().membership, group.leader()?);
         let ends = self.ends(group, membership.membership(), leader, now).await?;
-        let last = ends.values().map(|it| it.last).max()?;
+        let LogEnd { read_index, time, .. } = ends[&leader.id()];
+        // The ends of the logs are further: under load, a read would wait for the commit of writes that it need not see.
+        let needed = read_index
+            .filter(|it| is_last_leader(it.leader_id, &ends))
+            .or_else(|| ends.values().map(|it| it.last).max())?;
         if !probe::mutant!(LogEndUnawaited) {
-            group.machine().reach(last).await;
+            group.machine().reach(needed).await;
         }
-        (group.head().membership == membership).then(|| ends[&leader.id()].time)
+        (group.head().membership == membership).then_some(time)
     }
 
     /// The answers of a quorum, among them this member and the leader, by their ids.
@@ -109,8 +114,7 @@ impl QuorumReads {
         time: Time,
     ) -> Option<BTreeMap<u64, LogEnd>> {
         let me = group.member();
-        let mut ends =
-            BTreeMap::from([(me.id(), LogEnd { last: group.log_end_for_reads()?, time })]);
+        let mut ends = BTreeMap::from([(me.id(), group.log_end_for_reads(time)?)]);
         let is_enough = |has: &dyn Fn(u64) -> bool| has(leader.id()) && is_quorum(members, has);
         let others = members.voter_ids().map(RaftMember::of).filter(|it| *it != me);
         let mut others: Vec<_> =
@@ -181,49 +185,115 @@ impl QuorumReads {
             body.put_u64_le(member.id());
         }
         let limit = TIMEOUT + 2 * (self.0.distance)(node)?;
-        let mut answer = self
+        let answer = self
             .0
             .peers
             .ask(node, TransportLane::CONTROL, limit, PeerTopic::LogEnds, &body)
             .await
             .ok()?;
-        let time = Time(number(&mut answer).ok()?);
-        for readers in question.into_values() {
-            let Some(last) = get_option(&mut answer, get_log_id).ok()? else { continue };
+        for (end, readers) in
+            decode(answer, question.len())?.into_iter().zip(question.into_values())
+        {
+            let Some(end) = end else { continue };
             for reader in readers {
                 // The reader may have its quorum already, and be gone.
-                reader.send(LogEnd { last, time }).ok();
+                reader.send(end).ok();
             }
         }
         Some(())
     }
 }
 
-/// Answers another node with the time of day, and the last log ids of the members that `find` returns.
+fn is_last_leader(leader: LeaderId, ends: &BTreeMap<u64, LogEnd>) -> bool {
+    ends.values().all(|it| it.last.leader_id <= leader) || probe::mutant!(LaterLeaderOverlooked)
+}
+
+/// Answers another node with the time of day, and the log ends of the members that `find` returns.
 pub fn answer(
     from: NodeId,
     mut question: Bytes,
     now: Time,
     find: impl Fn(EngineGroupId) -> Option<RaftGroup>,
 ) -> Vec<u8> {
+    let end = |(group, member)| {
+        let group = find(group).filter(|it| it.member() == member)?;
+        let end = group.log_end_for_reads(now)?;
+        group.awaited_commits().note(from, end.read_index.unwrap_or(end.last).index());
+        Some(end)
+    };
+    let ends: Vec<_> = std::iter::from_fn(|| address(&mut question)).map(end).collect();
+    encode(now, &ends)
+}
+
+/// The read indexes come last, because a node of release 4 neither sends nor reads them.
+fn encode(now: Time, ends: &[Option<LogEnd>]) -> Vec<u8> {
     let mut answer = now.0.to_le_bytes().to_vec();
-    while let Some((group, member)) = address(&mut question) {
-        let group = find(group).filter(|it| it.member() == member);
-        let last = group.as_ref().and_then(RaftGroup::log_end_for_reads);
-        if let Some((group, last)) = group.zip(last) {
-            group.awaited_commits().note(from, last.index());
-        }
-        put_option(&mut answer, last.as_ref(), put_log_id);
+    let lasts = ends.iter().map(|end| end.map(|it| it.last));
+    for id in lasts.chain(ends.iter().map(|end| end.and_then(|it| it.read_index))) {
+        put_option(&mut answer, id.as_ref(), put_log_id);
     }
     answer
 }
 
+fn decode(mut answer: Bytes, count: usize) -> Option<Vec<Option<LogEnd>>> {
+    let time = Time(number(&mut answer).ok()?);
+    let mut ids = Vec::with_capacity(2 * count);
+    while !answer.is_empty() {
+        ids.push(get_option(&mut answer, get_log_id).ok()?);
+    }
+    let (lasts, read_indexes) = ids.split_at_checked(count)?;
+    let end = |(at, last): (usize, &Option<LogId>)| {
+        Some(LogEnd { last: (*last)?, read_index: read_indexes.get(at).copied().flatten(), time })
+    };
+    Some(lasts.iter().enumerate().map(end).collect())
+}
+
 impl RaftGroup {
     /// None while the log may lack what this member has acknowledged.
-    fn log_end_for_reads(&self) -> Option<LogId> {
+    fn log_end_for_reads(&self, time: Time) -> Option<LogEnd> {
         let was_open = self.gate().is_open();
-        let last = self.storage().last_log_id().ok()??;
+        let last = Some(self.storage().last_log_id().ok()??).max(self.machine().applied())?;
+        let end = LogEnd { last, read_index: self.read_index(), time };
         // Check the gate again: the log of a stopped member may belong to its successor.
-        Some(last).max(self.machine().applied()).filter(|_| was_open && self.gate().is_open())
+        (was_open && self.gate().is_open()).then_some(end)
+    }
+
+    /// The last entry that a member may have applied, if this member leads and has committed an entry of its own. A member
+    /// leads no term again after a restart, so it has not forgotten what it announced.
+    fn read_index(&self) -> Option<LogId> {
+        let (term, head) = (self.leading_term()?, self.head());
+        let announced =
+            self.announced_commit().get().filter(|_| !probe::mutant!(AnnouncedCommitOverlooked));
+        let index = head.applied.max(announced)?;
+        let is_own = (index.leader_id.term, index.leader_id.node_id) == (term, self.member().id());
+        (is_own && self.has_applied_membership(&head)).then_some(index)
+    }
+
+    /// Whether the log has no later membership than the applied one.
+    fn has_applied_membership(&self, head: &AppliedState) -> bool {
+        self.raft().metrics().borrow_watched().membership_config.log_id()
+            == head.membership.log_id()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_answer_of_release_4_has_no_read_indexes() {
+        let id = |index| LogId::new(LeaderId { term: 3, node_id: 1 }, index);
+        let end = |read_index| Some(LogEnd { last: id(9), read_index, time: Time(5) });
+        let ends = [None, end(Some(id(7))), end(None)];
+        let answer = Bytes::from(encode(Time(5), &ends));
+        assert_eq!(decode(answer.clone(), 3).unwrap(), ends);
+
+        let mut old = 5_u64.to_le_bytes().to_vec();
+        for last in [None, Some(id(9)), Some(id(9))] {
+            put_option(&mut old, last.as_ref(), put_log_id);
+        }
+        assert!(answer.starts_with(&old));
+        assert_eq!(decode(old.clone().into(), 3).unwrap(), [None, end(None), end(None)]);
+        assert_eq!(decode(old.into(), 4), None);
     }
 }

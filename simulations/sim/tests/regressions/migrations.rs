@@ -196,19 +196,27 @@ fn a_lagging_replica_answers_no_strong_read() {
 
 #[test]
 fn a_deposed_leader_gets_no_proof() {
-    assert_kills(Mutant::LaterLeaderOverlooked, 3, async |cluster| {
-        let [old, new, third] = cluster.replicas;
-        cluster.block(old, new, SHARD);
-        cluster.block(old, third, SHARD);
-        cluster.node(new).context.scope(cluster.group(new, SHARD).unwrap().force_election()).await;
-        until("another member leads", &|| cluster.leads(new, SHARD)).await;
-        throughout(SECOND / 10, "the old leader hears nothing of it", &|| {
-            cluster.leads(old, SHARD)
-        })
-        .await;
-        assert_eq!(cluster.write(new).await, 2);
-        assert!(timeout(SECOND, cluster.sum(old)).await.is_err());
-        cluster.heal();
-        assert_eq!(cluster.sum(old).await, 2);
-    });
+    for is_local in [false, true] {
+        assert_kills(Mutant::LaterLeaderOverlooked, 3, async |cluster| {
+            let [old, new, third] = cluster.replicas;
+            let _in_force =
+                is_local.then(|| inject([Point::PlacementSkipped, Point::SingleShardReadLocally]));
+            cluster.block(old, new, SHARD);
+            cluster.block(old, third, SHARD);
+            cluster
+                .node(new)
+                .context
+                .scope(cluster.group(new, SHARD).unwrap().force_election())
+                .await;
+            until("another member leads", &|| cluster.leads(new, SHARD)).await;
+            throughout(SECOND / 10, "the old leader hears nothing of it", &|| {
+                cluster.leads(old, SHARD)
+            })
+            .await;
+            assert_eq!(cluster.write(new).await, 2);
+            assert!(timeout(SECOND, cluster.sum(old)).await.is_err());
+            cluster.heal();
+            assert_eq!(cluster.sum(old).await, 2);
+        });
+    }
 }

@@ -10,11 +10,12 @@ use futures::future::{join, join_all};
 use probe::{Mutant, Point, Rare};
 use runtime::reads::{Consistency, ReadSession, SessionStamp};
 use simulations::workloads::counter::CounterTotals;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::recovery::lose_acknowledged_write;
 use super::rig::{
-    SECOND, SHARD, ScriptedCluster, assert_kills, inject, reply, throughout, total_query, until,
+    SECOND, SHARD, ScriptedCluster, assert_kills, assert_passes, inject, reply, throughout,
+    total_query, until,
 };
 
 #[test]
@@ -128,6 +129,43 @@ fn a_strong_read_joins_no_catch_up_that_has_begun() {
             sum().await
         };
         assert_eq!(join(sum(), second).await.1, 2);
+    });
+}
+
+#[test]
+fn a_strong_read_has_the_write_that_another_replica_has_shown() {
+    assert_kills(Mutant::AnnouncedCommitOverlooked, 3, async |cluster| {
+        let [leader, node, _] = cluster.replicas;
+        assert_eq!(cluster.sum(node).await, 1);
+        let points =
+            [Point::PlacementSkipped, Point::SingleShardReadLocally, Point::LeaderAppliesLate];
+        let _in_force = inject(points);
+        // The follower learns of the commit after 20 ms, and the leader applies it after 50.
+        let reading = async {
+            sleep(SECOND / 30).await;
+            [cluster.sum(node).await, cluster.sum(leader).await]
+        };
+        assert_eq!(join(cluster.write(leader), reading).await, (2, [2, 2]));
+    });
+}
+
+#[test]
+fn a_strong_read_waits_for_no_write_that_is_not_committed() {
+    assert_passes(3, async |cluster| {
+        let [leader, node, third] = cluster.replicas;
+        assert_eq!(cluster.sum(node).await, 1);
+        sleep(SECOND / 10).await;
+        let _in_force = inject([Point::PlacementSkipped, Point::SingleShardReadLocally]);
+        cluster.block(leader, node, SHARD);
+        cluster.block(leader, third, SHARD);
+        let reading = async {
+            sleep(SECOND / 100).await;
+            for replica in cluster.replicas {
+                assert_eq!(timeout(SECOND / 100, cluster.sum(replica)).await, Ok(1));
+            }
+            cluster.heal();
+        };
+        assert_eq!(join(cluster.write(leader), reading).await.0, 2);
     });
 }
 
