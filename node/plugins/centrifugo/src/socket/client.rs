@@ -39,14 +39,14 @@ impl From<SocketAuthError> for DisconnectCode {
 
 /// A connected client, identified by its token.
 pub(super) struct SocketClient {
-    pub(super) token: String,
+    pub(super) token: Arc<str>,
     verified: Shared<BoxFuture<'static, AuthenticationResult>>,
     begun: Instant,
 }
 
 impl SocketClient {
-    pub(super) fn new(realtime: &Arc<RealtimeState>, token: String) -> Self {
-        let verified = verify(Arc::clone(realtime), token.clone()).boxed().shared();
+    pub(super) fn new(realtime: &Arc<RealtimeState>, token: Arc<str>) -> Self {
+        let verified = verify(Arc::clone(realtime), Arc::clone(&token)).boxed().shared();
         Self { token, verified, begun: Instant::now() }
     }
 
@@ -58,13 +58,13 @@ impl SocketClient {
     ) -> Shared<BoxFuture<'static, AuthenticationResult>> {
         let has_failed = matches!(self.verified.peek(), Some(Err(_)));
         if has_failed || self.begun.elapsed() > TOKEN_VERIFIED {
-            *self = Self::new(realtime, std::mem::take(&mut self.token));
+            *self = Self::new(realtime, Arc::clone(&self.token));
         }
         self.verified.clone()
     }
 }
 
-async fn verify(realtime: Arc<RealtimeState>, token: String) -> AuthenticationResult {
+async fn verify(realtime: Arc<RealtimeState>, token: Arc<str>) -> AuthenticationResult {
     if token.is_empty() {
         return Ok(Caller::Anyone);
     }

@@ -87,8 +87,8 @@ impl RealtimeSession {
         let cookie = self.cookie.take().filter(|_| token.is_empty());
         // A page cannot read its cookie, so it has no token to refresh with.
         let can_refresh = cookie.is_none();
-        let token = cookie.unwrap_or(token);
-        let mut client = SocketClient::new(&self.realtime, token.clone());
+        let token = Arc::<str>::from(cookie.unwrap_or(token));
+        let mut client = SocketClient::new(&self.realtime, Arc::clone(&token));
         let (role, user) = match client.verified(&self.realtime).await {
             Ok(Caller::Account(account)) => (ClientRole::Account, account.to_string()),
             Ok(Caller::Operator) => (ClientRole::Operator, String::new()),
@@ -125,7 +125,7 @@ impl RealtimeSession {
         };
 
         let mut result =
-            ConnectReply { ttl_seconds, ..self.admit(SocketClient::new(&realtime, String::new())) };
+            ConnectReply { ttl_seconds, ..self.admit(SocketClient::new(&realtime, Arc::from(""))) };
         let ends_at = ends_at(&realtime, ttl_seconds);
         let identity = ConnectionIdentity {
             info,
@@ -204,7 +204,8 @@ impl RealtimeSession {
             return Err(INVALID_TOKEN);
         }
         let before = before.verified(&self.realtime).await?;
-        let mut client = SocketClient::new(&self.realtime, token.clone());
+        let token = Arc::<str>::from(token);
+        let mut client = SocketClient::new(&self.realtime, Arc::clone(&token));
         if client.verified(&self.realtime).await? != before {
             return Err(INVALID_TOKEN);
         }
@@ -213,7 +214,7 @@ impl RealtimeSession {
         Ok(ClientReply::Refreshed { id, ttl_seconds: refresh_in(&self.realtime, &token).await })
     }
 
-    fn watch(&mut self, token: &str) {
+    fn watch(&mut self, token: &Arc<str>) {
         self.visitor.identify(token);
         if !token.is_empty() {
             self.watching = Some(self.realtime.watchlist.watch(token, &self.outbox));

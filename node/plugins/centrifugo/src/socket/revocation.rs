@@ -63,10 +63,10 @@ impl RevocationWatcher {
     }
 
     /// Ends a connection when its token is not valid any more.
-    pub(super) fn watch(&self, token: &str, outbox: &Arc<SendQueue>) -> RevocationGuard {
+    pub(super) fn watch(&self, token: &Arc<str>, outbox: &Arc<SendQueue>) -> RevocationGuard {
         let (number, was_running) = self.0.watched.with(|watched| {
             watched.numbers += 1;
-            let (token, outbox) = (token.into(), Arc::clone(outbox));
+            let (token, outbox) = (Arc::clone(token), Arc::clone(outbox));
             watched.all.insert(
                 watched.numbers,
                 WatchedConnection { token, outbox, unverified_since: None },

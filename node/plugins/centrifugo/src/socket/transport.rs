@@ -166,8 +166,9 @@ pub(super) const RPC_BYTES: usize = 1024 * 1024;
 /// Bytes of replies that are sent as one frame, if that many are queued.
 pub(super) const FRAME_BYTES: usize = 16 * 1024;
 
-/// Size of a connection's read buffer, in bytes.
-pub(super) const READ_BYTES: usize = 4 * 1024;
+/// Size of a connection's read buffer, in bytes, and the most that one read takes. It is the largest allocation of an
+/// idle connection, and fills a size class of mimalloc.
+pub(super) const READ_BYTES: usize = 3 * 1024;
 
 /// Timeout for the client's `connect`.
 pub(super) const CONNECT_MAX: Duration = Duration::from_secs(10);
