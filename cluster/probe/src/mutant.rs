@@ -345,7 +345,7 @@ named! {
         LaterLeaderOverlooked,
         /// A replica answers a strong read before it has caught up.
         LogEndUnawaited,
-        /// A leader's read index lacks a commit that only its followers have applied.
+        /// A leader's commit index lacks a commit that only its followers have applied.
         AnnouncedCommitOverlooked,
         /// A strong read joins a batch whose catch-up has already begun.
         BegunCatchUpJoined,

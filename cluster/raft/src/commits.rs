@@ -41,13 +41,13 @@ impl AwaitedCommits {
     }
 }
 
-/// The last entry that a member has told any other to be committed. A follower may apply it before the leader does.
-/// Clones share state.
+/// The last entry that a member has begun to apply, or has told another to be committed: a follower may apply it before
+/// the leader does. Clones share state.
 #[derive(Clone, Default)]
-pub(crate) struct AnnouncedCommit(Arc<Shared<Option<LogId>>>);
+pub(crate) struct ExposedCommit(Arc<Shared<Option<LogId>>>);
 
-impl AnnouncedCommit {
-    /// Call it before the message leaves.
+impl ExposedCommit {
+    /// Call it before the rows change, or the message leaves.
     pub(crate) fn note(&self, commit: Option<LogId>) {
         self.0.with(|it| *it = commit.max(*it));
     }

@@ -30,7 +30,7 @@ use tokio::time::timeout;
 
 use crate::acks::MemberAcks;
 use crate::codec::MalformedBytes;
-use crate::commits::{AnnouncedCommit, AwaitedCommits};
+use crate::commits::AwaitedCommits;
 use crate::machine::{AppliedState, ApplyCallback, GroupStateMachine};
 use crate::network::{MemberClient, MemberClients, SnapshotReceiver};
 use crate::peers::Peers;
@@ -144,7 +144,7 @@ impl RaftGroup {
             release,
             acks: MemberAcks::default(),
             awaited: AwaitedCommits::default(),
-            announced: AnnouncedCommit::default(),
+            exposed: machine.exposed().clone(),
         };
         let (network, machine_here) = (clients.clone(), machine.clone());
         let raft = Raft::new(member.id(), config, network, storage.clone(), machine_here).await;
@@ -335,10 +335,6 @@ impl RaftGroup {
 
     pub(crate) fn awaited_commits(&self) -> &AwaitedCommits {
         &self.0.clients.awaited
-    }
-
-    pub(crate) fn announced_commit(&self) -> &AnnouncedCommit {
-        &self.0.clients.announced
     }
 
     pub(crate) fn receiver(&self) -> &SnapshotReceiver {

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::backup::LogPosition;
@@ -23,6 +22,7 @@ use crate::codec::{
     MalformedBytes, finish, get_log_id, get_membership, get_option, number, put_log_id,
     put_membership, put_option,
 };
+use crate::commits::ExposedCommit;
 use crate::type_config::{
     ApplyVerdict, LogId, OpenraftTypes, Proposal, RaftEntry, RaftMember, RaftSnapshot,
     SnapshotMeta, SnapshotRows, StoredRaftMembership,
@@ -88,6 +88,7 @@ struct StateMachineInner {
     engine: Arc<dyn Engine>,
     offload: BlockingPool,
     head: watch::Sender<AppliedState>,
+    exposed: ExposedCommit,
     watch: ApplyCallback,
     lock: RowsLock,
 }
@@ -229,8 +230,8 @@ impl GroupStateMachine {
     ) -> Result<Self, MalformedBytes> {
         let head = mark.map(|it| AppliedState::decode(it.detail.clone())).transpose()?;
         let head = watch::Sender::new(head.unwrap_or_default());
-        let lock = RowsLock::new();
-        Ok(Self(Arc::new(StateMachineInner { group, engine, offload, head, watch, lock })))
+        let (exposed, lock) = (ExposedCommit::default(), RowsLock::new());
+        Ok(Self(Arc::new(StateMachineInner { group, engine, offload, head, exposed, watch, lock })))
     }
 
     /// The applied state of the group on this node.
@@ -240,6 +241,10 @@ impl GroupStateMachine {
 
     pub(crate) fn applied(&self) -> Option<LogId> {
         self.0.head.borrow().applied
+    }
+
+    pub(crate) fn exposed(&self) -> &ExposedCommit {
+        &self.0.exposed
     }
 
     /// Waits until an entry is applied, or one of a later leader.
@@ -296,6 +301,8 @@ impl GroupStateMachine {
         // Another thread costs two context switches per record, so only applies that may block on the disk go there.
         let may_wait = engine.pressure() != EngineBackPressure::None;
         let apply = move || engine.apply(vec![(group, ApplyBatch { changes, applied, detail })]);
+        // Scans read the rows without the lock.
+        inner.exposed.note(head.applied);
         let written = if may_wait { inner.offload.run(apply).await? } else { apply() };
         probe::sometimes!(RowsFull, matches!(written, Err(EngineError::Full)));
         written.map_err(io::Error::other)?;

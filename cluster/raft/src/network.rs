@@ -25,7 +25,7 @@ use tasks::{BlockingPool, NodeContext, Shared};
 use tokio::sync::Mutex;
 
 use crate::acks::MemberAcks;
-use crate::commits::{self, AnnouncedCommit, AwaitedCommits};
+use crate::commits::{self, AwaitedCommits, ExposedCommit};
 use crate::machine::AppliedState;
 use crate::peers::{NoAnswer, PeerTopic, Peers, RequestWatchdog};
 use crate::type_config::{
@@ -54,7 +54,7 @@ pub(crate) struct MemberClients {
     pub(crate) release: ClusterRelease,
     pub(crate) acks: MemberAcks,
     pub(crate) awaited: AwaitedCommits,
-    pub(crate) announced: AnnouncedCommit,
+    pub(crate) exposed: ExposedCommit,
 }
 
 /// A member's client for one other member. Clones share state.
@@ -66,7 +66,7 @@ pub(crate) struct MemberClient {
     release: ClusterRelease,
     acks: MemberAcks,
     awaited: AwaitedCommits,
-    announced: AnnouncedCommit,
+    exposed: ExposedCommit,
     /// The lane of its appends.
     lane: TransportLane,
     watchdog: RequestWatchdog,
@@ -93,7 +93,7 @@ pub fn not_here() -> Bytes {
 
 impl MemberClients {
     pub(crate) fn client(&self, to: RaftMember) -> MemberClient {
-        let Self { group, peers, release, acks, awaited, announced } = self.clone();
+        let Self { group, peers, release, acks, awaited, exposed } = self.clone();
         let (lane, watchdog, unanswered) =
             (TransportLane::usual(group), RequestWatchdog::default(), Arc::default());
         MemberClient {
@@ -103,7 +103,7 @@ impl MemberClients {
             release,
             acks,
             awaited,
-            announced,
+            exposed,
             lane,
             watchdog,
             unanswered,
@@ -223,7 +223,9 @@ impl MemberClient {
             }
             self.unanswered.with(|it| *it = last.map(|last| (vote, last)));
         }
-        self.announced.note(append.leader_commit);
+        if !probe::mutant!(AnnouncedCommitOverlooked) {
+            self.exposed.note(append.leader_commit);
+        }
         let (question, limit) = (RaftRequest::Append(append), self.append_timeout());
         if probe::buggify!(AppendTwice) {
             self.ask(&question, limit).await?;
@@ -371,7 +373,6 @@ impl RaftNetworkV2<OpenraftTypes> for MemberClient {
         option: RPCOption,
     ) -> Result<SnapshotResponse<OpenraftTypes>, StreamingError<OpenraftTypes>> {
         let last = snapshot.meta.last_log_id;
-        self.announced.note(last);
         self.acks.append(self.to.id(), vote);
         self.acks.snapshot(self.to.id(), last.map_or(0, |it| it.index()));
         let sent = tokio::select! {

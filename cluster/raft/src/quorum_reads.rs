@@ -3,7 +3,7 @@
 //! Every committed entry is in the log of some member of any quorum. So if a quorum answers after a read began,
 //!
 //! - a leader is the last one to have committed anything, if none of them holds an entry of a later one,
-//! - nobody has then seen an entry beyond that leader's read index, and
+//! - nobody had then seen an entry beyond the commit index that this leader reports, and
 //! - in any case, a replica that has applied as much as each of them holds has all that had committed before the read.
 //!
 //! None of this needs a clock. The quorum is one of the applied membership, which shares a member with every quorum of the
@@ -63,8 +63,8 @@ type LogEndRequest = BTreeMap<(EngineGroupId, RaftMember), Vec<oneshot::Sender<L
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct LogEnd {
     last: LogId,
-    /// Only from a leader: no member has applied a later entry of it.
-    read_index: Option<LogId>,
+    /// Only from a leader: no member has begun to apply a later entry of it.
+    commit_index: Option<LogId>,
     /// The time of day on its node.
     time: Time,
 }
@@ -92,12 +92,22 @@ impl QuorumReads {
     /// Waits until this member has applied all that any member had when this was called. Returns the time of day that the
     /// leader had meanwhile, which is `now` if it leads itself. None without a quorum. It may wait for ever.
     pub async fn catch_up(&self, group: &RaftGroup, now: Time) -> Option<Time> {
+        self.reach(group, now, true).await
+    }
+
+    /// Waits until this member has applied all that a quorum holds, which shows that the group commits and applies. False
+    /// without a quorum. It may wait for ever.
+    pub async fn apply_logs(&self, group: &RaftGroup) -> bool {
+        self.reach(group, Time(0), false).await.is_some()
+    }
+
+    async fn reach(&self, group: &RaftGroup, now: Time, is_read: bool) -> Option<Time> {
         let (membership, leader) = (group.head().membership, group.leader()?);
         let ends = self.ends(group, membership.membership(), leader, now).await?;
-        let LogEnd { read_index, time, .. } = ends[&leader.id()];
+        let LogEnd { commit_index, time, .. } = ends[&leader.id()];
         // The ends of the logs are further: under load, a read would wait for the commit of writes that it need not see.
-        let needed = read_index
-            .filter(|it| is_last_leader(it.leader_id, &ends))
+        let needed = commit_index
+            .filter(|it| is_read && is_last_leader(it.leader_id, &ends))
             .or_else(|| ends.values().map(|it| it.last).max())?;
         if !probe::mutant!(LogEndUnawaited) {
             group.machine().reach(needed).await;
@@ -218,18 +228,18 @@ pub fn answer(
     let end = |(group, member)| {
         let group = find(group).filter(|it| it.member() == member)?;
         let end = group.log_end_for_reads(now)?;
-        group.awaited_commits().note(from, end.read_index.unwrap_or(end.last).index());
+        group.awaited_commits().note(from, end.commit_index.unwrap_or(end.last).index());
         Some(end)
     };
     let ends: Vec<_> = std::iter::from_fn(|| address(&mut question)).map(end).collect();
     encode(now, &ends)
 }
 
-/// The read indexes come last, because a node of release 4 neither sends nor reads them.
+/// The commit indexes come last, because a node of release 4 neither sends nor reads them.
 fn encode(now: Time, ends: &[Option<LogEnd>]) -> Vec<u8> {
     let mut answer = now.0.to_le_bytes().to_vec();
     let lasts = ends.iter().map(|end| end.map(|it| it.last));
-    for id in lasts.chain(ends.iter().map(|end| end.and_then(|it| it.read_index))) {
+    for id in lasts.chain(ends.iter().map(|end| end.and_then(|it| it.commit_index))) {
         put_option(&mut answer, id.as_ref(), put_log_id);
     }
     answer
@@ -241,9 +251,13 @@ fn decode(mut answer: Bytes, count: usize) -> Option<Vec<Option<LogEnd>>> {
     while !answer.is_empty() {
         ids.push(get_option(&mut answer, get_log_id).ok()?);
     }
-    let (lasts, read_indexes) = ids.split_at_checked(count)?;
+    let (lasts, commit_indexes) = ids.split_at_checked(count)?;
     let end = |(at, last): (usize, &Option<LogId>)| {
-        Some(LogEnd { last: (*last)?, read_index: read_indexes.get(at).copied().flatten(), time })
+        Some(LogEnd {
+            last: (*last)?,
+            commit_index: commit_indexes.get(at).copied().flatten(),
+            time,
+        })
     };
     Some(lasts.iter().enumerate().map(end).collect())
 }
@@ -253,20 +267,18 @@ impl RaftGroup {
     fn log_end_for_reads(&self, time: Time) -> Option<LogEnd> {
         let was_open = self.gate().is_open();
         let last = Some(self.storage().last_log_id().ok()??).max(self.machine().applied())?;
-        let end = LogEnd { last, read_index: self.read_index(), time };
+        let end = LogEnd { last, commit_index: self.commit_index(), time };
         // Check the gate again: the log of a stopped member may belong to its successor.
         (was_open && self.gate().is_open()).then_some(end)
     }
 
     /// The last entry that a member may have applied, if this member leads and has committed an entry of its own. A member
-    /// leads no term again after a restart, so it has not forgotten what it announced.
-    fn read_index(&self) -> Option<LogId> {
-        let (term, head) = (self.leading_term()?, self.head());
-        let announced =
-            self.announced_commit().get().filter(|_| !probe::mutant!(AnnouncedCommitOverlooked));
-        let index = head.applied.max(announced)?;
+    /// leads no term again after a restart, so it has forgotten none of that term.
+    fn commit_index(&self) -> Option<LogId> {
+        let term = self.leading_term()?;
+        let index = self.machine().exposed().get()?;
         let is_own = (index.leader_id.term, index.leader_id.node_id) == (term, self.member().id());
-        (is_own && self.has_applied_membership(&head)).then_some(index)
+        (is_own && self.has_applied_membership(&self.head())).then_some(index)
     }
 
     /// Whether the log has no later membership than the applied one.
@@ -281,9 +293,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_of_release_4_has_no_read_indexes() {
+    fn an_answer_of_release_4_has_no_commit_indexes() {
         let id = |index| LogId::new(LeaderId { term: 3, node_id: 1 }, index);
-        let end = |read_index| Some(LogEnd { last: id(9), read_index, time: Time(5) });
+        let end = |commit_index| Some(LogEnd { last: id(9), commit_index, time: Time(5) });
         let ends = [None, end(Some(id(7))), end(None)];
         let answer = Bytes::from(encode(Time(5), &ends));
         assert_eq!(decode(answer.clone(), 3).unwrap(), ends);

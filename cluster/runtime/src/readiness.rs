@@ -165,7 +165,7 @@ async fn check(parts: &HostParts, group: &RaftGroup) {
 async fn pass_barrier(parts: &HostParts, id: GroupId) -> bool {
     while let Some(group) = parts.router.group(id) {
         if parts.router.metadata().cluster.incarnation > 0
-            && parts.quorum_reads.catch_up(&group, parts.clock.now()).await.is_some()
+            && parts.quorum_reads.apply_logs(&group).await
         {
             return true;
         }

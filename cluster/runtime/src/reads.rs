@@ -388,7 +388,7 @@ impl StrongReads {
         self.lagging.with(|it| it.get(&id).is_some_and(|until| now < *until))
     }
 
-    /// Waits until the member of a group has all that had committed before the call. None if it is late.
+    /// Waits until the member of a group has all that any client had seen before the call. None if it is late.
     async fn catch_up(
         &self,
         parts: &HostParts,
