@@ -23,7 +23,6 @@ pub(crate) struct Author {
 }
 
 impl Author {
-    /// Registers an account.
     pub(crate) async fn register(anybody: &Client, name: usize) -> Self {
         let account = json!({ "handle": format!("author{name}"), "password": PASSWORD });
         let key = format!("account-{name}");

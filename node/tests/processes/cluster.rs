@@ -183,7 +183,6 @@ impl Cluster {
         self.wait_for(&[node]);
     }
 
-    /// Sends a node a signal.
     pub(crate) fn signal(&self, node: &str, signal: Signal) {
         self.dev.signal(node, signal).expect("it runs");
     }

@@ -49,7 +49,6 @@ impl Follower {
         }
     }
 
-    /// Sends it a line.
     pub(crate) fn send(&mut self, line: &str) {
         let input = self.process.0.stdin.as_mut().expect("it is piped");
         writeln!(input, "{line}").expect("it listens");

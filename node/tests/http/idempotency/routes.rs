@@ -15,7 +15,6 @@ use crate::chat::person::{Person, three};
 /// Test inputs for single routes and fields. A field that is not listed there gets a value by its type.
 const INPUTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/idempotency/inputs.toml");
 
-/// Transient errors.
 const TRANSIENT: [&str; 4] = ["outcome_unknown", "overloaded", "shard_moved", "timeout"];
 
 /// Refusals of a request that has not reached its route's own rules.

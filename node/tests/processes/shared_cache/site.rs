@@ -23,7 +23,6 @@ pub(super) struct Site {
     pub(super) gate: Arc<Barrier>,
 }
 
-/// A response.
 #[derive(Debug)]
 pub(super) struct Reply {
     pub(super) status: u16,

@@ -138,12 +138,10 @@ impl Rig {
         spawn_blocking(|| thread.join()).await.expect("no panic").expect("it ends in order");
     }
 
-    /// Its URL.
     pub fn url(&self) -> String {
         format!("http://{}", self.address)
     }
 
-    /// Sends a request.
     pub async fn send(&self, request: TestRequest) -> TestResponse {
         request.send(self.address).await
     }
@@ -162,7 +160,6 @@ impl Rig {
         .await
     }
 
-    /// Registers a user.
     pub async fn register(&self, handle: &str) -> User {
         User::of(&self.send(registration(handle)).await)
     }

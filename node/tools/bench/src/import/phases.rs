@@ -33,7 +33,6 @@ pub struct Importer {
     operator_token: Option<String>,
 }
 
-/// The result of an import.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ImportSummary {
     phases: Vec<(ImportPhase, usize, Duration)>,

@@ -49,7 +49,6 @@ pub struct FeedDifferences {
     pub disordered: u64,
 }
 
-/// The expected contents of feeds.
 struct ExpectedFeedContents {
     plan: Arc<ImportPlan>,
     /// The rows of each author.

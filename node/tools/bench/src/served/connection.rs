@@ -53,7 +53,6 @@ pub(super) enum WireProtocol {
 /// The code of a write that was not answered in time.
 pub(super) const NO_ANSWER: &str = "no_answer";
 
-/// A write to a probe.
 #[derive(Clone, Debug)]
 pub struct ProbeWrite {
     pub(super) probe: u64,
@@ -62,7 +61,6 @@ pub struct ProbeWrite {
     pub key: String,
 }
 
-/// Outcome of a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ProbeOutcome {
     /// Success, with the probe's write count.

@@ -26,7 +26,6 @@ use super::target::TargetOptions;
 use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 
-/// Size of a page, in bytes.
 const PAGE_BYTES: usize = 20_000;
 
 /// Links of a page to new pages of its host. It has as many to the first ones, as menus do, and one to the next host.

@@ -112,7 +112,6 @@ struct DurableClientState {
     pace: SendSchedule,
 }
 
-/// The measurements of one client.
 #[derive(Default)]
 struct DurableClientStats {
     /// Commands that succeeded in the measured window, whenever they were due.

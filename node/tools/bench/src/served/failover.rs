@@ -66,7 +66,6 @@ pub struct FailoverObservations {
     refused: BTreeMap<String, u64>,
 }
 
-/// A node that was killed.
 pub struct KilledNode {
     at: Instant,
     led: Vec<ShardId>,
@@ -225,7 +224,6 @@ impl FailoverObservations {
     }
 }
 
-/// The figures of a run.
 pub fn figures(
     kills: &[KilledNode],
     seen: &[FailoverObservations],

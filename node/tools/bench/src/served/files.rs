@@ -26,7 +26,6 @@ use crate::figure::{BenchFigure, as_float};
 use crate::progress::BenchProgress;
 use crate::scratch::BenchFolder;
 
-/// The bucket that is used.
 pub(super) const BUCKET: &str = "bench";
 
 /// Bytes of a small object.

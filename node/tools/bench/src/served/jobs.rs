@@ -57,7 +57,6 @@ pub(crate) struct JobsBench {
     waiting: Option<u64>,
 }
 
-/// A client of the job queue.
 struct BenchQueueClient {
     api: ApiClient,
     token: String,

@@ -149,7 +149,6 @@ impl SendSchedule {
         (due < end()).then_some(due)
     }
 
-    /// The measured window.
     pub fn measured(&self) -> Range<Instant> {
         let end = Duration::from_nanos(self.end.load(Relaxed));
         self.begin + self.warm_up..self.begin + end

@@ -244,7 +244,6 @@ impl ReportedShardMap {
         Ok(map.ok_or_else(|| "its splits do not fit its shards".to_owned()))
     }
 
-    /// The shard of a probe.
     pub(super) fn shard(&self, probe: u64) -> ShardId {
         self.directory.shard_of(&probe.to_bytes())
     }

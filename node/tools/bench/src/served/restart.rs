@@ -67,13 +67,11 @@ pub(crate) struct RestartBench {
     kills: u32,
 }
 
-/// A part of a restart.
 type RestartPhase = fn(&RestartTimes) -> Range<Instant>;
 
 /// The due time of a successful command, and the time of its acknowledgement.
 type CompletedWrite = (Instant, Instant);
 
-/// The times of the steps of a restart.
 struct RestartTimes {
     killed: Instant,
     back: Instant,

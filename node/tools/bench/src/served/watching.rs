@@ -44,7 +44,6 @@ const URLS: [&str; 4] = ["crashReportingURL", "globalAnnounceServer", "releasesU
 /// A metric with its value and unit.
 type WatchMeasurement = (&'static str, f64, &'static str);
 
-/// Two devices.
 pub(super) struct DevicePair {
     // Dropped before their folders.
     processes: Vec<OwnedProcess>,

@@ -27,7 +27,6 @@ pub(in crate::served) struct Connection {
     scratch: Vec<u8>,
 }
 
-/// The replies to a pipeline.
 #[derive(Debug, Default)]
 pub(super) struct PipelineReplies {
     /// Replies that were errors or nil.

@@ -63,7 +63,6 @@ pub(super) enum StopCondition {
     Sent(u64),
 }
 
-/// The measurements of clients.
 #[derive(Default)]
 pub(super) struct RedisClientStats {
     /// Operations without an error.

@@ -110,7 +110,6 @@ enum KeysScenario {
     Queue,
 }
 
-/// A server under a load.
 struct ServerUnderLoad<'a> {
     case: String,
     endpoint: &'a Endpoint,
