@@ -42,12 +42,13 @@ async fn a_unit_continues_where_its_turn_has_ended() {
 async fn the_neighbours_of_a_refused_call_run_once() {
     on_both_stores(async |mut client| {
         client.check(&[("RPUSH l 1 2 3", "3")]).await;
-        // A short call that reaches a limit: its reply has one long value 132 times.
-        client.call(&["SET", "v1", &"v".repeat(1 << 20)]).await;
-        let large = format!("SORT l{}", " GET v*".repeat(66));
+        // A short call that reaches a limit: its reply has one long item 132 times.
+        client.call(&["RPUSH", "long", &"v".repeat(1 << 20)]).await;
+        let large = format!("SORT long ALPHA{}", " GET #".repeat(132));
         let double = "SORT l GET # GET # STORE l";
         let replies = client.pipeline([double, &large, double].map(String::from)).await;
         assert!(replies[1].starts_with("-ERR command too large"));
+        assert!(replies[1].ends_with("nothing has happened"), "{}", replies[1]);
         assert_eq!([&replies[0], &replies[2]], ["6", "12"]);
         client.check(&[("LLEN l", "12")]).await;
     })
