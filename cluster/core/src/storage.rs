@@ -167,14 +167,19 @@ pub fn wake_up(slot: HashSlot, at: Time, id: Id) -> Bytes {
     class_key(SHARD, RowClass::WakeUp, &(slot.0, (at, id)))
 }
 
+/// Slot, due time and id of a wake-up, by its key.
+pub fn wake_up_of(key: &[u8]) -> Option<(HashSlot, Time, Id)> {
+    <(u16, (Time, Id))>::from_bytes(key.get(5..)?).map(|(slot, (at, id))| (HashSlot(slot), at, id))
+}
+
 /// When a wake-up is due, by its key.
 pub fn wake_up_at(key: &[u8]) -> Option<Time> {
-    <(u16, (Time, Id))>::from_bytes(key.get(5..)?).map(|(_, (at, _))| at)
+    wake_up_of(key).map(|it| it.1)
 }
 
 /// The id of a wake-up, by its key.
 pub fn wake_up_id(key: &[u8]) -> Option<Id> {
-    <(u16, (Time, Id))>::from_bytes(key.get(5..)?).map(|(_, (_, id))| id)
+    wake_up_of(key).map(|it| it.2)
 }
 
 /// Key of a [`RowClass::Quarantine`].

@@ -10,14 +10,16 @@ use syn::{
 };
 
 use crate::data::DataFlavor;
+use crate::duration::duration;
 use crate::request::{RequestType, last_name};
 
 const USAGE: &str = "write #[actor(\"shop.cart\", key = String)] above `impl Cart { .. }`; tables(A, B), streams(C), \
-    handlers(d), id = 61007, ephemeral and inspection = Hidden may follow the key";
+    handlers(d), id = 61007, expire_after = \"30d\", ephemeral and inspection = Hidden may follow the key";
 const HANDLERS: &str =
     "write #[handlers(pins)] above `impl Cart { .. }`, and handlers(pins) in its #[actor(..)]";
 const COMMAND: &str =
     "write #[command(1)] fn add(&mut self, cx: &mut Context, price: u64) -> Result<Reply, Refusal>";
+const REPLY: &str = "write #[reply(1)] fn charged(&mut self, cx: &mut Context, outcome: Replied<Charge>, order: Id)";
 const QUERY: &str =
     "write #[query(1)] fn show(&self, cx: &Context, line: Id) -> Result<Reply, Refusal>";
 
@@ -34,6 +36,8 @@ struct HandlerMethod {
     is_command: bool,
     tag: u16,
     frees_space: bool,
+    /// The type of the outcome, if it is the continuation of a call.
+    outcome: Option<Type>,
     name: Ident,
     request: RequestType,
     reply: TokenStream,
@@ -101,8 +105,9 @@ fn expand(
     for item in &mut block.items {
         let ImplItem::Fn(method) = item else { continue };
         complete_context(&mut method.sig);
-        let is_marker =
-            |it: &mut Attribute| it.path().is_ident("command") || it.path().is_ident("query");
+        let is_marker = |it: &mut Attribute| {
+            ["command", "query", "reply"].iter().any(|name| it.path().is_ident(name))
+        };
         for marker in method.attrs.extract_if(.., is_marker).collect::<Vec<_>>() {
             handlers.push(HandlerMethod::parse(flavor, &marker, method, &state));
         }
@@ -170,6 +175,10 @@ fn parse_arguments(flavor: DataFlavor, input: ParseStream<'_>) -> syn::Result<Ac
             "long_answers" => entity.extend(quote!(
                 const HAS_LONG_ANSWERS: bool = true;
             )),
+            "expire_after" => {
+                let idle = duration(&value(input)?)?;
+                entity.extend(quote!(const EXPIRES_AFTER: ::std::option::Option<::std::time::Duration> = Some(#idle);));
+            }
             "volatile" => {
                 let rule = value::<syn::Path>(input)?;
                 entity.extend(quote!(fn is_volatile(key: &[u8]) -> bool { #rule(key) }));
@@ -197,7 +206,7 @@ fn parse_arguments(flavor: DataFlavor, input: ParseStream<'_>) -> syn::Result<Ac
     Ok(ActorArguments { kind, entity: quote!(type Tables = (#(#tables,)*); #entity), blocks })
 }
 
-fn value<T: Parse>(input: ParseStream<'_>) -> syn::Result<T> {
+pub(crate) fn value<T: Parse>(input: ParseStream<'_>) -> syn::Result<T> {
     input.parse::<Token![=]>()?;
     input.parse()
 }
@@ -238,8 +247,15 @@ impl HandlerMethod {
         method: &mut ImplItemFn,
         state: &Type,
     ) -> syn::Result<Self> {
-        let is_command = marker.path().is_ident("command");
-        let usage = if is_command { COMMAND } else { QUERY };
+        let (is_command, is_reply) =
+            (!marker.path().is_ident("query"), marker.path().is_ident("reply"));
+        let usage = if is_reply {
+            REPLY
+        } else if is_command {
+            COMMAND
+        } else {
+            QUERY
+        };
         let error =
             |at: &dyn ToTokens, why: &str| Error::new_spanned(at, format!("{why}; {usage}"));
         let parsed = marker.parse_args_with(parse_marker).ok();
@@ -267,8 +283,14 @@ impl HandlerMethod {
         } else {
             quote!(#[::roost::prelude::data])
         };
-        let request = RequestType::of(&mut method.attrs, signature, &data)
-            .map_err(|it| Error::new(it.span(), format!("{it}; {usage}")))?;
+        let parts = if is_reply {
+            RequestType::of_continuation(&mut method.attrs, signature, &data)
+                .map(|it| (it.0, Some(it.1)))
+        } else {
+            RequestType::of(&mut method.attrs, signature, &data).map(|it| (it, None))
+        };
+        let (request, received) =
+            parts.map_err(|it| Error::new(it.span(), format!("{it}; {usage}")))?;
         let (reply, refusal) = outcome(&signature.output).ok_or_else(|| {
             error(&signature.output, "name the error type, declared with refusals!")
         })?;
@@ -280,7 +302,7 @@ impl HandlerMethod {
             )]
         });
         let (name, reply) = (signature.ident.clone(), replace_self(reply, state));
-        Ok(Self { is_command, tag, frees_space, name, request, reply, refusal })
+        Ok(Self { is_command, tag, frees_space, outcome: received, name, request, reply, refusal })
     }
 
     fn implementation(&self, flavor: DataFlavor, state: &Type) -> TokenStream {
@@ -299,6 +321,12 @@ impl HandlerMethod {
                 quote!(#[::roost::prelude::data] #[doc = #doc] pub struct #wrapper(pub #reply);),
             );
             (call, reply) = (quote!(#call.map(#wrapper)), quote!(#wrapper));
+        }
+        if let Some(outcome) = &self.outcome {
+            code.extend(
+                quote!(impl ::#root::call::Continuation for #request { type Outcome = #outcome; }),
+            );
+            call = quote!({ let outcome = cx.take_outcome(); #call });
         }
         let (role, handler, function, access) = if self.is_command {
             (quote!(Command), quote!(Handle), quote!(handle), quote!(&mut))

@@ -1,11 +1,14 @@
-//! The attributes `#[data]`, `#[actor]`, `#[handlers]` and `#[operation]`.
+//! The attributes `#[data]`, `#[actor]`, `#[handlers]`, `#[operation]`, `#[activity]` and `#[workflow]`.
 //!
 //! The code for roost's own services names the crate `entity`. The code for applications names the crate `roost`.
 
+mod activity;
 mod actor;
 mod data;
+mod duration;
 mod operation;
 mod request;
+mod workflow;
 
 use proc_macro::TokenStream;
 
@@ -76,6 +79,7 @@ pub fn application_json(arguments: TokenStream, item: TokenStream) -> TokenStrea
 /// | `handlers(coupons)` | the names of its `#[handlers]` blocks |
 /// | `id = 61007` | its id, if the one that follows from the name is taken |
 /// | `ephemeral`, `volatile = function` | its state is kept in memory only; see `Durability` and `Entity::is_volatile` |
+/// | `expire_after = "30d"` | an actor is deleted when it has accepted no command for so long |
 /// | `inspection = Hidden` | whether operators can view and call it |
 /// | `long_answers` | see `Entity::HAS_LONG_ANSWERS` |
 ///
@@ -86,6 +90,9 @@ pub fn application_json(arguments: TokenStream, item: TokenStream) -> TokenStrea
 /// declares `pub struct AddLine { pub price: f64 }`. That struct gets the doc comments of the method and its parameters,
 /// and their attributes `data`, `derive`, `serde` and `schemars`. A request with a `#[data]` struct of its own, as a later
 /// version has, is the one parameter before the context. The context may be left out if no parameter follows it.
+///
+/// A method with `#[reply(N)]` is a command that takes the outcome of `cx.call_then`, `ask_then`, `run_then` or
+/// `start_then`. The outcome is its first parameter after the context, and no field.
 ///
 /// A handler returns nothing, a reply, or `Result<Reply, Refusal>`. A reply whose type names `f32` or `f64` is
 /// wrapped in a struct with the same JSON, such as `AddReply` for the command `Add`.
@@ -127,4 +134,40 @@ pub fn application_operation(arguments: TokenStream, item: TokenStream) -> Token
 #[proc_macro_attribute]
 pub fn operation(arguments: TokenStream, item: TokenStream) -> TokenStream {
     operation::expand(DataFlavor::Builtin, arguments.into(), item.into()).into()
+}
+
+/// Makes an `async fn` an activity, for `Service::activity`. It takes `&Attempt`, and returns `Result<Output, Failure>`.
+///
+/// References after the attempt are values that the program provides. The other parameters are the fields of its input,
+/// as for a handler. A function without a body is served by a URL that the configuration gives.
+///
+/// | argument | meaning |
+/// |---|---|
+/// | `"shop.charge"` | its name, which never changes |
+/// | `timeout = "5s"` | how long an attempt may take; a minute by default |
+/// | `attempts = 8` | most attempts; 10 by default |
+/// | `at_once = 4`, `per_second = 50` | most attempts that run at once, and that begin within a second, on all nodes |
+#[proc_macro_attribute]
+pub fn activity(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    activity::expand(arguments.into(), item.into())
+        .unwrap_or_else(syn::Error::into_compile_error)
+        .into()
+}
+
+/// Makes an `async fn` a workflow, for `Service::workflow`. It takes `&Flow`, and returns `Result<Output, Problem>`. Its
+/// input is declared as the request of a handler, and is the command that starts a run.
+///
+/// | argument | meaning |
+/// |---|---|
+/// | `"checkout"` | its name, which never changes |
+/// | `key = Id` | the type that names one run |
+/// | `signals(1: Settled)` | the `#[data]` types of its signals, with numbers that never change |
+/// | `keep = "30d"` | how long a run is kept after its end; a week by default |
+/// | `errors(PayError)` | its problems, for the API's description |
+/// | `id = 61007` | the id of its kind, if the one that follows from the name is taken |
+#[proc_macro_attribute]
+pub fn workflow(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    workflow::expand(arguments.into(), item.into())
+        .unwrap_or_else(syn::Error::into_compile_error)
+        .into()
 }

@@ -39,13 +39,7 @@ fn try_expand(
     let RequestType { name, definition, pattern, arguments, is_borrowed } =
         RequestType::of(&mut function.attrs, &mut function.sig, &json)?;
     let request = if is_borrowed { quote!(self) } else { quote!(::std::clone::Clone::clone(self)) };
-    let problems = errors.iter().map(|it| {
-        if matches!(it, Expr::Path(of) if last_name(&of.path).contains(char::is_lowercase)) {
-            quote!(<#it as ::#root::Refusal>::PROBLEMS)
-        } else {
-            quote!((#it).problems())
-        }
-    });
+    let problems = problems(&root, &errors);
     let call = &function.sig.ident;
     Ok(quote! {
         #[allow(
@@ -57,11 +51,7 @@ fn try_expand(
         impl ::#root::Operation for #name {
             type Reply = #reply;
 
-            #[allow(unused_imports, reason = "it may name only refusals")]
-            fn problems() -> ::std::vec::Vec<::#root::ProblemClass> {
-                use ::#root::export::ProblemList as _;
-                <[&[::#root::ProblemClass]]>::concat(&[#(#problems),*])
-            }
+            #problems
 
             #[allow(unused_variables, reason = "the context is optional")]
             fn run(&self, cx: &::#root::RequestContext)
@@ -72,6 +62,24 @@ fn try_expand(
             }
         }
     })
+}
+
+/// The method that lists the problems of `errors(..)`.
+pub(crate) fn problems(root: &Ident, errors: &[Expr]) -> TokenStream {
+    let lists = errors.iter().map(|it| {
+        if matches!(it, Expr::Path(of) if last_name(&of.path).contains(char::is_lowercase)) {
+            quote!(<#it as ::#root::Refusal>::PROBLEMS)
+        } else {
+            quote!((#it).problems())
+        }
+    });
+    quote! {
+        #[allow(unused_imports, reason = "it may name only refusals")]
+        fn problems() -> ::std::vec::Vec<::#root::ProblemClass> {
+            use ::#root::export::ProblemList as _;
+            <[&[::#root::ProblemClass]]>::concat(&[#(#lists),*])
+        }
+    }
 }
 
 /// The arguments of `errors(..)`: types of refusals, and values that are problems.

@@ -1,7 +1,9 @@
 //! The request of a handler or an operation: a struct of its own, or one that is made from the function's parameters.
 
+use std::mem::take;
+
 use heck::ToUpperCamelCase;
-use proc_macro2::TokenStream;
+use proc_macro2::{TokenStream, TokenTree};
 use quote::{ToTokens, quote};
 use syn::{Attribute, Error, FnArg, Ident, Pat, PatType, Signature, Type};
 
@@ -50,6 +52,34 @@ impl RequestType {
         }
     }
 
+    /// As [`RequestType::of`], for a handler whose first parameter after the context is an outcome. Returns its type too.
+    pub(crate) fn of_continuation(
+        attributes: &mut Vec<Attribute>,
+        signature: &mut Signature,
+        data: &TokenStream,
+    ) -> syn::Result<(Self, Type)> {
+        let is_context =
+            |it: &FnArg| matches!(it, FnArg::Typed(it) if matches!(*it.ty, Type::Reference(_)));
+        let at = signature.inputs.iter().position(is_context).map_or(usize::MAX, |it| it + 1);
+        let Some(FnArg::Typed(outcome)) = signature.inputs.iter().nth(at).cloned() else {
+            return Err(Error::new_spanned(&signature.inputs, "the outcome follows the context"));
+        };
+        let others = take(&mut signature.inputs).into_iter().enumerate().filter(|it| it.0 != at);
+        signature.inputs = others.map(|it| it.1).collect();
+        let mut request = Self::of(attributes, signature, data)?;
+        signature.inputs.insert(at, FnArg::Typed(outcome.clone()));
+        request.insert_after_context(&quote!(outcome,));
+        Ok((request, *outcome.ty))
+    }
+
+    /// Adds arguments that are no fields.
+    pub(crate) fn insert_after_context(&mut self, more: &TokenStream) {
+        let mut tokens: Vec<_> = take(&mut self.arguments).into_iter().collect();
+        let cx = tokens.iter().position(|it| matches!(it, TokenTree::Ident(it) if it == "cx"));
+        let rest = tokens.split_off(cx.expect("it has a context") + 2);
+        self.arguments = quote!(#(#tokens)* #more #(#rest)*);
+    }
+
     fn of_struct(of: &Type, cx: Option<&TokenStream>) -> syn::Result<Self> {
         let (inner, is_borrowed) =
             if let Type::Reference(it) = of { (&*it.elem, true) } else { (of, false) };
@@ -72,7 +102,7 @@ impl RequestType {
             let Pat::Ident(pattern) = &*parameter.pat else {
                 return Err(Error::new_spanned(&parameter.pat, "a field needs a name"));
             };
-            let (attributes, name) = (std::mem::take(&mut parameter.attrs), &pattern.ident);
+            let (attributes, name) = (take(&mut parameter.attrs), &pattern.ident);
             let of = &parameter.ty;
             fields.push(quote!(#(#attributes)* pub #name: #of));
             names.push(name.clone());

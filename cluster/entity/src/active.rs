@@ -9,10 +9,11 @@ use crate::limits::{ANSWER_BYTES_MAX, HEAD_BYTES_MAX, LONG_ANSWER_BYTES_MAX, REP
 use crate::registry::{
     ChangedState, EncodedOutcome, EntityActivation, Handler, HandlerResult, UndecodableRequest,
 };
+use crate::system::{self, EntityWork, SystemCommand, Transact, no_reply};
 use crate::transaction::{
     HandlerEffects, Transaction, TransactionLimit, TransactionScope, UnwindReason,
 };
-use crate::{Context, DataError, Entity, Release};
+use crate::{Context, DataError, Entity, Problem, Release};
 
 /// Brings an entity into memory. If `Default` or an upgrade panics, it counts as unreadable.
 pub(crate) fn load<E>(head: Option<&[u8]>) -> Result<Box<dyn EntityActivation>, DataError>
@@ -27,10 +28,62 @@ struct TypedActivation<E> {
     head: E,
 }
 
-impl<E> EntityActivation for TypedActivation<E>
-where
-    E: Entity,
-{
+impl<E: Entity> Transact for TypedActivation<E> {
+    fn transact(
+        &self,
+        scope: &TransactionScope<'_>,
+        effects: &mut HandlerEffects,
+        work: EntityWork<'_>,
+    ) -> HandlerResult {
+        let mut changed = None;
+        let ran = caught(REPLY_BYTES_MAX, &mut || {
+            let (mut next, mut cx) =
+                (self.head.clone(), Context::new(Transaction::new(scope, effects)));
+            let outcome = match work {
+                EntityWork::Command(tag, body) => Handler::handle(&mut next, &mut cx, tag, body)?,
+                EntityWork::Delete => {
+                    cx.delete();
+                    no_reply()
+                }
+                EntityWork::Refresh => no_reply(),
+            };
+            if matches!(outcome, EncodedOutcome::Reply(_)) {
+                changed = self.complete(next, &mut cx.transaction);
+            }
+            Ok(outcome)
+        });
+        let HandlerResult::Done { outcome, .. } = ran else { return ran };
+        let head = changed.as_ref().and_then(|it| it.head.as_ref());
+        if head.is_some_and(|it| it.len() > HEAD_BYTES_MAX) {
+            return HandlerResult::Limit(TransactionLimit::HeadBytes);
+        }
+        HandlerResult::Done { outcome, changed }
+    }
+
+    fn problem(&self, tag: u16, is_query: bool, refusal: &[u8]) -> Problem {
+        let problem = Handler::<E>::describe(tag, is_query).expect("it has run").problem;
+        problem(refusal).expect("its handler has encoded it")
+    }
+}
+
+impl<E: Entity> TypedActivation<E> {
+    /// Does what follows every accepted command, and returns the new head if it has changed.
+    fn complete(&self, next: E, transaction: &mut Transaction<'_>) -> Option<ChangedState> {
+        if transaction.is_deleted() {
+            transaction.remove_all();
+            return Some(ChangedState { head: None, live: Box::new(Self { head: E::default() }) });
+        }
+        if let Some(idle) = E::EXPIRES_AFTER {
+            transaction.expire_after(idle);
+        }
+        (next != self.head).then(|| ChangedState {
+            head: Some(next.encoded(transaction.release())),
+            live: Box::new(Self { head: next }),
+        })
+    }
+}
+
+impl<E: Entity> EntityActivation for TypedActivation<E> {
     fn run(
         &self,
         scope: &TransactionScope<'_>,
@@ -38,22 +91,11 @@ where
         command: u16,
         body: &[u8],
     ) -> HandlerResult {
-        let mut changed = None;
-        let ran = caught(REPLY_BYTES_MAX, &mut || {
-            let (mut next, mut cx) =
-                (self.head.clone(), Context::new(Transaction::new(scope, effects)));
-            let outcome = Handler::handle(&mut next, &mut cx, command, body)?;
-            if matches!(outcome, EncodedOutcome::Reply(_)) && next != self.head {
-                let head = next.encoded(cx.release());
-                changed = Some(ChangedState { head, live: Box::new(Self { head: next }) });
-            }
-            Ok(outcome)
-        });
-        let HandlerResult::Done { outcome, .. } = ran else { return ran };
-        if changed.as_ref().is_some_and(|it| it.head.len() > HEAD_BYTES_MAX) {
-            return HandlerResult::Limit(TransactionLimit::HeadBytes);
+        if command == SystemCommand::TAG {
+            system::run(self, scope, effects, body)
+        } else {
+            self.transact(scope, effects, EntityWork::Command(command, body))
         }
-        HandlerResult::Done { outcome, changed }
     }
 
     fn ask(&self, scope: &TransactionScope<'_>, query: u16, body: &[u8]) -> HandlerResult {
@@ -74,7 +116,7 @@ where
 }
 
 /// Runs a handler, and turns an unwind or a panic into a result.
-fn caught(
+pub(crate) fn caught(
     bytes_max: usize,
     run: &mut dyn FnMut() -> Result<EncodedOutcome, UndecodableRequest>,
 ) -> HandlerResult {
@@ -94,7 +136,8 @@ fn caught(
     }
 }
 
-fn panic_text(payload: &(dyn Any + Send)) -> String {
+/// The message of a panic.
+pub fn panic_text(payload: &(dyn Any + Send)) -> String {
     let text = payload.downcast_ref::<String>().map(String::as_str);
     text.or(payload.downcast_ref::<&str>().copied()).unwrap_or("a panic without a text").into()
 }

@@ -90,7 +90,7 @@ impl Registry {
         }
         let own = self.kinds().filter(|it| APPLICATION_TAGS.contains(&it.tag));
         let layouts: BTreeMap<_, _> =
-            own.flat_map(places).chain(self.event_versions.clone()).collect();
+            own.flat_map(places).chain(self.other_layouts.clone()).collect();
         for (place, versions) in &layouts {
             if let Some(&(release, _)) = versions.last().filter(|it| it.0 > release) {
                 return Err(ApplicationError::Undeclared { place: place.clone(), release });

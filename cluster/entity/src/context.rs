@@ -7,21 +7,27 @@ use std::panic::resume_unwind;
 
 use bytes::Bytes;
 
-use crate::kind::{Entity, Kind, Offset, Stream, Table};
-use crate::limits::SCAN_ROWS_MAX;
+use crate::call::{
+    Answered, CallOutcome, Continuation, EncodedCommand, FromOutcome, Replied, ReplyAddress,
+};
+use crate::kind::{Entity, Kind, Offset, Query, Stream, Table};
+use crate::limits::{CONTINUATION_BYTES_MAX, SCAN_ROWS_MAX};
 use crate::operation::StepRequest;
 use crate::registry::UndecodableRequest;
 use crate::sealing::{CredentialField, Sealer, purpose_of};
+use crate::system::{SystemCommand, SystemRow};
 use crate::tables::TableSet;
-use crate::transaction::{EntityRowType, ScanOrder, Transaction};
-use crate::{Caller, Command, Data, Event, Id, Key, MaybeNew, Page, Release, Setting, Time};
+use crate::transaction::{EntityRowType, ScanOrder, Transaction, TransactionLimit, stop_above};
+use crate::{
+    Caller, Command, Data, EntityAddress, Event, Id, Key, MaybeNew, Page, Release, Setting, Time,
+};
 
 /// The context of a handler: one transaction on one entity.
 ///
 /// A row that is not in memory unwinds the handler; it runs again once the row is there. A limit of
 /// [`crate::limits`] that is reached unwinds it too, and refuses the command.
 pub struct Context<'a, E> {
-    transaction: Transaction<'a>,
+    pub(crate) transaction: Transaction<'a>,
     entity: PhantomData<fn(E)>,
 }
 
@@ -40,6 +46,11 @@ impl<'a, E: Entity> Context<'a, E> {
     /// The finalized release, whose layouts may be written: for values that are encoded before they are stored.
     pub fn release(&self) -> Release {
         self.transaction.release()
+    }
+
+    /// Whether a command is sent, and not skipped because it is [new](MaybeNew) and the cluster is not finalized.
+    pub fn supports<C: MaybeNew>(&self) -> bool {
+        self.release().supports(C::IS_NEW)
     }
 
     /// The key of this entity.
@@ -288,6 +299,76 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.send(to.kind, tag, body, &mut once(to.key), refused);
     }
 
+    /// As [`Context::send`], for a command that is encoded already.
+    pub fn send_request(&mut self, StepRequest { to, tag, body }: StepRequest) {
+        self.transaction.send(to.kind, tag, body, &mut once(to.key), None);
+    }
+
+    /// As [`Context::send`]. The reply or refusal comes back exactly once, to the `#[reply]` handler of `then`.
+    pub fn call_then<C: Command, T: Continuation<Kind = E, Outcome = Replied<C>>>(
+        &mut self,
+        to: &<C::Kind as Kind>::Key,
+        command: &C,
+        then: &T,
+    ) {
+        let to = EntityAddress { kind: C::Kind::TAG, key: to.to_bytes() };
+        let body = encode(command, &self.transaction);
+        self.request_then(StepRequest { to, tag: C::TAG, body }, false, then);
+    }
+
+    /// As [`Context::call_then`], for a query. It sees the effects of this entity's earlier messages to that key.
+    pub fn ask_then<Q: Query, T: Continuation<Kind = E, Outcome = Answered<Q>>>(
+        &mut self,
+        of: &<Q::Kind as Kind>::Key,
+        query: &Q,
+        then: &T,
+    ) {
+        let to = EntityAddress { kind: Q::Kind::TAG, key: of.to_bytes() };
+        let body = encode(query, &self.transaction);
+        self.request_then(StepRequest { to, tag: Q::TAG, body }, true, then);
+    }
+
+    /// As [`Context::call_then`], for a command or query that is encoded already.
+    pub fn request_then<T: Continuation<Kind = E>>(
+        &mut self,
+        StepRequest { to, tag, body }: StepRequest,
+        is_query: bool,
+        then: &T,
+    ) {
+        let (request, then) =
+            (EncodedCommand { tag, body: body.into() }, self.reply_address(then).then);
+        let command = if is_query {
+            SystemCommand::Ask { query: request, then }
+        } else {
+            SystemCommand::Call { command: request, then }
+        };
+        self.transaction.send_system(to.kind, to.key, &command);
+    }
+
+    /// The address under which this entity takes an outcome, for an entity that [sends](Self::send_outcome) it later.
+    pub fn reply_address<T: Continuation<Kind = E>>(&self, then: &T) -> ReplyAddress {
+        // A cluster that is not finalized would skip the message that carries it.
+        if !self.release().is_finalized() {
+            resume_unwind(Box::new(UndecodableRequest));
+        }
+        let body = encode(then, &self.transaction);
+        stop_above(CONTINUATION_BYTES_MAX, body.len(), TransactionLimit::BodyBytes);
+        let to = EntityAddress { kind: E::TAG, key: self.transaction.key().to_vec() };
+        ReplyAddress { to, then: EncodedCommand { tag: T::TAG, body: body.into() } }
+    }
+
+    /// Sends an outcome of at most [`crate::limits::OUTCOME_BYTES_MAX`] to the entity that waits for it.
+    pub fn send_outcome(&mut self, address: ReplyAddress, outcome: CallOutcome) {
+        self.transaction.send_outcome(address, outcome);
+    }
+
+    /// The outcome that a continuation is called with. Without one, or with one of another type, the command is malformed.
+    #[doc(hidden)]
+    pub fn take_outcome<T: FromOutcome>(&mut self) -> T {
+        let outcome = self.transaction.take_outcome().and_then(T::from_outcome);
+        outcome.unwrap_or_else(|| resume_unwind(Box::new(UndecodableRequest)))
+    }
+
     /// Publishes an event: subscribed entities get their commands as messages of this transaction, and it is appended
     /// to the event log of the shard. Its service has to declare it ([`Service::publishes`](crate::Service::publishes)).
     pub fn publish<V: Event>(&mut self, event: &V) {
@@ -297,20 +378,49 @@ impl<'a, E: Entity> Context<'a, E> {
 
     /// Sets a durable timer: sends `command` to this entity at time `at`, or as soon as possible after it.
     ///
-    /// Timers cannot be cancelled. Keep the deadline in the state, and check it when the timer fires.
-    #[doc(alias("timer", "alarm", "reminder"))]
+    /// It cannot be cancelled, and outlasts a deletion. For a timer that can, use [`Context::set_timer`].
     pub fn wake_at<C: Command<Kind = E>>(&mut self, at: Time, command: &C) {
         let Some(body) = self.encode_supported(command) else { return };
-        self.transaction.wake_at(at, C::TAG, body);
+        self.transaction.wake_at(at, None, C::TAG, body);
+    }
+
+    /// Sets a named timer, which sends `command` to this entity at time `at`, or as soon as possible after it. It
+    /// replaces the timer of that name.
+    #[doc(alias("alarm", "reminder"))]
+    pub fn set_timer<C: Command<Kind = E>>(&mut self, name: &str, at: Time, command: &C) {
+        let command =
+            EncodedCommand { tag: C::TAG, body: encode(command, &self.transaction).into() };
+        let timer = |id| SystemCommand::Timer { name: name.to_owned(), id, command };
+        self.transaction.set_timer(SystemRow::Timer.key(name.as_bytes()), at, timer);
+    }
+
+    /// Cancels a named timer, and returns whether it was set. It does not fire, even if it is due already.
+    pub fn cancel_timer(&mut self, name: &str) -> bool {
+        self.transaction.cancel_timer(&SystemRow::Timer.key(name.as_bytes()))
+    }
+
+    /// When a named timer is due, if it is set.
+    pub fn timer(&self, name: &str) -> Option<Time> {
+        self.transaction.timer_at(&SystemRow::Timer.key(name.as_bytes()))
+    }
+
+    /// Deletes this entity when the handler returns: its head, rows, stream items and named timers, also those that this
+    /// command writes. The command's messages are sent. Later commands find a new entity, whose streams continue with
+    /// their offsets.
+    pub fn delete(&mut self) {
+        self.transaction.delete();
+    }
+
+    /// As [`Context::delete`], and forgets the offset of a stream too. Whoever still follows it would miss later items.
+    #[doc(hidden)]
+    pub fn delete_with<S: Stream>(&mut self) {
+        self.transaction.put(vec![EntityRowType::Stream as u8, S::TAG], None);
+        self.delete();
     }
 
     /// Encodes a command or event, unless it is [new](MaybeNew) and the cluster is not finalized.
     fn encode_supported<D: Data>(&self, value: &D) -> Option<Bytes> {
-        if self.release().supports(D::IS_NEW) {
-            Some(encode(value, &self.transaction))
-        } else {
-            None
-        }
+        self.supports::<D>().then(|| encode(value, &self.transaction))
     }
 
     /// An application must not mistake a truncated scan for a whole one. For built-in services, the limit is lowered.

@@ -4,8 +4,10 @@ use std::cmp::Ordering;
 use std::fmt::Debug;
 
 pub use entity_derive::{application_json, application_refusal, data};
+pub use futures::future;
 pub use {rkyv, schemars, serde};
 
+pub use crate::active::panic_text;
 use crate::data::RkyvReadable;
 pub use crate::data::{read, view, write};
 use crate::kind::JsonType;

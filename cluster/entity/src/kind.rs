@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 use std::str::FromStr;
+use std::time::Duration;
 
 use crate::inspection::Inspection;
 use crate::registry::{Handler, TableSet};
@@ -235,6 +236,9 @@ pub trait Entity: Kind + Data + JsonOutput + Default {
 
     /// Whether its answers may have [`crate::limits::LONG_ANSWER_BYTES_MAX`], for protocols that have no pages.
     const HAS_LONG_ANSWERS: bool = false;
+
+    /// How long after its last accepted command an entity is [deleted](Context::delete).
+    const EXPIRES_AFTER: Option<Duration> = None;
 
     /// Whether the entity with this encoded key is volatile, whatever its kind is: it is [`Durability::Ephemeral`], and
     /// is never evicted from memory. It survives splits and planned changes of the leader, and has to bound its own

@@ -5,6 +5,7 @@
 //! - [`prelude`]: what applications import, with an example.
 //! - [`kind`] and [`context`]: commands, queries and tables, and what a handler can do.
 //! - [`mod@operation`]: requests from outside that use several entities.
+//! - [`call`] and [`mod@activity`]: replies of other entities, and results of outside calls.
 //! - [`service`]: entities together with their [routes](route), [channels](channel) and [events](mod@event).
 //! - [`mod@data`] and [`mod@key`]: the stored forms of values and keys.
 //! - [`limits`]: every limit of the model, with unit and reason.
@@ -17,9 +18,11 @@
 extern crate self as entity;
 
 mod active;
+pub mod activity;
 pub mod application;
 mod backoff;
 pub mod builtin;
+pub mod call;
 pub mod caller;
 pub mod channel;
 pub mod context;
@@ -37,7 +40,8 @@ pub mod kind;
 #[cfg(feature = "simulated")]
 pub mod layout;
 pub mod limits;
-mod names;
+#[doc(hidden)]
+pub mod names;
 pub mod operation;
 mod page;
 pub mod permission;
@@ -54,10 +58,12 @@ pub mod setting;
 pub mod sparse;
 mod step;
 pub mod storable;
+pub mod system;
 mod tables;
 pub mod time;
 pub mod transaction;
 
+pub use activity::Activity;
 pub use backoff::Backoff;
 pub use caller::{Caller, EntityAddress};
 pub use channel::{Channel, ChannelType};

@@ -18,6 +18,13 @@ pub const BODY_BYTES_MAX: usize = 64_000;
 /// Longest reply to a command, and longest refusal, in bytes: it is kept for repeats, as a row.
 pub const REPLY_BYTES_MAX: usize = ROW_BYTES_MAX;
 
+/// Longest outcome that one entity sends to another, in bytes: a reply, or the result of an activity or a workflow. It
+/// fits into a message together with its continuation.
+pub const OUTCOME_BYTES_MAX: usize = 62_000;
+
+/// Longest continuation, in bytes. One command may send the outcomes of hundreds of jobs.
+pub const CONTINUATION_BYTES_MAX: usize = 1_000;
+
 /// Longest answer to a query, in bytes. A page of long rows has to end earlier.
 pub const ANSWER_BYTES_MAX: usize = 1_000_000;
 

@@ -5,6 +5,11 @@ pub(crate) fn type_name<T>() -> &'static str {
     last_part(std::any::type_name::<T>())
 }
 
+/// The name of a request. One that is generic is named after its last argument.
+pub fn request_name<T>() -> &'static str {
+    type_name::<T>().trim_end_matches('>')
+}
+
 fn last_part(path: &str) -> &str {
     path.rsplit("::").next().unwrap_or(path)
 }

@@ -35,12 +35,14 @@
 //! ```
 
 pub use entity_derive::{
-    application_actor as actor, application_data as data, application_handlers as handlers,
-    application_operation as operation,
+    activity, application_actor as actor, application_data as data,
+    application_handlers as handlers, application_operation as operation, workflow,
 };
 
+pub use crate::activity::{Activity, ActivityError, ActivityFailure, Attempt, Failure, Finished};
 #[doc(inline)]
 pub use crate::application_refusals as refusals;
+pub use crate::call::{Answered, CallError, Replied};
 pub use crate::channel::{Audience, View};
 pub use crate::inspection::Inspection;
 pub use crate::registry::{Items, Rows};

@@ -2,6 +2,7 @@
 
 use std::any::TypeId;
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use bytes::Bytes;
 
@@ -13,10 +14,11 @@ use crate::kind::{
 };
 #[cfg(feature = "simulated")]
 use crate::layout::{RequestLayouts, TypeLayout};
-use crate::names::type_name;
+use crate::names::request_name;
 use crate::release::encoded_reply;
 use crate::search::Searchable;
 use crate::setting::SettingValues;
+use crate::system::SystemCommand;
 pub use crate::tables::{Items, Rows, TableEntry, TableLike, TableSet};
 use crate::transaction::{HandlerEffects, RowRequest, TransactionLimit, TransactionScope};
 use crate::{Context, Data, DataError, Key, MaybeNew, Problem, Refusal, Release};
@@ -26,7 +28,8 @@ use crate::{Context, Data, DataError, Key, MaybeNew, Problem, Refusal, Release};
 pub struct Registry {
     kinds: BTreeMap<u16, KindDescriptor>,
     pub(crate) catalog: Option<ApplicationCatalog>,
-    pub(crate) event_versions: Vec<(String, VersionFingerprints)>,
+    /// The layouts of events and activities, by their place.
+    pub(crate) other_layouts: Vec<(String, VersionFingerprints)>,
     /// The event types and their subscriptions.
     pub events: EventRegistry,
     /// The sources of the search index.
@@ -252,8 +255,8 @@ pub enum HandlerResult {
 
 /// A head that a command changed.
 pub struct ChangedState {
-    /// The encoded head.
-    pub head: Bytes,
+    /// The encoded head; none if the entity is deleted.
+    pub head: Option<Bytes>,
     /// The entity with the new head.
     pub live: Box<dyn EntityActivation>,
 }
@@ -332,6 +335,18 @@ impl<E: Entity> Handler<E> {
             }
         }
         Err(UndecodableRequest)
+    }
+
+    /// Describes one command or query.
+    pub(crate) fn describe(tag: u16, is_query: bool) -> Option<RequestDescriptor> {
+        for block in E::HANDLERS {
+            for handler in *block {
+                if handler.tag == tag && matches!(handler.run, RunHandler::Query(_)) == is_query {
+                    return Some((handler.entry)());
+                }
+            }
+        }
+        None
     }
 
     /// Describes the commands or the queries, in the order of their tags.
@@ -444,7 +459,19 @@ impl KindDescriptor {
 
     /// Finds a command by its tag.
     pub fn command(&self, tag: u16) -> Option<&RequestDescriptor> {
+        if tag == SystemCommand::TAG {
+            return Some(&SYSTEM_COMMAND);
+        }
         self.commands.iter().find(|it| it.tag == tag)
+    }
+
+    /// Finds the command or query that a message runs, with its body: for a [`SystemCommand`], the one that it wraps.
+    pub fn wrapped(&self, tag: u16, body: &[u8]) -> Option<(&RequestDescriptor, Vec<u8>)> {
+        let system = (tag == SystemCommand::TAG).then(|| SystemCommand::decode(body).ok());
+        match system.flatten().and_then(SystemCommand::into_request) {
+            Some((request, is_query)) => Some((self.entry(request.tag, is_query)?, request.body)),
+            None => Some((self.command(tag)?, body.to_vec())),
+        }
     }
 
     /// Finds a query by its tag.
@@ -453,13 +480,27 @@ impl KindDescriptor {
     }
 }
 
+/// It is in no kind's list, so neither operators nor the catalog see it.
+static SYSTEM_COMMAND: LazyLock<RequestDescriptor> = LazyLock::new(|| RequestDescriptor {
+    tag: SystemCommand::TAG,
+    name: request_name::<SystemCommand>(),
+    frees_space: false,
+    is_new: SystemCommand::IS_NEW,
+    callable: None,
+    problem: |_| Err(DataError::Invalid),
+    #[cfg(feature = "simulated")]
+    layouts: RequestLayouts::of::<SystemCommand, (), crate::Never>(),
+    show: show::<SystemCommand>,
+    versions: [Vec::new, Vec::new],
+});
+
 fn entry<E: Entity, R: Data + JsonOutput, Reply: Data + JsonOutput, Error: Refusal>(
     tag: u16,
     frees_space: bool,
 ) -> RequestDescriptor {
     RequestDescriptor {
         tag,
-        name: type_name::<R>(),
+        name: request_name::<R>(),
         frees_space,
         is_new: R::IS_NEW,
         callable: if const { E::INSPECTION.shows_values() } {
@@ -482,7 +523,8 @@ fn entry<E: Entity, R: Data + JsonOutput, Reply: Data + JsonOutput, Error: Refus
 }
 
 /// The JSON of an encoded value. Executors call it, so an application's upgrade that panics makes it unreadable.
-pub(crate) fn show<D: Data + JsonOutput>(bytes: &[u8]) -> Result<String, DataError> {
+#[doc(hidden)]
+pub fn show<D: Data + JsonOutput>(bytes: &[u8]) -> Result<String, DataError> {
     let show = || D::decode(bytes).map(|value| text(serde_json::to_string(&value)));
     if const { D::IS_APPLICATION } {
         std::panic::catch_unwind(show).unwrap_or(Err(DataError::Invalid))

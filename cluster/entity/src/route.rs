@@ -15,7 +15,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
 use crate::kind::{JsonType, Kind};
-use crate::names::{folder_name, type_name};
+use crate::names::{folder_name, request_name};
 use crate::operation::{NOT_FINALIZED, Operation, RequestContext, StepResponse, reply};
 use crate::reply::{Content, Redirect, Reply, ReplyForm};
 use crate::{Caller, Command, Data, MaybeNew, Permission, Problem, ProblemClass, Query, Refusal};
@@ -198,7 +198,7 @@ impl Route {
         Self {
             method,
             path,
-            name: type_name::<F>(),
+            name: request_name::<F>(),
             service: folder_name::<F>(),
             access: Access::Account,
             permission: None,

@@ -4,6 +4,7 @@ use std::panic::Location;
 
 use schemars::JsonSchema;
 
+use crate::activity::{Activity, ActivityType};
 use crate::application::{ApplicationError, VersionFingerprints, versions};
 use crate::channel::{Audience, VerbatimChannel};
 use crate::event::{AddressedCommands, Event, EventType, Subscription};
@@ -30,11 +31,13 @@ pub struct Service {
     entities: Vec<fn() -> KindDescriptor>,
     /// Events that it publishes.
     pub events: Vec<EventType>,
-    event_versions: Vec<(String, VersionFingerprints)>,
+    other_layouts: Vec<(String, VersionFingerprints)>,
     /// Events of any service that its entities receive.
     subscriptions: Vec<Subscription>,
     /// Rows that search finds.
     searchables: Vec<Searchable>,
+    /// The activities that its handlers and workflows run.
+    pub activities: Vec<ActivityType>,
     /// Its HTTP routes.
     pub routes: Vec<Route>,
     /// Its live channels.
@@ -55,9 +58,10 @@ impl Service {
             needed_kinds: Vec::new(),
             entities: Vec::new(),
             events: Vec::new(),
-            event_versions: Vec::new(),
+            other_layouts: Vec::new(),
             subscriptions: Vec::new(),
             searchables: Vec::new(),
+            activities: Vec::new(),
             routes: Vec::new(),
             channels: Vec::new(),
             settings: Vec::new(),
@@ -82,12 +86,24 @@ impl Service {
         self.labelled()
     }
 
+    /// Adds an activity. Every node runs its attempts.
+    #[must_use]
+    pub fn activity<A: Activity>(mut self) -> Self {
+        self.activities.push(ActivityType::of::<A>());
+        if const { A::IS_APPLICATION } {
+            self.other_layouts.push((format!("{} activity", A::NAME), versions::<A>()));
+            let result = versions::<A::Output>();
+            self.other_layouts.push((format!("{} activity result", A::NAME), result));
+        }
+        self
+    }
+
     /// Adds an event that its entities publish.
     #[must_use]
     pub fn publishes<V: Event>(mut self) -> Self {
         self.events.push(EventType::of::<V>());
         if const { V::IS_APPLICATION } {
-            self.event_versions.push((format!("{} event", V::NAME), versions::<V>()));
+            self.other_layouts.push((format!("{} event", V::NAME), versions::<V>()));
         }
         self
     }
@@ -169,7 +185,7 @@ impl Service {
         for subscription in &self.subscriptions {
             registry.events.subscribe(subscription.clone());
         }
-        registry.event_versions.extend(self.event_versions.iter().cloned());
+        registry.other_layouts.extend(self.other_layouts.iter().cloned());
         registry.searchables.extend(self.searchables.iter().cloned());
         Ok(())
     }

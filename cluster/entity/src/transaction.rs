@@ -8,6 +8,7 @@ use std::panic::resume_unwind;
 
 use bytes::Bytes;
 
+use crate::call::CallOutcome;
 use crate::event::EventRegistry;
 use crate::key::Key;
 use crate::kind::Offset;
@@ -33,6 +34,8 @@ pub enum EntityRowType {
     Stream = 2,
     /// An item of a stream: stream tag, offset.
     Item = 3,
+    /// A row that the model keeps for the entity, such as a named timer: its class, and what that needs.
+    System = 4,
 }
 
 /// The rows of one entity, as they are before the transaction. Keys begin with a [`EntityRowType`].
@@ -179,6 +182,8 @@ pub struct HandlerEffects {
     pub messages: Vec<EntityMessage>,
     /// Wake-ups in the order of setting.
     pub wake_ups: Vec<ScheduledWakeUp>,
+    /// The time and id of each wake-up of an earlier command that is cancelled.
+    pub cancelled_wake_ups: Vec<(Time, Id)>,
     /// Events in the order of publishing: tag, encoded event.
     pub events: Vec<(u16, Bytes)>,
     /// Stream items appended: stream tag, offset, item as followers get it.
@@ -195,6 +200,10 @@ pub struct HandlerEffects {
     pub gaps: EmptyRanges,
     /// Whether [`BULK_BYTES_MAX`] is its limit.
     pub is_bulk: bool,
+    /// Whether the entity is deleted when the handler returns.
+    pub is_deleted: bool,
+    /// The outcome that a continuation is called with, until its handler takes it.
+    pub outcome: Option<CallOutcome>,
 }
 
 /// One command to one or many entities of a kind.
@@ -217,6 +226,8 @@ pub struct EntityMessage {
 pub struct ScheduledWakeUp {
     /// The due time.
     pub at: Time,
+    /// Its id, if the entity keeps that to cancel it.
+    pub id: Option<Id>,
     /// Tag of the command.
     pub command: u16,
     /// The encoded command.
@@ -423,12 +434,32 @@ impl<'a> Transaction<'a> {
         self.effects.events.push((tag, body));
     }
 
-    pub(crate) fn wake_at(&mut self, at: Time, command: u16, body: Bytes) {
+    pub(crate) fn wake_at(&mut self, at: Time, id: Option<Id>, command: u16, body: Bytes) {
         self.stop_if_ephemeral();
         stop_above(BODY_BYTES_MAX, body.len(), TransactionLimit::BodyBytes);
         stop_above(WAKE_UPS_MAX, self.effects.wake_ups.len() + 1, TransactionLimit::WakeUps);
         self.charge(self.scope.key.len() + body.len());
-        self.effects.wake_ups.push(ScheduledWakeUp { at, command, body });
+        self.effects.wake_ups.push(ScheduledWakeUp { at, id, command, body });
+    }
+
+    pub(crate) fn cancel_wake_up(&mut self, at: Time, id: Id) {
+        let is_own = self.effects.wake_ups.extract_if(.., |it| it.id == Some(id)).count() > 0;
+        if !is_own {
+            self.charge(size_of::<(Time, Id)>());
+            self.effects.cancelled_wake_ups.push((at, id));
+        }
+    }
+
+    pub(crate) fn take_outcome(&mut self) -> Option<CallOutcome> {
+        self.effects.outcome.take()
+    }
+
+    pub(crate) fn delete(&mut self) {
+        self.effects.is_deleted = true;
+    }
+
+    pub(crate) fn is_deleted(&self) -> bool {
+        self.effects.is_deleted
     }
 
     fn charge(&mut self, bytes: usize) {
@@ -458,7 +489,7 @@ fn item_key(stream: u8, offset: Offset) -> Vec<u8> {
     key
 }
 
-fn stop_above(limit: usize, value: usize, which: TransactionLimit) {
+pub(crate) fn stop_above(limit: usize, value: usize, which: TransactionLimit) {
     if value > limit {
         halt(UnwindReason::Limit(which));
     }

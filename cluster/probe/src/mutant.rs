@@ -379,5 +379,17 @@ named! {
         RepeatQueriesAgain,
         /// A stored reply is returned for another command than the one that gave it.
         ReplyOfOtherCommand,
+        /// The requests of a batch that crosses runtimes are delivered last to first.
+        BatchReversed,
+        /// A lone request passes those that wait in a batch.
+        BatchOvertaken,
+        /// Messages, and so the outcomes of calls, leave before their record has committed.
+        ReplyBeforeCommit,
+        /// A timer that is cancelled when it is due already fires.
+        CancelledTimerFires,
+        /// A replay delivers outcomes in the order of their steps, and not in that of the journal.
+        CompletionsInStepOrder,
+        /// A workflow drops the signals that have come before its start.
+        EarlySignalLost,
     }
 }

@@ -166,6 +166,9 @@ impl<T> BatchQueue<T> {
     }
 
     fn deliver_now(&self, item: T) {
+        if probe::mutant!(BatchOvertaken) {
+            return (self.deliver)(item);
+        }
         self.waiting.with(|waiting| waiting.items.push(item));
         self.flush();
     }
@@ -173,6 +176,9 @@ impl<T> BatchQueue<T> {
     fn flush(&self) {
         self.leaving.with(|leaving| {
             self.waiting.with(|waiting| swap(&mut waiting.items, leaving));
+            if probe::mutant!(BatchReversed) {
+                leaving.reverse();
+            }
             leaving.drain(..).for_each(&self.deliver);
         });
     }
@@ -205,6 +211,7 @@ fn wake_after_turn(task: &Waker) {
 mod tests {
     use std::mem::take;
 
+    use probe::{Mutant, assert_kills};
     use tasks::ClockDrift;
 
     use super::*;
@@ -222,8 +229,15 @@ mod tests {
         (batcher, move || delivered.with(take))
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn a_lone_request_leaves_at_once_and_others_after_the_turn() {
+    #[test]
+    fn a_lone_request_leaves_at_once_and_others_after_the_turn_in_order() {
+        for mutant in [Mutant::BatchReversed, Mutant::BatchOvertaken] {
+            assert_kills(mutant, send_alone_and_together);
+        }
+    }
+
+    #[tokio::main(flavor = "current_thread", start_paused = true)]
+    async fn send_alone_and_together() {
         let (batcher, delivered) = batcher().await;
         let first = batcher.send(1);
         assert_eq!(delivered(), [1]);

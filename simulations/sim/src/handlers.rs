@@ -90,7 +90,7 @@ impl<'a> HandlerHarness<'a> {
             HandlerResult::Panicked(words) => panic!("{}, {tag}: {words}", self.descriptor.name),
             HandlerResult::Done { outcome: EncodedOutcome::Reply(_), changed } => {
                 if let Some(changed) = changed {
-                    self.live = (self.descriptor.load)(Some(&changed.head)).unwrap();
+                    self.live = (self.descriptor.load)(changed.head.as_deref()).unwrap();
                 }
                 self.keep(effects);
             }

@@ -23,7 +23,7 @@ const ALL_SERVICES: &str = "actors";
 /// Crates, and their allowed dependencies among ours. Both are names, or `a/*` for the crates directly in the folder
 /// `a`. The first row that fits counts. A new edge is a design decision; dependencies of tests are exempt.
 const LAYERS: &[(&str, &[&str])] = &[
-    ("entity", &["entity-derive"]),
+    ("entity", &["entity-derive probe"]),
     ("cluster", &["entity probe"]),
     ("wal", &["probe"]),
     ("engine engine-fjall", &["engine entity"]),
@@ -33,7 +33,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("fdb-client", &["entity fdb tasks"]),
     ("runtime", &["cluster engine entity fdb probe raft tasks wal"]),
     ("workload", &["entity"]),
-    ("simulator", &["base cluster entity workload"]),
+    ("simulator", &["base cluster entity workflows workload"]),
     // A service's simulation code is in its folder, and never ships.
     ("stores", &[SERVICES, "actors/stores/* entity probe workload"]),
     ("actors actors/*", &[SERVICES, "entity probe workload"]),
@@ -43,10 +43,10 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("jwt outbound", &[RUNTIME, "outbound"]),
     ("client gateway", &[RUNTIME, "base boot"]),
     ("authentication", &[RUNTIME, "base boot gateway jwt outbound"]),
-    ("operator", &[RUNTIME, "base blob-store boot client fdb gateway"]),
+    ("operator", &[RUNTIME, "base blob-store boot client fdb gateway workflows"]),
     // The server depends on no service.
     ("server", &[RUNTIME, "backup boot client cluster/* gateway operator"]),
-    ("roost", &[RUNTIME, "backup base centrifugo node/core/* simulator"]),
+    ("roost", &[RUNTIME, "backup base centrifugo node/core/* simulator workflows"]),
     // The libraries of plugins do not see the gateway. FFmpeg stays in `media-worker`.
     ("images isolate transcode web-pages", &["confine tasks"]),
     ("media-worker", &["confine transcode"]),

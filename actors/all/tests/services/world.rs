@@ -417,7 +417,7 @@ impl World {
             HandlerResult::Done { outcome, changed } => {
                 let stored = self.entities.entry(to.clone()).or_default();
                 if let Some(changed) = changed {
-                    stored.head = Some(changed.head);
+                    stored.head = changed.head;
                 }
                 self.apply(to, effects);
                 outcome

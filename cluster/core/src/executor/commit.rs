@@ -12,7 +12,8 @@ use super::journals::{JournalRowIter, JournalStage, OpenJournal};
 use super::run::CommandRun;
 use super::scheduler::WorkItem;
 use super::shard::{Executor, ExecutorPhase};
-use super::stored::{StoredWakeUp, StoredWakeUpV1, encode};
+use super::stored::{StoredWakeUpV1, encode};
+use super::wake_ups::WakeUpKey;
 use crate::envelope::{Envelope, Parcel, RefusalCommand};
 use crate::journal::JournalState;
 use crate::ledger::Ledger;
@@ -67,16 +68,28 @@ impl Executor {
         for message in effects.messages {
             self.send(address, message);
         }
-        let mut ids = effects.ids;
-        for wake_up in effects.wake_ups {
-            ids += 1;
-            let id = Id::of_record(time, self.setup.shard.0, ids);
-            let key = storage::wake_up(HashSlot::of(&address.key), wake_up.at, id);
+        let slot = || HashSlot::of(&address.key);
+        for (at, id) in effects.cancelled_wake_ups {
+            self.cancel_wake_up(WakeUpKey { at, slot: slot(), id });
+        }
+        for (number, wake_up) in (effects.ids + 1..).zip(effects.wake_ups) {
+            let id = wake_up.id.unwrap_or(Id::of_record(time, self.setup.shard.0, number));
+            let key = WakeUpKey { at: wake_up.at, slot: slot(), id };
             let (command, body) = (wake_up.command, wake_up.body.to_vec());
             let stored = StoredWakeUpV1 { to: address.clone(), command, body };
-            self.batch.write(key.clone(), Some(encode(&stored, self.setup.release)));
-            self.spans.set_wake_up(&key, wake_up.at.since(time));
-            self.wake_ups.insert((wake_up.at, key), StoredWakeUp::from(stored));
+            let (row_key, row) = (key.row_key(), encode(&stored, self.setup.release));
+            self.wake_ups.insert(key, &row);
+            self.spans.set_wake_up(&row_key, wake_up.at.since(time));
+            self.batch.write(row_key, Some(row));
+        }
+    }
+
+    /// Removes a wake-up that is not due yet. One that is due stays in line, and its entity ignores it.
+    fn cancel_wake_up(&mut self, key: WakeUpKey) {
+        if self.wake_ups.remove(key) {
+            let row_key = key.row_key();
+            self.spans.cancel_wake_up(&row_key);
+            self.batch.write(row_key, None);
         }
     }
 
@@ -125,7 +138,7 @@ impl Executor {
             return;
         }
         let key = storage::head(run.to);
-        let index = self.batch.push(key, Some(changed.head));
+        let index = self.batch.push(key, changed.head);
         cached.written_at = u32::try_from(index).expect("far fewer rows than that");
         cached.written_by = sequence;
     }
@@ -238,6 +251,9 @@ impl Executor {
             writes.extend(stored.into_iter().skip(usize::from(probe::mutant!(EnvelopesUnstored))));
             self.outbox.meter(to, &envelope.parcels, self.now);
             sent.push((to, number));
+            if probe::mutant!(ReplyBeforeCommit) {
+                self.outbox.committed(to, number);
+            }
             // The next record may already handle a shard's envelope to itself: that record commits only if this one
             // does.
             if to == own {
@@ -351,10 +367,10 @@ impl OpenRecord {
     }
 
     /// Replaces the value of a row added before.
-    pub(super) fn rewrite(&mut self, index: usize, value: Bytes) {
+    pub(super) fn rewrite(&mut self, index: usize, value: Option<Bytes>) {
         let write = &mut self.writes[index];
         self.bytes -= write.bytes();
-        write.value = Some(value);
+        write.value = value;
         self.bytes += write.bytes();
     }
 

@@ -358,8 +358,8 @@ impl Executor {
     }
 
     fn command_entry(&self, message: &InboundMessage<'_>) -> &RequestDescriptor {
-        let command = self.descriptor(message.to.kind).command(message.command);
-        command.expect("looked up before it ran")
+        let command = self.descriptor(message.to.kind).wrapped(message.command, message.body);
+        command.expect("it has run").0
     }
 
     /// Handles an undeliverable message: notifies its sender, if that requested refusals; otherwise stores a dead letter.
@@ -524,11 +524,10 @@ impl Executor {
     /// After loading: takes the messages out of the wake-ups, and with them the due timers of released entities.
     pub(super) fn load_mailboxes(&mut self) {
         let (quarantines, now, is_paused) = (&self.quarantines, self.now, self.holds_wake_ups);
-        let rows = self.wake_ups.extract_if(.., |(at, _), it| {
-            it.from.is_some() || *at <= now && !is_paused && quarantines.was_released(&it.to)
+        let rows = self.wake_ups.extract(|at, it| {
+            it.from.is_some() || at <= now && !is_paused && quarantines.was_released(&it.to)
         });
-        let rows: Vec<_> = rows.collect();
-        for ((_, key), row) in rows {
+        for (key, row) in rows {
             if let Some(work) = self.add_to_mailbox(key, row) {
                 self.queue.push(work);
             }

@@ -31,6 +31,7 @@ mod split;
 mod stored;
 mod view;
 mod volatile;
+mod wake_ups;
 
 pub use events::EventGap;
 pub use interface::{

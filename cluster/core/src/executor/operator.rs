@@ -16,6 +16,7 @@ use super::run::{CommandRun, absolute};
 use super::shard::Executor;
 use super::stored::{QuarantineState, StoredWakeUp, decode};
 use super::view::{DurableRows, FetchedRows, ShardReader};
+use super::wake_ups::WakeUpKey;
 use crate::credentials::{FindLocked, Reseal};
 use crate::envelope::{DeadLetter, Parcel};
 use crate::events::{
@@ -559,11 +560,14 @@ impl Executor {
     fn timers(&self, of: &EntityAddress) -> (Vec<(Time, u16, Vec<u8>)>, u64) {
         let (mut timers, mut count, mut bytes) = (Vec::new(), 0, 0);
         for (key, wake_up) in self.pending(of).into_iter().filter(|it| it.1.from.is_none()) {
-            let at = storage::wake_up_at(key).expect("written by `accept`");
+            let at = storage::wake_up_at(&key).expect("written by `accept`");
             count += 1;
             bytes += wake_up.body.len();
             if timers.len() < PAGE_MAX && bytes <= INSPECTION_BYTES_MAX {
-                timers.push((at, wake_up.command, wake_up.body.clone()));
+                let wrapped = self.descriptor(of.kind).wrapped(wake_up.command, &wake_up.body);
+                let (command, body) =
+                    wrapped.map_or((wake_up.command, wake_up.body), |it| (it.0.tag, it.1));
+                timers.push((at, command, body));
             }
         }
         (timers, count)
@@ -650,29 +654,28 @@ fn find_dead_letters(
 }
 
 impl Executor {
-    /// The timers and waiting messages of an entity, in their order. Timers have no index by entity, which every command
-    /// would pay for.
-    pub(super) fn pending(&self, of: &EntityAddress) -> Vec<(&Bytes, &StoredWakeUp)> {
-        let timers = self.wake_ups.iter().map(|((_, key), it)| (key, it));
+    /// The timers and waiting messages of an entity, in their order.
+    fn pending(&self, of: &EntityAddress) -> Vec<(Bytes, StoredWakeUp)> {
         let waiting = self.mailboxes.line(&of.key).chain(self.quarantines.parked(&of.key));
-        let all = timers.chain(&self.due).chain(waiting);
+        let due = self.due.iter().chain(waiting);
+        let due = due.filter(|(key, it)| it.to == *of && !self.discarded.contains(*key));
         let mut found: Vec<_> =
-            all.filter(|(key, it)| it.to == *of && !self.discarded.contains(*key)).collect();
-        found.sort_by_key(|it| it.0);
+            due.map(|(key, it)| (key.clone(), it.clone())).chain(self.wake_ups.of(of)).collect();
+        found.sort_by(|one, other| one.0.cmp(&other.0));
         found
     }
 
     /// If `after` has run meanwhile, so has everything before it, and the page begins with the first entry.
     fn pending_page(&self, of: &EntityAddress, after: Option<Id>) -> PendingPage {
         let all = self.pending(of);
-        let last = all.iter().position(|it| storage::wake_up_id(it.0) == after);
+        let last = all.iter().position(|it| storage::wake_up_id(&it.0) == after);
         let rest = &all[last.map_or(0, |it| it + 1)..];
         let registry = &self.setup.registry;
-        let view = |(key, row): &(&Bytes, &StoredWakeUp)| PendingView {
+        let view = |(key, row): &(Bytes, StoredWakeUp)| PendingView {
             id: storage::wake_up_id(key).expect("written by the executor"),
             due_at: storage::wake_up_at(key).expect("written by the executor"),
-            command: (self.descriptor(of.kind).command(row.command))
-                .map_or_else(|| row.command.to_string(), |it| it.name.to_owned()),
+            command: (self.descriptor(of.kind).wrapped(row.command, &row.body))
+                .map_or_else(|| row.command.to_string(), |it| it.0.name.to_owned()),
             sender_kind: row.from.as_ref().map(|from| {
                 registry.kind(from.kind).map_or_else(|| from.kind.to_string(), |it| it.name.into())
             }),
@@ -684,8 +687,8 @@ impl Executor {
 
     /// Deletes a timer, or refuses a waiting message. Returns whether the entity had it.
     fn discard_pending(&mut self, of: &EntityAddress, id: Id) -> bool {
-        let found = self.pending(of).into_iter().find(|it| storage::wake_up_id(it.0) == Some(id));
-        let Some((key, row)) = found.map(|(key, row)| (key.clone(), row.clone())) else {
+        let found = self.pending(of).into_iter().find(|it| storage::wake_up_id(&it.0) == Some(id));
+        let Some((key, row)) = found else {
             return false;
         };
         let (is_message, message) = (row.from.is_some(), InboundMessage::of(&key, &row));
@@ -694,7 +697,7 @@ impl Executor {
             self.give_up(&message, &problem);
         }
         self.batch.write(key.clone(), None);
-        if self.wake_ups.remove(&(message.sent, key.clone())).is_none() {
+        if !self.wake_ups.remove(WakeUpKey::of(&key)) {
             self.discarded.insert(key);
             self.unpark(&of.key);
         }

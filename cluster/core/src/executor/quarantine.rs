@@ -185,7 +185,8 @@ impl Executor {
     }
 
     fn command_name(&self, run: &CommandRun<'_>) -> &'static str {
-        self.descriptor(run.to.kind).command(run.command).expect("looked up before it ran").name
+        let command = self.descriptor(run.to.kind).wrapped(run.command, run.body);
+        command.map_or("an unknown command", |it| it.0.name)
     }
 
     /// Logs a quarantine, and returns the truncated reason.

@@ -86,7 +86,8 @@ impl Executor {
                 self.quarantines.panics.remove(command.to);
                 // A wake-up that sets one successor does not raise the count.
                 let own = usize::from(matches!(command.caller, Caller::Itself));
-                let added = effects.wake_ups.len().saturating_sub(own);
+                let added =
+                    effects.wake_ups.len().saturating_sub(own + effects.cancelled_wake_ups.len());
                 let due = self.due.len() - self.mailboxes.count() + self.quarantines.parked_timers;
                 let wake_ups = self.wake_ups.len() + due + added;
                 if wake_ups > self.wake_ups_max(command.caller) && added > 0 {

@@ -32,6 +32,7 @@ use super::split::SplitState;
 use super::stored::{ShardCounters, StoredWakeUp, decode};
 use super::view::UncommittedOverlay;
 use super::volatile::VolatileEntities;
+use super::wake_ups::{PendingWakeUps, WakeUpKey};
 use crate::envelope::Envelope;
 use crate::ledger::{FetchResult, Ledger, LedgerCompletion};
 use crate::limits::ROW_CACHE_ENTITY_BYTES;
@@ -80,7 +81,7 @@ pub struct Executor {
     pub(super) is_backing_off: bool,
     /// When a message first needed a later release. A new leader may meet old messages before it learns of that release.
     pub(super) release_missed_at: Option<Time>,
-    pub(super) wake_ups: BTreeMap<(Time, Bytes), StoredWakeUp>,
+    pub(super) wake_ups: PendingWakeUps,
     /// Whether wake-ups wait although they are due.
     pub(super) holds_wake_ups: bool,
     /// Due wake-ups that are in the work queue, and the first message of each mailbox.
@@ -150,7 +151,7 @@ impl Executor {
             let_through: 0,
             is_backing_off: false,
             release_missed_at: None,
-            wake_ups: BTreeMap::new(),
+            wake_ups: PendingWakeUps::default(),
             holds_wake_ups: false,
             due: BTreeMap::new(),
             mailboxes: EntityMailboxes::default(),
@@ -313,7 +314,7 @@ impl Executor {
     /// When to step again even without input: a wake-up is due, an envelope has to be resent, a message is let through
     /// a full outbox, a reply is delayed, a split or a journal continues, or a suspension ends.
     pub fn next_step(&self) -> Option<Time> {
-        let wake_up = self.wake_ups.keys().next().filter(|_| !self.holds_wake_ups).map(|it| it.0);
+        let wake_up = self.wake_ups.first_at().filter(|_| !self.holds_wake_ups);
         let (resend, postponed) = (self.outbox.next_resend(), self.postponed_until());
         let (split, journal) = (self.splits.paused_until(self.now), self.journals_paused_until());
         [
@@ -472,11 +473,9 @@ impl Executor {
 
     /// Enqueues the wake-ups that are due.
     fn wake(&mut self) {
-        while let Some(first) = self.wake_ups.first_entry() {
-            if first.key().0 > self.now || self.holds_wake_ups {
-                return;
-            }
-            let ((_, key), wake_up) = first.remove_entry();
+        while !self.holds_wake_ups
+            && let Some((key, wake_up)) = self.wake_ups.pop_due(self.now)
+        {
             self.due.insert(key.clone(), wake_up);
             self.queue.push(WorkItem::WakeUp(key));
         }
@@ -560,8 +559,7 @@ impl Executor {
             }
             self.replies.load(storage::replies_inside_from(key).expect(invalid), row);
         } else if is(RowClass::WakeUp) {
-            let at: Time = storage::wake_up_at(key).expect(invalid);
-            self.wake_ups.insert((at, key.clone()), decode(row));
+            self.wake_ups.insert(WakeUpKey::of(key), row);
         } else if is(RowClass::EventSegment) {
             self.events.load(storage::event_segment_of(key).expect(invalid), decode(row));
         } else if is(RowClass::EventPosition) {

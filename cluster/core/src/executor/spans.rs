@@ -64,6 +64,10 @@ impl ShardSpans {
         }
     }
 
+    pub(super) fn cancel_wake_up(&mut self, key: &Bytes) {
+        self.wake_ups.remove(key);
+    }
+
     /// Lets a wake-up continue the trace of the handler that sets it.
     pub(super) fn set_wake_up(&mut self, key: &Bytes, delay: Duration) {
         if delay <= WAKE_UP_DELAY_MAX && self.wake_ups.len() < HELD_MAX {

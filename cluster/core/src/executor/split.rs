@@ -192,7 +192,7 @@ impl Executor {
             self.setup.directory = self.stored_directory();
         }
         let (directory, own) = (&self.setup.directory, self.setup.shard);
-        self.wake_ups.retain(|_, it| directory.shard_of(&it.to.key) == own);
+        self.wake_ups.retain_slots(|it| directory.shard(it) == own);
         self.journals.open.retain(|it, _| directory.shard_of(&it.key) == own);
         self.quarantines.retain(|it| directory.shard_of(&it.key) == own);
         if self.is_being_filled() {

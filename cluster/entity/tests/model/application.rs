@@ -158,7 +158,7 @@ fn committed(ran: HandlerResult) -> (Bytes, Bytes) {
     else {
         panic!("the command has changed nothing")
     };
-    (reply, changed.head)
+    (reply, changed.head.unwrap())
 }
 
 fn add(sku: &str, price: f64) -> Add {

@@ -9,6 +9,7 @@ use std::{fmt, io};
 use base::jobs::api::{
     CHECKPOINT_BYTES_MAX, JobId, JobLease, Progress, QueueId, QueueSettings, TakenJob,
 };
+pub use entity::activity::Failure;
 use runtime::client::Client;
 use runtime::costs::WorkClass;
 use serde_json::Error;
@@ -85,30 +86,6 @@ impl Job {
     /// The idempotency key for the job's external effects. It is the same for every attempt.
     pub fn key(&self) -> String {
         format!("job-{}", self.id)
-    }
-}
-
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Failure {
-    /// Another attempt may succeed.
-    Retry {
-        error: String,
-        /// The retry delay, if the remote side gave one; otherwise the queue's backoff applies.
-        after: Option<Duration>,
-    },
-    /// No attempt can succeed.
-    Permanent(String),
-}
-
-impl Failure {
-    pub fn retry(error: impl fmt::Display) -> Self {
-        Self::Retry { error: error.to_string(), after: None }
-    }
-}
-
-impl<E: std::error::Error> From<E> for Failure {
-    fn from(error: E) -> Self {
-        Self::retry(error)
     }
 }
 
