@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use entity::builtin::prelude::*;
 
+use crate::jobs::activities::{reply_address, send_failure, take_reply_address};
 use crate::jobs::partition::{
     AttemptHistory, Blocked, Cx, Dead, DeadJob, Due, GATHERED, Groups, JobQueueEvents, JobState,
     Jobs, PRIORITIES, QueuePartition, QueuedJobEntry, Ready, RememberedTake, Running, RunningJob,
@@ -197,6 +198,7 @@ impl QueuePartition {
         past.fence = self.fence;
         self.counts.running += 1;
         self.spend_permit(cx);
+        self.count_attempt(cx);
 
         let until = now + Duration::from_secs(self.lease_seconds(take).into());
         let taken = self.taken_job(id, job, &past);
@@ -380,6 +382,12 @@ impl QueuePartition {
 /// Error text of a job whose lease has expired.
 const LEASE_ENDED: &str = "the lease ended: the worker is gone, or did not extend it in time";
 
+/// Error text of an activity whose worker has given it back.
+const INTERRUPTED: &str = "the attempt was interrupted: its node was drained";
+
+/// The failure of a job that has used up its attempts, and whether one of them may have had an effect.
+const EXHAUSTED: (ActivityFailure, bool) = (ActivityFailure::AttemptsExhausted, true);
+
 /// Most jobs whose state one command moves: its effects have to fit into half a record.
 const MOVED_MAX: usize = 40;
 
@@ -400,7 +408,7 @@ impl QueuePartition {
 
     /// Cancels a job. A running job ends when its worker reports, or its lease expires; a dead letter is discarded.
     #[command(6, frees_space)]
-    fn cancel_job(&mut self, cx: &mut Context, job: JobId) -> Result<(), JobError> {
+    pub(super) fn cancel_job(&mut self, cx: &mut Context, job: JobId) -> Result<(), JobError> {
         let id = job;
         let job = cx.get::<Jobs>(&id).ok_or(JobError::Unknown)?;
         if let Some(running) = cx.get::<Running>(&id) {
@@ -490,7 +498,7 @@ impl QueuePartition {
 
 impl QueuePartition {
     /// Returns whether the report was applied.
-    fn finish_job(&mut self, it: FinishedJob, cx: &mut Cx<'_>) -> bool {
+    pub(super) fn finish_job(&mut self, it: FinishedJob, cx: &mut Cx<'_>) -> bool {
         let id = it.lease.job;
         let Some(job) = cx.get::<Jobs>(&id) else { return false };
         let Some(mut running) = Self::running(it.lease, cx) else {
@@ -507,14 +515,21 @@ impl QueuePartition {
             Ending::Done => unreachable!("see above"),
             Ending::Returned => {
                 past.count -= 1;
+                // A later failure has to tell its caller that this attempt may have had an effect.
+                if reply_address(id, cx).is_some() {
+                    past.error.get_or_insert_with(|| INTERRUPTED.to_owned());
+                }
                 self.requeue(id, &job, past, cx);
             }
-            Ending::Permanent(error) => self.give_up(id, &job, failed(past, error), cx),
+            Ending::Permanent(error) => {
+                let failure = (ActivityFailure::Permanent, past.error.is_some());
+                self.give_up(id, &job, failed(past, error), failure, cx);
+            }
             Ending::Failed(FailedAttempt { error, retry_seconds }) => {
                 self.counts.failed += 1;
                 let past = failed(past, error);
                 if self.is_last(past.count) {
-                    self.give_up(id, &job, past, cx);
+                    self.give_up(id, &job, past, EXHAUSTED, cx);
                     return true;
                 }
                 let pause = match retry_seconds {
@@ -562,7 +577,7 @@ impl QueuePartition {
             past.count -= 1;
         }
         if self.is_last(past.count) {
-            self.give_up(id, &job, past, cx);
+            self.give_up(id, &job, past, EXHAUSTED, cx);
         } else {
             self.requeue(id, &job, past, cx);
         }
@@ -589,10 +604,23 @@ impl QueuePartition {
         self.offer(id, job, cx);
     }
 
-    /// Makes a job that counted as running in its group a dead letter, here or in another queue.
-    fn give_up(&mut self, id: JobId, job: &StoredJob, past: AttemptHistory, cx: &mut Cx<'_>) {
+    /// Makes a job that counted as running in its group a dead letter, here or in another queue, unless a caller
+    /// is told of the failure.
+    fn give_up(
+        &mut self,
+        id: JobId,
+        job: &StoredJob,
+        past: AttemptHistory,
+        (cause, may_have_effect): (ActivityFailure, bool),
+        cx: &mut Cx<'_>,
+    ) {
         Self::count_in_group(job, cx, |it| it.running -= 1);
         self.unblock_group(job, cx);
+        if let Some(reply_to) = take_reply_address(id, cx) {
+            let error = past.error.unwrap_or_default();
+            send_failure(reply_to, &ActivityError { cause, error, may_have_effect }, cx);
+            return cx.remove::<Jobs>(&id);
+        }
         match self.settings.dead_letters.clone() {
             Some(queue) => Self::send_to(&queue, id, job, Some(past), cx),
             None => self.bury(id, past, cx),
@@ -635,6 +663,7 @@ impl QueuePartition {
 
     /// Deletes a job in any state.
     pub(super) fn delete(&mut self, id: JobId, job: &StoredJob, cx: &mut Cx<'_>) {
+        self.report_cancelled(id, cx);
         self.withdraw(id, job, cx);
         cx.remove::<Jobs>(&id);
         release_pieces(id, &job.payload, cx);

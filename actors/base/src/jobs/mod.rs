@@ -3,6 +3,7 @@
 //! A queue has partitions, each an entity with its jobs in tables. A job is leased to a worker, its attempts count
 //! before they begin, and it ends done or as a dead letter.
 
+mod activities;
 mod leases;
 pub mod operate;
 pub mod own_queues;
@@ -28,6 +29,7 @@ pub use owner::{QueueOwner, Queues};
 
 /// The public interface, for other services and plugins.
 pub mod api {
+    pub use super::activities::*;
     pub use super::leases::*;
     pub use super::owner::*;
     pub use super::partition::*;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use entity::builtin::prelude::*;
 
+use crate::jobs::activities::{Rates, ReplyAddresses, rate_room, reply_address, slide_rate_window};
 use crate::jobs::queue::{QueueId, QueuePartitionId};
 use crate::jobs::types::{
     Counts, DeduplicationKey, ENQUEUED_MAX, Enqueue, EnqueueError, EnqueueResults, EnqueuedJob,
@@ -235,11 +236,9 @@ impl QueuePartition {
         if self.is_paused {
             return 0;
         }
-        if let Some(spare) = self.spare_permits(cx) {
-            return spare;
-        }
         let most = self.settings.running_max.map_or(u64::MAX, u64::from);
-        most.saturating_sub(self.counts.running)
+        let spare = self.spare_permits(cx).unwrap_or(most.saturating_sub(self.counts.running));
+        spare.min(rate_room(cx))
     }
 
     pub(super) fn ready(&self) -> u64 {
@@ -281,8 +280,8 @@ impl QueuePartition {
 
 #[actor(
     "jobs.partition", key = QueuePartitionId, tables(Jobs, Ready, Waiting, Running, Dead, Due, Groups,
-    Blocked, Uniques, UniquesDue, Purged, Pieces, Unclaimed, Takes, Permits, AppliedControls),
-    streams(JobQueueEvents), handlers(endings, leases, permits, pieces, repeats)
+    Blocked, Uniques, UniquesDue, Purged, Pieces, Unclaimed, Takes, Permits, AppliedControls, ReplyAddresses, Rates),
+    streams(JobQueueEvents), handlers(activities, endings, leases, permits, pieces, repeats)
 )]
 impl QueuePartition {
     #[command(1)]
@@ -319,8 +318,9 @@ impl QueuePartition {
         self.forget_uniques(cx);
         self.delete_aged(cx);
         self.continue_sweep(cx);
+        let slides_at = slide_rate_window(cx);
         self.announce(was, cx);
-        if let Some(next) = self.next_due(cx) {
+        if let Some(next) = self.next_due(cx).into_iter().chain(slides_at).min() {
             self.schedule_wake_up(next.max(cx.now() + PACE), cx);
         }
     }
@@ -914,7 +914,10 @@ impl QueuePartition {
 
     /// Hands a job that waits over to another queue. Returns whether it does.
     fn hand_over(&mut self, to: &QueueId, id: JobId, job: &StoredJob, cx: &mut Cx<'_>) -> bool {
-        if matches!(self.find(id, cx), JobState::Running(_) | JobState::Dead(_)) {
+        // The caller of an activity waits for its outcome from this partition.
+        if matches!(self.find(id, cx), JobState::Running(_) | JobState::Dead(_))
+            || reply_address(id, cx).is_some()
+        {
             return false;
         }
         self.withdraw(id, job, cx);

@@ -20,6 +20,9 @@ pub const PARTITIONS_ACCOUNT: u8 = 1;
 /// Separates an account from its queue, and a queue from its partition.
 const SEPARATOR: char = ':';
 
+/// Beginning of the name of an activity's queue.
+const ACTIVITY: &str = "activity.";
+
 /// End of the name of a queue of an account that keeps an order.
 const FIFO: &str = ".fifo";
 
@@ -53,6 +56,15 @@ impl QueueId {
             "{name} is no name of a queue: write it like shop.mail, with small letters, digits, _ and a full stop"
         );
         Self(name.to_owned())
+    }
+
+    /// The queue of an activity.
+    pub fn of_activity(name: &str) -> Self {
+        Self([ACTIVITY, name].concat())
+    }
+
+    pub(super) fn is_of_activity(&self) -> bool {
+        self.0.starts_with(ACTIVITY)
     }
 
     /// A queue of an account.

@@ -258,6 +258,22 @@ pub enum Ending {
     Returned,
 }
 
+impl From<Failure> for Ending {
+    fn from(failure: Failure) -> Self {
+        let cut = |mut error: String| {
+            error.truncate(error.floor_char_boundary(ERROR_BYTES_MAX));
+            error
+        };
+        match failure {
+            Failure::Permanent(error) => Self::Permanent(cut(error)),
+            Failure::Retry { error, after } => {
+                let seconds = |it: Duration| u32::try_from(it.as_secs()).unwrap_or(u32::MAX);
+                Self::Failed(FailedAttempt { error: cut(error), retry_seconds: after.map(seconds) })
+            }
+        }
+    }
+}
+
 #[data]
 pub struct FailedAttempt {
     /// The first [`ERROR_BYTES_MAX`] bytes are kept.

@@ -6,8 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::jobs::api::{
-    Configure, ERROR_BYTES_MAX, Ending, FailedAttempt, QueuePartition, QueuePartitionId,
-    ReadPartition, Take, TakenJob, WorkerId,
+    Configure, Ending, QueuePartition, QueuePartitionId, ReadPartition, Take, TakenJob, WorkerId,
 };
 use cluster::trace::{Span, SpanKind};
 use entity::Problem;
@@ -151,13 +150,13 @@ impl JobFeeder {
             let ended = timeout(time_limit, AssertUnwindSafe(job).catch_unwind()).await;
             let ending = match ended {
                 Ok(Ok(Ok(()))) => Ending::Done,
-                Ok(Ok(Err(failure))) => failed(failure),
+                Ok(Ok(Err(failure))) => failure.into(),
                 Ok(Err(panic)) => {
                     // The queue retries the job; the supervisor counts the panic.
-                    partition.end(lease, failed(Failure::retry(panic_text(&*panic))));
+                    partition.end(lease, Failure::retry(panic_text(&*panic)).into());
                     resume_unwind(panic);
                 }
-                Err(_late) => failed(Failure::retry(format!("not done within {time_limit:?}"))),
+                Err(_late) => Failure::retry(format!("not done within {time_limit:?}")).into(),
             };
             span.end(&ending);
             partition.end(lease, ending);
@@ -175,20 +174,6 @@ pub(crate) fn is_led_here(client: &Client, partition: &QueuePartitionId) -> bool
     let address = address::<QueuePartition>(partition);
     let shard = client.router().metadata().shard_for(&address);
     shard.is_ok_and(|it| client.router().hosted(it).is_some_and(|it| it.inbox.is_some()))
-}
-
-fn failed(failure: Failure) -> Ending {
-    let cut = |mut error: String| {
-        error.truncate(error.floor_char_boundary(ERROR_BYTES_MAX));
-        error
-    };
-    match failure {
-        Failure::Permanent(error) => Ending::Permanent(cut(error)),
-        Failure::Retry { error, after } => {
-            let seconds = |it: Duration| u32::try_from(it.as_secs()).unwrap_or(u32::MAX);
-            Ending::Failed(FailedAttempt { error: cut(error), retry_seconds: after.map(seconds) })
-        }
-    }
 }
 
 /// The span of an attempt, if its trace is sampled. It continues the trace of the command that has enqueued the
