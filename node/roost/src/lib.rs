@@ -64,7 +64,7 @@ pub use app::App;
 #[doc(inline)]
 pub use authentication as auth;
 pub use base::{accounts, ids, jobs, realtime, sagas, schedules};
-pub use entity::prelude::{actor, data, handlers, operation, refusals};
+pub use entity::prelude::{activity, actor, data, handlers, operation, refusals, workflow};
 pub use entity::*;
 pub use gateway::Plugin;
 #[doc(inline)]
@@ -76,4 +76,10 @@ pub use server::commands::lag::DEMO_KEY_PREFIX;
 #[cfg(feature = "sim")]
 #[doc(inline)]
 pub use simulator::sim;
-pub use {::axum, ::clap, ::config, ::entity, ::gateway, ::tokio};
+pub use {::axum, ::clap, ::config, ::entity, ::gateway, ::tokio, ::workflows};
+
+/// The macros and types for the actors, activities and workflows of an application.
+pub mod prelude {
+    #[doc(inline)]
+    pub use workflows::prelude::*;
+}

@@ -313,7 +313,7 @@ impl HandlerOutput {
             if is_accepted { effects } else { HandlerEffects::default() };
         Some(Self {
             result,
-            head: changed.map(|it| it.head.clone()),
+            head: changed.and_then(|it| it.head.clone()),
             rows,
             messages,
             wake_ups,
@@ -365,8 +365,8 @@ pub(super) fn input(registry: &Registry, call: &Call) -> String {
         Caller::Entity(sender) => describe::address(registry, sender),
         Caller::Itself => "timer".to_owned(),
     };
-    let (to, (_, entry)) = (describe::address(registry, &call.to), contract(registry, call));
-    printable(&format!("{from} -> {to}: {} {}", entry.name, entry.show(&call.body)))
+    let (to, (_, entry, body)) = (describe::address(registry, &call.to), contract(registry, call));
+    printable(&format!("{from} -> {to}: {} {}", entry.name, entry.show(&body)))
 }
 
 /// Shortens a text, and escapes what would act on a terminal.
@@ -378,7 +378,7 @@ fn printable(text: &str) -> String {
 
 /// The outcome, and a line for each effect.
 fn output(registry: &Registry, call: &Call, output: &HandlerOutput) -> String {
-    let (descriptor, entry) = contract(registry, call);
+    let (descriptor, entry, _) = contract(registry, call);
     let mut lines = vec![match &output.result {
         Ok(EncodedOutcome::Reply(it)) => {
             format!("ok {}", json(entry.callable.map(|it| it.reply), it))
@@ -427,11 +427,15 @@ fn row(descriptor: &KindDescriptor, key: &[u8], value: Option<&[u8]>) -> Option<
 fn contract<'a>(
     registry: &'a Registry,
     call: &Call,
-) -> (&'a KindDescriptor, &'a RequestDescriptor) {
+) -> (&'a KindDescriptor, &'a RequestDescriptor, Vec<u8>) {
     let descriptor = registry.kind(call.to.kind).expect("its handler has run");
-    let entry =
-        if call.is_command { descriptor.command(call.tag) } else { descriptor.query(call.tag) };
-    (descriptor, entry.expect("its handler has run"))
+    let wrapped = call.is_command.then(|| descriptor.wrapped(call.tag, &call.body)).flatten();
+    let (entry, body) = wrapped.unwrap_or_else(|| {
+        let entry =
+            if call.is_command { descriptor.command(call.tag) } else { descriptor.query(call.tag) };
+        (entry.expect("its handler has run"), call.body.to_vec())
+    });
+    (descriptor, entry, body)
 }
 
 fn json(show: Option<ToJsonFn>, bytes: &[u8]) -> String {

@@ -48,12 +48,14 @@
 //! # fn main() { example::test() }
 //! ```
 
+mod activities;
 mod history;
 pub(crate) mod journal;
 mod simulation;
 mod test_cluster;
 mod view;
 
+pub use activities::TakenActivity;
 pub use base::jobs::api::{Ending, FailedAttempt, TakenJob};
 pub use history::History;
 pub use simulation::Simulation;

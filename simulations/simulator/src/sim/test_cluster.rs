@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use base::jobs::api::{Ending, Finish, FinishedJob, QueueId, Take, TakenJob};
+use base::jobs::api::{
+    ChangeQueue, Ending, Finish, FinishedJob, OpenQueue, QueueId, QueueOwnerId, QueueSettings,
+    ReadQueue, Take, TakenJob,
+};
 use cluster::request::ShardResponse;
 use cluster::slots::ShardId;
 use entity::operation::{OperationStep, StepResponse};
@@ -173,6 +176,24 @@ impl TestCluster {
             if attempts == before {
                 return attempts;
             }
+        }
+    }
+
+    /// Gives a queue its settings, as its worker does at its start.
+    #[track_caller]
+    pub(super) fn open_queue(&mut self, queue: &QueueId, settings: QueueSettings) {
+        if self
+            .ask(&QueueOwnerId::SYSTEM, &ReadQueue { queue: queue.clone() })
+            .is_ok_and(|it| it.settings == settings)
+        {
+            return;
+        }
+        let (queue, labels) = (queue.clone(), Vec::new());
+        let open =
+            OpenQueue { queue: queue.clone(), settings: settings.clone(), labels: labels.clone() };
+        if self.call(&QueueOwnerId::SYSTEM, &open).is_err() {
+            let change = ChangeQueue { queue, settings, labels };
+            self.call(&QueueOwnerId::SYSTEM, &change).expect("the settings are valid");
         }
     }
 
