@@ -88,7 +88,11 @@ impl<W: Workflow> Flow<W> {
         const FIRST: u32 = 1 << 31;
         let mut state = self.replay.0.borrow_mut();
         state.draws += 1;
-        Id::of_record(state.execution.time(), state.execution.shard(), FIRST + state.draws)
+        let (time, shard) = (state.execution.time(), state.execution.shard());
+        // The command that starts a run may also continue it. The two executions differ only in their numbers.
+        let number = state.execution.0 - Id::of_record(time, shard, 0).0;
+        let number = u32::try_from(number).expect("it has 32 bits");
+        Id::of_record(time, shard, FIRST + (number << 20) + state.draws)
     }
 
     /// 64 random bits, which are the same in every replay. Not for secrets.
@@ -284,6 +288,14 @@ impl<W: Workflow> Flow<W> {
             Either::First(output) => Ok(output),
             Either::Second(()) => Err(Timeout),
         }
+    }
+}
+
+impl<T> Step<T> {
+    /// Cancels the step, and waits for its outcome. An activity or a child may still succeed. A sleep ends at once.
+    pub fn cancel(self) -> Self {
+        self.replay.cancel_step(self.number);
+        self
     }
 }
 

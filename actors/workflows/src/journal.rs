@@ -18,7 +18,8 @@ pub const OPEN_STEPS_MAX: usize = 1_000;
 /// Most signals of a run.
 pub const SIGNALS_MAX: u32 = 5_000;
 
-/// Most bytes of input, signals and outcomes, above which a run takes no signal and begins no step.
+/// Most bytes of input, signals and outcomes, above which a run begins no step. Above half of that it takes no signal, so
+/// that signals alone cannot park it.
 pub const JOURNAL_BYTES_MAX: u64 = 16_000_000;
 
 /// Most entities that wait for the outcome of one run.

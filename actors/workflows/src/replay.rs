@@ -1,5 +1,6 @@
 //! Replay: runs the function of a workflow over its journal, and finds what it wants next. It is pure, and changes nothing.
 
+use std::any::Any;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
@@ -31,6 +32,9 @@ const POLLS_MAX: usize = 10_000;
 
 /// Most bytes of the inputs of the steps that one event begins. They fit into a record.
 const BEGUN_BYTES_MAX: usize = 1_500_000;
+
+/// The number of a step that could not begin. It never ends.
+const NO_STEP: u32 = u32::MAX;
 
 /// The delays before a compensation that has failed is tried again.
 const COMPENSATION_RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_hours(1));
@@ -114,6 +118,8 @@ pub(crate) struct ReplayState {
     slots: Vec<StepSlot>,
     is_journal_full: bool,
     is_cancelled: bool,
+    /// Why a step could not begin, and the number of steps that the function has tried since.
+    failure: Option<(Box<dyn Any + Send>, usize)>,
 }
 
 #[derive(Default)]
@@ -121,6 +127,7 @@ struct StepSlot {
     /// From its completion until its future takes it.
     outcome: Option<CallOutcome>,
     is_open: bool,
+    /// Whether the function has dropped or cancelled it.
     is_dropped: bool,
     /// Set while the function waits for it.
     waker: Option<Waker>,
@@ -166,6 +173,7 @@ pub(crate) fn replay(function: WorkflowFn, input: ReplayInput<'_>) -> Result<Dec
         decisions: Decisions { steps, ..Decisions::default() },
         is_journal_full: head.size.bytes > JOURNAL_BYTES_MAX,
         is_cancelled: false,
+        failure: None,
     };
     let replay = Replay(Rc::new(RefCell::new(state)));
     let ran = catch_unwind(AssertUnwindSafe(|| replay.drive(function, events, head.size.handled)));
@@ -194,15 +202,22 @@ impl Wake for WakeFlag {
 impl Replay {
     /// Delivers the events one at a time, so that races end as they did the first time.
     fn drive(&self, function: WorkflowFn, events: Vec<JournalEvent>, handled: u32) -> Decisions {
-        let (input, events) = in_order_of_delivery(events);
+        let (start, input, events) = in_order_of_delivery(events);
         let (flag, mut ending) = (Arc::new(WakeFlag::default()), None);
         let waker = Waker::from(Arc::clone(&flag));
         let mut future = Box::pin(self.supervise(function(input, self.clone())));
         let mut events = (0..).zip(events);
         for (index, event) in events.by_ref() {
             self.0.borrow_mut().deliver(index, event, index < handled);
+            // What has come before the start is there when the function begins.
+            if (index as usize) < start {
+                continue;
+            }
             ending = poll_until_idle(future.as_mut(), &waker, &flag);
-            let state = self.0.borrow();
+            let mut state = self.0.borrow_mut();
+            if let Some((cause, _)) = state.failure.take() {
+                resume_unwind(cause);
+            }
             state.check(index + 1 == handled, ending.is_some());
             // The steps of one event fit into a record. The run asks for another replay to handle the next.
             if ending.is_some() || !state.decisions.inputs.is_empty() {
@@ -231,6 +246,7 @@ impl Replay {
                 return Poll::Ready(Ending::Failed(CANCELLED.because("The run was cancelled.")));
             }
             match function.as_mut().poll(cx) {
+                _ if self.0.borrow().failure.is_some() => Poll::Pending,
                 Poll::Ready(result) => {
                     Poll::Ready(result.map_or_else(Ending::Failed, Ending::Completed))
                 }
@@ -289,7 +305,30 @@ impl Replay {
     }
 
     /// Begins a step, and returns its number. Only a step that is not recorded yet needs its label and input.
+    ///
+    /// A failure parks the run only after the poll. The caller may be a destructor: those run whenever a replay is
+    /// discarded, and to unwind from one during another unwind aborts the process.
     pub(crate) fn begin(
+        &self,
+        target: StepTarget,
+        label: impl FnOnce() -> String,
+        input: impl FnOnce(Release) -> StepInput,
+    ) -> u32 {
+        let failure = self.0.borrow_mut().failure.take();
+        let failure = match failure {
+            // A loop that awaits nothing would not end.
+            Some((cause, STEPS_MAX)) => resume_unwind(cause),
+            Some((cause, tried)) => (cause, tried + 1),
+            None => match catch_unwind(AssertUnwindSafe(|| self.try_begin(target, label, input))) {
+                Ok(number) => return number,
+                Err(cause) => (cause, 0),
+            },
+        };
+        self.0.borrow_mut().failure = Some(failure);
+        NO_STEP
+    }
+
+    fn try_begin(
         &self,
         target: StepTarget,
         label: impl FnOnce() -> String,
@@ -311,7 +350,8 @@ impl Replay {
     }
 
     pub(crate) fn poll_step(&self, step: u32, cx: &task::Context<'_>) -> Poll<CallOutcome> {
-        let slot = &mut self.0.borrow_mut().slots[step as usize];
+        let mut state = self.0.borrow_mut();
+        let Some(slot) = state.slots.get_mut(step as usize) else { return Poll::Pending };
         let Some(outcome) = slot.outcome.take() else {
             slot.waker = Some(cx.waker().clone());
             return Poll::Pending;
@@ -320,8 +360,19 @@ impl Replay {
     }
 
     pub(crate) fn drop_step(&self, step: u32) {
-        let slot = &mut self.0.borrow_mut().slots[step as usize];
-        (slot.is_dropped, slot.waker) = (true, None);
+        if let Some(slot) = self.0.borrow_mut().slots.get_mut(step as usize) {
+            (slot.is_dropped, slot.waker) = (true, None);
+        }
+    }
+
+    /// Cancels a step whose outcome the function still wants.
+    pub(crate) fn cancel_step(&self, step: u32) {
+        self.drop_step(step);
+        let state = &mut *self.0.borrow_mut();
+        // No event ends a sleep that is cancelled.
+        if state.decisions.steps.get(step as usize).is_some_and(|it| it.until.is_some()) {
+            state.slots[step as usize].outcome = Some(CallOutcome::Reply { bytes: Vec::new() });
+        }
     }
 }
 
@@ -413,13 +464,21 @@ impl ReplayState {
 
     fn decide(&mut self) -> Decisions {
         let (decisions, mut open) = (&mut self.decisions, 0);
+        let mut messages = decisions.inputs.iter().filter(|it| it.is_sent()).count();
         for (number, (slot, step)) in (0..).zip(self.slots.iter().zip(&mut decisions.steps)) {
+            if slot.is_open && step.is_cancelled && !slot.is_dropped {
+                park(diverges(&format!("a wait for step {number}"), "its cancellation"));
+            }
             if !slot.is_open || step.is_cancelled {
                 continue;
             }
             if slot.is_dropped {
                 step.is_cancelled = true;
                 decisions.cancelled.push(number);
+                messages += usize::from(matches!(
+                    step.target,
+                    StepTarget::Activity { .. } | StepTarget::Child { .. }
+                ));
             } else {
                 open += 1;
                 let sleep = step.until.map(|it| (it, number));
@@ -427,7 +486,6 @@ impl ReplayState {
             }
         }
         // The first compensation may come on top of the cancellation of all open steps.
-        let messages = decisions.inputs.len() + decisions.cancelled.len();
         if open > OPEN_STEPS_MAX || messages > OPEN_STEPS_MAX + 1 {
             park(format!(
                 "more than {OPEN_STEPS_MAX} steps are open, or begun and cancelled, at once"
@@ -440,6 +498,11 @@ impl ReplayState {
 }
 
 impl StepInput {
+    /// Whether it takes a message.
+    fn is_sent(&self) -> bool {
+        matches!(self, Self::Body(_) | Self::Activity(_))
+    }
+
     /// Its bytes, and their limit.
     fn size(&self) -> (usize, usize) {
         match self {
@@ -450,17 +513,19 @@ impl StepInput {
     }
 }
 
-/// The input, and the events with the start first. Signals may have come before it.
-fn in_order_of_delivery(mut events: Vec<JournalEvent>) -> (Vec<u8>, Vec<JournalEvent>) {
-    let start = events.iter().position(|it| matches!(it.kind, EventKind::Started(_)));
-    events[..=start.expect("it has been started")].rotate_right(1);
+/// The index of the start, its input, and the events.
+fn in_order_of_delivery(mut events: Vec<JournalEvent>) -> (usize, Vec<u8>, Vec<JournalEvent>) {
     if probe::mutant!(CompletionsInStepOrder) {
         events.sort_by_key(|it| {
             if let EventKind::Completed { step, .. } = it.kind { step + 1 } else { 0 }
         });
     }
-    let EventKind::Started(input) = &mut events[0].kind else { unreachable!("it was moved there") };
-    (take(&mut input.body), events)
+    let start = events.iter_mut().enumerate().find_map(|(index, it)| {
+        let EventKind::Started(input) = &mut it.kind else { return None };
+        Some((index, take(&mut input.body)))
+    });
+    let (index, input) = start.expect("it has been started");
+    (index, input, events)
 }
 
 fn poll_until_idle(

@@ -3,8 +3,10 @@
 use entity::builtin::prelude::*;
 use entity::call::{CallOutcome, Continuation, EncodedCommand, ReplyAddress, StoredProblem};
 use entity::digest::sha256;
+use entity::limits::OUTCOME_BYTES_MAX;
 use entity::registry::{Handler, UndecodableRequest};
 use entity::system::SystemCommand;
+use entity::transaction::TransactionLimit;
 use entity::{Command, Data, Kind, Query};
 
 use crate::journal::{
@@ -214,7 +216,7 @@ impl<W: Workflow> Run<W> {
         if status.has_ended() {
             return Err(RunError::Ended);
         }
-        if size.signals >= SIGNALS_MAX || size.bytes > JOURNAL_BYTES_MAX {
+        if size.signals >= SIGNALS_MAX || size.bytes > JOURNAL_BYTES_MAX / 2 {
             return Err(RunError::Full);
         }
         let signal = EncodedCommand { tag: S::TAG, body: signal.encoded(cx.release()).into() };
@@ -251,6 +253,12 @@ impl<W: Workflow> Run<W> {
 
     fn start_for(&mut self, start: StartRunFor, cx: &mut Cx<'_, W>) -> Result<(), RunError> {
         let StartRunFor { input, reply_to } = start;
+        // Its event might exceed a row, and the caller would never get an outcome.
+        if input.len() > OUTCOME_BYTES_MAX {
+            let problem = TransactionLimit::BodyBytes.class().because("The input is too large.");
+            cx.send_outcome(reply_to, CallOutcome::failed(problem));
+            return Ok(());
+        }
         let input = W::decode(&input);
         let input =
             input.unwrap_or_else(|_| std::panic::resume_unwind(Box::new(UndecodableRequest)));

@@ -198,10 +198,8 @@ impl<W: Workflow> Run<W> {
         (0..steps).for_each(|it| cx.remove::<Steps>(&it));
         let started = self.begin_execution(input, cx);
         let cancelled = self.value.is_cancelled.then_some(EventKind::Cancelled);
-        for event in [started]
-            .into_iter()
-            .chain(cancelled)
-            .chain(signals.into_iter().map(EventKind::Signalled))
+        // The start comes last, so the function finds its signals, and does not begin if it is cancelled.
+        for event in signals.into_iter().map(EventKind::Signalled).chain(cancelled).chain([started])
         {
             self.append(event, cx);
         }

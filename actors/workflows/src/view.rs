@@ -29,7 +29,7 @@ impl ShowRun {
     pub const TAG: u16 = 2;
 }
 
-/// A run. A client sees neither the timeline nor why it is parked.
+/// A run. A client does not see the input, the timeline, or why it is parked.
 #[data(json)]
 pub struct RunView {
     /// Its status.
@@ -94,7 +94,9 @@ const JSON_BYTES_MAX: usize = 64_000;
 
 impl<W: Workflow> Run<W> {
     pub(crate) fn view(&self, page: ShowRun, is_whole: bool, cx: &Cx<'_, W>) -> RunView {
-        let (head, events) = (&self.value, read_all::<Events, _>(self.value.size.events, cx));
+        // After `continue_as` the input is the function's own state. And a client that polls should not cost a scan.
+        let head = &self.value;
+        let events = read_all::<Events, _>(if is_whole { head.size.events } else { 0 }, cx);
         let json = |show, bytes: &[u8]| {
             Some(redacted(show, bytes).to_string()).filter(|it| it.len() <= JSON_BYTES_MAX)
         };

@@ -276,7 +276,11 @@ pub(super) fn reply_address(id: JobId, cx: &Cx<'_>) -> Option<ReplyAddress> {
 }
 
 pub(super) fn take_reply_address(id: JobId, cx: &mut Cx<'_>) -> Option<ReplyAddress> {
-    reply_address(id, cx).inspect(|_| cx.remove::<ReplyAddresses>(&id))
+    let reply_to = reply_address(id, cx)?;
+    // The outcomes of a full `Finish` may exceed the usual limit of a command.
+    cx.allow_bulk();
+    cx.remove::<ReplyAddresses>(&id);
+    Some(reply_to)
 }
 
 pub(super) fn send_failure(reply_to: ReplyAddress, error: &ActivityError, cx: &mut Cx<'_>) {
