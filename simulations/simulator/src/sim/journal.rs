@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
 use std::rc::Rc;
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::Sender;
 use std::sync::{Arc, Once};
 
-use base::sagas::api::{SagaCoordinator, SagaReceipt};
+use base::jobs::api::QueuePartitionId;
 use bytes::Bytes;
 use cluster::envelope::DeadLetter;
 use cluster::record::Record;
@@ -16,16 +16,20 @@ use cluster::request::ShardFailure;
 use cluster::slots::ShardId;
 use cluster::storage::{self, RowClass};
 use entity::registry::{
-    ChangedState, EncodedOutcome, EntityActivation, HandlerResult, Interceptor, KindDescriptor,
-    Registry, RequestDescriptor, ToJsonFn,
+    ChangedState, EncodedOutcome, EntityActivation, HandlerResult, Interceptor, Registry,
 };
-use entity::sealing::Sealer;
-use entity::setting::SettingValues;
+use entity::system::SystemCommand;
 use entity::transaction::{EntityMessage, HandlerEffects, ScheduledWakeUp, TransactionScope};
-use entity::{Caller, Data, EntityAddress, Kind, Release, Service, Setting, Time};
+use entity::{Caller, Data, EntityAddress, Release, Time};
+use workflows::journal::{RunState, RunStatus};
 use workload::{Call, CallOutcome};
 
-use super::history::History;
+use super::history::{History, value};
+use super::services::RecordedRegistry;
+use super::steps::{
+    activity_partition, handler, impurity, input, is_internal, is_workflow, printable, step,
+    system_command,
+};
 use crate::describe;
 use crate::finding::{Finding, Oracle};
 
@@ -33,6 +37,12 @@ use crate::finding::{Finding, Oracle};
 pub(super) const STEPS_SHOWN: usize = 40;
 
 const ADD_SERVICE: &str = "whose service is missing; add it with `.service(..)`";
+
+/// The beginning of the reason of a run that is parked until the next attempt at a compensation.
+const COMPENSATION_FAILED: &str = "the compensation ";
+
+/// Most failed compensations of one run. Faults alone never cause as many.
+const COMPENSATION_FAILURES_MAX: u32 = 40;
 
 pub(crate) struct HandlerJournal {
     program: RecordedRegistry,
@@ -42,9 +52,20 @@ pub(crate) struct HandlerJournal {
     uncommitted: BTreeMap<(ShardId, u64), Vec<usize>>,
     /// Indexes of the commands that have committed, and of the queries whose answer a client got.
     steps: BTreeSet<usize>,
-    /// Each fault, with the number of runs before it.
-    faults: Vec<(usize, String)>,
+    /// Each fault, attempt and operation, with the number of runs before it.
+    notes: Vec<(usize, String)>,
+    /// Without those of the queues of activities, which end by themselves.
     pub(crate) timers_fired: usize,
+    /// The partitions that have had a job of an activity.
+    pub(crate) activity_partitions: BTreeSet<QueuePartitionId>,
+    /// Those that have told workers of a change, until a worker asks them.
+    pub(crate) announced: Vec<QueuePartitionId>,
+    /// The runs that are parked, each with its description.
+    pub(crate) parked: BTreeMap<EntityAddress, String>,
+    /// How often each run has been parked.
+    parkings: BTreeMap<EntityAddress, u32>,
+    /// Whether a run that cannot go on fails the test. A unit test may want to look at one.
+    pub(super) forbids_parking: bool,
     pub(super) history: Rc<RefCell<History>>,
     pub(super) dead_letters: Vec<String>,
     /// The kinds that may refuse messages; all if none.
@@ -61,8 +82,13 @@ impl HandlerJournal {
             runs: Vec::new(),
             uncommitted: BTreeMap::new(),
             steps: BTreeSet::new(),
-            faults: Vec::new(),
+            notes: Vec::new(),
             timers_fired: 0,
+            activity_partitions: BTreeSet::new(),
+            announced: Vec::new(),
+            parked: BTreeMap::new(),
+            parkings: BTreeMap::new(),
+            forbids_parking: false,
             history: Rc::default(),
             dead_letters: Vec::new(),
             may_refuse,
@@ -74,7 +100,7 @@ impl HandlerJournal {
     pub(crate) fn collect(&mut self, shard: ShardId, activation: impl Fn() -> u64) {
         while let Ok(run) = self.program.runs.try_recv() {
             if let Some(other) = &run.other {
-                self.report(Oracle::Determinism, impurity(&self.program.registry, &run, other));
+                self.report(Oracle::Determinism, impurity(self.registry(&run), &run, other));
             }
             if run.call.is_command {
                 self.uncommitted.entry((shard, activation())).or_default().push(self.runs.len());
@@ -90,7 +116,8 @@ impl HandlerJournal {
         let committed: Vec<_> = waiting.drain(..count).collect();
         for index in committed {
             self.steps.insert(index);
-            self.timers_fired += usize::from(self.runs[index].call.caller == Caller::Itself);
+            self.follow_queue(index);
+            self.follow_workflow(index);
             // Not earlier: a deposed leader may read rows of two moments, and panic without harm.
             if let Some(defect) = self.defect(&self.runs[index]) {
                 self.report(Oracle::Panic, defect);
@@ -113,6 +140,52 @@ impl HandlerJournal {
         }
     }
 
+    fn follow_queue(&mut self, index: usize) {
+        let RecordedHandlerRun { call, output, .. } = &self.runs[index];
+        let Some(partition) = activity_partition(&call.to) else {
+            self.timers_fired += usize::from(call.caller == Caller::Itself);
+            return;
+        };
+        if !output.items.is_empty() {
+            self.announced.push(partition.clone());
+            self.activity_partitions.insert(partition);
+        }
+    }
+
+    fn follow_workflow(&mut self, index: usize) {
+        let run = &self.runs[index];
+        let (registry, address) = (self.registry(run), &run.call.to);
+        let is_run = registry.kind(address.kind).is_some_and(is_workflow);
+        let Some(head) = run.output.head.as_ref().filter(|_| is_run) else { return };
+        let RunState { status, parked, .. } = value(head);
+        if status != RunStatus::Unstarted {
+            self.history.borrow_mut().started_runs.insert(address.clone());
+        }
+        let Some(reason) = parked.map(|it| it.reason) else {
+            self.parked.remove(address);
+            return;
+        };
+        let what = format!("{} is parked: {reason}", describe::address(registry, address));
+        let count = self.parkings.entry(address.clone()).or_default();
+        *count += u32::from(self.parked.insert(address.clone(), what.clone()).is_none());
+        let may_recover =
+            reason.starts_with(COMPENSATION_FAILED) && *count <= COMPENSATION_FAILURES_MAX;
+        if self.forbids_parking && !may_recover {
+            self.report(Oracle::Panic, what);
+        }
+    }
+
+    /// The registry of the program that has run a handler.
+    fn registry(&self, run: &RecordedHandlerRun) -> &Registry {
+        let previous = self.program.previous.as_ref().filter(|_| run.is_previous);
+        previous.unwrap_or(&self.program.registry)
+    }
+
+    pub(crate) fn end_setup(&mut self) {
+        let mut history = self.history.borrow_mut();
+        history.setup_calls = history.calls.len();
+    }
+
     /// A client has got its answer.
     pub(crate) fn answered(&mut self, call: &Call, done: &CallOutcome) {
         let outcome = match done {
@@ -133,8 +206,8 @@ impl HandlerJournal {
         self.history.borrow_mut().calls.push((call.clone(), outcome));
     }
 
-    pub(crate) fn fault(&mut self, now: Time, what: fmt::Arguments<'_>) {
-        self.faults.push((self.runs.len(), format!("{now} fault: {what}")));
+    pub(crate) fn note(&mut self, now: Time, what: fmt::Arguments<'_>) {
+        self.notes.push((self.runs.len(), format!("{now} {what}")));
     }
 
     /// The runs that took effect, in order.
@@ -159,7 +232,7 @@ impl HandlerJournal {
         let (first, second) = (&self.runs[at], &other.runs[at]);
         if first.call == second.call && first.now == second.now {
             let output = second.other.as_deref().unwrap_or(&second.output);
-            return Some(impurity(&self.program.registry, first, output));
+            return Some(impurity(self.registry(first), first, output));
         }
         let what = "a workload is not deterministic: the same seed led to other calls\n\
             Draw from its `Rng` only, keep no state outside the history, and use `BTreeMap` for `HashMap`.";
@@ -169,21 +242,21 @@ impl HandlerJournal {
 
     /// The last steps and faults, under a heading.
     pub(super) fn show(&self, steps_max: usize) -> String {
-        let registry = &self.program.registry;
         let runs = self.steps.iter().filter(|it| !is_internal(&self.runs[**it]));
-        let faults = self.faults.iter().map(|(index, text)| (*index, Some(text)));
-        let mut all: Vec<_> = faults.chain(runs.map(|it| (*it, None))).collect();
+        let notes = self.notes.iter().map(|(index, text)| (*index, Some(text)));
+        let mut all: Vec<_> = notes.chain(runs.map(|it| (*it, None))).collect();
         all.sort_by_key(|it| it.0);
         let shown = &all[all.len().saturating_sub(steps_max)..];
         let mut lines = vec![format!("Steps (the last {} of {}):", shown.len(), all.len())];
-        lines.extend(shown.iter().map(|&(index, fault)| {
-            fault.cloned().unwrap_or_else(|| step(registry, &self.runs[index]))
+        lines.extend(shown.iter().map(|&(index, note)| {
+            let run = || &self.runs[index];
+            note.cloned().unwrap_or_else(|| step(self.registry(run()), run()))
         }));
         lines.join("\n  ")
     }
 
     fn defect(&self, run: &RecordedHandlerRun) -> Option<String> {
-        let registry = &self.program.registry;
+        let registry = self.registry(run);
         let what = run.output.result.as_ref().err().cloned().or_else(|| {
             let lost = run.output.messages.iter().find(|it| registry.kind(it.kind).is_none())?;
             Some(format!("sends to the kind with id {}, {ADD_SERVICE}", lost.kind))
@@ -201,6 +274,8 @@ impl HandlerJournal {
 pub(crate) struct RecordedHandlerRun {
     pub(super) call: Call,
     pub(super) now: Time,
+    /// Whether the program of the previous release has run it.
+    is_previous: bool,
     pub(crate) output: HandlerOutput,
     /// The output of the second run, if it differs.
     pub(super) other: Option<Box<HandlerOutput>>,
@@ -212,7 +287,10 @@ pub(crate) struct HandlerOutput {
     /// Its reply or refusal, or how it failed.
     pub(super) result: Result<EncodedOutcome, String>,
     pub(super) head: Option<Bytes>,
+    pub(super) is_deleted: bool,
     pub(super) rows: BTreeMap<Vec<u8>, Option<Bytes>>,
+    /// The items that it has appended to streams.
+    pub(super) items: Vec<Bytes>,
     pub(super) messages: Vec<EntityMessage>,
     pub(crate) wake_ups: Vec<ScheduledWakeUp>,
     pub(super) events: Vec<(u16, Bytes)>,
@@ -220,18 +298,25 @@ pub(crate) struct HandlerOutput {
 
 /// Sends the input and output of every handler to a journal. Each is run a second time, to check that it is
 /// deterministic.
-#[derive(Debug)]
-pub(super) struct HandlerRecorder(pub(super) Sender<RecordedHandlerRun>);
+#[derive(Clone, Debug)]
+pub(super) struct HandlerRecorder {
+    pub(super) runs: Sender<RecordedHandlerRun>,
+    /// The kinds of workflows.
+    pub(super) workflows: Arc<[u16]>,
+    pub(super) is_previous: bool,
+    /// Whether `keep` and `expire_after` delete entities.
+    pub(super) has_expiry: bool,
+}
 
 struct RecordedEntity {
     kind: u16,
     entity: Box<dyn EntityActivation>,
-    runs: Sender<RecordedHandlerRun>,
+    recorder: HandlerRecorder,
 }
 
 impl Interceptor for HandlerRecorder {
     fn wrap(&self, kind: u16, entity: Box<dyn EntityActivation>) -> Box<dyn EntityActivation> {
-        Box::new(RecordedEntity { kind, entity, runs: self.0.clone() })
+        Box::new(RecordedEntity { kind, entity, recorder: self.clone() })
     }
 }
 
@@ -243,11 +328,16 @@ impl EntityActivation for RecordedEntity {
         command: u16,
         body: &[u8],
     ) -> HandlerResult {
+        if !self.recorder.has_expiry
+            && let Some(skipped) = self.skip_expiry(scope, command, body)
+        {
+            return skipped;
+        }
         let call = Call { is_command: true, ..self.query(scope, command, body) };
         let mut ran =
             self.record(call, scope, effects, &|it| self.entity.run(scope, it, command, body));
         if let HandlerResult::Done { changed, .. } = &mut ran {
-            let wrap = |live| HandlerRecorder(self.runs.clone()).wrap(self.kind, live);
+            let wrap = |live| self.recorder.wrap(self.kind, live);
             *changed = changed.take().map(|it| ChangedState { live: wrap(it.live), ..it });
         }
         ran
@@ -266,6 +356,27 @@ impl EntityActivation for RecordedEntity {
 }
 
 impl RecordedEntity {
+    /// The result that takes the place of the handler's, if the command is the timer of `keep` or `expire_after`.
+    fn skip_expiry(
+        &self,
+        scope: &TransactionScope<'_>,
+        command: u16,
+        body: &[u8],
+    ) -> Option<HandlerResult> {
+        let outcome = EncodedOutcome::Reply(().encoded(Release::NEWEST));
+        let skipped = HandlerResult::Done { outcome, changed: None };
+        let system = system_command(command, body)?;
+        if let SystemCommand::Expire { .. } = system {
+            return Some(skipped);
+        }
+        if *scope.caller != Caller::Itself || !self.recorder.workflows.contains(&self.kind) {
+            return None;
+        }
+        // A run has one timer for all purposes. Without a function that runs, it can only be its expiry.
+        let RunState { status, .. } = value(&self.entity.head(scope.release));
+        (status.has_ended() || status == RunStatus::Unstarted).then_some(skipped)
+    }
+
     fn query(&self, scope: &TransactionScope<'_>, tag: u16, body: &[u8]) -> Call {
         let (to, caller) =
             (EntityAddress { kind: self.kind, key: scope.key.to_vec() }, scope.caller.clone());
@@ -285,9 +396,10 @@ impl RecordedEntity {
             let second = output.result.is_ok().then(|| handler(&mut again));
             let other =
                 second.and_then(|it| HandlerOutput::of(&it, again)).filter(|it| *it != output);
+            let (now, is_previous) = (scope.now, self.recorder.is_previous);
             let run =
-                RecordedHandlerRun { call, now: scope.now, output, other: other.map(Box::new) };
-            self.runs.send(run).expect("the journal lives as long as its cluster");
+                RecordedHandlerRun { call, now, is_previous, output, other: other.map(Box::new) };
+            self.recorder.runs.send(run).expect("the journal lives as long as its cluster");
         }
         first
     }
@@ -305,142 +417,24 @@ impl HandlerOutput {
             }
             HandlerResult::Panicked(text) => (Err(format!("panicked: {}", located(text))), None),
             HandlerResult::Malformed => {
-                (Err("had an invalid input, row key or value".to_owned()), None)
+                let what = "had an invalid input, row key or value, or one that the finalized release cannot hold";
+                (Err(what.to_owned()), None)
             }
         };
         let is_accepted = matches!(result, Ok(EncodedOutcome::Reply(_)));
-        let HandlerEffects { rows, messages, wake_ups, events, .. } =
+        let HandlerEffects { rows, messages, wake_ups, events, appended, .. } =
             if is_accepted { effects } else { HandlerEffects::default() };
         Some(Self {
             result,
             head: changed.and_then(|it| it.head.clone()),
+            is_deleted: changed.is_some_and(|it| it.head.is_none()),
             rows,
+            items: appended.into_iter().map(|it| it.2).collect(),
             messages,
             wake_ups,
             events,
         })
     }
-}
-
-/// Most characters that are shown of one value.
-const VALUE_CHARS_MAX: usize = 300;
-
-/// Most effects that are shown of one run.
-const EFFECTS_MAX: usize = 12;
-
-/// The name of a handler: `kind.Command`.
-pub(super) fn handler(registry: &Registry, call: &Call) -> String {
-    registry.operation(call.to.kind, call.tag, !call.is_command)
-}
-
-/// Whether it is the bookkeeping of a saga, whose steps show in the entities that take part.
-fn is_internal(run: &RecordedHandlerRun) -> bool {
-    [SagaCoordinator::TAG, SagaReceipt::TAG].contains(&run.call.to.kind)
-}
-
-pub(super) fn step(registry: &Registry, run: &RecordedHandlerRun) -> String {
-    format!(
-        "{} {} => {}",
-        run.now,
-        input(registry, &run.call),
-        output(registry, &run.call, &run.output)
-    )
-}
-
-fn impurity(registry: &Registry, run: &RecordedHandlerRun, other: &HandlerOutput) -> String {
-    let (name, input) = (handler(registry, &run.call), input(registry, &run.call));
-    let [first, second] = [&run.output, other].map(|it| output(registry, &run.call, it));
-    format!(
-        "the handler {name} is not deterministic: two runs on the same state differ\n  \
-         input:  {input}\n  first:  {first}\n  second: {second}\n\
-         Use `cx.now()`, `cx.entropy()` and `cx.id()`, and no clock, `HashMap` order, global state or I/O."
-    )
-}
-
-pub(super) fn input(registry: &Registry, call: &Call) -> String {
-    let from = match &call.caller {
-        Caller::Anyone => "anonymous client".to_owned(),
-        Caller::Account(id) => format!("account {id}"),
-        Caller::Operator => "client".to_owned(),
-        Caller::Entity(sender) => describe::address(registry, sender),
-        Caller::Itself => "timer".to_owned(),
-    };
-    let (to, (_, entry, body)) = (describe::address(registry, &call.to), contract(registry, call));
-    printable(&format!("{from} -> {to}: {} {}", entry.name, entry.show(&body)))
-}
-
-/// Shortens a text, and escapes what would act on a terminal.
-fn printable(text: &str) -> String {
-    let escape = |it: char| if it.is_control() { it.escape_debug().to_string() } else { it.into() };
-    let rest = text.chars().nth(VALUE_CHARS_MAX).map(|_| "…".to_owned());
-    text.chars().take(VALUE_CHARS_MAX).map(escape).chain(rest).collect()
-}
-
-/// The outcome, and a line for each effect.
-fn output(registry: &Registry, call: &Call, output: &HandlerOutput) -> String {
-    let (descriptor, entry, _) = contract(registry, call);
-    let mut lines = vec![match &output.result {
-        Ok(EncodedOutcome::Reply(it)) => {
-            format!("ok {}", json(entry.callable.map(|it| it.reply), it))
-        }
-        Ok(EncodedOutcome::Refusal(it)) => {
-            format!("refused {}", (entry.problem)(it).expect("encoded by the entity").class.code)
-        }
-        Err(failure) => failure.clone(),
-    }];
-    let head = descriptor.format.as_ref().map(|it| it.head);
-    lines.extend(output.head.iter().map(|it| format!("state {}", json(head, it))));
-    lines.extend(output.messages.iter().map(|it| {
-        if it.kind == SagaCoordinator::TAG {
-            return "begins a saga".to_owned();
-        }
-        format!("sends {}", describe::command(registry, it.kind, it.command, &it.body))
-    }));
-    lines.extend(output.wake_ups.iter().map(|it| {
-        format!(
-            "timer at {}: {}",
-            it.at,
-            describe::command(registry, descriptor.tag, it.command, &it.body)
-        )
-    }));
-    lines.extend(output.events.iter().filter_map(|(tag, body)| {
-        let event = registry.events.get(*tag)?;
-        Some(format!("event {} {}", event.name, json(Some(event.show), body)))
-    }));
-    lines.extend(
-        output.rows.iter().filter_map(|(key, value)| row(descriptor, key, value.as_deref())),
-    );
-    let rest = lines.get(EFFECTS_MAX).map(|_| "…".to_owned());
-    let lines = lines.iter().take(EFFECTS_MAX).map(|it| printable(it)).chain(rest);
-    lines.collect::<Vec<_>>().join("\n      ")
-}
-
-/// A write to a table or a stream; none if its kind hides its values.
-fn row(descriptor: &KindDescriptor, key: &[u8], value: Option<&[u8]>) -> Option<String> {
-    descriptor.format.as_ref()?.tables.iter().find_map(|table| {
-        let key = (table.key)(key.strip_prefix(table.range(&[], 0).from.as_slice())?);
-        let value = value.map_or_else(|| "removed".to_owned(), |it| json(Some(table.row), it));
-        Some(format!("{}[{key}] {value}", table.name))
-    })
-}
-
-fn contract<'a>(
-    registry: &'a Registry,
-    call: &Call,
-) -> (&'a KindDescriptor, &'a RequestDescriptor, Vec<u8>) {
-    let descriptor = registry.kind(call.to.kind).expect("its handler has run");
-    let wrapped = call.is_command.then(|| descriptor.wrapped(call.tag, &call.body)).flatten();
-    let (entry, body) = wrapped.unwrap_or_else(|| {
-        let entry =
-            if call.is_command { descriptor.command(call.tag) } else { descriptor.query(call.tag) };
-        (entry.expect("its handler has run"), call.body.to_vec())
-    });
-    (descriptor, entry, body)
-}
-
-fn json(show: Option<ToJsonFn>, bytes: &[u8]) -> String {
-    let shown = show.map(|show| show(bytes).unwrap_or_else(|error| error.to_string()));
-    shown.unwrap_or_else(|| format!("({} bytes)", bytes.len()))
 }
 
 thread_local! {
@@ -471,49 +465,4 @@ pub(super) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, String> {
 /// Adds the source location of the last unprinted panic to its message.
 fn located(message: &str) -> String {
     LOCATION.take().map_or_else(|| message.to_owned(), |at| format!("{message} (at {at})"))
-}
-
-/// Services and their settings. Jobs and sagas are part of every application.
-pub(super) struct SimulatedServices {
-    all: Vec<Service>,
-    settings: SettingValues,
-}
-
-/// A registry whose handlers are recorded.
-#[derive(Clone)]
-pub(super) struct RecordedRegistry {
-    pub(super) registry: Arc<Registry>,
-    pub(super) runs: Rc<Receiver<RecordedHandlerRun>>,
-}
-
-impl SimulatedServices {
-    pub(super) fn new(service: Service) -> Self {
-        let all = vec![base::jobs::service(), base::sagas::service()];
-        let mut services = Self { all, settings: SettingValues::default() };
-        services.settings.sealer = Sealer::new(&[[1; 32]]);
-        services.add(service);
-        services
-    }
-
-    /// A service that is added twice counts once.
-    pub(super) fn add(&mut self, service: Service) {
-        if !self.all.iter().any(|it| it.name == service.name && it.origin == service.origin) {
-            self.all.push(service);
-        }
-    }
-
-    #[track_caller]
-    pub(super) fn set<S: Setting>(&mut self, value: u64) {
-        if let Err(allowed) = self.settings.set::<S>(value) {
-            panic!("the setting {} must be in {allowed:?}, but is {value}", S::NAME);
-        }
-    }
-
-    pub(super) fn program(&self) -> RecordedRegistry {
-        let (sender, runs) = channel();
-        let mut registry = entity::service::registry(&self.all);
-        registry.settings = self.settings.clone();
-        registry.interceptor = Some(Box::new(HandlerRecorder(sender)));
-        RecordedRegistry { registry: Arc::new(registry), runs: Rc::new(runs) }
-    }
 }

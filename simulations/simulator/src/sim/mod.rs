@@ -49,17 +49,23 @@
 //! ```
 
 mod activities;
+mod call;
 mod history;
 pub(crate) mod journal;
+pub(crate) mod outside;
+mod services;
 mod simulation;
+mod steps;
 mod test_cluster;
 mod view;
 
 pub use activities::TakenActivity;
 pub use base::jobs::api::{Ending, FailedAttempt, TakenJob};
+pub use call::Call;
 pub use history::History;
+pub use outside::SimulatedAttempt;
 pub use simulation::Simulation;
 pub use test_cluster::TestCluster;
 pub use view::SettledCluster;
 pub use workload::chance::Rng;
-pub use workload::{Call, model};
+pub use workload::model;

@@ -7,13 +7,17 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
+use entity::activity::Failure;
 use entity::registry::EncodedOutcome;
-use entity::{Caller, Kind, Service, Setting};
+use entity::{Activity, Caller, Kind, Service, Setting};
 use workload::model::{Model, workload_of};
-use workload::{Call, CallOutcome, Violation, Workload, holds};
+use workload::{CallOutcome, Violation, Workload, holds};
 
-use super::journal::{HandlerJournal, RecordedRegistry, STEPS_SHOWN, SimulatedServices, catch};
-use super::{History, Rng, SettledCluster};
+use super::call::{CallTarget, SimulatedGateway};
+use super::journal::{HandlerJournal, STEPS_SHOWN, catch};
+use super::outside::{OutsideModels, OutsideWorld, StandIn};
+use super::services::{RecordedRegistry, SimulatedServices};
+use super::{Call, History, Rng, SettledCluster, SimulatedAttempt};
 use crate::crew::WorkloadDriver;
 use crate::finding::{Finding, Oracle};
 use crate::scenario::Scenario;
@@ -21,6 +25,8 @@ use crate::shrink::Shrinker;
 use crate::world::application;
 use crate::world::cluster::ExecutorWorld;
 use crate::world::setup::{ObservationOptions, SystemUnderTest};
+use crate::world::tasks::Tasks;
+use crate::world::upgrade::RollingUpgrade;
 
 /// The environment variable that replaces the seeds of a test: `7`, or `0..10000`.
 const SEED_VARIABLE: &str = "ROOST_SEED";
@@ -44,8 +50,8 @@ type Invariant = dyn Fn(&mut SettledCluster<'_>, &History);
 /// A test of services under crashes, partitions and lost messages. See the [module](super) for an example.
 ///
 /// Each seed makes a cluster of one to six shards, runs the workloads under faults, lets messages arrive and timers
-/// fire, and checks the invariants. A seed also fails if a handler panics, exceeds a limit or is not deterministic, and
-/// if a message becomes a dead letter.
+/// fire, and checks the invariants. A seed also fails if a handler panics, exceeds a limit or is not deterministic, if
+/// a message becomes a dead letter, and if the run of a workflow is parked.
 #[must_use = "a simulation does nothing until `run` is called"]
 pub struct Simulation {
     services: SimulatedServices,
@@ -55,14 +61,25 @@ pub struct Simulation {
     pub(super) models: Vec<fn() -> Box<dyn Workload>>,
     pub(super) invariants: Vec<(&'static str, Box<Invariant>)>,
     pub(super) may_refuse: Vec<u16>,
+    stand_ins: Vec<Rc<StandIn>>,
 }
 
 impl Simulation {
     /// Simulates a service, together with job queues and sagas.
     pub fn new(service: impl FnOnce() -> Service) -> Self {
-        let (setup, workloads, models, invariants, may_refuse) = Default::default();
-        let services = SimulatedServices::new(service());
-        Self { services, seeds: 0..100, setup, workloads, models, invariants, may_refuse }
+        let (setup, workloads, models, invariants, may_refuse, stand_ins) = Default::default();
+        let mut services = SimulatedServices::new(service());
+        services.has_expiry = false;
+        Self {
+            services,
+            seeds: 0..100,
+            setup,
+            workloads,
+            models,
+            invariants,
+            may_refuse,
+            stand_ins,
+        }
     }
 
     /// Adds another service.
@@ -89,6 +106,38 @@ impl Simulation {
     /// `next` draws a call. The history has the calls that are answered so far, with the ids that they returned.
     pub fn workload(mut self, next: impl Fn(&mut Rng, &History) -> Call + 'static) -> Self {
         self.workloads.push(Rc::new(next));
+        self
+    }
+
+    /// Gives an activity a stand-in, which takes the place of its function. It replaces an earlier one.
+    ///
+    /// The stand-in gets a model of the outside world, the input, the attempt and random numbers. Each seed makes one
+    /// model of each type, which all stand-ins share and [invariants read](SettledCluster::outside). Results get lost,
+    /// attempts come late and overlap, and the service is down at times.
+    pub fn activity<A: Activity, M: Default + 'static>(
+        mut self,
+        stand_in: impl Fn(&mut M, A, &mut SimulatedAttempt, &mut Rng) -> Result<A::Output, Failure>
+        + 'static,
+    ) -> Self {
+        self.stand_ins.retain(|it| it.activity.name != A::NAME);
+        self.stand_ins.push(Rc::new(StandIn::new(stand_in)));
+        self
+    }
+
+    /// Makes each seed a rolling upgrade from `release` to the next one. `service` is the earlier version of the
+    /// service with its name; call it once for each service that has changed.
+    ///
+    /// The setup runs on the previous program. During the faults the shards get the new one, some go back and forth,
+    /// and the release is finalized. Clients hold back the calls that the previous program cannot read until then.
+    #[track_caller]
+    pub fn upgrade_from(mut self, service: impl FnOnce() -> Service, release: u16) -> Self {
+        self.services.add_previous(service(), release);
+        self
+    }
+
+    /// Lets `keep` and `expire_after` delete entities. Without it they stay, so that invariants can read them.
+    pub fn with_expiry(mut self) -> Self {
+        self.services.has_expiry = true;
         self
     }
 
@@ -145,19 +194,21 @@ impl Simulation {
             return Err(format!("the range of seeds {seeds:?} is empty"));
         }
         let shown = if seeds.end - seeds.start == 1 { STEPS_REPLAYED } else { STEPS_SHOWN };
-        let program = self.services.program();
-        let scenario = |seed| application::scenario(seed, self.models.is_empty());
+        let program = self.services.programs();
+        let program = program.map_err(|it| format!("the upgrade would be refused: {it}"))?;
+        let scenario =
+            |seed| application::scenario(seed, self.models.is_empty(), !self.stand_ins.is_empty());
         let run = |seed| self.run_seed(&program, seed, &scenario(seed));
 
         let (mut commands, mut is_any_accepted) = (0, false);
         let mut reports = seeds.map(|seed| {
             let report = run(seed);
-            for (call, outcome) in
-                report.journal.history.borrow().calls.iter().skip(self.setup.len())
-            {
+            let history = report.journal.history.borrow();
+            for (call, outcome) in &history.calls[history.setup_calls..] {
                 commands += usize::from(call.is_command);
                 is_any_accepted |= call.is_command && matches!(outcome, EncodedOutcome::Reply(_));
             }
+            drop(history);
             (seed, report, Instant::now())
         });
         let first = reports.next().expect("the range is not empty");
@@ -244,10 +295,16 @@ pub(super) struct SeedReport {
 
 impl Simulation {
     fn run_seed(&self, program: &RecordedRegistry, seed: u64, scenario: &Scenario) -> SeedReport {
-        let journal = HandlerJournal::new(program, Some(self.may_refuse.clone()));
-        let history = journal.history.clone();
-        let clients = self.workloads.iter().map(|next| -> Box<dyn Workload> {
-            Box::new(CallWorkload { next: next.clone(), history: history.clone() })
+        let mut journal = HandlerJournal::new(program, Some(self.may_refuse.clone()));
+        journal.forbids_parking = true;
+        let (history, tasks) = (journal.history.clone(), Tasks::default());
+        let gateway = Rc::new(SimulatedGateway {
+            port: tasks.port.clone(),
+            history: history.clone(),
+            rng: RefCell::new(Rng::of(seed, "operations")),
+        });
+        let clients = self.workloads.iter().enumerate().map(|(crew, next)| -> Box<dyn Workload> {
+            Box::new(CallWorkload { crew, next: next.clone(), gateway: gateway.clone() })
         });
         let workloads = clients.chain(self.models.iter().map(|make| make()));
         let crews = workloads.enumerate().map(|(number, workload)| {
@@ -267,11 +324,15 @@ impl Simulation {
             ObservationOptions::default(),
             subject,
         );
-        world.journal = Some(journal);
+        (world.journal, world.tasks) = (Some(journal), tasks);
+        if let Some(previous) = &program.previous {
+            world.begin_with(RollingUpgrade::new(previous.clone()));
+        }
+        let outside = Rc::new(OutsideWorld::new(&self.stand_ins, gateway, seed, scenario));
         let ran = catch(|| {
-            world.run_application(&self.setup);
+            world.run_application(&outside, &self.setup);
             if world.violation.is_none() {
-                self.check(&mut world, &history.borrow());
+                self.check(&mut world, &outside.models.borrow(), &history.borrow());
             }
         });
         if let Err(panic) = ran {
@@ -284,13 +345,13 @@ impl Simulation {
         }
     }
 
-    fn check(&self, world: &mut ExecutorWorld, history: &History) {
+    fn check(&self, world: &mut ExecutorWorld, models: &OutsideModels, history: &History) {
         world.check_workloads();
         if let Some(it) = world.violation.as_mut().filter(|it| it.oracle.workload().is_some()) {
             it.wrong = it.wrong.clone().of("the history is not linearizable to the model");
         }
         for (name, invariant) in &self.invariants {
-            let mut view = SettledCluster { world, caller: Caller::Operator };
+            let mut view = SettledCluster { world, models, caller: Caller::Operator };
             if let Err(panic) = catch(|| invariant(&mut view, history)) {
                 world.blame(
                     Oracle::Workload(name)
@@ -303,8 +364,10 @@ impl Simulation {
 
 /// A workload that only makes calls. The journal keeps their outcomes, and invariants check them.
 struct CallWorkload {
+    /// Its index among the workloads.
+    crew: usize,
     next: Rc<NextCall>,
-    history: Rc<RefCell<History>>,
+    gateway: Rc<SimulatedGateway>,
 }
 
 impl Workload for CallWorkload {
@@ -312,8 +375,17 @@ impl Workload for CallWorkload {
         CLIENTS
     }
 
-    fn next(&mut self, _: usize, rng: &mut Rng) -> Option<Call> {
-        Some((self.next)(rng, &self.history.borrow()))
+    fn next(&mut self, client: usize, rng: &mut Rng) -> Option<workload::Call> {
+        let call = (self.next)(rng, &self.gateway.history.borrow());
+        if let CallTarget::Entity(call) = call.0 {
+            return Some(call);
+        }
+        let (crew, gateway) = (self.crew, self.gateway.clone());
+        self.gateway.port.spawn(async move {
+            gateway.send(call).await;
+            gateway.port.release_client(crew, client);
+        });
+        None
     }
 
     fn learn(&mut self, _: usize, _: &CallOutcome) -> Result<(), String> {

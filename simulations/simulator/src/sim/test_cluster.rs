@@ -10,12 +10,15 @@ use cluster::request::ShardResponse;
 use cluster::slots::ShardId;
 use entity::operation::{OperationStep, StepResponse};
 use entity::registry::EncodedOutcome;
+use entity::system::SystemCommand;
 use entity::{Caller, Command, Event, Id, Kind, Operation, Problem, Query, Service, Setting, Time};
 use workload::{Call, QueryBackend};
 
 use super::Rng;
 use super::history::{key, result, value};
-use super::journal::{HandlerJournal, STEPS_SHOWN, SimulatedServices};
+use super::journal::{HandlerJournal, STEPS_SHOWN};
+use super::services::SimulatedServices;
+use super::steps::system_command;
 use crate::single_shard::SingleShard;
 
 /// Virtual time that a command takes.
@@ -124,17 +127,27 @@ impl TestCluster {
     /// Crashes and restarts the cluster: entities are loaded from their stored form, and ephemeral ones start empty.
     #[track_caller]
     pub fn restart(&mut self) {
-        self.journal.fault(self.shard.now, format_args!("the cluster restarts"));
+        self.journal.note(self.shard.now, format_args!("fault: the cluster restarts"));
         self.shard.restart();
         self.check();
     }
 
-    /// Lists all messages of one type that entities and sagas have sent so far, each with the key of its receiver.
+    /// Lists all messages and calls of one type that entities, workflows and sagas have sent so far, each with the key of
+    /// its receiver.
     pub fn messages<C: Command>(&self) -> Vec<(<C::Kind as Kind>::Key, C)> {
         let calls = self.journal.steps().map(|it| &it.call);
         let messages = calls.filter(|it| matches!(it.caller, Caller::Entity(_)));
-        let wanted = messages.filter(|it| it.to.kind == C::Kind::TAG && it.tag == C::TAG);
-        wanted.map(|it| (key::<C::Kind>(&it.to.key), value(&it.body))).collect()
+        let wanted = messages.filter(|it| it.to.kind == C::Kind::TAG).filter_map(|it| {
+            let command =
+                match system_command(it.tag, &it.body).and_then(SystemCommand::into_request) {
+                    Some((request, is_query)) => {
+                        (request.tag == C::TAG && !is_query).then(|| value(&request.body))
+                    }
+                    None => (it.tag == C::TAG).then(|| value(&it.body)),
+                };
+            Some((key::<C::Kind>(&it.to.key), command?))
+        });
+        wanted.collect()
     }
 
     /// Lists all events of one type that were published so far.

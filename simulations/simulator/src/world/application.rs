@@ -1,11 +1,13 @@
 //! A seed of an application. Its timers may be due in weeks or never end, and its handlers are recorded.
 
 use std::fmt;
+use std::rc::Rc;
 use std::time::Duration;
 
+use base::jobs::api::{Counts, QueuePartitionId, ReadPartition};
 use cluster::executor::ExecutorLimits;
 use entity::Time;
-use workload::Call;
+use workload::SettledWorld;
 use workload::chance::{Probability, Rng};
 
 use super::cluster::{BEGINNING, ExecutorWorld, ExecutorWorldPhase, shard_id};
@@ -14,7 +16,9 @@ use super::plan::WorldPlan;
 use super::shard::ExecutorIncarnation;
 use crate::finding::Oracle;
 use crate::scenario::Scenario;
+use crate::sim::Call;
 use crate::sim::journal::HandlerJournal;
+use crate::sim::outside::{ATTEMPT_FAULTS, OutsideWorld};
 
 /// Most calls of one workload in one seed.
 const CALLS_MAX: u64 = 100;
@@ -28,6 +32,12 @@ const WORK_MAX: u64 = 300_000;
 /// Timers that may fire after the faults: this many, and [`TIMERS_CHAINED`] for each that was pending.
 const TIMERS_MIN: usize = 200;
 const TIMERS_CHAINED: usize = 4;
+
+/// Most leaps to the last timer at the end of a seed. Each lets the jobs that wait behind periodic timers try again.
+const LEAPS_MAX: usize = 12;
+
+/// A task whose pause ends within this time counts as busy. Attempts without faults take less.
+const PAUSE_BUSY: Duration = Duration::from_millis(100);
 
 /// The class of faults that stops the whole cluster until a timer is due.
 const OUTAGE: &str = "outage";
@@ -43,12 +53,14 @@ const OUTAGE_MAX: Duration = Duration::from_hours(24 * 400);
 const HORIZON: Duration = Duration::from_hours(24 * 365 * 100);
 
 /// The faults and the load of a seed, spelled out so that they can be shrunk.
-pub(crate) fn scenario(seed: u64, has_outages: bool) -> Scenario {
+pub(crate) fn scenario(seed: u64, has_outages: bool, has_activities: bool) -> Scenario {
     let mut chance = Rng::of(seed, "application");
     let mut faults = plan(seed, &Scenario::default()).faults.on;
     // Its clients would not learn their outcomes.
     faults.remove("gateway-crash");
     faults.extend((chance.flips() && has_outages).then_some(OUTAGE));
+    let mut swarm = Rng::of(seed, "attempts");
+    faults.extend(ATTEMPT_FAULTS.into_iter().filter(|_| swarm.flips() && has_activities));
     Scenario {
         faults: Some(faults.into_iter().map(str::to_owned).collect()),
         lasting: Some(chance.magnitude(2_000..=FAULTS_MILLIS_MAX)),
@@ -72,38 +84,84 @@ pub(crate) fn plan(seed: u64, scenario: &Scenario) -> WorldPlan {
 
 impl ExecutorWorld {
     /// Makes the calls of the setup, runs the workloads under faults, and comes to rest.
-    pub(crate) fn run_application(&mut self, setup: &[Call]) {
+    pub(crate) fn run_application(&mut self, outside: &Rc<OutsideWorld>, setup: &[Call]) {
+        self.outside = Some(outside.clone());
+        self.run_task(outside.clone().open_queues());
         for call in setup {
-            self.call(0, None, call.clone());
-            self.run_until(Self::is_idle);
-            if let Some(finding) = &mut self.violation {
-                if finding.oracle.workload().is_some() {
-                    *finding = Oracle::Load.finds("a call of the setup was refused");
+            let (gateway, port, call) =
+                (outside.gateway.clone(), self.tasks.port.clone(), call.clone());
+            self.run_task(async move {
+                if !gateway.send(call).await {
+                    port.fail(Oracle::Load.finds("a call of the setup was refused"));
                 }
-                return;
-            }
+            });
         }
+        self.log(HandlerJournal::end_setup);
+        outside.has_faults.set(true);
         self.run_faults();
         if self.violation.is_some() {
             return;
         }
-        self.log_fault(format_args!("all shards restart, and the faults end"));
+        self.log_fault(format_args!("all shards restart, and the faults of the cluster end"));
         self.replace_all();
         self.fire_timers();
+        outside.has_faults.set(false);
         // Periodic timers may have used up the budget before a distant one was reached.
-        if let Some(last) = self.timers_beyond(Duration::ZERO).into_iter().max() {
+        for _ in 0..LEAPS_MAX {
+            let timers = self.timers_beyond(Duration::ZERO).into_iter();
+            let Some(last) = timers.chain(self.agenda.pauses()).max() else { break };
             self.outage(last);
             self.fire_timers();
+            if self.unfinished_work().is_none() && self.agenda.pauses().next().is_none() {
+                break;
+            }
         }
+        if let Some(what) = self.unfinished_work() {
+            self.blame(Oracle::Settling.finds(what));
+        }
+    }
+
+    /// Runs a task to its end, and until all that it has caused is done.
+    fn run_task(&mut self, task: impl Future<Output = ()> + 'static) {
+        let task = self.start_task(Box::pin(task));
+        self.run_until(|it| !it.tasks.is_waiting(task) && it.is_idle());
+    }
+
+    /// Describes a message, a parked run or the job of an activity that is left, unless the seed has failed already.
+    fn unfinished_work(&mut self) -> Option<String> {
+        let journal = self.journal.as_ref().filter(|_| self.violation.is_none())?;
         if !self.is_idle() {
-            self.blame(
-                Oracle::Settling.finds(format!("the cluster is stuck: {}", self.unsettled())),
-            );
+            return Some(format!("the cluster is stuck: {}", self.unsettled()));
         }
+        if let Some(parked) = journal.parked.values().next() {
+            return Some(parked.clone());
+        }
+        journal.activity_partitions.clone().iter().find_map(|it| self.jobs_left(it))
+    }
+
+    fn jobs_left(&mut self, partition: &QueuePartitionId) -> Option<String> {
+        let view = SettledWorld::of(self).ask(partition, &ReadPartition {});
+        let Counts { ready, blocked, delayed, running, .. } = match view {
+            Ok(view) => view.counts,
+            Err(failure) => return Some(failure),
+        };
+        let count = ready + blocked + delayed + running;
+        (count > 0).then(|| format!("{count} jobs of {} do not end", partition.queue()))
+    }
+
+    /// Lets workers take the jobs that have become ready, and starts all other new tasks.
+    fn start_tasks(&mut self) {
+        if let Some((journal, outside)) = self.journal.as_mut().zip(self.outside.as_ref()) {
+            for partition in journal.announced.drain(..) {
+                self.tasks.port.spawn(outside.clone().take_jobs(partition));
+            }
+        }
+        self.start_spawned_tasks();
     }
 
     fn run_faults(&mut self) {
         self.begin_faults();
+        self.plan_upgrade();
         let has_outages = self.plan.scenario.has(OUTAGE, false);
         let mut chance = Rng::of(self.plan.seed, OUTAGE);
         while self.phase == ExecutorWorldPhase::Faults && self.violation.is_none() {
@@ -134,6 +192,7 @@ impl ExecutorWorld {
 
     fn run_until(&mut self, is_done: impl Fn(&Self) -> bool) {
         let horizon = BEGINNING + HORIZON;
+        self.start_tasks();
         while self.violation.is_none()
             && !is_done(self)
             && let Some((at, event)) = self.agenda.take_next()
@@ -144,6 +203,7 @@ impl ExecutorWorld {
             self.now = at;
             self.counts.events += 1;
             self.happen(event);
+            self.start_tasks();
             let runs = self.journal.as_ref().map_or(0, |it| it.runs.len());
             if self.counts.events + runs as u64 > WORK_MAX {
                 let what =
@@ -153,7 +213,7 @@ impl ExecutorWorld {
         }
     }
 
-    /// Whether no call, message or due timer is left, so that queries see one consistent state.
+    /// Whether no call, message, attempt or due timer is left, so that queries see one consistent state.
     fn is_idle(&self) -> bool {
         let is_idle = |ExecutorIncarnation { executor, .. }: &ExecutorIncarnation| {
             !executor.has_work() && executor.next_step().is_none_or(|it| it > self.now) && {
@@ -161,7 +221,9 @@ impl ExecutorWorld {
                 it.serving && it.in_flight == 0 && it.queued == 0 && it.outbox_bytes == 0
             }
         };
-        self.calls.is_empty() && self.shards.iter().all(|it| it.lives.last().is_some_and(is_idle))
+        self.calls.is_empty()
+            && self.shards.iter().all(|it| it.lives.last().is_some_and(is_idle))
+            && self.agenda.pauses().next().is_none_or(|it| it > self.now + PAUSE_BUSY)
     }
 
     /// The times of the timers that are due in more than `delay`, within the reach of an outage.
@@ -182,7 +244,7 @@ impl ExecutorWorld {
         self.stop_all();
         self.log_fault(format_args!("the whole cluster is down until {until}"));
         self.agenda.forget(|it| matches!(it, WorldEvent::Arrive(_) | WorldEvent::Step { .. }));
-        self.agenda.postpone(until.since(self.now));
+        self.agenda.postpone(self.now, until);
         self.now = until;
         self.replace_all();
     }
@@ -198,7 +260,7 @@ impl ExecutorWorld {
 
     pub(super) fn log_fault(&mut self, what: fmt::Arguments<'_>) {
         let now = self.now;
-        self.log(|it| it.fault(now, what));
+        self.log(|it| it.note(now, format_args!("fault: {what}")));
     }
 
     /// Records the handlers that an executor has just run.

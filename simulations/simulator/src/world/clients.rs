@@ -16,6 +16,7 @@ use workload::{Call, CallOutcome};
 use super::cluster::{BEGINNING, ExecutorWorld, ExecutorWorldPhase};
 use super::event::{InFlightMessage, WorldEvent};
 use super::sabotage::Sabotage;
+use super::tasks::CallingTask;
 use crate::finding::{Oracle, Violation};
 use crate::timeline::TimelineOperation;
 
@@ -24,8 +25,9 @@ use crate::timeline::TimelineOperation;
 pub struct PendingCall {
     /// Index of the workload.
     crew: usize,
-    /// The client; `None` during the setup.
+    /// The client; `None` during the setup, and for a task.
     client: Option<usize>,
+    task: Option<CallingTask>,
     call: Call,
     gateway: usize,
     verb: RequestKind,
@@ -72,11 +74,17 @@ impl ExecutorWorld {
         let id = self.counts.calls;
         let gateway = client.unwrap_or(0) % self.gateways.len();
         let (sent, verb) = self.name(gateway, &call);
-        let (birth, attempt) = (self.now, 0);
+        let (birth, attempt, task, first) = (self.now, 0, None, None);
         let pending =
-            PendingCall { crew, client, call, gateway, verb, sent, birth, attempt, first: None };
+            PendingCall { crew, client, task, call, gateway, verb, sent, birth, attempt, first };
         self.calls.insert(id, pending);
         self.attempt(id);
+    }
+
+    /// Makes a call whose outcome resumes a task.
+    pub(super) fn call_for_task(&mut self, task: CallingTask, call: Call) {
+        self.call(0, None, call);
+        self.calls.get_mut(&self.counts.calls).expect("just made").task = Some(task);
     }
 
     fn name(&mut self, gateway: usize, call: &Call) -> (Option<PendingCommandId>, RequestKind) {
@@ -99,13 +107,16 @@ impl ExecutorWorld {
         pending.attempt += 1;
         let PendingCall { call, verb, attempt, .. } = pending.clone();
         let ShardId(shard) = self.directory.shard_of(&call.to.key);
+        let is_held_back = self.is_held_back(&call);
         let Call { to, caller, tag, body, .. } = call;
         // Every fourth call is sampled: its context must change nothing else, whatever fails.
         let depth = if id.is_multiple_of(4) { cluster::trace::DEPTH_MAX } else { 0 };
         let trace = Trace { id: id.into(), span: 1, depth };
         let request = EntityRequest { to, caller, verb, tag, body, trace };
         let ticket = id * ATTEMPTS + u64::from(attempt);
-        self.send(&InFlightMessage::Request { to: shard as usize, ticket, request });
+        if !is_held_back {
+            self.send(&InFlightMessage::Request { to: shard as usize, ticket, request });
+        }
         let timeout = self.net.duration(100_000..=2_000_000);
         self.retry_after(id, attempt, timeout);
     }
@@ -192,7 +203,9 @@ impl ExecutorWorld {
             }
             return;
         }
+        let is_in_history = pending.task.is_none_or(|it| it.is_in_history);
         if matches!(pending.verb, RequestKind::Command(RequestId::Outside { .. }))
+            && is_in_history
             && *done != CallOutcome::Unknown
         {
             self.repeats.insert(id, PendingCall { first: Some(done.clone()), ..pending.clone() });
@@ -200,7 +213,7 @@ impl ExecutorWorld {
                 self.begin_repeats();
             }
         }
-        let PendingCall { crew, client, call, gateway, sent, birth, .. } = pending;
+        let PendingCall { crew, client, task, call, gateway, sent, birth, .. } = pending;
         let (workload, from) = (self.crews[crew].name, birth.since(BEGINNING));
         self.draw(|it, now| {
             let (entity, text) = (call.to.clone(), format!("{call} {done}"));
@@ -208,11 +221,22 @@ impl ExecutorWorld {
             let to = Some(now);
             it.operations.push(TimelineOperation { workload, client, entity, from, to, text });
         });
-        self.log(|it| it.answered(&call, done));
+        if is_in_history || *done == CallOutcome::Unknown {
+            self.log(|it| it.answered(&call, done));
+        }
         if let Some(sent) = sent {
             self.gateways[gateway].answered(sent);
         }
         self.counts.unknown += u64::from(*done == CallOutcome::Unknown);
+        if let Some(task) = task {
+            let outcome = match done {
+                CallOutcome::Reply(bytes) => EncodedOutcome::Reply(bytes.clone()),
+                CallOutcome::Refusal(bytes) => EncodedOutcome::Refusal(bytes.clone()),
+                // The journal has failed the seed.
+                CallOutcome::Unknown => return,
+            };
+            return self.resume_task(task.id, Some(outcome));
+        }
         match client {
             Some(client) => {
                 let judged = self.crews[crew].workload.learn(client, done);

@@ -1,6 +1,7 @@
 //! The world of executors and its event loop.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,8 +11,8 @@ use cluster::ledger::Ledger;
 use cluster::memory::ReadBehavior;
 use cluster::sender::CommandIdAllocator;
 use cluster::slots::{ShardId, SlotDirectory};
+use entity::Time;
 use entity::registry::Registry;
-use entity::{Release, Time};
 use workload::chance::Rng;
 
 use super::backup::ShardCopy;
@@ -22,11 +23,14 @@ use super::plan::{ExecutorFaultRates, WorldPlan};
 use super::sabotage::Sabotage;
 use super::setup::{ObservationOptions, SystemUnderTest};
 use super::shard::SimulatedShard;
+use super::tasks::Tasks;
 use super::trace::TraceHash;
+use super::upgrade::RollingUpgrade;
 use super::watch::AllowsDeadLetters;
 use crate::crew::WorkloadDriver;
 use crate::finding::{Finding, Oracle};
 use crate::sim::journal::HandlerJournal;
+use crate::sim::outside::OutsideWorld;
 use crate::timeline::{Timeline, TimelineCategory};
 
 /// The start time of every world: 2026-01-01T00:00:00Z.
@@ -75,6 +79,10 @@ pub struct ExecutorWorld {
     set_fault_injection: fn(bool),
     /// The runs of handlers, if they are recorded.
     pub(crate) journal: Option<HandlerJournal>,
+    pub(crate) tasks: Tasks,
+    /// The workers of activities, if it is the world of an application.
+    pub(super) outside: Option<Rc<OutsideWorld>>,
+    pub(super) upgrade: Option<RollingUpgrade>,
     pub(super) net: Rng,
     pub(super) fault_chance: Rng,
     /// Faults drawn for each class, including those that the scenario skips.
@@ -137,6 +145,9 @@ impl ExecutorWorld {
             allows_dead_letters,
             set_fault_injection,
             journal: None,
+            tasks: Tasks::default(),
+            outside: None,
+            upgrade: None,
             net: Rng::of(seed, "net"),
             fault_chance: Rng::of(seed, "faults"),
             events: BTreeMap::new(),
@@ -209,6 +220,9 @@ impl ExecutorWorld {
                 self.look(shard);
             }
             WorldEvent::Recovery => self.recover(),
+            WorldEvent::Resume { task } => self.resume_task(task, None),
+            WorldEvent::Deploy { shard, is_new } => self.deploy(shard, is_new),
+            WorldEvent::Finalize => self.finalize(),
         }
     }
 
@@ -253,12 +267,13 @@ impl ExecutorWorld {
             ExecutorWorldPhase::Faults | ExecutorWorldPhase::Recovery => self.plan.knobs.clone(),
         };
         self.counts.lives += 1;
+        let (registry, release) = self.program_of(shard);
         let setup = ExecutorSetup {
             shard: shard_id(shard),
             incarnation: 1,
-            registry: self.registry.clone(),
+            registry,
             directory: self.directory.clone(),
-            release: Release::NEWEST,
+            release,
             chance: self.plan.seed ^ self.counts.lives,
             knobs,
         };
@@ -436,14 +451,17 @@ impl ExecutorWorld {
 
     /// Replaces all executors.
     pub(super) fn replace_all(&mut self) {
-        for shard in 0..self.shards.len() {
-            while let Some(seat) = self.shards[shard].newest() {
-                self.shards[shard].crash(seat);
-            }
-            self.shards[shard].memory.completion_order = self.faults.completion_order;
-            self.look(shard);
-            self.begin(shard);
+        (0..self.shards.len()).for_each(|shard| self.replace(shard));
+    }
+
+    /// Replaces the executors of a shard.
+    pub(super) fn replace(&mut self, shard: usize) {
+        while let Some(seat) = self.shards[shard].newest() {
+            self.shards[shard].crash(seat);
         }
+        self.shards[shard].memory.completion_order = self.faults.completion_order;
+        self.look(shard);
+        self.begin(shard);
     }
 
     /// Describes what has not settled yet; empty when everything has.

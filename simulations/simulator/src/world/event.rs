@@ -1,7 +1,6 @@
 //! Events of the simulation, and their queue.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::ledger::LedgerCompletion;
@@ -57,6 +56,12 @@ pub enum WorldEvent {
     },
     /// The fault phase ends.
     Recovery,
+    /// The pause of a task ends.
+    Resume { task: u64 },
+    /// A shard gets the new program of an upgrade, or the previous one.
+    Deploy { shard: usize, is_new: bool },
+    /// The new release is finalized.
+    Finalize,
 }
 
 /// A message in the network.
@@ -127,10 +132,19 @@ impl EventQueue {
         self.events.pop_first().map(|((at, _), event)| (at, event))
     }
 
-    /// Moves all events into the future.
-    pub fn postpone(&mut self, by: Duration) {
-        let events = std::mem::take(&mut self.events).into_iter();
-        self.events = events.map(|((at, number), event)| ((at + by, number), event)).collect();
+    /// Moves all events into the future, for an outage of the cluster. The pauses of tasks go on, and end after it.
+    pub fn postpone(&mut self, from: Time, until: Time) {
+        let postponed = |((at, number), event): ((Time, u64), WorldEvent)| {
+            let is_pause = matches!(event, WorldEvent::Resume { .. });
+            ((if is_pause { at.max(until) } else { at + until.since(from) }, number), event)
+        };
+        self.events = std::mem::take(&mut self.events).into_iter().map(postponed).collect();
+    }
+
+    /// The times at which the pauses of tasks end, earliest first.
+    pub fn pauses(&self) -> impl Iterator<Item = Time> {
+        let pauses = self.events.iter().filter(|it| matches!(it.1, WorldEvent::Resume { .. }));
+        pauses.map(|((at, _), _)| *at)
     }
 
     /// Removes the matching events.
@@ -168,6 +182,11 @@ impl WorldEvent {
                 trace.note(now, "stop", &[*shard as u64, u64::from(*seat)], &[]);
             }
             Self::Recovery => trace.note(now, "recovery", &[], &[]),
+            Self::Resume { task } => trace.note(now, "resume", &[*task], &[]),
+            Self::Deploy { shard, is_new } => {
+                trace.note(now, "deploy", &[*shard as u64, u64::from(*is_new)], &[]);
+            }
+            Self::Finalize => trace.note(now, "finalize", &[], &[]),
         }
     }
 }

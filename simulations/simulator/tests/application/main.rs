@@ -1,8 +1,15 @@
 //! `roost::sim` as an application uses it.
 
-extern crate entity as roost;
+// The macros of applications name this crate.
+extern crate self as roost;
 
+pub use entity::*;
+pub use workflows::{self, prelude};
+
+pub mod activities;
+mod operations;
 mod reports;
 mod seeds;
 mod shop;
 mod unit;
+pub mod upgrades;
