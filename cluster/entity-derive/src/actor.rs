@@ -14,7 +14,7 @@ use crate::duration::duration;
 use crate::request::{RequestType, last_name};
 
 const USAGE: &str = "write #[actor(\"shop.cart\", key = String)] above `impl Cart { .. }`; tables(A, B), streams(C), \
-    handlers(d), id = 61007, expire_after = \"30d\", ephemeral and inspection = Hidden may follow the key";
+    indexes(I), handlers(d), id = 61007, expire_after = \"30d\", ephemeral and inspection = Hidden may follow the key";
 const HANDLERS: &str =
     "write #[handlers(pins)] above `impl Cart { .. }`, and handlers(pins) in its #[actor(..)]";
 const COMMAND: &str =
@@ -186,6 +186,13 @@ fn parse_arguments(flavor: DataFlavor, input: ParseStream<'_>) -> syn::Result<Ac
             "inspection" => {
                 let (of, variant) = (quote!(::#root::Inspection), value::<Ident>(input)?);
                 entity.extend(quote!(const INSPECTION: #of = #of::#variant;));
+            }
+            "indexes" => {
+                let (index, listed) = (quote!(::#root::index), list::<Type>(input)?.into_iter());
+                entity.extend(quote! {
+                    const INDEXES: &'static [#index::IndexDescriptor<Self>] =
+                        &[#(<#listed as #index::IndexOf<Self>>::DESCRIPTOR),*];
+                });
             }
             "handlers" => blocks.extend(list::<Ident>(input)?),
             "tables" | "streams" => {

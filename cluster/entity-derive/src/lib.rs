@@ -79,6 +79,7 @@ pub fn application_json(arguments: TokenStream, item: TokenStream) -> TokenStrea
 /// | `handlers(coupons)` | the names of its `#[handlers]` blocks |
 /// | `id = 61007` | its id, if the one that follows from the name is taken |
 /// | `ephemeral`, `volatile = function` | its state is kept in memory only; see `Durability` and `Entity::is_volatile` |
+/// | `indexes(ByDay, BySku)` | the indexes of its kind and of its tables |
 /// | `expire_after = "30d"` | an actor is deleted when it has accepted no command for so long |
 /// | `inspection = Hidden` | whether operators can view and call it |
 /// | `long_answers` | see `Entity::HAS_LONG_ANSWERS` |

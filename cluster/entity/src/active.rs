@@ -20,12 +20,15 @@ pub(crate) fn load<E>(head: Option<&[u8]>) -> Result<Box<dyn EntityActivation>, 
 where
     E: Entity,
 {
+    let is_stored = head.is_some();
     let head = catch_unwind(|| head.map_or_else(|| Ok(E::default()), E::decode));
-    Ok(Box::new(TypedActivation { head: head.unwrap_or(Err(DataError::Invalid))? }))
+    Ok(Box::new(TypedActivation { head: head.unwrap_or(Err(DataError::Invalid))?, is_stored }))
 }
 
 struct TypedActivation<E> {
     head: E,
+    /// Whether a command has changed the head since the entity was new or deleted.
+    is_stored: bool,
 }
 
 impl<E: Entity> Transact for TypedActivation<E> {
@@ -48,7 +51,8 @@ impl<E: Entity> Transact for TypedActivation<E> {
                 EntityWork::Refresh => no_reply(),
             };
             if matches!(outcome, EncodedOutcome::Reply(_)) {
-                changed = self.complete(next, &mut cx.transaction);
+                let is_refresh = matches!(work, EntityWork::Refresh);
+                changed = self.complete(next, &mut cx.transaction, is_refresh);
             }
             Ok(outcome)
         });
@@ -68,17 +72,37 @@ impl<E: Entity> Transact for TypedActivation<E> {
 
 impl<E: Entity> TypedActivation<E> {
     /// Does what follows every accepted command, and returns the new head if it has changed.
-    fn complete(&self, next: E, transaction: &mut Transaction<'_>) -> Option<ChangedState> {
+    fn complete(
+        &self,
+        next: E,
+        transaction: &mut Transaction<'_>,
+        is_refresh: bool,
+    ) -> Option<ChangedState> {
         if transaction.is_deleted() {
+            if const { !E::INDEXES.is_empty() } {
+                transaction.retract_entries(E::NAME);
+            }
             transaction.remove_all();
-            return Some(ChangedState { head: None, live: Box::new(Self { head: E::default() }) });
+            let live = Box::new(Self { head: E::default(), is_stored: false });
+            return Some(ChangedState { head: None, live });
         }
-        if let Some(idle) = E::EXPIRES_AFTER {
+        if let Some(idle) = E::EXPIRES_AFTER
+            && (!is_refresh || transaction.lacks_expiry(self.is_stored))
+        {
             transaction.expire_after(idle);
         }
-        (next != self.head).then(|| ChangedState {
+        let is_changed = next != self.head;
+        if const { !E::INDEXES.is_empty() } {
+            if is_changed || is_refresh && self.is_stored {
+                transaction.publish_entries(&next);
+            }
+            if is_refresh {
+                transaction.fill_table_indexes::<E>();
+            }
+        }
+        is_changed.then(|| ChangedState {
             head: Some(next.encoded(transaction.release())),
-            live: Box::new(Self { head: next }),
+            live: Box::new(Self { head: next, is_stored: true }),
         })
     }
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::data::APPLICATION_RELEASE_MAX;
+use crate::index::indexed_kind;
 use crate::kind::APPLICATION_TAGS;
 use crate::registry::{KindDescriptor, Registry};
 use crate::{Data, Refusal, Release, data, refusals};
@@ -59,7 +60,7 @@ refusals! {
         RouteKey { path: String, part: String } => 409 "route_key_missing" "The route {path} takes its key from a part that it lacks. Write `{{{part}}}` into its path.",
         ReleaseRange { release: u16 } => 409 "release_invalid" "The release of an application is 1 to {APPLICATION_RELEASE_MAX}, not {release}.",
         Undeclared { place: String, release: u16 } => 409 "release_not_raised" "The type of `{place}` has a version of release {release}. Write `.release({release})` on the `App`.",
-        NotRaised { place: String, next: u16 } => 409 "release_not_raised" "The type of `{place}` has a new version in a release that is finalized already. Write `release = {next}` in its `#[data]`, and `.release({next})` on the `App`.",
+        NotRaised { place: String, next: u16 } => 409 "release_not_raised" "The type of `{place}` has a new version in a release that is finalized already. Write `release = {next}` in its `#[data]` or its index, and `.release({next})` on the `App`.",
         TooLarge => 409 "catalog_too_large" "The list of the application's kinds and commands has more than {CATALOG_BYTES_MAX} bytes. Merge commands into enums.",
         Differs { stored: String, own: String } => 409 "application_differs" "The data belongs to the application {stored}, and this program is {own}. Start {stored}, or found a new cluster with empty data folders.",
         TooOld { stored: u16, own: u16 } => 409 "release_too_old" "The data is of release {stored} of the application, and this program is release {own}. Start a newer one.",
@@ -118,6 +119,7 @@ impl Registry {
         let transient: BTreeMap<_, _> = self.kinds().flat_map(transient_places).collect();
         if let Some(catalog) = &mut self.catalog {
             catalog.layouts.retain(|place, _| !transient.contains_key(place));
+            catalog.layouts.retain(|place, _| indexed_kind(place).is_none());
         }
     }
 
@@ -158,7 +160,10 @@ impl ApplicationCatalog {
             }
         }
         for (place, versions) in &program.layouts {
-            let Some(known) = stored.layouts.get(place) else { continue };
+            // A new index of a stored kind needs a new release, because nodes of the finalized one do not write it.
+            let is_stored = |kind: &str| stored.kinds.values().any(|it| it == kind);
+            let none = indexed_kind(place).is_some_and(is_stored).then(Vec::new);
+            let Some(known) = stored.layouts.get(place).or(none.as_ref()) else { continue };
             let Some(added) = versions.strip_prefix(&known[..]) else {
                 return Err(ApplicationError::LayoutChanged { place: place.clone() });
             };

@@ -138,12 +138,19 @@ impl<'a, E: Entity> Context<'a, E> {
         } else {
             encode(row, &self.transaction)
         };
+        if const { !E::INDEXES.is_empty() } {
+            self.transaction.update_table_indexes::<E>(&key, Some(&bytes));
+        }
         self.transaction.put(key, Some(bytes));
     }
 
     /// Removes a row, if it exists.
     pub fn remove<T: Table>(&mut self, key: &T::Key) {
-        self.transaction.put(part_key(EntityRowType::Row, T::TAG, key), None);
+        let key = part_key(EntityRowType::Row, T::TAG, key);
+        if const { !E::INDEXES.is_empty() } {
+            self.transaction.update_table_indexes::<E>(&key, None);
+        }
+        self.transaction.put(key, None);
     }
 
     /// Reads rows in the order of their keys, from `from` on, at most `limit` of them
@@ -449,7 +456,7 @@ impl<'a, E: Entity> Context<'a, E> {
         }
     }
 
-    fn decode_row<T: Table>(&self, key: &[u8], row: &[u8]) -> (T::Key, T::Row) {
+    pub(crate) fn decode_row<T: Table>(&self, key: &[u8], row: &[u8]) -> (T::Key, T::Row) {
         let key = T::Key::from_bytes(&key[2..]).expect("keys are checked when they are written");
         (key, self.open_row::<T>(row))
     }
@@ -479,7 +486,7 @@ fn encode<D: Data>(value: &D, transaction: &Transaction<'_>) -> Bytes {
     value.encoded(transaction.release())
 }
 
-fn part_key<K: Key>(part: EntityRowType, tag: u8, key: &K) -> Vec<u8> {
+pub(crate) fn part_key<K: Key>(part: EntityRowType, tag: u8, key: &K) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(48);
     bytes.extend_from_slice(&[part as u8, tag]);
     key.encode(&mut bytes);
@@ -492,7 +499,7 @@ pub(crate) fn table_end(part: EntityRowType, tag: u8) -> Vec<u8> {
 }
 
 /// The first key above all that begin with `prefix`.
-fn prefix_end(prefix: &[u8]) -> Vec<u8> {
+pub(crate) fn prefix_end(prefix: &[u8]) -> Vec<u8> {
     let last = prefix.iter().rposition(|it| *it < u8::MAX).expect("the byte of a part is small");
     [&prefix[..last], &[prefix[last] + 1]].concat()
 }

@@ -116,9 +116,66 @@ impl<A: Key, B: Key> Key for (A, B) {
     }
 }
 
-/// Implements `Key` for a newtype of a key, with the text form of the wrapped type.
+impl Key for bool {
+    const KEY_FINGERPRINT: u32 = hash("bool", &[]);
+
+    fn encode(&self, to: &mut Vec<u8>) {
+        to.push(u8::from(*self));
+    }
+
+    fn decode(from: &mut &[u8]) -> Option<Self> {
+        Self::try_from(u8::decode(from)?).ok()
+    }
+}
+
+/// The JSON name of a variant without fields.
+#[doc(hidden)]
+pub fn variant_name(variant: &impl serde::Serialize) -> String {
+    let name = serde_json::to_value(variant).and_then(serde_json::from_value);
+    name.expect("a variant without fields is a string in JSON")
+}
+
+/// The variant with a JSON name.
+#[doc(hidden)]
+pub fn parse_variant<T: serde::de::DeserializeOwned>(name: &str) -> Result<T, String> {
+    serde_json::from_value(name.into()).map_err(|error| error.to_string())
+}
+
+/// Implements `Key` for a newtype of a key, with the text form of the wrapped type: `key!(Sku(String))`.
+///
+/// Or for a `#[data]` enum without fields, with its JSON names as text: `key!(enum Status { Open, Paid })`. The key is
+/// the discriminant, so add variants only at the end of the enum.
 #[macro_export]
 macro_rules! key {
+    (enum $name:ident { $($variant:ident),+ $(,)? }) => {
+        impl $crate::Key for $name {
+            const KEY_FINGERPRINT: u32 = $crate::export::hash("enum", &[]);
+
+            fn encode(&self, to: &mut Vec<u8>) {
+                to.push(match self { $(Self::$variant => Self::$variant as u8,)+ });
+            }
+
+            fn decode(from: &mut &[u8]) -> Option<Self> {
+                let byte = <u8 as $crate::Key>::decode(from)?;
+                $(if byte == Self::$variant as u8 { return Some(Self::$variant); })+
+                None
+            }
+        }
+
+        impl ::std::fmt::Display for $name {
+            fn fmt(&self, f: &mut ::std::fmt::Formatter<'_>) -> ::std::fmt::Result {
+                f.pad(&$crate::key::variant_name(self))
+            }
+        }
+
+        impl ::std::str::FromStr for $name {
+            type Err = String;
+
+            fn from_str(text: &str) -> ::std::result::Result<Self, String> {
+                $crate::key::parse_variant(text)
+            }
+        }
+    };
     ($($name:ident($inner:ty))+) => { $(
         impl $crate::Key for $name {
             const KEY_FINGERPRINT: u32 = <$inner as $crate::Key>::KEY_FINGERPRINT;
@@ -210,6 +267,7 @@ mod tests {
             check_key::<(Id, (Time, u8))>(bytes);
             check_key::<(u32, i16)>(bytes);
             check_key::<(u32, ())>(bytes);
+            check_key::<(bool, u8)>(bytes);
         });
     }
 

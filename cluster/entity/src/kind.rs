@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::str::FromStr;
 use std::time::Duration;
 
+use crate::index::IndexDescriptor;
 use crate::inspection::Inspection;
 use crate::registry::{Handler, TableSet};
 use crate::sealing::CredentialVisitor;
@@ -239,6 +240,9 @@ pub trait Entity: Kind + Data + JsonOutput + Default {
 
     /// How long after its last accepted command an entity is [deleted](Context::delete).
     const EXPIRES_AFTER: Option<Duration> = None;
+
+    /// The [indexes](crate::index) of its kind and of its tables.
+    const INDEXES: &'static [IndexDescriptor<Self>] = &[];
 
     /// Whether the entity with this encoded key is volatile, whatever its kind is: it is [`Durability::Ephemeral`], and
     /// is never evicted from memory. It survives splits and planned changes of the leader, and has to bound its own

@@ -7,6 +7,7 @@
 //! - [`mod@operation`]: requests from outside that use several entities.
 //! - [`call`] and [`mod@activity`]: replies of other entities, and results of outside calls.
 //! - [`service`]: entities together with their [routes](route), [channels](channel) and [events](mod@event).
+//! - [`index`]: lists of actors and of rows, by other keys than their own.
 //! - [`mod@data`] and [`mod@key`]: the stored forms of values and keys.
 //! - [`limits`]: every limit of the model, with unit and reason.
 //!
@@ -34,8 +35,10 @@ pub mod export;
 pub mod gather;
 pub mod header;
 pub mod id;
+pub mod index;
 pub mod inspection;
 pub mod key;
+mod key_range;
 pub mod kind;
 #[cfg(feature = "simulated")]
 pub mod layout;
@@ -76,6 +79,7 @@ pub use gather::Gather;
 pub use id::Id;
 pub use inspection::Inspection;
 pub use key::Key;
+pub use key_range::{KeyRange, StartsWith};
 pub use kind::{Answer, Command, Durability, Entity, Handle, Kind, Offset, Query, Stream, Table};
 pub use operation::{Operation, RequestContext, join};
 pub use page::Page;

@@ -34,6 +34,15 @@ pub const LONG_ANSWER_BYTES_MAX: usize = 512 << 20;
 /// Most rows that one scan returns. Read more in pages.
 pub const SCAN_ROWS_MAX: usize = 1_000;
 
+/// Longest encoded key in an index of actors, in bytes. With the key of the actor it becomes the key of a row.
+pub const INDEX_KEY_BYTES_MAX: usize = 800;
+
+/// Longest encoded summary in an index of actors, in bytes. A full page of them fits into one answer.
+pub const SUMMARY_BYTES_MAX: usize = 4_000;
+
+/// Most entries in a page of an index of actors. Each part of the index sends that many.
+pub const INDEX_PAGE_MAX: usize = 100;
+
 /// Most rows written by one command.
 pub const ROWS_WRITTEN_MAX: usize = 4_096;
 

@@ -44,6 +44,7 @@ pub use crate::activity::{Activity, ActivityError, ActivityFailure, Attempt, Fai
 pub use crate::application_refusals as refusals;
 pub use crate::call::{Answered, CallError, Replied};
 pub use crate::channel::{Audience, View};
+pub use crate::index::{IndexError, IndexPage};
 pub use crate::inspection::Inspection;
 pub use crate::registry::{Items, Rows};
 pub use crate::route::Of;
@@ -52,3 +53,5 @@ pub use crate::{
     Permission, Problem, ProblemClass, Refusal, RequestContext, Route, Service, Setting, Stream,
     Table, Time, Upgrade, event, join, key, streams, tables,
 };
+#[doc(inline)]
+pub use crate::{KeyRange, indexes, table_indexes};

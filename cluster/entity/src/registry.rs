@@ -8,6 +8,7 @@ use bytes::Bytes;
 
 use crate::application::{ApplicationCatalog, ApplicationError, VersionFingerprints, versions};
 use crate::event::EventRegistry;
+use crate::index::Backfill;
 use crate::inspection::{self, Inspection, RequestJsonCodec, StateFormat, TableFormat};
 use crate::kind::{
     APPLICATION_TAGS, Answer, Command, Durability, Entity, Handle, JsonOutput, Query,
@@ -34,6 +35,8 @@ pub struct Registry {
     pub events: EventRegistry,
     /// The sources of the search index.
     pub searchables: Vec<Searchable>,
+    /// The indexes and expiries of all kinds.
+    pub backfills: Vec<Backfill>,
     /// The configured values of settings.
     pub settings: SettingValues,
     /// Set only by tests.

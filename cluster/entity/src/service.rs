@@ -8,6 +8,7 @@ use crate::activity::{Activity, ActivityType};
 use crate::application::{ApplicationError, VersionFingerprints, versions};
 use crate::channel::{Audience, VerbatimChannel};
 use crate::event::{AddressedCommands, Event, EventType, Subscription};
+use crate::index::{self, Backfill, IndexPart};
 use crate::kind::{APPLICATION_TAGS, Entity, Kind, Stream};
 use crate::registry::{KindDescriptor, Registry};
 use crate::route::Of;
@@ -32,6 +33,7 @@ pub struct Service {
     /// Events that it publishes.
     pub events: Vec<EventType>,
     other_layouts: Vec<(String, VersionFingerprints)>,
+    backfills: Vec<Backfill>,
     /// Events of any service that its entities receive.
     subscriptions: Vec<Subscription>,
     /// Rows that search finds.
@@ -59,6 +61,7 @@ impl Service {
             entities: Vec::new(),
             events: Vec::new(),
             other_layouts: Vec::new(),
+            backfills: Vec::new(),
             subscriptions: Vec::new(),
             searchables: Vec::new(),
             activities: Vec::new(),
@@ -81,7 +84,13 @@ impl Service {
     where
         E: Entity,
     {
-        self.entities.push(KindDescriptor::of::<E>);
+        if const { !E::INDEXES.is_empty() || E::IS_APPLICATION && E::EXPIRES_AFTER.is_some() } {
+            self.entities.push(index::describe::<E>);
+            self.other_layouts.extend(index::layouts::<E>());
+            self.backfills.extend(Backfill::all::<E>());
+        } else {
+            self.entities.push(KindDescriptor::of::<E>);
+        }
         self.is_application |= E::IS_APPLICATION;
         self.labelled()
     }
@@ -172,6 +181,15 @@ impl Service {
     fn try_register(&self, registry: &mut Registry) -> Result<(), ApplicationError> {
         for family in &self.entities {
             registry.insert(family())?;
+        }
+        for backfill in &self.backfills {
+            if registry.backfills.is_empty() {
+                registry.insert(KindDescriptor::of::<IndexPart>())?;
+            }
+            if registry.backfills.iter().any(|it| it.name == backfill.name) {
+                return Err(ApplicationError::NameTwice { kind: backfill.name.clone() });
+            }
+            registry.backfills.push(backfill.clone());
         }
         for event in self.events.iter().chain(self.subscriptions.iter().map(|it| &it.event)) {
             if let Some(other) = registry.events.get(event.tag).filter(|it| it.name != event.name) {

@@ -26,6 +26,8 @@ pub struct SettingValues {
     changed: BTreeMap<&'static str, u64>,
     /// The keys of stored credentials.
     pub sealer: Sealer,
+    /// Whether indexes are read without a backfill. Set only by tests, whose clusters begin empty.
+    pub are_indexes_filled: bool,
 }
 
 impl SettingValues {

@@ -68,6 +68,10 @@ pub(crate) enum SystemRow {
     Timer = 0,
     /// The [`TimerRow`] of the entity's expiry.
     Expiry = 1,
+    /// The entry that was last sent to an index of actors, by the name of that.
+    Published = 2,
+    /// How far the index of a table is filled, by its tag.
+    Filled = 3,
 }
 
 impl SystemRow {
@@ -271,6 +275,16 @@ impl Transaction<'_> {
             let at = self.now() + idle;
             self.set_timer(SystemRow::Expiry.key(&[]), at, |id| SystemCommand::Expire { id });
         }
+    }
+
+    /// Whether the entity exists and has no expiry. The offsets of streams do not count, because they outlast a deletion.
+    pub(crate) fn lacks_expiry(&self, has_head: bool) -> bool {
+        let has_rows = |part: EntityRowType| {
+            !self.scan(vec![part as u8], vec![part as u8 + 1], ScanOrder::Up, 1).is_empty()
+        };
+        let parts = [EntityRowType::Row, EntityRowType::Item, EntityRowType::System];
+        self.timer(&SystemRow::Expiry.key(&[])).is_none()
+            && (has_head || parts.into_iter().any(has_rows))
     }
 
     /// Removes all rows, items and named timers. The offsets of streams stay, because a subscriber would discard items

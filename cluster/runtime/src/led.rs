@@ -197,6 +197,15 @@ impl<'a> LeaderShardScan<'a> {
         Ok(Self { client, shard, kinds, part, from: Some(slot.to_bytes()) })
     }
 
+    /// A scan that yields at least one row of each stored entity, also of those without a head.
+    pub async fn of_entities(
+        client: &'a Client,
+        shard: ShardId,
+        kinds: &'a [u16],
+    ) -> Result<Self, ScanError> {
+        Ok(Self { part: Vec::new(), ..Self::open(client, shard, kinds, None, 0).await? })
+    }
+
     /// The wanted ones among the next rows, which may be none. Returns `None` at the end of the shard.
     pub async fn read(&mut self) -> Result<Option<Vec<ScannedRow>>, ScanError> {
         let Some(from) = self.from.clone() else { return Ok(None) };
@@ -243,7 +252,7 @@ impl<'a> LeaderShardScan<'a> {
                 .min();
         };
         let (entity, part) = (&key[..key.len() - rest.len()], self.part.as_slice());
-        if rest.starts_with(part) {
+        if !part.is_empty() && rest.starts_with(part) {
             return Some([key, &[0]].concat());
         }
         Some([entity, if rest < part { part } else { &[u8::MAX] }].concat())

@@ -63,6 +63,7 @@ pub(crate) fn first() -> Plugin {
         .services(services.into_iter().map(|make| make()))
         .part::<gateway::keys::ApiKeysPart>()
         .part_with(|_| Ok(ConfiguredPart::new(provide_egress)))
+        .part::<gateway::backfill::Backfills>()
 }
 
 /// The plugins that open last: the console shows the metrics of all others, over a live channel.

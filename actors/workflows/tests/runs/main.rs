@@ -7,4 +7,5 @@ pub use entity::*;
 pub use simulator::sim;
 pub use workflows::{self, prelude};
 
+pub mod indexes;
 pub mod smoke;

@@ -8,6 +8,7 @@ pub mod admission;
 pub mod answer;
 mod audit;
 pub mod authentication;
+pub mod backfill;
 pub mod batcher;
 pub mod body;
 mod bulk;

@@ -491,6 +491,7 @@ impl SimulatedServices {
         let all = vec![base::jobs::service(), base::sagas::service()];
         let mut services = Self { all, settings: SettingValues::default() };
         services.settings.sealer = Sealer::new(&[[1; 32]]);
+        services.settings.are_indexes_filled = true;
         services.add(service);
         services
     }
