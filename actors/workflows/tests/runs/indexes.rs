@@ -395,8 +395,10 @@ impl World {
     const SHARDS: u32 = 2;
 
     fn filled(service: Service) -> Self {
-        let (registry, release) =
-            (try_registry(&[service]).unwrap(), Release::NEWEST.with_application(1));
+        let (registry, release) = (
+            try_registry(&[service]).expect("the service is valid"),
+            Release::NEWEST.with_application(1),
+        );
         let mut world = Self { registry, release, entities: BTreeMap::new(), woken: Vec::new() };
         (0..Self::SHARDS).for_each(|shard| world.scan(shard, &[]));
         world
@@ -416,7 +418,7 @@ impl World {
             }
             Ok(())
         });
-        scanned.unwrap();
+        scanned.expect("all orders accept a refresh");
     }
 
     fn list<I: Index<Kind: Kind<Key = u64>>>(&mut self) -> Result<Vec<u64>, &'static str> {
@@ -426,12 +428,14 @@ impl World {
     }
 
     fn get(&mut self, route: &Route, account: u128, fields: Value) -> Result<Value, &'static str> {
-        let input =
-            RouteInput { path: BTreeMap::new(), fields: serde_json::from_value(fields).unwrap() };
+        let input = RouteInput {
+            path: BTreeMap::new(),
+            fields: serde_json::from_value(fields).expect("the fields are an object"),
+        };
         let reply =
             self.perform(&Caller::Account(Id(account)), async |cx| route.run(&input, &cx).await)?;
         let Reply::Json(text) = reply else { panic!("a list is JSON") };
-        Ok(text.parse().unwrap())
+        Ok(text.parse().expect("a list is JSON"))
     }
 
     fn call<C: Command>(&mut self, key: u64, command: &C) -> Result<(), &'static str> {
@@ -443,7 +447,8 @@ impl World {
     fn ask<Q: Query>(&mut self, key: u64, query: &Q) -> Q::Reply {
         let request =
             StepRequest { to: address(key), tag: Q::TAG, body: query.encoded(self.release) };
-        Data::decode(self.run(&request, true).unwrap().bytes()).unwrap()
+        Data::decode(self.run(&request, true).expect("the query is within the limits").bytes())
+            .expect("the reply has its type")
     }
 
     fn perform<T, F: Future<Output = Result<T, Problem>> + Send>(
@@ -470,7 +475,7 @@ impl World {
         let mut messages = VecDeque::new();
         let outcome = self.handle(request, is_query, &mut messages)?;
         while let Some(message) = messages.pop_front() {
-            self.handle(&message, false, &mut messages).unwrap();
+            self.handle(&message, false, &mut messages).expect("messages are within the limits");
         }
         Ok(outcome)
     }
@@ -494,7 +499,10 @@ impl World {
             events: &self.registry.events,
             state: stored,
         };
-        let live = (self.registry.kind(to.kind).unwrap().load)(stored.head.as_deref()).unwrap();
+        let live = (self.registry.kind(to.kind).expect("the kind is registered").load)(
+            stored.head.as_deref(),
+        )
+        .expect("the head is readable");
         let ran = if is_query {
             live.ask(&scope, *tag, body)
         } else {
