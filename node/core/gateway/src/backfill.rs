@@ -111,9 +111,8 @@ async fn fill(
     while let Some(rows) = scan.read().await? {
         let mut actors: Vec<EntityAddress> = rows.into_iter().map(|it| it.of).collect();
         actors.dedup();
-        let refreshes: Vec<_> =
-            actors.iter().map(|it| Backfill::refresh(&cx, it.clone())).collect();
-        let refreshed = join_all(refreshes).await;
+        let calls: Vec<_> = actors.iter().map(|it| Backfill::refresh(&cx, it.clone())).collect();
+        let refreshed = join_all(calls).await;
         for (actor, refreshed) in actors.into_iter().zip(refreshed) {
             if let Err(problem) = refreshed
                 && failed_kinds.insert(actor.kind)
