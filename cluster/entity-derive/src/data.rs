@@ -12,6 +12,8 @@ use syn::{
     parse_quote,
 };
 
+use crate::since::{Additions, is_since};
+
 const USAGE: &str = "write #[data], #[data(secret)], or #[data(version = 2, release = 2, previous = CartV1)] for a later version";
 
 /// The traits that the attribute implements, and that users derive out of habit.
@@ -79,8 +81,11 @@ fn try_expand(
     };
     let (root, name) = (flavor.root(), item.ident.clone());
     let (mut more, mut stored) = (quote!(impl ::std::cmp::Eq for #name {}), None);
+    if !is_stored || flavor != DataFlavor::Application {
+        refuse_since(&mut item)?;
+    }
     if is_stored {
-        more.extend(implementation(flavor, &item, &arguments));
+        more.extend(implementation(flavor, &mut item, &arguments)?);
         let rkyv = quote!(::#root::export::rkyv);
         stored = Some(quote! {
             #[derive(#rkyv::Archive, #rkyv::Serialize, #rkyv::Deserialize)]
@@ -101,6 +106,15 @@ fn try_expand(
         #item
         #more
     })
+}
+
+fn refuse_since(item: &mut DeriveInput) -> syn::Result<()> {
+    let mut found = None;
+    for_each_attributes(item, |all| {
+        found = all.iter().find(|it| is_since(it)).map(Spanned::span).or(found)
+    });
+    let why = "#[since] is for the #[data] types of applications; for JSON alone, write #[serde(default)]";
+    found.map_or(Ok(()), |span| Err(Error::new(span, why)))
 }
 
 /// The derives of the traits that do not concern storage. Implementations that cannot be derived are appended to `more`.
@@ -202,10 +216,11 @@ fn adjust_derives(item: &mut DeriveInput) -> syn::Result<TokenStream> {
 /// not derived, because that would rule out floats.
 fn implementation(
     flavor: DataFlavor,
-    item: &DeriveInput,
+    item: &mut DeriveInput,
     arguments: &DataArguments,
-) -> TokenStream {
-    let (root, name, is_application) = (flavor.root(), &item.ident, flavor != DataFlavor::Builtin);
+) -> syn::Result<TokenStream> {
+    let (root, name) = (flavor.root(), item.ident.clone());
+    let is_application = flavor != DataFlavor::Builtin;
     let [version, release] = [&arguments.version, &arguments.release]
         .map(|it| it.as_ref().map_or_else(|| quote!(1), |it| quote!(#it)));
     let (before, up, down) = match (&arguments.previous, &arguments.release) {
@@ -225,13 +240,22 @@ fn implementation(
     } else {
         (quote!(::entity::export::opaque::<Self>()), TokenStream::new())
     };
+    let Additions { storable, defaults, .. } =
+        if is_application { Additions::take(item)? } else { Additions::default() };
+    let additions = (flavor == DataFlavor::Application).then(|| quote! {
+        const LAYOUT_SHAPE: ::roost::since::Shape = <Self as ::roost::storable::Storable>::SHAPE;
+        #[inline]
+        fn write_additions(&self, to: &mut ::roost::since::AdditionWriter) { to.part(self); }
+    });
     let from_json = arguments.is_json.then(|| quote! {
         const FROM_JSON: ::std::option::Option<::#root::inspection::Encode> = Some(::#root::inspection::encode::<Self>);
     });
-    quote! {
+    Ok(quote! {
         #check
+        #defaults
         impl ::#root::storable::Storable for #name {
             const FINGERPRINT: u32 = #fingerprint;
+            #storable
         }
         impl ::#root::Data for #name {
             const VERSION: u16 = #version;
@@ -240,6 +264,7 @@ fn implementation(
             const LAYOUT_FINGERPRINT: u32 = <Self as ::#root::storable::Storable>::FINGERPRINT;
             type Previous = #before;
             #from_json
+            #additions
             #[inline]
             fn write(&self, to: &mut ::std::vec::Vec<u8>) { ::#root::export::#write(self, to); }
             #[inline]
@@ -249,13 +274,14 @@ fn implementation(
             fn up(before: #before) -> Self { #up }
             fn down(&self) -> ::std::option::Option<#before> { #down }
         }
-    }
+    })
 }
 
-/// Hashes the names, order and types of all variants and fields. Clusters store the result, so the rule never changes.
+/// Hashes the names, order and types of all variants and fields without `#[since]`. Clusters store the result, so the
+/// rule never changes.
 fn fingerprint(data: &Data) -> TokenStream {
     let of_fields = |name: &str, fields: &Fields| {
-        let fields = fields.iter().map(|it| {
+        let fields = fields.iter().filter(|it| !it.attrs.iter().any(is_since)).map(|it| {
             let (name, of) = (it.ident.as_ref().map_or_default(Ident::to_string), &it.ty);
             // Such a field is recursive, or is stored as another type.
             let is_custom = it.attrs.iter().any(|it| it.path().is_ident("rkyv"));
@@ -269,7 +295,8 @@ fn fingerprint(data: &Data) -> TokenStream {
     match data {
         Data::Struct(it) => of_fields("struct", &it.fields),
         Data::Enum(it) => {
-            let variants = it.variants.iter().map(|it| {
+            let variants = it.variants.iter().filter(|it| !it.attrs.iter().any(is_since));
+            let variants = variants.map(|it| {
                 let variant = of_fields(&it.ident.to_string(), &it.fields);
                 // rkyv stores an explicit discriminant, in one byte.
                 let Some((_, number)) = &it.discriminant else { return variant };
@@ -295,7 +322,7 @@ fn describe_limits(item: &mut DeriveInput) {
 }
 
 /// Visits the attributes of a type, its variants and its fields.
-fn for_each_attributes(item: &mut DeriveInput, visit: fn(&mut Vec<Attribute>)) {
+fn for_each_attributes(item: &mut DeriveInput, mut visit: impl FnMut(&mut Vec<Attribute>)) {
     visit(&mut item.attrs);
     match &mut item.data {
         Data::Struct(it) => it.fields.iter_mut().for_each(|it| visit(&mut it.attrs)),
@@ -355,6 +382,17 @@ mod tests {
             ("version = 2, previous = B", "struct A;", "`release` is missing; write #[data]"),
             ("since = 2", "struct A;", "`since` is unknown; write #[data]"),
             ("", "struct A<'a>(&'a str);", "write owned, concrete types"),
+            ("", "enum A { B, #[since(2)] C, D }", "follows all variants of earlier releases"),
+            ("", "enum A { B, #[since(3)] C, #[since(2)] D }", "follows all variants"),
+            ("", "enum A { #[since(2)] B }", "follows all variants"),
+            ("", "enum A { B, #[since(2, default = 1)] C }", "a variant has no default"),
+            ("", "enum A { B, #[since(2)] C { #[since(2)] d: u8 } }", "from the start"),
+            ("", "struct A { #[since(1)] b: u8 }", "at least 2"),
+            ("", "struct A { #[since(2, or = 1)] b: u8 }", "write #[since(2)]"),
+            ("", "struct A { #[since(2)] #[since(3)] b: u8 }", "only once"),
+            ("", "struct A { #[since(2)] #[rkyv(with = B)] b: u8 }", "does not go with"),
+            ("", "struct A(u8, #[since(2)] u8);", "a field with a name"),
+            ("", "#[since(2)] struct A;", "goes on a field or a variant"),
             ("", "fn a() {}", "goes on a struct or an enum"),
         ];
         for (arguments, item, expected) in cases {

@@ -8,6 +8,7 @@ mod data;
 mod duration;
 mod operation;
 mod request;
+mod since;
 mod workflow;
 
 use proc_macro::TokenStream;
@@ -43,6 +44,8 @@ pub fn data(arguments: TokenStream, item: TokenStream) -> TokenStream {
 /// - `#[data]` is the first version of a type.
 /// - `#[data(version = 2, release = 2, previous = CartV1)]` is a later version, which release 2 of the application
 ///   introduces. `Upgrade<CartV1>` converts from the previous version and back.
+/// - `#[since(2)]` on a field or an appended variant says that release 2 of the application adds it. Older data gets the
+///   field's `Default`, or the value in `#[since(2, default = 7)]`. No type around it needs a new version.
 /// - `#[data(secret)]` keeps the value out of logs and out of the view of an entity.
 ///
 /// Unknown JSON fields are refused; enum variants are written in `snake_case`.

@@ -8,6 +8,7 @@ use std::fmt;
 use crate::data::APPLICATION_RELEASE_MAX;
 use crate::kind::APPLICATION_TAGS;
 use crate::registry::{KindDescriptor, Registry};
+use crate::since::Shape;
 use crate::{Data, Refusal, Release, data, refusals};
 
 /// The name of roost's own program. It has no catalog, because its releases are roost's.
@@ -40,11 +41,30 @@ pub struct ApplicationCatalog {
     pub kinds: BTreeMap<u16, String>,
     retired: Vec<String>,
     /// By their place, such as `shop.cart command 1`. Clusters store these texts, so their form never changes.
-    layouts: BTreeMap<String, VersionFingerprints>,
+    layouts: BTreeMap<String, Vec<(u16, u32)>>,
+    #[rkyv(with = rkyv::with::Skip)]
+    #[serde(skip)]
+    type_names: TypeNames,
 }
 
-/// The release and the fingerprint of each version of a type, oldest first.
-pub(crate) type VersionFingerprints = Vec<(u16, u32)>;
+/// The Rust type of each place, for messages. Only a program's own catalog has them: they are neither stored nor compared.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct TypeNames(BTreeMap<String, &'static str>);
+
+impl PartialEq for TypeNames {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+/// The layouts that a type has had.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct VersionFingerprints {
+    type_name: &'static str,
+    /// The release and the fingerprint of each version, and of each release that adds to a version, oldest first.
+    layouts: Vec<(u16, u32)>,
+}
 
 refusals! {
     /// Why a program does not start.
@@ -58,13 +78,13 @@ refusals! {
         ServiceMissing { service: String, needed: String } => 409 "service_missing" "The service {service} needs {needed}, which this program lacks. Add it with `Service::entity`, `App::service` or `App::with`.",
         RouteKey { path: String, part: String } => 409 "route_key_missing" "The route {path} takes its key from a part that it lacks. Write `{{{part}}}` into its path.",
         ReleaseRange { release: u16 } => 409 "release_invalid" "The release of an application is 1 to {APPLICATION_RELEASE_MAX}, not {release}.",
-        Undeclared { place: String, release: u16 } => 409 "release_not_raised" "The type of `{place}` has a version of release {release}. Write `.release({release})` on the `App`.",
-        NotRaised { place: String, next: u16 } => 409 "release_not_raised" "The type of `{place}` has a new version in a release that is finalized already. Write `release = {next}` in its `#[data]`, and `.release({next})` on the `App`.",
+        Undeclared { places: String, release: u16 } => 409 "release_not_raised" "These types have a version or a `#[since]` of a later release than the program: {places}. Write `.release({release})` on the `App`.",
+        NotRaised { places: String, next: u16 } => 409 "release_not_raised" "These types have a new version or `#[since]` in a release that is finalized already: {places}. Write `release = {next}` in the `#[data]` or `#[since({next})]`, and `.release({next})` on the `App`.",
         TooLarge => 409 "catalog_too_large" "The list of the application's kinds and commands has more than {CATALOG_BYTES_MAX} bytes. Merge commands into enums.",
         Differs { stored: String, own: String } => 409 "application_differs" "The data belongs to the application {stored}, and this program is {own}. Start {stored}, or found a new cluster with empty data folders.",
         TooOld { stored: u16, own: u16 } => 409 "release_too_old" "The data is of release {stored} of the application, and this program is release {own}. Start a newer one.",
         KindMissing { kind: String, id: u16 } => 409 "kind_missing" "The data has the kind {kind} under the id {id}, and this program lacks it. Add it again with that name and id, or give its data up with `.retire({kind:?})` on the `App`.",
-        LayoutChanged { place: String } => 409 "layout_changed" "The type of `{place}`, or a type within it, has changed without a new version. To keep the data, leave the old type in the code under another name, write `#[data(version = .., release = .., previous = ..)]` above the new one, and raise the release of the `App`. A key cannot change that way. To start without the data in development, delete the folder `data`, or give `dev` another one with `--data`.",
+        LayoutChanged { places: String, next: u16 } => 409 "layout_changed" "These types, or types within them, have changed without a new version: {places}. To keep the data, write `#[since({next})]` on each new field and appended variant, and leave every earlier `#[since]` as it was. For another change, leave the old type in the code under another name, and write `#[data(version = .., release = {next}, previous = ..)]` above the new one. Then write `.release({next})` on the `App`. A key cannot change. To start without the data in development, delete the folder `data`, or give `dev` another one with `--data`.",
     }
 }
 
@@ -89,21 +109,22 @@ impl Registry {
             return Err(ApplicationError::ReleaseRange { release });
         }
         let own = self.kinds().filter(|it| APPLICATION_TAGS.contains(&it.tag));
-        let layouts: BTreeMap<_, _> =
-            own.flat_map(places).chain(self.other_layouts.clone()).collect();
-        for (place, versions) in &layouts {
-            if let Some(&(release, _)) = versions.last().filter(|it| it.0 > release) {
-                return Err(ApplicationError::Undeclared { place: place.clone(), release });
-            }
-        }
+        let all: BTreeMap<_, _> = own.flat_map(places).chain(self.other_layouts.clone()).collect();
         let catalog = ApplicationCatalog {
             name: name.to_owned(),
             release,
             runtime: Release::NEWEST.0,
             kinds: self.kinds().map(|it| (it.tag, it.name.to_owned())).collect(),
             retired: retired.into_iter().map(str::to_owned).collect(),
-            layouts,
+            type_names: TypeNames(
+                all.iter().map(|(place, it)| (place.clone(), it.type_name)).collect(),
+            ),
+            layouts: all.into_iter().map(|(place, it)| (place, it.layouts)).collect(),
         };
+        if let Some(places) = catalog.list(|_, own| own.iter().any(|it| it.0 > release)) {
+            let release = catalog.layouts.values().flatten().fold(release, |max, it| max.max(it.0));
+            return Err(ApplicationError::Undeclared { places, release });
+        }
         let json = serde_json::to_vec(&catalog).expect("it has only texts and numbers");
         if json.len().max(catalog.encoded(Release::NEWEST).len()) > CATALOG_BYTES_MAX {
             return Err(ApplicationError::TooLarge);
@@ -132,7 +153,7 @@ impl ApplicationCatalog {
     ///
     /// # Errors
     ///
-    /// The first thing that the program lacks, or would misread.
+    /// The first kind that the program lacks, or all types that it would misread.
     pub fn check(program: Option<&Self>, stored: Option<&Self>) -> Result<(), ApplicationError> {
         let name = |it: Option<&Self>| it.map_or(BUILTIN, |it| &it.name).to_owned();
         if name(program) != name(stored) {
@@ -157,19 +178,44 @@ impl ApplicationCatalog {
                 Some(_) | None => {}
             }
         }
-        for (place, versions) in &program.layouts {
-            let Some(known) = stored.layouts.get(place) else { continue };
-            let Some(added) = versions.strip_prefix(&known[..]) else {
-                return Err(ApplicationError::LayoutChanged { place: place.clone() });
-            };
-            if added.iter().any(|it| it.0 <= stored.release) {
-                return Err(ApplicationError::NotRaised {
-                    place: place.clone(),
-                    next: stored.release + 1,
-                });
-            }
+        let (next, known) = (stored.release + 1, |place: &str| stored.layouts.get(place));
+        let changed =
+            program.list(|place, own| known(place).is_some_and(|it| !own.starts_with(it)));
+        if let Some(places) = changed {
+            return Err(ApplicationError::LayoutChanged { places, next });
         }
-        Ok(())
+        let late = program.list(|place, own| {
+            known(place).is_some_and(|known| own[known.len()..].iter().any(|it| it.0 < next))
+        });
+        late.map_or(Ok(()), |places| Err(ApplicationError::NotRaised { places, next }))
+    }
+
+    /// Compares a program with the catalog that its project has recorded. Returns the catalog to record instead, with a
+    /// description of what is new, if anything is.
+    ///
+    /// # Errors
+    ///
+    /// As [`ApplicationCatalog::check`]. A kind that is gone counts as retired.
+    pub fn updated_record(
+        &self,
+        recorded: &Self,
+    ) -> Result<Option<(Self, String)>, ApplicationError> {
+        let retired = recorded.kinds.values().cloned().collect();
+        Self::check(Some(&Self { retired, ..self.clone() }), Some(recorded))?;
+        let added = self.list(|place, own| recorded.layouts.get(place).is_none_or(|it| it != own));
+        let raised =
+            || (self.release > recorded.release).then(|| format!("release {}", self.release));
+        Ok(added.or_else(raised).map(|news| (self.clone().inheriting(recorded.clone()), news)))
+    }
+
+    /// Lists the places whose layouts meet a condition, each with its type. `None` if there is none.
+    fn list(&self, is_listed: impl Fn(&str, &[(u16, u32)]) -> bool) -> Option<String> {
+        let found = self.layouts.iter().filter(|(place, own)| is_listed(place, own));
+        let named = found.map(|(place, _)| match self.type_names.0.get(place) {
+            Some(name) => format!("`{place}` ({})", without_paths(name)),
+            None => format!("`{place}`"),
+        });
+        Some(named.collect::<Vec<_>>().join(", ")).filter(|it| !it.is_empty())
     }
 
     /// Adds what only an earlier catalog has, because the data of removed kinds, tables and commands may still exist.
@@ -182,26 +228,46 @@ impl ApplicationCatalog {
     }
 }
 
+/// Shortens `alloc::vec::Vec<shop::Line>` to `Vec<Line>`.
+fn without_paths(name: &str) -> String {
+    let parts = name.split_inclusive(['<', '(', '[', ' ']);
+    parts.map(|it| it.rsplit("::").next().unwrap_or(it)).collect()
+}
+
 /// The versions of a type. Of roost's own types only the first counts, because roost's releases govern the others.
 pub(crate) fn versions<D: Data>() -> VersionFingerprints {
-    let mut all = if const { D::VERSION > 1 } { versions::<D::Previous>() } else { Vec::new() };
+    let mut layouts =
+        if const { D::VERSION > 1 } { versions::<D::Previous>().layouts } else { Vec::new() };
     if D::IS_APPLICATION || D::VERSION == 1 {
-        all.push((if D::IS_APPLICATION { D::RELEASE.0 } else { 1 }, D::LAYOUT_FINGERPRINT));
+        let release = if D::IS_APPLICATION { D::RELEASE.0 } else { 1 };
+        add_version(&mut layouts, release, D::LAYOUT_FINGERPRINT, &D::LAYOUT_SHAPE);
     }
-    all
+    VersionFingerprints { type_name: std::any::type_name::<D>(), layouts }
+}
+
+fn add_version(layouts: &mut Vec<(u16, u32)>, release: u16, fingerprint: u32, shape: &Shape) {
+    // Earlier versions may share types with this one, but are never written with what those gain from now on.
+    layouts.retain(|it| it.0 < release);
+    layouts.push((release, fingerprint));
+    layouts.extend(shape.history().map(|(since, fingerprint)| (since.max(release), fingerprint)));
 }
 
 /// The types that a kind stores or sends, each with the name of its use.
 fn places(family: &KindDescriptor) -> Vec<(String, VersionFingerprints)> {
     let kind = family.name;
+    let key =
+        |type_name, fingerprint| VersionFingerprints { type_name, layouts: vec![(1, fingerprint)] };
     let mut places = vec![
-        (format!("{kind} key"), vec![(1, family.key_fingerprint)]),
+        (format!("{kind} key"), key(family.key_type, family.key_fingerprint)),
         (format!("{kind} state"), (family.versions)()),
     ];
     places.extend(transient_places(family));
     for table in &family.tables {
         places.push((format!("{kind} table {}", table.tag), (table.versions)()));
-        places.push((format!("{kind} table {} key", table.tag), vec![(1, table.key_fingerprint)]));
+        places.push((
+            format!("{kind} table {} key", table.tag),
+            key(table.key_type, table.key_fingerprint),
+        ));
     }
     places
 }

@@ -16,12 +16,13 @@ use rkyv::{Archive, Deserialize, Portable, Serialize, SerializeUnsized};
 
 use crate::release::downgraded;
 pub use crate::release::{APPLICATION_RELEASE_MAX, Release};
+use crate::since::{self, AdditionWriter, Shape, WITH_ADDITIONS};
 
 /// A value with a stored form: two bytes of layout version, then the rkyv layout of that version.
 ///
 /// A value has no checksum of its own: it is always inside a record or envelope that has one ([`crate::header`]). A
-/// layout never changes once released: a change is a new type with an [`Upgrade`] from the previous one. Write
-/// `#[data]` instead of implementing this by hand.
+/// layout never changes once released: a change is a new type with an [`Upgrade`] from the previous one. An
+/// application can also add fields and variants with `#[since]`. Write `#[data]` instead of implementing this by hand.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be stored or sent by itself",
     note = "write #[data] above a struct or enum of your own, and u64 for usize",
@@ -36,13 +37,20 @@ pub trait Data: Clone + Debug + Eq + Send + Sized + Sync + 'static {
     const IS_APPLICATION: bool = false;
     /// Its [fingerprint](crate::storable::Storable).
     const LAYOUT_FINGERPRINT: u32 = 0;
+    /// Its parts, with the releases that have added them.
+    #[doc(hidden)]
+    const LAYOUT_SHAPE: Shape = Shape::leaf(0);
     /// Encodes it from JSON, if it is a `#[data]` type that is read from JSON.
     const FROM_JSON: Option<crate::inspection::Encode> = None;
     /// The layout before this one, [`Never`] for the first.
     type Previous: Data;
 
-    /// Appends the layout, without its version.
+    /// Appends the layout, without its version and without what `#[since]` has added.
     fn write(&self, to: &mut Vec<u8>);
+
+    /// Writes what `#[since]` has added.
+    #[doc(hidden)]
+    fn write_additions(&self, _: &mut AdditionWriter) {}
 
     /// Reads what [`Data::write`] wrote.
     ///
@@ -71,6 +79,9 @@ pub trait Data: Clone + Debug + Eq + Send + Sized + Sync + 'static {
         {
             return before.encode(release, to);
         }
+        if const { Self::LAYOUT_SHAPE.may_have_additions() } {
+            return since::encode(self, release, false, to);
+        }
         to.extend_from_slice(&Self::VERSION.to_le_bytes());
         self.write(to);
     }
@@ -97,10 +108,17 @@ pub trait Data: Clone + Debug + Eq + Send + Sized + Sync + 'static {
 
     /// Reads layout `version`.
     fn decode_version(version: u16, layout: &[u8]) -> Result<Self, DataError> {
+        if const { Self::LAYOUT_SHAPE.may_have_additions() }
+            && version & !WITH_ADDITIONS == Self::VERSION
+        {
+            return since::decode(version, layout);
+        }
         match version {
             0 => Err(DataError::Invalid),
             it if it == Self::VERSION => Self::read(layout),
-            it if it < Self::VERSION => Self::Previous::decode_version(it, layout).map(Self::up),
+            it if it & !WITH_ADDITIONS < Self::VERSION => {
+                Self::Previous::decode_version(it, layout).map(Self::up)
+            }
             it => Err(DataError::TooNew { version: it, known: Self::VERSION }),
         }
     }
@@ -205,7 +223,12 @@ macro_rules! standard {
             const VERSION: u16 = 1;
             const RELEASE: $crate::data::Release = $crate::data::Release(1);
             const LAYOUT_FINGERPRINT: u32 = <Self as $crate::storable::Storable>::FINGERPRINT;
+            const LAYOUT_SHAPE: $crate::since::Shape = <Self as $crate::storable::Storable>::SHAPE;
             type Previous = $crate::data::Never;
+
+            fn write_additions(&self, to: &mut $crate::since::AdditionWriter) {
+                to.part(self);
+            }
 
             fn write(&self, to: &mut Vec<u8>) {
                 $crate::data::write(self, to);

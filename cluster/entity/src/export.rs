@@ -8,7 +8,7 @@ pub use futures::future;
 pub use {rkyv, schemars, serde};
 
 pub use crate::active::panic_text;
-use crate::data::RkyvReadable;
+use crate::data::{APPLICATION_RELEASE_MAX, RkyvReadable};
 pub use crate::data::{read, view, write};
 use crate::kind::JsonType;
 pub use crate::storable::{hash, opaque};
@@ -41,6 +41,10 @@ pub const fn check_version<D: Data>() {
     assert!(
         D::RELEASE.0 > D::Previous::RELEASE.0,
         "write a `release` above that of `previous`, and raise App::release to it; a plain #[data] is release 1"
+    );
+    assert!(
+        D::LAYOUT_SHAPE.newest <= APPLICATION_RELEASE_MAX,
+        "the release in #[since] is at most 1023"
     );
 }
 

@@ -55,6 +55,8 @@ pub mod sealing;
 pub mod search;
 pub mod service;
 pub mod setting;
+#[doc(hidden)]
+pub mod since;
 pub mod sparse;
 mod step;
 pub mod storable;

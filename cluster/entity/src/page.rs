@@ -1,6 +1,7 @@
 //! Pages of ordered lists.
 
 use crate::data::standard;
+use crate::since::{AdditionWriter, Shape};
 use crate::storable::{Storable, hash};
 
 /// A part of a list, with the cursor at which the list goes on.
@@ -55,6 +56,12 @@ impl<T, C> Default for Page<T, C> {
 
 impl<T: Storable, C: Storable> Storable for Page<T, C> {
     const FINGERPRINT: u32 = hash("Page", &[T::FINGERPRINT, C::FINGERPRINT]);
+    const SHAPE: Shape = Shape::new("Page", 0, &[T::SHAPE, C::SHAPE]);
+
+    fn visit(&self, to: &mut AdditionWriter) {
+        to.part(&self.items);
+        to.part(&self.next);
+    }
 }
 
 standard! { Page<T, C> where [T, C] }

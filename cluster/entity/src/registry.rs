@@ -126,6 +126,7 @@ pub struct KindDescriptor {
     pub tables: Vec<TableEntry>,
     is_application: bool,
     pub(crate) key_fingerprint: u32,
+    pub(crate) key_type: &'static str,
     pub(crate) versions: fn() -> VersionFingerprints,
     /// Whether bytes are a key of this kind.
     pub is_key: fn(&[u8]) -> bool,
@@ -432,6 +433,7 @@ impl KindDescriptor {
             load: crate::active::load::<E>,
             is_application: E::IS_APPLICATION,
             key_fingerprint: E::Key::KEY_FINGERPRINT,
+            key_type: std::any::type_name::<E::Key>(),
             versions: versions::<E>,
             #[cfg(feature = "simulated")]
             head: TypeLayout::of::<E>(),
@@ -491,7 +493,7 @@ static SYSTEM_COMMAND: LazyLock<RequestDescriptor> = LazyLock::new(|| RequestDes
     #[cfg(feature = "simulated")]
     layouts: RequestLayouts::of::<SystemCommand, (), crate::Never>(),
     show: show::<SystemCommand>,
-    versions: [Vec::new, Vec::new],
+    versions: [VersionFingerprints::default; 2],
 });
 
 fn entry<E: Entity, R: Data + JsonOutput, Reply: Data + JsonOutput, Error: Refusal>(
@@ -517,7 +519,7 @@ fn entry<E: Entity, R: Data + JsonOutput, Reply: Data + JsonOutput, Error: Refus
         versions: if const { E::IS_APPLICATION } {
             [versions::<R>, versions::<Reply>]
         } else {
-            [Vec::new, Vec::new]
+            [VersionFingerprints::default; 2]
         },
     }
 }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use crate::Data;
 use crate::registry::UndecodableRequest;
+use crate::since::{self, all_bytes, release_needed};
 
 /// The version of a cluster: the release whose layouts all its nodes can read. Raised by an explicit command after a
 /// rolling upgrade, never by a restart.
@@ -52,6 +53,11 @@ impl Release {
         }
     }
 
+    /// Whether it names a release of the application.
+    pub(crate) const fn has_application(self) -> bool {
+        self.0 >> RUNTIME_BITS != 0
+    }
+
     /// Sets the release of the application, from 1 to [`APPLICATION_RELEASE_MAX`].
     #[must_use]
     pub const fn with_application(self, release: u16) -> Self {
@@ -93,23 +99,19 @@ impl<D: Data> MaybeNew for D {
 
 /// A value in its previous layout, if it is to be written in that; see [`Data::encode`].
 pub(crate) fn downgraded<D: Data>(value: &D, release: Release) -> Option<D::Previous> {
-    let is_known = release != release.runtime();
+    let is_known = release.has_application();
     if is_known && release.application() >= D::RELEASE.0 {
         return None;
     }
     let before = value.down()?;
     let again = D::up(before.clone());
     // Compare the encoded bytes, because NaN is not equal to itself.
-    let bytes = |it: &D| {
-        let mut bytes = Vec::new();
-        it.write(&mut bytes);
-        bytes
-    };
-    let is_lossless = again == *value || bytes(&again) == bytes(value);
+    let is_lossless = again == *value || all_bytes(&again) == all_bytes(value);
     if is_known && !is_lossless {
         resume_unwind(Box::new(UndecodableRequest));
     }
-    is_lossless.then_some(before)
+    // The catalog has only those additions to a version that precede the next version.
+    (is_lossless && (is_known || release_needed(&before) < D::RELEASE.0)).then_some(before)
 }
 
 /// Encodes a command or query in the oldest layout that holds it, so that a leader of the previous release reads it.
@@ -127,6 +129,11 @@ pub(crate) fn encoded_reply<D: Data>(reply: &D, release: Release) -> Bytes {
         && let Some(before) = reply.down()
     {
         return encoded_reply(&before, release);
+    }
+    if const { D::LAYOUT_SHAPE.may_have_additions() } && release.has_application() {
+        let mut bytes = Vec::new();
+        since::encode(reply, release, true, &mut bytes);
+        return bytes.into_boxed_slice().into();
     }
     reply.encoded(release)
 }

@@ -27,6 +27,7 @@ pub struct TableEntry {
     pub reseal: Option<ResealRow>,
     pub(crate) element: TypeId,
     pub(crate) key_fingerprint: u32,
+    pub(crate) key_type: &'static str,
     pub(crate) versions: fn() -> VersionFingerprints,
 }
 
@@ -85,6 +86,7 @@ impl<T: Table> TableLike for Rows<T> {
             reseal: if const { T::CREDENTIALS.is_some() } { Some(reseal_row::<T>) } else { None },
             element: TypeId::of::<T>(),
             key_fingerprint: T::Key::KEY_FINGERPRINT,
+            key_type: std::any::type_name::<T::Key>(),
             versions: versions::<T::Row>,
         }
     }
@@ -107,6 +109,7 @@ impl<S: Stream> TableLike for Items<S> {
             reseal: None,
             element: TypeId::of::<S>(),
             key_fingerprint: 0,
+            key_type: "Offset",
             versions: versions::<S::Item>,
         }
     }

@@ -125,13 +125,16 @@ fn second() -> Service {
     Service::new("carts").entity::<Cart>()
 }
 
-fn catalog(release: u16, services: &[Service]) -> Result<ApplicationCatalog, ApplicationError> {
+pub(crate) fn catalog(
+    release: u16,
+    services: &[Service],
+) -> Result<ApplicationCatalog, ApplicationError> {
     let mut registry = try_registry(services)?;
     registry.declare(Application { name: "shop", release, retired: vec!["old"] })?;
     Ok(registry.catalog().unwrap().clone())
 }
 
-fn code<T>(result: Result<T, ApplicationError>) -> &'static str {
+pub(crate) fn code<T>(result: Result<T, ApplicationError>) -> &'static str {
     result.map_or_else(|it| it.problem().class.code, |_| "ok")
 }
 
@@ -140,7 +143,7 @@ fn run<C: Command>(release: u16, command: &C) -> HandlerResult {
     run_on(second(), &NoRows, release, command)
 }
 
-fn run_on<C: Command>(
+pub(crate) fn run_on<C: Command>(
     service: Service,
     state: &dyn RowSource,
     release: u16,
@@ -153,7 +156,7 @@ fn run_on<C: Command>(
 }
 
 /// The reply and the new head.
-fn committed(ran: HandlerResult) -> (Bytes, Bytes) {
+pub(crate) fn committed(ran: HandlerResult) -> (Bytes, Bytes) {
     let HandlerResult::Done { outcome: EncodedOutcome::Reply(reply), changed: Some(changed) } = ran
     else {
         panic!("the command has changed nothing")

@@ -7,6 +7,7 @@ extern crate entity as roost;
 pub mod handlers;
 pub mod marks;
 pub mod operations;
+pub mod since;
 
 mod application;
 mod scope;

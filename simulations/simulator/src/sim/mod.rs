@@ -51,6 +51,7 @@
 mod activities;
 mod history;
 pub(crate) mod journal;
+mod layouts;
 mod simulation;
 mod test_cluster;
 mod view;
@@ -58,6 +59,7 @@ mod view;
 pub use activities::TakenActivity;
 pub use base::jobs::api::{Ending, FailedAttempt, TakenJob};
 pub use history::History;
+pub use layouts::check_layouts;
 pub use simulation::Simulation;
 pub use test_cluster::TestCluster;
 pub use view::SettledCluster;

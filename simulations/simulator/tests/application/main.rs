@@ -2,6 +2,7 @@
 
 extern crate entity as roost;
 
+mod layouts;
 mod reports;
 mod seeds;
 mod shop;
