@@ -111,7 +111,7 @@ fn try_expand(
 fn refuse_since(item: &mut DeriveInput) -> syn::Result<()> {
     let mut found = None;
     for_each_attributes(item, |all| {
-        found = all.iter().find(|it| is_since(it)).map(Spanned::span).or(found)
+        found = all.iter().find(|it| is_since(it)).map(Spanned::span).or(found);
     });
     let why = "#[since] is for the #[data] types of applications; for JSON alone, write #[serde(default)]";
     found.map_or(Ok(()), |span| Err(Error::new(span, why)))

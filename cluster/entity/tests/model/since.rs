@@ -213,7 +213,7 @@ fn a_recursive_type_gains_fields() {
     #[data]
     #[rkyv(serialize_bounds(__S: rkyv::ser::Writer + rkyv::ser::Allocator))]
     #[rkyv(deserialize_bounds(__D::Error: rkyv::rancor::Source))]
-    #[rkyv(bytecheck(bounds(__C: rkyv::validation::ArchiveContext)))]
+    #[rkyv(bytecheck(bounds(__C: rkyv::validation::ArchiveContext, __C::Error: rkyv::rancor::Source)))]
     struct Folder {
         #[rkyv(omit_bounds)]
         children: Vec<Folder>,
