@@ -4,18 +4,19 @@ import type { Schemas } from './schema.js';
 /** The server has refused. `code` is stable, and `effect` says whether the request may have changed anything. */
 export class Refusal extends Error {
   override readonly name = 'Refusal';
+  readonly status: number;
+  readonly code: string;
+  effect: Schemas['Problem']['effect'];
   /** Finds the request in the server's logs. */
   requestId: string | null = null;
   /** How long the server asks to wait before another attempt. */
   retryAfterMs = 0;
 
-  constructor(
-    readonly status: number,
-    readonly code: string,
-    detail: string,
-    public effect: Schemas['Problem']['effect'],
-  ) {
+  constructor(status: number, code: string, detail: string, effect: Schemas['Problem']['effect']) {
     super(detail);
+    this.status = status;
+    this.code = code;
+    this.effect = effect;
   }
 
   /** The caller is not logged in, or no longer. */

@@ -1,7 +1,7 @@
 // Requests: their encoding, credentials, timeouts and retries.
 import { errorOf, isPassing, Refusal, retryAfterMs, Unreachable } from './errors.js';
+import type { CallOptions, Settings } from './settings.js';
 import type { Tokens } from './tokens.js';
-import type { CallOptions, Settings } from './types.js';
 import { fetchWithProgress } from './xhr.js';
 
 export type RequestOptions = CallOptions & { path?: Record<string, unknown>; query?: object; body?: unknown };
@@ -18,11 +18,13 @@ const KEY_BYTES = 16;
 
 export class Http {
   isClosed = false;
+  private readonly settings: Settings;
+  private readonly tokens: Tokens;
 
-  constructor(
-    private readonly settings: Settings,
-    private readonly tokens: Tokens,
-  ) {}
+  constructor(settings: Settings, tokens: Tokens) {
+    this.settings = settings;
+    this.tokens = tokens;
+  }
 
   /** Sends a request until it is answered or out of attempts. All attempts have the same Idempotency-Key. */
   async send<Value>(method: string, path: string, options: RequestOptions, read: Read<Value>): Promise<Value> {

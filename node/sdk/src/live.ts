@@ -1,27 +1,16 @@
 // Live updates: one connection for all channels. It reconnects by itself, and channels resume where they were.
 import { signal } from '@preact/signals-core';
-import {
-  Centrifuge,
-  type PublicationContext,
-  type SubscribedContext,
-  type UnsubscribedContext,
-  UnauthorizedError,
-} from 'centrifuge';
+import { Centrifuge, UnauthorizedError } from 'centrifuge';
 import { isOffline } from './http.js';
 import type { Channels } from './schema.js';
+import { followChannel, type NewsListener } from './subscription.js';
 import type { Tokens } from './tokens.js';
 import type { Settings } from './types.js';
 
 /** The item of a channel. Those of your own namespaces are `unknown`. */
 type News<Channel> = Channel extends `${infer Name extends keyof Channels}:${string}` ? Channels[Name] : unknown;
 
-export type Listener<Channel> = {
-  onNews: (news: News<Channel>) => void;
-  /** Items come from now on, but earlier ones may be missing: read the state over HTTP. It is also called at first. */
-  onGap?: () => void;
-  /** The server has refused or ended the subscription for good. */
-  onRefused?: (refusal: { code: number; reason: string }) => void;
-};
+export type Listener<Channel> = NewsListener<News<Channel>>;
 
 const RECONNECT = { minReconnectDelay: 200, maxReconnectDelay: 3_000 };
 const DISMISSED_PAUSE_MS = 3_000;
@@ -43,24 +32,8 @@ export class Live {
   ) {}
 
   /** Follows a channel until the returned function is called. Several listeners share one subscription. */
-  readonly follow = <Channel extends string>(channel: Channel, { onNews, onGap, onRefused }: Listener<Channel>) => {
-    const socket = this.opened();
-    const subscription = socket.getSubscription(channel) ?? socket.newSubscription(channel);
-    const onPublication = ({ data }: PublicationContext) => onNews(data);
-    const onSubscribed = ({ wasRecovering, recovered }: SubscribedContext) => {
-      if (!(wasRecovering && recovered)) onGap?.();
-    };
-    const onEnded = (context: UnsubscribedContext) => onRefused?.(context);
-    subscription.on('publication', onPublication).on('subscribed', onSubscribed).on('unsubscribed', onEnded);
-    if (subscription.state === 'subscribed') onGap?.();
-    else subscription.subscribe();
-    return () => {
-      subscription.off('publication', onPublication).off('subscribed', onSubscribed).off('unsubscribed', onEnded);
-      if (subscription.listeners('publication').length || socket.getSubscription(channel) !== subscription) return;
-      subscription.unsubscribe();
-      socket.removeSubscription(subscription);
-    };
-  };
+  readonly follow = <Channel extends string>(channel: Channel, listener: Listener<Channel>) =>
+    followChannel(this.opened(), channel, listener);
 
   /** Calls a route by its `operationId`, in a frame instead of a request. */
   async ask<Reply>(operation: string, fields: object): Promise<Reply> {

@@ -3,6 +3,7 @@ import { Feed } from './feed.js';
 import { Http, type RequestOptions, readReply } from './http.js';
 import { Live } from './live.js';
 import type { Schemas } from './schema.js';
+import { checkSettings } from './settings.js';
 import { Tokens } from './tokens.js';
 import type { Arguments, Item, ListPath, Method, PathOf, Reply, Route, Settings, TextStorage } from './types.js';
 import { type UploadOptions, upload } from './upload.js';
@@ -15,8 +16,7 @@ export class Roost {
   private readonly http: Http;
 
   constructor(given: Settings) {
-    if (!/^https?:\/\//.test(given.url)) throw new TypeError('url has to begin with http:// or https://');
-    const settings = { ...given, url: given.url.replace(/\/$/, '') };
+    const settings = checkSettings(given);
     this.tokens = new Tokens(settings);
     this.http = new Http(settings, this.tokens);
     this.live = new Live(settings, this.tokens);

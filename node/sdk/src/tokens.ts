@@ -1,5 +1,5 @@
 // The token that the requests and the socket of a client share.
-import type { Settings } from './types.js';
+import type { Settings } from './settings.js';
 
 /** A `getToken` that takes longer is called again, so that one hanging call does not block the client for good. */
 const RENEWAL_MS_MAX = 10_000;
@@ -9,8 +9,10 @@ export class Tokens {
   /** Counts the changes of the session, so that a late refusal of an earlier one can be recognised. */
   generation = 0;
   private renewal: Promise<string | null> | null = null;
+  private readonly settings: Settings;
 
-  constructor(private readonly settings: Settings) {
+  constructor(settings: Settings) {
+    this.settings = settings;
     this.current = settings.token ?? null;
   }
 
