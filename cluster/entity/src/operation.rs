@@ -18,14 +18,18 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::execution::INTERNAL;
 use crate::gather::{Gather, MergedCommand};
 use crate::kind::Kind;
 use crate::registry::EncodedOutcome;
 use crate::release::encoded_request;
-pub use crate::step::{ASKED_MAX, OperationStep, StepPort, StepRequest, StepResponse};
+pub use crate::step::{
+    ASKED_MAX, HMAC_VIEW, HmacCheck, OperationStep, STREAM_VIEW, StepPort, StepRequest,
+    StepResponse, StreamWait,
+};
 use crate::{
-    Caller, Command, Data, EntityAddress, Id, Key, MaybeNew, Problem, ProblemClass, Query, Refusal,
-    Release,
+    Caller, Command, Data, EntityAddress, Id, Key, MaybeNew, Offset, Problem, ProblemClass, Query,
+    Refusal, Release, Stream,
 };
 
 /// Most steps of one operation. More indicate an endless loop.
@@ -276,6 +280,21 @@ impl RequestContext {
         })
     }
 
+    /// Waits until the stream `S` of an entity has an item after an offset, and returns whether it has. It does not poll,
+    /// and ends early enough for one more query before the request's deadline. Read the item with a query, which can check
+    /// the caller. A test cluster does not wait, and returns false.
+    pub async fn wait_for_item<K: Kind, S: Stream>(
+        &self,
+        of: &K::Key,
+        after: Offset,
+        limit: Duration,
+    ) -> Result<bool, Problem> {
+        let entity = EntityAddress { kind: K::TAG, key: of.to_bytes() };
+        let millis_max = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
+        let wait = StreamWait { entity, stream: S::TAG, after: after.0, millis_max };
+        Ok(self.ask_view(STREAM_VIEW, &wait).await?.unwrap_or(false))
+    }
+
     /// Impersonates an account in every later `ask` and `ask_many`. Commands and other queries keep the real caller.
     /// The route must admit only those who may read all that the account can. A request can impersonate only one
     /// account.
@@ -338,6 +357,24 @@ impl RequestContext {
         self.step(OperationStep::Sign(text.to_owned()), |done| {
             let StepResponse::Signature(signature) = done else { unreachable!("{WRONG_RESULT}") };
             Ok(signature)
+        })
+    }
+
+    /// Whether `signature` is the HMAC-SHA256 of `message`, in hexadecimal digits or Base64, as that of an incoming webhook.
+    /// `name` is that of a secret which the application has added with `roost::auth::hmac_secret`. The comparison takes
+    /// constant time.
+    pub async fn verify_hmac(
+        &self,
+        name: &str,
+        message: &[u8],
+        signature: &str,
+    ) -> Result<bool, Problem> {
+        let (message, signature) = (message.to_vec(), signature.to_owned());
+        let check = HmacCheck { name: name.to_owned(), message, signature };
+        self.ask_view(HMAC_VIEW, &check).await?.ok_or_else(|| {
+            INTERNAL.because(format!(
+                "The application has no secret {name:?}. Add it with `hmac_secret`."
+            ))
         })
     }
 

@@ -9,13 +9,20 @@ pub enum Reply {
     Redirect(Redirect),
     /// Bytes, whole or in ranges.
     Content(Content),
+    /// Serialized JSON that tells the status of work which has not ended: 202 in HTTP.
+    Accepted(String),
 }
 
 impl Reply {
+    /// A value as JSON.
+    pub fn json<R: serde::Serialize>(reply: &R) -> Self {
+        Self::Json(serde_json::to_string(reply).expect("a reply is plain data"))
+    }
+
     /// The reply as JSON; bytes have none.
     pub fn into_json(self) -> Option<String> {
         match self {
-            Self::Json(reply) => Some(reply),
+            Self::Json(reply) | Self::Accepted(reply) => Some(reply),
             Self::Redirect(to) => Some(serde_json::to_string(&to).expect("it is plain data")),
             Self::Content(_) => None,
         }

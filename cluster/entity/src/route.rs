@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
@@ -16,7 +17,7 @@ use serde_json::{Map, Value};
 
 use crate::kind::{JsonType, Kind};
 use crate::names::{folder_name, request_name};
-use crate::operation::{NOT_FINALIZED, Operation, RequestContext, StepResponse, reply};
+use crate::operation::{NO_ACCOUNT, NOT_FINALIZED, Operation, RequestContext, StepResponse, reply};
 use crate::reply::{Content, Redirect, Reply, ReplyForm};
 use crate::{Caller, Command, Data, MaybeNew, Permission, Problem, ProblemClass, Query, Refusal};
 
@@ -84,13 +85,28 @@ pub struct RouteInput {
     pub fields: Map<String, Value>,
 }
 
-type RouteFuture<'a> = BoxFuture<'a, Result<Reply, Problem>>;
+/// The steps of a route.
+pub type RouteFuture<'a> = BoxFuture<'a, Result<Reply, Problem>>;
 
 /// Parses the input of a route, and prepares its steps.
-type StartRouteFn =
+pub type StartRouteFn =
     for<'a> fn(&Route, &RouteInput, &'a RequestContext) -> Result<RouteFuture<'a>, Problem>;
 
+/// How a route answers about work that may outlast its request, such as the run of a workflow.
+#[derive(Debug)]
+pub struct RouteOutcome {
+    /// Gives the result of the work, its problem, or [`Reply::Accepted`]. It changes nothing.
+    pub read: StartRouteFn,
+    /// How long `read` waits for the end of the work.
+    pub wait: Duration,
+    /// Schema of [`Reply::Accepted`].
+    pub accepted: fn(&mut SchemaGenerator) -> Schema,
+    /// The problems of `read`.
+    pub problems: Vec<ProblemClass>,
+}
+
 /// One route.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent options")]
 pub struct Route {
     /// The HTTP method.
     pub method: Method,
@@ -106,6 +122,8 @@ pub struct Route {
     pub permission: Option<Permission>,
     /// Whether the operation of an open route refuses every caller without a token.
     pub needs_token: bool,
+    /// Whether the gateway refuses such callers itself, so that the route is for accounts and operators.
+    pub refuses_visitors: bool,
     /// HTTP status of a reply.
     pub success: u16,
     /// Every problem besides those of the gateway itself.
@@ -120,6 +138,12 @@ pub struct Route {
     pub item_cursor: Option<&'static str>,
     /// Headers of the request that are fields of the operation, with the names of the fields.
     pub headers: Vec<(&'static str, &'static str)>,
+    /// Claims of the caller's token that are fields, with the names of the fields.
+    pub claims: Vec<(&'static str, &'static str)>,
+    /// The field that gets the bytes of the request body.
+    pub raw_body: Option<&'static str>,
+    /// The source of its reply, if it is about work that may outlast the request.
+    pub outcome: Option<RouteOutcome>,
     /// Whether a request body of any type is accepted and ignored.
     pub ignores_body: bool,
     /// For how many seconds the caller's browser may keep a reply.
@@ -156,6 +180,7 @@ impl Route {
         Self::new::<C, C::Reply>(method, path, C::Error::PROBLEMS.to_vec(), start)
             .leading_to(C::Kind::TAG, C::Kind::NAME, of)
             .marked_as::<C>()
+            .named_after::<C>()
     }
 
     /// A route that sends one query to one entity.
@@ -167,11 +192,12 @@ impl Route {
         Self::new::<Q, Q::Reply>(Method::Get, path, Q::Error::PROBLEMS.to_vec(), start)
             .leading_to(Q::Kind::TAG, Q::Kind::NAME, of)
             .marked_as::<Q>()
+            .named_after::<Q>()
     }
 
     /// A route to an operation. Parts of the path are fields of the operation.
     pub fn operation<O: Operation>(method: Method, path: &'static str) -> Self {
-        let start: StartRouteFn = |_, input, cx| operate::<O>(input, cx, |it| json(&it));
+        let start: StartRouteFn = |_, input, cx| operate::<O>(input, cx, |it| Reply::json(&it));
         Self::new::<O, O::Reply>(method, path, O::problems(), start)
     }
 
@@ -203,6 +229,7 @@ impl Route {
             access: Access::Account,
             permission: None,
             needs_token: false,
+            refuses_visitors: false,
             success: 200,
             problems,
             fields: F::json_schema,
@@ -210,6 +237,9 @@ impl Route {
             form: ReplyForm::Json,
             item_cursor: None,
             headers: Vec::new(),
+            claims: Vec::new(),
+            raw_body: None,
+            outcome: None,
             ignores_body: false,
             max_age_seconds: None,
             target: None,
@@ -231,11 +261,28 @@ impl Route {
         self
     }
 
+    /// Takes the name from the schema of a request that wraps another one for an application, such as `Cancel<Checkout>`.
+    fn named_after<T: Data + JsonSchema>(self) -> Self {
+        if T::IS_APPLICATION && T::inline_schema() {
+            // A program declares its routes once.
+            return self.named(T::schema_name().into_owned().leak());
+        }
+        self
+    }
+
     /// Opens the route to anyone.
     #[must_use]
     pub fn anyone(mut self) -> Self {
         self.access = Access::Anyone;
         self
+    }
+
+    /// Opens a route for users to operators too. Callers without a token get 401.
+    #[must_use]
+    pub fn or_operator(mut self) -> Self {
+        (self.needs_token, self.refuses_visitors) = (true, true);
+        self.problems.push(NO_ACCOUNT);
+        self.anyone()
     }
 
     /// Closes the route to all but operators.
@@ -280,6 +327,22 @@ impl Route {
         self
     }
 
+    /// Fills a field with a claim of the caller's verified token. No client can set that field. Without the claim an
+    /// optional field is missing, and a required one makes the answer 403.
+    #[must_use]
+    pub fn claim(mut self, name: &'static str, field: &'static str) -> Self {
+        self.claims.push((name, field));
+        self
+    }
+
+    /// Passes the exact request body, of any type, to a field: a `Vec<u8>`, or a `String` for UTF-8. The other fields then
+    /// come from the query string. The route is not served over a socket.
+    #[must_use]
+    pub fn raw_body(mut self, field: &'static str) -> Self {
+        self.raw_body = Some(field);
+        self
+    }
+
     /// Ignores a request body of any type, for third-party clients that send one.
     #[must_use]
     pub fn ignores_body(mut self) -> Self {
@@ -304,10 +367,23 @@ impl Route {
         self.path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'))
     }
 
-    /// Runs its command, query or operation.
+    /// The key of the entity that a request to a command or query leads to.
+    pub fn key<K: FromStr>(&self, input: &RouteInput, cx: &RequestContext) -> Result<K, Problem> {
+        let (name, text) = key_text(self, input, cx)?;
+        text.parse().map_err(|_malformed| not_found(name, &text))
+    }
+
+    /// Runs its command, query or operation. A `GET` with an [outcome](Self::outcome) reads that instead.
     pub async fn run(&self, input: &RouteInput, cx: &RequestContext) -> Result<Reply, Problem> {
         cx.check_supported(self.is_new)?;
-        (self.start)(self, input, cx)?.await
+        let outcome = self.outcome.as_ref().filter(|_| self.method == Method::Get);
+        outcome.map_or(self.start, |it| it.read)(self, input, cx)?.await
+    }
+
+    /// The outcome that the gateway reads once [`Route::run`] has begun the work. No `Idempotency-Key` stores it, so a
+    /// repeat of the request gets the current one.
+    pub fn later_outcome(&self) -> Option<&RouteOutcome> {
+        self.outcome.as_ref().filter(|_| self.method != Method::Get)
     }
 }
 
@@ -321,7 +397,7 @@ fn operate<'a, O: Operation>(
 }
 
 fn reply_json<R: Data + Serialize, E: Refusal>(done: StepResponse) -> Result<Reply, Problem> {
-    Ok(json(&reply::<R, E>(done)?))
+    Ok(Reply::json(&reply::<R, E>(done)?))
 }
 
 fn parse<K: FromStr, F: DeserializeOwned>(
@@ -376,10 +452,6 @@ fn invalid(error: serde_path_to_error::Error<serde_json::Error>) -> Problem {
         None => format!("The input does not fit: {reason}."),
     };
     INVALID_INPUT.because(detail)
-}
-
-fn json<R: Serialize>(reply: &R) -> Reply {
-    Reply::Json(serde_json::to_string(reply).expect("a reply is plain data"))
 }
 
 /// Reads a field of a `PATCH` so that `null` differs from a missing field. Use it with `#[serde(default, deserialize_with)]`.

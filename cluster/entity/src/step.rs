@@ -7,10 +7,40 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 
 use crate::registry::EncodedOutcome;
-use crate::{Caller, EntityAddress, Id, Problem};
+use crate::{Caller, EntityAddress, Id, Problem, data};
 
 /// Most entities queried in one step.
 pub const ASKED_MAX: usize = 1_000;
+
+/// Name of the gateway's view that answers a [`StreamWait`].
+pub const STREAM_VIEW: &str = "stream";
+
+/// Name of the gateway's view that answers an [`HmacCheck`].
+pub const HMAC_VIEW: &str = "hmac";
+
+/// Asks the gateway to answer when a stream has an item after an offset.
+#[data]
+pub struct StreamWait {
+    /// The owner of the stream.
+    pub entity: EntityAddress,
+    /// The tag of the stream.
+    pub stream: u8,
+    /// The last offset that does not count.
+    pub after: u64,
+    /// Longest wait, in milliseconds.
+    pub millis_max: u64,
+}
+
+/// Asks the gateway whether a message has a signature.
+#[data(secret)]
+pub struct HmacCheck {
+    /// The name of the secret.
+    pub name: String,
+    /// The signed bytes.
+    pub message: Vec<u8>,
+    /// Their HMAC-SHA256, in hexadecimal digits or Base64.
+    pub signature: String,
+}
 
 /// The port of a request context. An [`Execution`](crate::Execution) queues each step for its driver, and a node's
 /// client performs those of workers.

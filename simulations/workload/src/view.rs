@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use entity::execution::INTERNAL;
 use entity::gather::MergedCommand;
-use entity::operation::{OperationStep, StepRequest, StepResponse};
+use entity::operation::{OperationStep, STREAM_VIEW, StepRequest, StepResponse};
 use entity::registry::EncodedOutcome;
 use entity::sparse::SPARSE_VIEW;
 use entity::{
@@ -154,8 +154,8 @@ impl<'a> SettledWorld<'a> {
             OperationStep::AskReachable(queries) => StepResponse::Reached(
                 self.answer_all(caller, queries)?.into_iter().map(Some).collect(),
             ),
-            // Without the cache, the operation asks all entities.
-            OperationStep::AskView(SPARSE_VIEW, _) => StepResponse::Viewed(None),
+            // Without the cache, the operation asks all entities. A wait for a stream ends at once.
+            OperationStep::AskView(SPARSE_VIEW | STREAM_VIEW, _) => StepResponse::Viewed(None),
             OperationStep::AskView(..)
             | OperationStep::Call(_)
             | OperationStep::HashPassword(_)
