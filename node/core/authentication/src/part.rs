@@ -48,7 +48,7 @@ impl Authentication {
             VerificationMethod::Function(verify) => verify,
             VerificationMethod::Jwt(jwt) => jwt.open(node, None)?,
         };
-        let cache = TokenCache::new(node.gateway.client.clone(), verify, self.ttl);
+        let cache = TokenCache::new(&node.gateway, verify, self.ttl);
         node.gateway.authenticator.set_verifier(Box::new(cache));
         Ok(())
     }

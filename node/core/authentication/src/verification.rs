@@ -1,6 +1,6 @@
 //! The result of verifying a token, and the cache of those results.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -10,9 +10,11 @@ use entity::digest::{DIGEST_BYTES, sha256};
 use entity::{Id, Problem, Time};
 use futures::FutureExt;
 use futures::future::{self, BoxFuture};
-use gateway::authentication::{TokenVerifier, token_invalid};
+use gateway::Gateway;
+use gateway::authentication::{TokenClaims, TokenVerifier, token_invalid};
 use gateway::problem::{INTERNAL, NOT_READY, OVERLOADED, TOKEN_EXPIRED};
 use runtime::client::Client;
+use serde_json::Value;
 use tasks::Shared;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, timeout};
@@ -21,10 +23,11 @@ use tokio::time::{Instant, timeout};
 pub(crate) const CACHE_TTL: Duration = Duration::from_secs(30);
 
 /// The user of a token. Handlers see `Caller::Account(user.id())`.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Eq, PartialEq)]
 pub struct User {
     pub(crate) id: Id,
     pub(crate) expires_at: Time,
+    pub(crate) claims: TokenClaims,
 }
 
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -46,7 +49,7 @@ impl User {
         let digest = sha256(name.as_ref().as_bytes());
         let bits = u128::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes"));
         // No id of an account or of the system has the highest bit: those begin with a time.
-        Self { id: Id(bits | (1 << 127)), expires_at: Time::MAX }
+        Self { id: Id(bits | (1 << 127)), expires_at: Time::MAX, claims: TokenClaims::new() }
     }
 
     /// Ends the token at this time, also in the cache and on open sockets.
@@ -55,8 +58,15 @@ impl User {
         Self { expires_at, ..self }
     }
 
+    /// Adds a claim, which a route passes to a field with `Route::claim`.
+    #[must_use]
+    pub fn claim(mut self, name: &str, value: impl Into<Value>) -> Self {
+        self.claims.insert(name.to_owned(), value.into());
+        self
+    }
+
     /// A hash of the name: the same on every node and in every release.
-    pub fn id(self) -> Id {
+    pub fn id(&self) -> Id {
         self.id
     }
 }
@@ -81,6 +91,8 @@ pub(crate) struct TokenCache {
     verify: TokenVerifyFn,
     ttl: Duration,
     pub(crate) has_accounts: bool,
+    /// The claims that routes take. Others are not cached: a token may have kilobytes of them.
+    claim_names: Arc<BTreeSet<&'static str>>,
     entries: Arc<Shared<TokenCacheEntries>>,
     permits: Arc<Semaphore>,
 }
@@ -92,17 +104,25 @@ struct TokenCacheEntries {
 }
 
 impl TokenCache {
-    pub(crate) fn new(client: Client, verify: TokenVerifyFn, ttl: Duration) -> Self {
+    pub(crate) fn new(gateway: &Gateway, verify: TokenVerifyFn, ttl: Duration) -> Self {
+        let claims = gateway.endpoints.values().flat_map(|it| &it.route.claims);
         let entries = TokenCacheEntries { tokens: BTreeMap::new(), swept_at: Instant::now() };
         let permits = Arc::new(Semaphore::new(RUNNING_MAX));
         Self {
-            client,
+            client: gateway.client.clone(),
             verify,
             ttl,
             has_accounts: false,
+            claim_names: Arc::new(claims.map(|it| it.0).collect()),
             permits,
             entries: Arc::new(Shared::new(entries)),
         }
+    }
+
+    async fn user(&self, token: &str) -> Result<User, Problem> {
+        let verified = self.verification(token).await;
+        let user = verified.map_err(|_stopped| unavailable("the node is stopping"))??;
+        (self.client.now() < user.expires_at).then_some(user).ok_or_else(expired)
     }
 
     /// Finds or starts the verification of a token. It is a task, so that it outlasts a request that gives up.
@@ -122,9 +142,12 @@ impl TokenCache {
         if let Some(sender) = sender {
             let running =
                 run(Arc::clone(&self.verify), token.to_owned(), Arc::clone(&self.permits));
-            let entries = Arc::clone(&self.entries);
+            let (entries, names) = (Arc::clone(&self.entries), Arc::clone(&self.claim_names));
             self.client.supervisor().spawn("authentication", async move {
-                let result = running.await;
+                let result = running.await.map(|user| {
+                    let claims = user.claims.into_iter().filter(|it| names.contains(it.0.as_str()));
+                    User { claims: claims.collect(), ..user }
+                });
                 // Anyone can send invalid tokens: they must not fill the cache.
                 if result.is_err() {
                     entries.with(|it| it.tokens.remove(&digest));
@@ -152,13 +175,11 @@ impl TokenCacheEntries {
 
 impl TokenVerifier for TokenCache {
     fn verify<'a>(&'a self, token: &'a str) -> BoxFuture<'a, Result<(Id, Time), Problem>> {
-        Box::pin(async move {
-            let verified = self.verification(token).await;
-            let user = verified.map_err(|_stopped| unavailable("the node is stopping"))??;
-            (self.client.now() < user.expires_at)
-                .then_some((user.id, user.expires_at))
-                .ok_or_else(expired)
-        })
+        Box::pin(async move { self.user(token).await.map(|it| (it.id, it.expires_at)) })
+    }
+
+    fn claims<'a>(&'a self, token: &'a str) -> BoxFuture<'a, Result<(Id, TokenClaims), Problem>> {
+        Box::pin(async move { self.user(token).await.map(|it| (it.id, it.claims)) })
     }
 
     fn has_accounts(&self) -> bool {

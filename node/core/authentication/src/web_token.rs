@@ -120,11 +120,12 @@ impl JwtVerifier {
             }
         })?;
         let expires_at = claims.expiry().as_micros().try_into().map_or(Time::MAX, Time);
-        match &self.accounts {
-            Some(_) if claims.expiry() <= now => Err(AuthError::Expired),
-            Some(driver) => Ok(User { id: account_of(&claims, driver).await?, expires_at }),
-            None => Ok(User::new(claims.subject()).until(expires_at)),
-        }
+        let id = match &self.accounts {
+            Some(_) if claims.expiry() <= now => return Err(AuthError::Expired),
+            Some(driver) => account_of(&claims, driver).await?,
+            None => User::new(claims.subject()).id(),
+        };
+        Ok(User { id, expires_at, claims: claims.into_map() })
     }
 }
 
@@ -167,7 +168,7 @@ impl Part for UserTokens {
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         if let Some(jwt) = self.0 {
             let verify = jwt.open(node, Some(node.gateway.driver.clone()))?;
-            let mut cache = TokenCache::new(node.gateway.client.clone(), verify, CACHE_TTL);
+            let mut cache = TokenCache::new(&node.gateway, verify, CACHE_TTL);
             cache.has_accounts = true;
             node.gateway.authenticator.set_verifier(Box::new(cache));
         }

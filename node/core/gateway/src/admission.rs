@@ -17,19 +17,20 @@ use entity::reply::Reply;
 use entity::route::{Access, RouteInput};
 use entity::{Caller, Permission, Problem, RequestContext};
 use futures::future::BoxFuture;
+use serde_json::Map;
 use tokio::time::{Instant, timeout_at};
 
 use crate::Gateway;
 use crate::audit::AuditActor;
 use crate::connections::pin_in_place;
 use crate::delegation::{audited, unsupported};
-use crate::driver::{AnyReply, RequestScope, StartOperation, erase, typed};
+use crate::driver::{AnyReply, RequestScope, StartOperation, after, erase, typed};
 use crate::endpoint::Endpoint;
 use crate::idempotency::IdempotencyKey;
 use crate::keys::{ApiKey, check_key, is_key, scope_missing};
 use crate::limiter::{LimitScope, RateLimitPermit, RequestClient};
 use crate::middleware::RequestArrival;
-use crate::problem::{TOKEN_EXPIRED, late};
+use crate::problem::{ProblemEffect, RouteFailure, TOKEN_EXPIRED, late};
 use crate::safety::{has_password, tls_required};
 use crate::scheduler::{OperationWeight, SchedulerFlow};
 
@@ -343,11 +344,70 @@ impl Pass {
     ///
     /// # Errors
     ///
-    /// As [`Pass::run`]; 403 if the key is for another resource, or a password has come without TLS; 503 if the change cannot be recorded.
-    pub async fn serve(&self, endpoint: &Endpoint, input: &RouteInput) -> Result<Reply, Problem> {
-        if !self.takes_passwords && has_password(endpoint.route.path, input) {
-            return Err(tls_required());
+    /// As [`Pass::run`]; 403 if the key is for another resource, a claim is missing, or a password has come without TLS;
+    /// 503 if the change cannot be recorded.
+    pub async fn serve(
+        &self,
+        endpoint: &Endpoint,
+        input: &RouteInput,
+    ) -> Result<Reply, RouteFailure> {
+        let route = &endpoint.route;
+        if route.refuses_visitors && *self.caller() == Caller::Anyone {
+            return Err(self.gateway.authenticator.unauthenticated().into());
         }
+        if !self.takes_passwords && has_password(route.path, input) {
+            return Err(tls_required().into());
+        }
+        if route.claims.is_empty() && route.later_outcome().is_none() {
+            return Ok(self.run_route(endpoint, input).await?);
+        }
+        // Boxed to keep the future small for other routes.
+        Box::pin(self.serve_in_stages(endpoint, input)).await
+    }
+
+    /// Fills in the claims, runs the route, and reads the outcome of the work that it has begun.
+    async fn serve_in_stages(
+        &self,
+        endpoint: &Endpoint,
+        input: &RouteInput,
+    ) -> Result<Reply, RouteFailure> {
+        let route = &endpoint.route;
+        let claimed = if route.claims.is_empty() {
+            None
+        } else {
+            Some(self.with_claims(endpoint, input).await?)
+        };
+        let input = claimed.as_ref().unwrap_or(input);
+        let reply = self.run_route(endpoint, input).await?;
+        let Some(outcome) = route.later_outcome() else { return Ok(reply) };
+
+        // The request has had its turn in the scheduler. Its key would store a 202, and hide the result from repeats.
+        let scope = RequestScope { key: None, ..self.request_scope.clone() };
+        let reading = self
+            .gateway
+            .driver
+            .run(&scope, |cx| async move { Ok((outcome.read)(route, input, &cx)?.await) });
+        // The outer problem is that of a step, and the inner one that of the work.
+        let read = reading.await.unwrap_or_else(|problem| Err(after(problem, 1)));
+        read.map_err(|problem| RouteFailure { problem, effect: ProblemEffect::Unknown })
+    }
+
+    async fn with_claims(
+        &self,
+        endpoint: &Endpoint,
+        input: &RouteInput,
+    ) -> Result<RouteInput, Problem> {
+        let claims = match self.token.as_deref() {
+            Some(token) => {
+                let verifying = self.gateway.authenticator.claims(token, self.caller());
+                timeout_at(self.deadline(), verifying).await.unwrap_or_else(|_| Err(late()))?
+            }
+            None => Map::new(),
+        };
+        endpoint.with_claims(input.clone(), &claims)
+    }
+
+    async fn run_route(&self, endpoint: &Endpoint, input: &RouteInput) -> Result<Reply, Problem> {
         if self.request_scope.caller == Caller::Operator || self.acts_for.is_some() {
             return pin_in_place(|| self.serve_operator(endpoint, input)).await;
         }

@@ -39,6 +39,11 @@ pub fn respond(
             }
         }
         (Reply::Redirect(to), _) => redirect(&to),
+        (Reply::Accepted(status), _) => {
+            let mut response = with_status(StatusCode::ACCEPTED, Body::from(status));
+            response.headers_mut().insert(header::CONTENT_TYPE, JSON);
+            Ok(response)
+        }
         (Reply::Json(_), _) if endpoint.reply.is_none() => {
             Ok(with_status(StatusCode::NO_CONTENT, Body::empty()))
         }

@@ -15,6 +15,7 @@ use entity::route::{Access, admits};
 use entity::{Caller, EntityAddress, Id, Key, Kind, Problem, Query, Release, Time};
 use futures::future::BoxFuture;
 use runtime::client::Client;
+use serde_json::{Map, Value};
 
 use crate::connections::pin_in_place;
 use crate::cookie;
@@ -36,11 +37,17 @@ pub struct Authenticator {
     verifier: Arc<OnceLock<Box<dyn TokenVerifier>>>,
 }
 
+/// The claims of a verified token, by name.
+pub type TokenClaims = Map<String, Value>;
+
 /// An application's own authentication. It gets the tokens that do not begin with [`TOKEN_PREFIX`], as all of ours do.
 pub trait TokenVerifier: Debug + Send + Sync {
     /// The user and the expiry of a token. Open sockets call it every second, and close on [`TOKEN_INVALID`] or
     /// [`TOKEN_EXPIRED`].
     fn verify<'a>(&'a self, token: &'a str) -> BoxFuture<'a, Result<(Id, Time), Problem>>;
+
+    /// The user of a token, and those of its claims that routes take.
+    fn claims<'a>(&'a self, token: &'a str) -> BoxFuture<'a, Result<(Id, TokenClaims), Problem>>;
 
     /// Whether its users have accounts, which then have to be active.
     fn has_accounts(&self) -> bool;
@@ -99,8 +106,12 @@ impl Authenticator {
         match access {
             _ if admits(access, caller) => Ok(()),
             Access::Operator => Err(NOT_FOUND.because(NOTHING)),
-            Access::Account | Access::Anyone => Err(UNAUTHENTICATED.because(self.advice())),
+            Access::Account | Access::Anyone => Err(self.unauthenticated()),
         }
+    }
+
+    pub(crate) fn unauthenticated(&self) -> Problem {
+        UNAUTHENTICATED.because(self.advice())
     }
 
     /// The advice for a client without a token.
@@ -149,6 +160,18 @@ impl Authenticator {
             text.parse().ok().filter(|_| self.has_accounts).ok_or_else(token_invalid)?;
         self.verify(&token, trace).await?;
         Ok(Caller::Account(token.user.0))
+    }
+
+    /// The claims of a token that has authenticated `caller`. Only those of the application's verifier have any.
+    pub(crate) async fn claims(
+        &self,
+        token: &str,
+        caller: &Caller,
+    ) -> Result<TokenClaims, Problem> {
+        let is_user = matches!(caller, Caller::Account(_)) && is_foreign(token);
+        let Some(verifier) = self.verifier.get().filter(|_| is_user) else { return Ok(Map::new()) };
+        let (user, claims) = verifier.claims(token).await?;
+        if *caller == Caller::Account(user) { Ok(claims) } else { Err(token_invalid()) }
     }
 
     /// When the token of a user expires. It has to be verified already.

@@ -24,7 +24,7 @@ use crate::endpoint::Endpoint;
 use crate::idempotency::SentKey;
 use crate::limiter::{LimitScope, RequestClient};
 use crate::middleware::RequestArrival;
-use crate::problem::{BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, HTTP_ONLY, ProblemEffect};
+use crate::problem::{BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, HTTP_ONLY, RouteFailure};
 
 /// Content type of the request and the response.
 const NDJSON: &str = "application/x-ndjson";
@@ -164,24 +164,24 @@ impl BulkRequest {
     async fn answer(self: Arc<Self>, (number, line): BulkLine) -> Bytes {
         let served = match line {
             Ok(line) => self.serve(number, &line).await,
-            Err(problem) => Err(problem),
+            Err(problem) => Err(problem.into()),
         };
         let answer = match served {
             Ok(reply) => return format!("{{\"line\":{number},\"reply\":{reply}}}\n").into(),
-            Err(Problem { class, detail }) => json!({
+            Err(RouteFailure { problem: Problem { class, detail }, effect }) => json!({
                 "line": number,
                 "problem": {
                     "status": class.status,
                     "code": class.code,
                     "detail": detail,
-                    "effect": ProblemEffect::of(class),
+                    "effect": effect,
                 },
             }),
         };
         format!("{answer}\n").into()
     }
 
-    async fn serve(&self, number: u64, line: &Bytes) -> Result<String, Problem> {
+    async fn serve(&self, number: u64, line: &Bytes) -> Result<String, RouteFailure> {
         let Self { gateway, endpoint, arrival, caller, visitor, head, parts, key } = self;
         let mut input = endpoint.input(parts.iter().cloned(), "", line)?;
         input.fields.extend(endpoint.header_fields(&head.headers));
@@ -199,7 +199,7 @@ impl BulkRequest {
         }
         pass.renew_deadline();
         let reply = pass.serve(endpoint, &input).await?;
-        reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are no line of JSON."))
+        reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are no line of JSON.").into())
     }
 }
 

@@ -20,7 +20,7 @@ use cluster::operator::TrackMessages;
 use cluster::request::{RequestId, ShardFailure, ShardResponse, Trace};
 use cluster::slots::{META, ShardId};
 use config::Config;
-use entity::operation::{OperationStep, StepRequest, StepResponse};
+use entity::operation::{HMAC_VIEW, OperationStep, STREAM_VIEW, StepRequest, StepResponse};
 use entity::registry::EncodedOutcome;
 use entity::sparse::{SPARSE_VIEW, SparseQuery};
 use entity::{
@@ -35,6 +35,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::batcher::CommandBatcher;
+use crate::hmac_secrets::HmacSecrets;
 use crate::idempotency::IdempotencyKey;
 use crate::idempotency_entity;
 use crate::keyed_run::RunAbort;
@@ -42,6 +43,7 @@ use crate::passwords::PasswordHasherPool;
 use crate::ports::Ports;
 use crate::problem::{INTERNAL, OUTCOME_UNKNOWN, ProblemEffect, is_repeated, late};
 use crate::signer::ClusterSigner;
+use crate::stream_wait::await_item;
 use crate::write_check::WriteChecker;
 
 /// How long [`OperationStep::AskReachable`] waits: longer than a typical leader election.
@@ -83,6 +85,8 @@ pub struct OperationDriver {
     pub(crate) secret: [u8; SECRET_BYTES],
     /// Signs URLs.
     pub signer: ClusterSigner,
+    /// Verifies the signatures of incoming webhooks.
+    pub hmac_secrets: HmacSecrets,
     /// Clock, random numbers and threads.
     pub ports: Ports,
     /// Batches counting commands.
@@ -115,6 +119,7 @@ impl OperationDriver {
             passwords: PasswordHasherPool::new(ports.clone(), config),
             secret: secret.derive("repeats"),
             signer: ClusterSigner::of(secret),
+            hmac_secrets: HmacSecrets::default(),
             ports: ports.clone(),
             batcher: CommandBatcher::new(client.clone()),
             shard_count: ShardCount::default(),
@@ -326,6 +331,8 @@ impl OperationDriver {
             DELIVERY_VIEW => {
                 await_delivery(self.client_for(scope), &self.shard_count, &question).await
             }
+            HMAC_VIEW => self.hmac_secrets.answer(&question),
+            STREAM_VIEW => await_item(&self.client, scope.deadline, &question).await,
             SPARSE_VIEW => ask_sparse(self.client_for(scope), &question).await,
             _ => {
                 let (me, rpc) = (self.client.router().peers().me(), self.client.node().rpc());
@@ -438,6 +445,7 @@ fn is_long(step: &OperationStep) -> bool {
     matches!(
         step,
         OperationStep::Pause(_)
+            | OperationStep::AskView(STREAM_VIEW, _)
             | OperationStep::HashPassword(_)
             | OperationStep::VerifyPassword { .. }
     )

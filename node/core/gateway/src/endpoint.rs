@@ -13,6 +13,7 @@ use schemars::SchemaGenerator;
 use serde_json::{Map, Value, json};
 
 use crate::admission::LimitTarget;
+use crate::authentication::TokenClaims;
 use crate::fields::{ParameterType, RouteFields, shape};
 use crate::idempotency::{SentKey, fingerprint, fingerprint_at, sent_key};
 use crate::keys::{API_KEY_HEADER, is_key};
@@ -20,7 +21,9 @@ use crate::limiter::RequestClient;
 use crate::metrics::RouteSeries;
 use crate::openapi::open;
 use crate::paging::RoutePaging;
-use crate::problem::{BODY_UNEXPECTED, INVALID_INPUT, NOT_FOUND, UNKNOWN_FIELD};
+use crate::problem::{
+    BODY_UNEXPECTED, CLAIM_MISSING, HTTP_ONLY, INVALID_INPUT, NOT_FOUND, UNKNOWN_FIELD,
+};
 use crate::versions::VersionFields;
 use crate::{json, query};
 
@@ -39,6 +42,8 @@ pub struct Endpoint {
     pub(crate) description: String,
     /// The schema of the reply; none when there is nothing to reply.
     pub(crate) reply: Option<Value>,
+    /// The schema of the reply with the status 202, if there is one.
+    pub(crate) accepted: Option<Value>,
     /// The fields from which the reply's `ETag` is derived, if it has one.
     pub(crate) versioned: Option<VersionFields>,
     /// Whether an application has declared it under `/v2`. The same path under `/v1` may then be another route.
@@ -59,6 +64,8 @@ impl Endpoint {
         let paging = RoutePaging::of(&route, is_built_in, &fields, &reply);
         fields.properties.extend(paging.iter().flat_map(|it| it.describe(&mut reply)));
         let reply = Some(reply).filter(|it| it.get("type").is_none_or(|it| it != "null"));
+        let mut accepted = route.outcome.as_ref().map(|it| (it.accepted)(generator).to_value());
+        accepted.iter_mut().for_each(open);
         let takes_custom = fields.properties.get(CUSTOM).is_some_and(|field| {
             let custom = generator.subschema_for::<Custom>().to_value();
             field.to_string().contains(&custom["$ref"].to_string())
@@ -71,6 +78,7 @@ impl Endpoint {
             fields,
             description,
             reply,
+            accepted,
             versioned: None,
             has_own_prefix: false,
             series: RouteSeries::default(),
@@ -102,9 +110,54 @@ impl Endpoint {
         }
     }
 
-    /// Whether a field comes from the path or a header, rather than the body or query string.
+    /// Whether the gateway fills a field, so that it cannot come from the JSON body or the query string.
     pub(crate) fn is_part(&self, name: &str) -> bool {
-        self.route.parts().any(|it| it == name) || self.route.headers.iter().any(|it| it.1 == name)
+        self.filled_fields().any(|it| it == name)
+    }
+
+    /// The fields that come from the path, a header, a claim or the raw body.
+    fn filled_fields(&self) -> impl Iterator<Item = &'static str> {
+        let Route { headers, claims, raw_body, .. } = &self.route;
+        self.route.parts().chain(headers.iter().chain(claims).map(|it| it.1)).chain(*raw_body)
+    }
+
+    /// Whether its fields come from a JSON body, rather than the query string.
+    pub(crate) fn has_json_body(&self) -> bool {
+        self.route.method.has_body() && self.route.raw_body.is_none()
+    }
+
+    /// Checks the fields of claims and of the raw body. One with a second source could be forged.
+    pub(crate) fn check_sources(&self) -> Result<(), String> {
+        let route = &self.route;
+        for field in route.claims.iter().map(|it| it.1).chain(route.raw_body) {
+            if !self.fields.properties.contains_key(field) {
+                return Err(format!("{} has no field {field:?}", route.name));
+            }
+            if self.filled_fields().filter(|it| *it == field).count() > 1 {
+                return Err(format!("the field {field:?} has two sources"));
+            }
+        }
+        if route.raw_body.is_some() && (route.ignores_body || !route.method.has_body()) {
+            return Err("it takes no body, so it has no raw one".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Adds the fields that come from claims. A claim that is `null` counts as missing.
+    pub(crate) fn with_claims(
+        &self,
+        mut input: RouteInput,
+        claims: &TokenClaims,
+    ) -> Result<RouteInput, Problem> {
+        for &(name, field) in &self.route.claims {
+            if let Some(claim) = claims.get(name).filter(|it| !it.is_null()) {
+                input.fields.insert(field.to_owned(), claim.clone());
+            } else if self.fields.required.contains(field) {
+                let detail = format!("This request needs a token with the claim {name:?}.");
+                return Err(CLAIM_MISSING.because(detail));
+            }
+        }
+        Ok(input)
     }
 
     /// The fields that come from headers, omitting absent ones. Each is truncated to [`HEADER_CHARS_MAX`] characters.
@@ -162,13 +215,13 @@ impl Endpoint {
         body: &[u8],
     ) -> Result<RouteInput, Problem> {
         let parameters = query::parameters(query)?;
-        if self.route.method.has_body() {
+        if self.has_json_body() {
             if let Some(name) = parameters.keys().next() {
                 return Err(self.unknown(name, "query string"));
             }
             return self.checked(parts, self.body_fields(body)?);
         }
-        if !body.is_empty() {
+        if !body.is_empty() && self.route.raw_body.is_none() {
             let detail = format!("Send {} without a body.", self.route.method.name());
             return Err(BODY_UNEXPECTED.because(detail));
         }
@@ -180,11 +233,27 @@ impl Endpoint {
             let value = self.shape(&name).value(&text).map_err(wrong)?;
             fields.insert(name, value);
         }
-        self.checked(parts, fields)
+        let mut input = self.checked(parts, fields)?;
+        if let Some(field) = self.route.raw_body {
+            input.fields.insert(field.to_owned(), self.raw_value(field, body)?);
+        }
+        Ok(input)
+    }
+
+    /// A body as the value of a field, which is a list of bytes or else a text.
+    fn raw_value(&self, field: &str, body: &[u8]) -> Result<Value, Problem> {
+        if self.fields.properties.get(field).is_some_and(|it| it.get("items").is_some()) {
+            return Ok(body.into());
+        }
+        let not_text = |_bytes| INVALID_INPUT.because("The body has to be text in UTF-8.");
+        str::from_utf8(body).map(Value::from).map_err(not_text)
     }
 
     /// Builds the input from all fields, including path parameters. Fails if one is missing, unknown or invalid.
     pub fn input_of(&self, mut fields: Map<String, Value>) -> Result<RouteInput, Problem> {
+        if self.route.raw_body.is_some() {
+            return Err(HTTP_ONLY.because("This route takes the body of an HTTP request."));
+        }
         let text = |it: Value| it.as_str().map_or_else(|| it.to_string(), str::to_owned);
         let part = |name: &str| Some((name.to_owned(), text(fields.remove(name)?)));
         let parts: Vec<_> = self.route.parts().filter_map(part).collect();
@@ -250,7 +319,7 @@ impl Endpoint {
 
     /// Where the fields of this route are.
     fn place(&self) -> &'static str {
-        if self.route.method.has_body() { "body" } else { "query string" }
+        if self.has_json_body() { "body" } else { "query string" }
     }
 
     fn unknown(&self, name: &str, found_in: &str) -> Problem {

@@ -19,8 +19,8 @@ use crate::outline::{Outline, idempotency_key, parameter, security, with_common_
 use crate::paging::{CURSOR, ITEMS, NEXT};
 use crate::prefix::stable;
 use crate::problem::{
-    BODY_UNEXPECTED, JSON_TOO_DEEP, MALFORMED_JSON, RANGE_NOT_SATISFIABLE, UNAUTHENTICATED,
-    UNSUPPORTED_MEDIA_TYPE,
+    BODY_UNEXPECTED, CLAIM_MISSING, JSON_TOO_DEEP, MALFORMED_JSON, RANGE_NOT_SATISFIABLE,
+    UNAUTHENTICATED, UNSUPPORTED_MEDIA_TYPE,
 };
 
 const DEFINITIONS: &str = "/components/schemas";
@@ -179,7 +179,6 @@ fn require_next(document: &mut Value) {
 /// The outline of a route of a service, which follows from its contract.
 fn outline(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> Outline {
     let route = &endpoint.route;
-    let has_fields = endpoint.fields.properties.keys().any(|it| !endpoint.is_part(it));
     let is_personal = route.access == Access::Account
         || (route.access == Access::Anyone && route.problems.contains(&NO_ACCOUNT));
     Outline {
@@ -190,9 +189,10 @@ fn outline(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> Outline {
         permission: route.permission,
         is_delegable: is_personal && all.iter().any(|it| it.route.service == "accounts"),
         parameters: parameters(endpoint),
-        body: (route.method.has_body() && has_fields).then(|| body(endpoint)),
-        replies: successes(endpoint),
+        body: body(endpoint),
+        replies: successes(endpoint).into_iter().chain(accepted(endpoint)).collect(),
         problems: problems(endpoint),
+        later_problems: route.later_outcome().map_or_default(|it| it.problems.clone()),
     }
 }
 
@@ -241,7 +241,7 @@ fn parameters(endpoint: &Endpoint) -> Vec<Value> {
         let schema = properties.get(name).cloned().unwrap_or_else(|| json!({ "type": "string" }));
         parameters.push(parameter("path", name, true, &schema));
     }
-    if !route.method.has_body() {
+    if !endpoint.has_json_body() {
         for (name, schema) in properties.iter().filter(|it| !endpoint.is_part(it.0)) {
             let required = endpoint.fields.required.contains(name);
             let schema = without_null(schema.clone());
@@ -278,8 +278,15 @@ fn without_null(mut schema: Value) -> Value {
     schema
 }
 
-fn body(endpoint: &Endpoint) -> Value {
+fn body(endpoint: &Endpoint) -> Option<Value> {
+    if endpoint.route.raw_body.is_some() {
+        let schema = json!({ "type": "string", "format": "binary" });
+        return Some(json!({ "content": { "application/octet-stream": { "schema": schema } } }));
+    }
     let is_field = |name: &&String| !endpoint.is_part(name);
+    if !endpoint.has_json_body() || !endpoint.fields.properties.keys().any(|it| is_field(&it)) {
+        return None;
+    }
     let properties = endpoint.fields.properties.iter().filter(|it| is_field(&it.0));
     let properties: Map<String, Value> =
         properties.map(|(name, schema)| (name.clone(), schema.clone())).collect();
@@ -291,7 +298,7 @@ fn body(endpoint: &Endpoint) -> Value {
         "additionalProperties": false,
     });
     let required = !endpoint.may_be_empty();
-    json!({ "required": required, "content": { "application/json": { "schema": schema } } })
+    Some(json!({ "required": required, "content": { "application/json": { "schema": schema } } }))
 }
 
 /// Limits that a change may reach.
@@ -334,6 +341,12 @@ fn successes(endpoint: &Endpoint) -> BTreeMap<u16, Value> {
     }
 }
 
+fn accepted(endpoint: &Endpoint) -> Option<(u16, Value)> {
+    let schema = endpoint.accepted.as_ref()?;
+    let content = json!({ "application/json": { "schema": schema } });
+    Some((202, json!({ "description": "It has not ended yet.", "content": content })))
+}
+
 fn problems(endpoint: &Endpoint) -> Vec<ProblemClass> {
     let route = &endpoint.route;
     let mut classes = with_common_problems(route.method, &route.problems);
@@ -344,9 +357,13 @@ fn problems(endpoint: &Endpoint) -> Vec<ProblemClass> {
     if route.access == Access::Account {
         classes.push(UNAUTHENTICATED);
     }
-    if route.method.has_body() {
+    if route.claims.iter().any(|it| endpoint.fields.required.contains(it.1)) {
+        classes.push(CLAIM_MISSING);
+    }
+    classes.extend(route.outcome.iter().flat_map(|it| &it.problems));
+    if endpoint.has_json_body() {
         classes.extend([JSON_TOO_DEEP, MALFORMED_JSON, UNSUPPORTED_MEDIA_TYPE]);
-    } else {
+    } else if !route.method.has_body() {
         classes.push(BODY_UNEXPECTED);
     }
     if route.method != Method::Get {

@@ -37,6 +37,8 @@ pub struct Outline {
     /// The responses by status, besides problems.
     pub(crate) replies: BTreeMap<u16, Value>,
     pub(crate) problems: Vec<ProblemClass>,
+    /// The problems of work that it has begun. Their effect is unknown.
+    pub(crate) later_problems: Vec<ProblemClass>,
 }
 
 impl Outline {
@@ -54,6 +56,7 @@ impl Outline {
             body: None,
             replies: BTreeMap::new(),
             problems: with_common_problems(Method::Get, &[]),
+            later_problems: Vec::new(),
         }
     }
 
@@ -165,6 +168,10 @@ impl Outline {
             self.problems.extend([SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID]);
         }
         operation["responses"] = of_problems(self.problems).into();
+        for ProblemClass { status, code } in self.later_problems {
+            operation["responses"][status.to_string()]["x-effects"][code] =
+                json!(ProblemEffect::Unknown);
+        }
         // A protocol may have a reply of its own under the status of a problem.
         for (status, reply) in &self.replies {
             for (field, value) in reply.as_object().into_iter().flatten() {

@@ -75,6 +75,7 @@ impl RoutePaging {
         let takes = |name| fields.properties.contains_key(name);
         let source = match (takes(LIMIT), takes(CURSOR)) {
             _ if route.method != Method::Get || route.form != ReplyForm::Json => return None,
+            _ if route.outcome.is_some() => return None,
             (true, true) => return None,
             (true, false) => PagingSource::Top,
             (false, true) => PagingSource::Fixed(route.item_cursor?),
@@ -115,7 +116,10 @@ impl RoutePaging {
                 Reply::Json(self.cut(reply.as_bytes(), wanted))
             }
             Reply::Json(reply) if self.adds_next => Reply::Json(self.uncut(&reply)),
-            reply @ (Reply::Json(_) | Reply::Redirect(_) | Reply::Content(_)) => reply,
+            reply @ (Reply::Json(_)
+            | Reply::Redirect(_)
+            | Reply::Content(_)
+            | Reply::Accepted(_)) => reply,
         })
     }
 

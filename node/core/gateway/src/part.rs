@@ -60,6 +60,9 @@ pub enum OpenError {
          Change the path of your route."
     )]
     Route(String, String),
+    /// The route at a path cannot fill a field as it declares, with the reason.
+    #[error("route_invalid: the route at {0:?} cannot be served: {1}.")]
+    RouteField(&'static str, String),
 }
 
 /// A node whose parts are being opened. Each one sees what those before it have added.

@@ -43,6 +43,8 @@ pub const UNAUTHENTICATED: ProblemClass = entity::operation::NO_ACCOUNT;
 pub const NOT_FOUND: ProblemClass = entity::route::NOT_FOUND;
 /// The key or token lacks a scope that the request needs.
 pub const SCOPE_MISSING: ProblemClass = class(403, "scope_missing");
+/// The caller's token lacks a claim that the route needs.
+pub(crate) const CLAIM_MISSING: ProblemClass = class(403, "claim_missing");
 /// The request comes from an origin that is not allowed.
 pub const ORIGIN_FORBIDDEN: ProblemClass = class(403, "origin_forbidden");
 /// The request has a password, or leads to one, and comes from another machine without TLS.
@@ -84,13 +86,37 @@ pub(crate) fn late() -> Problem {
     TIMEOUT.because("Request timeout. Nothing happened; try again.")
 }
 
+/// The problem with which a route has ended, and its effect. That is unknown for any problem of work that the request
+/// has begun.
+#[derive(Debug)]
+pub struct RouteFailure {
+    pub(crate) problem: Problem,
+    pub(crate) effect: ProblemEffect,
+}
+
+impl From<Problem> for RouteFailure {
+    fn from(problem: Problem) -> Self {
+        Self { effect: ProblemEffect::of(problem.class), problem }
+    }
+}
+
+impl From<RouteFailure> for Problem {
+    fn from(failure: RouteFailure) -> Self {
+        failure.problem
+    }
+}
+
 pub fn respond(problem: &Problem, trace: Trace) -> Response {
+    respond_with(problem, ProblemEffect::of(problem.class), trace)
+}
+
+pub(crate) fn respond_with(problem: &Problem, effect: ProblemEffect, trace: Trace) -> Response {
     let Problem { class, detail } = problem;
     let ProblemClass { status, code } = class;
     let details = ProblemDetails {
         code,
         detail,
-        effect: ProblemEffect::of(*class),
+        effect,
         request_id: trace.to_string(),
         status: *status,
         title: title(code),
@@ -104,7 +130,7 @@ pub fn respond(problem: &Problem, trace: Trace) -> Response {
     response.extensions_mut().insert(problem.clone());
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM_JSON));
-    if is_repeated(*class) {
+    if effect == ProblemEffect::None && is_repeated(*class) {
         headers.insert(header::RETRY_AFTER, HeaderValue::from(RETRY_AFTER_SECONDS));
     }
     match status {

@@ -273,6 +273,17 @@ fn endpoints_of(
     endpoints.into_iter().map(Arc::new).collect()
 }
 
+/// The `OpenAPI` document of the routes of services, with what `describe` adds. It needs no node, and opens no part.
+pub fn document_of(
+    services: Vec<Service>,
+    describe: impl FnOnce(&mut OpenApiBuilder),
+) -> serde_json::Value {
+    let mut description = OpenApiBuilder::new();
+    let endpoints = endpoints_of(services, &mut description);
+    describe(&mut description);
+    openapi::document(&endpoints, description, None)
+}
+
 fn add_cookie(node: &mut Mount<'_>) {
     let cookie = put(cookie::keep).delete(cookie::forget).with_state(Arc::clone(&node.gateway));
     node.route(cookie::PATH, cookie);
@@ -319,6 +330,9 @@ pub(crate) fn filter(method: Method) -> MethodFilter {
 
 /// Serves an endpoint at a path, with and without a trailing slash.
 fn add_endpoint(node: &mut Mount<'_>, path: &str, endpoint: &Arc<Endpoint>) {
+    if let Err(why) = endpoint.check_sources() {
+        node.route_error.get_or_insert(OpenError::RouteField(endpoint.route.path, why));
+    }
     let served = serving(&node.gateway, endpoint);
     node.route(path, served);
     for path in [path.to_owned()].into_iter().chain((path != "/").then(|| format!("{path}/"))) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use axum::body::{Body, HttpBody};
 use axum::extract::Request;
+use axum::http::StatusCode;
 use axum::http::header::CONTENT_LENGTH;
 use axum::http::request::Parts;
 use axum::response::Response;
@@ -22,9 +23,9 @@ use crate::compression::ResponseCompression;
 use crate::endpoint::Endpoint;
 use crate::idempotency::{HEADER, IdempotencyKey, UNIQUE_KEY_CHARS_MIN};
 use crate::limiter::{LimitScope, RequestClient};
-use crate::middleware::{self, RequestArrival, is_console};
+use crate::middleware::{self, ClientWaitTime, RequestArrival, is_console};
 use crate::peer::ForwardedClient;
-use crate::problem::{NOT_FOUND, TOKEN_INVALID, late, respond};
+use crate::problem::{NOT_FOUND, TOKEN_INVALID, late, respond, respond_with};
 use crate::{Gateway, answer, body, versions};
 
 /// A request whose body takes longer is authenticated again: its session may have ended meanwhile.
@@ -79,8 +80,11 @@ pub(crate) async fn serve(
     }
     endpoint.take_key(&mut head.headers, &mut visitor);
     let response = attempt(gateway, endpoint, arrival, &visitor, parts, (&head, body)).await;
-    let response = response.unwrap_or_else(|problem| respond(&problem, arrival.trace));
-    let (status, took) = (response.status().as_u16(), arrival.at.elapsed());
+    let mut response = response.unwrap_or_else(|problem| respond(&problem, arrival.trace));
+    if let Some(outcome) = &endpoint.route.outcome {
+        response.extensions_mut().insert(ClientWaitTime(outcome.wait.min(arrival.at.elapsed())));
+    }
+    let (status, took) = (response.status().as_u16(), arrival.waited(&response).at.elapsed());
     gateway.metrics.answered_at(&endpoint.series, endpoint.route.name, status, took);
     response
 }
@@ -105,7 +109,7 @@ async fn attempt(
     // A path parameter that is not UTF-8 names no resource.
     let parts = parts.ok_or_else(|| conceal(NOT_FOUND.because(NOTHING)))?;
     versions::check(endpoint, &head.headers).map_err(conceal)?;
-    if endpoint.route.method.has_body() && bulk::is_bulk(&head.headers) {
+    if endpoint.has_json_body() && bulk::is_bulk(&head.headers) {
         let bulk = BulkRequest {
             gateway: Arc::clone(gateway),
             endpoint: Arc::clone(endpoint),
@@ -142,10 +146,14 @@ async fn attempt(
     if head.method == axum::http::Method::HEAD {
         pass.skip_counting();
     }
-    let reply = pass.serve(endpoint, &input).await?;
+    let reply = match pass.serve(endpoint, &input).await {
+        Ok(reply) => reply,
+        Err(failure) => return Ok(respond_with(&failure.problem, failure.effect, arrival.trace)),
+    };
     let response = answer::respond(endpoint, arrival.trace, &head.headers, reply)?;
     let mut response = ResponseCompression::of(head).apply(response).await?;
-    if let Some(seconds) = endpoint.route.max_age_seconds.filter(|_| pass.acts_for.is_none()) {
+    let may_cache = pass.acts_for.is_none() && response.status() != StatusCode::ACCEPTED;
+    if let Some(seconds) = endpoint.route.max_age_seconds.filter(|_| may_cache) {
         answer::allow_caching(response.headers_mut(), pass.caller(), seconds);
     }
     Ok(response)
@@ -186,7 +194,7 @@ async fn read_body(
         return Ok(Bytes::new());
     }
     let is_optional = body.is_empty() && endpoint.may_be_empty();
-    if endpoint.route.method.has_body() && !is_optional {
+    if endpoint.has_json_body() && !is_optional {
         body::check_type(&head.headers)?;
     }
     Ok(body)

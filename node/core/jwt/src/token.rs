@@ -158,6 +158,11 @@ impl Claims {
         self.0.get(name)?.as_str()
     }
 
+    /// All claims by name.
+    pub fn into_map(self) -> Map<String, Value> {
+        self.0
+    }
+
     /// The claim `sub`: ASCII without control characters and outer spaces, so that a header keeps it as it is.
     pub fn subject(&self) -> &str {
         self.text("sub").unwrap_or_default()
