@@ -6,12 +6,14 @@
 //!
 //! - [`Workflow`] and [`Flow`]: what `#[workflow]` implements, and what its function can do.
 //! - [`Run`]: the entity, with its commands.
+//! - [`WorkflowRoutes`]: HTTP routes that start a run, and wait for it.
 //! - [`journal`]: what is stored. [`view`]: what operators see.
 
 mod flow;
 pub mod journal;
 mod of_workflow;
 mod replay;
+mod routes;
 mod run;
 mod turn;
 pub mod view;
@@ -19,6 +21,7 @@ mod workflow;
 
 pub use flow::{Either, Flow, Step, Timeout};
 pub use of_workflow::OfWorkflow;
+pub use routes::WorkflowRoutes;
 pub use run::{
     AbandonRun, CANCELLED, Cancel, CancelRun, CompleteStep, ReadResult, Resume, ResumeRun, Run,
     RunError, RunResult, START, Show, StartRunFor, WakeRun, signal_tag,
@@ -30,5 +33,7 @@ pub mod prelude {
     pub use base::jobs::api::RunActivities;
     pub use entity::prelude::*;
 
-    pub use crate::{Either, Ended, Flow, RegisterWorkflows, StartWorkflows, Timeout, Workflow};
+    pub use crate::{
+        Either, Ended, Flow, RegisterWorkflows, StartWorkflows, Timeout, Workflow, WorkflowRoutes,
+    };
 }

@@ -1,19 +1,19 @@
 //! The state and the requests of runs have one layout for all workflows, and a type for each.
 
+use std::borrow::Cow;
 use std::marker::PhantomData;
 
 use entity::inspection::{Encode, encode};
 use entity::kind::JsonType;
+use entity::names::request_name;
 use entity::{Data, DataError, Never, Release};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 /// A value that belongs to the runs of the workflow `W`. It is stored and sent as `T`.
 ///
 /// The releases of roost govern its layout, so an application's catalog has only a placeholder for it.
-#[derive(
-    Clone, Debug, Eq, PartialEq, schemars::JsonSchema, serde::Deserialize, serde::Serialize,
-)]
+#[derive(Clone, Debug, Eq, PartialEq, serde::Deserialize, serde::Serialize)]
 #[serde(transparent)]
-#[schemars(inline, bound = "T: schemars::JsonSchema")]
 pub struct OfWorkflow<W, T> {
     pub value: T,
     #[serde(skip)]
@@ -29,6 +29,21 @@ impl<W, T> OfWorkflow<W, T> {
 impl<W, T: Default> Default for OfWorkflow<W, T> {
     fn default() -> Self {
         Self::new(T::default())
+    }
+}
+
+/// The schema of `T`, so that a route has its fields. The name is that of the route: `CancelRun` becomes `CancelCheckout`.
+impl<W, T: JsonSchema> JsonSchema for OfWorkflow<W, T> {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        T::schema_name().replace("Run", request_name::<W>()).into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        T::json_schema(generator)
     }
 }
 

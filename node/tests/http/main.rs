@@ -3,6 +3,7 @@
 
 mod access;
 mod accounts;
+mod activities;
 mod admission;
 mod app;
 mod bad_input;
@@ -39,6 +40,7 @@ mod objects;
 mod openapi;
 mod operations;
 mod operator;
+mod own_plugin;
 mod people;
 mod players;
 mod polls;
@@ -58,3 +60,5 @@ mod trends;
 mod upstreams;
 mod v2;
 mod videos;
+mod workflow_routes;
+mod workflow_runs;
