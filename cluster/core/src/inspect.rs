@@ -1,4 +1,4 @@
-//! Queries for the operator's view of one entity. The answers hold stored bytes, with credentials: the requesting node
+//! Queries for the operator's view of entities. The answers hold stored bytes, with credentials: the requesting node
 //! redacts them.
 
 use entity::{EntityAddress, Id, Never, Query, Time, data};
@@ -68,4 +68,31 @@ pub struct DeadLetterSearchStep {
     pub letters: Vec<(Id, DeadLetter)>,
     /// The cursor for the next search (`after`), if there may be more.
     pub next: Option<Id>,
+}
+
+/// Finds the next entities of a kind that have a head, a row or an item in a shard.
+#[data(secret, release = 5)]
+pub struct ScanEntities {
+    pub kind: u16,
+    /// The first key to read: the number of a slot, or the `next` of the last answer.
+    pub from: Vec<u8>,
+    /// Most entities wanted.
+    pub limit: u16,
+    pub wants_heads: bool,
+}
+
+impl Query for ScanEntities {
+    type Kind = Shards;
+    const TAG: u16 = 34;
+    type Reply = EntityScanStep;
+    type Error = Never;
+}
+
+/// The result of one step of a scan. It may be empty although more entities follow.
+#[data(secret, release = 5)]
+pub struct EntityScanStep {
+    /// Encoded keys, each with its head if that is wanted and stored.
+    pub entities: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+    /// The key at which to resume, which may be another shard's. It is `from` if a split has moved that slot.
+    pub next: Vec<u8>,
 }

@@ -5,7 +5,7 @@ use entity::event::EventType;
 use entity::inspection::{HIDDEN, StateFormat};
 use entity::limits::ENTITY_KEY_BYTES_MAX;
 use entity::registry::{EncodedOutcome, KindDescriptor, ToJsonFn};
-use entity::transaction::{Range, RowReadResult, RowRequest, RowSource, ScanOrder};
+use entity::transaction::{EntityRowType, Range, RowReadResult, RowRequest, RowSource, ScanOrder};
 use entity::{
     Caller, Command, Data, DataError, EntityAddress, Id, Key, Kind, Offset, Query, Refusal,
     Release as ClusterRelease, Time,
@@ -24,7 +24,8 @@ use crate::events::{
     ForgetConsumer, ListConsumers, ReadEvents, StorePosition,
 };
 use crate::inspect::{
-    DeadLetterSearchStep, EntityContents, FindDeadLetters, PAGE_MAX, ReadEntity, TablePage,
+    DeadLetterSearchStep, EntityContents, EntityScanStep, FindDeadLetters, PAGE_MAX, ReadEntity,
+    ScanEntities, TablePage,
 };
 use crate::ledger::Ledger;
 use crate::limits::SPLIT_PAGE_ROWS;
@@ -78,6 +79,7 @@ pub(super) fn is_understood(request: &EntityRequest) -> bool {
             FindDeadLetters::TAG,
             ListPendingWork::TAG,
             TrackMessages::TAG,
+            ScanEntities::TAG,
         ],
     };
     request.caller == Caller::Operator && known.contains(&request.tag)
@@ -148,6 +150,11 @@ impl Executor {
             FindDeadLetters::TAG => {
                 let found =
                     find_dead_letters(&self.reader(ledger, fetched), &read(&request.body)?)?;
+                Ok(outcome::<_, entity::Never>(&Ok(found)))
+            }
+            ScanEntities::TAG => {
+                let found =
+                    self.scan_entities(&self.reader(ledger, fetched), &read(&request.body)?)?;
                 Ok(outcome::<_, entity::Never>(&Ok(found)))
             }
             ListQuarantined::TAG => Ok(outcome::<_, entity::Never>(&Ok(self.quarantined()))),
@@ -485,7 +492,62 @@ const INSPECTION_BYTES_MAX: usize = 256 * 1024;
 /// Dead letters that one query examines.
 const EXAMINED_MAX: usize = 256;
 
+/// Reads of one [`ScanEntities`]. Each may need a fetch, during which other requests to the shard itself wait.
+const SCAN_READS_MAX: usize = 32;
+
+/// Rows of each such read. Few, because an entity needs only its first.
+const SCAN_READ_ROWS: usize = 16;
+
 impl Executor {
+    /// Keys begin with slot and kind, so it skips the other kinds of each slot, and the other rows of each entity.
+    fn scan_entities(
+        &self,
+        reader: &ShardReader<'_>,
+        scan: &ScanEntities,
+    ) -> Result<EntityScanStep, ShardRequestError> {
+        let slots = self.setup.directory.range(self.setup.shard);
+        let mut step = EntityScanStep { entities: Vec::new(), next: scan.from.clone() };
+        if !scan.from.first_chunk().is_some_and(|it| slots.contains(&u16::from_be_bytes(*it))) {
+            return Ok(step);
+        }
+        let (end, mut bytes) = (slots.end.to_bytes(), 0);
+        for _ in 0..SCAN_READS_MAX {
+            let (from, to) = (step.next.clone(), end.clone());
+            let range = Range { from, to, order: ScanOrder::Up, limit: SCAN_READ_ROWS };
+            let RowReadResult::Ready(rows) = reader.scan(&range) else {
+                return Err(ShardRequestError::Row(RowRequest::Rows(range)));
+            };
+            for (key, row) in &rows {
+                if key[..] < step.next[..] {
+                    continue;
+                }
+                let wanted = storage::entity_of(key).filter(|it| it.1 == scan.kind);
+                let Some((_, _, entity, rest)) = wanted else {
+                    let (slot, kind) = <(u16, u16)>::from_bytes(&key[..4]).expect("keys have both");
+                    step.next = (slot + u16::from(kind > scan.kind), scan.kind).to_bytes();
+                    continue;
+                };
+                // The offsets of its streams outlast a deleted entity.
+                if rest[0] == EntityRowType::Stream as u8 {
+                    step.next = [&key[..], &[0]].concat();
+                    continue;
+                }
+                if step.entities.len() >= usize::from(scan.limit) || bytes >= INSPECTION_BYTES_MAX {
+                    return Ok(step);
+                }
+                let has_head = scan.wants_heads && rest[0] == EntityRowType::Head as u8;
+                bytes += key.len() + if has_head { row.len() } else { 0 };
+                step.entities.push((entity.to_vec(), has_head.then(|| row.to_vec())));
+                step.next = [&key[..key.len() - rest.len()], &[u8::MAX]].concat();
+            }
+            if rows.len() < range.limit || step.next >= end {
+                step.next = end;
+                break;
+            }
+        }
+        Ok(step)
+    }
+
     /// Whether a request is a [`ReadEntity`]. A kind's own query with that tag takes precedence.
     pub(super) fn is_inspection(&self, request: &EntityRequest) -> bool {
         request.tag == ReadEntity::TAG
