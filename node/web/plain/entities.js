@@ -1,4 +1,4 @@
-// The page of entities, for both consoles. It has no imports, and writes all values as text.
+// The page of entities, for both consoles. It needs no build, and writes all values as text.
 
 const TEXTS = {
   en: {
@@ -56,7 +56,7 @@ const TEXTS = {
 };
 const LETTER_COLUMNS = ['created_at', 'from', 'to', 'command', 'input', 'code', 'detail', 'shard', 'id'];
 
-function element(tag, properties, ...children) {
+export function element(tag, properties, ...children) {
   const made = Object.assign(document.createElement(tag), properties);
   made.append(...children.filter(Boolean));
   return made;
@@ -65,10 +65,11 @@ function element(tag, properties, ...children) {
 /** Keeps the digits of integers that a double would round, where the browser can. */
 const exact = (_, value, context) =>
   Number.isInteger(value) && !Number.isSafeInteger(value) && context ? JSON.rawJSON(context.source) : value;
+export const parse = (text) => JSON.parse(text, exact);
 
-function grid(texts, columns, items) {
+export function grid(texts, columns, items) {
   if (!items.length) return element('p', {}, texts.none);
-  const cell = (value) => element('td', {}, typeof value === 'string' ? value : JSON.stringify(value));
+  const cell = (it) => element('td', {}, typeof it === 'string' || it instanceof Node ? it : JSON.stringify(it));
   const head = element('tr', {}, ...columns.map((it) => element('th', {}, texts[it])));
   const rows = items.map((item) => element('tr', {}, ...columns.map((it) => cell(item[it]))));
   return element(
@@ -78,7 +79,7 @@ function grid(texts, columns, items) {
   );
 }
 
-const section = (title, ...children) => element('section', {}, element('h2', {}, title), ...children);
+export const section = (title, ...children) => element('section', {}, element('h2', {}, title), ...children);
 
 function table(texts, { name, rows, next }, read) {
   const onclick = async () => {
@@ -108,26 +109,24 @@ const sections = (texts, view, read) => [
   ),
 ];
 
+/** Makes a function that sends a request below a path. It yields the reply, or shows the problem and yields nothing. */
+export const sender = (base, token, texts, problem) => async (path, body) => {
+  problem.textContent = '';
+  try {
+    const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
+    const response = await fetch(base + path, { method: body ? 'POST' : 'GET', headers, body: JSON.stringify(body) });
+    const reply = parse(await response.text());
+    if (response.ok) return reply;
+    problem.textContent = reply.code === 'not_found' ? texts.unknownToken : reply.detail;
+  } catch (error) {
+    problem.textContent = error.message;
+  }
+};
+
 export function mount(root, token, language) {
   const texts = TEXTS[language];
   const problem = element('p', { className: 'wrong', role: 'alert' });
-  /** Yields the reply, or shows the problem and yields nothing. */
-  const send = async (path, body) => {
-    problem.textContent = '';
-    try {
-      const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
-      const response = await fetch(`/v2/operator/entities${path}`, {
-        method: body ? 'POST' : 'GET',
-        headers,
-        body: JSON.stringify(body),
-      });
-      const reply = JSON.parse(await response.text(), exact);
-      if (response.ok) return reply;
-      problem.textContent = reply.code === 'not_found' ? texts.unknownToken : reply.detail;
-    } catch (error) {
-      problem.textContent = error.message;
-    }
-  };
+  const send = sender('/v2/operator/entities', token, texts, problem);
 
   const [kind, key] = ['kind', 'key'].map((name) =>
     element('input', { name, required: name === 'kind', autocapitalize: 'off', autocomplete: 'off' }),

@@ -1,6 +1,8 @@
-// The plain console: a login around the page of entities. Browsers run this folder as it is, so it needs no Node.js.
-import { mount } from './entities.js';
+// The plain console: a login around its two pages. Browsers run this folder as it is, so it needs no Node.js.
+import { mount as mountEntities } from './entities.js';
+import { mount as mountWorkflows } from './workflows.js';
 
+const mount = location.pathname === '/console/workflows' ? mountWorkflows : mountEntities;
 const STORAGE_KEY = 'roost-operator-token';
 const [login, logout, field, view] = ['login', 'logout', 'token', 'view'].map((it) => document.getElementById(it));
 

@@ -175,6 +175,8 @@ await does('Pause yearly');
 const { schedule, is_paused } = await api('operator/schedules/yearly');
 assert.deepEqual([schedule.zone, is_paused], ['Asia/Seoul', true]);
 
+await open('workflows');
+await shows('This program has no workflows.');
 await open('sagas');
 await shows('No saga is running.');
 await open('dead-letters');

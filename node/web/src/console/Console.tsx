@@ -8,7 +8,7 @@ import { Keys } from './access/Keys';
 import { Cluster } from './Cluster';
 import { CrawlHosts, Crawls } from './crawls/Crawls';
 import { Enter } from './Enter';
-import { Entities } from './Entities';
+import { Entities, Workflows } from './Entities';
 import { lasting } from './format';
 import { Frame, type Tab } from './Frame';
 import { Gateway } from './gateway/Gateway';
@@ -71,6 +71,7 @@ const ROUTES: Routes<Route> = {
   '/console/videos/:video': ({ video }) => ({ tab: 'jobsPage', page: <Video key={video} id={video!} /> }),
   '/console/webhooks': () => ({ tab: 'webhooksPage', page: <Webhooks /> }),
   '/console/webhooks/:name': ({ name }) => ({ tab: 'webhooksPage', page: <Webhook key={name} name={name!} /> }),
+  '/console/workflows': () => ({ tab: 'workflowsPage', page: <Workflows /> }),
 };
 
 const Link = () => {

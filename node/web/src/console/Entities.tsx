@@ -1,15 +1,19 @@
-// The page of entities. Its code is that of the plain console.
+// The pages of entities and workflows. Their code is that of the plain console.
 import { useEffect, useRef } from 'preact/hooks';
-import { mount } from '../../plain/entities.js';
+import { mount as mountEntities } from '../../plain/entities.js';
+import { mount as mountWorkflows } from '../../plain/workflows.js';
 import { language } from '../texts';
 import { token } from './session';
 import { useTitle } from './telemetry/parts';
 import { texts } from './texts';
 import '../../plain/entities.css';
 
-export const Entities = () => {
+const PlainPage = ({ title, mount }: { title: string; mount: typeof mountEntities }) => {
   const root = useRef<HTMLDivElement>(null);
-  useTitle(texts.value.entitiesPage);
+  useTitle(title);
   useEffect(() => mount(root.current!, token.value ?? '', language.value), [token.value, language.value]);
   return <div class="entities" ref={root} />;
 };
+
+export const Entities = () => <PlainPage title={texts.value.entitiesPage} mount={mountEntities} />;
+export const Workflows = () => <PlainPage title={texts.value.workflowsPage} mount={mountWorkflows} />;

@@ -33,6 +33,7 @@ const GROUPS = {
   work: {
     jobsPage: '/console/jobs',
     schedulesPage: '/console/schedules',
+    workflowsPage: '/console/workflows',
     sagasPage: '/console/sagas',
     lettersPage: '/console/dead-letters',
     webhooksPage: '/console/webhooks',

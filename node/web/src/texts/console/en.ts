@@ -23,6 +23,7 @@ export const en = {
   backupsPage: 'Backups',
   bucketsPage: 'Buckets',
   schedulesPage: 'Schedules',
+  workflowsPage: 'Workflows',
   sagasPage: 'Sagas',
   lettersPage: 'Dead letters',
   webhooksPage: 'Webhooks',

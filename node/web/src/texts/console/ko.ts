@@ -12,6 +12,7 @@ export const ko: Texts = {
   backupsPage: '백업',
   bucketsPage: '버킷',
   schedulesPage: '일정',
+  workflowsPage: '워크플로',
   sagasPage: '사가',
   lettersPage: '배달 못 한 메시지',
   webhooksPage: '웹훅',
