@@ -9,6 +9,7 @@ use base::{api_keys, audit, jobs, limits, realtime, sagas};
 use clap::Subcommand;
 use client::operate::backup::{BackupVerb, ResumeArgs};
 use client::operate::consumers::ConsumerVerb;
+use client::operate::dead_letters::DeadLetterVerb;
 use client::operate::entities::EntityVerb;
 use client::operate::finalize::FinalizeArgs;
 use client::operate::jobs::QueueVerb;
@@ -19,6 +20,7 @@ use client::operate::options::TokenArgs;
 use client::operate::shards::ShardVerb;
 use client::operate::splits::RegionVerb;
 use client::operate::status::StatusArgs;
+use client::operate::workflows::WorkflowVerb;
 use config::{Config, SettingError};
 use entity::route::Access;
 use entity::setting::SettingValues;
@@ -113,12 +115,14 @@ fn add_to(plugin: Plugin) -> Plugin {
         .verbs("audit-log", AuditLogVerb::run)
         .verbs("backups", BackupVerb::run)
         .verbs("credentials", CredentialVerb::run)
+        .verbs("dead-letters", DeadLetterVerb::run)
         .verbs("entities", EntityVerb::run)
         .verbs("event-consumers", ConsumerVerb::run)
         .verbs("nodes", NodeVerb::run)
         .verbs("queues", QueueVerb::run)
         .verbs("regions", RegionVerb::run)
         .verbs("shards", ShardVerb::run)
+        .verbs("workflows", WorkflowVerb::run)
 }
 
 #[derive(Debug, Subcommand)]

@@ -20,6 +20,11 @@ backups status | GET /v2/operator/backups
 backups create b --verify --keep-days 3 | "keep_days":3
 blobs status | GET /v2/operator/blob-store
 entities call a.b k Add -1 | POST /v2/operator/entities/a.b/call
+entities list a.b --limit 7 | "limit":7
+dead-letters list 3 --cursor c | GET /v2/operator/shards/3/dead-letters?limit=100&cursor=c
+dead-letters retry 3 1 | POST /v2/operator/shards/3/dead-letters/1/redrive
+workflows list | GET /v2/operator/workflows
+workflows cancel w k --force | "is_forced":true
 event-consumers list list | GET /v2/operator/consumers
 crawls list | GET /v2/operator/crawls
 crawls start a b --depth 2 | "seeds":["a","b"]
@@ -88,6 +93,10 @@ roost schedules set digest --queue app.digests --start 2100-01-01T00:00:00Z --ru
 roost schedules pause digest; roost schedules show digest --json => "is_paused":true
 roost flags set editor --default-variant on --is-public --json >flag; roost flags set editor --input flag --default-variant off --json => "is_public":true
 roost dead-letters list 0 => no dead letters
+roost dead-letters list => no dead letters
+! roost dead-letters retry --entity shop.order 17 => dead_letter_unknown
+roost workflows list => no workflows
+roost entities list-quarantined => no quarantined entities
 roost entities list-quarantined 0 --json => []
 roost entities list-quarantined 0 => no quarantined entities
 ! roost entities release 0 accounts.account 0000000000000g000000000001 => not_quarantined

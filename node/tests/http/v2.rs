@@ -50,13 +50,11 @@ fn broken_rules(
     let item = resolved(document, &reply["properties"]["items"]["items"]);
     let is_page = [json!("items"), json!("next")].iter().all(|it| required(reply).contains(it));
     let has_synonym = SYNONYMS.split(' ').any(|it| has(item, it));
+    // A list whose reads are all audited is a `POST`.
+    let is_paged = ["cursor", "limit"].iter().all(|it| takes(it) || has(body, it));
     let has_defaults = fields(&body["properties"]).any(|it| !it.1["default"].is_null());
     let rules = [
-        (
-            "a list has items and next",
-            has(reply, "next"),
-            is_page && takes("cursor") && takes("limit"),
-        ),
+        ("a list has items and next", has(reply, "next"), is_page && is_paged),
         ("the time is created_at", has_synonym, has(item, "created_at")),
         (
             "creating returns the thing",

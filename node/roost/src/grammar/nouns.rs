@@ -15,7 +15,7 @@ pub(crate) const NOUNS: &[Noun] = &[
         &[],
     ),
     Noun::new("dead-letters", "Handles messages between entities that were refused", DEAD_LETTERS),
-    Noun::new("entities", "Inspects, calls, quarantines and releases any entity", ENTITIES),
+    Noun::new("entities", "Lists, inspects, calls, quarantines and releases any entity", ENTITIES),
     Noun::new("event-consumers", "Shows the consumers of events and their lag", &[]),
     Noun::new("flags", "Manages feature flags", FLAGS),
     Noun::new("limits", "Manages rate limits", LIMITS),
@@ -34,6 +34,7 @@ pub(crate) const NOUNS: &[Noun] = &[
     Noun::new("shards", "Lists, moves and splits shards; shows their load", &[]),
     Noun::new("templates", "Manages the texts of notifications", TEMPLATES),
     Noun::new("users", "Manages accounts, and helps their owners back in", USERS),
+    Noun::new("workflows", "Lists, shows, signals, cancels and resumes runs of workflows", &[]),
 ];
 
 const ACCESS_KEYS: &[Verb] = &[
@@ -76,23 +77,13 @@ const CERTIFICATES: &[Verb] = &[
     Verb::route("delete", "DELETE /v2/operator/certificates/{host}").example("example.org"),
 ];
 
-const DEAD_LETTERS: &[Verb] = &[
-    Verb::route("list", "GET /v2/operator/shards/{shard}/dead-letters").example("3").table(
-        "id created_at from to command code",
-        "This shard has no dead letters. `roost queues list` counts those of jobs.",
-    ),
-    Verb::route("retry", "POST /v2/operator/shards/{shard}/dead-letters/{id}/redrive")
-        .example("3 0000000000000g000000000001"),
-    Verb::route("discard", "DELETE /v2/operator/shards/{shard}/dead-letters/{id}")
-        .example("3 0000000000000g000000000001"),
-];
+const DEAD_LETTERS: &[Verb] =
+    &[Verb::route("discard", "DELETE /v2/operator/shards/{shard}/dead-letters/{id}")
+        .example("3 0000000000000g000000000001")];
 
 const PENDING_COLUMNS: &str = "id due_at command sender_kind";
 
 const ENTITIES: &[Verb] = &[
-    Verb::route("list-quarantined", "GET /v2/operator/shards/{shard}/quarantined")
-        .example("3")
-        .table("kind key since panic", "This shard has no quarantined entities."),
     Verb::route("quarantine", "PUT /v2/operator/shards/{shard}/quarantined/{kind}/{key}")
         .example("3 accounts.account 0000000000000g000000000001"),
     Verb::route("release", "DELETE /v2/operator/shards/{shard}/quarantined/{kind}/{key}")

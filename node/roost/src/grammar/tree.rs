@@ -142,13 +142,13 @@ fn group_flags(command: Command) -> Command {
 
 /// Headings with their commands, in the order of the help.
 const GROUPS: [(&str, &str); 8] = [
-    ("Get started", "setup dev node new login logout completions"),
+    ("Get started", "setup dev node new client login logout completions"),
     ("Monitor", "status logs alert-rules alert-receivers silences audit-log event-consumers"),
     ("Cluster", "nodes shards regions blobs backups finalize recover resume"),
     ("Access", "keys access-keys token credentials limits"),
     ("Members", "users moderators reserved-handles broadcasts templates"),
     ("Data", "entities stores buckets files sync search warehouse reports"),
-    ("Background work", "queues schedules sagas dead-letters crawls webhooks"),
+    ("Background work", "queues schedules workflows sagas dead-letters crawls webhooks"),
     ("Gateway", "upstreams certificates functions flags purges"),
 ];
 

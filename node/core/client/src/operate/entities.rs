@@ -1,19 +1,27 @@
-//! `roost entities call` and `roost entities inspect`: any entity, by its kind and key.
+//! `roost entities list`, `call` and `inspect`: any entity, by its kind and key.
 
 use std::io::{self, Write};
 
 use boot::world;
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, value_parser};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::options::{ClientOptions, OperateError, print};
+use super::dead_letters::ListQuarantinedArgs;
+use super::options::{ClientOptions, OperateError, hint, print, print_hint};
+use super::pages::{PageRequest, read_pages};
 use super::table::{TextTable, escaped, or_dash};
 use crate::transport::ApiError;
+
+/// Most items of a list, which is held in memory.
+const LIST_ITEMS_MAX: i64 = 100_000;
 
 /// The verbs of `roost entities` that take any kind.
 #[derive(Clone, Debug, Subcommand)]
 pub enum EntityVerb {
+    /// Lists the keys of the stored entities of a kind.
+    #[command(after_help = "Examples:\n  roost entities list shop.cart")]
+    List(ListEntitiesArgs),
     /// Shows the state, timers and dead letters of an entity.
     #[command(
         after_help = "Examples:\n  roost entities inspect\n  roost entities inspect shop.cart ann\n  \
@@ -25,6 +33,33 @@ pub enum EntityVerb {
         after_help = "Examples:\n  roost entities call shop.cart ann Add '{\"item\":\"tea\"}'"
     )]
     Call(CallEntityArgs),
+    /// Lists the entities that are quarantined until an operator releases them.
+    #[command(
+        after_help = "Examples:\n  roost entities list-quarantined\n  roost entities list-quarantined 3"
+    )]
+    ListQuarantined(ListQuarantinedArgs),
+}
+
+/// The kind to list.
+#[derive(Args, Clone, Debug)]
+pub struct ListEntitiesArgs {
+    /// The kind of the entities; `roost entities inspect` lists them.
+    kind: String,
+    #[command(flatten)]
+    list: ListArgs,
+}
+
+/// The part of a list to print.
+#[derive(Args, Clone, Debug)]
+pub(super) struct ListArgs {
+    /// Most items to print of each list.
+    #[arg(long, value_name = "COUNT", default_value_t = 1_000, value_parser = value_parser!(u32).range(1..=LIST_ITEMS_MAX))]
+    pub(super) limit: u32,
+    /// Continues an earlier list.
+    #[arg(long, value_name = "CURSOR", allow_hyphen_values = true)]
+    pub(super) cursor: Option<String>,
+    #[command(flatten)]
+    pub(super) client: ClientOptions,
 }
 
 /// A command or query for an entity.
@@ -67,27 +102,80 @@ impl EntityVerb {
     /// Runs the command. A refusal by the entity is an error too.
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
+            Self::List(list) => list.run().await,
             Self::Inspect(inspect) => inspect.run().await,
             Self::Call(call) => call.run().await,
+            Self::ListQuarantined(list) => list.run().await,
         }
     }
 }
 
+impl ListEntitiesArgs {
+    async fn run(self) -> Result<(), OperateError> {
+        let page = self.list.read(&path(&self.kind, "list"), json!({})).await?;
+        self.list.print(&page, &["key", "shard"], "No entity of this kind is stored.");
+        if let Some(next) = page["next"].as_str() {
+            self.list.print_cursor("entities", next);
+        }
+        Ok(())
+    }
+}
+
+impl ListArgs {
+    /// Reads a list whose route takes `cursor` and `limit` in the body of a `POST`.
+    pub(super) async fn read(&self, path: &str, mut body: Value) -> Result<Value, OperateError> {
+        let post = async |PageRequest { cursor, limit }: PageRequest| {
+            body["cursor"] = if cursor.is_null() { json!(self.cursor) } else { cursor };
+            body["limit"] = json!(limit);
+            self.client.send(Method::POST, path, Some(body.clone())).await
+        };
+        read_pages(Some(self.limit as usize), post).await
+    }
+
+    /// Prints the `items` of a list, or a hint if it has none.
+    pub(super) fn print(&self, list: &Value, columns: &[&str], empty: &str) {
+        let table = TextTable::of_items(items(&list["items"]), columns);
+        print(&self.client, list, &table.to_string());
+        hint(&self.client, &list["items"], empty);
+    }
+
+    pub(super) fn print_cursor(&self, what: &str, next: &str) {
+        if !self.client.json {
+            let hint = format!("There may be more {what}. Raise --limit, or add --cursor {next}");
+            print_hint(&escaped(&hint));
+        }
+    }
+}
+
+pub(super) fn parse_input(input: Option<&str>) -> Result<Option<Value>, OperateError> {
+    input.map(serde_json::from_str).transpose().map_err(|error| {
+        OperateError::Refused(format!("malformed_json: the input is not JSON: {error}"))
+    })
+}
+
+/// Sends a command that must not take effect twice. If its outcome is unknown, the error names the key for a repeat.
+pub(super) async fn change(
+    client: &ClientOptions,
+    path: &str,
+    body: Value,
+    idempotency_key: Option<String>,
+) -> Result<Value, OperateError> {
+    let key = idempotency_key.unwrap_or_else(|| world::id().to_string());
+    let answer = client.post_with_key(path, body, &key).await;
+    if let Err(error @ OperateError::Api(ApiError::Unavailable { .. })) = &answer {
+        let advice =
+            format!("{error}, with `--idempotency-key {key}` so that it has no second effect");
+        return Err(OperateError::Refused(advice));
+    }
+    answer
+}
+
 impl CallEntityArgs {
     async fn run(self) -> Result<(), OperateError> {
-        let input = self.input.as_deref().map(serde_json::from_str::<Value>).transpose();
-        let input = input.map_err(|error| {
-            OperateError::Refused(format!("malformed_json: the input is not JSON: {error}"))
-        })?;
+        let input = parse_input(self.input.as_deref())?;
         let body = json!({ "key": self.key, "command": self.command, "input": input });
-        let key = self.idempotency_key.unwrap_or_else(|| world::id().to_string());
-        let answer = self.client.post_with_key(&path(&self.kind, "call"), body, &key).await;
-        if let Err(error @ OperateError::Api(ApiError::Unavailable { .. })) = &answer {
-            let advice =
-                format!("{error}, with `--idempotency-key {key}` so that it has no second effect");
-            return Err(OperateError::Refused(advice));
-        }
-        let reply = &answer?["reply"];
+        let path = path(&self.kind, "call");
+        let reply = &change(&self.client, &path, body, self.idempotency_key).await?["reply"];
         // A closed output is no failure.
         writeln!(io::stdout(), "{}", escaped(&reply.to_string())).ok();
         Ok(())
@@ -126,8 +214,12 @@ impl InspectEntityArgs {
 }
 
 fn path(kind: &str, action: &str) -> String {
-    let kind: String = form_urlencoded::byte_serialize(kind.as_bytes()).collect();
-    format!("entities/{}/{action}", kind.replace('+', "%20"))
+    format!("entities/{}/{action}", segment(kind))
+}
+
+/// Escapes a part of a path.
+pub(super) fn segment(text: &str) -> String {
+    form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>().replace('+', "%20")
 }
 
 fn overview(view: &Value) -> String {
@@ -174,10 +266,10 @@ fn section(title: &str, list: &Value, columns: &[&str]) -> String {
     format!("{title}:\n{table}\n")
 }
 
-fn items(list: &Value) -> &[Value] {
+pub(super) fn items(list: &Value) -> &[Value] {
     list.as_array().map_or(&[], Vec::as_slice)
 }
 
-fn cell(value: &Value) -> String {
+pub(super) fn cell(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }

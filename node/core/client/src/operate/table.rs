@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use serde_json::Value;
+
 /// A header, and rows with the same number of cells.
 #[derive(Debug)]
 pub struct TextTable(Vec<Vec<String>>);
@@ -16,6 +18,22 @@ impl TextTable {
         let split = columns.iter().map(|&it| it.split_once('=').unwrap_or((it, it)));
         let (head, fields): (Vec<_>, Vec<_>) = split.unzip();
         (Self::new(&head), fields)
+    }
+
+    /// A row for each JSON object, with a dash for a field that is null.
+    pub(super) fn of_items(items: &[Value], columns: &[&str]) -> Self {
+        let (mut table, fields) = Self::of_fields(columns);
+        let cell = |value: &Value| match value {
+            Value::Null => or_dash(""),
+            Value::String(text) => text.clone(),
+            Value::Array(_) | Value::Bool(_) | Value::Number(_) | Value::Object(_) => {
+                value.to_string()
+            }
+        };
+        for item in items {
+            table.row(fields.iter().map(|it| cell(&item[*it])).collect());
+        }
+        table
     }
 
     /// Adds a row. Its cells are [`escaped`].

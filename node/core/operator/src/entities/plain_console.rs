@@ -18,10 +18,11 @@ const STYLES: &str = concat!(
 /// The console file for a request that matches no route, if there is one.
 pub(crate) fn console_file(request: &Request) -> Option<Response> {
     let (media_type, text) = match request.uri().path().strip_prefix("/console/")? {
-        "entities" => ("text/html", include_str!("../../../../web/plain/index.html")),
+        "entities" | "workflows" => ("text/html", include_str!("../../../../web/plain/index.html")),
         "entities.js" => ("text/javascript", include_str!("../../../../web/plain/entities.js")),
         "plain.css" => ("text/css", STYLES),
         "plain.js" => ("text/javascript", include_str!("../../../../web/plain/plain.js")),
+        "workflows.js" => ("text/javascript", include_str!("../../../../web/plain/workflows.js")),
         _ => return None,
     };
     let headers = [

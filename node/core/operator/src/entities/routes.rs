@@ -1,4 +1,4 @@
-//! Routes that list, call and inspect entities, with their access checks and the redaction of credentials.
+//! Routes that call and inspect entities, with their access checks and the redaction of credentials.
 
 use axum::response::Response;
 use cluster::envelope::DeadLetter;
@@ -104,32 +104,38 @@ fn describe(descriptor: &KindDescriptor) -> EntityKind {
     }
 }
 
-const CALL: Permission = Permission::of("call").per("kind").naming(&["key", "command"]);
-const INSPECT: Permission = Permission::of("inspect").per("kind").naming(&["key", "table"]);
+pub(super) const CALL: Permission = Permission::of("call").per("kind").naming(&["key", "command"]);
+pub(super) const INSPECT: Permission =
+    Permission::of("inspect").per("kind").naming(&["key", "table"]);
 
-const KIND_HIDDEN: ProblemClass = ProblemClass { status: 403, code: "kind_hidden" };
-const KIND_UNKNOWN: ProblemClass = ProblemClass { status: 404, code: "kind_unknown" };
+pub(super) const KIND_HIDDEN: ProblemClass = ProblemClass { status: 403, code: "kind_hidden" };
+pub(super) const KIND_UNKNOWN: ProblemClass = ProblemClass { status: 404, code: "kind_unknown" };
 
-/// The kind that the path names, and the address of its entity with this key.
-fn locate<'a>(
+/// The kind that the path names, if the caller has the permission for it.
+pub(super) fn find_kind<'a>(
     registry: &'a Registry,
     invocation: &ActionInvocation,
     permission: Permission,
-    key: &str,
-) -> Result<(&'a KindDescriptor, EntityAddress), Problem> {
+) -> Result<&'a KindDescriptor, Problem> {
     let name = &*percent_encoding::percent_decode_str(&invocation.parameter).decode_utf8_lossy();
     let Some(descriptor) = registry.kinds().find(|it| it.name == name) else {
         let known = registry.kinds().filter(|it| it.inspection.shows_values());
         return Err(KIND_UNKNOWN.because(unknown("kind", name, known.map(|it| it.name))));
     };
     check(&invocation.pass, permission, descriptor)?;
+    Ok(descriptor)
+}
+
+/// The address of the entity with this key.
+pub(super) fn locate(descriptor: &KindDescriptor, key: &str) -> Result<EntityAddress, Problem> {
+    let name = descriptor.name;
     let encoded = (descriptor.key_of)(key).filter(|it| it.len() <= ENTITY_KEY_BYTES_MAX);
     let key = encoded.ok_or_else(|| {
         INVALID_INPUT.because(format!(
             "The field \"key\" is not a key of {name}, or has over {ENTITY_KEY_BYTES_MAX} bytes."
         ))
     })?;
-    Ok((descriptor, EntityAddress { kind: descriptor.tag, key }))
+    Ok(EntityAddress { kind: descriptor.tag, key })
 }
 
 /// Checks that the key of a request has a permission for a kind.
@@ -147,7 +153,7 @@ pub(super) fn check(
     if is_admitted { Ok(()) } else { Err(scope_missing(&needed)) }
 }
 
-fn hidden(descriptor: &KindDescriptor) -> Problem {
+pub(super) fn hidden(descriptor: &KindDescriptor) -> Problem {
     KIND_HIDDEN.because(format!(
         "The kind {} is hidden from operators. Use the routes of its service.",
         descriptor.name
@@ -155,7 +161,7 @@ fn hidden(descriptor: &KindDescriptor) -> Problem {
 }
 
 /// The error for an unknown name, which lists the known ones.
-fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>) -> String {
+pub(super) fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>) -> String {
     let known = known.collect::<Vec<_>>().join(", ");
     format!(
         "There is no {what} {name:?}. Known: {}.",
@@ -163,7 +169,8 @@ fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>) -> 
     )
 }
 
-const COMMAND_UNKNOWN: ProblemClass = ProblemClass { status: 404, code: "command_unknown" };
+pub(super) const COMMAND_UNKNOWN: ProblemClass =
+    ProblemClass { status: 404, code: "command_unknown" };
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -188,15 +195,29 @@ pub(super) async fn call(
     call: CallEntity,
 ) -> Result<EntityReply, Problem> {
     let registry = invocation.request.gateway.client.node().registry().clone();
-    let (descriptor, to) = locate(&registry, &invocation, CALL, &call.key)?;
+    let descriptor = find_kind(&registry, &invocation, CALL)?;
+    let to = locate(descriptor, &call.key)?;
     let entries = || descriptor.commands.iter().chain(&descriptor.queries);
     let Some((index, entry)) = entries().enumerate().find(|(_, it)| it.name == call.command) else {
         let detail = unknown("command or query", &call.command, entries().map(|it| it.name));
         return Err(COMMAND_UNKNOWN.because(detail));
     };
+    let is_command = index < descriptor.commands.len();
+    send(&invocation, descriptor, to, entry, is_command, call.input.as_ref()).await
+}
+
+/// Sends a command or query from its JSON. A refusal is the error.
+pub(super) async fn send(
+    invocation: &ActionInvocation,
+    descriptor: &KindDescriptor,
+    to: EntityAddress,
+    entry: &RequestDescriptor,
+    is_command: bool,
+    input: Option<&Value>,
+) -> Result<EntityReply, Problem> {
     let callable = entry.callable.ok_or_else(|| hidden(descriptor))?;
-    check_routes(&invocation, descriptor.tag, entry.name)?;
-    let body = match &call.input {
+    check_routes(invocation, descriptor.tag, entry.name)?;
+    let body = match input {
         Some(input) => (callable.encode)(input),
         None => (callable.encode)(&Value::Null).or_else(|_| (callable.encode)(&json!({}))),
     };
@@ -204,8 +225,7 @@ pub(super) async fn call(
         INVALID_INPUT.because(format!("The input does not fit {}: {why}.", entry.name))
     })?;
 
-    let (request, is_command) =
-        (StepRequest { to, tag: entry.tag, body }, index < descriptor.commands.len());
+    let request = StepRequest { to, tag: entry.tag, body };
     let outcome = invocation.pass.run(async |cx| {
         let request = request.clone();
         if is_command { cx.call_encoded(request) } else { cx.ask_encoded(request) }.await
@@ -332,7 +352,8 @@ pub(super) async fn view(
     wanted: InspectEntity,
 ) -> Result<EntityView, Problem> {
     let registry = invocation.request.gateway.client.node().registry().clone();
-    let (descriptor, entity) = locate(&registry, &invocation, INSPECT, &wanted.key)?;
+    let descriptor = find_kind(&registry, &invocation, INSPECT)?;
+    let entity = locate(descriptor, &wanted.key)?;
     let pass = &invocation.pass;
     let viewer = EntityRenderer { registry: &registry, pass, descriptor, entity: &entity };
     let body = ReadEntity { table: viewer.page_start(&wanted)? }.encoded(Release::NEWEST);
@@ -514,7 +535,7 @@ fn shows_messages(descriptor: &KindDescriptor) -> bool {
 
 /// Applies [`scrub_text`] to all texts of a value, and to the keys of its maps. It hides the credentials that
 /// `entity::inspection` does not know by type or name.
-fn scrub(value: Value) -> Value {
+pub(super) fn scrub(value: Value) -> Value {
     match value {
         Value::Array(items) => items.into_iter().map(scrub).collect(),
         Value::Object(fields) => {
@@ -533,7 +554,7 @@ fn scrub(value: Value) -> Value {
 }
 
 /// Hides keys and tokens of roost, JWTs, private keys, sealed values, and the user and query of URLs.
-fn scrub_text(text: &str) -> String {
+pub(super) fn scrub_text(text: &str) -> String {
     if text.contains("PRIVATE KEY-----") || entity::sealing::is_sealed(text) {
         return HIDDEN.to_owned();
     }
