@@ -3,6 +3,8 @@
 mod client;
 mod functions;
 mod guard;
+mod http_client;
+mod signature;
 
 pub use client::{
     ConnectionPool, DnsLookup, Egress, EgressConnector, FetchError, ForbiddenAddress,
@@ -11,3 +13,5 @@ pub use client::{
 };
 pub use functions::{CallFunction, FunctionInvoker};
 pub use guard::Guard;
+pub use http_client::HttpClient;
+pub use signature::WebhookKey;

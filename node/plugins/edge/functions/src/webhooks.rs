@@ -6,8 +6,6 @@ use std::time::Duration;
 
 use base::jobs::api::JobBackoff;
 use base::write_check::{FAILED, REJECTED, WriteDraft, WriteKind};
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use client::operate::webhooks::WebhooksArgs;
 use cluster::events::EventView;
@@ -39,9 +37,8 @@ use gateway::{Gateway, Plugin};
 use http::header::{CONTENT_TYPE, LOCATION, RETRY_AFTER};
 use http::{Request, Response, StatusCode, Uri};
 use http_body_util::BodyExt;
-use outbound::{Egress, FetchError, FunctionInvoker, Guard, WebClient, retry_after};
+use outbound::{Egress, FetchError, FunctionInvoker, Guard, WebClient, WebhookKey, retry_after};
 use prometheus::{IntCounterVec, Opts};
-use ring::hmac;
 use runtime::client::{Client, address};
 use runtime::led::{self, EventLogConsumer};
 use serde::Deserialize;
@@ -511,11 +508,7 @@ fn signed_request(
 ) -> Result<Request<Bytes>, String> {
     let (id, seconds) = (delivery.id.to_string(), now.micros() / 1_000_000);
     let body = delivery.payload.as_ref().map(AnyJson::text).expect("it was read with its payload");
-    let content = format!("{id}.{seconds}.{body}");
-    let sign = |key: Vec<u8>| {
-        let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &key), content.as_bytes());
-        format!("v1,{}", BASE64_STANDARD.encode(tag))
-    };
+    let sign = |key: Vec<u8>| WebhookKey::new(&key).sign(&id, seconds, body);
     let current = stored.secret.key().ok_or("the secret is locked; rotate it")?;
     let previous = stored.previous.as_ref().filter(|it| now < it.1).and_then(|it| it.0.key());
     let signatures: Vec<_> = [current].into_iter().chain(previous).map(sign).collect();
