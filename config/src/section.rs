@@ -49,12 +49,20 @@ impl Section {
 
     /// Reads the table. Numbers and booleans may have quotes, and texts may lack them; an empty text is `None`.
     pub fn read<T: DeserializeOwned>(self, config: &Config) -> Result<T, SettingError> {
+        self.deserialize(config, false)
+    }
+
+    fn deserialize<T: DeserializeOwned>(
+        self,
+        config: &Config,
+        is_strict: bool,
+    ) -> Result<T, SettingError> {
         let mut settings = config.tables.get(self.name).into_iter().flatten();
         // A type that checks its own text does not know which setting it is.
         let mut current = None;
         let settings = std::iter::from_fn(|| {
             current = settings.next();
-            current.map(|(name, value)| (&**name, SectionSetting { name, value }))
+            current.map(|(name, value)| (&**name, SectionSetting { name, value, is_strict }))
         });
         let read = T::deserialize(MapDeserializer::new(settings));
         read.map_err(|error: Error| match current {
@@ -87,6 +95,12 @@ impl Section {
 }
 
 impl Config {
+    /// Reads the section `[name]` as [`Section::read`] does, and refuses a setting for which `T` has no field. The
+    /// program declares the section with `App::settings`.
+    pub fn section<T: DeserializeOwned>(&self, name: &'static str) -> Result<T, SettingError> {
+        Section::table(name).deserialize(self, true)
+    }
+
     /// Sets one setting of a section.
     #[must_use]
     pub fn with(mut self, section: &str, name: &str, value: impl Into<Value>) -> Self {
@@ -115,6 +129,8 @@ pub(crate) fn plain(value: &Value) -> String {
 struct SectionSetting<'a> {
     name: &'a str,
     value: &'a Value,
+    /// Whether it is an error to ignore it.
+    is_strict: bool,
 }
 
 impl SectionSetting<'_> {
@@ -164,9 +180,34 @@ impl<'de> Deserializer<'de> for SectionSetting<'_> {
         }
     }
 
+    fn deserialize_newtype_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        visitor.visit_newtype_struct(self)
+    }
+
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        variants: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        let read = self.value.clone().deserialize_enum(name, variants, visitor);
+        read.map_err(|error| self.named(error.message()))
+    }
+
+    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        if self.is_strict {
+            return Err(self.named("there is no such setting"));
+        }
+        self.deserialize_any(visitor)
+    }
+
     forward_to_deserialize_any! {
-        i8 i16 i32 i64 i128 u8 u16 u64 u128 f32 f64 char str bytes byte_buf unit unit_struct newtype_struct seq
-        tuple tuple_struct map struct enum identifier ignored_any
+        i8 i16 i32 i64 i128 u8 u16 u64 u128 f32 f64 char str bytes byte_buf unit unit_struct seq tuple
+        tuple_struct map struct identifier
     }
 }
 
@@ -203,6 +244,33 @@ mod tests {
         assert_eq!(read("key", 7).unwrap().key, "7");
         assert_eq!(read("days", ""), Ok(Typed::default()));
         assert_eq!(read("names", vec!["b"]).unwrap().names, ["b"]);
+    }
+
+    #[test]
+    fn a_section_of_an_application_needs_no_attributes() {
+        #[derive(Debug, Deserialize, PartialEq)]
+        enum Mode {
+            Live,
+        }
+        #[derive(Debug, Deserialize, PartialEq)]
+        struct Url(String);
+        #[derive(Debug, Deserialize, PartialEq)]
+        struct Bank {
+            url: Url,
+            mode: Mode,
+        }
+
+        let partial = Config::default().with("bank", "mode", "Live");
+        let whole = partial.clone().with("bank", "url", "a");
+        assert_eq!(whole.section("bank"), Ok(Bank { url: Url("a".to_owned()), mode: Mode::Live }));
+        for (config, expected) in [
+            (partial, "missing field `url`"),
+            (whole.clone().with("bank", "uri", "a"), "uri: there is no such setting"),
+            (whole.with("bank", "mode", "Dead"), "mode: unknown variant `Dead`"),
+        ] {
+            let error = config.section::<Bank>("bank").unwrap_err().to_string();
+            assert!(error.starts_with(&format!("setting_invalid: [bank] {expected}")), "{error}");
+        }
     }
 
     #[test]

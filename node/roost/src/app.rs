@@ -1,5 +1,6 @@
 //! The application builder [`App`], and its command line: definition, dispatch and help.
 
+use std::any::Any;
 use std::io::{self, Write};
 use std::mem::take;
 use std::pin::Pin;
@@ -11,6 +12,7 @@ use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue};
 use clap::{ArgMatches, Command, FromArgMatches, Subcommand};
 use clap_complete::{Shell, generate};
+use config::Config;
 use entity::Service;
 use entity::application::{Application, BUILTIN};
 use gateway::Plugin;
@@ -21,6 +23,7 @@ use gateway::plugin::{
 };
 use rustix::fs::Mode;
 use rustix::process::umask;
+use serde::de::DeserializeOwned;
 use server::commands::backups::OfflineBackupsArgs;
 use server::commands::demo::Demo;
 use server::commands::dev::DevArgs;
@@ -30,7 +33,8 @@ use server::launch::Program;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::grammar::tree::{CommandTree, VerbAction, missing_verb};
-use crate::plugins;
+use crate::typescript::ClientArgs;
+use crate::{activities, plugins};
 
 /// Longest name of an application, in bytes. It is a part of file names.
 const NAME_BYTES_MAX: usize = 32;
@@ -141,6 +145,26 @@ impl App {
         self
     }
 
+    /// Provides a value, such as the client of a database, to all activities and workers. An activity takes it as a
+    /// parameter `&T`, and a worker with [`JobHandle::provided`](crate::worker::JobHandle::provided).
+    ///
+    /// `make` runs before the node opens its data folder, and an error of it ends the start. It runs more than once, and
+    /// has no async runtime: open connections when they are first used.
+    pub fn provide<T: Any + Send + Sync>(
+        mut self,
+        make: impl Fn(&Config) -> Result<T, BoxError> + Send + 'static,
+    ) -> Self {
+        self.own = self.own.provide(make);
+        self
+    }
+
+    /// Adds the section `[name]` to the configuration, and [provides](Self::provide) it as a `T`. The environment has it as
+    /// `ROOST_NAME='{key = "value"}'`, so the name has only small letters, digits and `_`. An unknown key ends the start.
+    pub fn settings<T: DeserializeOwned + Any + Send + Sync>(mut self, name: &'static str) -> Self {
+        self.own = self.own.settings::<T>(name);
+        self
+    }
+
     /// Adds a plugin, and the plugins that it includes.
     pub fn with(mut self, plugin: Plugin) -> Self {
         self.plugins.push(plugin);
@@ -222,9 +246,13 @@ impl App {
         Ok(compose(all.chain(plugins::last()).collect())?)
     }
 
-    fn assemble(self, plugins: PluginContents) -> Result<Program, CompositionError> {
+    fn assemble(self, mut plugins: PluginContents) -> Result<Program, CompositionError> {
+        let providers = take(&mut plugins.providers);
+        plugins.sections.push(activities::SECTION);
         let application = (!self.is_platform).then_some(self.application);
         let mut program = Program::new(application, self.services, plugins)?;
+        program.read_activities =
+            Some(Box::new(move |config, services| activities::read(config, services, &providers)));
         if !self.has_authentication && program.services().iter().all(|it| it.name != "accounts") {
             program.development_users = Some(authentication::development_users);
         }
@@ -261,6 +289,8 @@ const OWNER_ONLY: Mode = Mode::RWXG.union(Mode::RWXO);
 enum NodeCommand {
     /// Makes, lists and verifies backups; makes keys for their encryption.
     Backups(OfflineBackupsArgs),
+    /// Writes a typed client of the application's routes and channels.
+    Client(ClientArgs),
     /// Starts a local development cluster.
     Dev(DevArgs),
     /// Starts a node, alone or as a member of a cluster.
@@ -403,7 +433,8 @@ fn suggest_verbs(mut error: clap::Error, program: &Command) -> clap::Error {
 async fn dispatch(app: App, plugins: PluginContents, line: ArgMatches) -> Result<(), BoxError> {
     let is_named = |it: &Command| line.subcommand_name() == Some(it.get_name());
     let command = plugins.commands.iter().find(|it| (it.define)().iter().any(is_named));
-    if !command.is_some_and(|it| it.keeps_umask) {
+    // A generated client is the user's own source file.
+    if !command.map_or(line.subcommand_name() == Some("client"), |it| it.keeps_umask) {
         umask(OWNER_ONLY);
     }
     if let Some(command) = command {
@@ -413,6 +444,9 @@ async fn dispatch(app: App, plugins: PluginContents, line: ArgMatches) -> Result
     let program = app.assemble(plugins)?;
     match NodeCommand::from_arg_matches(&line)? {
         NodeCommand::Backups(backups) => backups.run(&program).await?,
+        NodeCommand::Client(client) => {
+            client.run(program.into_services(), App::platform().program()?.services())?;
+        }
         NodeCommand::Dev(dev) => dev.run(program, demo).await?,
         NodeCommand::Node(node) => node.run(program).await?,
         NodeCommand::Recover(recover) => recover.run(program).await?,

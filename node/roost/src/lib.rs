@@ -39,7 +39,7 @@
 //! | write handlers, with timers, tables and messages | [`prelude`], [`Context`] |
 //! | serve them over HTTP and `WebSocket` | [`Service`], [`Route`], [`Channel`] |
 //! | know who calls | [`App::authenticate`], [`accounts()`] |
-//! | act on the outside world | [`jobs`], [`App::worker`], [`sagas`], [`schedules()`] |
+//! | act on the outside world | [`Activity`], [`HttpClient`], [`App::provide`], [`jobs`], [`App::worker`], [`sagas`], [`schedules()`] |
 //! | change stored types | [`App::release`], [`Upgrade`] |
 //!
 //! # Features
@@ -54,32 +54,55 @@
 
 #![warn(missing_docs)]
 
+mod activities;
 #[cfg(feature = "mimalloc")]
 mod allocator;
 mod app;
 mod grammar;
 mod plugins;
+mod typescript;
 
 pub use app::App;
 #[doc(inline)]
 pub use authentication as auth;
 pub use base::{accounts, ids, jobs, realtime, sagas, schedules};
+pub use config::Config;
 pub use entity::prelude::{activity, actor, data, handlers, operation, refusals, workflow};
 pub use entity::*;
 pub use gateway::Plugin;
 #[doc(inline)]
 pub use gateway::job_runner as worker;
 pub use gateway::nouns::{Noun, Verb};
+pub use gateway::plugin::BoxError;
+pub use outbound::{FetchError, HttpClient};
 pub use plugins::{accounts, ids, schedules};
 pub use server::commands::demo::{Demo, DemoTarget};
 pub use server::commands::lag::DEMO_KEY_PREFIX;
 #[cfg(feature = "sim")]
 #[doc(inline)]
 pub use simulator::sim;
+#[doc(hidden)]
+pub use typescript::typescript_client;
 pub use {::axum, ::clap, ::config, ::entity, ::gateway, ::tokio, ::workflows};
 
 /// The macros and types for the actors, activities and workflows of an application.
 pub mod prelude {
     #[doc(inline)]
     pub use workflows::prelude::*;
+}
+
+/// The types for a [`Plugin`] with a protocol or a worker of its own.
+pub mod plugin_prelude {
+    pub use axum::body::Body;
+    pub use axum::response::{IntoResponse, Response};
+    pub use axum::routing::MethodFilter;
+    pub use config::{Config, Section, SettingError};
+    pub use entity::Problem;
+    pub use entity::route::Access;
+    pub use gateway::Plugin;
+    pub use gateway::adapter::{Adapter, AdapterRequest};
+    pub use gateway::admission::Credentials;
+    pub use gateway::job_runner::{Failure, Job, JobHandle, Worker};
+    pub use gateway::outline::Outline;
+    pub use gateway::part::{Mount, OpenError, Part};
 }

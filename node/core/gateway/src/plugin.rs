@@ -1,5 +1,6 @@
 //! Plugins: everything that a crate adds to an application, including its commands, and their composition.
 
+use std::any::{Any, type_name};
 use std::collections::BTreeSet;
 use std::mem::take;
 use std::panic::Location;
@@ -9,8 +10,10 @@ use std::process::ExitCode;
 use clap::{ArgMatches, Args, Command, FromArgMatches, Subcommand};
 use config::{Config, Section, SettingError};
 use entity::Service;
+use entity::activity::ProvidedValues;
 use entity::setting::SettingValues;
 use futures::future::LocalBoxFuture;
+use serde::de::DeserializeOwned;
 use tracing_subscriber::{Layer, Registry};
 
 use crate::job_runner::Worker;
@@ -39,6 +42,8 @@ pub struct PluginContents {
     pub sections: Vec<Section>,
     /// Protocols and workers, in the order in which they open.
     pub parts: Vec<ReadPart>,
+    /// See [`Plugin::provide`]. Each has the name of its type.
+    pub providers: Vec<(&'static str, ProvideFn)>,
     /// See [`Plugin::configure`].
     pub configure: Vec<ConfigureServicesFn>,
     /// See [`Plugin::dev`].
@@ -57,6 +62,9 @@ pub struct PluginContents {
 }
 
 pub type ReadPart = Box<dyn Fn(&Config) -> Result<ConfiguredPart, SettingError> + Send>;
+
+/// Makes a value from the configuration, and adds it to the others.
+pub type ProvideFn = Box<dyn Fn(&Config, &mut ProvidedValues) -> Result<(), BoxError> + Send>;
 
 /// Adapts services and their settings to the configuration.
 pub type ConfigureServicesFn =
@@ -136,6 +144,24 @@ impl Plugin {
                 Ok(())
             }))
         })
+    }
+
+    /// Provides a value to all activities and workers, by its type. `make` runs before the node opens its data folder,
+    /// and an error of it ends the start. It runs more than once, and has no async runtime.
+    pub fn provide<T: Any + Send + Sync>(
+        mut self,
+        make: impl Fn(&Config) -> Result<T, BoxError> + Send + 'static,
+    ) -> Self {
+        let provide: ProvideFn =
+            Box::new(move |config, values| make(config).map(|it| values.insert(it)));
+        self.contents.providers.push((type_name::<T>(), provide));
+        self
+    }
+
+    /// Adds the section `[name]` to the configuration, and [provides](Self::provide) it as a `T`.
+    pub fn settings<T: DeserializeOwned + Any + Send + Sync>(mut self, name: &'static str) -> Self {
+        self.contents.sections.push(Section::table(name));
+        self.provide(move |config| Ok(config.section::<T>(name)?))
     }
 
     /// Adapts routes and settings of services to the configuration, before a node starts. It may run more than once.
@@ -240,6 +266,7 @@ impl PluginContents {
             services,
             sections,
             parts,
+            providers,
             configure,
             dev,
             dev_help,
@@ -252,6 +279,7 @@ impl PluginContents {
         self.services.extend(services);
         self.sections.extend(sections);
         self.parts.extend(parts);
+        self.providers.extend(providers);
         self.configure.extend(configure);
         self.dev.extend(dev);
         self.dev_help.extend(dev_help);
@@ -296,6 +324,7 @@ pub fn compose(mut plugins: Vec<Plugin>) -> Result<PluginContents, CompositionEr
         append(first.name, &mut plugins, &[], &mut all)?;
     }
     check_unique("worker process", all.processes.iter().map(|it| it.0))?;
+    check_unique("provided value", all.providers.iter().map(|it| it.0))?;
     Ok(all)
 }
 
@@ -329,7 +358,7 @@ fn append(
     Ok(())
 }
 
-/// The error of a command: a sentence that says what to do.
+/// The error of a command, or of a provided value: a sentence that says what to do.
 pub type BoxError = Box<dyn std::error::Error>;
 
 /// Runs a command, given the matches of the whole command line.

@@ -30,6 +30,7 @@ use cluster::meta::{MetaEntity, RaftMember};
 use cluster::placement::{PlacementCandidate, place};
 use cluster::slots::META;
 use cluster::transport::NodeId;
+use config::fields::FIELDS;
 use config::{Config, ConfigError, Section, SettingError};
 use entity::application::{Application, ApplicationError};
 use entity::registry::Registry;
@@ -98,6 +99,9 @@ pub enum LaunchError {
     Application(#[from] ApplicationError),
     #[error(transparent)]
     Setting(#[from] SettingError),
+    /// An activity lacks its URL or a value, or a value cannot be made.
+    #[error("{0}")]
+    Activities(String),
     /// A protocol or a worker does not open.
     #[error(transparent)]
     Part(#[from] OpenError),
@@ -455,6 +459,10 @@ fn plan(
     }
 }
 
+/// Makes the part that adds the workers of activities, and gives all workers the provided values.
+pub type ReadActivitiesFn =
+    Box<dyn Fn(&Config, &[Service]) -> Result<ConfiguredPart, LaunchError> + Send>;
+
 /// Everything that the nodes of an application run.
 pub struct Program {
     /// None for roost's own program, whose releases are those of the runtime.
@@ -463,6 +471,8 @@ pub struct Program {
     pub(crate) plugins: PluginContents,
     /// Makes the part that supplies users under `dev`, in an application that has none.
     pub development_users: Option<fn() -> ConfiguredPart>,
+    /// Its part opens after those of all plugins.
+    pub read_activities: Option<ReadActivitiesFn>,
     /// Whether `dev` has started this node.
     pub(crate) is_development: bool,
     /// Whether an operator has started this node, rather than `dev`, a test or a benchmark.
@@ -474,7 +484,7 @@ impl Program {
     ///
     /// # Errors
     ///
-    /// Two services, routes or sections of settings have the same name.
+    /// Two services, routes, activities or sections of settings have the same name.
     pub fn new(
         application: Option<Application>,
         mut services: Vec<Service>,
@@ -489,7 +499,12 @@ impl Program {
         services.push(operators());
         plugins.sections.extend([gateway::LIMITS, SAFETY, SITE]);
         check_unique("service", services.iter().map(|it| it.name))?;
-        check_unique("section of settings", plugins.sections.iter().map(|it| it.name))?;
+        let settings = FIELDS.iter().map(|it| it.name).chain([SECTION.name]);
+        check_unique(
+            "section of settings",
+            settings.chain(plugins.sections.iter().map(|it| it.name)),
+        )?;
+        check_unique("activity", services.iter().flat_map(|it| &it.activities).map(|it| it.name))?;
         let routes = services.iter().flat_map(|it| &it.routes);
         let routes: Vec<_> = routes.map(|it| format!("{} {}", it.method.name(), it.path)).collect();
         check_unique("route", routes.iter().map(String::as_str))?;
@@ -498,6 +513,7 @@ impl Program {
             services,
             plugins,
             development_users: None,
+            read_activities: None,
             is_development: false,
             is_production: false,
         })
@@ -505,6 +521,10 @@ impl Program {
 
     pub fn services(&self) -> &[Service] {
         &self.services
+    }
+
+    pub fn into_services(self) -> Vec<Service> {
+        self.services
     }
 
     /// Reads the configuration from a file and the environment.
@@ -520,7 +540,7 @@ impl Program {
     ///
     /// # Errors
     ///
-    /// A service is missing, kinds conflict, or a setting is refused.
+    /// A service or a provided value is missing, kinds conflict, or a setting is refused.
     pub fn configure(
         &mut self,
         config: &Config,
@@ -545,6 +565,9 @@ impl Program {
         let mut parts: Vec<_> =
             self.plugins.parts.iter().map(|read| read(config)).collect::<Result<_, _>>()?;
         parts.extend(self.development_users.filter(|_| self.is_development).map(|make| make()));
+        if let Some(read) = &self.read_activities {
+            parts.push(read(config, &self.services)?);
+        }
         Ok((registry, parts))
     }
 }

@@ -52,7 +52,7 @@ impl JobFeeder {
     /// Takes jobs, except while the pool is drained.
     pub(crate) async fn feed(mut self) -> Result<(), String> {
         let context = self.client.router().peers().context().clone();
-        if self.worker.settings.running_max.is_some() {
+        if self.worker.needs_settings || self.worker.settings.running_max.is_some() {
             self.configure_partition().await?;
         }
         let mut has_backlog = false;
@@ -86,7 +86,7 @@ impl JobFeeder {
         std::future::pending().await
     }
 
-    /// Waits until the partition has the worker's limit. Jobs from before the first start would ignore it otherwise.
+    /// Waits until the partition has the worker's limits. Jobs from before the first start would ignore them otherwise.
     async fn configure_partition(&self) -> Result<(), String> {
         let mut configured = self.configured.subscribe();
         let configure = configured.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
@@ -142,24 +142,29 @@ impl JobFeeder {
             return partition.end(lease, Ending::Returned);
         }
         let span = JobSpan::begin(&self.client, &partition.id, &taken);
-        let handle = JobHandle { partition, lease, client: span.client.clone() };
+        let values = Arc::clone(&self.worker.values);
+        let handle = JobHandle { partition, lease, client: span.client.clone(), values };
         let (worker, partition) = (Arc::clone(&self.worker), Arc::clone(&self.partition));
         let time_limit = context.true_time(worker.timeout);
         let work = async move {
             let job = async { (worker.run)(Job::of(taken), handle).await };
             let ended = timeout(time_limit, AssertUnwindSafe(job).catch_unwind()).await;
-            let ending = match ended {
-                Ok(Ok(Ok(()))) => Ending::Done,
-                Ok(Ok(Err(failure))) => failure.into(),
+            let outcome = match ended {
+                Ok(Ok(outcome)) => outcome,
                 Ok(Err(panic)) => {
                     // The queue retries the job; the supervisor counts the panic.
                     partition.end(lease, Failure::retry(panic_text(&*panic)).into());
                     resume_unwind(panic);
                 }
-                Err(_late) => Failure::retry(format!("not done within {time_limit:?}")).into(),
+                Err(_late) => Err(Failure::retry(format!("not done within {time_limit:?}"))),
             };
+            let (ending, result) =
+                outcome.map_or_else(|it| (Ending::from(it), None), |it| (Ending::Done, it));
             span.end(&ending);
-            partition.end(lease, ending);
+            match result {
+                Some(result) => partition.complete(lease, &result),
+                None => partition.end(lease, ending),
+            }
             drop(permit);
         };
         // A job that keeps a thread busy must not hold up the node.

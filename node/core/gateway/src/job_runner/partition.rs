@@ -7,12 +7,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::jobs::api::{
-    Ending, Extend, Finish, FinishedJob, JobId, JobLease, LeaseExtension, LeaseState, Progress,
-    QueueEvent, QueuePartition, QueuePartitionId,
+    COMPLETED_MAX, CompleteActivities, CompletedActivity, Ending, Extend, Finish, FinishedJob,
+    JobId, JobLease, LeaseExtension, LeaseState, Progress, QueueEvent, QueuePartition,
+    QueuePartitionId,
 };
 use base::jobs::partition::JobQueueEvents;
 use cluster::stream::StreamId;
-use entity::{Data, Stream};
+use entity::{Command, Data, Stream};
+use futures::future::join;
 use runtime::client::{Client, address};
 use runtime::follow::StreamReaderEvent;
 use tasks::{Moment, Shared};
@@ -40,6 +42,8 @@ pub(crate) struct PartitionState {
 struct PartitionJobs {
     running: BTreeMap<JobLease, LeasedJobTask>,
     finished: Vec<FinishedJob>,
+    /// Attempts of activities that have succeeded.
+    completed: Vec<CompletedActivity>,
     /// Whether a report of finished jobs is in flight.
     is_reporting: bool,
     /// When the leases were last confirmed.
@@ -97,6 +101,18 @@ impl PartitionState {
         self.reports.notify_one();
     }
 
+    /// Ends an attempt of an activity with its encoded result.
+    pub(crate) fn complete(&self, lease: JobLease, result: &[u8]) {
+        let completed = CompletedActivity::new(lease, result);
+        self.jobs.with(|jobs| {
+            // A stopped job was already reported if necessary.
+            if jobs.running.remove(&lease).is_some() {
+                jobs.completed.push(completed);
+            }
+        });
+        self.reports.notify_one();
+    }
+
     /// Queues a checkpoint. The receiver resolves once the partition has stored it, and closes if the lease ends.
     pub(crate) fn save(&self, lease: JobLease, checkpoint: String) -> oneshot::Receiver<()> {
         let (sender, saved) = oneshot::channel();
@@ -121,10 +137,10 @@ impl PartitionState {
     }
 
     /// Takes the finished jobs to report. They count as in flight until [`PartitionState::reported`].
-    pub(crate) fn take_finished(&self) -> Vec<FinishedJob> {
+    pub(crate) fn take_finished(&self) -> (Vec<FinishedJob>, Vec<CompletedActivity>) {
         self.jobs.with(|jobs| {
             jobs.is_reporting = true;
-            std::mem::take(&mut jobs.finished)
+            (std::mem::take(&mut jobs.finished), std::mem::take(&mut jobs.completed))
         })
     }
 
@@ -230,7 +246,8 @@ impl PartitionState {
     pub(crate) fn is_idle(&self) -> bool {
         !self.is_taking.load(Ordering::Acquire)
             && self.jobs.with(|jobs| {
-                jobs.running.is_empty() && jobs.finished.is_empty() && !jobs.is_reporting
+                let is_reported = jobs.finished.is_empty() && jobs.completed.is_empty();
+                jobs.running.is_empty() && is_reported && !jobs.is_reporting
             })
     }
 }
@@ -292,8 +309,9 @@ const HELD_MAX: Duration = Duration::from_secs(LEASE_SECONDS as u64 - 1);
 
 /// Most reports in one command.
 const REPORTS_MAX: usize = 200;
+const _: () = assert!(REPORTS_MAX <= COMPLETED_MAX);
 
-/// Most bytes of text in one command, whose size limit is 64,000.
+/// Most bytes of texts or results in one command, whose size limit is 64,000. A longer result is sent alone.
 const TEXT_BYTES_MAX: usize = 30_000;
 
 /// Size that the report of a failed or returned job counts for besides its texts: the partition moves the job's whole
@@ -341,22 +359,32 @@ async fn finish(client: &Client, partition: &PartitionState) {
         };
         error + it.checkpoint.as_ref().map_or(0, String::len)
     };
-    for jobs in batches(partition.take_finished(), text) {
-        let finish = Finish { jobs };
+    let (finished, completed) = partition.take_finished();
+    let finished = batches(finished, text).into_iter().map(|jobs| Finish { jobs });
+    let completed = batches(completed, |it| it.result.as_ref().map_or(0, Vec::len));
+    let completed = completed.into_iter().map(|jobs| CompleteActivities { jobs });
+    let id = &partition.id;
+    join(deliver(client, id, finished.collect()), deliver(client, id, completed.collect())).await;
+    partition.reported();
+}
+
+/// Sends batches of reports, one after the other.
+async fn deliver<C>(client: &Client, partition: &QueuePartitionId, commands: Vec<C>)
+where
+    C: Command<Kind = QueuePartition>,
+{
+    for command in commands {
         for _ in 0..ATTEMPTS {
-            match client.context().try_call(&partition.id, &finish).await {
+            match client.context().try_call(partition, &command).await {
                 Ok(Ok(_)) => break,
                 Ok(Err(refusal)) => {
-                    tracing::error!(partition = %partition.id, ?refusal, "job reports refused");
+                    tracing::error!(%partition, ?refusal, "job reports refused");
                     break;
                 }
-                Err(failure) => {
-                    tracing::warn!(partition = %partition.id, %failure, "reporting jobs failed");
-                }
+                Err(failure) => tracing::warn!(%partition, %failure, "reporting jobs failed"),
             }
         }
     }
-    partition.reported();
 }
 
 /// Splits reports into batches that each fit into a command.
@@ -400,6 +428,7 @@ mod tests {
             (vec![1; 201], vec![200, 1]),
             (vec![TEXT_BYTES_MAX; 2], vec![1, 1]),
             (vec![TEXT_BYTES_MAX / 2; 3], vec![2, 1]),
+            (vec![1, TEXT_BYTES_MAX * 2, 0], vec![1, 1, 1]),
             (Vec::new(), Vec::new()),
         ];
         for (reports, expected) in cases {

@@ -1,6 +1,7 @@
 //! Start and drain of the worker pool.
 
 use std::collections::BTreeSet;
+use std::mem::take;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -186,6 +187,7 @@ fn supervise(client: &Client, feeders: Vec<JobFeeder>, me: WorkerId) -> Vec<Stri
 async fn configure(JobFeeder { client, worker, configured, .. }: JobFeeder) -> Result<(), String> {
     let (cx, owner, queue) = (client.context(), QueueOwnerId::SYSTEM, worker.queue.clone());
     let (settings, labels) = (worker.settings.clone(), Vec::new());
+    let mut is_urgent = worker.needs_settings;
     loop {
         let known = cx.try_ask(&owner, &ReadQueue { queue: queue.clone() }).await;
         let answer = match known {
@@ -207,6 +209,8 @@ async fn configure(JobFeeder { client, worker, configured, .. }: JobFeeder) -> R
             Err(failure) => Err(failure),
         };
         match answer {
+            // The first jobs of an activity wait for this, so its settings are read back at once.
+            Ok(Ok(_) | Err(SettingsError::Exists)) if take(&mut is_urgent) => continue,
             // Another node was quicker.
             Ok(Ok(_) | Err(SettingsError::Exists)) | Err(_) => {}
             Ok(Err(refusal)) => return Err(format!("{queue}: settings refused: {refusal:?}")),

@@ -1,15 +1,19 @@
 //! Workers: each runs the jobs of one queue, as an async function of a job and its handle.
 
-use std::future::Future;
-use std::pin::Pin;
+use std::any::{Any, type_name};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use std::{fmt, io};
 
 use base::jobs::api::{
     CHECKPOINT_BYTES_MAX, JobId, JobLease, Progress, QueueId, QueueSettings, TakenJob,
+    activity_input, activity_settings,
 };
+use bytes::Bytes;
 pub use entity::activity::Failure;
+use entity::activity::{ActivityType, Attempt, ProvidedValues};
+use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
 use runtime::client::Client;
 use runtime::costs::WorkClass;
 use serde_json::Error;
@@ -23,9 +27,12 @@ const TIMEOUT: Duration = Duration::from_hours(1);
 /// Default number of concurrent jobs of a queue on one node.
 const AT_ONCE: u32 = 16;
 
-type JobHandlerFn = dyn Fn(Job, JobHandle) -> Pin<Box<dyn Future<Output = Result<(), Failure>> + Send>>
-    + Send
-    + Sync;
+/// Concurrent attempts of an activity on one node. They mostly wait for I/O.
+const ACTIVITY_AT_ONCE: u32 = 512;
+
+/// Runs a job. That of an activity returns its encoded result.
+type JobHandlerFn =
+    dyn Fn(Job, JobHandle) -> BoxFuture<'static, Result<Option<Bytes>, Failure>> + Send + Sync;
 
 /// Runs the jobs of a queue.
 #[derive(Clone)]
@@ -36,6 +43,10 @@ pub struct Worker {
     pub at_once: u32,
     /// How long a job may run.
     pub timeout: Duration,
+    /// The values of [`JobHandle::provided`]. A node sets them when it starts.
+    pub values: Arc<ProvidedValues>,
+    /// Whether it takes no job before the queue has its settings, even without a `running_max`.
+    pub(crate) needs_settings: bool,
     pub(crate) run: Arc<JobHandlerFn>,
 }
 
@@ -47,9 +58,41 @@ impl Worker {
         F: Future<Output = Result<(), Failure>> + Send + 'static,
         W: Fn(Job, JobHandle) -> F + Send + Sync + 'static,
     {
-        let run = Arc::new(move |job, handle| Box::pin(run(job, handle)) as Pin<Box<_>>);
-        let settings = QueueSettings::default();
-        Self { queue, settings, at_once: AT_ONCE, timeout: TIMEOUT, run }
+        Self {
+            queue,
+            settings: QueueSettings::default(),
+            at_once: AT_ONCE,
+            timeout: TIMEOUT,
+            values: Arc::default(),
+            needs_settings: false,
+            run: Arc::new(move |job, handle| run(job, handle).map_ok(|()| None).boxed()),
+        }
+    }
+
+    /// Runs the attempts of an activity with a function from the encoded input to the encoded result.
+    pub fn of_activity<F, W>(activity: &ActivityType, run: W) -> Self
+    where
+        F: Future<Output = Result<Bytes, Failure>> + Send + 'static,
+        W: Fn(Vec<u8>, Attempt) -> F + Send + Sync + 'static,
+    {
+        let run = move |job: Job, JobHandle { client, values, .. }| {
+            let Job { id, attempt: number, is_last, payload, .. } = job;
+            let attempt = Attempt { job: id.0, number, is_last, cx: client.context(), values };
+            let running = activity_input(&payload).map(|input| run(input, attempt));
+            // An operator can enqueue any text.
+            let foreign = || Failure::Permanent("the payload is no input of an activity".into());
+            async move { running.ok_or_else(foreign)?.await.map(Some) }.boxed()
+        };
+        Self {
+            queue: QueueId::of_activity(activity.name),
+            settings: activity_settings(&activity.options),
+            // The queue enforces a lower limit. Here it would let a partition without jobs hold up the others.
+            at_once: ACTIVITY_AT_ONCE.max(activity.options.at_once.unwrap_or(0)),
+            timeout: activity.options.timeout,
+            values: Arc::default(),
+            needs_settings: true,
+            run: Arc::new(run),
+        }
     }
 }
 
@@ -95,6 +138,7 @@ pub struct JobHandle {
     pub(crate) partition: Arc<PartitionState>,
     pub(crate) lease: JobLease,
     pub(crate) client: Client,
+    pub(crate) values: Arc<ProvidedValues>,
 }
 
 impl JobHandle {
@@ -119,9 +163,23 @@ impl JobHandle {
         self.partition.progress(self.lease, Progress { done, total });
     }
 
-    /// Client for commands and queries to entities.
+    /// Client for commands and queries to entities: `handle.client().context().call(&key, &command)`.
     pub fn client(&self) -> &Client {
         &self.client
+    }
+
+    /// A value that the program provides, such as its settings or the `HttpClient`.
+    ///
+    /// # Errors
+    ///
+    /// When it provides none of this type. The job is retried, because a later program may.
+    pub fn provided<T: Any>(&self) -> Result<&T, Failure> {
+        self.values.get().ok_or_else(|| {
+            Failure::retry(format_args!(
+                "provided_value_missing: the worker needs a `{}`. Add it with `App::provide`.",
+                type_name::<T>()
+            ))
+        })
     }
 }
 
