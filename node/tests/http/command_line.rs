@@ -20,6 +20,7 @@ use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
+use serde_json::json;
 use testkit::{ROOT, folder, matching, program, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_rustls::TlsConnector;
@@ -344,6 +345,28 @@ fn examples(name: &str, help: &str) -> Vec<Vec<String>> {
         words.map(str::to_owned).collect::<Vec<_>>()
     });
     words.filter(|it| it.first().is_some_and(|it| it == name)).collect()
+}
+
+#[test]
+fn a_typescript_client_escapes_texts_and_tells_statuses_apart() {
+    let reply = json!({ "content": { "application/json": { "schema": { "enum": ["a\"\n"] } } } });
+    let operation = json!({
+        "operationId": "Run it",
+        "description": "@ts-ignore */\nexit();",
+        "responses": { "200": reply, "202": {} },
+        "x-problems": { "409": { "sold_out": "none" } },
+    });
+    let document = json!({ "paths": { "/runs": { "post": operation } } });
+    let client = roost::typescript_client(&document);
+    for line in [
+        r"/** \@ts-ignore *\/ exit(); */",
+        r#""run it": {"#,
+        r#"reply: { status: 200; body: "a\"\n" } | { status: 202; body: undefined };"#,
+        r#"problem: "sold_out";"#,
+        r#"["run it", "POST", "/runs", true],"#,
+    ] {
+        assert!(client.lines().any(|it| it.trim() == line), "{line}: {client}");
+    }
 }
 
 #[test]

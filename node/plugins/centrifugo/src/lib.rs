@@ -5,4 +5,5 @@ mod namespaces;
 mod plugin;
 mod socket;
 
+pub use channels::describe_channels;
 pub use plugin::{Centrifugo, SessionLimits};

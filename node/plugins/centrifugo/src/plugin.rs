@@ -15,7 +15,7 @@ use gateway::problem::{
 };
 use gateway::status::StatusChannel;
 
-use crate::channels::{ChannelHub, described};
+use crate::channels::{ChannelHub, describe_channels};
 use crate::namespaces::{self, LEGACY_API, NamespaceBroker, RealtimeSettings, SERVER_API};
 use crate::socket::{self, EMULATION, HTTP_STREAM, PATH, RevocationWatcher, SSE};
 
@@ -53,8 +53,7 @@ impl Part for Centrifugo {
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let (gateway, status) = (Arc::clone(&node.gateway), node.find::<StatusChannel>());
-        let described = described(&node.channels, status.as_ref(), &mut node.description.generator);
-        node.description.extensions.insert("x-channels".to_owned(), described);
+        describe_channels(&node.channels, status.as_ref(), &mut node.description);
 
         node.permit(Permission::of("realtime").unaudited(), &[LEGACY_API.name, SERVER_API.name]);
 

@@ -2,10 +2,12 @@
 
 use std::fs;
 use std::io::Write;
+use std::os::unix::fs::symlink;
 use std::path::PathBuf;
+use std::process::Command;
 
 use testkit::local_cluster::{OwnedProcess, command};
-use testkit::{ROOT, matching, program, tool, wait_until};
+use testkit::{ROOT, folder, matching, program, tool, wait_until};
 
 use super::transcript;
 use crate::cluster::Cluster;
@@ -48,6 +50,27 @@ fn players_on_two_nodes_finish_a_game() {
             player.sees(text);
         }
     }
+}
+
+#[test]
+fn the_generated_client_of_a_game_compiles_and_plays() {
+    let Some(modules) = tool("ROOST_TEST_CENTRIFUGE_JS") else { return };
+    let project = folder("game-client");
+    let run = |command: &mut Command| {
+        let output = command.current_dir(&project).output().expect("it starts");
+        let [text, errors] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+        assert!(output.status.success(), "{text}{errors}");
+    };
+    symlink(&modules, project.join("node_modules")).expect("it is ours");
+    fs::write(project.join("package.json"), r#"{"type": "module"}"#).expect("it is ours");
+    let script = format!("{ROOT}/node/sdk/test/generated.ts");
+    fs::copy(script, project.join("play.ts")).expect("it is ours");
+
+    run(Command::new(program("game-room")).args(["client", "--typescript", "--out", "client.ts"]));
+    let flags = "--noEmit --strict --module nodenext --target es2024 --allowImportingTsExtensions";
+    run(Command::new(format!("{modules}/.bin/tsc")).args(flags.split(' ')).arg("play.ts"));
+    let cluster = Cluster::of(&program("game-room"), "game-client-cluster", 1, |_| {});
+    run(Command::new("node").arg("play.ts").arg(cluster.url("n1")));
 }
 
 /// The terminal client of the game, under the name of its node.

@@ -2,7 +2,7 @@
 
 use entity::ChannelType;
 use entity::channel::Audience;
-use gateway::openapi::open;
+use gateway::openapi::{OpenApiBuilder, open};
 use gateway::status::StatusChannel;
 use schemars::SchemaGenerator;
 use serde_json::{Map, Value, json};
@@ -10,13 +10,13 @@ use serde_json::{Map, Value, json};
 use crate::plugin::RECOVERED_MAX;
 use crate::socket;
 
-/// Describes the channels of services and the status channel. The definitions that their schemas refer to stay in
-/// `generator`.
-pub(crate) fn described(
+/// Adds the channels of services and the status channel to the document.
+pub fn describe_channels(
     channels: &[ChannelType],
     status: Option<&StatusChannel>,
-    generator: &mut SchemaGenerator,
-) -> Value {
+    description: &mut OpenApiBuilder,
+) {
+    let generator = &mut description.generator;
     let one = |it: &ChannelType| (it.name.to_owned(), channel(it, generator));
     let mut described: Map<String, Value> = channels.iter().map(one).collect();
     if let Some(status) = status {
@@ -25,11 +25,12 @@ pub(crate) fn described(
     }
     let mut described = Value::Object(described);
     open(&mut described);
-    json!({
+    let extension = json!({
         "path": socket::PATH,
         "protocol": "Centrifugo's client protocol, version 2, as JSON or Protobuf, over a WebSocket",
         "channels": described,
-    })
+    });
+    description.extensions.insert("x-channels".to_owned(), extension);
 }
 
 fn channel(it: &ChannelType, generator: &mut SchemaGenerator) -> Value {

@@ -11,7 +11,7 @@ mod outbox;
 mod publication;
 mod topic;
 
-pub(crate) use description::described;
+pub use description::describe_channels;
 pub(crate) use hub::{
     CHANNEL_BYTES_MAX, ChannelHistoryPage, ChannelHistoryQuery, ChannelHub, ChannelSubscription,
     ClientPosition, HistoryPage, REPLY_BYTES_MAX, ResolvedChannel, SubscribeError,
