@@ -67,6 +67,13 @@ pub(crate) struct VersionFingerprints {
     layouts: Vec<(u16, u32)>,
 }
 
+impl VersionFingerprints {
+    /// The one layout of a key or an index, from a release on.
+    pub(crate) fn only(type_name: &'static str, release: u16, fingerprint: u32) -> Self {
+        Self { type_name, layouts: vec![(release, fingerprint)] }
+    }
+}
+
 refusals! {
     /// Why a program does not start.
     #[json]
@@ -263,8 +270,7 @@ fn add_version(layouts: &mut Vec<(u16, u32)>, release: u16, fingerprint: u32, sh
 /// The types that a kind stores or sends, each with the name of its use.
 fn places(family: &KindDescriptor) -> Vec<(String, VersionFingerprints)> {
     let kind = family.name;
-    let key =
-        |type_name, fingerprint| VersionFingerprints { type_name, layouts: vec![(1, fingerprint)] };
+    let key = |type_name, fingerprint| VersionFingerprints::only(type_name, 1, fingerprint);
     let mut places = vec![
         (format!("{kind} key"), key(family.key_type, family.key_fingerprint)),
         (format!("{kind} state"), (family.versions)()),

@@ -150,6 +150,8 @@ pub struct Route {
     pub max_age_seconds: Option<u32>,
     /// The tag and name of the target kind, and how its entity is chosen. An operation has none.
     pub(crate) target: Option<(u16, &'static str, Of)>,
+    /// The tag of its one request, and whether that is a command. An operation has none.
+    pub request: Option<(u16, bool)>,
     is_new: bool,
     start: StartRouteFn,
 }
@@ -177,7 +179,8 @@ impl Route {
             let (key, command) = parse::<<C::Kind as Kind>::Key, C>(route, input, cx)?;
             Ok(Box::pin(cx.call_with(&key, &command, reply_json::<C::Reply, C::Error>)))
         };
-        Self::new::<C, C::Reply>(method, path, C::Error::PROBLEMS.to_vec(), start)
+        let route = Self::new::<C, C::Reply>(method, path, C::Error::PROBLEMS.to_vec(), start);
+        Self { request: Some((C::TAG, true)), ..route }
             .leading_to(C::Kind::TAG, C::Kind::NAME, of)
             .marked_as::<C>()
             .named_after::<C>()
@@ -189,7 +192,8 @@ impl Route {
             let (key, query) = parse::<<Q::Kind as Kind>::Key, Q>(route, input, cx)?;
             Ok(Box::pin(cx.ask_with(&key, &query, reply_json::<Q::Reply, Q::Error>)))
         };
-        Self::new::<Q, Q::Reply>(Method::Get, path, Q::Error::PROBLEMS.to_vec(), start)
+        let route = Self::new::<Q, Q::Reply>(Method::Get, path, Q::Error::PROBLEMS.to_vec(), start);
+        Self { request: Some((Q::TAG, false)), ..route }
             .leading_to(Q::Kind::TAG, Q::Kind::NAME, of)
             .marked_as::<Q>()
             .named_after::<Q>()
@@ -243,6 +247,7 @@ impl Route {
             ignores_body: false,
             max_age_seconds: None,
             target: None,
+            request: None,
             is_new: false,
             start,
         }

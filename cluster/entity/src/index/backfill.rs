@@ -81,9 +81,15 @@ pub(crate) fn layouts<E: Entity>() -> Vec<(String, VersionFingerprints)> {
     let mut places = Vec::new();
     for index in E::INDEXES {
         let (place, since) = (format!("{} index {}", E::NAME, index.name), index.since);
-        places.push((format!("{place} (release {since})"), vec![(since, 0)]));
+        places.push((
+            format!("{place} (release {since})"),
+            VersionFingerprints::only("index", since, 0),
+        ));
         if let IndexSource::Head { key_fingerprint, summary, .. } = &index.source {
-            places.push((format!("{place} key"), vec![(1, *key_fingerprint)]));
+            places.push((
+                format!("{place} key"),
+                VersionFingerprints::only("key", 1, *key_fingerprint),
+            ));
             places.push((format!("{place} summary"), summary()));
         }
     }

@@ -216,7 +216,7 @@ pub(super) async fn send(
     input: Option<&Value>,
 ) -> Result<EntityReply, Problem> {
     let callable = entry.callable.ok_or_else(|| hidden(descriptor))?;
-    check_routes(invocation, descriptor.tag, entry.name)?;
+    check_routes(invocation, descriptor.tag, (entry.tag, is_command))?;
     let body = match input {
         Some(input) => (callable.encode)(input),
         None => (callable.encode)(&Value::Null).or_else(|_| (callable.encode)(&json!({}))),
@@ -248,10 +248,14 @@ pub(super) async fn send(
 }
 
 /// A command that has a route for operators needs the scope of that route too.
-fn check_routes(invocation: &ActionInvocation, kind: u16, command: &str) -> Result<(), Problem> {
+fn check_routes(
+    invocation: &ActionInvocation,
+    kind: u16,
+    request: (u16, bool),
+) -> Result<(), Problem> {
     let Some(key) = invocation.pass.key() else { return Ok(()) };
     let routes = invocation.request.gateway.endpoints.values().map(|it| &it.route);
-    for route in routes.filter(|it| it.kind() == Some(kind) && it.name == command) {
+    for route in routes.filter(|it| it.kind() == Some(kind) && it.request == Some(request)) {
         let needed =
             route.permission.or((route.access == Access::Operator).then_some(Permission::ALL));
         // A scope for a single resource does not count: there is no path to compare it with.
