@@ -7,7 +7,7 @@ use base::jobs::api::RunActivities;
 use entity::call::{CallOutcome, DETAIL_BYTES_MAX, EncodedCommand};
 use entity::export::future::LocalBoxFuture;
 use entity::operation::StepRequest;
-use entity::{Data, EntityAddress, Key, Problem, Time};
+use entity::{Data, EntityAddress, Problem, Time};
 
 use crate::flow::Flow;
 use crate::journal::{
@@ -36,7 +36,7 @@ impl<W: Workflow> Run<W> {
         let steps = read_all::<Steps, _>(self.value.size.steps, cx);
         events.extend(event.map(|it| self.append(it, cx)));
 
-        let (key, release) = (cx.key().to_bytes(), cx.release());
+        let (key, release) = (cx.key_bytes().to_vec(), cx.release());
         match replay(function::<W>, ReplayInput { head: &self.value, key, release, events, steps })
         {
             Ok(decisions) => self.carry_out(decisions, cx),

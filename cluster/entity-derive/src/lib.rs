@@ -8,6 +8,7 @@ mod data;
 mod duration;
 mod operation;
 mod request;
+mod since;
 mod workflow;
 
 use proc_macro::TokenStream;
@@ -43,6 +44,8 @@ pub fn data(arguments: TokenStream, item: TokenStream) -> TokenStream {
 /// - `#[data]` is the first version of a type.
 /// - `#[data(version = 2, release = 2, previous = CartV1)]` is a later version, which release 2 of the application
 ///   introduces. `Upgrade<CartV1>` converts from the previous version and back.
+/// - `#[since(2)]` on a field or an appended variant says that release 2 of the application adds it. Older data gets the
+///   field's `Default`, or the value in `#[since(2, default = 7)]`. No type around it needs a new version.
 /// - `#[data(secret)]` keeps the value out of logs and out of the view of an entity.
 ///
 /// Unknown JSON fields are refused; enum variants are written in `snake_case`.
@@ -79,6 +82,7 @@ pub fn application_json(arguments: TokenStream, item: TokenStream) -> TokenStrea
 /// | `handlers(coupons)` | the names of its `#[handlers]` blocks |
 /// | `id = 61007` | its id, if the one that follows from the name is taken |
 /// | `ephemeral`, `volatile = function` | its state is kept in memory only; see `Durability` and `Entity::is_volatile` |
+/// | `indexes(ByDay, BySku)` | the indexes of its kind and of its tables |
 /// | `expire_after = "30d"` | an actor is deleted when it has accepted no command for so long |
 /// | `inspection = Hidden` | whether operators can view and call it |
 /// | `long_answers` | see `Entity::HAS_LONG_ANSWERS` |

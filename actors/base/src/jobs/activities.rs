@@ -267,12 +267,12 @@ pub(super) fn slide_rate_window(cx: &mut Cx<'_>) -> Option<Time> {
 }
 
 fn rate_window(cx: &Cx<'_>) -> Option<RateWindow> {
-    cx.key().queue().is_of_activity().then(|| cx.get::<Rates>(&()))?
+    QueueId::is_of_activity(cx.key_bytes()).then(|| cx.get::<Rates>(&()))?
 }
 
 /// The receiver of a job's outcome, if it has one. Other queues do not pay for the read.
 pub(super) fn reply_address(id: JobId, cx: &Cx<'_>) -> Option<ReplyAddress> {
-    cx.key().queue().is_of_activity().then(|| cx.get::<ReplyAddresses>(&id))?
+    QueueId::is_of_activity(cx.key_bytes()).then(|| cx.get::<ReplyAddresses>(&id))?
 }
 
 pub(super) fn take_reply_address(id: JobId, cx: &mut Cx<'_>) -> Option<ReplyAddress> {

@@ -63,8 +63,9 @@ impl QueueId {
         Self([ACTIVITY, name].concat())
     }
 
-    pub(super) fn is_of_activity(&self) -> bool {
-        self.0.starts_with(ACTIVITY)
+    /// Whether the encoded key of a partition names the queue of an activity. Decoding it would cost every job more.
+    pub(super) fn is_of_activity(key: &[u8]) -> bool {
+        key.starts_with(ACTIVITY.as_bytes())
     }
 
     /// A queue of an account.

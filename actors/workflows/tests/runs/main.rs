@@ -15,6 +15,7 @@ pub mod children;
 pub mod conformance;
 pub mod deletion;
 pub mod golden;
+pub mod indexes;
 pub mod journal_limits;
 pub mod mutants;
 pub mod parking;

@@ -38,6 +38,7 @@ impl SimulatedServices {
         let mut services =
             Self { all, previous: None, settings: SettingValues::default(), has_expiry: true };
         services.settings.sealer = Sealer::new(&[[1; 32]]);
+        services.settings.are_indexes_filled = true;
         services.add(service);
         services
     }

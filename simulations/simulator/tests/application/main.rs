@@ -7,6 +7,7 @@ pub use entity::*;
 pub use workflows::{self, prelude};
 
 pub mod activities;
+mod layouts;
 mod operations;
 mod reports;
 mod seeds;
