@@ -1,8 +1,6 @@
 //! `Idempotency-Key` header: derives command ids, so that a retried request has no second effect.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::sync::LazyLock;
 
 use axum::http::{HeaderMap, Method, Uri};
 use base::limits::network::Network;
@@ -11,9 +9,9 @@ use boot::world::SECRET_BYTES;
 use bytes::Bytes;
 use cluster::request::{RequestId, UNCOUNTED_PREFIX};
 use cluster::slots::{HashSlot, Shards};
+use entity::call::StoredProblem;
 use entity::digest::{DIGEST_BYTES, hex, sha256};
 use entity::{Caller, EntityAddress, Id, Key, Kind, Problem, ProblemClass};
-use tasks::Shared;
 
 use crate::admission::Pass;
 use crate::driver::OperationDriver;
@@ -129,16 +127,12 @@ pub(crate) fn write_refusal(Problem { class, detail }: &Problem) -> String {
 
 /// Decodes a stored refusal. `None` if the text is a reply.
 pub(crate) fn read_refusal(kept: &str) -> Option<Problem> {
-    /// Codes are static, so each is leaked once. Only programs of this cluster have written them.
-    static CODES: LazyLock<Shared<BTreeSet<&str>>> = LazyLock::new(Shared::default);
     let (status, rest) = kept.strip_prefix(REFUSAL)?.split_once(' ')?;
     let (code, detail) = rest.split_once(' ')?;
-    let code = CODES.with(|all| {
-        let code = all.get(code).copied().unwrap_or_else(|| code.to_owned().leak());
-        all.insert(code);
-        code
-    });
-    Some(ProblemClass { status: status.parse().ok()?, code }.because(detail))
+    Some(
+        StoredProblem { status: status.parse().ok()?, code: code.into(), detail: detail.into() }
+            .into(),
+    )
 }
 
 /// Parses the header, if present. Fails if the key is invalid or sent twice.
