@@ -12,6 +12,7 @@
 mod flow;
 pub mod journal;
 mod of_workflow;
+pub mod prelude;
 mod replay;
 mod routes;
 mod run;
@@ -27,13 +28,3 @@ pub use run::{
     RunError, RunResult, START, Show, StartRunFor, WakeRun, signal_tag,
 };
 pub use workflow::{Ended, RegisterWorkflows, Signal, StartWorkflows, Workflow};
-
-/// The names of the entity model, with those of activities and workflows.
-pub mod prelude {
-    pub use base::jobs::api::RunActivities;
-    pub use entity::prelude::*;
-
-    pub use crate::{
-        Either, Ended, Flow, RegisterWorkflows, StartWorkflows, Timeout, Workflow, WorkflowRoutes,
-    };
-}

@@ -49,7 +49,6 @@ impl<W, T: JsonSchema> JsonSchema for OfWorkflow<W, T> {
 
 impl<W: Data, T: Data + JsonType> Data for OfWorkflow<W, T> {
     const VERSION: u16 = 1;
-    const RELEASE: Release = <() as Data>::RELEASE;
     const IS_APPLICATION: bool = W::IS_APPLICATION;
     const FROM_JSON: Option<Encode> = Some(encode::<T>);
     type Previous = Never;

@@ -32,7 +32,7 @@ pub trait Data: Clone + Debug + Eq + Send + Sized + Sync + 'static {
     /// The layout this type has. Counts from 1 within a chain of predecessors.
     const VERSION: u16;
     /// The first cluster release whose nodes can all read this layout.
-    const RELEASE: Release;
+    const RELEASE: Release = Release(1);
     /// Whether it is a type of an application, so that [`Data::RELEASE`] counts the application's releases.
     const IS_APPLICATION: bool = false;
     /// Its [fingerprint](crate::storable::Storable).

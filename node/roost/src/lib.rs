@@ -59,6 +59,7 @@ mod activities;
 mod allocator;
 mod app;
 mod grammar;
+pub mod plugin_prelude;
 mod plugins;
 mod typescript;
 
@@ -83,26 +84,6 @@ pub use server::commands::lag::DEMO_KEY_PREFIX;
 pub use simulator::sim;
 #[doc(hidden)]
 pub use typescript::typescript_client;
+#[doc(inline)]
+pub use workflows::prelude;
 pub use {::axum, ::clap, ::config, ::entity, ::gateway, ::tokio, ::workflows};
-
-/// The macros and types for the actors, activities and workflows of an application.
-pub mod prelude {
-    #[doc(inline)]
-    pub use workflows::prelude::*;
-}
-
-/// The types for a [`Plugin`] with a protocol or a worker of its own.
-pub mod plugin_prelude {
-    pub use axum::body::Body;
-    pub use axum::response::{IntoResponse, Response};
-    pub use axum::routing::MethodFilter;
-    pub use config::{Config, Section, SettingError};
-    pub use entity::Problem;
-    pub use entity::route::Access;
-    pub use gateway::Plugin;
-    pub use gateway::adapter::{Adapter, AdapterRequest};
-    pub use gateway::admission::Credentials;
-    pub use gateway::job_runner::{Failure, Job, JobHandle, Worker};
-    pub use gateway::outline::Outline;
-    pub use gateway::part::{Mount, OpenError, Part};
-}

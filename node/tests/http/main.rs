@@ -3,11 +3,9 @@
 
 mod access;
 mod accounts;
-mod activities;
 mod admission;
 mod app;
 mod bad_input;
-mod builder;
 mod channels;
 mod chat;
 mod cold_storage;
@@ -40,7 +38,6 @@ mod objects;
 mod openapi;
 mod operations;
 mod operator;
-mod own_plugin;
 mod people;
 mod players;
 mod polls;

@@ -51,6 +51,8 @@ struct Approved {
     cents: u64,
 }
 
+const NAP: Duration = Duration::from_millis(10);
+
 #[workflow("order", key = u64, signals(1: Approved))]
 async fn order(wf: &Flow, deposit: u64) -> Result<u64, Problem> {
     wf.call(&1, &Pay { cents: deposit }).await?;
@@ -58,7 +60,7 @@ async fn order(wf: &Flow, deposit: u64) -> Result<u64, Problem> {
     if cents == 13 {
         resume_unwind(Box::new("a defect of the workflow"));
     }
-    wf.sleep(Duration::from_millis(10)).await;
+    wf.sleep(NAP).await;
     Ok(deposit + cents)
 }
 

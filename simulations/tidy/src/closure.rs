@@ -12,7 +12,7 @@ const LIBRARY: &str = "roost";
 /// Our crates in the closure. Of the services it has only `base`.
 const OURS: &str = "authentication backup base blob-store boot centrifugo client cluster config engine \
     engine-fjall entity entity-derive fdb gateway jwt operator outbound probe quic raft runtime server \
-    simulator tasks wal workload";
+    simulator tasks wal workflows workload";
 
 /// The third-party crates that these depend on.
 const OTHERS: &str = "age argon2 async-trait axum base64 blake3 bytes clap clap_complete console crc32c data-encoding encoding_rs fjall \

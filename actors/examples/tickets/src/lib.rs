@@ -3,16 +3,6 @@
 pub mod checkout;
 pub mod event;
 pub mod provider;
+mod service;
 
-use roost::prelude::*;
-
-/// The actors, the workflow and its activities. The program adds their routes.
-pub fn service() -> Service {
-    Service::new("tickets")
-        .entity::<event::Event>()
-        .entity::<provider::Webhook>()
-        .workflow::<checkout::Checkout>()
-        .activity::<provider::Charge>()
-        .activity::<provider::Void>()
-        .activity::<provider::Receipt>()
-}
+pub use service::service;

@@ -15,7 +15,7 @@ use crate::scope::NoRows;
 
 /// A program with more variants of `Status`, more fields of `Line`, and more parameters of `put`.
 macro_rules! program {
-    ($name:ident [$($variants:tt)*] [$($fields:tt)*] [$($parameters:tt)*]) => {
+    ($name:ident [$($variants:tt)*] [$($fields:tt)*] [$($(#[$($mark:tt)*])? $flag:ident: bool)?]) => {
         pub mod $name {
             use super::{BTreeMap, Context, Page, Service, Upgrade, actor, data, tables};
 
@@ -49,8 +49,8 @@ macro_rules! program {
             #[actor("order", key = String, tables(Lines))]
             impl Order {
                 #[command(1)]
-                #[allow(unused_variables, reason = "only the layout of an added parameter matters")]
-                fn put(&mut self, _: &mut Context, is_kept: bool, line: Line, $($parameters)*) -> Vec<Line> {
+                fn put(&mut self, _: &mut Context, is_kept: bool, line: Line, $($(#[$($mark)*])? $flag: bool)?) -> Vec<Line> {
+                    $(assert!(!$flag || is_kept, "a gift is kept");)?
                     self.page.next = Some(1);
                     self.lines.extend(is_kept.then(|| line.clone()));
                     vec![line]

@@ -35,7 +35,9 @@ impl Part for Operator {
             placement::report_no_blobs(&node.gateway.client);
         }
         shards::add(node);
-        crate::entities::add(node);
+        crate::entities::routes::add(node);
+        crate::entities::listing::add(node);
+        crate::entities::workflows::add(node);
         add(node);
         crate::resealing::add(node);
         load::measure(&node.gateway.client);

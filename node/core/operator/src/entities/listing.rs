@@ -28,7 +28,7 @@ const QUERIES_MAX: usize = 32;
 /// The wait for this node to learn of a split.
 const SPLIT_PAUSE: Duration = Duration::from_millis(200);
 
-pub(super) fn add(node: &mut Mount<'_>) {
+pub(crate) fn add(node: &mut Mount<'_>) {
     let action = ActionSpec {
         name: "ListEntities",
         method: Post,

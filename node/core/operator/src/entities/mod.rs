@@ -1,15 +1,8 @@
 //! Routes of `roost entities` and `roost workflows`.
 
-mod listing;
+pub(crate) mod listing;
 mod plain_console;
-mod routes;
-mod workflows;
+pub(crate) mod routes;
+pub(crate) mod workflows;
 
-use gateway::part::Mount;
 pub(crate) use plain_console::console_file;
-
-pub(crate) fn add(node: &mut Mount<'_>) {
-    routes::add(node);
-    listing::add(node);
-    workflows::add(node);
-}

@@ -39,7 +39,7 @@ struct WorkflowDescription {
     signals: Vec<&'static str>,
 }
 
-pub(super) fn add(node: &mut Mount<'_>) {
+pub(crate) fn add(node: &mut Mount<'_>) {
     let items = node.description.schema::<Vec<WorkflowDescription>>();
     let page = PageSpec {
         access: Access::Operator,

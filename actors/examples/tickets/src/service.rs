@@ -1,0 +1,16 @@
+//! The service of the shop.
+
+use roost::prelude::*;
+
+use crate::{checkout, event, provider};
+
+/// The actors, the workflow and its activities. The program adds their routes.
+pub fn service() -> Service {
+    Service::new("tickets")
+        .entity::<event::Event>()
+        .entity::<provider::Webhook>()
+        .workflow::<checkout::Checkout>()
+        .activity::<provider::Charge>()
+        .activity::<provider::Void>()
+        .activity::<provider::Receipt>()
+}
