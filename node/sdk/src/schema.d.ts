@@ -1707,6 +1707,14 @@ export interface Routes {
     };
     reply: Schemas['EntityView'];
   };
+  /** Lists the keys of the stored entities of a kind. It changes nothing, but is audited. */ 'POST /v2/operator/entities/{kind}/list': {
+    path: { kind: string };
+    body: {
+      /** The `next` of the page before. */ cursor?: string | null;
+      /** Most items wanted: 1 to 100, and 100 when not given. */ limit?: number | null;
+    };
+    reply: Schemas['EntityKeyPage'];
+  };
   /** Reads the application's own id of an account. */ 'GET /v2/operator/external-ids/{user}': {
     path: { user: string };
     reply: {
@@ -2537,6 +2545,57 @@ export interface Routes {
   };
   /** Sends the event `webhooks.test` to a webhook. */ 'POST /v2/operator/webhooks/{name}/test': { path: { name: string }; reply: Schemas['WebhookDelivery'] };
   /** Shows the key of the request. */ 'GET /v2/operator/whoami': { reply: Schemas['OwnKey'] };
+  /** Lists the workflows. */ 'GET /v2/operator/workflows': {
+    query?: {
+      /** The `next` of the page before. */ cursor?: string;
+      /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
+    };
+    reply: {
+      items: Schemas['WorkflowDescription'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
+    };
+  };
+  /** Cancels a run: its open steps are cancelled, and its compensations run. */ 'POST /v2/operator/workflows/{workflow}/cancel': {
+    path: { workflow: string };
+    body: {
+      /** Ends it at once, without its compensations. That also ends a parked run. */ is_forced?: boolean;
+      /** The key of the run. */ key: string;
+    };
+    reply: Schemas['WorkflowRunChanged'];
+  };
+  /** Lists the runs of a workflow. It changes nothing, but is audited. */ 'POST /v2/operator/workflows/{workflow}/list': {
+    path: { workflow: string };
+    body: {
+      /** The `next` of the page before. */ cursor?: string | null;
+      /** Most items wanted: 1 to 100, and 100 when not given. */ limit?: number | null;
+      /** Lists only the runs with this status. */ status?: Schemas['RunStatus'] | null;
+    };
+    reply: Schemas['WorkflowRunPage'];
+  };
+  /** Makes a parked run try again at once. */ 'POST /v2/operator/workflows/{workflow}/resume': {
+    path: { workflow: string };
+    body: {
+      /** The key of the run. */ key: string;
+    };
+    reply: Schemas['WorkflowRunChanged'];
+  };
+  /** Shows a run with its timeline. It changes nothing, but is audited. */ 'POST /v2/operator/workflows/{workflow}/show': {
+    path: { workflow: string };
+    body: {
+      /** The `next` of the timeline's page before. */ cursor?: number | null;
+      /** The key of the run. */ key: string;
+    };
+    reply: Schemas['WorkflowRunView'];
+  };
+  /** Sends a signal to a run. One that has not been started keeps it for its start. */ 'POST /v2/operator/workflows/{workflow}/signal': {
+    path: { workflow: string };
+    body: {
+      /** The signal. One without fields needs none. */ input?: unknown;
+      /** The key of the run. */ key: string;
+      /** The name of the signal. */ signal: string;
+    };
+    reply: Schemas['WorkflowRunChanged'];
+  };
   /** Lists the functions that check writes. */ 'GET /v2/operator/write-checks': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
@@ -3132,7 +3191,7 @@ export interface Schemas {
     /** Whether it can only read. */ is_read_only: boolean;
     /** What it is for, at most 100 characters. */ label: string;
   };
-  /** The public profile of an account, as lists show it. [`UserProfile`] has more. */ AccountProfile: {
+  /** The public profile of an account, as lists show it. `UserProfile` has more. */ AccountProfile: {
     /** The file with the user's picture. */ avatar?: string | null;
     /** When it became active. */ created_at: string;
     /** The application's own fields. */ custom?: Schemas['Custom'] | null;
@@ -3785,6 +3844,10 @@ export interface Schemas {
     /** The shard that keeps it. */ shard: number;
     to: string;
   };
+  /** Some entities of a kind. A page may be short or empty although more follow. */ EntityKeyPage: {
+    items: Schemas['ListedEntity'][];
+    /** Where to go on (`cursor`), when there may be more. */ next: string | null;
+  };
   /** A kind of entities. */ EntityKind: {
     commands: string[];
     inspection: Schemas['Inspection'];
@@ -4346,6 +4409,10 @@ export interface Schemas {
     /** How many members it has, without suspended and deleted accounts. */ members: number;
     /** What it is called, at most 100 characters. */ name: string;
   };
+  ListedEntity: {
+    key: string;
+    shard: number;
+  };
   /** Which jobs are listed. */ ListedJobs: 'running' | 'dead';
   /** A key without its secret. */ ListedKey: {
     /** When it was created, if that is known. */ created_at?: string | null;
@@ -4362,6 +4429,13 @@ export interface Schemas {
     /** Its key, at most 1,024 bytes. */ key: string;
     /** [`Object::modified_at`] */ modified_at: string;
     /** [`Object::size`] */ size: number;
+  };
+  ListedWorkflowRun: {
+    ended_at?: string | null;
+    key: string;
+    /** Why it is parked. */ parked_reason?: string | null;
+    started_at?: string | null;
+    status: Schemas['RunStatus'];
   };
   /** A row with credentials that no sealing key opens. */ LockedCredential: {
     /** The cursor for those behind it. */ id: string;
@@ -4954,6 +5028,7 @@ export interface Schemas {
     /** Time to the heads of all responses. */ seconds: number;
   };
   /** Routes: perhaps a method, then a path as `/openapi.json` has it. A `*` at its end stands for any rest. It has at most 128 characters. */ RoutePattern: string;
+  /** The status of a run. */ RunStatus: 'unstarted' | 'running' | 'compensating' | 'parked' | 'completed' | 'failed' | 'cancelled';
   /** How far a saga is. */ SagaState: 'running' | 'decided' | 'compensating' | 'done' | 'compensated';
   /** A saga as operators see it. */ SagaView: {
     /** When it began. */ created_at: string;
@@ -5238,6 +5313,7 @@ export interface Schemas {
     at: string;
   };
   StartName: 'usual';
+  /** The state of a step. */ StepState: 'open' | 'done' | 'failed' | 'cancelled';
   /** What a store promises for a write. */ StoreDurability: 'durable' | 'volatile';
   /** The Redis port of a node. */ StorePort: {
     /** Where clients reach it, as `HOST:PORT`. */ address: string;
@@ -5542,6 +5618,40 @@ export interface Schemas {
   /** Names one life of the worker pool of a node. */ WorkerId: {
     /** Which life: a node that starts again has lost the jobs of the one before. */ life: number;
     /** The node. */ node: number;
+  };
+  /** A workflow of the program. */ WorkflowDescription: {
+    name: string;
+    signals: string[];
+  };
+  /** The run has stored the command. Its timeline shows what follows. */ WorkflowRunChanged: { [key: string]: unknown };
+  /** Some runs of a workflow. A page may be short or empty although more follow. */ WorkflowRunPage: {
+    items: Schemas['ListedWorkflowRun'][];
+    /** Where to go on (`cursor`), when there may be more. */ next: string | null;
+  };
+  /** A run, without its credentials. */ WorkflowRunView: {
+    ended_at?: string | null;
+    /** The code and detail of the problem with which it has ended. */ error?: string | null;
+    /** Null above 64,000 bytes, as is the result. */ input: unknown;
+    /** Since when it is parked. */ parked_at?: string | null;
+    parked_reason?: string | null;
+    progress: unknown;
+    result: unknown;
+    started_at?: string | null;
+    status: Schemas['RunStatus'];
+    timeline: Schemas['WorkflowTimeline'];
+  };
+  /** A step of a run, a signal, or its cancellation. */ WorkflowStep: {
+    /** The attempts of an open activity, if its queue has the job and answers. */ attempts?: number | null;
+    ended_at?: string | null;
+    /** Why it has failed. For an open activity, why its last attempt has. */ error?: string | null;
+    label: string;
+    started_at: string;
+    state: Schemas['StepState'];
+    /** Its number, if it is a step. */ step?: number | null;
+  };
+  /** The steps and signals of a run, oldest first; 200 at most. */ WorkflowTimeline: {
+    items: Schemas['WorkflowStep'][];
+    /** The `cursor` of the next page, if there is one. */ next?: number | null;
   };
   /** A function that checks writes. */ WriteCheck: {
     /** When it was set. */ created_at: string;
