@@ -167,6 +167,7 @@ async fn start(servers: &mut JoinSet<()>) -> Rig {
         let (status, text) = match (url.path(), body.as_str()) {
             (CHARGES, r#""stolen""#) => (StatusCode::PAYMENT_REQUIRED, format!("declined: {url}")),
             (CHARGES, r#""garbled""#) => (StatusCode::OK, "<html>".to_owned()),
+            (CHARGES, r#""good""#) if !is_repeat => (StatusCode::CONFLICT, String::new()),
             _ if !is_repeat => (StatusCode::TOO_MANY_REQUESTS, String::new()),
             (CHARGES, _) => (StatusCode::OK, "42".to_owned()),
             _ if is_signed(&headers, &body) => {

@@ -91,8 +91,9 @@ impl HttpClient {
     ///
     /// # Errors
     ///
-    /// [`Failure::Permanent`] for an invalid request, and for a 4xx other than 408, 425 and 429. All else may have had an
-    /// effect or may pass, and is [`Failure::Retry`], with the delay of `Retry-After`.
+    /// [`Failure::Permanent`] for an invalid request, and for a 4xx other than 408, 409, 425 and 429. All else may have had an
+    /// effect or may pass, and is [`Failure::Retry`], with the delay of `Retry-After`. A server answers 409 while an earlier
+    /// request with the same key is still in progress.
     pub async fn post_json<Output: DeserializeOwned>(
         &self,
         url: &str,
@@ -147,7 +148,7 @@ impl HttpClient {
         }
         let body = quote(&String::from_utf8_lossy(response.body()), url);
         let error = if body.is_empty() { status.to_string() } else { format!("{status}: {body}") };
-        if status.is_client_error() && !matches!(status.as_u16(), 408 | 425 | 429) {
+        if status.is_client_error() && !matches!(status.as_u16(), 408 | 409 | 425 | 429) {
             return Err(Failure::Permanent(error));
         }
         let delay = response.headers().get(RETRY_AFTER).and_then(|it| it.to_str().ok());
