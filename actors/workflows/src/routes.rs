@@ -5,7 +5,7 @@ use std::time::Duration;
 use entity::builtin::prelude::*;
 use entity::reply::Reply;
 use entity::route::{RouteFuture, RouteInput, RouteOutcome};
-use schemars::JsonSchema;
+use schemars::{JsonSchema, SchemaGenerator};
 
 use crate::journal::Outcomes;
 use crate::run::{CANCELLED, ReadResult, Run, RunError};
@@ -16,6 +16,10 @@ use crate::workflow::Workflow;
 /// They answer with the result of the run, with its problem, or with 202 and `{"status": "running"}`.
 pub trait WorkflowRoutes {
     /// A `POST` that starts a run. Its body is the input. A repeat by the same caller starts nothing, and gets the outcome.
+    ///
+    /// # Panics
+    ///
+    /// If the input has a field with the name of the key in the path. This programming error shows at every start.
     fn start<W: Workflow>(path: &'static str) -> Self;
 
     /// A `GET` of the outcome of a run, for its starter and for operators.
@@ -32,13 +36,19 @@ pub trait WorkflowRoutes {
 
 impl WorkflowRoutes for Route {
     fn start<W: Workflow>(path: &'static str) -> Self {
-        let mut route = Self::command::<W>(Method::Post, path, run_of(path));
+        let key = key_parameter(path);
+        let mut route = Self::command::<W>(Method::Post, path, Of::Path(key));
+        let input = (route.fields)(&mut SchemaGenerator::default());
+        assert!(
+            input.get("properties").is_none_or(|it| it.get(key).is_none()),
+            "`{key}` in {path} is the key of the run: remove it from the input, and call `wf.key()`"
+        );
         keep_refusals(&mut route, &[RunError::Exists]);
         with_outcome::<W>(route)
     }
 
     fn outcome<W: Workflow>(path: &'static str) -> Self {
-        let mut route = Self::query::<ReadResult<W>>(path, run_of(path));
+        let mut route = Self::query::<ReadResult<W>>(path, Of::Path(key_parameter(path)));
         keep_refusals(&mut route, &[]);
         with_outcome::<W>(route)
     }
@@ -58,9 +68,9 @@ struct PendingRun {
 }
 
 /// A path without a parameter is refused when the application starts.
-fn run_of(path: &'static str) -> Of {
+fn key_parameter(path: &'static str) -> &'static str {
     let mut parts = path.split('/').filter_map(|it| it.strip_prefix('{')?.strip_suffix('}'));
-    Of::Path(parts.next_back().unwrap_or("key"))
+    parts.next_back().unwrap_or("key")
 }
 
 /// All requests to a run have one type of refusal, and each gets only some of its cases.

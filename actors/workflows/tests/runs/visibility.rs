@@ -67,3 +67,9 @@ fn its_client_sees_the_progress_and_an_operator_sees_everything() {
     let refused = (Some(0), StepState::Failed, Some("note_empty: A note has a text."));
     assert_eq!(entries, [refused, (Some(1), StepState::Cancelled, None), signal, signal]);
 }
+
+#[test]
+#[should_panic(expected = "`number` in /runs/{number} is the key of the run")]
+fn the_input_cannot_name_another_key_than_the_path() {
+    let _route = Route::start::<Script>("/runs/{number}");
+}
