@@ -40,6 +40,7 @@
 //! | serve them over HTTP and `WebSocket` | [`Service`], [`Route`], [`Channel`] |
 //! | know who calls | [`App::authenticate`], [`accounts()`] |
 //! | act on the outside world | [`Activity`], [`HttpClient`], [`App::provide`], [`jobs`], [`App::worker`], [`sagas`], [`schedules()`] |
+//! | write a process of several steps as `async` code | [`workflows`] |
 //! | change stored types | [`App::release`], [`Upgrade`] |
 //!
 //! # Features

@@ -80,7 +80,8 @@ async fn keys(rig: &Rig, line: &str, mut body: Value) -> Vec<u64> {
         let page = send(rig, &rig.operator, line, body.clone()).await.json();
         let items = page["items"].as_array().unwrap_or_else(|| panic!("{page}"));
         assert!(items.len() <= 2, "{page}");
-        keys.extend(items.iter().map(|it| it["key"].as_str().unwrap().parse::<u64>().unwrap()));
+        let texts = items.iter().map(|it| it["key"].as_str().expect("a key is text"));
+        keys.extend(texts.map(|it| it.parse::<u64>().expect("these keys are numbers")));
         if page["next"].is_null() {
             keys.sort_unstable();
             return keys;
