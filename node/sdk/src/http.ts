@@ -92,7 +92,7 @@ export const isOffline = () => globalThis.navigator?.onLine === false;
 const noToken = (cause: unknown) => Promise.reject(new Unreachable(`getToken failed: ${cause}`, { cause }));
 
 function addressOf(template: string, { path = {}, query = {} }: RequestOptions) {
-  const filled = template.replace(/\{(\w+)\}/g, (_, name: string) => {
+  const filled = template.replace(/\{([^}]+)\}/g, (_, name: string) => {
     const value = String(path[name] ?? '');
     // URLs resolve dots, even escaped ones, so the request would reach another route.
     if (/^\.{0,2}$/.test(value)) throw new TypeError(`path.${name} of ${template} cannot be "${value}"`);

@@ -93,6 +93,12 @@ test('a call ends by its timeout or its signal, and an id cannot change its rout
     await assert.rejects(roost.call('get', '/v2/posts/{post}', { path: { post } }), TypeError);
 });
 
+test('a parameter of a path may have any name', async (context) => {
+  const { roost, requests } = await served(context, [[200, {}]]);
+  await roost.call('get', '/orders/{order-id}', { path: { 'order-id': 7 } });
+  assert.equal(requests[0].url, '/orders/7');
+});
+
 test('concurrent calls share one new token, and a second refusal ends the session', async (context) => {
   let [issued, ended, valid] = [0, 0, 'Bearer t1'];
   const settings = { token: 't0', getToken: async () => `t${++issued}`, onSessionEnd: () => ended++ };
