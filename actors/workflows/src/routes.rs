@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use entity::activity::ActivityError;
 use entity::builtin::prelude::*;
 use entity::reply::Reply;
 use entity::route::{RouteFuture, RouteInput, RouteOutcome};
 use schemars::{JsonSchema, SchemaGenerator};
 
+use crate::flow::Timeout;
 use crate::journal::Outcomes;
 use crate::run::{CANCELLED, ReadResult, Run, RunError};
 use crate::workflow::Workflow;
@@ -81,7 +83,8 @@ fn keep_refusals(route: &mut Route, possible: &[RunError]) {
 
 fn with_outcome<W: Workflow>(mut route: Route) -> Route {
     let mut problems = W::problems();
-    problems.extend([CANCELLED, RunError::Unknown.problem().class]);
+    problems.extend([CANCELLED, Timeout::PROBLEM, RunError::Unknown.problem().class]);
+    problems.extend(ActivityError::PROBLEMS);
     let (wait, accepted) = (Duration::ZERO, PendingRun::json_schema);
     route.outcome = Some(RouteOutcome { read: read_outcome::<W>, wait, accepted, problems });
     route.reply = W::Output::json_schema;

@@ -175,6 +175,8 @@ async fn the_document_describes_the_routes() {
     }
     assert!(start["responses"]["202"].is_object(), "{start}");
     assert_eq!(start["x-problems"]["402"]["card_declined"], "unknown");
+    assert_eq!(start["x-problems"]["424"]["activity_failed"], "unknown");
+    assert_eq!(start["x-problems"]["409"]["workflow_timeout"], "unknown");
     let body = start["requestBody"].to_string();
     assert!(body.contains("cents") && !body.contains("email"), "{body}");
 }
