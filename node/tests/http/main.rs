@@ -26,6 +26,7 @@ mod full_store;
 mod generated_clients;
 mod idempotency;
 mod import;
+mod indexes;
 mod jobs;
 mod limits;
 mod listener;
