@@ -126,7 +126,8 @@ impl ListRunsArgs {
         }
         let empty =
             if names.is_empty() { "The program has no workflows." } else { "No run matches." };
-        let list = json!({ "items": runs, "next": unfinished.first().map(|it| &it.1) });
+        let next = unfinished.first().map(|it| &it.1);
+        let list = json!({ "items": runs, "next": next, "unfinished": unfinished });
         let columns = ["workflow", "key", "status", "started_at", "ended_at", "parked_reason"];
         self.list.print(&list, &columns, empty);
         for (name, next) in &unfinished {
