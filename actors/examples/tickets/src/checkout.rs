@@ -5,7 +5,7 @@ use std::time::Duration;
 use roost::prelude::*;
 
 use crate::event::{EndHold, PinError, PinHold};
-use crate::provider::{Charge, Charged, Receipt, Void};
+use crate::provider::{Card, Charge, Charged, Receipt, Void};
 
 /// The time within which the provider has to decide on a payment.
 pub const PAYMENT_TIMEOUT: Duration = Duration::from_mins(15);
@@ -22,7 +22,7 @@ refusals! {
 
 /// Pays for the seats that the order holds, and returns their price in cents.
 #[workflow("checkout", key = Id, signals(1: Settled), keep = "30d", errors(PinError, PayError))]
-async fn checkout(wf: &Flow, event: String, card: String, mail: String) -> Result<u64, Problem> {
+async fn checkout(wf: &Flow, event: String, card: Card, mail: String) -> Result<u64, Problem> {
     let order = wf.key();
     wf.on_failure(&event, &EndHold { order, is_sold: false });
     let cents = wf.call(&event, &PinHold { order }).await?;

@@ -13,12 +13,16 @@ pub struct Bank {
     pub url: String,
 }
 
+/// The provider's token for a card. Operators see `(hidden)` in its place.
+#[data(secret)]
+pub struct Card(pub String);
+
 /// Charges a card. A repeat under the same key has no further effect.
 #[data]
 pub struct Charge {
     pub order: Id,
     pub cents: u64,
-    pub card: String,
+    pub card: Card,
 }
 
 #[data]

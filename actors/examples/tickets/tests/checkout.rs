@@ -7,7 +7,7 @@ use roost::prelude::*;
 use roost::sim::{Call, History, Rng, SettledCluster, SimulatedAttempt, Simulation, TestCluster};
 use tickets::checkout::{Checkout, PAYMENT_TIMEOUT};
 use tickets::event::{HOLD_TIMEOUT, HoldError, HoldSeats, HoldStatus, OpenSale, ShowHold};
-use tickets::provider::{Charge, Charged, PAYMENTS, Receipt, SetSecret, Settle, Void};
+use tickets::provider::{Card, Charge, Charged, PAYMENTS, Receipt, SetSecret, Settle, Void};
 
 const SECRET: &str = "known to the provider";
 const SALE: OpenSale = OpenSale { seat_count: 40, cents_per_seat: 500 };
@@ -17,7 +17,7 @@ fn gig() -> String {
 }
 
 fn checkout() -> Checkout {
-    Checkout { event: gig(), card: "4242".to_owned(), mail: "ann@example.com".to_owned() }
+    Checkout { event: gig(), card: Card("4242".to_owned()), mail: "ann@example.com".to_owned() }
 }
 
 fn hold_seat(cluster: &mut TestCluster, order: u128) -> Result<(), HoldError> {
