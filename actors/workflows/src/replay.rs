@@ -71,7 +71,6 @@ pub(crate) enum Ending {
     Continued(Vec<u8>),
 }
 
-/// The input of a step.
 #[derive(Clone)]
 pub(crate) enum StepInput {
     Body(Vec<u8>),

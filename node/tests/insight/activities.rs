@@ -155,7 +155,7 @@ fn is_signed(headers: &HeaderMap, body: &str) -> bool {
     header("webhook-signature") == format!("v1,{}", BASE64.encode(tag.as_ref()))
 }
 
-/// Starts the provider and a node. The provider refuses the first request of each idempotency key with 429.
+/// Starts the provider and a node. The provider refuses the first request of each idempotency key.
 async fn start(servers: &mut JoinSet<()>) -> Rig {
     let keys = Arc::new(Shared::<Vec<_>>::default());
     let provide = async move |url: Uri, headers: HeaderMap, body: String| {

@@ -91,7 +91,6 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     );
 }
 
-/// The names and kinds of all workflows.
 fn workflow_kinds(registry: &Registry) -> impl Iterator<Item = (&'static str, &KindDescriptor)> {
     registry.kinds().filter_map(|it| Some((it.name.strip_prefix("workflow.")?, it)))
 }
