@@ -12,14 +12,15 @@ use testkit::until;
 
 #[data]
 #[derive(Default)]
-struct Order {
+#[expect(unnameable_types, reason = "the requests that its handlers declare are public")]
+pub struct Order {
     customer: Option<Id>,
     day: u32,
 }
 
 indexes! {
-    MyOrders "my_orders": Order => Id, u32 = |order| Some((order.customer?, order.day));
-    ByDay "by_day": Order => u32, () = |order| Some((order.day, ()));
+    pub MyOrders "my_orders": Order => Id, u32 = |order| Some((order.customer?, order.day));
+    pub ByDay "by_day": Order => u32, () = |order| Some((order.day, ()));
 }
 
 #[actor("order", key = String, indexes(MyOrders, ByDay))]
