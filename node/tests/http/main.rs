@@ -26,7 +26,6 @@ mod full_store;
 mod generated_clients;
 mod idempotency;
 mod import;
-mod indexes;
 mod jobs;
 mod limits;
 mod listener;

@@ -3,6 +3,7 @@
 mod activities;
 mod builder;
 mod crawler;
+mod indexes;
 mod monitoring;
 mod own_plugin;
 mod telemetry;

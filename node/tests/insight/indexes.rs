@@ -2,11 +2,10 @@
 //!
 //! Covers: `gateway`.
 
-use config::Config;
 use rig::{Rig, ask, quick};
-use roost::App;
 use roost::auth::{AuthError, User};
 use roost::prelude::*;
+use roost::{App, Config};
 use serde_json::{Value, json};
 use testkit::until;
 
