@@ -9,6 +9,7 @@ use entity::transaction::{Range, RowReadResult, RowRequest, ScanOrder};
 
 use crate::ledger::{FetchResult, Ledger, LedgerCompletion};
 use crate::record::{Fence, Record, RowWrite};
+use crate::slots::ShardId;
 
 /// Most times that a case advances time while it waits for one completion.
 const SETTLINGS_MAX: usize = 2_000;
@@ -26,6 +27,10 @@ pub trait LedgerFixture {
 impl<L: Ledger + ?Sized> Ledger for &mut L {
     fn claim(&mut self) {
         L::claim(self);
+    }
+
+    fn chain(&mut self, to: ShardId, envelope: &Bytes) {
+        L::chain(self, to, envelope);
     }
 
     fn commit(&mut self, record: Record) {

@@ -5,6 +5,7 @@ use entity::Time;
 use entity::transaction::{Range, RowReadResult, RowRequest};
 
 use crate::record::{Fence, Record};
+use crate::slots::ShardId;
 
 /// The durable history and state of one shard, as one node sees it.
 ///
@@ -19,6 +20,10 @@ pub trait Ledger {
     fn is_gathering(&mut self, _commands: usize) -> bool {
         false
     }
+
+    /// Offers an envelope of the record that is proposed next. A log that also holds the receiver may pass it on at once,
+    /// as [`LedgerCompletion::Chained`]. The sender still sends it after the commit.
+    fn chain(&mut self, _to: ShardId, _envelope: &Bytes) {}
 
     /// Proposes a record. Ends as [`LedgerCompletion::Committed`], [`LedgerCompletion::Lost`] or [`LedgerCompletion::Unknown`].
     /// Completions of several records may arrive in any order.
@@ -65,6 +70,12 @@ pub enum LedgerCompletion {
     Lost { fence: Fence },
     /// The record may or may not become durable.
     Unknown { fence: Fence },
+    /// A record with an envelope to this shard is in the log, and the next record of this shard commits only if that one
+    /// does. The log waits briefly for it, so that both share an entry.
+    Chained {
+        /// None if the shard has sent it to itself.
+        envelope: Option<Bytes>,
+    },
     /// A barrier ended.
     Barrier {
         /// The ticket passed to [`Ledger::barrier`].

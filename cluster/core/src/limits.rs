@@ -39,6 +39,9 @@ pub const BATCH_COMMANDS_EAGER: usize = 64;
 /// Size at which a record is proposed at once, however few its commands, in bytes.
 pub const BATCH_BYTES_EAGER: usize = 32 * 1024;
 
+/// Most messages of an envelope that is chained. More would delay the sender's reply, and would rarely be handled in time.
+pub const CHAINED_MESSAGES_MAX: usize = 16;
+
 /// Most records proposed and not yet committed: enough to fill the time of one round trip.
 pub const RECORDS_IN_FLIGHT_MAX: u64 = 8;
 
@@ -138,6 +141,9 @@ pub const FINALIZE_GRACE: Duration = Duration::from_secs(5);
 
 /// Most entities kept in memory by one shard. Others are read from the ledger when needed.
 pub const LIVE_MAX: usize = 100_000;
+
+/// A durable entity leaves memory when it has not been used for between this time and twice as long.
+pub const IDLE_MIN: Duration = Duration::from_mins(1);
 
 /// Bytes of rows that a shard may cache for each entity that it may keep in memory, so that the cache shrinks with the
 /// node's memory.

@@ -82,6 +82,8 @@ named! {
         BarrierSkipped,
         /// An answer waits only for a record that was proposed before its request arrived.
         OldRecordConfirms,
+        /// A query is answered before the commit of rows that it has read.
+        QueryOvertakesRows,
         /// A record takes its time from the node's clock, even if that goes back.
         ClockBelieved,
         /// A new leader of a shard does not load the replies of its predecessor.
@@ -335,6 +337,8 @@ named! {
         BlobUnverified,
         /// A shared log takes records of a shard's activation that is over.
         ShardFenceUnchecked,
+        /// A shared log passes on the envelopes of a record that it has refused.
+        LostRecordChained,
         /// A shard runs again in the group that it has left.
         SealIgnored,
         /// A migration does not copy what is written while it runs.

@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use cluster::conformance::{self, LedgerFixture};
-use cluster::ledger::Ledger;
+use cluster::ledger::{Ledger, LedgerCompletion};
+use cluster::record::{Fence, Record};
 use cluster::sharing::SHARED_ABOVE;
 use cluster::slots::ShardId;
 use engine::MemoryDisk;
+use entity::Time;
 use probe::{Mutant, assert_kills};
 use raft::ledger::RaftLedger;
 use raft::shared_log::SharedLog;
@@ -19,11 +22,11 @@ use crate::rig::{GROUP, TestNetwork, TestRaftNode, members, runtime, until};
 struct LeaderFixture<'a> {
     runtime: &'a Runtime,
     ledgers: [Box<dyn Ledger>; 2],
-    _nodes: Vec<TestRaftNode>,
+    nodes: Vec<TestRaftNode>,
 }
 
 impl<'a> LeaderFixture<'a> {
-    fn of(runtime: &'a Runtime, nodes: u32, group: u32) -> Self {
+    fn of(runtime: &'a Runtime, nodes: u32, group: u32, shards: [ShardId; 2]) -> Self {
         let (nodes, ledgers) = runtime.block_on(async {
             let (network, mut started) = (TestNetwork::default(), Vec::new());
             for member in members(1..=nodes) {
@@ -40,11 +43,11 @@ impl<'a> LeaderFixture<'a> {
             } else {
                 let (log, writing) = SharedLog::open(whole());
                 leader.group.context().spawn(writing);
-                [Box::new(log.ledger(ShardId(3), 0)), Box::new(log.ledger(ShardId(3), 0))]
+                shards.map(|it| Box::new(log.ledger(it, 0)) as Box<dyn Ledger>)
             };
             (started, ledgers)
         });
-        Self { runtime, ledgers, _nodes: nodes }
+        Self { runtime, ledgers, nodes }
     }
 }
 
@@ -68,12 +71,53 @@ fn a_shard_on_a_shared_log_has_a_ledger() {
     assert_kills(Mutant::ShardFenceUnchecked, || conforms(SHARED_ABOVE + 2));
 }
 
+#[test]
+fn a_message_and_its_handling_share_an_entry() {
+    assert_kills(Mutant::LostRecordChained, || {
+        let (runtime, shards) = (runtime(), [ShardId(3), ShardId(4)]);
+        let _entered = runtime.enter();
+        let mut fixture = LeaderFixture::of(&runtime, 1, SHARED_ABOVE + 2, shards);
+        fixture.ledgers.iter_mut().for_each(|it| it.claim());
+        fixture.settle();
+        let claims = fixture.ledgers.each_mut().map(|it| it.poll());
+        assert!(matches!(claims[1], Some(LedgerCompletion::Claimed { activation: 1, .. })));
+        let entries = fixture.nodes[0].group.head().fence.sequence;
+        let (envelope, fence) =
+            (Bytes::from("envelope"), |sequence| Fence { activation: 1, sequence });
+        let record =
+            |sequence| Record { fence: fence(sequence), time: Time(9), writes: Vec::new() };
+
+        let [sender, receiver] = &mut fixture.ledgers;
+        // The first one leaves a gap.
+        for sequence in [2, 1] {
+            sender.chain(shards[1], &envelope);
+            sender.commit(record(sequence));
+        }
+        // No time passes.
+        runtime.block_on(async {
+            for _ in 0..100 {
+                tokio::task::yield_now().await;
+            }
+        });
+        assert_eq!(sender.poll(), Some(LedgerCompletion::Lost { fence: fence(2) }));
+        assert_eq!(receiver.poll(), Some(LedgerCompletion::Chained { envelope: Some(envelope) }));
+        assert_eq!((sender.poll(), receiver.poll()), (None, None));
+        receiver.commit(record(1));
+
+        fixture.settle();
+        for ledger in &mut fixture.ledgers {
+            assert_eq!(ledger.poll(), Some(LedgerCompletion::Committed { fence: fence(1) }));
+        }
+        assert_eq!(fixture.nodes[0].group.head().fence.sequence, entries + 1);
+    });
+}
+
 fn conforms(group: u32) {
     for nodes in [1, 3] {
         for (_, case) in conformance::CASES {
             let runtime = runtime();
             let _entered = runtime.enter();
-            case(&mut LeaderFixture::of(&runtime, nodes, group));
+            case(&mut LeaderFixture::of(&runtime, nodes, group, [ShardId(3); 2]));
         }
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -29,7 +29,7 @@ const GATHER_MAX: Duration = Duration::from_millis(10);
 /// waits for as long as the commit took at most.
 const COMMANDS_BUSY: usize = 8;
 
-/// Longest wait of a due entry for the shards that have kept a record for it.
+/// Longest wait of a due entry for the shards that have kept a record for it, or that handle its messages.
 const COLLECT_MAX: Duration = Duration::from_millis(1);
 
 /// Handle on the log of a shared group that this node leads. Clones share state.
@@ -48,7 +48,12 @@ pub struct SharedLedger {
     waiter: BatchGateWaiter,
     /// Its activation; before the claim, a lower bound that the activation has to exceed.
     activation: u64,
+    /// The envelopes of the record that is proposed next.
+    envelopes: Envelopes,
 }
+
+/// Envelopes, each with its receiver.
+type Envelopes = Vec<(ShardId, Bytes)>;
 
 #[derive(Clone)]
 struct SharedLogShard {
@@ -58,7 +63,7 @@ struct SharedLogShard {
 
 enum SharedLogRequest {
     Claim { above: u64 },
-    Commit(Record),
+    Commit(Record, Envelopes),
     Barrier(SharedLogBarrier),
 }
 
@@ -82,7 +87,7 @@ impl SharedLog {
     pub fn ledger(&self, shard: ShardId, above: u64) -> SharedLedger {
         let seat = SharedLogShard { shard, completed: Arc::default() };
         let waiter = BatchGateWaiter::new(shard, seat.completed.notifier());
-        SharedLedger { log: self.clone(), seat, waiter, activation: above }
+        SharedLedger { log: self.clone(), seat, waiter, activation: above, envelopes: Vec::new() }
     }
 }
 
@@ -106,6 +111,12 @@ struct SharedLogWriter {
     heads: BTreeMap<ShardId, (Fence, Time)>,
     waiting: VecDeque<(SharedLogShard, Record)>,
     waiting_bytes: usize,
+    /// When the first of the waiting records came.
+    waiting_since: Moment,
+    /// The completions of the last activation of each shard.
+    seats: BTreeMap<ShardId, Weak<CompletionQueue>>,
+    /// Whether the last entry had [`COMMANDS_BUSY`] commands.
+    is_busy: bool,
     /// The completions of each record in flight, by its sequence.
     in_flight: BTreeMap<u64, Vec<(SharedLogShard, LedgerCompletion)>>,
     /// The barriers of shards, by the ticket of the group's barrier that proves them. That of `ticket` has not begun.
@@ -124,7 +135,7 @@ impl SharedLogWriter {
         notifier.notified().await;
         let LedgerCompletion::Claimed { activation, time } = ledger.poll()? else { return None };
         let last = (Fence { activation, sequence: 0 }, time, context.now());
-        let (heads, waiting, in_flight, barriers) = Default::default();
+        let (heads, seats, waiting, in_flight, barriers) = Default::default();
         let mut writer = Self {
             ledger,
             gate,
@@ -133,6 +144,9 @@ impl SharedLogWriter {
             heads,
             waiting,
             waiting_bytes: 0,
+            waiting_since: last.2,
+            seats,
+            is_busy: false,
             in_flight,
             barriers,
             ticket: 0,
@@ -153,7 +167,7 @@ impl SharedLogWriter {
             tokio::select! {
                 biased;
                 () = notifier.notified() => {}
-                order = orders.recv() => writer.take(order?)?,
+                order = orders.recv() => writer.take(order?, context.now())?,
                 () = &mut timer, if until.is_some() => {}
             }
             while let Some(completion) = writer.ledger.poll() {
@@ -164,7 +178,7 @@ impl SharedLogWriter {
                 tokio::task::yield_now().await;
             }
             while let Ok(order) = orders.try_recv() {
-                writer.take(order)?;
+                writer.take(order, context.now())?;
             }
             while writer.advance(context.now()) {
                 writer.propose(context.now());
@@ -177,21 +191,30 @@ impl SharedLogWriter {
     }
 
     /// None if the rows cannot be read.
-    fn take(&mut self, (seat, order): (SharedLogShard, SharedLogRequest)) -> Option<()> {
+    fn take(
+        &mut self,
+        (seat, order): (SharedLogShard, SharedLogRequest),
+        now: Moment,
+    ) -> Option<()> {
         let stored =
             || self.ledger.group().rows(seat.shard).head().ok().map(|it| (it.fence, it.time));
         let (fence, time) = self.heads.get(&seat.shard).copied().or_else(stored)?;
-        let record = match order {
+        let (record, envelopes) = match order {
             SharedLogRequest::Claim { above } => {
                 let fence = Fence { activation: fence.activation.max(above) + 1, sequence: 0 };
-                Record { fence, time, writes: Vec::new() }
+                self.seats.insert(seat.shard, Arc::downgrade(&seat.completed));
+                (Record { fence, time, writes: Vec::new() }, Vec::new())
             }
-            SharedLogRequest::Commit(record)
+            SharedLogRequest::Commit(record, envelopes)
                 if record.follows(fence, time) || probe::mutant!(ShardFenceUnchecked) =>
             {
-                record
+                (record, envelopes)
             }
-            SharedLogRequest::Commit(Record { fence, .. }) => {
+            SharedLogRequest::Commit(Record { fence, .. }, envelopes) => {
+                if probe::mutant!(LostRecordChained) {
+                    self.waiting_since = now;
+                    self.chain(seat.shard, envelopes, now);
+                }
                 seat.completed.push(LedgerCompletion::Lost { fence });
                 return Some(());
             }
@@ -205,8 +228,32 @@ impl SharedLogWriter {
         }
         self.heads.insert(seat.shard, (record.fence, record.time));
         self.waiting_bytes += record.bytes();
+        if self.waiting.is_empty() {
+            self.waiting_since = now;
+        }
+        self.chain(seat.shard, envelopes, now);
         self.waiting.push_back((seat, record));
         Some(())
+    }
+
+    /// Passes the envelopes of an accepted record to their receivers on this log, and makes the entry wait for those.
+    /// Their records come later in the log, so none commits without the one that has sent its messages.
+    ///
+    /// A busy log does not chain: its next entry follows anyway, and the wait would only delay this one.
+    fn chain(&mut self, from: ShardId, envelopes: Envelopes, now: Moment) {
+        let until = self.waiting_since + COLLECT_MAX;
+        if self.is_busy || until <= now || matches!(self.phase, NextEntryPhase::Gathering { .. }) {
+            return;
+        }
+        for (to, envelope) in envelopes {
+            let Some(seat) = self.seats.get(&to).and_then(Weak::upgrade) else { continue };
+            seat.push(LedgerCompletion::Chained { envelope: (to != from).then_some(envelope) });
+            if let NextEntryPhase::Collecting { shards, .. } = &mut self.phase {
+                shards.insert(to);
+            } else {
+                self.phase = NextEntryPhase::Collecting { until, shards: BTreeSet::from([to]) };
+            }
+        }
     }
 
     /// Ends the phases that are over. Returns whether an entry is to be proposed.
@@ -256,6 +303,7 @@ impl SharedLogWriter {
         self.waiting_bytes -= bytes;
         self.last = (fence, joined.time, now);
         let commands = self.gate.with(BatchGate::close);
+        self.is_busy = commands >= COMMANDS_BUSY;
         self.phase = NextEntryPhase::Gathering { until: now + GATHER_MAX, commands };
         self.in_flight.insert(fence.sequence, completions);
         self.ledger.commit(joined);
@@ -320,10 +368,14 @@ impl Ledger for SharedLedger {
         self.log.gate.with(|gate| self.waiter.waits(gate, commands))
     }
 
+    fn chain(&mut self, to: ShardId, envelope: &Bytes) {
+        self.envelopes.push((to, envelope.clone()));
+    }
+
     fn commit(&mut self, record: Record) {
         self.log.gate.with(|gate| self.waiter.leave(gate));
-        let fence = record.fence;
-        self.order(SharedLogRequest::Commit(record), LedgerCompletion::Lost { fence });
+        let (fence, envelopes) = (record.fence, std::mem::take(&mut self.envelopes));
+        self.order(SharedLogRequest::Commit(record, envelopes), LedgerCompletion::Lost { fence });
     }
 
     fn barrier(&mut self, ticket: u64) {

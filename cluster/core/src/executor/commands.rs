@@ -24,6 +24,7 @@ use crate::request::{
     CHECKPOINT_BYTES_MAX, EntityRequest, RequestId, RequestKind, ShardFailure, ShardResponse,
 };
 use crate::slots::{HashSlot, ShardId};
+use crate::storage;
 
 impl Executor {
     /// Admission control: checks the shard's phase and load, and the request's size and tag.
@@ -289,6 +290,13 @@ impl Executor {
             self.ask_entity(ledger, request, fetched)
         };
         match answered {
+            // The records of its neighbours do not concern it.
+            Ok(outcome) if self.is_committed(request) && !probe::mutant!(BarrierSkipped) => {
+                let answer = ShardResponse::Outcome(outcome);
+                let waiting = PendingAnswer { ticket, answer, effect: false, sender: None };
+                self.answers.after_barrier(0, waiting);
+                AttemptResult::Done
+            }
             Ok(outcome) => self.settle(ticket, ShardResponse::Outcome(outcome)),
             Err(ShardRequestError::Row(want)) => AttemptResult::Miss(want),
             Err(ShardRequestError::Detached) => AttemptResult::Detached,
@@ -296,6 +304,22 @@ impl Executor {
                 self.settle(ticket, ShardResponse::Failure(failure))
             }
         }
+    }
+
+    /// Whether all that a query has read is committed. An ephemeral entity may have handled a message that is not.
+    fn is_committed(&mut self, request: &EntityRequest) -> bool {
+        let (to, committed) = (&request.to, self.flight.committed);
+        if self.batch.is_empty() && self.flight.count() == 0
+            || is_for_shard(to)
+            || self.is_inspection(request)
+            || self.durability(to) == Durability::Ephemeral
+            || self.journals.open.contains_key(to)
+        {
+            return false;
+        }
+        let head = self.entities.get(self.entities.place(to), to).map(|it| it.written_by);
+        let has_rows = self.overlay.has_later(&storage::entity_prefix(to), committed);
+        head.is_some_and(|it| it <= committed) && (!has_rows || probe::mutant!(QueryOvertakesRows))
     }
 
     fn ask_entity(

@@ -17,7 +17,7 @@ use super::wake_ups::WakeUpKey;
 use crate::envelope::{Envelope, Parcel, RefusalCommand};
 use crate::journal::JournalState;
 use crate::ledger::Ledger;
-use crate::limits::BATCH_BYTES_EAGER;
+use crate::limits::{BATCH_BYTES_EAGER, CHAINED_MESSAGES_MAX};
 use crate::record::{Fence, Record, RowWrite};
 use crate::reply::InternalReply;
 use crate::request::{ShardFailure, ShardResponse};
@@ -179,11 +179,15 @@ impl Executor {
             || gathered > 0 && probe::buggify!(RemovalsEager);
         let has_content = !self.batch.is_empty() || has_gathered;
         let is_ready = has_content && self.may_leave();
-        self.flight.is_gathering =
-            is_ready && !self.is_batch_large() && ledger.is_gathering(self.batch.commands);
+        // The log takes the commands for a measure of its load, to which a chain adds nothing.
+        let chained = if self.flight.is_chained { self.batch.messages } else { 0 };
+        self.flight.is_gathering = is_ready
+            && !self.is_batch_large()
+            && ledger.is_gathering(self.batch.commands - chained);
         if !is_ready || self.flight.is_gathering {
             return;
         }
+        self.flight.is_chained = false;
         let sequence = self.flight.proposed + 1;
         if self.time <= self.sealed {
             self.next_time(Time::default());
@@ -196,7 +200,7 @@ impl Executor {
         let mut writes = batch.writes;
         writes.extend(replies);
         writes.extend(self.take_event_writes(time));
-        let sent = self.enclose(batch.parcels, batch.traces, time, &mut writes);
+        let sent = self.enclose(ledger, batch.parcels, batch.traces, time, &mut writes);
         let mut handled = Vec::new();
         for (from, position) in self.inbox.take_advanced() {
             let (key, value) =
@@ -222,7 +226,7 @@ impl Executor {
     pub(super) fn may_leave(&self) -> bool {
         let (in_flight, knobs) = (self.flight.count(), &self.setup.knobs);
         in_flight == 0
-            || self.is_batch_large()
+            || (self.is_batch_large() || self.flight.is_chained)
                 && in_flight < knobs.records_in_flight_max
                 && !probe::buggify!(RecordWaits)
     }
@@ -236,6 +240,7 @@ impl Executor {
     /// Makes one envelope for each shard that gets messages.
     fn enclose(
         &mut self,
+        ledger: &mut dyn Ledger,
         parcels: BTreeMap<ShardId, Vec<Parcel>>,
         mut traces: BTreeMap<ShardId, Vec<(u32, Trace)>>,
         time: Time,
@@ -247,7 +252,11 @@ impl Executor {
             let number = self.outbox.next_number(to);
             let traces = traces.remove(&to).unwrap_or_default();
             let envelope = Envelope { incarnation, from: own.0, number, time, parcels, traces };
-            let stored = self.outbox.push(to, number, envelope.seal());
+            let sealed = envelope.seal();
+            if envelope.messages() <= CHAINED_MESSAGES_MAX {
+                ledger.chain(to, &sealed);
+            }
+            let stored = self.outbox.push(to, number, sealed);
             writes.extend(stored.into_iter().skip(usize::from(probe::mutant!(EnvelopesUnstored))));
             self.outbox.meter(to, &envelope.parcels, self.now);
             sent.push((to, number));
@@ -339,6 +348,8 @@ pub(super) struct OpenRecord {
     pub(super) changed: Vec<ChangeMark>,
     /// How many commands had an effect.
     pub(super) commands: usize,
+    /// How many of them were messages of links.
+    pub(super) messages: usize,
     /// Approximate size of the record, in bytes.
     pub(super) bytes: usize,
 }
@@ -420,6 +431,8 @@ pub(super) struct CommitPipeline {
     pub(super) committed: u64,
     /// Whether the open record waits for the ledger.
     pub(super) is_gathering: bool,
+    /// Whether the ledger waits for the open record, to add it to the entry of the messages that it handles.
+    pub(super) is_chained: bool,
     records: VecDeque<InFlightRecord>,
 }
 

@@ -5,12 +5,21 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Bound;
 use std::ops::Bound::{Excluded, Included};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
-use entity::EntityAddress;
 use entity::registry::EntityActivation;
 use entity::transaction::{Range, RowReadResult, RowSource, ScanOrder};
+use entity::{EntityAddress, Time};
 use hashbrown::HashTable;
+
+use crate::limits::IDLE_MIN;
+
+/// Least time between two searches for idle entities.
+const SWEEP_PERIOD: Duration = Duration::from_millis(100);
+
+/// Most entities that one search visits: about a millisecond of work.
+const SWEPT_MAX: usize = 2_000;
 
 /// The entities in memory, with clock eviction.
 ///
@@ -21,6 +30,8 @@ pub(super) struct EntityCache {
     count: usize,
     /// The clock hand: the hash at which the eviction scan resumes.
     hand: u64,
+    /// When the time last moved the hand.
+    swept_at: Time,
 }
 
 /// The hash of an entity's kind and key.
@@ -46,7 +57,7 @@ pub(super) struct CachedEntity {
 
 impl EntityCache {
     pub(super) fn new(seed: u64) -> Self {
-        Self { seed, buckets: BTreeMap::new(), count: 0, hand: 0 }
+        Self { seed, buckets: BTreeMap::new(), count: 0, hand: 0, swept_at: Time::default() }
     }
 
     /// Hashes the address of an entity.
@@ -121,32 +132,70 @@ impl EntityCache {
         self.count
     }
 
-    /// Evicts entities until at most `max` are left or none is evictable, those not recently used first. Entities with
-    /// an uncommitted head stay, and so do those that `stays` selects. An evicted ephemeral entity loses its state; its
-    /// callers refill it.
+    /// Evicts entities until at most `max` are left or none is evictable, those not recently used first, and returns
+    /// their hashes. An evicted ephemeral entity loses its state; its callers refill it.
     pub(super) fn evict(
         &mut self,
         max: usize,
-        committed: u64,
-        stays: impl Fn(&EntityAddress) -> bool,
-    ) {
+        stays: impl Fn(&EntityAddress, &CachedEntity) -> bool,
+    ) -> Vec<EntityHash> {
+        let mut gone = Vec::new();
         // Two passes: the first clears the reference bit, the second evicts.
         let mut looks = 2 * self.buckets.len();
-        while self.count > max && looks > 0 {
+        while self.count > max
+            && looks > 0
+            && let Some(hash) = self.next_in_turn()
+        {
             looks -= 1;
-            let Some(hash) = self.next_in_turn() else { return };
-            let buckets = self.buckets.get_mut(&hash).expect("just found");
-            let goes = |cached: &mut CachedEntity| {
-                let is_idle = !std::mem::take(&mut cached.used);
-                is_idle && cached.written_by <= committed && !stays(&cached.address())
-            };
-            let gone = buckets.extract_if(.., goes).count();
-            if buckets.is_empty() {
-                self.buckets.remove(&hash);
-            }
-            probe::sometimes!(PutOut, gone > 0);
-            self.count -= gone;
+            gone.extend(self.visit(hash, &stays));
         }
+        gone
+    }
+
+    /// Moves the clock hand on with the time, once around in [`IDLE_MIN`], and returns the hashes of the idle entities
+    /// that it has evicted.
+    pub(super) fn passivate(
+        &mut self,
+        now: Time,
+        stays: impl Fn(&EntityAddress, &CachedEntity) -> bool,
+    ) -> Vec<EntityHash> {
+        self.swept_at = self.swept_at.min(now);
+        let (elapsed, mut gone) = (now.since(self.swept_at).min(IDLE_MIN), Vec::new());
+        if elapsed < SWEEP_PERIOD {
+            return gone;
+        }
+        self.swept_at = now;
+        let share = u128::from(u64::MAX) * elapsed.as_millis() / IDLE_MIN.as_millis();
+        let until = self.hand.saturating_add(share.try_into().expect("one turn at most"));
+        for _ in 0..SWEPT_MAX {
+            let next = self.buckets.range((Excluded(self.hand), Included(until))).next();
+            let Some((&hash, _)) = next else {
+                self.hand = if until == u64::MAX { 0 } else { until };
+                break;
+            };
+            self.hand = hash;
+            gone.extend(self.visit(hash, &stays));
+        }
+        gone
+    }
+
+    /// Evicts the entities of a hash that were not used since the last visit. Returns the hash if there were any.
+    fn visit(
+        &mut self,
+        hash: u64,
+        stays: &impl Fn(&EntityAddress, &CachedEntity) -> bool,
+    ) -> Option<EntityHash> {
+        let bucket = self.buckets.get_mut(&hash).expect("just found");
+        let goes = |cached: &mut CachedEntity| {
+            !std::mem::take(&mut cached.used) && !stays(&cached.address(), cached)
+        };
+        let gone = bucket.extract_if(.., goes).count();
+        if bucket.is_empty() {
+            self.buckets.remove(&hash);
+        }
+        probe::sometimes!(PutOut, gone > 0);
+        self.count -= gone;
+        (gone > 0).then_some(EntityHash(hash))
     }
 
     /// Advances the clock hand to the next hash, wrapping around.

@@ -110,6 +110,7 @@ impl Executor {
             self.outputs.push_back(ExecutorOutput::Acknowledge { to: from, number });
         }
         self.batch.commands += 1;
+        self.batch.messages += 1;
         if self.inbox.head(from).is_some() {
             self.queue.push(WorkItem::Link(from));
         } else {

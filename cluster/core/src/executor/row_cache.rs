@@ -153,7 +153,7 @@ impl RowCache {
         }
     }
 
-    fn remove(&mut self, place: EntityHash) {
+    pub(super) fn remove(&mut self, place: EntityHash) {
         self.bytes -= self.entities.remove(&place).map_or(0, |it| it.bytes());
     }
 }

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use entity::transaction::{Range, RowRequest, ScanOrder};
-use entity::{EntityAddress, Key, Time};
+use entity::{Durability, EntityAddress, Key, Time};
 
 use super::commands::PendingAnswers;
 use super::commit::{CommitPipeline, OpenRecord};
-use super::entities::{EntityCache, EntityHash};
+use super::entities::{CachedEntity, EntityCache, EntityHash};
 use super::events::EventLog;
 use super::idempotency::{KeyExpiryCache, ReplyCache};
 use super::interface::{
@@ -408,6 +408,12 @@ impl Executor {
             | LedgerCompletion::Unreadable => {
                 self.end(None);
             }
+            LedgerCompletion::Chained { envelope } => {
+                self.flight.is_chained = true;
+                if let Some(envelope) = envelope {
+                    self.arrive(&envelope);
+                }
+            }
             LedgerCompletion::Barrier { ticket, holds } => self.barrier_ended(ticket, holds),
             LedgerCompletion::Fetched { ticket, rows } => match self.phase {
                 ExecutorPhase::Loading if ticket == self.last_ticket => self.loaded(ledger, rows),
@@ -487,13 +493,20 @@ impl Executor {
             max = 0;
             self.row_cache.evict(0);
         }
-        if self.entities.count() > max {
-            let (queue, registry) = (&self.queue, &self.setup.registry);
-            let descriptor = |it: &EntityAddress| registry.kind(it.kind).expect("it is in memory");
-            let stays =
-                |it: &EntityAddress| queue.is_blocked(it) || (descriptor(it).is_volatile)(&it.key);
-            self.entities.evict(max, self.flight.committed, stays);
-        }
+        let Self { entities, row_cache, queue, setup, flight, .. } = self;
+        let descriptor =
+            |it: &EntityAddress| setup.registry.kind(it.kind).expect("it is in memory");
+        let is_busy = |it: &EntityAddress, cached: &CachedEntity| {
+            cached.written_by > flight.committed || queue.is_blocked(it)
+        };
+        let evicted = entities.evict(max, |address, cached| {
+            is_busy(address, cached) || (descriptor(address).is_volatile)(&address.key)
+        });
+        let idle = entities.passivate(self.now, |address, cached| {
+            is_busy(address, cached)
+                || descriptor(address).durability(&address.key) == Durability::Ephemeral
+        });
+        evicted.into_iter().chain(idle).for_each(|it| row_cache.remove(it));
     }
 }
 

@@ -1,6 +1,7 @@
 //! Read view of a handler: an overlay of uncommitted rows on top of the committed ones.
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
 
 use bytes::Bytes;
 use entity::EntityAddress;
@@ -155,8 +156,7 @@ impl UncommittedOverlay {
 
     /// The newest versions of uncommitted rows in a range.
     pub(super) fn range(&self, range: &Range) -> impl Iterator<Item = (&[u8], Option<&Bytes>)> {
-        let bounds =
-            (std::ops::Bound::Included(&range.from[..]), std::ops::Bound::Excluded(&range.to[..]));
+        let bounds = (Bound::Included(&range.from[..]), Bound::Excluded(&range.to[..]));
         self.rows.range::<[u8], _>(bounds).map(|(key, row)| (&key[..], row.value.as_ref()))
     }
 
@@ -165,6 +165,12 @@ impl UncommittedOverlay {
         let rows = self.rows.range(Bytes::copy_from_slice(prefix)..);
         let rows = rows.take_while(|it| it.0.starts_with(prefix));
         Self { rows: rows.map(|it| (it.0.clone(), it.1.clone())).collect(), ..Self::default() }
+    }
+
+    /// Whether a record after `sequence` has written a row whose key has a prefix.
+    pub(super) fn has_later(&self, prefix: &[u8], sequence: u64) -> bool {
+        let rows = self.rows.range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded));
+        rows.take_while(|it| it.0.starts_with(prefix)).any(|it| it.1.sequence > sequence)
     }
 
     /// Forgets the rows whose keys have a prefix. All of them have committed.

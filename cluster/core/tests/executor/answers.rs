@@ -170,6 +170,30 @@ fn a_record_that_committed_before_a_query_does_not_confirm_it() {
 }
 
 #[test]
+fn a_query_waits_for_the_records_of_its_own_entity_alone() {
+    assert_kills(Mutant::QueryOvertakesRows, || {
+        let mut world = World::new(1);
+        world.call(&name("changed"), &Add { n: 2 }).unwrap().unwrap();
+        // The first record takes a tick, and the second one, which is open when the queries arrive, takes long.
+        world.shards[0].memory.script([CommitFate::Delay(1), CommitFate::Delay(9)]);
+        world.start(&name("busy"), &Add { n: 2 });
+        world.step();
+        // It adds a row, and leaves the head as it is.
+        world.start(&name("changed"), &Add { n: 0 });
+        let [changed, calm] = ["changed", "calm"]
+            .map(|it| world.send(request::<Tally, _>(&name(it), 1, &Look, RequestKind::Query)));
+        for _ in 0..3 {
+            world.step();
+            world.shards[0].memory.advance();
+        }
+        assert!(world.answers.contains_key(&calm) && !world.answers.contains_key(&changed));
+        world.settle();
+        let seen = decode::<Looks, entity::Never>(world.answers.remove(&changed).unwrap());
+        assert_eq!(seen.unwrap().unwrap().rows, 2);
+    });
+}
+
+#[test]
 fn mutants_are_killed() {
     assert_kills(Mutant::RefusalEarly, an_answer_waits_until_what_it_saw_is_durable);
 }

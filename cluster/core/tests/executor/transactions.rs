@@ -99,6 +99,23 @@ fn entities_leave_memory_and_come_back() {
 }
 
 #[test]
+fn idle_durable_entities_leave_memory() {
+    let mut world = World::new(1);
+    world.call(&name("note"), &Remember { n: 7 }).unwrap().unwrap();
+    for n in 0..50 {
+        world.call(&name(&format!("{n}")), &Add { n: 2 }).unwrap().unwrap();
+    }
+    for seconds in 1..=130 {
+        world.pass(Duration::from_secs(1));
+        world.ask(&name("0"), &Look).unwrap().unwrap();
+        assert!(seconds >= 60 || world.shards[0].executor.status().live == 51);
+    }
+    assert_eq!(world.shards[0].executor.status().live, 2, "the note, and the one that is used");
+    assert_eq!(world.ask(&name("note"), &Recall), Ok(Ok(Recalled(7, 1))));
+    assert_eq!(world.call(&name("1"), &Add { n: 2 }), Ok(Ok(4)));
+}
+
+#[test]
 fn an_ephemeral_entity_keeps_nothing_and_promises_nothing() {
     let mut world = World::new(1);
     world.shards[0].memory.keep_history();
