@@ -26,6 +26,9 @@ const TAKEN_MAX: usize = 64;
 /// Head start of a partition's leader in taking its jobs: running them there saves network hops.
 const HEAD_START: Duration = Duration::from_millis(30);
 
+/// The head start doubles up to this while the leader takes all jobs, because each look at a partition costs a query.
+const HEAD_START_MAX: Duration = Duration::from_millis(480);
+
 /// Poll interval for a partition that has sent no notification.
 const PERIOD: Duration = Duration::from_secs(10);
 
@@ -55,7 +58,7 @@ impl JobFeeder {
         if self.worker.needs_settings || self.worker.settings.running_max.is_some() {
             self.configure_partition().await?;
         }
-        let mut has_backlog = false;
+        let (mut has_backlog, mut head_start) = (false, HEAD_START);
         while self.draining.wait_for(|it| !it).await.is_ok() {
             let is_notified = self.partition.is_ready.swap(false, Ordering::AcqRel);
             if !is_notified {
@@ -68,13 +71,15 @@ impl JobFeeder {
             }
             let Ok(first) = Arc::clone(&self.capacity).acquire_owned().await else { break };
             if !self.is_led_here() && is_notified && !has_backlog {
-                context.sleep(HEAD_START).await;
+                context.sleep(head_start).await;
             }
             let taken = self.take(first, is_notified).await;
-            has_backlog = matches!(taken, Ok(true));
+            has_backlog = matches!(taken, Ok(Some(1..)));
+            let was_late = is_notified && matches!(taken, Ok(None));
+            head_start = if was_late { HEAD_START_MAX.min(2 * head_start) } else { HEAD_START };
             match taken {
-                Ok(true) => self.partition.wake(),
-                Ok(false) => {}
+                Ok(Some(1..)) => self.partition.wake(),
+                Ok(Some(0) | None) => {}
                 Err(failure) => {
                     tracing::debug!(partition = %self.partition.id, %failure, "taking jobs failed");
                     context.sleep(RETRY).await;
@@ -103,14 +108,18 @@ impl JobFeeder {
         is_led_here(&self.client, &self.partition.id)
     }
 
-    /// Takes some jobs. Returns whether there may be more.
-    async fn take(&self, first: OwnedSemaphorePermit, is_notified: bool) -> Result<bool, Problem> {
+    /// Takes some jobs, and returns how many are left. None if there were none.
+    async fn take(
+        &self,
+        first: OwnedSemaphorePermit,
+        is_notified: bool,
+    ) -> Result<Option<u64>, Problem> {
         let (cx, id) = (self.client.context(), &self.partition.id);
         // A command costs a record, even if there is nothing to take.
         if !(is_notified && self.is_led_here()) {
             let view = cx.try_ask(id, &ReadPartition {}).await?;
             if view.is_ok_and(|it| it.is_paused || it.counts.ready == 0) {
-                return Ok(false);
+                return Ok(None);
             }
         }
         // Leave some capacity for other partitions.
@@ -131,7 +140,7 @@ impl JobFeeder {
             self.start(job.clone(), permit);
         }
         self.partition.is_taking.store(false, Ordering::Release);
-        Ok(taken?.is_some_and(|it| it.left > 0))
+        Ok(taken?.filter(|it| !it.jobs.is_empty() || it.left > 0).map(|it| it.left))
     }
 
     fn start(&self, taken: TakenJob, permit: OwnedSemaphorePermit) {
