@@ -14,7 +14,7 @@ use crate::duration::duration;
 use crate::request::{RequestType, last_name};
 
 const USAGE: &str = "write #[actor(\"shop.cart\", key = String)] above `impl Cart { .. }`; tables(A, B), streams(C), \
-    indexes(I), handlers(d), id = 61007, expire_after = \"30d\", ephemeral and inspection = Hidden may follow the key";
+    indexes(I), handlers(d), sessions, id = 61007, expire_after = \"30d\", ephemeral and inspection = Hidden may follow the key";
 const HANDLERS: &str =
     "write #[handlers(pins)] above `impl Cart { .. }`, and handlers(pins) in its #[actor(..)]";
 const COMMAND: &str =
@@ -29,6 +29,8 @@ struct ActorArguments {
     entity: TokenStream,
     /// The names of its `#[handlers]` blocks.
     blocks: Vec<Ident>,
+    /// The handlers of its sessions, as an element of a list.
+    sessions: Option<TokenStream>,
 }
 
 /// A method that handles a command or answers a query.
@@ -48,7 +50,7 @@ pub(crate) fn actor(flavor: DataFlavor, arguments: TokenStream, item: TokenStrea
     expand(flavor, item, USAGE, |state, handlers| {
         let with_usage = |it: Error| Error::new(it.span(), format!("{it}; {USAGE}"));
         let parser = |input: ParseStream<'_>| parse_arguments(flavor, input);
-        let ActorArguments { kind, entity, blocks } =
+        let ActorArguments { kind, entity, blocks, sessions } =
             parser.parse2(arguments).map_err(with_usage)?;
         let (lists, marks): (Vec<_>, Vec<_>) = blocks.iter().map(block_constants).unzip();
         let root = flavor.root();
@@ -57,7 +59,7 @@ pub(crate) fn actor(flavor: DataFlavor, arguments: TokenStream, item: TokenStrea
             impl ::#root::Kind for #state { #kind }
             impl ::#root::Entity for #state {
                 const HANDLERS: &'static [&'static [::#root::registry::Handler<Self>]] =
-                    &[#handlers, #(Self::#lists,)*];
+                    &[#handlers, #(Self::#lists,)* #sessions];
                 #entity
             }
         })
@@ -165,7 +167,7 @@ fn parse_arguments(flavor: DataFlavor, input: ParseStream<'_>) -> syn::Result<Ac
         if flavor == DataFlavor::Builtin { quote!(tag_of) } else { quote!(application_tag_of) };
     let (mut key, mut tag) = (None, quote!(::#root::kind::#tag_of(#name)));
     let (mut durability, mut entity) = (quote!(Durable), TokenStream::new());
-    let (mut tables, mut blocks) = (Vec::new(), Vec::new());
+    let (mut tables, mut blocks, mut sessions) = (Vec::new(), Vec::new(), None);
     while input.parse::<Option<Token![,]>>()?.is_some() && !input.is_empty() {
         let word: Ident = input.parse()?;
         match word.to_string().as_str() {
@@ -194,6 +196,12 @@ fn parse_arguments(flavor: DataFlavor, input: ParseStream<'_>) -> syn::Result<Ac
                         &[#(<#listed as #index::IndexOf<Self>>::DESCRIPTOR),*];
                 });
             }
+            "sessions" => {
+                let (registry, session) = (quote!(::#root::registry), quote!(::#root::session));
+                sessions = Some(quote!(&[#registry::Handler::sessions()]));
+                tables.push(quote!(#registry::Rows<#session::OpenSessions>));
+                tables.push(quote!(#registry::Items<#session::SessionEvents>));
+            }
             "handlers" => blocks.extend(list::<Ident>(input)?),
             "tables" | "streams" => {
                 let element = if word == "tables" { quote!(Rows) } else { quote!(Items) };
@@ -210,7 +218,8 @@ fn parse_arguments(flavor: DataFlavor, input: ParseStream<'_>) -> syn::Result<Ac
         const DURABILITY: ::#root::Durability = ::#root::Durability::#durability;
         type Key = #key;
     };
-    Ok(ActorArguments { kind, entity: quote!(type Tables = (#(#tables,)*); #entity), blocks })
+    let entity = quote!(type Tables = (#(#tables,)*); #entity);
+    Ok(ActorArguments { kind, entity, blocks, sessions })
 }
 
 pub(crate) fn value<T: Parse>(input: ParseStream<'_>) -> syn::Result<T> {

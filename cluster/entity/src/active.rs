@@ -13,7 +13,7 @@ use crate::system::{self, EntityWork, SystemCommand, Transact, no_reply};
 use crate::transaction::{
     HandlerEffects, Transaction, TransactionLimit, TransactionScope, UnwindReason,
 };
-use crate::{Context, DataError, Entity, Problem, Release};
+use crate::{Context, DataError, Entity, Problem, Release, session};
 
 /// Brings an entity into memory. If `Default` or an upgrade panics, it counts as unreadable.
 pub(crate) fn load<E>(head: Option<&[u8]>) -> Result<Box<dyn EntityActivation>, DataError>
@@ -82,7 +82,11 @@ impl<E: Entity> TypedActivation<E> {
             if const { !E::INDEXES.is_empty() } {
                 transaction.retract_entries(E::NAME);
             }
+            let had_sessions = session::is_declared::<E>() && transaction.has_sessions();
             transaction.remove_all();
+            if had_sessions {
+                transaction.end_sessions(None, false);
+            }
             let live = Box::new(Self { head: E::default(), is_stored: false });
             return Some(ChangedState { head: None, live });
         }

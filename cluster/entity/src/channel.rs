@@ -142,6 +142,8 @@ pub struct ChannelType {
     pub keyed: fn(&mut SchemaGenerator) -> Schema,
     /// Schema of the messages that clients get.
     pub shown: fn(&mut SchemaGenerator) -> Schema,
+    /// Schema of the messages that clients send, if their subscriptions are [sessions](crate::session).
+    pub incoming: Option<fn(&mut SchemaGenerator) -> Schema>,
     find: fn(&str) -> Option<EntityAddress>,
     authorizes: for<'a> fn(&EntityAddress, &'a RequestContext) -> ChannelFuture<'a, bool>,
     differing: DifferingReadersFn,
@@ -162,6 +164,7 @@ impl ChannelType {
             items_max: C::Stream::ITEMS_MAX,
             keyed: <<C::Kind as Kind>::Key as JsonSchema>::json_schema,
             shown: C::Shown::json_schema,
+            incoming: None,
             find: find::<C>,
             authorizes: authorizes::<C>,
             differing: differing::<C>,

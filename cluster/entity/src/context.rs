@@ -244,6 +244,14 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.append(S::TAG, S::ITEMS_MAX, item, Some(enriched))
     }
 
+    /// Sends an item to the current subscribers of a stream once this has committed, without storing it. It has no
+    /// offset and no history, and a subscriber may miss it without being told. An ephemeral entity may do this too.
+    pub fn append_transient<S: Stream>(&mut self, item: &S::Item) {
+        Self::assert_listed::<S>(S::NAME);
+        let bytes = encode(item, &self.transaction);
+        self.transaction.append_transient(S::TAG, bytes);
+    }
+
     /// Offset of a stream's last item, 0 if nothing was ever appended.
     pub fn last<S: Stream>(&self) -> Offset {
         self.transaction.last(S::TAG)
@@ -423,7 +431,7 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.delete();
     }
 
-    /// As [`Context::delete`], and forgets the offset of a stream too. Whoever still follows it would miss later items.
+    /// As [`Context::delete`], and forgets the offset of a stream too. A remaining subscriber would miss later items.
     #[doc(hidden)]
     pub fn delete_with<S: Stream>(&mut self) {
         self.transaction.put(vec![EntityRowType::Stream as u8, S::TAG], None);

@@ -209,6 +209,9 @@ pub trait Stream: 'static {
 pub struct Offset(pub u64);
 
 impl Offset {
+    /// The offset of an item that is [not stored](Context::append_transient).
+    pub const NONE: Self = Self(0);
+
     /// The offset after all items.
     pub const MAX: Self = Self(u64::MAX);
 }

@@ -7,6 +7,7 @@
 //! - [`mod@operation`]: requests from outside that use several entities.
 //! - [`call`] and [`mod@activity`]: replies of other entities, and results of outside calls.
 //! - [`service`]: entities together with their [routes](route), [channels](channel) and [events](mod@event).
+//! - [`session`]: actors that clients connect to.
 //! - [`index`]: lists of actors and of rows, by other keys than their own.
 //! - [`mod@data`] and [`mod@key`]: the stored forms of values and keys.
 //! - [`limits`]: every limit of the model, with unit and reason.
@@ -57,6 +58,7 @@ pub mod route;
 pub mod sealing;
 pub mod search;
 pub mod service;
+pub mod session;
 pub mod setting;
 #[doc(hidden)]
 pub mod since;

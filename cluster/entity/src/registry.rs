@@ -18,6 +18,7 @@ use crate::layout::{RequestLayouts, TypeLayout};
 use crate::names::request_name;
 use crate::release::encoded_reply;
 use crate::search::Searchable;
+use crate::session::{SessionCommand, SessionRefusal, Sessions};
 use crate::setting::SettingValues;
 use crate::system::SystemCommand;
 pub use crate::tables::{Items, Rows, TableEntry, TableLike, TableSet};
@@ -299,6 +300,24 @@ impl<E: Entity> Handler<E> {
         }
     }
 
+    /// The handler behind those of [`Sessions`].
+    pub const fn sessions() -> Self
+    where
+        E: Sessions,
+    {
+        Self {
+            tag: SessionCommand::TAG,
+            entry: || entry::<E, SessionCommand, (), SessionRefusal>(SessionCommand::TAG, false),
+            run: RunHandler::Command(|state, cx, body| {
+                let Ok(command) = SessionCommand::decode(body) else {
+                    return Err(UndecodableRequest);
+                };
+                let handled = command.handle(state, cx).map_err(|it| SessionRefusal(it.into()));
+                Ok(encoded(handled, cx.release()))
+            }),
+        }
+    }
+
     /// The handler of a query.
     pub const fn query<Q: Query<Kind = E>>() -> Self
     where
@@ -342,7 +361,7 @@ impl<E: Entity> Handler<E> {
     }
 
     /// Describes one command or query.
-    pub(crate) fn describe(tag: u16, is_query: bool) -> Option<RequestDescriptor> {
+    pub fn describe(tag: u16, is_query: bool) -> Option<RequestDescriptor> {
         for block in E::HANDLERS {
             for handler in *block {
                 if handler.tag == tag && matches!(handler.run, RunHandler::Query(_)) == is_query {

@@ -9,10 +9,12 @@ use crate::application::{ApplicationError, VersionFingerprints, versions};
 use crate::channel::{Audience, VerbatimChannel};
 use crate::event::{AddressedCommands, Event, EventType, Subscription};
 use crate::index::{self, Backfill, IndexPart};
-use crate::kind::{APPLICATION_TAGS, Entity, Kind, Stream};
+use crate::kind::{APPLICATION_TAGS, Durability, Entity, Kind, Stream};
 use crate::registry::{KindDescriptor, Registry};
 use crate::route::Of;
 use crate::search::Searchable;
+use crate::session::lease::SessionLease;
+use crate::session::{self, SessionEvents, Sessions};
 use crate::setting::SettingType;
 use crate::{Channel, ChannelType, Command, Route, Setting};
 
@@ -162,6 +164,30 @@ impl Service {
         service
     }
 
+    /// Adds the channel `NAME:KEY`, whose subscriptions are the [sessions](Sessions) of an actor. The actor decides which
+    /// clients of the audience it admits.
+    ///
+    /// # Panics
+    ///
+    /// If the actor is ephemeral, or lacks `sessions` in its `#[actor]`.
+    #[must_use]
+    pub fn sessions<E: Sessions<Key: JsonSchema>>(
+        self,
+        name: &'static str,
+        audience: Audience,
+    ) -> Self {
+        let is_fit = session::is_declared::<E>() && E::DURABILITY == Durability::Durable;
+        assert!(is_fit, "write `sessions`, and not `ephemeral`, in the #[actor] of {}", E::NAME);
+        // The actor is asked anyway.
+        let audience = if audience == Audience::Authorized { Audience::Accounts } else { audience };
+        let mut service = self.stream::<E, SessionEvents>(name, audience);
+        let channel = service.channels.last_mut().expect("it was just added");
+        channel.shown = E::Outgoing::json_schema;
+        channel.incoming = Some(E::Incoming::json_schema);
+        (channel.about, channel.items_max) = ("A session with the actor of this key.", 0);
+        service
+    }
+
     /// Adds a setting.
     #[must_use]
     pub fn setting<S: Setting>(mut self) -> Self {
@@ -181,6 +207,11 @@ impl Service {
     fn try_register(&self, registry: &mut Registry) -> Result<(), ApplicationError> {
         for family in &self.entities {
             registry.insert(family())?;
+        }
+        if self.channels.iter().any(|it| it.incoming.is_some())
+            && registry.kinds().all(|it| it.name != SessionLease::NAME)
+        {
+            registry.insert(KindDescriptor::of::<SessionLease>())?;
         }
         for backfill in &self.backfills {
             if registry.backfills.is_empty() {

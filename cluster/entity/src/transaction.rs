@@ -371,7 +371,7 @@ impl<'a> Transaction<'a> {
     pub(crate) fn last(&self, stream: u8) -> Offset {
         let bytes = self.get(&[EntityRowType::Stream as u8, stream]);
         bytes.map_or(Offset(0), |bytes| {
-            Offset::from_bytes(&bytes).expect("written by `append`, nobody else")
+            Offset::from_bytes(&bytes).expect("written only by `append`")
         })
     }
 
@@ -395,6 +395,12 @@ impl<'a> Transaction<'a> {
         }
         self.effects.appended.push((stream, offset, enriched.unwrap_or(item)));
         offset
+    }
+
+    pub(crate) fn append_transient(&mut self, stream: u8, item: Bytes) {
+        stop_above(ROW_BYTES_MAX, item.len(), TransactionLimit::RowBytes);
+        self.charge(item.len());
+        self.effects.appended.push((stream, Offset::NONE, item));
     }
 
     pub(crate) fn send(

@@ -17,7 +17,7 @@ use crate::machines::{Machines, is_ready};
 /// The close code that sends a client to another node.
 const SHUTDOWN: u16 = 3001;
 
-type Socket = WebSocketStream<MaybeTlsStream<TcpStream>>;
+pub(crate) type Socket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
 /// Opens a socket with a subscription. Returns it with the reply to that.
 async fn subscribe(url: &str, author: &Author, request: &Value) -> (Socket, Value) {
@@ -32,13 +32,17 @@ async fn subscribe(url: &str, author: &Author, request: &Value) -> (Socket, Valu
     (socket, reply["subscribe"].take())
 }
 
-/// The next frame that is not a ping, or the code that closes the socket.
 async fn next(socket: &mut Socket) -> Result<Value, u16> {
+    next_frame(socket).await.map(|it| serde_json::from_str(&it).expect("JSON"))
+}
+
+/// The next frame that is not a ping, or the code that closes the socket.
+pub(crate) async fn next_frame(socket: &mut Socket) -> Result<String, u16> {
     loop {
         match timeout(TIMEOUT, socket.next()).await.expect("in time") {
             // A node that has closed the socket accepts no reply, and the next frame reports the close.
             Some(Ok(Message::Text(text))) if text == "{}" => drop(socket.send("{}".into()).await),
-            Some(Ok(Message::Text(text))) => return Ok(serde_json::from_str(&text).expect("JSON")),
+            Some(Ok(Message::Text(text))) => return Ok(text.to_string()),
             Some(Ok(Message::Close(Some(end)))) => return Err(end.code.into()),
             other => panic!("{other:?}"),
         }

@@ -20,6 +20,7 @@ pub mod journal_limits;
 pub mod mutants;
 pub mod parking;
 pub mod releases;
+pub mod sessions;
 pub mod shard;
 pub mod signals;
 pub mod steps;

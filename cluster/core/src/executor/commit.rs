@@ -222,6 +222,17 @@ impl Executor {
         ledger.commit(Record { fence, time, writes });
     }
 
+    /// Publishes the items of ephemeral entities that have opened no record, after those of the records in flight.
+    pub(super) fn publish_unrecorded(&mut self) {
+        if self.batch.is_empty() {
+            let items = self.batch.publications.drain(..);
+            match self.flight.records.back_mut() {
+                Some(last) => last.publications.extend(items),
+                None => self.outputs.extend(items.map(ExecutorOutput::Published)),
+            }
+        }
+    }
+
     /// Whether the open record may be proposed now, given the records in flight.
     pub(super) fn may_leave(&self) -> bool {
         let (in_flight, knobs) = (self.flight.count(), &self.setup.knobs);

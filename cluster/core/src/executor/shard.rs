@@ -291,6 +291,7 @@ impl Executor {
         if self.advance_splits(ledger) {
             self.seal(ledger);
         }
+        self.publish_unrecorded();
         if self.answers.wants_barrier() {
             let ticket = self.ticket();
             self.answers.begin_barrier(ticket);

@@ -157,7 +157,8 @@ impl Executor {
         time: Time,
     ) {
         let Some(trace) = self.spans.context().filter(|_| self.reports_changes) else { return };
-        let appended = effects.appended.iter().map(|(stream, offset, _)| {
+        let stored = effects.appended.iter().filter(|it| it.1 != Offset::NONE);
+        let appended = stored.map(|(stream, offset, _)| {
             (StreamId { entity: entity.clone(), stream: *stream }, *offset)
         });
         let appended = appended.filter(|(it, _)| self.is_followed(it)).collect();

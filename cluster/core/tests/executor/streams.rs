@@ -136,3 +136,14 @@ fn changes_of_ephemeral_entities_are_reported_at_once() {
     world.call(&name("a"), &Remember { n: 7 }).unwrap().unwrap();
     assert_eq!(world.changed.len(), 1);
 }
+
+#[test]
+fn an_ephemeral_entity_publishes_without_a_record() {
+    let mut world = World::new(1);
+    world.shards[0].memory.keep_history();
+    let entity = EntityAddress { kind: Sheet::TAG, key: name("a").to_bytes() };
+    world.shards[0].executor.input(ExecutorInput::Follow(StreamId { entity, stream: 2 }));
+    world.call(&name("a"), &Remember { n: 7 }).unwrap().unwrap();
+    assert_eq!(world.published.iter().map(|it| it.offset).collect::<Vec<_>>(), [Offset::NONE]);
+    assert_eq!(world.shards[0].memory.take_history(), []);
+}

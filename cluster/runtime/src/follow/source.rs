@@ -278,7 +278,7 @@ impl FollowedShard {
 pub enum StreamReaderEvent {
     /// The following items come after this offset.
     Begin(Offset),
-    /// The next item.
+    /// The next item. One that is not stored has [`Offset::NONE`].
     Item(Offset, Bytes),
     /// Earlier items are no longer stored; the stream resumes at this offset.
     Gap(Offset),
@@ -350,6 +350,9 @@ impl FollowedStream {
         self.last = self.last.max(offset);
         if self.position.is_some_and(|it| it.0 + 1 == offset.0) {
             self.position = Some(offset);
+            self.broadcast(StreamReaderEvent::Item(offset, item));
+        } else if offset == Offset::NONE && self.position == Some(self.last) {
+            // Otherwise it would overtake the items that are missing.
             self.broadcast(StreamReaderEvent::Item(offset, item));
         }
     }
@@ -448,6 +451,14 @@ mod tests {
         frame(&mut source, 2, &[5]);
         assert_eq!(got(&mut reader), ["begin 3", "4", "5"]);
         assert_eq!(source.missing(9), []);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_transient_item_overtakes_no_stored_one() {
+        let context = NodeContext::new(1, ClockDrift::default());
+        let (mut source, mut reader) = following(&context, 3);
+        frame(&mut source, 1, &[0, 4, 0, 6, 0]);
+        assert_eq!(got(&mut reader), ["begin 3", "0", "4", "0"]);
     }
 
     #[tokio::test(start_paused = true)]

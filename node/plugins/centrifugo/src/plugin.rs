@@ -15,7 +15,7 @@ use gateway::problem::{
 };
 use gateway::status::StatusChannel;
 
-use crate::channels::{ChannelHub, describe_channels};
+use crate::channels::{ChannelHub, SessionKeeper, describe_channels};
 use crate::namespaces::{self, LEGACY_API, NamespaceBroker, RealtimeSettings, SERVER_API};
 use crate::socket::{self, EMULATION, HTTP_STREAM, PATH, RevocationWatcher, SSE};
 
@@ -33,6 +33,7 @@ pub(crate) struct RealtimeState {
     /// The channels that clients subscribe to.
     pub(crate) hub: ChannelHub,
     pub(crate) broker: NamespaceBroker,
+    pub(crate) sessions: Arc<SessionKeeper>,
     /// Watches the tokens of connections for revocation.
     pub(crate) watchlist: RevocationWatcher,
 }
@@ -61,7 +62,8 @@ impl Part for Centrifugo {
             ChannelHub::new(gateway.driver.clone(), take(&mut node.channels), self.knobs, status);
         let broker = NamespaceBroker::new(self.settings, gateway.driver.clone(), hub.clone());
         let watchlist = RevocationWatcher::new(gateway.authenticator.clone());
-        let state = Arc::new(RealtimeState { gateway, hub, broker, watchlist });
+        let sessions = SessionKeeper::new(gateway.driver.clone());
+        let state = Arc::new(RealtimeState { gateway, hub, broker, sessions, watchlist });
         node.route(PATH, get(socket::upgrade).with_state(Arc::clone(&state)));
         node.adapter(HTTP_STREAM, &state, socket::http_stream);
         node.adapter(SSE, &state, socket::server_sent_events);

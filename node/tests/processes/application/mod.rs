@@ -6,4 +6,5 @@ mod examples;
 mod new_project;
 mod operations;
 mod proof;
+mod sessions;
 mod transcript;

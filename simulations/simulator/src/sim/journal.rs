@@ -289,8 +289,8 @@ pub(crate) struct HandlerOutput {
     pub(super) head: Option<Bytes>,
     pub(super) is_deleted: bool,
     pub(super) rows: BTreeMap<Vec<u8>, Option<Bytes>>,
-    /// The items that it has appended to streams.
-    pub(super) items: Vec<Bytes>,
+    /// The items that it has appended, each with the tag of its stream.
+    pub(super) items: Vec<(u8, Bytes)>,
     pub(super) messages: Vec<EntityMessage>,
     pub(crate) wake_ups: Vec<ScheduledWakeUp>,
     pub(super) events: Vec<(u16, Bytes)>,
@@ -429,7 +429,7 @@ impl HandlerOutput {
             head: changed.and_then(|it| it.head.clone()),
             is_deleted: changed.is_some_and(|it| it.head.is_none()),
             rows,
-            items: appended.into_iter().map(|it| it.2).collect(),
+            items: appended.into_iter().map(|it| (it.0, it.2)).collect(),
             messages,
             wake_ups,
             events,

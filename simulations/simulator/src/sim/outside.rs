@@ -173,7 +173,7 @@ impl OutsideWorld {
         if goes_down {
             self.down.borrow_mut().insert(lease.job);
         }
-        // A service that goes down during a lost or late attempt leaves an effect that nobody learns of.
+        // A service that goes down during a lost or late attempt leaves an effect that no run learns of.
         if was_down || goes_down && !is_lost && !is_late {
             port.note(format!("fault: {} finds its service down", attempt.describe()));
             return self.report(&attempt.partition, lease, Err(Failure::retry("it is down"))).await;

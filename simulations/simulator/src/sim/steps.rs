@@ -227,7 +227,7 @@ fn decisions(output: &HandlerOutput) -> Vec<String> {
     });
     let head = output.head.as_ref().map(|it| value::<RunState>(it));
     let status = head.filter(|it| it.status != RunStatus::Running).map(|head| {
-        let outcome = output.items.last().map(|it| ending(&value(it)));
+        let outcome = output.items.last().map(|it| ending(&value(&it.1)));
         let parked = head.parked.map(|it| format!("is parked: {}", it.reason));
         outcome.or(parked).unwrap_or_else(|| format!("is {:?}", head.status).to_lowercase())
     });

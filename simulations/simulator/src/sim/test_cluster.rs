@@ -35,9 +35,9 @@ const ATTEMPTS_MAX: usize = 10_000;
 pub struct TestCluster {
     services: SimulatedServices,
     shard: SingleShard,
-    journal: HandlerJournal,
-    caller: Caller,
-    rng: Rng,
+    pub(super) journal: HandlerJournal,
+    pub(super) caller: Caller,
+    pub(super) rng: Rng,
 }
 
 impl TestCluster {
@@ -226,7 +226,7 @@ impl TestCluster {
     }
 
     #[track_caller]
-    fn send(&mut self, call: &Call) -> EncodedOutcome {
+    pub(super) fn send(&mut self, call: &Call) -> EncodedOutcome {
         let answer = self.shard.send(call.clone());
         self.shard.acknowledge();
         self.advance(if call.is_command { COMMAND_DURATION } else { Duration::ZERO });

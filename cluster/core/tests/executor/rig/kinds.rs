@@ -280,6 +280,7 @@ impl Sheet {
     fn remember(&mut self, cx: &mut Context, n: u64) {
         self.n = n;
         cx.put::<Added>(&n, &n);
+        cx.append_transient::<Log>(&n);
         if n == 13 {
             cx.wake_at(cx.now(), &Remember { n: 14 });
         }

@@ -34,7 +34,7 @@ pub fn describe_channels(
 }
 
 fn channel(it: &ChannelType, generator: &mut SchemaGenerator) -> Value {
-    json!({
+    let mut described = json!({
         "name": format!("{}:{{{}}}", it.name, it.key),
         "description": it.about,
         "tags": [it.service],
@@ -44,7 +44,11 @@ fn channel(it: &ChannelType, generator: &mut SchemaGenerator) -> Value {
         "publication": (it.shown)(generator),
         "history_items_max": it.items_max,
         "recovered_items_max": it.items_max.min(RECOVERED_MAX as u64),
-    })
+    });
+    if let Some(incoming) = it.incoming {
+        described["incoming"] = incoming(generator).into();
+    }
+    described
 }
 
 /// The status channel, which alone has no stream and no history.

@@ -27,6 +27,7 @@ use tokio::time::sleep;
 
 use super::outbox::ChannelPush;
 use super::publication::{ClientPublication, EncodedPush, PushContent};
+use super::sessions;
 use super::topic::{
     ChannelTopic, ItemReservation, PositionedItem, PublicationRenderer, SharedRendering,
     TOGETHER_MAX,
@@ -64,6 +65,8 @@ pub(super) enum ItemSource {
     Namespace(ChannelName),
     /// Joins and leaves of such a channel.
     Presence,
+    /// Events of an actor's sessions.
+    Sessions,
 }
 
 /// Delivers the items of all topics of a node.
@@ -227,7 +230,7 @@ impl ItemDispatcher {
         turn.pause_and_finish(&self.ready).await;
     }
 
-    /// Publishes items of a channel in a namespace, which need no rendering.
+    /// Publishes items that need no rendering: those of a channel in a namespace, or of sessions.
     async fn publish_stored(&self, turn: TopicTurn) {
         let TopicQueue { topic, source, .. } = &*turn.queue;
         let push = |(offset, item): &PositionedItem| {
@@ -238,8 +241,13 @@ impl ItemDispatcher {
                 ChannelPush::Item(ClientPublication::stored(*offset, item).line(&topic.name).into())
             })
         };
-        let Some(pushes) = turn.items.iter().map(push).collect::<Option<Vec<_>>>() else { return };
-        topic.publish(&turn.reservation, &pushes, &BTreeMap::new());
+        let pushes = if matches!(source, ItemSource::Sessions) {
+            sessions::pushes(&topic.name, &turn.items, &turn.reservation.readers)
+        } else {
+            turn.items.iter().map(push).collect::<Option<_>>().map(|it| (it, BTreeMap::new()))
+        };
+        let Some((common, own)) = pushes else { return };
+        topic.publish(&turn.reservation, &common, &own);
         turn.pause_and_finish(&self.ready).await;
     }
 
@@ -290,11 +298,11 @@ impl ReadyTopics {
 }
 
 impl TopicQueue {
-    /// The channel that renders the items; none in a namespace.
+    /// The channel that renders the items, if they need that.
     fn channel(&self) -> Option<&Arc<ChannelType>> {
         match &self.source {
             ItemSource::Service(channel) | ItemSource::Owned(channel, _) => Some(channel),
-            ItemSource::Namespace(_) | ItemSource::Presence => None,
+            ItemSource::Namespace(_) | ItemSource::Presence | ItemSource::Sessions => None,
         }
     }
 
@@ -364,8 +372,8 @@ impl TopicTurn {
             self.items.clear();
             self.is_last = true;
         }
-        if let Some((last, _)) = self.items.last() {
-            self.reservation = topic.reserve(*last);
+        if let Some(last) = self.items.iter().map(|it| it.0).max() {
+            self.reservation = topic.reserve(last);
             if let Some(owner) = self.queue.owner() {
                 self.reservation.readers = Arc::from([owner]);
             }

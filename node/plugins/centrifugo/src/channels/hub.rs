@@ -233,12 +233,14 @@ impl ChannelHub {
         outbox: &Arc<SendQueue>,
     ) -> Result<TopicJoin, SubscribeError> {
         // The source of an owned channel has its reader, which saves memory for every idle socket.
-        let reader = reader.filter(|_| matches!(source, ItemSource::Service(_)));
+        let reader =
+            reader.filter(|_| matches!(source, ItemSource::Service(_) | ItemSource::Sessions));
         let join = |topic: &Arc<ChannelTopic>| topic.join(outbox, reader);
         let topics = match source {
-            ItemSource::Service(_) | ItemSource::Owned(..) | ItemSource::Namespace(_) => {
-                &self.0.topics
-            }
+            ItemSource::Service(_)
+            | ItemSource::Owned(..)
+            | ItemSource::Namespace(_)
+            | ItemSource::Sessions => &self.0.topics,
             ItemSource::Presence => &self.0.presence_topics,
         };
         if let Some(joined) = topics.with(|topics| topics.get(name).and_then(join)) {
@@ -272,7 +274,7 @@ impl ChannelHub {
         let mut from = match source {
             ItemSource::Service(_) | ItemSource::Owned(..) => from,
             ItemSource::Namespace(name) => from.max(self.history_begin(name).await?),
-            ItemSource::Presence => return Err(SubscribeError::NoHistory),
+            ItemSource::Presence | ItemSource::Sessions => return Err(SubscribeError::NoHistory),
         };
         let (mut past, mut bytes) =
             (ChannelHistoryPage { last: Offset(0), publications: Vec::new() }, 0);
@@ -324,7 +326,7 @@ pub(crate) struct ResolvedChannel {
     pub(super) stream: Option<(StreamId, ItemSource)>,
     /// The authorizer and the caller, if the authorization must be rechecked.
     pub(super) authorized: Option<(Arc<ChannelAuthorizer>, Caller)>,
-    /// The account for which items are shown, if they depend on the reader.
+    /// The account for which items are shown, if they depend on the reader; or the session that gets them.
     pub(super) reader: Option<Id>,
 }
 
@@ -344,10 +346,22 @@ impl ResolvedChannel {
         };
         let source = match reader.filter(|_| is_owned) {
             Some(owner) => ItemSource::Owned(Arc::clone(channel), Box::new(owner)),
+            None if channel.incoming.is_some() => ItemSource::Sessions,
             None => ItemSource::Service(Arc::clone(channel)),
         };
         let stream = Some((StreamId { entity, stream: channel.stream }, source));
         Self { stream, authorized, reader }
+    }
+
+    /// The actor, if subscriptions are its sessions.
+    pub(crate) fn session_actor(&self) -> Option<EntityAddress> {
+        let (stream, source) = self.stream.as_ref()?;
+        matches!(source, ItemSource::Sessions).then(|| stream.entity.clone())
+    }
+
+    /// The channel as one session follows it.
+    pub(crate) fn for_session(self, session: Id) -> Self {
+        Self { reader: Some(session), ..self }
     }
 
     /// The publications of a channel in a namespace.

@@ -9,6 +9,7 @@ mod dispatcher;
 pub(crate) mod hub;
 mod outbox;
 mod publication;
+mod sessions;
 mod topic;
 
 pub use description::describe_channels;
@@ -20,4 +21,5 @@ pub(crate) use outbox::{ChannelPush, OutboxClosed, SendQueue};
 pub(crate) use publication::{
     ClientPublication, EncodedPush, PushContent, info_bytes, presence_json,
 };
+pub(crate) use sessions::{SessionGuard, SessionKeeper};
 pub(crate) use topic::{TopicMembership, background_scope};

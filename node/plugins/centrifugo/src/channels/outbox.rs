@@ -7,6 +7,7 @@ use std::task::{Poll, Waker};
 use tasks::Shared;
 
 use super::publication::EncodedPush;
+use super::sessions::SessionBoundary;
 
 /// A push for a connection that follows a channel.
 #[derive(Clone, Debug)]
@@ -17,6 +18,8 @@ pub(crate) enum ChannelPush {
     State(Arc<EncodedPush>),
     /// A join or a leave.
     Presence(Arc<EncodedPush>),
+    /// A session begins or ends.
+    Boundary(Arc<SessionBoundary>),
     /// Items may have been missed: the client has to subscribe again, from where it was.
     Lost { channel: Arc<str> },
     /// The client may no longer follow the channel.
@@ -60,6 +63,7 @@ impl ChannelPush {
     pub(crate) fn channel(&self) -> &Arc<str> {
         match self {
             Self::Item(line) | Self::State(line) | Self::Presence(line) => &line.channel,
+            Self::Boundary(boundary) => &boundary.channel,
             Self::Lost { channel } | Self::Denied { channel } | Self::Unsubscribed { channel } => {
                 channel
             }
@@ -70,6 +74,7 @@ impl ChannelPush {
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Item(line) | Self::State(line) | Self::Presence(line) => line.json().len(),
+            Self::Boundary(boundary) => boundary.channel.len(),
             Self::Lost { channel } | Self::Denied { channel } | Self::Unsubscribed { channel } => {
                 channel.len()
             }
@@ -203,6 +208,7 @@ mod tests {
             ChannelPush::Lost { .. }
             | ChannelPush::Denied { .. }
             | ChannelPush::Presence(_)
+            | ChannelPush::Boundary(_)
             | ChannelPush::Unsubscribed { .. } => None,
         });
         let expected = [("item", ""), ("b", "\"one  \""), ("a", "\"four \"")];

@@ -130,7 +130,7 @@ impl ChannelTopic {
     /// Reserves the items up to a position for the current members.
     pub(super) fn reserve(&self, last: Offset) -> ItemReservation {
         self.state.with(|state| {
-            state.position = Some(last);
+            state.position = state.position.max(Some(last));
             ItemReservation {
                 last_member: state.numbers,
                 member_count: state.members.len(),

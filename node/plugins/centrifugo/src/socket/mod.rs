@@ -6,6 +6,7 @@
 //! declares, or one in a namespace; a method is the name of a route in `/openapi.json` (`operationId`), its data are
 //! all fields of the route, parts of the path among them.
 
+mod actor_session;
 mod client;
 mod command;
 mod deflate;

@@ -164,10 +164,8 @@ impl RealtimeSession {
         let Err(disconnect) = self.talk(&mut wire).await else { return wire.leave().await };
         let (DisconnectCode { code, reason }, client) = (&disconnect, self.peer.address);
         tracing::debug!(trace = %self.trace, %client, code, %reason, "closing client connection");
-        // Subscribers learn of the leave without waiting for the close handshake.
-        if self.identity.is_some() {
-            self.subscriptions.clear();
-        }
+        // Actors and other subscribers learn of the leave without waiting for the close handshake.
+        self.subscriptions.clear();
         wire.end(disconnect, self.heartbeat.due_at()).await;
     }
 

@@ -14,6 +14,7 @@ use gateway::middleware::RequestArrival;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use super::actor_session::ActorSession;
 use super::command::{ChannelCommand, SubscribeCommand, SubscribeFeatures};
 use super::identity::{ConnectionIdentity, ends_at};
 use super::reply::{ClientReply, SubscribeReply, refused};
@@ -50,6 +51,8 @@ pub(super) enum ClientSubscription {
         membership: TopicMembership,
         extras: Option<Box<NamespaceSubscription>>,
     },
+    /// An actor has admitted the client.
+    Session(Box<ActorSession>),
 }
 
 /// Pushes that are held back.
@@ -114,7 +117,7 @@ impl ClientSubscription {
     /// The namespace state of a live subscription in a namespace.
     pub(super) fn extras(&self) -> Option<&NamespaceSubscription> {
         match self {
-            Self::Joining { .. } => None,
+            Self::Joining { .. } | Self::Session(_) => None,
             Self::Live { extras, .. } => extras.as_deref(),
         }
     }
@@ -123,7 +126,7 @@ impl ClientSubscription {
     pub(super) fn held_bytes(&self) -> usize {
         match self {
             Self::Joining { held, .. } => held.bytes,
-            Self::Live { .. } => 0,
+            Self::Live { .. } | Self::Session(_) => 0,
         }
     }
 
@@ -136,6 +139,7 @@ impl ClientSubscription {
                 held.push(push, room);
                 PushAction::Nothing
             }
+            Self::Session(session) => session.pushed(push),
             Self::Live { position, membership, extras } => match push {
                 ChannelPush::Unsubscribed { .. } => end(&push, UNSUBSCRIBED),
                 ChannelPush::Presence(line)
@@ -145,8 +149,11 @@ impl ClientSubscription {
                 }
                 ChannelPush::Denied { .. } if membership.is_removed() => end(&push, UNSUBSCRIBED),
                 // The push was meant for an earlier subscription to the channel.
-                ChannelPush::Denied { .. } | ChannelPush::Presence(_) => PushAction::Nothing,
+                ChannelPush::Denied { .. }
+                | ChannelPush::Presence(_)
+                | ChannelPush::Boundary(_) => PushAction::Nothing,
                 ChannelPush::Lost { .. } => end(&push, INSUFFICIENT_STATE),
+                ChannelPush::Item(line) if line.offset == Offset::NONE => PushAction::Line(line),
                 ChannelPush::Item(line) if line.offset <= *position => PushAction::Nothing,
                 ChannelPush::Item(ref line) if line.offset.0 > position.0 + 1 => {
                     end(&push, INSUFFICIENT_STATE)
@@ -428,6 +435,11 @@ impl RealtimeSession {
                 Box::pin(grant.begin(&realtime, &outbox, since)).await?
             } else {
                 let found = realtime.hub.find(&channel, &pass).await?;
+                if let Some(actor) = found.session_actor() {
+                    let (client, channel) = ((ticket.id, pass.caller()), (&*channel, found, actor));
+                    return Box::pin(ActorSession::begin(&realtime, client, channel, &outbox))
+                        .await;
+                }
                 let (place, live) =
                     begin(&realtime.hub, &channel, &found, &outbox, since).await?.live(None);
                 (
@@ -476,7 +488,9 @@ impl RealtimeSession {
         self.check_room()?;
         match what {
             ChannelCommand::History(wanted) => self.history(ticket, name, wanted),
-            ChannelCommand::Publish(data) => self.publish(ticket, &name, &data),
+            ChannelCommand::Publish(data) => self
+                .send_to_actor(ticket, &name, &data)
+                .unwrap_or_else(|| self.publish(ticket, &name, &data)),
             ChannelCommand::Presence | ChannelCommand::PresenceStats => {
                 let channel =
                     self.permitted(&name, ChannelAction::Presence)?.ok_or(NOT_AVAILABLE)?;
@@ -538,14 +552,30 @@ impl RealtimeSession {
 
         let (turn, next) = oneshot::channel::<()>();
         let before = identity.publishing.replace(next);
-        let answering = self.answer(ticket, None, move |realtime, _| async move {
+        self.work_in_turn(ticket, (before, turn), move |realtime, _| async move {
             realtime
                 .broker
                 .publish(&channel, publication, None, RequestArrival::untraced(&realtime.gateway))
                 .await?;
             Ok((ClientReply::Published { id: ticket.id }, None))
         });
-        // The publications of a connection keep their order, also if one between them is refused.
+        Ok(())
+    }
+
+    /// Runs a command once `before` is closed, and then closes `turn`. So publications keep their order, also if one
+    /// between them is refused.
+    pub(super) fn work_in_turn<W, F>(
+        &mut self,
+        ticket: DeferredCommand,
+        (before, turn): (Option<oneshot::Receiver<()>>, oneshot::Sender<()>),
+        work: W,
+    ) where
+        W: FnOnce(Arc<RealtimeState>, Arc<Pass>) -> F + Send + 'static,
+        F: Future<Output = Result<(ClientReply, Option<ClientSubscription>), ProtocolErrorCode>>
+            + Send
+            + 'static,
+    {
+        let answering = self.answer(ticket, None, work);
         let in_turn = async move {
             if let Some(before) = before {
                 before.await.unwrap_or_default();
@@ -554,7 +584,6 @@ impl RealtimeSession {
             answering.await
         };
         self.running.push(in_turn.boxed());
-        Ok(())
     }
 
     /// The channel of a name, if the client may do this with it; none if it is in no namespace.
@@ -666,6 +695,7 @@ mod tests {
             | ChannelPush::Lost { .. }
             | ChannelPush::Denied { .. }
             | ChannelPush::Presence(_)
+            | ChannelPush::Boundary(_)
             | ChannelPush::Unsubscribed { .. } => None,
         };
         held.pushes.iter().map(offset).collect()
