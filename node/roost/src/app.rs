@@ -41,7 +41,7 @@ const NAME_BYTES_MAX: usize = 32;
 
 /// An application: its services and plugins, and the program that runs them.
 ///
-/// Every application has entities with timers, jobs, sagas, live channels, rate limits, keys, an audit log, `OpenAPI`,
+/// Every application has entities with timers, jobs, live channels, rate limits, keys, an audit log, `OpenAPI`,
 /// metrics and backups. Its program has the commands `dev` and `node`, and those of operators.
 ///
 /// ```no_run

@@ -37,9 +37,9 @@
 //! |---|---|
 //! | put a program together | [`App`], [`Plugin`] |
 //! | write handlers, with timers, tables and messages | [`prelude`], [`Context`] |
-//! | serve them over HTTP and `WebSocket` | [`Service`], [`Route`], [`Channel`] |
+//! | serve them over HTTP and `WebSocket` | [`Service`], [`Route`], [`Channel`], [`session`] |
 //! | know who calls | [`App::authenticate`], [`accounts()`] |
-//! | act on the outside world | [`Activity`], [`HttpClient`], [`App::provide`], [`jobs`], [`App::worker`], [`sagas`], [`schedules()`] |
+//! | act on the outside world | [`Activity`], [`HttpClient`], [`App::provide`], [`jobs`], [`App::worker`], [`schedules()`] |
 //! | write a process of several steps as `async` code | [`workflows`] |
 //! | change stored types | [`App::release`], [`Upgrade`] |
 //!
@@ -67,7 +67,7 @@ mod typescript;
 pub use app::App;
 #[doc(inline)]
 pub use authentication as auth;
-pub use base::{accounts, ids, jobs, realtime, sagas, schedules};
+pub use base::{accounts, ids, jobs, realtime, schedules};
 pub use config::Config;
 pub use entity::prelude::{activity, actor, data, handlers, operation, refusals, workflow};
 pub use entity::*;

@@ -2,6 +2,13 @@
 //!
 //! A saga is a list of encoded commands with their compensations. A coordinator stores it, sends one command
 //! after the other, and sends the compensations in reverse when one is refused.
+//!
+//! Only accounts use them, and applications have workflows. A workflow cannot start while nodes of release 4 are in the
+//! cluster, and a handle has to be changeable then. The coordinator also finishes the sagas that applications have stored.
+//!
+//! A saga sees neither replies nor the reasons of refusals. After each command the coordinator sends a second message to a
+//! receipt: an entity without state that has the key of the target, and so its shard. Messages to one key keep their
+//! order, also on the way back. So when the receipt answers and no refusal has come, the command was accepted.
 
 pub mod coordinator;
 mod progress;
