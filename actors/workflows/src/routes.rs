@@ -10,7 +10,7 @@ use schemars::{JsonSchema, SchemaGenerator};
 
 use crate::flow::Timeout;
 use crate::journal::Outcomes;
-use crate::run::{CANCELLED, ReadResult, Run, RunError};
+use crate::run::{CANCELLED, Cancel, ReadResult, Run, RunError, Show};
 use crate::workflow::Workflow;
 
 /// Declares the routes of a workflow. The last parameter of a path is the key of the run.
@@ -60,6 +60,21 @@ impl WorkflowRoutes for Route {
         outcome.expect("only `Route::start` and `Route::outcome` can wait").wait = limit;
         self
     }
+}
+
+/// How long the usual start waits for the end of its run.
+const WAIT_USUAL: Duration = Duration::from_secs(5);
+
+/// The routes of [`workflow_at`](crate::RegisterWorkflows::workflow_at).
+pub(crate) fn usual_routes<W: Workflow>(path: &'static str) -> [Route; 4] {
+    // A program declares its routes once.
+    let (below, key) = (|end| &*format!("{path}/{end}").leak(), Of::Path(key_parameter(path)));
+    [
+        Route::start::<W>(path).wait(WAIT_USUAL),
+        Route::outcome::<W>(path),
+        Route::query::<Show<W>>(below("status"), key),
+        Route::command::<Cancel<W>>(Method::Post, below("cancel"), key),
+    ]
 }
 
 /// A run that has not ended.

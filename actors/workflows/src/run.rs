@@ -306,6 +306,13 @@ impl<W: Workflow> Run<W> {
         CancelRun { is_forced }: CancelRun,
         cx: &mut Cx<'_, W>,
     ) -> Result<(), RunError> {
+        // Signals that were sent to a wrong key would decide the run that gets it later.
+        let has_only_signals =
+            self.value.status == RunStatus::Unstarted && self.value.size.events > 0;
+        if has_only_signals && *cx.caller() == Caller::Operator {
+            cx.delete_with::<Outcomes>();
+            return Ok(());
+        }
         self.check_access(cx)?;
         if self.value.status.has_ended() {
             return Err(RunError::Ended);

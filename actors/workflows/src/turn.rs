@@ -3,11 +3,12 @@
 use std::mem::take;
 use std::time::Duration;
 
-use base::jobs::api::RunActivities;
+use base::jobs::api::{EncodedActivity, JobId, RunActivities};
 use entity::call::{CallOutcome, DETAIL_BYTES_MAX, EncodedCommand};
+use entity::digest::sha256;
 use entity::export::future::LocalBoxFuture;
 use entity::operation::StepRequest;
-use entity::{Data, EntityAddress, Problem, Time};
+use entity::{Data, EntityAddress, Id, Problem, Time};
 
 use crate::flow::Flow;
 use crate::journal::{
@@ -87,8 +88,8 @@ impl<W: Workflow> Run<W> {
     fn carry_out(&mut self, decisions: Decisions, cx: &mut Cx<'_, W>) {
         let Decisions { handled, mut steps, inputs, cancelled, sleep, ending, .. } = decisions;
         for input in inputs {
-            let number = self.value.size.steps;
-            self.begin_step(number, &mut steps[number as usize], input, cx);
+            let (earlier, rest) = steps.split_at_mut(self.value.size.steps as usize);
+            self.begin_step(earlier, &mut rest[0], input, cx);
             self.value.size.steps += 1;
         }
         for number in cancelled {
@@ -116,7 +117,24 @@ impl<W: Workflow> Run<W> {
         Complete::new(CompleteStep { execution: self.value.execution, step })
     }
 
-    fn begin_step(&self, number: u32, step: &mut StepRecord, input: StepInput, cx: &mut Cx<'_, W>) {
+    /// Names the job of an activity by its run, its input, and how often the run has begun that activity. So a run that is
+    /// restored from a backup repeats it under the same idempotency key.
+    fn job_id(&self, activity: &EncodedActivity, repeats: usize, target: &StepTarget) -> JobId {
+        let (execution, is_awaited) = (self.value.execution, target.has_outcome());
+        let name = format!("{execution} {} {is_awaited} {repeats} ", activity.name);
+        let digest = sha256(&[name.as_bytes(), &activity.input].concat());
+        let bits = u64::from_be_bytes(*digest.first_chunk().expect("it is longer"));
+        JobId(Id::random(execution.time(), bits))
+    }
+
+    fn begin_step(
+        &self,
+        earlier: &[StepRecord],
+        step: &mut StepRecord,
+        input: StepInput,
+        cx: &mut Cx<'_, W>,
+    ) {
+        let number = self.value.size.steps;
         let then = self.continuation(number);
         match (&step.target, input) {
             (StepTarget::Call { to, command }, StepInput::Body(body)) => {
@@ -134,7 +152,9 @@ impl<W: Workflow> Run<W> {
             }
             (target, StepInput::Activity(activity)) => {
                 let reply_to = target.has_outcome().then(|| cx.reply_address(&then));
-                step.job = Some(activity.enqueue(reply_to, cx));
+                let repeats = earlier.iter().filter(|it| it.target == *target).count();
+                let job = self.job_id(&activity, repeats, target);
+                step.job = Some(activity.enqueue(job, reply_to, cx));
             }
             (_, StepInput::Body(_) | StepInput::Until(_) | StepInput::None) => {}
         }

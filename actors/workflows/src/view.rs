@@ -5,7 +5,7 @@ use entity::Data;
 use entity::builtin::prelude::*;
 use entity::call::{CallOutcome, StoredProblem};
 use entity::inspection::redacted;
-use entity::registry::show;
+use entity::registry::{Handler, show};
 
 use crate::journal::{
     EventKind, Events, JournalEvent, ParkedRun, RunStatus, StepRecord, Steps, read_all,
@@ -73,6 +73,8 @@ pub struct TimelineEntry {
     pub error: Option<String>,
     /// Its job, if it is an activity.
     pub job: Option<JobLocation>,
+    /// Its JSON without credentials, if it is a signal and that has at most 2,000 bytes.
+    pub signal: Option<String>,
 }
 
 /// The state of a step.
@@ -92,6 +94,9 @@ pub enum StepState {
 /// Most bytes of the JSON of an input or result that are shown.
 const JSON_BYTES_MAX: usize = 64_000;
 
+/// The same for a signal. A page of them fits into an answer.
+const SIGNAL_BYTES_MAX: usize = 2_000;
+
 impl<W: Workflow> Run<W> {
     pub(crate) fn view(&self, page: ShowRun, is_whole: bool, cx: &Cx<'_, W>) -> RunView {
         // After `continue_as` the input is the function's own state. And a client that polls should not cost a scan.
@@ -110,7 +115,7 @@ impl<W: Workflow> Run<W> {
             None => (None, None),
         };
         let all = if is_whole {
-            timeline(read_all::<Steps, _>(head.size.steps, cx), events, W::SIGNALS)
+            timeline::<W>(read_all::<Steps, _>(head.size.steps, cx), events)
         } else {
             Vec::new()
         };
@@ -131,11 +136,7 @@ impl<W: Workflow> Run<W> {
     }
 }
 
-fn timeline(
-    steps: Vec<StepRecord>,
-    events: Vec<JournalEvent>,
-    signals: &[(u16, &str)],
-) -> Vec<TimelineEntry> {
+fn timeline<W: Workflow>(steps: Vec<StepRecord>, events: Vec<JournalEvent>) -> Vec<TimelineEntry> {
     let entry = |label, state, begun_at| TimelineEntry {
         step: None,
         label,
@@ -144,6 +145,7 @@ fn timeline(
         ended_at: None,
         error: None,
         job: None,
+        signal: None,
     };
     let of_step = |(number, step): (u32, StepRecord)| {
         let state = match (step.is_cancelled, step.target.has_outcome()) {
@@ -164,9 +166,12 @@ fn timeline(
             EventKind::Completed { step, outcome } => entries[step as usize].complete(at, outcome),
             EventKind::Cancelled => entries.push(entry("cancel".to_owned(), StepState::Done, at)),
             EventKind::Signalled(signal) => {
-                let name =
-                    signals.iter().find(|it| it.0 == signal.tag).map_or("(removed)", |it| it.1);
-                entries.push(entry(format!("signal {name}"), StepState::Done, at));
+                let handler = Handler::<Run<W>>::describe(signal.tag, false);
+                let label =
+                    format!("signal {}", handler.as_ref().map_or("(removed)", |it| it.name));
+                let json = handler.map(|it| it.redacted(&signal.body).to_string());
+                let signal = json.filter(|it| it.len() <= SIGNAL_BYTES_MAX);
+                entries.push(TimelineEntry { signal, ..entry(label, StepState::Done, at) });
             }
         }
     }

@@ -9,6 +9,7 @@ use entity::registry::Handler;
 use entity::{Command, Data, Key};
 
 use crate::flow::Flow;
+use crate::routes::usual_routes;
 use crate::run::{
     Cancel, CancelRun, ReadResult, Resume, Run, RunError, Show, StartFor, StartRunFor,
 };
@@ -25,8 +26,6 @@ pub trait Workflow: Command<Kind = Run<Self>, Reply = (), Error = RunError> + Js
     const KIND_TAG: u16 = application_tag_of(Self::KIND);
     /// How long a run is kept after its end. Then its key is free again.
     const KEEP: Duration = Duration::from_hours(7 * 24);
-    /// The tags and names of its signals.
-    const SIGNALS: &'static [(u16, &'static str)];
     /// The handlers of its start and its signals.
     const HANDLERS: &'static [Handler<Run<Self>>];
     /// Names one run.
@@ -81,11 +80,20 @@ pub trait RegisterWorkflows {
     /// Adds a workflow.
     #[must_use]
     fn workflow<W: Workflow>(self) -> Self;
+
+    /// Adds a workflow with four routes for the user who starts a run. `POST path` starts it and waits five seconds, and
+    /// `GET path` gives its outcome. `GET path/status` gives its progress, and `POST path/cancel` cancels it.
+    #[must_use]
+    fn workflow_at<W: Workflow>(self, path: &'static str) -> Self;
 }
 
 impl RegisterWorkflows for Service {
     fn workflow<W: Workflow>(self) -> Self {
         self.entity::<Run<W>>()
+    }
+
+    fn workflow_at<W: Workflow>(self, path: &'static str) -> Self {
+        usual_routes::<W>(path).into_iter().fold(self.workflow::<W>(), Self::route)
     }
 }
 

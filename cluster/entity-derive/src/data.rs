@@ -8,13 +8,13 @@ use syn::parse::Parser;
 use syn::punctuated::Punctuated;
 use syn::spanned::Spanned;
 use syn::{
-    Attribute, Data, DeriveInput, Error, Expr, ExprLit, Fields, Ident, Lit, Path, Token, Type,
-    parse_quote,
+    Attribute, Data, DataStruct, DeriveInput, Error, Expr, ExprLit, Fields, Ident, Lit, Path,
+    Token, Type, parse_quote,
 };
 
 use crate::since::{Additions, is_since};
 
-const USAGE: &str = "write #[data], #[data(secret)], or #[data(version = 2, release = 2, previous = CartV1)] for a later version";
+const USAGE: &str = "write #[data], #[data(secret)], #[data(key)], or #[data(version = 2, release = 2, previous = CartV1)] for a later version";
 
 /// The traits that the attribute implements, and that users derive out of habit.
 const IMPLIED: [&str; 6] = ["Clone", "Debug", "Deserialize", "Eq", "PartialEq", "Serialize"];
@@ -45,6 +45,7 @@ struct DataArguments {
     previous: Option<Type>,
     is_secret: bool,
     is_json: bool,
+    is_key: bool,
 }
 
 /// `is_stored` is false for `#[json]`.
@@ -92,6 +93,9 @@ fn try_expand(
             #[rkyv(crate = #rkyv)]
         });
     }
+    if arguments.is_key {
+        more.extend(key(flavor, &mut item)?);
+    }
     if flavor != DataFlavor::Builtin {
         more.extend(adjust_derives(&mut item)?);
     } else if arguments.is_json {
@@ -106,6 +110,33 @@ fn try_expand(
         #item
         #more
     })
+}
+
+/// Makes an enum without fields, or a newtype, a key. It gets the traits that a key needs, and an enum is `Copy`.
+fn key(flavor: DataFlavor, item: &mut DeriveInput) -> syn::Result<TokenStream> {
+    let (root, name) = (flavor.root(), &item.ident);
+    let (key, needed): (_, &[&str]) = match &item.data {
+        Data::Enum(it) if it.variants.iter().all(|it| it.fields.is_empty()) => {
+            let variants = it.variants.iter().map(|it| &it.ident);
+            (quote!(enum #name { #(#variants),* }), &["Copy", "Ord", "PartialOrd"])
+        }
+        Data::Struct(DataStruct { fields: Fields::Unnamed(it), .. }) if it.unnamed.len() == 1 => {
+            let inner = &it.unnamed[0].ty;
+            (quote!(#name(#inner)), &["Ord", "PartialOrd"])
+        }
+        Data::Enum(_) | Data::Struct(_) | Data::Union(_) => {
+            let why = "a key is an enum without fields, or a struct with one unnamed field";
+            return Err(Error::new(name.span(), why));
+        }
+    };
+    let mut derived = Vec::new();
+    for derive in item.attrs.iter().filter(|it| it.path().is_ident("derive")) {
+        derived.extend(derive.parse_args_with(Punctuated::<Path, Token![,]>::parse_terminated)?);
+    }
+    let missing = needed.iter().filter(|name| !derived.iter().any(|it| it.is_ident(name)));
+    let missing = missing.map(|it| format_ident!("{it}"));
+    item.attrs.push(parse_quote!(#[derive(#(#missing),*)]));
+    Ok(quote!(::#root::key!(#key);))
 }
 
 fn refuse_since(item: &mut DeriveInput) -> syn::Result<()> {
@@ -160,6 +191,7 @@ fn parse(flavor: DataFlavor, arguments: TokenStream) -> syn::Result<DataArgument
     let parser = syn::meta::parser(|it| {
         match it.path.require_ident()?.to_string().as_str() {
             "secret" => given.is_secret = true,
+            "key" => given.is_key = true,
             "json" => given.is_json = true,
             "version" => given.version = Some(it.value()?.parse()?),
             "release" => given.release = Some(it.value()?.parse()?),

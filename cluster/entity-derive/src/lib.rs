@@ -46,6 +46,7 @@ pub fn data(arguments: TokenStream, item: TokenStream) -> TokenStream {
 ///   introduces. `Upgrade<CartV1>` converts from the previous version and back.
 /// - `#[since(2)]` on a field or an appended variant says that release 2 of the application adds it. Older data gets the
 ///   field's `Default`, or the value in `#[since(2, default = 7)]`. No type around it needs a new version.
+/// - `#[data(key)]` makes an enum without fields, or a newtype, a key. It derives `Ord`, and for an enum `Copy`.
 /// - `#[data(secret)]` keeps the value out of logs and out of the view of an entity.
 ///
 /// Unknown JSON fields are refused; enum variants are written in `snake_case`.
@@ -81,6 +82,7 @@ pub fn application_json(arguments: TokenStream, item: TokenStream) -> TokenStrea
 /// | `tables(Lines)`, `streams(Changes)` | its tables and streams, if it has any |
 /// | `handlers(coupons)` | the names of its `#[handlers]` blocks |
 /// | `id = 61007` | its id, if the one that follows from the name is taken |
+/// | `sessions` | clients connect to it; it implements `Sessions` |
 /// | `ephemeral`, `volatile = function` | its state is kept in memory only; see `Durability` and `Entity::is_volatile` |
 /// | `indexes(ByDay, BySku)` | the indexes of its kind and of its tables |
 /// | `expire_after = "30d"` | an actor is deleted when it has accepted no command for so long |

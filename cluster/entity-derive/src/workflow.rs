@@ -9,7 +9,7 @@ use crate::activity::check_name;
 use crate::actor::{list, outcome, value};
 use crate::duration::duration;
 use crate::operation::problems;
-use crate::request::{RequestType, last_name};
+use crate::request::RequestType;
 
 const USAGE: &str = "write #[workflow(\"checkout\", key = Id, signals(1: Settled), keep = \"30d\", errors(PayError))] \
     async fn checkout(wf: &Flow, cents: u64) -> Result<Output, Problem>";
@@ -60,7 +60,6 @@ fn try_expand(arguments: TokenStream, item: TokenStream) -> syn::Result<TokenStr
     let (root, run) = (quote!(::roost::workflows), quote!(::roost::workflows::Run<#input>));
     let start = command(&input, &run, &quote!(#root::START), &quote!(start));
     let types: Vec<_> = signals.iter().map(|it| &it.name).collect();
-    let labels = types.iter().map(|it| last_name(it));
     let commands = signals.iter().map(|SignalArgument { number, name }| {
         command(name, &run, &quote!(#root::signal_tag(#number)), &quote!(signal))
     });
@@ -73,7 +72,6 @@ fn try_expand(arguments: TokenStream, item: TokenStream) -> syn::Result<TokenStr
         #definition
         impl #root::Workflow for #input {
             const KIND: &'static str = concat!("workflow.", #name);
-            const SIGNALS: &'static [(u16, &'static str)] = &[#((<#types as ::roost::Command>::TAG, #labels)),*];
             const HANDLERS: &'static [::roost::registry::Handler<#run>] = &[
                 ::roost::registry::Handler::command::<Self>(),
                 #(::roost::registry::Handler::command::<#types>(),)*

@@ -141,7 +141,7 @@ impl Registry {
         Ok(())
     }
 
-    /// Takes commands, queries and replies out of the declared catalog, so that their types can be edited freely. It is
+    /// Takes commands, queries, replies and indexes out of the declared catalog, so that their types can be edited freely. It is
     /// for development, where all nodes restart together.
     pub fn omit_transient_layouts(&mut self) {
         let transient: BTreeMap<_, _> = self.kinds().flat_map(transient_places).collect();
@@ -187,9 +187,13 @@ impl ApplicationCatalog {
                 Some(_) | None => {}
             }
         }
-        // A new index of a stored kind needs a new release, because nodes of the finalized one do not write it.
+        // A new index of a stored kind needs a new release, because nodes of the finalized one do not write it. The
+        // catalog of development has neither commands nor indexes, so it cannot tell which ones are new.
         let known = |place: &str| {
-            let is_stored = |kind: &str| stored.kinds.values().any(|it| it == kind);
+            let is_stored = |kind: &str| {
+                let commands = format!("{kind} command ");
+                stored.layouts.keys().any(|it| it.starts_with(&commands))
+            };
             let none = || indexed_kind(place).is_some_and(is_stored).then_some(&[][..]);
             stored.layouts.get(place).map(Vec::as_slice).or_else(none)
         };

@@ -27,3 +27,10 @@ pub enum Caller {
     /// The entity itself, by a wake-up.
     Itself,
 }
+
+impl Caller {
+    /// The account, if the caller is one.
+    pub fn account(&self) -> Option<Id> {
+        if let Self::Account(account) = self { Some(*account) } else { None }
+    }
+}

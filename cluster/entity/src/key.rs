@@ -143,8 +143,8 @@ pub fn parse_variant<T: serde::de::DeserializeOwned>(name: &str) -> Result<T, St
 
 /// Implements `Key` for a newtype of a key, with the text form of the wrapped type: `key!(Sku(String))`.
 ///
-/// Or for a `#[data]` enum without fields, with its JSON names as text: `key!(enum Status { Open, Paid })`. The key is
-/// the discriminant, so add variants only at the end of the enum.
+/// `#[data(key)]` does that too, also for an enum without fields, whose JSON names are its text. That key is the
+/// discriminant, so add variants only at the end of the enum.
 #[macro_export]
 macro_rules! key {
     (enum $name:ident { $($variant:ident),+ $(,)? }) => {

@@ -143,12 +143,7 @@ impl RequestContext {
 
     /// The account of the caller. Callers without one are refused.
     pub fn account(&self) -> Result<Id, Problem> {
-        match self.0.caller {
-            Caller::Account(account) => Ok(account),
-            Caller::Anyone | Caller::Operator | Caller::Entity(_) | Caller::Itself => {
-                Err(NO_ACCOUNT.because("Send the token of an account."))
-            }
-        }
+        self.0.caller.account().ok_or_else(|| NO_ACCOUNT.because("Send the token of an account."))
     }
 
     /// Sends a command to one entity, whose refusal becomes the error. A repeat of the request under the same

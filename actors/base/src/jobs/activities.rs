@@ -49,7 +49,7 @@ pub trait RunActivities<E: Entity> {
 
 impl<E: Entity> RunActivities<E> for Context<'_, E> {
     fn run<A: Activity>(&mut self, activity: &A) -> JobLocation {
-        EncodedActivity::of(activity, self.release()).enqueue(None, self)
+        EncodedActivity::of(activity, self.release()).enqueue(JobId(self.id()), None, self)
     }
 
     fn run_then<A: Activity, T: Continuation<Kind = E, Outcome = Finished<A>>>(
@@ -58,7 +58,11 @@ impl<E: Entity> RunActivities<E> for Context<'_, E> {
         then: &T,
     ) -> JobLocation {
         let reply_to = self.reply_address(then);
-        EncodedActivity::of(activity, self.release()).enqueue(Some(reply_to), self)
+        EncodedActivity::of(activity, self.release()).enqueue(
+            JobId(self.id()),
+            Some(reply_to),
+            self,
+        )
     }
 
     fn cancel_activity(&mut self, job: &JobLocation) {
@@ -83,6 +87,7 @@ impl EncodedActivity {
     /// Sends it to its queue. An input above [`ACTIVITY_INPUT_BYTES_MAX`] refuses the command.
     pub fn enqueue<E: Entity>(
         self,
+        job: JobId,
         reply_to: Option<ReplyAddress>,
         cx: &mut Context<'_, E>,
     ) -> JobLocation {
@@ -93,8 +98,7 @@ impl EncodedActivity {
         if !cx.supports::<EnqueueActivity>() {
             resume_unwind(Box::new(UndecodableRequest));
         }
-        let (job, queue, per_second) =
-            (JobId(cx.id()), QueueId::of_activity(self.name), self.per_second);
+        let (queue, per_second) = (QueueId::of_activity(self.name), self.per_second);
         // One partition counts all attempts of a limited activity.
         let partition = if per_second.is_some() {
             queue.first_partition()

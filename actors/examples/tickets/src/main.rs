@@ -2,10 +2,7 @@
 //!
 //! `OpenSale` and `SetSecret` have no route: an operator sends them with `tickets entities call`.
 
-use std::time::Duration;
-
 use roost::prelude::*;
-use tickets::checkout::Checkout;
 use tickets::event::HoldSeats;
 use tickets::provider::{Bank, Settle};
 
@@ -17,8 +14,6 @@ fn main() -> std::process::ExitCode {
             "/events/{event}/holds",
             Of::Path("event"),
         ))
-        .route(Route::start::<Checkout>("/orders/{order}").wait(Duration::from_secs(5)))
-        .route(Route::outcome::<Checkout>("/orders/{order}"))
         .route(webhook.anyone().header("webhook-secret", "secret"));
     roost::App::new("tickets").service(service).settings::<Bank>("bank").main()
 }

@@ -77,7 +77,7 @@ async fn receipt(
 /// The key of the [`Webhook`] of payments.
 pub const PAYMENTS: &str = "payments";
 
-/// The secret by which the provider is recognized. Without one, nobody is.
+/// The secret by which the provider is recognized. Without one, every webhook is refused.
 #[data]
 #[derive(Default)]
 pub struct Webhook {

@@ -1,5 +1,6 @@
 //! Activities that plain actors run.
 
+use std::collections::BTreeSet;
 use std::iter::from_fn;
 
 use base::jobs::api::{
@@ -177,4 +178,22 @@ fn the_limit_of_attempts_at_once_holds_for_all_partitions() {
         assert_eq!(running.len(), left.min(3));
         cluster.finish_activity(&running.remove(0), Ok(()));
     }
+}
+
+/// Two clusters stand for one that was restored: the run is the same, and its steps begin at other times.
+#[test]
+fn the_key_of_a_step_depends_on_its_run_and_input_and_not_on_the_time() {
+    let keys = |pause, cents| {
+        let mut cluster = started(async |wf, _| {
+            let cents = wf.signal::<Go>().await.0;
+            done(wf.all([wf.run(&Charge { cents }), wf.run(&Charge { cents })]).await)
+        });
+        cluster.advance(pause);
+        cluster.call(&1, &Go(cents)).unwrap();
+        let attempts = from_fn(|| cluster.take_activity::<Charge>());
+        attempts.map(|it| it.key()).collect::<BTreeSet<_>>()
+    };
+    let first = keys(SECOND, 5);
+    assert_eq!((first.len(), &first), (2, &keys(HOUR, 5)));
+    assert!(first.is_disjoint(&keys(SECOND, 6)));
 }

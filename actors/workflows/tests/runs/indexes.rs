@@ -20,20 +20,13 @@ use roost::transaction::{
 use roost::{Command, Data, Durability, EntityAddress, Execution, Key, Kind, Query, Release};
 use serde_json::{Value, json};
 
-#[data]
-#[derive(Copy, Default, Ord, PartialOrd)]
+#[data(key)]
+#[derive(Default)]
 pub enum Status {
     #[default]
     Open,
     Paid,
 }
-
-key!(
-    enum Status {
-        Open,
-        Paid,
-    }
-);
 
 #[data]
 #[derive(Default)]
@@ -351,6 +344,9 @@ fn a_new_index_of_a_stored_kind_needs_a_new_release() {
     assert_eq!(check(registry(service(), 1)), Ok(()));
     assert_eq!(check(registry(service(), 2)), Err("release_not_raised"));
     assert_eq!(check(registry(Service::new("shop"), 2)), Ok(()));
+    let mut development = registry(later::service(), 2);
+    development.omit_transient_layouts();
+    assert_eq!(check(development), Ok(()), "a node takes the data and the backups of `dev`");
 
     let releases = [(Release::NEWEST, 1), (Release::OLDEST, 2), (Release::NEWEST, 2)];
     let can_run = releases.map(|(it, own)| Backfill::can_run(&program, it.with_application(own)));

@@ -3,7 +3,8 @@
 use std::iter::from_fn;
 
 use roost::sim::TestCluster;
-use roost::workflows::RunError;
+use roost::workflows::{RunError, Workflow};
+use roost::{Caller, Id};
 
 use crate::app::*;
 
@@ -86,4 +87,18 @@ fn signals_that_were_not_taken_outlast_a_continuation() {
     cluster.call(&1, &Text(String::new())).unwrap();
     cluster.advance(SECOND);
     assert_eq!(result(&mut cluster, 1), "1234");
+}
+
+#[test]
+fn an_operator_takes_back_the_signals_of_a_run_that_has_not_started() {
+    deploy(async |wf, _| done(wf.try_signal::<Go>().map(|it| it.0)));
+    let mut cluster = TestCluster::new(service);
+    cluster.call(&1, &Go(4)).unwrap();
+    assert_eq!(view(&mut cluster, 1).timeline[0].signal.as_deref(), Some("4"));
+    cluster.act_as(Caller::Account(Id(1)));
+    assert_eq!(cluster.call(&1, &Script::cancel()), Err(RunError::Unknown));
+    cluster.act_as(Caller::Operator);
+    assert_eq!(cluster.call(&1, &Script::cancel()), Ok(()));
+    cluster.call(&1, &input(0)).unwrap();
+    assert_eq!(result(&mut cluster, 1), "None");
 }

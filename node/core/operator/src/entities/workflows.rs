@@ -270,9 +270,10 @@ async fn read_run(cx: &RequestContext, request: StepRequest) -> Result<WorkflowR
 }
 
 fn step(entry: &TimelineEntry) -> WorkflowStep {
+    let signal = entry.signal.as_deref().map_or_default(|it| format!(" {}", shown(Some(it))));
     WorkflowStep {
         step: entry.step,
-        label: scrub_text(&entry.label),
+        label: scrub_text(&entry.label) + &signal,
         state: entry.state,
         started_at: entry.begun_at,
         ended_at: entry.ended_at,
