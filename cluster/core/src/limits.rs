@@ -145,6 +145,9 @@ pub const LIVE_MAX: usize = 100_000;
 /// A durable entity leaves memory when it has not been used for between this time and twice as long.
 pub const IDLE_MIN: Duration = Duration::from_mins(1);
 
+/// The same for an entity that had no stored head, and is not used again after this time.
+pub const NEW_IDLE_MIN: Duration = Duration::from_secs(2);
+
 /// Bytes of rows that a shard may cache for each entity that it may keep in memory, so that the cache shrinks with the
 /// node's memory.
 pub const ROW_CACHE_ENTITY_BYTES: usize = 256;

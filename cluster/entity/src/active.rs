@@ -9,11 +9,12 @@ use crate::limits::{ANSWER_BYTES_MAX, HEAD_BYTES_MAX, LONG_ANSWER_BYTES_MAX, REP
 use crate::registry::{
     ChangedState, EncodedOutcome, EntityActivation, Handler, HandlerResult, UndecodableRequest,
 };
+use crate::session::{self, SessionEvents};
 use crate::system::{self, EntityWork, SystemCommand, Transact, no_reply};
 use crate::transaction::{
     HandlerEffects, Transaction, TransactionLimit, TransactionScope, UnwindReason,
 };
-use crate::{Context, DataError, Entity, Problem, Release, session};
+use crate::{Context, DataError, Entity, Problem, Release, Stream};
 
 /// Brings an entity into memory. If `Default` or an upgrade panics, it counts as unreadable.
 pub(crate) fn load<E>(head: Option<&[u8]>) -> Result<Box<dyn EntityActivation>, DataError>
@@ -51,8 +52,7 @@ impl<E: Entity> Transact for TypedActivation<E> {
                 EntityWork::Refresh => no_reply(),
             };
             if matches!(outcome, EncodedOutcome::Reply(_)) {
-                let is_refresh = matches!(work, EntityWork::Refresh);
-                changed = self.complete(next, &mut cx.transaction, is_refresh);
+                changed = self.complete(next, &mut cx.transaction, work);
             }
             Ok(outcome)
         });
@@ -76,16 +76,19 @@ impl<E: Entity> TypedActivation<E> {
         &self,
         next: E,
         transaction: &mut Transaction<'_>,
-        is_refresh: bool,
+        work: EntityWork<'_>,
     ) -> Option<ChangedState> {
+        let is_refresh = matches!(work, EntityWork::Refresh);
         if transaction.is_deleted() {
             if const { !E::INDEXES.is_empty() } {
                 transaction.retract_entries(E::NAME);
             }
-            let had_sessions = session::is_declared::<E>() && transaction.has_sessions();
-            transaction.remove_all();
-            if had_sessions {
-                transaction.end_sessions(None, false);
+            if session::is_declared::<E>() && transaction.has_listeners() {
+                // Nodes may have missed the last events, so a timer removes those.
+                transaction.remove_all(Some(SessionEvents::TAG));
+                transaction.end_sessions(None, !matches!(work, EntityWork::Delete));
+            } else {
+                transaction.remove_all(None);
             }
             let live = Box::new(Self { head: E::default(), is_stored: false });
             return Some(ChangedState { head: None, live });

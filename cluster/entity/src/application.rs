@@ -9,8 +9,9 @@ use crate::data::APPLICATION_RELEASE_MAX;
 use crate::index::indexed_kind;
 use crate::kind::APPLICATION_TAGS;
 use crate::registry::{KindDescriptor, Registry};
+use crate::session::OpenSessions;
 use crate::since::Shape;
-use crate::{Data, Refusal, Release, data, refusals};
+use crate::{Data, Refusal, Release, Table, data, refusals};
 
 /// The name of roost's own program. It has no catalog, because its releases are roost's.
 pub const BUILTIN: &str = "roost";
@@ -225,6 +226,12 @@ impl ApplicationCatalog {
         let raised =
             || (self.release > recorded.release).then(|| format!("release {}", self.release));
         Ok(added.or_else(raised).map(|news| (self.clone().inheriting(recorded.clone()), news)))
+    }
+
+    /// Whether the kind with an id has sessions.
+    pub fn has_sessions(&self, kind: u16) -> bool {
+        let place = |kind| format!("{kind} table {}", OpenSessions::TAG);
+        self.kinds.get(&kind).is_some_and(|it| self.layouts.contains_key(&place(it)))
     }
 
     /// Lists the places whose layouts meet a condition, each with its type. `None` if there is none.

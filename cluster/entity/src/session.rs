@@ -65,7 +65,8 @@ pub trait Sessions: Entity {
         message: Self::Incoming,
     ) -> Result<(), Problem>;
 
-    /// A session has ended. This runs once for each that was admitted, unless the actor is deleted first.
+    /// A session has ended. This runs once for each that was admitted, unless the actor is deleted first. If it exceeds a
+    /// limit, the end is a dead letter, and the session counts as open until an operator retries that.
     fn left(&mut self, cx: &mut Context<'_, Self>, session: Session, cause: LeaveCause);
 }
 
@@ -237,9 +238,15 @@ pub(crate) fn is_declared<E: Entity>() -> bool {
 }
 
 impl Transaction<'_> {
-    pub(crate) fn has_sessions(&self) -> bool {
+    fn has_sessions(&self) -> bool {
         let [from, to] = [0, 1].map(|it| vec![EntityRowType::Row as u8, OpenSessions::TAG + it]);
         !self.scan(from, to, ScanOrder::Up, 1).is_empty()
+    }
+
+    /// Whether a session is open, or has ended so recently that its node may still read its events.
+    pub(crate) fn has_listeners(&self) -> bool {
+        self.has_sessions()
+            || self.timer_at(&SystemRow::Timer.key(SWEEP_TIMER.as_bytes())).is_some()
     }
 
     /// Tells the nodes that a session has ended, or that all have.

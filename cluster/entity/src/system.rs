@@ -287,9 +287,9 @@ impl Transaction<'_> {
             && (has_head || parts.into_iter().any(has_rows))
     }
 
-    /// Removes all rows, items and named timers. The offsets of streams stay, because a subscriber would discard items
-    /// whose offsets it has seen.
-    pub(crate) fn remove_all(&mut self) {
+    /// Removes all rows, items and named timers, except the items of one stream. The offsets of streams stay, because a
+    /// subscriber would discard items whose offsets it has seen.
+    pub(crate) fn remove_all(&mut self, kept_stream: Option<u8>) {
         self.allow_bulk();
         for part in [EntityRowType::Row, EntityRowType::Item, EntityRowType::System] {
             let (mut from, to) = (vec![part as u8], vec![part as u8 + 1]);
@@ -300,7 +300,7 @@ impl Transaction<'_> {
                         part == EntityRowType::System && key[1] <= SystemRow::Expiry as u8;
                     if is_timer {
                         self.cancel_timer(key);
-                    } else {
+                    } else if part != EntityRowType::Item || Some(key[1]) != kept_stream {
                         self.put(key.to_vec(), None);
                     }
                 }

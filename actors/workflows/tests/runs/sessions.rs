@@ -126,7 +126,10 @@ fn the_sessions_of_a_silent_node_are_lost() {
 #[test]
 fn an_opening_that_its_end_has_overtaken_leaves_no_session() {
     let mut cluster = cluster();
-    cluster.call(&LEASE, &RenewSessions { ended: vec![Id(1)] }).unwrap();
-    cluster.perform(&OpenLeased { session: Id(1) }).unwrap();
+    let session = Id::random(cluster.now(), 1);
+    for ended in [vec![session], vec![]] {
+        cluster.call(&LEASE, &RenewSessions { ended }).unwrap();
+    }
+    cluster.perform(&OpenLeased { session }).unwrap();
     assert_eq!(census(&mut cluster), "0 open, 1 ended [Left]");
 }

@@ -1,6 +1,6 @@
 //! Cache of the entities in memory, with the rows of ephemeral ones.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Bound;
 use std::ops::Bound::{Excluded, Included};
@@ -13,7 +13,7 @@ use entity::transaction::{Range, RowReadResult, RowSource, ScanOrder};
 use entity::{EntityAddress, Time};
 use hashbrown::HashTable;
 
-use crate::limits::IDLE_MIN;
+use crate::limits::{IDLE_MIN, NEW_IDLE_MIN};
 
 /// Least time between two searches for idle entities.
 const SWEEP_PERIOD: Duration = Duration::from_millis(100);
@@ -32,6 +32,8 @@ pub(super) struct EntityCache {
     hand: u64,
     /// When the time last moved the hand.
     swept_at: Time,
+    /// The hashes of new entities, each with the time of its last visit, and whether the next one is its first.
+    probation: VecDeque<(u64, Time, bool)>,
 }
 
 /// The hash of an entity's kind and key.
@@ -57,7 +59,8 @@ pub(super) struct CachedEntity {
 
 impl EntityCache {
     pub(super) fn new(seed: u64) -> Self {
-        Self { seed, buckets: BTreeMap::new(), count: 0, hand: 0, swept_at: Time::default() }
+        let (buckets, count, hand, swept_at, probation) = Default::default();
+        Self { seed, buckets, count, hand, swept_at, probation }
     }
 
     /// Hashes the address of an entity.
@@ -107,6 +110,11 @@ impl EntityCache {
         self.put(place, cached);
     }
 
+    /// Evicts an entity that had no stored head soon, unless it stays in use. Many are created and then left alone.
+    pub(super) fn put_on_probation(&mut self, place: EntityHash, now: Time) {
+        self.probation.push_back((place.0, now, true));
+    }
+
     pub(super) fn no_rows(&self) -> EphemeralRows {
         EphemeralRows::new(self.seed)
     }
@@ -152,8 +160,8 @@ impl EntityCache {
         gone
     }
 
-    /// Moves the clock hand on with the time, once around in [`IDLE_MIN`], and returns the hashes of the idle entities
-    /// that it has evicted.
+    /// Moves the clock hand on with the time, once around in [`IDLE_MIN`], and visits the entities on probation.
+    /// Returns the hashes of the idle ones that it has evicted.
     pub(super) fn passivate(
         &mut self,
         now: Time,
@@ -161,6 +169,13 @@ impl EntityCache {
     ) -> Vec<EntityHash> {
         self.swept_at = self.swept_at.min(now);
         let (elapsed, mut gone) = (now.since(self.swept_at).min(IDLE_MIN), Vec::new());
+        for _ in 0..SWEPT_MAX {
+            // A clock that was set back delays nothing.
+            let is_due = |it: &mut (u64, Time, bool)| now < it.1 || it.1 + NEW_IDLE_MIN <= now;
+            let Some((hash, _, is_first)) = self.probation.pop_front_if(is_due) else { break };
+            gone.extend(self.visit(hash, &stays));
+            self.probation.extend(is_first.then_some((hash, now, false)));
+        }
         if elapsed < SWEEP_PERIOD {
             return gone;
         }
@@ -185,7 +200,7 @@ impl EntityCache {
         hash: u64,
         stays: &impl Fn(&EntityAddress, &CachedEntity) -> bool,
     ) -> Option<EntityHash> {
-        let bucket = self.buckets.get_mut(&hash).expect("just found");
+        let bucket = self.buckets.get_mut(&hash)?;
         let goes = |cached: &mut CachedEntity| {
             !std::mem::take(&mut cached.used) && !stays(&cached.address(), cached)
         };

@@ -214,6 +214,8 @@ impl Executor {
         self.entities.insert(place, address, live);
         if self.is_volatile(address) {
             self.volatile.live.insert(address.clone());
+        } else if head.is_none() && self.durability(address) == Durability::Durable {
+            self.entities.put_on_probation(place, self.now);
         }
         Ok(())
     }

@@ -7,6 +7,7 @@ use cluster::stream::{
 use entity::{Offset, Query};
 
 use super::*;
+use crate::rig::kinds::Sheet;
 
 fn log_of(who: &str) -> StreamId {
     let entity = EntityAddress { kind: Tally::TAG, key: name(who).to_bytes() };

@@ -105,6 +105,11 @@ fn idle_durable_entities_leave_memory() {
     for n in 0..50 {
         world.call(&name(&format!("{n}")), &Add { n: 2 }).unwrap().unwrap();
     }
+    (0..2).for_each(|_| world.pass(Duration::from_secs(2)));
+    assert_eq!(world.shards[0].executor.status().live, 1, "new entities leave early");
+    for n in 0..50 {
+        world.ask(&name(&format!("{n}")), &Look).unwrap().unwrap();
+    }
     for seconds in 1..=130 {
         world.pass(Duration::from_secs(1));
         world.ask(&name("0"), &Look).unwrap().unwrap();

@@ -24,16 +24,11 @@ pub struct SessionLease {
     until: Option<Time>,
 }
 
-/// A session of the node.
-#[data(release = 5)]
-pub struct LeasedSession {
-    /// None if the session has ended before its actor has reported it.
-    actor: Option<EntityAddress>,
-}
-
 tables! {
-    /// The sessions of the node.
-    1: pub Leased "sessions": Id => LeasedSession;
+    /// The sessions of the node, with their actors.
+    1: pub Leased "sessions": Id => EntityAddress;
+    /// The sessions that have ended before their actors have reported them. Ids sort by age.
+    2: pub Unreported "unreported": Id => ();
 }
 
 /// Renews a lease.
@@ -53,28 +48,21 @@ pub struct TrackSession {
 #[data(release = 5)]
 pub struct ExpireSessions {}
 
-/// Timer: forgets ended sessions that no actor has reported.
-#[data(release = 5)]
-pub struct ForgetSessions {
-    sessions: Vec<Id>,
-}
-
-#[actor("sessions.lease", key = Id, tables(Leased))]
+#[actor("sessions.lease", key = Id, tables(Leased, Unreported))]
 impl SessionLease {
     #[command(1, frees_space)]
     fn renew_sessions(&mut self, RenewSessions { ended }: RenewSessions, cx: &mut Context) {
         self.extend(cx);
-        let mut sessions = Vec::new();
-        for session in ended {
-            if let Some(actor) = cx.get::<Leased>(&session).and_then(|it| it.actor) {
-                close(session, actor, LeaveCause::Left, cx);
-            } else {
-                cx.put::<Leased>(&session, &LeasedSession { actor: None });
-                sessions.push(session);
+        for (session, ()) in cx.scan_all::<Unreported>(ENDED_MAX) {
+            if session.time() + OPENING_MAX < cx.now() {
+                cx.remove::<Unreported>(&session);
             }
         }
-        if !sessions.is_empty() {
-            cx.wake_at(cx.now() + OPENING_MAX, &ForgetSessions { sessions });
+        for session in ended {
+            match cx.get::<Leased>(&session) {
+                Some(actor) => close(session, actor, LeaveCause::Left, cx),
+                None => cx.put::<Unreported>(&session, &()),
+            }
         }
     }
 
@@ -82,10 +70,10 @@ impl SessionLease {
     fn track_session(&mut self, TrackSession { session }: TrackSession, cx: &mut Context) {
         let Caller::Entity(actor) = cx.caller().clone() else { return };
         self.extend(cx);
-        if cx.get::<Leased>(&session).is_some() {
+        if cx.get::<Unreported>(&session).is_some() {
             close(session, actor, LeaveCause::Left, cx);
         } else {
-            cx.put::<Leased>(&session, &LeasedSession { actor: Some(actor) });
+            cx.put::<Leased>(&session, &actor);
         }
     }
 
@@ -100,18 +88,8 @@ impl SessionLease {
         } else {
             cx.delete();
         }
-        for (session, LeasedSession { actor }) in sessions {
-            match actor {
-                Some(actor) => close(session, actor, LeaveCause::Lost, cx),
-                None => cx.remove::<Leased>(&session),
-            }
-        }
-    }
-
-    #[command(4, frees_space)]
-    fn forget_sessions(&mut self, ForgetSessions { sessions }: ForgetSessions, cx: &mut Context) {
-        for session in sessions {
-            cx.remove::<Leased>(&session);
+        for (session, actor) in sessions {
+            close(session, actor, LeaveCause::Lost, cx);
         }
     }
 

@@ -153,7 +153,7 @@ impl FollowedShard {
         self.is_open = true;
         for (stream, last) in watch.follow.iter().zip(lasts) {
             if let Some(followed) = self.streams.get_mut(stream) {
-                followed.confirm(last);
+                followed.confirm(last, sent);
             }
         }
         self.has_new = self.streams.values().any(|it| !it.is_confirmed);
@@ -203,7 +203,7 @@ impl FollowedShard {
     fn begin(&mut self) {
         (self.received, self.promised, self.trusted) = (0, None, None);
         self.early.clear();
-        self.streams.values_mut().for_each(|it| it.is_confirmed = false);
+        self.streams.values_mut().for_each(|it| (it.is_confirmed, it.pushed) = (false, None));
         self.has_new = !self.streams.is_empty();
     }
 
@@ -226,7 +226,7 @@ impl FollowedShard {
             changed.extend(frame.changed.into_iter().map(ChangeMark));
             for FollowedItem { of, offset, item } in frame.published {
                 if let Some(followed) = self.streams.get_mut(&of) {
-                    followed.push(offset, item.into());
+                    followed.push(offset, item.into(), frame.number);
                 }
             }
         }
@@ -325,6 +325,8 @@ pub(crate) struct FollowedStream {
     pub(super) position: Option<Offset>,
     /// The last offset known to exist.
     pub(super) last: Offset,
+    /// The stored item that a transient one follows, if that comes after the frame with this number.
+    pushed: Option<(Offset, u64)>,
     pub(super) readers: Vec<Box<dyn StreamReader>>,
 }
 
@@ -334,8 +336,9 @@ impl FollowedStream {
             || self.urgency == ReaderUrgency::AfterFirstItem && self.last.0 > 0
     }
 
-    pub(super) fn confirm(&mut self, last: Offset) {
+    pub(super) fn confirm(&mut self, last: Offset, frames_sent: u64) {
         self.is_confirmed = true;
+        self.pushed.get_or_insert((last, frames_sent));
         self.last = self.last.max(last);
         if probe::mutant!(ReaderSkips) && self.position.is_some_and(|it| it < last) {
             self.position = Some(last);
@@ -346,19 +349,27 @@ impl FollowedStream {
         }
     }
 
-    pub(super) fn push(&mut self, offset: Offset, item: Bytes) {
-        self.last = self.last.max(offset);
+    pub(super) fn push(&mut self, offset: Offset, item: Bytes, frame: u64) {
+        if offset == Offset::NONE {
+            // It is dropped unless the readers are exactly at its place.
+            if self.pushed.is_some_and(|it| Some(it.0) == self.position && it.1 < frame) {
+                self.broadcast(StreamReaderEvent::Item(offset, item));
+            }
+            return;
+        }
+        (self.last, self.pushed) = (self.last.max(offset), Some((offset, 0)));
         if self.position.is_some_and(|it| it.0 + 1 == offset.0) {
             self.position = Some(offset);
-            self.broadcast(StreamReaderEvent::Item(offset, item));
-        } else if offset == Offset::NONE && self.position == Some(self.last) {
-            // Otherwise it would overtake the items that are missing.
             self.broadcast(StreamReaderEvent::Item(offset, item));
         }
     }
 
     pub(super) fn page(&mut self, page: StreamPage) {
         let Some(mut position) = self.position else { return };
+        if page.items.is_empty() && position < page.last {
+            position = page.last;
+            self.broadcast(StreamReaderEvent::Gap(Offset(position.0 + 1)));
+        }
         for (offset, item) in page.items {
             if offset <= position {
                 continue;
@@ -454,11 +465,25 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_transient_item_overtakes_no_stored_one() {
+    async fn a_transient_item_comes_in_its_place_or_not_at_all() {
         let context = NodeContext::new(1, ClockDrift::default());
         let (mut source, mut reader) = following(&context, 3);
         frame(&mut source, 1, &[0, 4, 0, 6, 0]);
         assert_eq!(got(&mut reader), ["begin 3", "0", "4", "0"]);
+        let items = (5..=7).map(|it| (Offset(it), Vec::new())).collect();
+        source.page(&stream(), StreamPage { last: Offset(7), items });
+        frame(&mut source, 2, &[0, 7, 0]);
+        assert_eq!(got(&mut reader), ["5", "6", "7", "0"]);
+
+        // A new leader has stored items that this node does not know of yet.
+        source.lose();
+        let order = source.order();
+        frame(&mut source, 1, &[0]);
+        let answer = SubscriberPollResponse { sent: 1, lasts: vec![Offset(9)] };
+        source.answered(order, context.now(), Some(answer));
+        source.page(&stream(), StreamPage { last: Offset(9), items: Vec::new() });
+        frame(&mut source, 2, &[0]);
+        assert_eq!(got(&mut reader), ["gap 10", "0"]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -2,14 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use entity::operation::UNREADABLE;
 use entity::registry::EncodedOutcome;
 use entity::session::lease::{ENDED_MAX, LEASE_TTL, RenewSessions};
-use entity::session::{SessionCommand, SessionEvent, SessionRefusal};
-use entity::{Caller, Data, EntityAddress, Id, Offset, Problem};
+use entity::session::{SESSION_CLOSED, SessionCommand, SessionEvent, SessionRefusal};
+use entity::{Caller, Data, EntityAddress, Id, Offset, Problem, ProblemClass};
 use gateway::driver::OperationDriver;
+use gateway::problem::ProblemEffect;
 use serde_json::value::RawValue;
 use tasks::Shared;
 use tokio::sync::Notify;
@@ -18,6 +20,9 @@ use tokio::time::{sleep, timeout};
 use super::outbox::ChannelPush;
 use super::publication::ClientPublication;
 use super::topic::{PositionedItem, TopicPushes, background_scope};
+
+/// Clients repeat a subscription that gets 503.
+const NOT_DEPLOYED: ProblemClass = ProblemClass { status: 503, code: "sessions_not_deployed" };
 
 /// Timeout of a command: shorter than clients wait for a reply.
 const COMMAND_MAX: Duration = Duration::from_secs(4);
@@ -50,6 +55,7 @@ pub(crate) struct SessionGuard {
     lease: Id,
     /// Whether the actor has refused the session, so that it need not learn of its end.
     is_refused: bool,
+    is_broken: AtomicBool,
 }
 
 /// The beginning or the end of a session, in the order of its messages.
@@ -78,7 +84,8 @@ impl SessionKeeper {
             let renew = move || Arc::clone(&keeper).renew(lease);
             self.driver.client.supervisor().keep("session-lease", renew);
         }
-        SessionGuard { keeper: Arc::clone(self), id, actor, caller, lease, is_refused: false }
+        let (is_refused, is_broken) = Default::default();
+        SessionGuard { keeper: Arc::clone(self), id, actor, caller, lease, is_refused, is_broken }
     }
 
     /// Renews the lease and reports the sessions that end. If it expires all the same, their actors close them.
@@ -113,15 +120,34 @@ impl SessionKeeper {
 impl SessionGuard {
     /// Asks the actor to admit the session.
     pub(crate) async fn open(&mut self) -> Result<(), Problem> {
-        let open = SessionCommand::Open { session: self.id, lease: Some(self.lease) };
-        let opened = self.send(&open).await?;
+        // The cluster's catalog has the sessions of a kind once all nodes can handle their commands.
+        let metadata = self.keeper.driver.client.router().metadata();
+        let opened = if metadata.catalog.as_ref().is_none_or(|it| it.has_sessions(self.actor.kind))
+        {
+            self.send(&SessionCommand::Open { session: self.id, lease: Some(self.lease) }).await?
+        } else {
+            Err(NOT_DEPLOYED
+                .because("Not all nodes run the program that has this channel. Try again later."))
+        };
         self.is_refused = opened.is_err();
         opened
     }
 
-    /// Passes a message of the client to the actor.
+    /// Passes a message of the client to the actor. After an unknown outcome it passes no other, which that one might
+    /// overtake.
     pub(crate) async fn receive(&self, json: String) -> Result<(), Problem> {
-        self.send(&SessionCommand::Receive { session: self.id, json }).await?
+        if self.is_broken() {
+            return Err(
+                SESSION_CLOSED.because("An earlier message has timed out. Subscribe again.")
+            );
+        }
+        let sent = self.send(&SessionCommand::Receive { session: self.id, json }).await;
+        sent.inspect_err(|_| self.is_broken.store(true, Ordering::Relaxed))?
+    }
+
+    /// Whether the outcome of a message is unknown.
+    pub(crate) fn is_broken(&self) -> bool {
+        self.is_broken.load(Ordering::Relaxed)
     }
 
     /// The inner problem says that the command has had no effect.
@@ -136,7 +162,9 @@ impl SessionGuard {
             Ok(EncodedOutcome::Refusal(bytes)) => SessionRefusal::decode(&bytes)
                 .map(|it| Err(it.into()))
                 .map_err(|_layout| UNREADABLE.because("The actor's refusal cannot be decoded.")),
-            Err(problem) if problem.class.status < 500 => Ok(Err(problem)),
+            Err(problem) if ProblemEffect::of(problem.class) == ProblemEffect::None => {
+                Ok(Err(problem))
+            }
             Err(problem) => Err(problem),
         }
     }

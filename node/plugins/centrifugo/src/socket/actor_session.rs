@@ -1,5 +1,6 @@
 //! A connection's subscription to an actor that has [sessions](entity::session).
 
+use std::future::pending;
 use std::sync::Arc;
 
 use base::realtime::api::PUBLICATION_BYTES_MAX;
@@ -30,31 +31,40 @@ pub(super) struct ActorSession {
 }
 
 impl ActorSession {
-    /// Follows the actor's channel, and asks the actor to admit the client. `id` is that of the client's command.
+    /// Follows the actor's channel, and asks the actor to admit the client. `id` is that of the client's command, and
+    /// `left` closes when the client unsubscribes.
     pub(super) async fn begin(
         realtime: &RealtimeState,
-        (id, caller): (u64, &Caller),
+        (id, caller, left): (u64, &Caller, oneshot::Receiver<()>),
         (name, found, actor): (&str, ResolvedChannel, EntityAddress),
         outbox: &Arc<SendQueue>,
     ) -> Result<(ClientReply, Option<ClientSubscription>), ProtocolErrorCode> {
         let mut guard = realtime.sessions.guard(actor, caller.clone());
         let followed = realtime.hub.follow(name, &found.for_session(guard.id), outbox).await?;
-        if let Err(problem) = guard.open().await {
+        // A client that subscribes again must not get the pushes of this membership too.
+        let mut membership = Some(followed.membership);
+        let leaving = async {
+            left.await.unwrap_or_default();
+            membership = None;
+            pending().await
+        };
+        let opened = tokio::select! {
+            biased;
+            never = leaving => never,
+            opened = guard.open() => opened,
+        };
+        if let Err(problem) = opened {
             return Ok((replied(id, Err(problem)), None));
         }
-        let session = Self {
-            guard: Arc::new(guard),
-            _membership: followed.membership,
-            is_open: false,
-            sending: None,
-        };
+        let guard = Arc::new(guard);
+        let session = |it| Self { guard, _membership: it, is_open: false, sending: None };
         let reply = ClientReply::Subscribed { id, result: Box::<SubscribeReply>::default() };
-        Ok((reply, Some(ClientSubscription::Session(Box::new(session)))))
+        Ok((reply, membership.map(|it| ClientSubscription::Session(Box::new(session(it))))))
     }
 
-    pub(super) fn pushed(&mut self, push: ChannelPush) -> PushAction {
+    pub(super) fn pushed(&mut self, push: &ChannelPush) -> PushAction {
         let end = |why| PushAction::End { channel: Arc::clone(push.channel()), why };
-        match &push {
+        match push {
             ChannelPush::Item(line) if self.is_open => PushAction::Line(Arc::clone(line)),
             ChannelPush::Lost { .. } => end(INSUFFICIENT_STATE),
             ChannelPush::Unsubscribed { .. } => end(UNSUBSCRIBED),
@@ -98,8 +108,13 @@ impl RealtimeSession {
         };
         let (guard, (turn, next)) = (Arc::clone(&session.guard), oneshot::channel());
         let before = session.sending.replace(next);
+        let (outbox, channel) = (Arc::clone(&self.outbox), Arc::from(channel));
         self.work_in_turn(ticket, (before, turn), move |_, _| async move {
+            let was_broken = guard.is_broken();
             let (id, received) = (ticket.id, guard.receive(json).await);
+            if guard.is_broken() && !was_broken {
+                outbox.push(ChannelPush::Lost { channel });
+            }
             let published = |()| ClientReply::Published { id };
             Ok((received.map_or_else(|problem| replied(id, Err(problem)), published), None))
         });

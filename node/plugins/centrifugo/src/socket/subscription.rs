@@ -44,6 +44,8 @@ pub(super) enum ClientSubscription {
         /// Distinguishes this subscription from others to the same channel.
         number: u64,
         held: BufferedPushes,
+        /// Closed when the client unsubscribes.
+        _wanted: oneshot::Sender<()>,
     },
     /// The client has all items up to here, if it is a channel that has items.
     Live {
@@ -139,7 +141,7 @@ impl ClientSubscription {
                 held.push(push, room);
                 PushAction::Nothing
             }
-            Self::Session(session) => session.pushed(push),
+            Self::Session(session) => session.pushed(&push),
             Self::Live { position, membership, extras } => match push {
                 ChannelPush::Unsubscribed { .. } => end(&push, UNSUBSCRIBED),
                 ChannelPush::Presence(line)
@@ -424,10 +426,9 @@ impl RealtimeSession {
 
         self.joins += 1;
         let (SubscribeCommand { channel, since, .. }, number) = (asked, self.joins);
-        self.subscriptions.insert(
-            channel.clone(),
-            ClientSubscription::Joining { number, held: BufferedPushes::default() },
-        );
+        let (held, (wanted, left)) = (BufferedPushes::default(), oneshot::channel());
+        let joining = ClientSubscription::Joining { number, held, _wanted: wanted };
+        self.subscriptions.insert(channel.clone(), joining);
         let joined = SessionSubscribeResult { channel: channel.clone(), number, begun: None };
         let outbox = Arc::clone(&self.outbox);
         self.work(ticket, Some(joined), move |realtime, pass| async move {
@@ -436,7 +437,8 @@ impl RealtimeSession {
             } else {
                 let found = realtime.hub.find(&channel, &pass).await?;
                 if let Some(actor) = found.session_actor() {
-                    let (client, channel) = ((ticket.id, pass.caller()), (&*channel, found, actor));
+                    let (client, channel) =
+                        ((ticket.id, pass.caller(), left), (&*channel, found, actor));
                     return Box::pin(ActorSession::begin(&realtime, client, channel, &outbox))
                         .await;
                 }
@@ -702,7 +704,11 @@ mod tests {
     }
 
     fn joining() -> ClientSubscription {
-        ClientSubscription::Joining { number: 1, held: BufferedPushes::default() }
+        ClientSubscription::Joining {
+            number: 1,
+            held: BufferedPushes::default(),
+            _wanted: oneshot::channel().0,
+        }
     }
 
     #[test]
