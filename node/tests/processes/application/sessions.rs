@@ -19,6 +19,12 @@ use crate::drains::{Socket, next_frame};
 /// Enough for a split to move one of them.
 const MAPS: [&str; 6] = ["map:a", "map:b", "map:c", "map:d", "map:e", "map:f"];
 
+/// Pause of the speaker after each round of the maps.
+const PAUSE: Duration = Duration::from_millis(10);
+
+/// How long the talk goes on after the leader has died.
+const AFTER_DEATH: Duration = Duration::from_secs(2);
+
 /// A connection that has a session on each map.
 struct Player {
     socket: Socket,
@@ -110,7 +116,7 @@ async fn talk(ann: &mut Player, ben: &mut Player, is_over: &AtomicBool) {
             }
             assert_eq!(ben.next(map).await, json!({ "said": { "who": who, "text": text } }));
         }
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        tokio::time::sleep(PAUSE).await;
     }
 }
 
@@ -138,7 +144,7 @@ fn sessions_follow_their_actors_and_end_with_their_node() {
         }
         cluster.operate(&["shards", "move", "0", nodes[0]]);
         cluster.strike(nodes[2]);
-        thread::sleep(Duration::from_secs(2));
+        thread::sleep(AFTER_DEATH);
     };
     thread::scope(|scope| {
         let talking = scope.spawn(|| runtime.block_on(talk(&mut ann, &mut ben, &is_over)));
