@@ -1,6 +1,6 @@
 // Uses the client that `game-room client --typescript` writes. Its test compiles this beside it, and runs it with a URL.
 import { Centrifuge } from 'centrifuge';
-import { type Channels, createClient, isRefusal, subscribe } from './client.ts';
+import { type Channels, createClient, isRefusal, send, subscribe } from './client.ts';
 
 declare const process: { argv: string[] };
 const url = process.argv[2]!;
@@ -29,6 +29,16 @@ const refused = await ann.play(move).catch((error: unknown) => error);
 expect(isRefusal<'play'>(refused) && refused.code, 'not_your_turn');
 expect((await news.promise).board[4], 'x');
 expect(await createClient({ url }).showRoom({ path }), await news.promise);
+
+const [admitted, said] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()];
+const player = new Centrifuge(`${url.replace('http', 'ws')}/connection/websocket`, { token: 'guest-ann' });
+const onNews = (update: Channels['map']) => ('said' in update ? said.resolve(update.said.text) : admitted.resolve());
+subscribe(player, 'map', 'park', { onNews, onRefused: admitted.reject });
+player.connect();
+await admitted.promise;
+await send(player, 'map', 'park', { say: { text: 'hello' } });
+expect(await said.promise, 'hello');
+player.disconnect();
 socket.disconnect();
 
 export function mistakes(error: unknown) {
@@ -42,6 +52,10 @@ export function mistakes(error: unknown) {
   subscribe(socket, 'cluster', 'status', { onNews: () => {} });
   // @ts-expect-error: a room has no such field.
   subscribe(socket, 'room', 'lobby', { onNews: (room) => room.winner });
+  // @ts-expect-error: a room takes no messages.
+  send(socket, 'room', 'lobby', 'quit');
+  // @ts-expect-error: a walk needs both coordinates.
+  send(socket, 'map', 'park', { walk: { x: 1 } });
   // @ts-expect-error: that is a code of another route.
   return isRefusal<'play'>(error) && error.code === 'no_seat';
 }

@@ -45,3 +45,13 @@ export function subscribe<Name extends keyof Channels>(
 ): () => void {
   return followChannel(socket, `${name}:${key}`, listener);
 }
+
+/** Sends a message to the actor of a channel that the socket follows, and waits until the actor has handled it. */
+export async function send<Name extends keyof Incoming>(
+  socket: { publish(channel: string, data: unknown): Promise<unknown> },
+  name: Name,
+  key: string | number,
+  message: Incoming[Name],
+): Promise<void> {
+  await socket.publish(`${name}:${key}`, message);
+}

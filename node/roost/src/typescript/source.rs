@@ -33,7 +33,9 @@ pub fn typescript_client(document: &Value) -> String {
     let ids: BTreeSet<_> = operations.iter().map(|it| text(&it.2["operationId"])).collect();
 
     let (mut routes, mut table, mut sent) = (Vec::new(), Vec::new(), BTreeSet::new());
-    collect_references(channels, schemas, &mut sent);
+    for (_, channel) in fields(channels) {
+        collect_references(&channel["publication"], schemas, &mut sent);
+    }
     for (method, path, operation) in operations {
         collect_references(&operation["responses"], schemas, &mut sent);
         let name = function_name(text(&operation["operationId"]), &ids);
@@ -44,6 +46,10 @@ pub fn typescript_client(document: &Value) -> String {
     let item = |(name, it): (&String, &Value)| {
         member(name, &type_of(&it["publication"], Direction::Reply), it, true)
     };
+    let message = |(name, it): (&String, &Value)| {
+        Some(member(name, &type_of(it.get("incoming")?, Direction::Request), &Value::Null, true))
+    };
+    let incoming = block(&fields(channels).filter_map(message).collect::<Vec<_>>());
     let (routes, table) = (block(&routes), table.concat());
     let channels = block(&fields(channels).map(item).collect::<Vec<_>>());
     let schemas = named_types(schemas, &sent);
@@ -55,6 +61,8 @@ pub fn typescript_client(document: &Value) -> String {
          export interface Routes {routes}\n\n\
          /** The item of each live channel, by the part of its name before the colon. */\n\
          export interface Channels {channels}\n\n\
+         /** What a client sends to each actor that has sessions. */\n\
+         export interface Incoming {incoming}\n\n\
          {schemas}\n\
          const ROUTES: [name: string, method: string, path: string, hasStatus: boolean][] = [\n{table}];\n\n\
          {sdk}{FUNCTIONS}"

@@ -142,7 +142,10 @@ impl SessionGuard {
             );
         }
         let sent = self.send(&SessionCommand::Receive { session: self.id, json }).await;
-        sent.inspect_err(|_| self.is_broken.store(true, Ordering::Relaxed))?
+        sent.map_err(|problem| {
+            self.is_broken.store(true, Ordering::Relaxed);
+            problem.class.because("The actor may have got the message or not. Subscribe again.")
+        })?
     }
 
     /// Whether the outcome of a message is unknown.

@@ -88,6 +88,9 @@ impl ActorSession {
     }
 }
 
+const MESSAGE_TOO_LARGE: ProtocolErrorCode =
+    (PUBLICATION_TOO_LARGE.0, "limit exceeded: a message has at most 60,000 bytes");
+
 impl RealtimeSession {
     /// Handles `publish` on the channel of an actor. None if the client has no session there.
     pub(super) fn send_to_actor(
@@ -101,7 +104,7 @@ impl RealtimeSession {
         };
         let json = match json_line(data) {
             Ok(json) if json.len() > PUBLICATION_BYTES_MAX => {
-                return Some(Err(PUBLICATION_TOO_LARGE));
+                return Some(Err(MESSAGE_TOO_LARGE));
             }
             Ok(json) => json,
             Err(why) => return Some(Err(why)),
