@@ -84,15 +84,6 @@ fn a_dead_letter_fails_with_few_steps_unless_it_is_allowed() {
     simulation().allow_dead_letters::<Order>().run();
 }
 
-#[test]
-fn sagas_are_undone_under_faults() {
-    robot(Act::OrderWithFee)
-        .service(shop)
-        .setup(Call::command(&1, &Place {}))
-        .invariant("no fee is kept", |view, _| assert_eq!(view.ask(&WALLET, &Charges {}), Ok(1)))
-        .run();
-}
-
 /// A wallet in which each charge counts `N` times.
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 struct Sum<const N: u64>(u64);

@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
 
 use base::jobs::api::{JobId, NewJob, QueueId};
-use base::sagas::api::Saga;
 use roost::prelude::*;
 use simulator::describe;
 
@@ -134,8 +133,6 @@ pub(crate) enum Act {
     Tick,
     /// Places order 1, which refuses the second time.
     Order,
-    /// Charges a fee, and gives it back if order 1 refuses.
-    OrderWithFee,
 }
 
 #[actor("robot", key = u64)]
@@ -151,12 +148,6 @@ impl Robot {
             Act::Grow => self.memory = vec![0; 10_000],
             Act::Tick => cx.wake_at(cx.now() + Duration::from_secs(1), &act),
             Act::Order => cx.send(&1, &Place {}),
-            Act::OrderWithFee => {
-                Saga::new("shop.fee", cx.release())
-                    .step(&WALLET, &Charge { order: None }, &Refund {})
-                    .pivot(&1, &Place {})
-                    .begin(cx);
-            }
         }
     }
 }

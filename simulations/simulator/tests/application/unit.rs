@@ -1,4 +1,4 @@
-//! The test cluster: calls, time, messages, jobs, sagas and operations.
+//! The test cluster: calls, time, messages, jobs and operations.
 
 use std::time::Duration;
 
@@ -7,8 +7,8 @@ use roost::prelude::*;
 use simulator::sim::{Ending, FailedAttempt, TestCluster};
 
 use crate::shop::{
-    Act, Charge, Charges, DEFECTS, Paid, Place, PlaceError, RECEIPTS, Refund, Refunds, Show,
-    TIMEOUT, WALLET, fails, robots, shop,
+    Act, Charge, Charges, DEFECTS, Paid, Place, PlaceError, RECEIPTS, Refunds, Show, TIMEOUT,
+    WALLET, fails, robots, shop,
 };
 
 #[test]
@@ -42,13 +42,9 @@ fn a_failed_job_runs_again_after_its_back_off() {
 }
 
 #[test]
-fn a_refusal_undoes_a_saga_and_makes_a_dead_letter_of_a_message() {
-    let mut cluster = TestCluster::new(shop).service(robots).service(base::sagas::service);
-    for refunds in 0..2 {
-        cluster.call(&1, &Act::OrderWithFee).unwrap();
-        assert_eq!(cluster.messages::<Refund>().len(), refunds);
-        assert_eq!(cluster.ask(&WALLET, &Charges {}), Ok(2));
-    }
+fn a_refusal_makes_a_dead_letter_of_a_message() {
+    let mut cluster = TestCluster::new(shop).service(robots);
+    cluster.call(&1, &Place {}).unwrap();
     cluster.call(&1, &Act::Order).unwrap();
     assert_eq!(cluster.dead_letters(), ["robot 1 told order 1: Place {}: placed_twice"]);
 }
